@@ -7,8 +7,10 @@ Run this once, with the code of the release, and commit `tests/golden/releases/V
     videos        a store of a folder of videos, one of which is broken, in both file formats
     people        a store of poses and tracks, with a model that has an alarm threshold
     lobby         a project after `features run lobby --normal normal`, with a broken video
+    marked        the same with the default features and model, after `features normal` marked a false alarm
     programs      the examples, the Python blocks of the documentation, and the config files
     surface.json  commands, options, config keys, names in configs, targets, documented imports
+    names.json    every importable name without an underscore, with its signature
     answers.json  the fields that commands print with --json
 
 What is there is never written again: it shows what users of that version have.
@@ -36,6 +38,7 @@ from features.pipeline.config import Config
 from features.recipe import Recipe
 from features.registry import BUILTIN, find, names
 from tests.pipeline.conftest import Lab, a_narrow_network, write_video
+from tests.releases.signatures import public_names
 
 PROJECT = Path(features.__file__).parent.parent
 RELEASES = Path(__file__).parents[1] / "golden" / "releases"
@@ -54,7 +57,8 @@ LOBBY_ASKED = "{frames: {fps: 10, max_side: 640}, flow: {backend: dis, size: 480
 # What a project can do without.
 ASIDE = (
     *("store/leases", "store/refused", "store/sources", "store/trash", ".snakemake"),
-    *("work/*/films", "work/*/*.html", "work/*/*.log", "work/*/plans/*/logs", "work/*/plans/*/benchmarks"),
+    *("work/*/films", "work/*/*.html", "work/*/*.log"),
+    *("work/*/plans/*/logs", "work/*/plans/*/*.log", "work/*/plans/*/benchmarks"),
 )
 
 BLOCK = re.compile(r"^```python\n(.*?)^```", re.MULTILINE | re.DOTALL)
@@ -95,6 +99,16 @@ def keep_lobby(folder: Path) -> None:
     write_video(folder / "lobby" / "run.mp4", frames=50, speed=9, seed=2)
     (folder / "lobby" / "broken.mp4").write_bytes(b"no video")
     assert main(["run", "lobby", "--normal", "normal", "--config", f"features={LOBBY_ASKED}"]) == 1
+
+
+def keep_marked(folder: Path) -> None:
+    """A project with `motion`, an `unusual` model, and one alarm that was marked as normal."""
+    for number in range(2):
+        write_video(folder / "normal" / f"walk {number}.mp4", frames=100, speed=1, seed=number)
+    write_video(folder / "yard" / "run.mp4", frames=75, speed=4, seed=2)
+    assert main(["run", "yard", "--normal", "normal"]) == 0
+    assert main(["normal", "run", "0:01"]) == 0
+    assert main(["run", "yard", "--normal", "normal"]) == 0
 
 
 def keep_programs(folder: Path) -> None:
@@ -212,6 +226,7 @@ PARTS: dict[str, Callable[[Path], None]] = {
     "videos": keep_videos,
     "people": keep_people,
     "lobby": keep_lobby,
+    "marked": keep_marked,
     "programs": keep_programs,
 }
 
@@ -233,3 +248,5 @@ if __name__ == "__main__":
     answered = {part: answers(release / part) for part in QUESTIONS}
     for name, kept in {"surface.json": surface(), "answers.json": answered}.items():
         (release / name).write_text(json.dumps(kept, indent=1, sort_keys=True) + "\n", encoding="utf-8")
+    modules = (f"{json.dumps(module)}: {json.dumps(listed)}" for module, listed in public_names().items())
+    (release / "names.json").write_text("{\n" + ",\n".join(modules) + "\n}\n", encoding="utf-8")

@@ -23,14 +23,16 @@ from features.datasets.shanghaitech_weak import ShanghaiTechWeak
 from features.datasets.trajectories import Trajectories
 from features.errors import MissingWeights, NotStored
 from features.pipeline.config import load_config
+from features.pipeline.own_videos import SEARCHING
 from features.pipeline.receipts import write_receipt
 from features.pipeline.resolving import resolve
 from tests.datasets.test_shanghaitech_weak import TEST, TRAIN
+from tests.hub_folders import saved
 from tests.newcomers import install
 from tests.pipeline.conftest import Lab, computed, do, order, write_video
 from tests.releases.conftest import RELEASES, kept
 
-# Two data sets, as the programs call them.
+# Three datasets, as the programs call them.
 PLAZA: dict[str, Any] = {
     "dataset": {"name": "plaza", "clips": 1, "frames": 52, "size": [96, 72]},
     "root": None,
@@ -43,6 +45,12 @@ PLAZA: dict[str, Any] = {
 PED2: dict[str, Any] = {
     "dataset": {"name": "folder", "as": "ucsdped2"},
     "features": {"frames": "lossless", "flow": "dis", "boxes": "motion"},
+    "models": [],
+}
+UCF: dict[str, Any] = {
+    "dataset": {"name": "folder", "as": "ucf_crime"},
+    "root": "ucf",
+    "features": {"flow": "dis", "clips": PLAZA["features"]["clips"], "things": "siglip"},
     "models": [],
 }
 # Addresses and folders of others -> what stands for them.
@@ -61,13 +69,17 @@ def world(tmp_path_factory: pytest.TempPathFactory, project: Path) -> Iterator[P
     for suffix in ("flow.h5", "flow.zarr.zip"):
         shutil.copy(next((RELEASES / "3f63f9d" / "videos").rglob(f"*.{suffix}")), folder / f"<key>.{suffix}")
     (folder / "tests").symlink_to(project / "tests")
+    write_video(folder / "ucf" / "test" / "Arrest001_x264.mp4", seed=3)
+    for small, name in zip(("yolos", "siglip"), SEARCHING, strict=True):
+        (folder / "weights" / name).parent.mkdir(parents=True)
+        saved(folder, small).rename(folder / "weights" / name)
     with chdir(folder):
-        for named, asked in {"plaza.yaml": PLAZA, "ped2.yaml": PED2}.items():
+        for named, asked in {"plaza.yaml": PLAZA, "ped2.yaml": PED2, "ucf.yaml": UCF}.items():
             plan = lab.plan(named, **asked)
             for rule in order(plan)[:-1]:  # no program reads an evaluation
                 for batch in plan.batches.get(rule, ()):
                     write_receipt(plan, do(plan, rule, batch.id))
-        for kind in ("scores", "boxes"):
+        for kind in ("scores", "boxes", "tracks"):
             assert main(["export", kind, "plaza/test", "--out", kind]) == 0
         yield folder
 

@@ -10,6 +10,7 @@ import pytest
 
 from tests.releases.conftest import kept
 from tests.releases.keep import answers, surface
+from tests.releases.signatures import accepts_same_calls, broken_names
 
 NOW = surface()
 
@@ -77,4 +78,36 @@ def test_a_superset_passes_and_a_loss_fails() -> None:
         "import features.shop:Shop",
         "keys: branch",
         "names of smell: nose",
+    ]
+
+
+@pytest.mark.parametrize("file", kept("names.json"))
+def test_every_public_name_imports_and_accepts_the_same_calls(file: Path) -> None:
+    assert list(broken_names(json.loads(file.read_text(encoding="utf-8")))) == []
+
+
+@pytest.mark.parametrize(
+    ("new", "compatible"),
+    [
+        ("a b= * c=", True),
+        ("a= b= d= * c= e=", True),
+        ("a b= c=", True),
+        ("a d= b= * c=", False),
+        ("a b * c=", False),
+        ("a b= * c= d", False),
+        ("a * b= c=", False),
+        ("x b= * c=", False),
+        ("a b=", False),
+    ],
+)
+def test_a_signature_may_only_grow(new: str, compatible: bool) -> None:
+    assert accepts_same_calls(["a", "b=", "*", "c="], new.split()) is compatible
+
+
+def test_a_lost_name_is_found() -> None:
+    recorded = {"features.text": {"count": ["renamed"], "gone": None}, "features.gone": {}}
+    assert [line.split()[0] for line in broken_names(recorded)] == [
+        "features.text:count",
+        "features.text:gone",
+        "features.gone:",
     ]

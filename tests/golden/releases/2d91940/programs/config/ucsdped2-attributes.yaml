@@ -1,0 +1,18 @@
+# yaml-language-server: $schema=schema.json
+# A memory of normal objects on UCSD Ped2, with the boxes that VEC published (docs/attributes.md), each attribute and the sum.
+#   snakemake --cores 2 --configfile config/ucsdped2-attributes.yaml --config root=/data/ucsdped2 weights=[/data/ucsdped2,/data/weights]
+dataset: {name: ucsd, part: ped2}
+store: store
+work: work/ucsdped2-attributes
+
+features:
+  flow: {backend: dis, size: 480}
+  boxes: {backend: import, files: [vec_boxes_train.npz, vec_boxes_test.npz]}
+  objects: corrected
+
+models:
+  - attributes
+  - {name: attributes, label: velocity, use: [velocity]}
+  - {name: attributes, label: look, use: [look]}
+
+protocols: [raw, gaussian-per-video]

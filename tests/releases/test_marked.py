@@ -1,0 +1,35 @@
+"""A project with `motion`, an `unusual` model and a `features normal` mark keeps working."""
+
+from pathlib import Path
+
+import pytest
+
+import features as package
+from features.pipeline import running
+from features.store.store import Store
+from features.store.verify import check
+from tests.cli.test_run import in_this_process
+from tests.commands import Run
+from tests.releases.conftest import kept, put
+from tests.releases.test_own_videos import computed
+
+
+@pytest.fixture(params=kept("marked"), autouse=True)
+def _project(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(put(request.param, tmp_path))
+    monkeypatch.setattr(running, "run_workflow", in_this_process)
+
+
+def test_the_store_opens() -> None:
+    assert [problem for artifact in Store("store").artifacts() for problem in check(artifact.path)] == []
+    library = package.open("store")
+    with library.read("yard", "run", "motion") as motion, library.read_named("yard/unusual", "scores") as scores:
+        assert motion.names and len(scores["scores"][:]) == 30
+
+
+def test_a_second_run_keeps_the_mark_and_computes_nothing(features: Run) -> None:
+    status, _, errors = features("run", "yard", "--normal", "normal", "--cores", 1)
+    assert status == 0, errors
+    assert computed("yard") <= {"index", "survey", "report"}
+    status, said, _ = features("normal")
+    assert status == 0 and "run" in said.splitlines()[1]
