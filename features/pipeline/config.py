@@ -61,6 +61,9 @@ class Config(BaseModel):
     )
     format: Literal["zarr", "hdf5"] = Field("zarr", description="file format of new artifacts; the store reads both")
     device: str = Field("auto", description="`auto`, `cpu`, `cuda` or `cuda:N`")
+    reader: Literal["pyav", "decord"] = Field(
+        "pyav", description="library that decodes videos: `pyav` or `decord`; pixels and keys are the same with either"
+    )
     batch: int | None = Field(None, ge=1, description="videos in one job; without it a job takes about ten minutes")
     features: dict[str, Choices] = Field(
         default_factory=dict,
@@ -68,6 +71,9 @@ class Config(BaseModel):
     )
     models: tuple[dict[str, Any], ...] = Field(
         (), description="models to train and score: names, or mappings with `name` and parameters"
+    )
+    missing_labels: Literal["error", "skip"] = Field(
+        "error", description="what to do with a model whose training labels are missing: `error` or `skip`"
     )
     learned: str = Field(
         "",

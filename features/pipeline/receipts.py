@@ -22,6 +22,7 @@ class Receipt:
     device      where it was computed
     busy        share of the time (0 to 1) in which its GPU computed; 0 if nobody knows
     threads     of the job, if they fed a GPU or computed side by side
+    errors      model label -> why its training or scoring failed
     """
 
     rule: str
@@ -37,6 +38,7 @@ class Receipt:
     recipe: str = ""
     busy: float = 0.0
     threads: int = 0
+    errors: dict[str, str] = field(default_factory=dict)
 
 
 def write_receipt(plan: Plan, receipt: Receipt) -> None:
@@ -53,6 +55,12 @@ def write_into(folder: Path, receipt: Receipt) -> None:
 def left_out(folder: Path) -> dict[str, str]:
     """Video id -> why it failed, of all videos that the run of a plan's folder did not use."""
     return {video: reason for receipt in receipts(folder) for video, reason in receipt.failed.items()}
+
+
+def failed_models(folder: Path) -> dict[str, str]:
+    """Label -> error, for the models whose training or scoring failed in the run of a plan's folder."""
+    paths = [path for rule in ("train", "score") for path in sorted((folder / "receipts" / rule).glob("[!.]*.json"))]
+    return {label: error for receipt in readable(paths, _read) for label, error in receipt.errors.items()}
 
 
 def receipt_files(folder: Path) -> list[Path]:

@@ -71,11 +71,15 @@ class Stages:
 
     recipes   name -> recipe of every feature, in the order of computation; `frames` is always there
     variants  name -> kind -> name of the variant that this feature works with; it takes the first one of all others
+    skipped   label -> reason, for the config's models that cannot be trained on this dataset; they are not in `models`
+    failed    label -> error, for models whose training or scoring failed in this run; they are not in `models` either
     """
 
     recipes: Mapping[str, FeatureRecipe]
     models: tuple[ModelStage, ...]
     variants: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
+    skipped: Mapping[str, str] = field(default_factory=dict)
+    failed: Mapping[str, str] = field(default_factory=dict)
 
     @cached_property
     def features(self) -> dict[str, FeatureRecipe]:
@@ -180,6 +184,7 @@ class Stages:
             "learned": {stage.label: stage.learned for stage in self.models if stage.learned},
             # Stores of earlier versions have roots without variants.
             **({} if plain else variants),
+            **({"skipped": dict(self.skipped)} if self.skipped else {}),
         }
 
     @classmethod
@@ -192,7 +197,8 @@ class Stages:
             ModelStage(label, unfrozen(recipe), learned.get(label, ""), variants.get(label, {}))
             for label, recipe in frozen["models"].items()
         ]
-        return cls(dict(zip(names, recipes, strict=True)), tuple(models), frozen.get("variants", {}))
+        named = dict(zip(names, recipes, strict=True))
+        return cls(named, tuple(models), frozen.get("variants", {}), frozen.get("skipped", {}))
 
 
 def unfrozen(value: Any) -> Any:
@@ -242,7 +248,7 @@ def learned_stages(library: Library, learned: str, weights: Sequence[Path] = (Pa
     models = [replace(model, learned=by_label[model.label]) for model in stages.models]
     # Whoever scores a new video did not ask to search it, too. That takes far longer.
     recipes = {name: recipe for name, recipe in stages.recipes.items() if recipe.kind != SEARCHED}
-    return replace(stages, recipes=recipes, models=tuple(models))
+    return replace(stages, recipes=recipes, models=tuple(models), skipped={})
 
 
 def learned_root(library: Library, learned: str) -> Root:

@@ -25,8 +25,9 @@ from features.pipeline.evaluation import (
     judged_features,
     judged_videos,
 )
+from features.pipeline.failed_models import run_without_failed_models
 from features.pipeline.job import LOGGER, Job
-from features.pipeline.opening import open_dataset, run_of
+from features.pipeline.opening import open_dataset
 from features.pipeline.receipts import Receipt
 from features.pipeline.run import Run, Selection
 from features.pipeline.steps.extraction import repairing
@@ -42,7 +43,7 @@ Reader = Callable[[str, str], Artifact]
 @repairing
 def evaluate_scores(job: Job) -> Receipt:
     """Evaluate all models and baselines of the config, unless the store has the evaluation."""
-    run = run_of(job)
+    run = run_without_failed_models(job)
     recipe = evaluation_recipe(run.config, run.stages, run.videos.listed)
     inputs = evaluation_inputs(recipe, run)
     key = artifact_key(recipe.digest, [entry for listed in inputs.values() for entry in listed])

@@ -16,8 +16,8 @@ from features.evaluate.evaluation import Evaluation
 from features.evaluate.metrics import Figure
 from features.files import write_text
 from features.pipeline.evaluation import evaluation_key, evaluation_recipe, judged_videos, report_digest
+from features.pipeline.failed_models import run_without_failed_models
 from features.pipeline.job import LOGGER, Job
-from features.pipeline.opening import run_of
 from features.pipeline.receipts import Receipt, receipts
 from features.pipeline.roots import write_root
 from features.pipeline.run import Run, Selection
@@ -46,7 +46,7 @@ def write_report(job: Job) -> Receipt:
     """
     if job.progress:  # films and names take a while
         job.progress.write_text("0 1", encoding="ascii")
-    run = run_of(job)
+    run = run_without_failed_models(job)
     key = evaluation_key(run)
     write_root(run, key)
     if not run.store.has("evaluation", key):

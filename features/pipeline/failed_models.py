@@ -1,0 +1,17 @@
+"""Lets evaluation and the report continue without the models whose training or scoring failed."""
+
+from dataclasses import replace
+
+from features.pipeline.job import Job
+from features.pipeline.opening import run_of
+from features.pipeline.receipts import failed_models
+from features.pipeline.run import Run
+
+
+def run_without_failed_models(job: Job) -> Run:
+    """The job's run, with the models that failed moved from `stages.models` to `stages.failed`."""
+    run, failed = run_of(job), failed_models(job.plan.folder)
+    if not failed:
+        return run
+    models = tuple(stage for stage in run.stages.models if stage.label not in failed)
+    return replace(run, stages=replace(run.stages, models=models, failed=failed))
