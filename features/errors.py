@@ -19,6 +19,8 @@ FeaturesError
 Each message is one line: what is wrong, where, and what to do next.
 """
 
+from features.urls import redact
+
 # The longest message, in characters. Messages can quote files, which may hold texts of any length.
 LONGEST = 480
 
@@ -30,7 +32,7 @@ class FeaturesError(Exception):
     """
 
     def __str__(self) -> str:
-        text = " ".join(super().__str__().split())
+        text = " ".join(redact(super().__str__()).split())
         half = LONGEST // 2 - 3
         return text if len(text) <= LONGEST else f"{text[:half]} ... {text[-half:]}"
 

@@ -22,6 +22,7 @@ from typing import NoReturn
 from features.errors import FeaturesError, PackageMissing
 from features.installation import install_pipeline
 from features.paths import typed_option
+from features.urls import redact
 
 # Command -> what it does. If the name is a keyword of Python, its file ends with `_`: `import_.py`.
 COMMANDS = {
@@ -84,7 +85,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     if name not in COMMANDS:
         alike = difflib.get_close_matches(name, COMMANDS, n=1)
         meant = f"; did you mean {alike[0]!r}?" if alike else ""
-        print(f"features: no command {name!r}{meant} (features --help lists them)", file=sys.stderr)
+        print(f"features: no command {redact(name)!r}{meant} (features --help lists them)", file=sys.stderr)
         return MISTAKE
     return _run(name, words[1:])
 
@@ -136,7 +137,7 @@ class Parser(argparse.ArgumentParser):
             point = re.fullmatch(r"'([+-]?\d*),(\d+)'", value) if kind in ("float", "above_zero") else None
             advice = f"; write {point[1]}.{point[2]}" if point else ""
             message = f"{option}expected {EXPECTED.get(kind, kind)}; found {value}{advice}"
-        self.exit(MISTAKE, f"{self.prog}: {message} (--help shows how it is used)\n")
+        self.exit(MISTAKE, f"{self.prog}: {redact(message)} (--help shows how it is used)\n")
 
 
 def _fail(name: str, error: Exception) -> int:
@@ -145,7 +146,7 @@ def _fail(name: str, error: Exception) -> int:
     message = str(error)
     if isinstance(error, OSError) and error.filename:
         message = f"{error.filename}: {error.strerror}; check the path and its rights"
-    print(f"features {name}: {printable(' '.join(message.split()))}", file=sys.stderr)
+    print(f"features {name}: {printable(' '.join(redact(message).split()))}", file=sys.stderr)
     return MISTAKE
 
 
