@@ -72,6 +72,7 @@ class Plaza(Dataset):
     name = "plaza"
     offers = PlazaOptions
     options: PlazaOptions
+    ground_truth_roles = ("poses",)  # files that hold the renderer's exact values; the report points this out
 
     def __init__(self, root: Path | None, work: Path, **options: Any) -> None:
         super().__init__(root, work, **options)
@@ -108,6 +109,11 @@ class Plaza(Dataset):
             path = place / "videos" / f"{number}.mp4"
             listed.append(Video(name, path, truth.clip.split, files, annotation=annotation))
         return listed
+
+    def expected_shape(self, video: Video) -> tuple[int, int, int, float]:
+        """Frames, height, width and frame rate of a video, known before it is rendered."""
+        width, height = self.options.size
+        return self.options.frames, height, width, float(FPS)
 
     def ready(self) -> bool:
         """Whether the videos have been rendered; a folder appears under its name only when it is whole."""

@@ -59,6 +59,7 @@ class ModelInfo:
     untrained    the kinds of features that it reads and that a network with random weights made
     rule         the rule by which it cuts tracks into windows; "" if it notes none
     differences  in what that rule differs from others
+    ground_truth  the features it depends on that are a synthetic dataset's ground truth
     """
 
     name: str
@@ -66,6 +67,7 @@ class ModelInfo:
     untrained: tuple[str, ...] = ()
     rule: str = ""
     differences: tuple[str, ...] = ()
+    ground_truth: tuple[str, ...] = ()
 
 
 def family_of(unseeded: str, variants: Mapping[str, str]) -> str:
@@ -250,6 +252,10 @@ class ReportData:
     days        of cameras whose usual day the first scorer knows
     software    package -> version
     machine     fact -> text
+    baselines   the untrained and ground-truth inputs of each baseline
+    skipped_models  label -> why a model of the config was not trained
+    failed_models   label -> the error of a model whose training or scoring failed
+    caveats     what a reader must know before trusting a result, as "Topic: sentence"
 
     In place of the evaluation, it takes `protocols` and `results`, as earlier versions did.
     """
@@ -279,6 +285,10 @@ class ReportData:
     machine: Mapping[str, str] = field(default_factory=dict)
     protocols: InitVar[Sequence[Protocol]] = ()
     results: InitVar[Sequence[Result]] = ()
+    baselines: Sequence[ModelInfo] = ()
+    skipped_models: Mapping[str, str] = field(default_factory=dict)
+    failed_models: Mapping[str, str] = field(default_factory=dict)
+    caveats: Sequence[str] = ()
 
     def __post_init__(self, protocols: Sequence[Protocol], results: Sequence[Result]) -> None:
         if results:

@@ -238,20 +238,22 @@ def headline(data: ReportData) -> str:
     baseline = best_baseline(rows, HEADLINE)
     ranked = ranked_families(data.evaluation, data.models)
     if ranked and value_of(ranked[0].mean, HEADLINE) is not None:
-        return _of_model(ranked, baseline, data.models, protocol.name)
+        return _of_model(ranked, baseline, [*data.models, *data.baselines], protocol.name)
     if baseline is not None:
         value = percent(value_of(baseline, HEADLINE) or 0.0)
+        name = _with_untrained(baseline.system, data.baselines)
         return (
-            f"No model was scored; {baseline.system}, which needs no training, has a micro AUC of {value} % under the "
+            f"No model was scored; {name}, which needs no training, has a micro AUC of {value} % under the "
             f"protocol “{protocol.name}”."
         )
     return f"The micro AUC under the protocol “{protocol.name}” is undefined for every scorer{_why(rows[0])}."
 
 
-def figure_in_words(data: ReportData) -> str:
-    """The AUC of the first model and of the best baseline in one line; "" if the model has none."""
+def figure_in_words(data: ReportData, label: str = "") -> str:
+    """The AUC of a model (by default the first) and of the best baseline in one line; "" if the model has none."""
+    wanted = [label] if label else data.scorers[:1]
     rows = headline_rows(data.evaluation)
-    model = next((row for row in rows if row.role == "model" and row.system in data.scorers[:1]), None)
+    model = next((row for row in rows if row.role == "model" and row.system in wanted), None)
     value = value_of(model, HEADLINE) if model else None
     if model is None or value is None:
         return ""
@@ -261,7 +263,7 @@ def figure_in_words(data: ReportData) -> str:
     said = f"{_with_untrained(model.system, data.models)} has an AUC of {100 * value:.{digits}f} %"
     if baseline is None:
         return said
-    rival = f"{baseline.system}, {100 * bar:.{digits}f} %"
+    rival = f"{_with_untrained(baseline.system, data.baselines)}, {100 * bar:.{digits}f} %"
     if value > bar:
         return f"{said} (best baseline: {rival})"
     return f"{said}; a baseline is {'better' if bar > value else 'as good'}: {rival}"
@@ -282,7 +284,7 @@ def _of_model(ranked: Sequence[Family], baseline: Row | None, models: Sequence[M
     if baseline is None:
         return f"{result}; there is no baseline to judge it by."
     bar = value_of(baseline, HEADLINE) or 0.0
-    rival = f"{baseline.system}, the best baseline that needs no training ({percent(bar)} %)"
+    rival = f"{_with_untrained(baseline.system, models)}, the best baseline that needs no training ({percent(bar)} %)"
     if value > bar:
         return f"{result}, {percent(value - bar)} points above {rival}."
     return f"{result} and has shown nothing beyond {rival}."

@@ -1,6 +1,6 @@
 """The summary of a run as plain text, for the terminal and for a file beside the report."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from features.evaluate.moments import Unusual
 from features.evaluate.scores import Threshold
@@ -19,18 +19,30 @@ def summary(
     notes: Sequence[str] = (),
     moments: Sequence[str] = (),
     figure: str = "",
+    skipped_models: Mapping[str, str] | None = None,
+    failed_models: Mapping[str, str] | None = None,
+    closing: Sequence[str] = (),
 ) -> str:
     """A table of what each feature and step did; then `notes`, every failure with its reason, and where to look.
 
-    The last line is the `figure` of the model, if it has one.
+    It ends with the `figure` of the first model, if it has one, and the `closing` lines.
     """
     rows = [COLUMNS, *(_cells(row) for row in work)]
     if len(work) > 1:
         rows.append(_cells(total(work)))
     noted = [*map(printable, notes), ""] if notes else []
     look = ["", "Look here:", *(f"  {printable(moment)}" for moment in moments)] if moments else []
-    judged = ["", printable(figure)] if figure else []
-    return "\n".join([printable(title), "", *_aligned(rows), "", *noted, *_failed(failures), *look, *judged]) + "\n"
+    last = [*filter(None, [figure]), *closing]
+    end = ["", *map(printable, last)] if last else []
+    failed = [*_failed(failures), *_model_lines("failed", failed_models or {})] or ["Nothing failed."]
+    outcome = [*_model_lines("skipped", skipped_models or {}), *failed]
+    return "\n".join([printable(title), "", *_aligned(rows), "", *noted, *outcome, *look, *end]) + "\n"
+
+
+def _model_lines(outcome: str, reasons: Mapping[str, str]) -> list[str]:
+    """A heading such as "2 models skipped:" and each model's reason; nothing without models."""
+    lines = [f"  {printable(label)}: {printable(reason)}" for label, reason in reasons.items()]
+    return [f"{count(len(lines), 'model')} {outcome}:", *lines] if lines else []
 
 
 def moments_in_words(data: ReportData, most: int = 3) -> list[str]:
@@ -45,7 +57,8 @@ def moments_in_words(data: ReportData, most: int = 3) -> list[str]:
         ends = (found.moment.first, found.moment.last)
         when = [clock(float(video.times[end])) if video.times is not None else f"frame {end:,}" for end in ends]
         lines.append("  ".join(filter(None, [video.id, f"{when[0]} to {when[1]}", *_told(found, model, threshold)])))
-    return lines or (["nothing stands out"] if model else [])
+    searched = any(model in video.moments for video in data.videos)  # a baseline has curves, but no events
+    return lines or (["nothing stands out"] if searched else [])
 
 
 def _told(found: Unusual, model: str, threshold: Threshold | None) -> tuple[str, str]:
@@ -103,6 +116,6 @@ def _aligned(rows: Sequence[Sequence[str]]) -> list[str]:
 
 def _failed(failures: Sequence[Failure]) -> list[str]:
     if not failures:
-        return ["Nothing failed."]
+        return []
     head = f"{count(len(failures), 'failure')} (what a video itself is to blame for is tried again with retry=failed):"
     return [head, *(f"  {printable(f.feature)}  {printable(f.video)}: {printable(f.reason)}" for f in failures)]

@@ -22,6 +22,7 @@ from features.pipeline.receipts import Receipt, receipts
 from features.pipeline.roots import write_root
 from features.pipeline.run import Run, Selection
 from features.pipeline.stages import ModelStage
+from features.pipeline.steps.caveats import baseline_infos, caveats, ground_truth_inputs, untrained_features
 from features.pipeline.steps.extraction import repairing
 from features.pipeline.steps.films import filmed, open_scorers, with_moments
 from features.pipeline.steps.names import named
@@ -63,12 +64,28 @@ def write_report(job: Job) -> Receipt:
     repairs = [f"{name} was damaged in the store, and computed again" for name in repaired]
     notes = [*run.dataset.notes(), *images_left_out(video.path for video in run.videos), *gaps, *repairs]
     notes += remarks_in_words(data)
-    said = summary(f"data set {job.plan.called}", work, failures, notes, moments_in_words(data), figure_in_words(data))
+    said = summary(
+        f"data set {job.plan.called}",
+        work,
+        failures,
+        notes,
+        moments_in_words(data),
+        figure_in_words(data),
+        data.skipped_models,
+        data.failed_models,
+        closing_lines(data),
+    )
     write_text(folder / "summary.txt", said)
     LOGGER.info("\n%s", said)
     LOGGER.info("open %s", folder / "report.html")
     failed = [pair for failures in run.failed.values() for pair in failures.items()]
     return job.receipt(failed={run.videos[row].id: failure.reason for row, failure in failed})
+
+
+def closing_lines(data: ReportData) -> list[str]:
+    """The end of the summary: the AUC of each model after the first, then the caveats."""
+    others = (figure_in_words(data, model.name) for model in data.models[1:])
+    return [*filter(None, others), *data.caveats]
 
 
 def report_data(run: Run, artifact: Artifact, films: Path, threads: int = 1) -> ReportData:
@@ -87,8 +104,8 @@ def report_data(run: Run, artifact: Artifact, films: Path, threads: int = 1) -> 
             dataset=run.called,
             config=run.named or run.config.dataset_name,
             when=f"{datetime.now(UTC):%Y-%m-%d %H:%M} UTC",
-            # A page that lacks names is made again by the next run.
-            shows=report_digest(run) if names.whole else "",
+            # A page that lacks names or a model is written again by the next run.
+            shows=report_digest(run) if names.whole and not run.stages.failed else "",
             videos=videos,
             evaluation=evaluation,
             models=infos,
@@ -106,6 +123,10 @@ def report_data(run: Run, artifact: Artifact, films: Path, threads: int = 1) -> 
             provenance=provenance(run, artifact),
             software=software(),
             machine={"system": platform.platform(), "processors": str(os.cpu_count())},
+            baselines=baseline_infos(run, evaluation),
+            skipped_models=run.stages.skipped,
+            failed_models=run.stages.failed,
+            caveats=caveats(run),
         )
 
 
@@ -115,7 +136,10 @@ def model_info(run: Run, stage: ModelStage) -> ModelInfo:
         noted = model.meta["statistics"]
     rule, differences = str(noted.get("rule", "")), tuple(map(str, noted.get("differences", ())))
     family = family_of(stage.recipe.unseeded, stage.variants)
-    return ModelInfo(stage.label, family, run.stages.untrained(stage), rule, differences)
+    reads = stage.reads.values()
+    return ModelInfo(
+        stage.label, family, untrained_features(run, reads), rule, differences, ground_truth_inputs(run, reads)
+    )
 
 
 def evaluated_videos(run: Run, artifact: Artifact, evaluation: Evaluation, shown: Sequence[str]) -> Iterator[Video]:
@@ -154,7 +178,7 @@ def work_rows(run: Run, done: Sequence[Receipt], evaluation: str) -> list[Work]:
         keys = [run.keys[name][row] for row in there]
         selection = Selection(there, {row: failure.reason for row, failure in run.failed[name].items()})
         work = _work(run, done, name, recipe.kind, keys, [selection])
-        rows.append(replace(work, feature=f"{name}, untrained") if recipe.untrained else work)
+        rows.append(replace(work, feature=f"{name}, untrained") if untrained_features(run, [name]) else work)
     if models := run.stages.models:
         trained, scored = map(run.trained_on, models), map(run.scored, models)
         rows.append(_work(run, done, "train", "model", {run.model_key(stage) for stage in models}, trained))

@@ -1,0 +1,93 @@
+"""What limits the meaning of a run's results: random weights, ground-truth inputs and poses without a track."""
+
+from collections.abc import Iterable
+
+import numpy as np
+
+from features.evaluate.baselines import BASELINES
+from features.evaluate.evaluation import Evaluation
+from features.extract.poses.table import IDS, POSES
+from features.extract.tracks.recipe import TracksRecipe
+from features.pipeline.run import Run
+from features.report.data import ModelInfo
+
+MANY_UNTRACKED = 0.2  # fraction of poses
+SAMPLED_VIDEOS = 100  # whose tracks are counted
+BYTETRACK_ADVICE = "; to track less confident poses, lower track_activation_threshold and high_conf_det_threshold"
+
+
+def untrained_features(run: Run, names: Iterable[str]) -> tuple[str, ...]:
+    """Those of the features that come from a randomly initialised network, directly or through their inputs."""
+    return tuple(name for name in names if any(recipe.untrained for recipe in run.stages.needed([name]).values()))
+
+
+def is_ground_truth(run: Run, name: str) -> bool:
+    """Whether a feature is imported from files that a synthetic dataset lists in `ground_truth_roles`."""
+    return any(role in getattr(run.dataset, "ground_truth_roles", ()) for role in run.stages.recipes[name].roles)
+
+
+def ground_truth_inputs(run: Run, names: Iterable[str]) -> tuple[str, ...]:
+    """The ground-truth features among these features and their inputs."""
+    return tuple(name for name in run.stages.needed(names) if is_ground_truth(run, name))
+
+
+def baseline_infos(run: Run, evaluation: Evaluation) -> list[ModelInfo]:
+    """The untrained and ground-truth inputs of each evaluated baseline."""
+    evaluated = {row.system for row in evaluation.rows if row.role == "baseline"}
+    return [
+        ModelInfo(
+            name, untrained=untrained_features(run, found.reads), ground_truth=ground_truth_inputs(run, found.reads)
+        )
+        for name, found in BASELINES.items()
+        if name in evaluated
+    ]
+
+
+def caveats(run: Run) -> list[str]:
+    """One sentence for each thing that a reader must know before trusting a result."""
+    return [*_untrained_caveats(run), *_ground_truth_caveats(run), *_untracked_caveats(run)]
+
+
+def _untrained_caveats(run: Run) -> list[str]:
+    names = untrained_features(run, run.stages.features)
+    if not names:
+        return []
+    models = [stage.label for stage in run.stages.models if untrained_features(run, stage.reads.values())]
+    effect = f"So are the results of {', '.join(models)}." if models else "No model reads them."
+    return [f"Untrained: {', '.join(names)} come from random weights, so their values are meaningless. {effect}"]
+
+
+def _ground_truth_caveats(run: Run) -> list[str]:
+    names = ground_truth_inputs(run, run.stages.features)
+    if not names:
+        return []
+    models = [stage.label for stage in run.stages.models if ground_truth_inputs(run, stage.reads.values())]
+    effect = f" The AUC of {' and '.join(models)} rests on them; expect less on real videos." if models else ""
+    return [f"Ground truth: the {' and '.join(names)} are the renderer's own, not estimated from the frames.{effect}"]
+
+
+def _untracked_caveats(run: Run) -> list[str]:
+    found = []
+    for name, recipe in run.stages.features.items():
+        if not isinstance(recipe, TracksRecipe) or recipe.rows.kind != POSES:
+            continue
+        stored = np.flatnonzero(run.present[name])
+        untracked, total = _count_untracked(run, name, stored[:SAMPLED_VIDEOS].tolist())
+        if total and untracked >= MANY_UNTRACKED * total:
+            where = f" in the first {SAMPLED_VIDEOS} videos" if len(stored) > SAMPLED_VIDEOS else ""
+            advice = BYTETRACK_ADVICE if recipe.tracker.backend == "bytetrack" else ""
+            found.append(
+                f"Poses without a track: {untracked:,} of {total:,}{where} ({untracked / total:.0%}) have no ID in "
+                f"{name}, so models that follow people ignore them{advice}."
+            )
+    return found
+
+
+def _count_untracked(run: Run, name: str, rows: Iterable[int]) -> tuple[int, int]:
+    """The number of poses without a track, and of all poses. Reads metadata only."""
+    untracked = total = 0
+    for row in rows:
+        with run.store.open("tracks", run.keys[name][row]) as tracks:
+            untracked += int(tracks.meta["statistics"].get("rows_without_track", 0))
+            total += len(tracks[IDS])
+    return untracked, total

@@ -1,0 +1,67 @@
+"""The report and the summary name skipped and failed models, untrained features and poses without a track."""
+
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from features.pipeline.config import read_config
+from features.pipeline.job import Job
+from features.pipeline.receipts import Receipt, write_receipt
+from features.pipeline.resolving import resolve
+from features.pipeline.steps import caveats
+from features.pipeline.steps.report import write_report
+from features.pipeline.workflow import page_digest
+from features.report.data import ModelInfo
+from features.report.page import render
+from features.report.results import figure_in_words
+from features.report.summary import summary
+from tests.pipeline.conftest import Lab, do
+from tests.report.sample import WORK, sample
+
+
+def test_a_failed_model_is_named_and_its_page_is_written_again(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    plan = Lab(tmp_path).film().plan(features={"motion": "dis"}, models=["unusual"])
+    write_receipt(plan, Receipt("train", "one", errors={"unusual": "out of <memory>"}))
+    for rule in ("index", "survey", "motion", "evaluate"):
+        for batch in plan.batches[rule]:
+            write_receipt(plan, do(plan, rule, batch.id))
+    write_report(Job(plan, "report", "report", 1))
+    text = (tmp_path / "work/summary.txt").read_text(encoding="utf-8")
+    assert "1 model failed:\n  unusual: out of <memory>\n" in text
+    assert "Nothing failed" not in text and "Look here" not in text
+    assert "failed:</strong> out of &lt;memory&gt;" in (tmp_path / "work/report.html").read_text(encoding="utf-8")
+    assert not page_digest(tmp_path / "work/report.html")
+
+
+def test_a_skipped_model_is_not_a_failure():
+    skipped = {"arnet": "no training video is labelled abnormal"}
+    text = summary("t", WORK, [], skipped_models=skipped)
+    assert text.endswith("1 model skipped:\n  arnet: no training video is labelled abnormal\nNothing failed.\n")
+    assert "was skipped:</strong> no training video" in render(replace(sample(), skipped_models=skipped))
+
+
+def test_a_baseline_on_untrained_features_is_marked():
+    data = sample()
+    names = {row.system for row in data.evaluation.rows if row.role == "baseline"}
+    data = replace(data, baselines=[ModelInfo(name, untrained=("flow",)) for name in names])
+    assert " on untrained flow, " in figure_in_words(data)
+    assert '<span class="tag warn">untrained flow</span>' in render(data)
+
+
+def test_what_is_computed_from_untrained_features_is_untrained():
+    features = {"flow": {"backend": "flownet2", "weights": "random"}, "boxes": "motion", "cubes": "lbrspr"}
+    stages = resolve(read_config({"features": features, "models": ["lbrspr"]}), "plaza")
+    assert caveats.caveats(SimpleNamespace(stages=stages, dataset=None)) == [
+        "Untrained: flow, cubes come from random weights, so their values are meaningless. "
+        "So are the results of lbrspr."
+    ]
+
+
+@pytest.mark.parametrize(("untracked", "mentioned"), [(53, True), (5, False)])
+def test_many_poses_without_a_track_are_mentioned(monkeypatch, untracked, mentioned):
+    stages = resolve(read_config({"features": {"poses": "import", "tracks": "bytetrack"}}), "plaza")
+    monkeypatch.setattr(caveats, "_count_untracked", lambda *_: (untracked, 151))
+    found = caveats.caveats(SimpleNamespace(stages=stages, dataset=None, present={"tracks": [True]}))
+    assert [line.partition(" have ")[0] for line in found] == ["Poses without a track: 53 of 151 (35%)"] * mentioned
