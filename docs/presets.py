@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from features.extract.clips.network import NetworkRecipe
-from features.extract.clips.presets import PRESETS, Preset
+from features.extract.clips.presets import ALL_PRESETS, Preset
 from features.extract.clips.view import CROPS, FlowView, View
 
 CLIPS = {
@@ -54,7 +54,7 @@ def rows() -> Iterator[str]:
     """What each preset is."""
     yield "| preset | network | fps | picture | crops | values | flow | clips of n frames | labels each |"
     yield "|---|---|---|---|---|---|---|---|---|"
-    for name, preset in PRESETS.items():
+    for name, preset in ALL_PRESETS.items():
         if preset.missing:
             yield f"| `{name}` | {preset.missing} | | | | | | | |"
             continue
@@ -74,5 +74,5 @@ def remarks() -> Iterator[str]:
     """Where each comes from, and what one must know of it."""
     yield "| preset | from | know this |"
     yield "|---|---|---|"
-    for name, preset in PRESETS.items():
+    for name, preset in ALL_PRESETS.items():
         yield f"| `{name}` | {preset.source} | {preset.remark} |"

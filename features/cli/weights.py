@@ -6,15 +6,13 @@ features of a sample video, and compares them with the published ones.
 
 import argparse
 import sys
-import time
 from dataclasses import asdict
-from pathlib import Path, PurePath
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from features.cli import common
-from features.errors import ConfigError, MissingWeights
+from features.errors import ConfigError, WeightsUnavailable
 from features.installation import WEIGHTS, config_file
-from features.text import size
 
 if TYPE_CHECKING:
     from features.extract.clips.references import Verdict
@@ -61,7 +59,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Do the action; 1 if a file or its features are wrong."""
-    return {"ls": _list, "get": _get, "check": _check, "verify": _verify}[args.action](args)
+    try:
+        return {"ls": _list, "get": _get, "check": _check, "verify": _verify}[args.action](args)
+    except WeightsUnavailable as error:  # a list, which the common handler would join into one line
+        print(f"features weights: {error}", file=sys.stderr)
+        return 2
 
 
 def _list(args: argparse.Namespace) -> int:
@@ -94,46 +96,27 @@ def _get(args: argparse.Namespace) -> int:
 def get_for(config: "Config", folder: Path | None = None) -> list[Path]:
     """Download every weights file that a config needs and none of its folders has, into the first of these.
 
-    Raises WeightsError where a file is not known, or cannot be had.
+    Raises WeightsError, after trying all files, if one is unknown or could not be downloaded.
     """
+    from features.extract.missing_weights import download_all, missing_weights, weights_table
+    from features.extract.weights import allow_missing_weights
     from features.pipeline.names import namer
     from features.pipeline.opening import open_dataset
     from features.pipeline.resolving import resolve
 
-    dataset, got = open_dataset(config).name, list[Path]()
-    while True:
-        try:
-            resolve(config, dataset)
-            namer(config)
-            return got
-        except MissingWeights as missing:
-            got.append(get_shown(missing.name, folder or config.weights[0]))
+    with allow_missing_weights():
+        stages = resolve(config, open_dataset(config).name)
+        missing = missing_weights([stages.recipes, [model.recipe for model in stages.models], namer(config)])
+    if missing:
+        print(weights_table(missing), file=sys.stderr)
+    return download_all(missing, [folder] if folder else config.weights)
 
 
 def get_shown(name: str, folder: Path) -> Path:
-    """Download a file, with a line of progress on a terminal. `name` may have folders before it.
+    """Download one file or hub model, see `features.extract.downloads.download`."""
+    from features.extract.downloads import download
 
-    `hf-hub:owner/model` is the folder of a model of Hugging Face's hub.
-    """
-    from features.extract.downloads import get, get_from_hub
-    from features.extract.known_weights import HUB
-
-    if name.startswith(HUB):
-        return get_from_hub(name.removeprefix(HUB), folder)
-    said, start = 0.0, time.monotonic()
-
-    def progress(done: int, whole: int) -> None:
-        nonlocal said
-        now = time.monotonic()
-        if sys.stderr.isatty() and (now - said > 1 or done == whole):
-            said = now
-            rate = done / max(now - start, 0.1)
-            print(f"\r\x1b[K{name}: {size(done)} of {size(whole)}, {size(int(rate))}/s", end="", file=sys.stderr)
-
-    path = get(PurePath(name).name, folder / PurePath(name).parent, progress)
-    if said:
-        print(file=sys.stderr)
-    return path
+    return download(name, folder)
 
 
 def _check(args: argparse.Namespace) -> int:

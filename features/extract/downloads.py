@@ -7,28 +7,52 @@ import subprocess
 import sys
 import tarfile
 import tempfile
+import time
 import zipfile
 from collections.abc import Callable
 from http import HTTPStatus
-from pathlib import Path
+from pathlib import Path, PurePath
 
 import requests
 
 from features.errors import WeightsError
 from features.extract.hub_models import revision as revision_of
-from features.extract.known_weights import HUB_FILES, HUB_WEIGHTS, KnownWeights, hub_page, known_weights
+from features.extract.known_weights import HUB, HUB_FILES, HUB_WEIGHTS, KnownWeights, hub_page, known_weights, suggest
 from features.files import locked, make_folder, share, write_text, written
-from features.registry import nearest
 from features.store.digest import file_digest
 from features.store.layout import SUMS
 from features.store.servers import BUSY, LONGEST_PAUSE, TIMEOUT, TRIES, pause, wait
-from features.text import roughly
+from features.text import roughly, size
 
 BLOCK = 1 << 16
 DRIVE = re.compile(r"https://drive\.google\.com/file/d/([\w-]+)")
 
 # Gets the number of bytes that are there, and of the whole file; the latter is 0 if the server does not say it.
 Progress = Callable[[int, int], None]
+
+
+def download(name: str, folder: Path) -> Path:
+    """Download weights by the name that a config uses, with a progress line on a terminal.
+
+    `name` is a file of the catalogue, with optional folders before it, or `hf-hub:OWNER/NAME`.
+    """
+    if name.startswith(HUB):
+        return get_from_hub(name.removeprefix(HUB), folder)
+    shown, start = 0.0, time.monotonic()
+
+    def progress(done: int, whole: int) -> None:
+        nonlocal shown
+        now = time.monotonic()
+        if sys.stderr.isatty() and (now - shown > 1 or done == whole):
+            shown = now
+            rate = done / max(now - start, 0.1)
+            print(f"\r\x1b[K{name}: {size(done)} of {size(whole)}, {size(int(rate))}/s", end="", file=sys.stderr)
+
+    try:
+        return get(PurePath(name).name, folder / PurePath(name).parent, progress)
+    finally:
+        if shown:
+            print(file=sys.stderr)
 
 
 def get(name: str, folder: Path, progress: Progress = lambda done, whole: None) -> Path:
@@ -40,7 +64,7 @@ def get(name: str, folder: Path, progress: Progress = lambda done, whole: None) 
     """
     known = known_weights().get(name)
     if known is None:
-        raise WeightsError(f"no weights {name!r} are known{nearest(name, known_weights())}; see features weights ls")
+        raise WeightsError(f"no weights {name!r} are known{suggest(name)}; see features weights ls")
     return _get(known, folder / name, progress)
 
 

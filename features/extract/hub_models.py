@@ -6,11 +6,12 @@ and no code of a model runs, neither Python nor compiled.
 
 import json
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cache
 from importlib import import_module
 from importlib.util import find_spec
+from itertools import islice
 from pathlib import Path
 from typing import Any, ClassVar, Self, TypedDict
 
@@ -18,12 +19,21 @@ from features import installation
 from features.errors import ConfigError, MissingWeights, PackageMissing, WeightsError
 from features.extract.feature import BackendRecipe
 from features.extract.known_weights import HUB, HUB_CONFIG, HUB_WEIGHTS, hub_page
-from features.extract.weights import RANDOM, command_to_get, find_weights, weights_path
+from features.extract.weights import (
+    RANDOM,
+    command_to_get,
+    find_weights,
+    is_placeholder,
+    missing_allowed,
+    placeholder,
+    weights_path,
+)
 from features.foreign import reading
 from features.recipe import Context, Weights
 from features.store.digest import digest, file_digest
 
 CONFIG, WEIGHTS = HUB_CONFIG, HUB_WEIGHTS
+SHARD_INDEX = f"{WEIGHTS}.index.json"
 # How a model wants its pictures: one of these files says it.
 READERS = ("preprocessor_config.json", "video_preprocessor_config.json", "processor_config.json")
 PLACEHOLDER = "LABEL_"  # how the classes of a network are called that has none, or whose classes have no names
@@ -83,11 +93,26 @@ def described(what: str, parameters: Mapping[str, Any], folders: Sequence[Path])
     if chosen not in (None, RANDOM):
         raise ConfigError(f"{what}: weights is {chosen!r}; leave it out, or set {RANDOM}: the model has its own")
     name = name.removeprefix(HUB)
+    if missing_allowed() and _needs_download(name, folders, with_weights=not chosen):
+        absent = placeholder(name if Path(name).is_absolute() else HUB + name)
+        return {"model": absent, "weights": None if chosen else absent}
     try:
         folder = find_model(name, folders)
     except MissingWeights as error:
         raise MissingWeights(f"{what}: {error}", error.name) from None
     return {"model": _identified(folder, name), "weights": None if chosen else _weights(folder, name, folders)}
+
+
+def _needs_download(name: str, folders: Sequence[Path], with_weights: bool) -> bool:
+    """Whether a model is absent, or its download was interrupted. A sharded model is complete, and rejected later."""
+    for folder in islice(_model_folders(name, folders), 1):
+        return with_weights and not (folder / WEIGHTS).is_file() and not (folder / SHARD_INDEX).is_file()
+    return True
+
+
+def _model_folders(name: str, folders: Sequence[Path]) -> Iterator[Path]:
+    """Every folder that has the config.json of a model, in the order of the search."""
+    return (place / name for place in (*folders, installation.WEIGHTS) if (place / name / CONFIG).is_file())
 
 
 def require_task(what: str, model: Weights, tasks: Sequence[str]) -> None:
@@ -104,12 +129,11 @@ def require_task(what: str, model: Weights, tasks: Sequence[str]) -> None:
 
 def find_model(name: str, folders: Sequence[Path]) -> Path:
     """Where the model OWNER/NAME lies. Raises MissingWeights if it is in none of the folders."""
-    for place in (*folders, installation.WEIGHTS):
-        if (place / name / CONFIG).is_file():
-            return place / name
+    for folder in _model_folders(name, folders):
+        return folder
     searched = ", ".join(map(str, folders)) or "."
     raise MissingWeights(
-        f"{name} (from {hub_page(name)}) is in none of {searched}; say {command_to_get(HUB + name, folders)}",
+        f"{name} (from {hub_page(name)}) is in none of {searched}; run {command_to_get(HUB + name, folders)}",
         HUB + name,
     )
 
@@ -124,9 +148,11 @@ def has_model(name: str, folders: Sequence[Path]) -> bool:
 def find_again(name: str, folders: Sequence[Path]) -> Weights:
     """A model, or a weights file of any kind, by the name that a recipe has of it. Raises MissingWeights."""
     model, at, _ = name.partition("@")
+    if missing_allowed() and at and _needs_download(model, folders, with_weights=False):
+        return placeholder(HUB + name)
     if at or has_model(model, folders):
         return _identified(find_model(model, folders), model)
-    if name.endswith(f"/{WEIGHTS}"):
+    if name.endswith(f"/{WEIGHTS}") and not missing_allowed():
         find_model(name.removesuffix(f"/{WEIGHTS}"), folders)  # its message says how to get the whole model
     return find_weights(name, folders)
 
@@ -161,6 +187,8 @@ def revision(folder: Path) -> str:
 
 def stated(model: Weights) -> dict[str, Any]:
     """What a model's config.json says of its network. `architectures` and `id2label` are there, perhaps empty."""
+    if is_placeholder(model):
+        return {"architectures": [], "id2label": {}}
     path = _folder(model) / CONFIG
     with reading(path, "config.json of a model", WeightsError):
         found = dict(json.loads(path.read_text(encoding="utf-8")))

@@ -3,10 +3,12 @@
 import os
 from collections.abc import Mapping
 from functools import cache
-from pathlib import Path
+from pathlib import Path, PurePath
 
 import yaml
 from pydantic import BaseModel, ConfigDict
+
+from features.registry import nearest
 
 # How a name begins that stands for a model of Hugging Face's hub, as in timm.
 HUB = "hf-hub:"
@@ -29,6 +31,13 @@ class KnownWeights(BaseModel):
     git_blob: str = ""
     source: str = ""
     note: str = ""
+    publisher: str = ""
+    mirrors: tuple[str, ...] = ()
+
+    @property
+    def full_digest(self) -> str:
+        """The sha256 if all of its 64 digits are known, else ""."""
+        return self.sha256 if len(self.sha256) == 64 else ""
 
     @property
     def place(self) -> str:
@@ -47,6 +56,25 @@ def known_weights() -> Mapping[str, KnownWeights]:
     """Name of the file, as configs look for it -> what is known of it."""
     text = Path(__file__).with_suffix(".yaml").read_text(encoding="utf-8")
     return {name: KnownWeights(**facts) for name, facts in yaml.safe_load(text).items()}
+
+
+def catalogue_entry(name: str) -> KnownWeights | None:
+    """The entry for a file as a config names it, with or without folders."""
+    return known_weights().get(PurePath(name).name)
+
+
+def suggest(name: str) -> str:
+    """` (did you mean 'x'?)` with the most similar file of the catalogue, or "" if none is similar.
+
+    Published names are long, so a name that begins with the given stem beats one with a similar spelling.
+    """
+    file = PurePath(name)
+    stem = file.stem.lower().replace("-", "_")
+    longer = [known for known in known_weights() if stem and known.lower().replace("-", "_").startswith(stem)]
+    same_format = [known for known in longer if known.endswith(file.suffix)]
+    if candidates := same_format or longer:
+        return f" (did you mean {candidates[0]!r}?)"
+    return nearest(file.name, known_weights())
 
 
 def hub_page(model: str) -> str:

@@ -18,7 +18,7 @@ from urllib.parse import quote
 
 from features.errors import ConfigError, MissingWeights, PackageMissing, WeightsError
 from features.extract.known_weights import HUB, HUB_CONFIG, HUB_WEIGHTS, hub_page
-from features.extract.weights import command_to_get
+from features.extract.weights import command_to_get, missing_allowed
 from features.files import write_text
 from features.foreign import reading
 from features.recipe import Context, Weights
@@ -101,7 +101,9 @@ def found(name: str, weights: bool, folders: Sequence[Path]) -> tuple[str, dict[
                 return place, _stated(folder / place / CONFIG)
     stated = _asked(name)
     place = stated["pretrained_cfg"].get("hf_hub_id") or ""
-    if not weights or (place and any((folder / place / WEIGHTS).is_file() for folder in folders)):
+    if not weights or (
+        place and (missing_allowed() or any((folder / place / WEIGHTS).is_file() for folder in folders))
+    ):
         return place, stated
     facts = f"{stated['size']} MB, {stated['pretrained_cfg'].get('license') or 'licence not stated'}"
     searched = ", ".join(map(str, folders)) or "."
@@ -109,7 +111,7 @@ def found(name: str, weights: bool, folders: Sequence[Path]) -> tuple[str, dict[
         url = stated["pretrained_cfg"].get("url") or "nowhere"
         raise WeightsError(f"timm: {name} is published at {url} ({facts}); get it, and name the file by weights")
     raise MissingWeights(
-        f"timm: {place} ({facts}, from {hub_page(place)}) is in none of {searched}; say "
+        f"timm: {place} ({facts}, from {hub_page(place)}) is in none of {searched}; run "
         f"{command_to_get(HUB + place, folders)}; or, for an untrained network, set weights: random",
         HUB + place,
     )

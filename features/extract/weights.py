@@ -3,14 +3,17 @@
 import pickle
 import shlex
 import zipfile
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
 from functools import lru_cache
-from pathlib import Path
+from itertools import product
+from pathlib import Path, PurePath
 from typing import Any
 
 from features import installation
 from features.errors import ConfigError, MissingWeights, WeightsError
-from features.extract.known_weights import known_weights
+from features.extract.known_weights import catalogue_entry, known_weights, suggest
 from features.extract.torch_check import Anything, check_torch_file
 from features.foreign import reading, refuse_pointer
 from features.recipe import Weights
@@ -19,51 +22,125 @@ from features.video.subprocess_reader import read_in_subprocess
 
 # What a config says in place of a file's name for a network whose weights are drawn by chance.
 RANDOM = "random"
+# File suffix -> a subfolder that a config, or a folder of weights, may leave out.
+OPTIONAL_SUBFOLDERS = {".onnx": "onnx", ".tar": "stgnf"}
+
+_PLACEHOLDER = "missing:"  # not hexadecimal, so it equals no digest
+_MISSING_ALLOWED = ContextVar("missing_weights_allowed", default=False)
+
+
+@contextmanager
+def allow_missing_weights() -> Iterator[None]:
+    """Let recipes resolve without their weights files, for planning.
+
+    A file that is not found becomes `Weights(path=None)`. Its digest is the catalogue's if that is complete, so keys
+    are the true keys. Otherwise it is a placeholder that matches no stored key: resolve again once the file is there.
+    `features.extract.missing_weights` lists such files.
+    """
+    token = _MISSING_ALLOWED.set(True)
+    try:
+        yield
+    finally:
+        _MISSING_ALLOWED.reset(token)
+
+
+def missing_allowed() -> bool:
+    """Whether the caller runs inside `allow_missing_weights`."""
+    return _MISSING_ALLOWED.get()
+
+
+def placeholder(name: str) -> Weights:
+    """Missing weights whose digest is unknown."""
+    return Weights(name=name, sha256=f"{_PLACEHOLDER}{canonical_name(name)}")
+
+
+def is_placeholder(weights: Weights) -> bool:
+    """Whether these weights are missing and their digest is unknown, so that keys made from them are provisional."""
+    return weights.sha256.startswith(_PLACEHOLDER)
+
+
+def is_present(weights: Weights) -> bool:
+    """Whether this machine has the file, or the folder of a hub model. The content is not read."""
+    return weights.path is not None and (weights.path.exists() or (installation.WEIGHTS / weights.name).exists())
+
+
+def canonical_name(name: str) -> str:
+    """A name without its optional subfolder.
+
+    >>> canonical_name("onnx/yolox_s.onnx"), canonical_name("finetuned/yolox_s.onnx")
+    ('yolox_s.onnx', 'finetuned/yolox_s.onnx')
+    """
+    file = PurePath(name)
+    return file.name if file.parent.as_posix() == OPTIONAL_SUBFOLDERS.get(file.suffix, ".") else name
 
 
 def find_weights(name: str, folders: Sequence[Path]) -> Weights:
-    """The weights file called `name` (a path below one of the folders, or an absolute one) with its digest.
+    """Find a weights file by its path below one of the folders, or by an absolute path, and compute its digest.
 
-    The first folder that has it counts. A file that the installation brings need not be in any.
+    The first folder that has it wins; the installation's own folder comes last. If none has it, the same is tried with
+    or without the optional subfolder (`onnx/`, `stgnf/`).
 
-    Raises ConfigError if the config names no file, and MissingWeights where it is in none of the folders.
+    Raises ConfigError if `name` is not a file name, and MissingWeights outside `allow_missing_weights`.
     """
     if not isinstance(name, str) or not name:
         raise ConfigError(f"weights is {name!r}, expected the name of a file; name one, or leave weights out")
-    places = [Path(folder) / name for folder in folders] or [Path(name)]
-    for path in (*places, installation.WEIGHTS / name):
-        if path.is_file():
+    for spelling, folder in product(_spellings(name), (*(folders or [Path()]), installation.WEIGHTS)):
+        if (path := Path(folder) / spelling).is_file():
             refuse_pointer(path, WeightsError)
-            # A recipe travels with its artifacts, so it must not tell folders of this machine.
-            told = Path(name).name if Path(name).is_absolute() else name
-            return Weights(name=told, sha256=_digest(path), path=path.absolute())
-    searched, known = ", ".join(map(str, folders)) or ".", known_weights().get(places[0].name)
+            # A recipe travels with its artifacts, so it must not contain folders of this machine.
+            recorded = path.name if Path(spelling).is_absolute() else spelling
+            return Weights(name=recorded, sha256=_digest(path), path=path.absolute())
+    if missing_allowed():
+        # In any other folder, a file with a published name may be a fine-tuned one.
+        published = known_weights().get(canonical_name(name))
+        return Weights(name=name, sha256=published.sha256) if published and published.full_digest else placeholder(name)
+    searched, known = ", ".join(map(str, folders)) or ".", catalogue_entry(name)
     # What to do comes last: a long message loses its middle.
-    facts, advice = (f" ({known})", f"say {command_to_get(name, folders)}") if known else ("", "put them there")
+    facts, advice = (
+        (f" ({known})", f"run {command_to_get(name, folders)}") if known else (suggest(name), "put them there")
+    )
     raise MissingWeights(f"weights {name!r}{facts} are in none of {searched}; {advice}", name)
+
+
+def _spellings(name: str) -> list[str]:
+    """The name itself, then its equivalent with or without the optional subfolder."""
+    bare, subfolder = canonical_name(name), OPTIONAL_SUBFOLDERS.get(PurePath(name).suffix)
+    if subfolder is None or bare != PurePath(name).name:
+        return [name]
+    return list(dict.fromkeys([name, bare, f"{subfolder}/{bare}"]))
 
 
 def command_to_get(name: str, folders: Sequence[Path]) -> str:
     """The command that downloads a published file to where it is looked for: below the first of the folders."""
+    return command_to_get_all([name], folders)
+
+
+def command_to_get_all(names: Sequence[str], folders: Sequence[Path]) -> str:
+    """The same for several files."""
     folder = Path(folders[0]) if folders else Path()
-    elsewhere = ["--weights", str(folder)] if folder != Path("weights") and not Path(name).is_absolute() else []
-    return shlex.join(["features", "weights", "get", name, *elsewhere])
+    default = folder.absolute() == Path("weights").absolute() or all(Path(name).is_absolute() for name in names)
+    return shlex.join(["features", "weights", "get", *names, *([] if default else ["--weights", str(folder)])])
 
 
 def weights_path(weights: Weights) -> Path:
-    """Where the file lies: where it was found, or else among those that the installation brings.
+    """The path of the file: where it was found, or else in the installation's own folder.
 
-    A model that has learned keeps the place of its weights, and the environment of that time may be gone.
+    A trained model records the path of its weights, and the environment of that time may be gone.
 
-    Raises WeightsError if nobody has looked it up (`find_weights`), or it has changed since.
+    Raises MissingWeights if the file was never found, and WeightsError if it has changed since.
     """
+    known = catalogue_entry(weights.name)
     if weights.path is None:
-        raise WeightsError(f"weights {weights.name!r} were not looked up; name their folder under 'weights'")
+        advice = f"run features weights get {shlex.quote(weights.name)}, or " if known else ""
+        raise MissingWeights(
+            f"weights {weights.name!r} are needed but were not found when the run was planned; {advice}name their "
+            "folder under 'weights', then start the run again",
+            weights.name,
+        )
     for path in (weights.path, installation.WEIGHTS / weights.name):
         if path.is_file() and _digest(path) == weights.sha256:
             return path
-    known = Path(weights.name).name in known_weights()
-    advice = f", or say features weights get {weights.name} --everywhere" if known else ""
+    advice = f", or run features weights get {weights.name} --everywhere" if known else ""
     raise WeightsError(f"weights {weights.path} have changed since the plan was made; start the run again{advice}")
 
 

@@ -64,7 +64,7 @@ def test_a_search_ranks_moments_and_shows_them(features: Run, tmp_path: Path) ->
     library = package.open(tmp_path / "store")
     assert "things" not in learned_stages(library, "lobby").features  # a new video is scored without it
     (tmp_path / "weights").rename(tmp_path / "elsewhere")
-    with pytest.raises(MissingWeights, match="say features weights get hf-hub:google/siglip-base-patch16-224"):
+    with pytest.raises(MissingWeights, match="run features weights get hf-hub:google/siglip-base-patch16-224"):
         search(library, "a red car")
     everything = search(library, "a red car", weights=[tmp_path / "elsewhere"])
     values = [moment.value for moment in everything.moments]

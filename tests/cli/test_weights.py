@@ -42,9 +42,9 @@ def test_all_that_a_config_needs_is_downloaded(here: Path, capsys: pytest.Captur
     assert got[:2] == [f"weights/{name}" for name in names[:2]] and len(got) == 3
     assert main(["weights", "get", "--for", "config.yaml"]) == 0
     assert capsys.readouterr().out == "all weights are there\n"
-    (here / "config.yaml").write_text("names: nanodet.onnx")
+    (here / "config.yaml").write_text("names: rtmdet_nano.onnx")
     assert main(["weights", "get", "--for", "config.yaml"]) == 0
-    assert capsys.readouterr().out == "weights/nanodet.onnx\n"
+    assert capsys.readouterr().out == "weights/rtmdet_nano.onnx\n"
 
 
 @pytest.mark.parametrize("folder", ["weights", "my weights"])
@@ -52,7 +52,7 @@ def test_the_command_that_a_refusal_advises_mends_it(here: Path, folder: str) ->
     for name in ("onnx/yolox_nano.onnx", str(here / "elsewhere" / "raft-small.pth")):
         with pytest.raises(MissingWeights) as refused:
             find_weights(name, [Path(folder), Path("others")])
-        advice = str(refused.value).split("; say features ")[1]
+        advice = str(refused.value).split("; run features ")[1]
         assert main(shlex.split(advice)) == 0
         assert find_weights(name, [Path(folder), Path("others")]).path
 

@@ -37,7 +37,7 @@ def test_a_missing_model_is_had_by_the_name_that_its_message_says(hub: type[Mode
     commit = hub.add("owner/detr", saved(tmp_path, "detr"), README__md=b"license: mit", pytorch_model__bin=b"pickle")
     weights = tmp_path / "weights"
     with pytest.raises(
-        MissingWeights, match=r"owner/detr \(from http.*\) is in none of .*; say features weights"
+        MissingWeights, match=r"owner/detr \(from http.*\) is in none of .*; run features weights"
     ) as no:
         recipe(weights, "owner/detr")
     assert get_shown(no.value.name, weights) == weights / "owner/detr"

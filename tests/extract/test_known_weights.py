@@ -24,7 +24,7 @@ def test_every_file_says_where_to_get_it() -> None:
 def test_digits_in_a_name_are_those_of_the_digest() -> None:
     named = {name: match[1] for name in known_weights() if (match := re.search(r"-([0-9a-f]{8})\.pth$", name))}
     assert len(named) > 20
-    assert all(known_weights()[name].sha256 == digits for name, digits in named.items())
+    assert all(known_weights()[name].sha256.startswith(digits) for name, digits in named.items())
 
 
 def test_no_file_is_described_twice() -> None:
@@ -41,7 +41,7 @@ def test_files_that_presets_look_for_are_known(name: str) -> None:
 def test_a_missing_file_is_described_with_the_command_that_gets_it() -> None:
     expected = (
         r"weights 'onnx/yolox_nano\.onnx' \(3\.7 MB, Apache-2\.0, from https://github\.com/.*/yolox_nano\.onnx\) are "
-        r"in none of there; say features weights get onnx/yolox_nano\.onnx --weights there$"
+        r"in none of there; run features weights get onnx/yolox_nano\.onnx --weights there$"
     )
     with pytest.raises(WeightsError, match=expected):
         find_weights("onnx/yolox_nano.onnx", [Path("there")])

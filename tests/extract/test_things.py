@@ -58,7 +58,7 @@ def test_what_cannot_be_searched_is_refused(context: Context, entry: dict[str, o
 
 
 def test_without_the_network_it_says_how_to_get_it(context: Context) -> None:
-    with pytest.raises(MissingWeights, match="say features weights get hf-hub:google/siglip-base-patch16-224"):
+    with pytest.raises(MissingWeights, match="run features weights get hf-hub:google/siglip-base-patch16-224"):
         ThingsRecipe.resolve({"detector": DETECTOR}, context)
 
 

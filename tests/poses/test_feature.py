@@ -117,8 +117,8 @@ class TestRecipe:
     @pytest.mark.parametrize(
         ("choice", "message"),
         [
-            ("onxx", r"poses 'onxx' is not known \(did you mean 'onnx'\?\)"),
-            ({"weights": "net.onnx"}, "poses names no backend; say backend: with one of .*alphapose, .*onnx"),
+            ("onxx", r"poses has no preset or backend 'onxx' \(did you mean 'onnx'\?\)"),
+            ({"weights": "net.onnx"}, "poses names no backend; set preset: rtmpose, or a backend: .*alphapose, .*onnx"),
             ("onnx", "needs weights"),
         ],
     )

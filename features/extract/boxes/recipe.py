@@ -17,6 +17,7 @@ from features.extract.boxes.backend import (
     BoxBackendRecipe,
     blocks_with_neighbours,
 )
+from features.extract.boxes.detectors import DETECTORS
 from features.extract.boxes.select import Keep
 from features.extract.feature import Extractor, Machine, Progress, VideoInput, block_rows
 from features.extract.frames.recipe import OnFrames, pixels_of
@@ -89,6 +90,7 @@ PRESETS: dict[str, dict[str, dict[str, Any]]] = {
     # Ours, for running without weights. A higher threshold than VEC's leaves most shadows out. A tall closing joins the
     # pieces of people, who stand upright.
     "motion": {"motion": {"backend": "gradient", "threshold": 25, "join": (3, 15), "wrap": False}},
+    **{name: {"detector": detector} for name, detector in DETECTORS.items()},
 }
 
 
@@ -98,7 +100,7 @@ def published_backends(preset: Any, dataset: str) -> Mapping[str, Mapping[str, A
         return {}
     only_known("boxes", [preset], PRESETS, "preset")
     found = PRESETS[preset]
-    if "detector" in found and dataset in SEEN_AT_320:
+    if found.get("detector") == YOLOV3 and dataset in SEEN_AT_320:
         found = found | {"detector": YOLOV3_320}
     if preset == "hf2vad" and dataset in HF2VAD_GRADIENT_AREA:
         return found | {"motion": found["motion"] | {"min_area": HF2VAD_GRADIENT_AREA[dataset]}}
@@ -113,6 +115,7 @@ def published_keep(preset: str | None, dataset: str) -> Keep:
 
 
 OFF = (None, False, "off", "none")
+ENTRY_KEYS = ("preset", "backend", "detector", "motion", *Keep.model_fields)
 
 
 class Boxes(Extractor):
@@ -173,11 +176,11 @@ class BoxesRecipe(OnFrames):
 
     @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "BoxesRecipe":
-        """The recipe for a config entry, e.g. `motion` or `{preset: lbrspr, detector: rtmdet_nano.onnx}`."""
+        """The recipe for a config entry, e.g. `yolo`, `FILE.onnx` or `{preset: lbrspr, detector: FILE.onnx}`."""
         entry = _entry(choice)
         preset = entry.pop("preset", None)
         published = published_backends(preset, context.dataset)
-        only_known("boxes", entry, ["preset", "backend", "detector", "motion", *Keep.model_fields])
+        only_known("boxes", entry, ENTRY_KEYS)
         detector = _backend("detector", published, entry, context)
         motion = _backend("motion", published, entry, context)
         if detector is None and motion is None:
@@ -201,11 +204,28 @@ class BoxesRecipe(OnFrames):
 
 def _entry(choice: str | Mapping[str, Any]) -> dict[str, Any]:
     """The choice as a mapping. A single backend becomes the value of its role."""
+    if isinstance(choice, str) and choice.endswith(".onnx"):
+        return {"detector": choice}
+    if isinstance(choice, str) and choice.endswith(".pt"):
+        raise ConfigError(
+            f"boxes: {choice} is a PyTorch checkpoint; export it to ONNX (Ultralytics: yolo export model={choice} "
+            f"format=onnx) and set boxes: {choice.removesuffix('.pt')}.onnx"
+        )
     entry = entry_of("boxes", choice, PRESETS)
     if "backend" not in entry:
-        return entry
+        return _nest_detector_parameters(entry)
     backend: type[BoxBackendRecipe] = find("boxes", str(entry["backend"]))
     return {"motion" if backend.origin == MOTION else "detector": entry}
+
+
+def _nest_detector_parameters(entry: dict[str, Any]) -> dict[str, Any]:
+    """Rewrite `{preset: yolo, weights: F}` as `{preset: yolo, detector: {weights: F}}`, for presets of one detector."""
+    detector = DETECTORS.get(str(entry.get("preset")))
+    if detector is None or "detector" in entry:
+        return entry
+    only_known("boxes", entry, [*ENTRY_KEYS, *find("boxes", detector["backend"]).model_fields])
+    parameters = {name: value for name, value in entry.items() if name not in ENTRY_KEYS}
+    return {name: value for name, value in entry.items() if name in ENTRY_KEYS} | {"detector": parameters}
 
 
 def _backend(

@@ -10,6 +10,7 @@ from features.extract import hub_models
 from features.extract.boxes.backend import DETECTOR, Block, BoxBackend, BoxBackendRecipe
 from features.extract.devices import inference
 from features.extract.feature import Machine
+from features.extract.weights import is_placeholder
 from features.recipe import Context
 from features.refusals import only_known
 
@@ -38,13 +39,14 @@ class TransformersRecipe(hub_models.HubRecipe, BoxBackendRecipe):
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
         """The recipe, with the model by name. Raises ConfigError also for a class that the model does not know."""
         recipe = super().configured(parameters, context)
-        only_known(recipe.model.name, recipe.only, sorted({*recipe.classes.values()}), "class")
+        if not is_placeholder(recipe.model):
+            only_known(recipe.model.name, recipe.only, sorted({*recipe.classes.values()}), "class")
         return recipe
 
     @property
     def classes(self) -> Mapping[int, str]:
-        """Label -> name. Persons are 1 in DETR, and 0 in others."""
-        return hub_models.classes(self.model)
+        """Label -> name. Persons are 1 in DETR, and 0 in others. A model that is missing is planned with COCO's."""
+        return super().classes if is_placeholder(self.model) else hub_models.classes(self.model)
 
 
 class Transformers(BoxBackend):

@@ -4,7 +4,7 @@ Two recipes give the same numbers only if every one of these parameters agrees.
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 PLUS_MINUS_ONE = {"mean": (127.5,) * 3, "std": (127.5,) * 3}
@@ -271,3 +271,18 @@ PRESETS: dict[str, Preset] = {
         view={**EACH_FRAME, "resize": SHORTER_256, "crops": "centre-rounded", **IMAGENET},
     ),
 }
+
+
+def _centre_crop_of(name: str, network: str) -> Preset:
+    preset = PRESETS[name]
+    view = {**preset.view, "crops": "centre-rounded"}
+    return replace(preset, view=view, source=f"`{name}`", remark=f"{network} on the centre crop, a tenth of the work")
+
+
+# Presets that are named after their network. No published features were made with them, so `features match` and the
+# provenance of imported features use `PRESETS` alone.
+NETWORK_PRESETS = {
+    "i3d": _centre_crop_of("deepmil", "Inception I3D"),
+    "i3d-r50": _centre_crop_of("rtfm", "ResNet-50 I3D"),
+}
+ALL_PRESETS = NETWORK_PRESETS | PRESETS

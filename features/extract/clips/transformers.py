@@ -18,7 +18,7 @@ from features.extract.clips.pictures import target
 from features.extract.clips.view import View
 from features.extract.devices import inference
 from features.extract.feature import Progress, VideoInput
-from features.extract.weights import RANDOM
+from features.extract.weights import RANDOM, is_placeholder
 from features.foreign import reading
 from features.recipe import Context, Weights
 from features.refusals import only_known
@@ -48,6 +48,10 @@ class TransformersRecipe(NetworkRecipe):
         only_known(WHAT, parameters, ["preset", "model", "weights", "seed", *View.model_fields])
         found = hub_models.described(WHAT, parameters, context.weights)
         model, weights = found["model"], found["weights"]
+        if is_placeholder(model):
+            provisional = {**_provisional_parameters(parameters), "model": model, "weights": RANDOM}
+            made = super().configured(provisional, context)
+            return made.model_copy(update={"weights": weights})
         stated = hub_models.stated(model)
         hub_models.require_task(WHAT, model, CLIPS if stated.get("model_type") in VIDEO else PICTURES)
         with reading(model.path or Path(), "model that says what it sees", ConfigError, "get it again"):
@@ -70,8 +74,8 @@ class TransformersRecipe(NetworkRecipe):
 
     @property
     def reads_text(self) -> bool:
-        """SigLIP and CLIP have a part for text. DINOv2 has none."""
-        return "text_config" in hub_models.stated(self.model)
+        """SigLIP and CLIP have a part for text. DINOv2 has none. A model that is missing is assumed to have one."""
+        return is_placeholder(self.model) or "text_config" in hub_models.stated(self.model)
 
     def sentence_vectors(self, sentences: Sequence[str], device: str) -> np.ndarray:
         """float32 (sentences, channels), not normalised: comparable with the vectors of pictures."""
@@ -114,6 +118,13 @@ class TransformersBackend(NetworkBackend):
                 "clips: the network sees the middle %.0f %% of these pictures; with crops: whole it sees all of them",
                 100 * seen,
             )
+
+
+def _provisional_parameters(parameters: Mapping[str, Any]) -> dict[str, Any]:
+    """Parameters for planning a missing model, whose files would state the view. CLIP's preprocessing is assumed."""
+    view = picture_view({"image_processor_type": "CLIPImageProcessor"}, parameters) | clip_view({}, parameters)
+    # These two are only valid for some clip lengths, and the length is not known yet.
+    return view | {name: value for name, value in parameters.items() if name not in ("shown", "tail")}
 
 
 def seen_share(view: View, height: int, width: int) -> float:

@@ -82,11 +82,14 @@ def working_scale(size: Sequence[int] | int | None, height: int, width: int) -> 
     return np.array([columns / width, rows / height], np.float32)
 
 
-# As LBR-SPR (CVPR 2022) and HF2-VAD (ICCV 2021) were published.
+# `lbrspr` (CVPR 2022) and `hf2vad` (ICCV 2021) are as published. The others only select a network.
 PRESETS: dict[str, dict[str, Any]] = {
     "lbrspr": {"backend": "flownet2", "size": (512, 384), "pairing": "lbrspr"},
     "hf2vad": {"backend": "flownet2", "size": (1024, 768), "pairing": "hf2vad"},
+    "flownet2": {"backend": "flownet2"},
+    "raft": {"backend": "raft"},
     "raft-small": {"backend": "raft", "model": "small"},
+    "raft-small-torchvision": {"backend": "raft", "model": "small", "weights": "raft_small_C_T_V2-01064c6d.pth"},
 }
 # HF2-VAD's working size where it is not 1024 x 768.
 HF2VAD_SIZES = {"shanghaitech": (1024, 640), "shanghaitech-hr": (1024, 640)}

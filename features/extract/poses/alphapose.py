@@ -27,7 +27,7 @@ from features.extract.devices import cannot_use
 from features.extract.feature import Machine, VideoInput
 from features.extract.parameters import Part
 from features.extract.poses.backend import FramePoses, PoseBackend, PoseBackendRecipe, sampled_people
-from features.extract.weights import find_weights, weights_path
+from features.extract.weights import find_weights, placeholder, weights_path
 from features.recipe import Context, Weights
 from features.video.source import list_images
 
@@ -101,8 +101,8 @@ class AlphaPoseRecipe(PoseBackendRecipe):
         python = _interpreter(str(wished.pop("python", None) or "python"))
         checkout = Checkout(folder=folder, python=python, timeout=_seconds(wished.pop("timeout", None)))
         files = {
-            "cfg": find_weights(wished.get("cfg", CFG), [folder]),
-            "checkpoint": find_weights(wished.get("checkpoint", CHECKPOINT), [folder]),
+            "cfg": _find_in_checkout(wished.get("cfg", CFG), folder),
+            "checkpoint": _find_in_checkout(wished.get("checkpoint", CHECKPOINT), folder),
         }
         recipe = super().configured({**wished, **files, "own": (), "checkout": checkout}, context)
         return recipe.model_copy(update={"own": _own(folder, recipe)})
@@ -268,6 +268,12 @@ def _source(video: VideoInput, links: Path) -> list[str]:
     return ["--indir", str(links)]
 
 
+def _find_in_checkout(name: str, folder: Path) -> Weights:
+    """A file of the checkout. A missing one gets its full path, since it does not belong in the weights folder."""
+    found = find_weights(name, [folder])
+    return found if found.path else placeholder(str(folder.absolute() / name))
+
+
 def _own(folder: Path, recipe: AlphaPoseRecipe) -> tuple[Weights, ...]:
     """Files that change the numbers but are not on the command line (AlphaPose's detector/apis.py and trackers).
 
@@ -288,7 +294,7 @@ def _tracker(folder: Path) -> Iterator[Weights]:
     if (folder / TRACKER).is_file():
         yield find_weights(TRACKER, [folder])
         settings = (folder / TRACKER).read_text(encoding="utf-8", errors="replace")
-        yield from (find_weights(name, [folder]) for name in NAMED.findall(settings))
+        yield from (_find_in_checkout(name, folder) for name in NAMED.findall(settings))
 
 
 def _folder(name: str, folders: Sequence[Path]) -> Path:

@@ -8,9 +8,12 @@ import numpy as np
 from features.errors import ConfigError
 from features.extract.feature import Machine
 from features.extract.frames.recipe import OnFrames, pixels_of
+from features.extract.parameters import entry_of
 from features.extract.poses.backend import PoseBackendRecipe
+from features.extract.poses.presets import PRESETS
 from features.extract.poses.table import COLUMNS
 from features.recipe import Context
+from features.refusals import only_known
 from features.registry import find, names
 
 USUAL_PERSONS = 6
@@ -27,12 +30,14 @@ class PosesRecipe(OnFrames):
 
     @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "PosesRecipe":
-        """The recipe for a config entry: a backend (`import`), an ONNX file's name, or a mapping with `backend`."""
-        if isinstance(choice, str):
-            choice = {"backend": "onnx", "weights": choice} if choice.endswith(".onnx") else {"backend": choice}
-        parameters = dict(choice)
+        """The recipe for a config entry: a preset, a backend, an ONNX file, or a mapping with a preset or backend."""
+        if isinstance(choice, str) and choice.endswith(".onnx"):
+            choice = {"backend": "onnx", "weights": choice}
+        parameters = _apply_preset(entry_of("poses", choice, PRESETS))
         if "backend" not in parameters:
-            raise ConfigError(f"poses names no backend; say backend: with one of {', '.join(sorted(names('poses')))}")
+            raise ConfigError(
+                f"poses names no backend; set preset: rtmpose, or a backend: {', '.join(sorted(names('poses')))}"
+            )
         backend: type[PoseBackendRecipe] = find("poses", str(parameters.pop("backend")))
         return cls(frames=pixels_of(context), estimator=backend.configured(parameters, context))
 
@@ -43,3 +48,13 @@ class PosesRecipe(OnFrames):
     def load(self, machine: Machine) -> Any:
         """The backend with its network."""
         return self.estimator.load(machine)
+
+
+def _apply_preset(entry: dict[str, Any]) -> dict[str, Any]:
+    """The preset's parameters, overridden by the entry. Another backend in the entry replaces all of them."""
+    name = entry.pop("preset", None)
+    if name is None:
+        return entry
+    only_known("poses", [name], PRESETS, "preset")
+    preset = PRESETS[name]
+    return preset | entry if entry.get("backend", preset["backend"]) == preset["backend"] else entry

@@ -63,7 +63,7 @@ class TestAsking:
         name = said.split("'")[3]
         known = known_weights()[name]
         assert f"weights '{name}' ({known.size}, " in said
-        assert f"; say features weights get {name} --weights {context.weights[0]}; or, for" in said
+        assert f"; run features weights get {name} --weights {context.weights[0]}; or, for" in said
         assert known.size and known.licence in said and known.url in said
         assert said.endswith("; or, for an untrained network, set weights: random below clips")
 
@@ -71,7 +71,7 @@ class TestAsking:
         monkeypatch.chdir(tmp_path)
         config = read_config({"dataset": "plaza", "features": {"clips": "video_features"}})
         with pytest.raises(
-            WeightsError, match=r"'i3d_rgb\.pt' \(.*\) are in none of weights; say features weights get i3d_rgb\.pt;"
+            WeightsError, match=r"'i3d_rgb\.pt' \(.*\) are in none of weights; run features weights get i3d_rgb\.pt;"
         ):
             make_plan(config, cores=1)
         assert not (tmp_path / "work").exists()

@@ -128,7 +128,7 @@ def asked(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     ("model", "expected"),
     [
         ("resnet50", r"timm/resnet50\.a1_in1k \(102 MB, apache-2\.0, from https://huggingface\.co/timm/resnet50.*\) is "
-         r"in none of .*; say features weights get hf-hub:timm/resnet50\.a1_in1k --weights .*; or.*weights: random$"),
+         r"in none of .*; run features weights get hf-hub:timm/resnet50\.a1_in1k --weights .*; or.*weights: random$"),
         ("resnet5O", r"timm has no model 'resnet5O' \(did you mean 'resnet50'\?\), and there is no such folder"),
         ("gcvit_tiny", r"published at https://.*gcvit_tiny.* \(112 MB, apache-2\.0\); get it, and name the file"),
         (None, "needs model: a name as timm has it"),
