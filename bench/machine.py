@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from features.pipeline.workflow import LARGE_PAGES
+from features.system import usable_cores
 
 RESULTS = Path(__file__).resolve().parent / "results"
 _PACKAGES = (
@@ -28,7 +29,7 @@ def describe() -> dict[str, Any]:
     """Processor, cores, memory, GPU, system, versions, and how busy the machine is: JSON for a data file."""
     return {
         "processor": _processor(),
-        "cores": len(os.sched_getaffinity(0)),
+        "cores": usable_cores(),
         "memory_gb": round(os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") / 2**30, 1),
         "gpu": _gpu(),
         "system": f"{platform.system()} {platform.release()}",

@@ -1,14 +1,15 @@
 """How long to wait for another process: by the time in which it could work, so that a busy machine is no fault."""
 
 import time
-from pathlib import Path
+
+from features.system import scheduler_statistics
 
 
 class Patience:
     """Waits for a process for `seconds`. Time in which it is ready but gets no processor does not count."""
 
     def __init__(self, process: int, seconds: float) -> None:
-        self._statistics = Path(f"/proc/{process}/schedstat")
+        self._statistics = scheduler_statistics(process)
         self._until = time.monotonic() + seconds - self._queued()
 
     @property

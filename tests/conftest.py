@@ -6,11 +6,14 @@ from pathlib import Path
 import pytest
 from hypothesis import HealthCheck, settings
 
+from features.telemetry import disable_telemetry
+
 # A law is a law on a busy machine, too: no test is timed.
 settings.register_profile("untimed", deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.load_profile("untimed")
 
 os.environ.setdefault("OMP_NUM_THREADS", "1")
+disable_telemetry()
 
 PROJECT = Path(__file__).resolve().parent.parent
 SHARED = Path(os.environ.get("FEATURES_SHARED", PROJECT.parent / "shared"))

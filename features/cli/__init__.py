@@ -22,6 +22,7 @@ from typing import NoReturn
 from features.errors import FeaturesError, PackageMissing
 from features.installation import install_pipeline
 from features.paths import typed_option
+from features.telemetry import disable_telemetry
 from features.urls import redact
 
 # Command -> what it does. If the name is a keyword of Python, its file ends with `_`: `import_.py`.
@@ -72,6 +73,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     """Run one command and return its exit code. A mistake of the user is one line on stderr, exit code 2."""
     with suppress(ValueError):  # only the main thread may say what a signal does
         signal.signal(signal.SIGTERM, lambda *_: sys.exit(TERMINATED))  # ends what was started, and removes its files
+    disable_telemetry()
     words = list(sys.argv[1:] if argv is None else argv)
     if not words or words[0] in ("-h", "--help", "help"):
         print(_overview())

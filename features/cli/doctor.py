@@ -20,6 +20,7 @@ from pathlib import Path
 from features.cli import common
 from features.errors import FeaturesError
 from features.installation import workflow_folder
+from features.system import usable_cores
 from features.text import count, size
 
 EXAMPLE = """
@@ -70,7 +71,7 @@ def run(args: argparse.Namespace) -> int:
 
 def examine(store: Path) -> Iterator[Check]:
     """Do all checks."""
-    cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count()
+    cores = usable_cores()
     yield Check("python", "ok", f"{platform.python_version()} on {platform.platform()}, {cores} cores to use")
     for name in (*READING, *PIPELINE):
         yield package(name)

@@ -6,7 +6,6 @@ pair. Exit code 1 if a video has failed, or if a figure is missing, e.g. since a
 """
 
 import argparse
-import os
 import sys
 from collections.abc import Iterator, Sequence
 from itertools import permutations
@@ -18,6 +17,7 @@ from features.cli.run import show
 from features.errors import ConfigError
 from features.installation import config_file
 from features.store.naming import config_name
+from features.system import usable_cores
 from features.text import percent
 
 if TYPE_CHECKING:
@@ -35,7 +35,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     use = "config files, or names of those that come along: one for each data set"
     parser.add_argument("configs", nargs="+", type=config_file, metavar="CONFIG", help=use)
     parser.add_argument("--metric", default="micro_auc", metavar="NAME", help="the figure to show (default: micro_auc)")
-    parser.add_argument("--cores", type=common.positive, default=os.cpu_count() or 1, help="default: all")
+    parser.add_argument("--cores", type=common.positive, default=usable_cores(), help="default: all")
     common.add_json(parser)
 
 

@@ -17,6 +17,7 @@ from features.cli import common
 from features.errors import ConfigError
 from features.installation import snakemake
 from features.quoting import in_shell
+from features.system import usable_cores
 
 if TYPE_CHECKING:
     from features.pipeline.running import Stand
@@ -55,7 +56,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--name", help="what to call these videos (default: the folder's name)")
     parser.add_argument("--search", action="store_true", help="let `features find` search them in words; takes long")
     parser.add_argument("--weights", type=Path, nargs="+", default=[Path("weights")], metavar="DIR", help="networks")
-    parser.add_argument("--cores", type=common.positive, default=os.cpu_count() or 1, help="default: all")
+    parser.add_argument("--cores", type=common.positive, default=usable_cores(), help="default: all")
     common.add_config(parser)
     common.add_store(parser)
 

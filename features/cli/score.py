@@ -5,7 +5,6 @@ single video, a clip with all that is known of it lies beside the page.
 """
 
 import argparse
-import os
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -15,6 +14,7 @@ from features.cli.run import places, run_config
 from features.datasets.base import Video
 from features.errors import ConfigError
 from features.store.library import Library
+from features.system import usable_cores
 
 EXAMPLE = """
 features score new.mp4 --model lobby
@@ -26,7 +26,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("videos", type=Path, metavar="VIDEOS", help="a video, or a folder of videos")
     parser.add_argument("--model", metavar="NAME", help="what it has learned from; needed if there are several")
     parser.add_argument("--name", help="what to call the new videos (default: the file's or the folder's name)")
-    parser.add_argument("--cores", type=common.positive, default=os.cpu_count() or 1, help="default: all")
+    parser.add_argument("--cores", type=common.positive, default=usable_cores(), help="default: all")
     common.add_store(parser)
 
 

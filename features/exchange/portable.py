@@ -1,7 +1,6 @@
 """Artifacts in a form that every reader of zarr 3 opens. Keys and contents stay."""
 
 import json
-import os
 from collections.abc import Collection, Mapping
 from dataclasses import replace
 from pathlib import Path
@@ -20,6 +19,7 @@ from features.store.remote import RemoteStore
 from features.store.store import Store
 from features.store.zarr_zip import ZarrWriter
 from features.store.zipped import ZipReader
+from features.system import usable_cores
 
 # How published files are read without this package.
 
@@ -126,7 +126,7 @@ def write_portable(artifact: Artifact, path: Path) -> None:
     with Path(artifact.address).open("rb") as file:
         require_seal(file, artifact.address)
     with as_store_error(path), path.open("xb") as file:
-        writer = ZarrWriter(file, threads=len(os.sched_getaffinity(0)))
+        writer = ZarrWriter(file, threads=usable_cores())
         for name in artifact.names:
             _write_array(artifact, name, writer)
         writer.close(artifact.meta)

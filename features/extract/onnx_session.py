@@ -11,6 +11,8 @@ from features.extract.feature import BackendRecipe, Machine
 from features.extract.weights import find_weights
 from features.foreign import reading
 from features.recipe import Context, Weights
+from features.system import usable_cores
+from features.telemetry import disable_telemetry
 
 Size = tuple[int, int]
 # Full float32 as on a CPU, and algorithms that are not chosen by how fast they were in a trial: equal keys mean equal
@@ -102,10 +104,12 @@ def run_session(session: Any, name: str, inputs: dict[str, Any]) -> list[Any]:
 
 def threads() -> int:
     """Number of threads of a session: OMP_NUM_THREADS, which Snakemake sets for a job, else the usable cores."""
-    return int(os.environ.get("OMP_NUM_THREADS") or len(os.sched_getaffinity(0)))
+    outermost = os.environ.get("OMP_NUM_THREADS", "").partition(",")[0].strip()  # OpenMP allows a list: "4,2"
+    return (int(outermost) if outermost.isdecimal() else 0) or usable_cores()
 
 
 def _onnxruntime(name: str) -> Any:
+    disable_telemetry()
     try:
         import onnxruntime
     except ImportError:

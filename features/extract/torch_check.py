@@ -21,7 +21,7 @@ def check_torch_file(path: Path) -> set[str]:
 
     Simple errors are left to torch, which reports them.
 
-    Raises NameError if the name of a class is too long to be real.
+    Raises NameError if the name of a class is too long to be real, and MemoryError if the check cannot finish.
     """
     named: set[str] = set()
     if not zipfile.is_zipfile(path):
@@ -40,7 +40,7 @@ def _load(file: IO[bytes], times: int, named: set[str]) -> None:
     try:
         for _ in range(times):
             _Unpickler(file, named).load()
-    except NameError:
+    except (NameError, MemoryError):
         raise
     except Exception:  # torch reports it
         return

@@ -9,6 +9,7 @@ from typing import Any
 from features.extract.devices import gpu_files, torch_uses_gpus
 from features.pipeline.cluster import Partition, granted, named_partitions, partitions
 from features.pipeline.cluster_options import UNKNOWN, Sending, offered
+from features.system import usable_cores
 
 # A network on a CPU gains little from more cores than this, and a job with fewer starts sooner.
 JOB_CORES = 8
@@ -62,7 +63,7 @@ def resources_of_run(device: str, settings: Any, sent: Sending = UNKNOWN) -> Res
     known = partitions() if settings.nodes and sent.executor != "local" else []
     if settings.nodes and (settings.cores is None or known or sent.executor not in ("", "local")):
         return _on_cluster(device, settings.default_resources, known, sent)
-    cores = settings.cores or os.cpu_count() or 1
+    cores = settings.cores or usable_cores()
     # `cuda:N` is one GPU. One that was asked for and is missing counts, too: its job says so.
     count = 0 if device == "cpu" else 1 if ":" in device else len(gpu_files()) or int(device == "cuda")
     return Resources(device, cores, max(1, cores // max(1, count)), count, groups=cores)

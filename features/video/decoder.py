@@ -4,7 +4,7 @@ import atexit
 import json
 import mmap
 import os
-import select
+import selectors
 import signal
 import subprocess
 import sys
@@ -14,13 +14,14 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from math import prod
-from typing import Any, BinaryIO
+from typing import Any
 
 import numpy as np
 
 from features.errors import FeaturesError, PackageMissing, SourceError, Transient
 from features.installation import install_pipeline
 from features.patience import Patience
+from features.system import anonymous_file, died_of_memory, memory_advice, single_threaded_environment
 
 GIB = 1 << 30
 START_SECONDS = 120.0  # to import what it needs, perhaps from a slow network file system
@@ -34,7 +35,7 @@ class Limits:
     """What a decoding process may use, and when it is ended. Never part of a recipe.
 
     silence  it is ended after so many seconds without a decoded frame or another message, while it could work
-    memory   it is ended when it holds so many bytes (Linux RLIMIT_DATA), without the frames in shared memory
+    memory   bytes that it may allocate, without the frames in shared memory; not enforced on macOS
     worker   the module whose `main` decodes
     threads  number of threads that decode and scale. They change no pixel
     """
@@ -54,7 +55,7 @@ class Decoder:
 
     def __init__(self, limits: Limits) -> None:
         self._limits = limits
-        self._shared = _shared_file()
+        self._shared = anonymous_file()
         self._errors = tempfile.TemporaryFile()  # noqa: SIM115 - lives as long as the process
         self._received = b""
         self._size = 0
@@ -68,12 +69,16 @@ class Decoder:
             stderr=self._errors,
             bufsize=0,
             pass_fds=(handle,),
+            env=single_threaded_environment(),
         )
         try:
             self._next_message("start", START_SECONDS)
         except BaseException as error:
             ended_itself = (self._process.poll() or 0) > 0
+            starved = self._process.poll() is not None and self._died_of_memory()
             self.end()
+            if isinstance(error, SourceError) and starved:
+                raise Transient(f"the decoder ran out of memory while starting; {memory_advice()}") from None
             if isinstance(error, SourceError) and ended_itself:
                 raise FeaturesError(f"no decoding process ({error}); {install_pipeline()}") from None
             raise
@@ -165,30 +170,37 @@ class Decoder:
         patience = Patience(self._process.pid, silence)
         pieces = [self._received]
         while b"\n" not in pieces[-1]:
-            while not select.select([self._process.stdout], [], [], patience.left)[0]:
+            while not _is_readable(self._process.stdout.fileno(), patience.left):
                 if not patience.left:
                     raise Transient(f"{path}: the decoder gave no frame for {silence:g} s; it was ended")
             pieces.append(os.read(self._process.stdout.fileno(), 1 << 20))
             if not pieces[-1]:
-                raise Transient(
-                    f"{path}: the decoder died ({self._cause()}); if it does so in every run, re-encode the video"
-                )
+                died = f"{path}: the decoder died ({self._cause()})"
+                if self._died_of_memory():
+                    raise Transient(f"{died}, probably for lack of memory; {memory_advice()}")
+                raise Transient(f"{died}; if it does so in every run, re-encode the video")
         line, _, self._received = b"".join(pieces).partition(b"\n")
         return dict(json.loads(line))
 
     def _cause(self) -> str:
         """Why the process ended: its signal, or its exit status and the last line that it wrote."""
         code = self._process.wait()
-        self._errors.seek(0)
-        last = self._errors.read().decode(errors="replace").strip().splitlines()[-1:]
+        last = self._last_errors()[-1:]
         return signal.Signals(-code).name if code < 0 else " ".join([f"exit status {code}", *last])
 
+    def _died_of_memory(self) -> bool:
+        return died_of_memory(self._process.wait(), " ".join(self._last_errors()), self._limits.memory)
 
-def _shared_file() -> BinaryIO:
-    """A file without a name, in memory if the system supports it, else on disk. It cannot be left behind."""
-    if hasattr(os, "memfd_create"):
-        return os.fdopen(os.memfd_create("frames"), "r+b", buffering=0)
-    return tempfile.TemporaryFile(buffering=0)
+    def _last_errors(self) -> list[str]:
+        self._errors.seek(0)
+        return self._errors.read().decode(errors="replace").strip().splitlines()[-5:]
+
+
+def _is_readable(descriptor: int, timeout: float) -> bool:
+    """Wait for data. `select.select` rejects descriptors above 1023, which a job with many decoders reaches."""
+    with selectors.DefaultSelector() as selector:
+        selector.register(descriptor, selectors.EVENT_READ)
+        return bool(selector.select(timeout))
 
 
 # Python may close a forgotten reader at any moment, also in a thread that has the lock.

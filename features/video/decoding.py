@@ -17,6 +17,8 @@ from av.sidedata.sidedata import Type
 from av.video.reformatter import VideoReformatter
 
 from features.errors import SourceError, Transient
+from features.system import can_allocate
+from features.video.frame_limit import MAX_FRAME_PIXELS, oversize
 
 # How a stored picture has to be turned and mirrored, so that it looks as players show it.
 
@@ -91,6 +93,10 @@ class Screen:
 NO_PICTURES = "not a video, it has no picture stream; replace or remove it"
 # Each thread keeps frames in memory, and beyond some they gain little.
 MOST_THREADS = 8
+# Pixels of the frames that all threads decode at once: eight frames of 4K, or two of 8K.
+THREADED_PIXELS = 8 * 4096 * 2160
+# After an error, this much must still be allocatable, or the error is put down to a lack of memory.
+SPARE_BYTES, SPARE_BYTES_PER_PIXEL = 32 << 20, 8
 # A codec and a container in which several threads may give a damaged frame other pixels, and say nothing.
 ALONE = {"hevc", "mpegts"}
 # Without this list, FFmpeg opens text as animation and pictures as videos, and follows playlists to other files.
@@ -122,12 +128,17 @@ def opened(path: Path, threads: int = 1, *, counted: bool = False) -> Iterator[t
             unknown = any(each.codec_context is None for each in container.streams.video)
             problem = "its pictures have a codec that FFmpeg lacks; convert it" if unknown else NO_PICTURES
             raise SourceError(f"{path}: {problem}")
+        if problem := oversize(stream.width, stream.height):
+            raise SourceError(f"{path}: {problem}; scale the video down")
         stream.codec_context.thread_count = 1
         options = {"skip_loop_filter": "all", "skip_idct": "all"} if counted else {}
+        # For a stream that grows beyond the size in its header. FFmpeg counts the padding of a frame, too.
+        options["max_pixels"] = str(MAX_FRAME_PIXELS * 9 // 8)
+        threads = min(threads, MOST_THREADS, THREADED_PIXELS // max(1, stream.width * stream.height))
         if threads > 1 and ALONE.isdisjoint((stream.codec_context.name, container.format.name)):
             options["err_detect"] = "explode"
             stream.codec_context.thread_type = "FRAME"
-            stream.codec_context.thread_count = min(threads, MOST_THREADS)
+            stream.codec_context.thread_count = threads
         stream.codec_context.options = options
         yield container, stream
 
@@ -149,8 +160,10 @@ def all_pictures(container: Any) -> list[Any]:
 
 
 def _raise_transient(path: Path, error: Exception) -> None:
-    """Raise Transient if the machine caused the error: memory, rights, a file that is gone."""
-    if isinstance(error, MemoryError | PermissionError | FileNotFoundError | InterruptedError | TimeoutError):
+    """Raise MemoryError or Transient if the machine caused the error: memory, permissions, a file that is gone."""
+    if isinstance(error, MemoryError):
+        raise error
+    if isinstance(error, PermissionError | FileNotFoundError | InterruptedError | TimeoutError):
         raise Transient(f"{path}: could not be read on ({_text(error)}); start again") from None
 
 
@@ -191,6 +204,7 @@ class Decoding:
         self._threaded = stream.codec_context.thread_count > 1
         self._stream.codec_context.copy_opaque = not self._threaded
         self._ordered = container.format.name != "avi"  # which has no time stamps
+        self._pixels = stream.width * stream.height
         self._count = 0
         self._trouble = ""
         self._due: list[float] = []  # when the frames are shown that several threads still have, the next one first
@@ -250,6 +264,9 @@ class Decoding:
             return []
 
     def _lose(self, error: Exception) -> None:
+        # FFmpeg's decoders report many failed allocations as invalid data. Several threads start again as one.
+        if not self._threaded and not can_allocate(SPARE_BYTES + SPARE_BYTES_PER_PIXEL * self._pixels):
+            raise MemoryError from error
         self.lost.append(len(self.packets) - 1)
         self._trouble = _text(error)
         if self.sound is None and self._count:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, TypeVar
 import numpy as np
 
 from features.foreign import error_text, is_transient
+from features.video.frame_limit import FRAME_LIMIT, oversize
 
 if TYPE_CHECKING:
     from PIL import Image
@@ -28,14 +29,16 @@ def read_image(path: Path) -> np.ndarray:
     Gray is repeated in three channels, palettes are looked up, transparency is dropped. Of 16 bits per channel the high
     byte is kept (value >> 8). An EXIF orientation is not applied. Of several pages the first is read.
 
-    Raises ValueError if the file is damaged, larger than any camera's, or has 32 bits per channel. Raises OSError or
-    MemoryError if the machine cannot read it.
+    Raises ValueError if the file is damaged, larger than `MAX_FRAME_PIXELS`, or has 32 bits per channel. Raises
+    OSError or MemoryError if the machine cannot read it.
     """
     from PIL import Image  # here: most processes that import this module see no image
 
     try:
         with Image.open(path) as image:
             return _rgb(image)
+    except Image.DecompressionBombError:
+        raise ValueError(f"the image exceeds {FRAME_LIMIT}") from None
     except Exception as error:  # a damaged file may raise anything
         if is_transient(error):
             raise
@@ -43,6 +46,8 @@ def read_image(path: Path) -> np.ndarray:
 
 
 def _rgb(image: "Image.Image") -> np.ndarray:
+    if problem := oversize(*image.size):
+        raise ValueError(problem)
     image.load()
     if image.mode in SIXTEEN_BITS or (image.format, image.mode) == ("PPM", "I"):
         gray = (np.asarray(image).astype(np.uint16) >> 8).astype(np.uint8)

@@ -3,10 +3,10 @@
 import atexit
 import json
 import os
-import resource
 import signal
 import subprocess
 import sys
+import tempfile
 import threading
 from collections.abc import Callable
 from multiprocessing import Pipe
@@ -16,6 +16,15 @@ from typing import Any, TypeVar
 
 from features.errors import FeaturesError, Transient
 from features.foreign import error_text
+from features.system import (
+    died_of_memory,
+    disable_core_dumps,
+    limit_cpu_time,
+    limit_memory,
+    memory_advice,
+    reports_out_of_memory,
+    single_threaded_environment,
+)
 from features.video.decoder import GIB
 
 T = TypeVar("T")
@@ -57,6 +66,7 @@ class _Subprocess:
 
     def __init__(self) -> None:
         self._folder = Path.cwd()
+        self._errors = tempfile.TemporaryFile()  # noqa: SIM115 - lives as long as the process
         self._connection, theirs = Pipe()
         with theirs:
             handle = theirs.fileno()
@@ -64,7 +74,9 @@ class _Subprocess:
                 [sys.executable, "-c", START, json.dumps(sys.path), str(handle)],
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
+                stderr=self._errors,
                 pass_fds=(handle,),
+                env=single_threaded_environment(),
             )
 
     def answer(self, *request: Any) -> Any:
@@ -72,7 +84,7 @@ class _Subprocess:
             self._connection.send(request)
             found, error, memory = self._connection.recv()
         except (EOFError, ConnectionError):
-            raise Transient(f"{request[2]} {self._cause()}; if it does so in every run, get it again") from None
+            raise Transient(f"{request[2]} {self._cause(request[0][1])}") from None
         if memory > IDLE_MEMORY:
             self.end()
         if error is not None:
@@ -88,12 +100,17 @@ class _Subprocess:
         self._process.kill()
         self._process.wait()
         self._connection.close()
+        self._errors.close()
 
-    def _cause(self) -> str:
+    def _cause(self, memory: int) -> str:
+        """Why the subprocess ended, and what to do. It was meant to have `memory` bytes."""
         code = self._process.wait()
-        if code == -signal.SIGXCPU:
-            return "takes its reader too long"
-        return f"crashes its reader ({signal.Signals(-code).name if code < 0 else f'status {code}'})"
+        ending = signal.Signals(-code).name if code < 0 else f"status {code}"
+        self._errors.seek(0)
+        if died_of_memory(code, self._errors.read()[-1000:].decode(errors="replace"), memory):
+            return f"could not be read, probably for lack of memory ({ending}); {memory_advice()}"
+        cause = "takes its reader too long" if code == -signal.SIGXCPU else f"crashes its reader ({ending})"
+        return f"{cause}; if it does so in every run, get it again"
 
 
 _lock = threading.Lock()
@@ -112,24 +129,30 @@ def main() -> None:
     """In the subprocess: answer requests until the parent closes the connection."""
     _Subprocess.inside = True
     signal.signal(signal.SIGINT, signal.SIG_IGN)
-    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+    disable_core_dumps()
     connection = Connection(int(sys.argv[2]))
     _memory()  # imports what it needs before there are limits
     while True:
-        _set_limit(resource.RLIMIT_CPU, sys.maxsize)  # to import what the next request needs
+        limit_cpu_time(None)  # to import what the next request needs
         try:
             (seconds, memory), read, *request = connection.recv()
         except EOFError:
             return
-        used = resource.getrusage(resource.RUSAGE_SELF)
-        _set_limit(resource.RLIMIT_CPU, round(used.ru_utime + used.ru_stime) + seconds)
-        _set_limit(resource.RLIMIT_DATA, memory)
+        limit_cpu_time(seconds)
+        limit_memory(memory)
         try:
             connection.send((read(*request), None, _memory()))
-        except (FeaturesError, ImportError, OSError, MemoryError) as error:
-            connection.send((None, error, _memory()))
         except Exception as error:  # of `read`, or because its result does not pickle
-            connection.send((None, ValueError(error_text(error)), _memory()))
+            connection.send((None, _portable(error), _memory()))
+
+
+def _portable(error: Exception) -> Exception:
+    """Return the error that the parent raises. Native libraries have their own classes for a lack of memory."""
+    if isinstance(error, FeaturesError | MemoryError):
+        return error
+    if reports_out_of_memory(str(error)):
+        return MemoryError()
+    return error if isinstance(error, ImportError | OSError) else ValueError(error_text(error))
 
 
 def _memory() -> int:
@@ -137,9 +160,3 @@ def _memory() -> int:
     import psutil  # here: only the subprocess needs it
 
     return int(psutil.Process().memory_info().rss)
-
-
-def _set_limit(what: int, wanted: int) -> None:
-    """Set a soft limit, at most the hard one."""
-    _, most = resource.getrlimit(what)
-    resource.setrlimit(what, (wanted if most == resource.RLIM_INFINITY else min(wanted, most), most))

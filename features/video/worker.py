@@ -8,7 +8,6 @@ slot holds n frames. The parent answers with an empty line when the slot is free
 import json
 import mmap
 import os
-import resource
 import signal
 import sys
 import time
@@ -20,6 +19,8 @@ from typing import Any, BinaryIO
 import numpy as np
 
 from features.errors import SourceError, Transient
+from features.system import can_allocate, inherited_memory_limit, limit_memory, memory_advice, reports_out_of_memory
+from features.video.decoding import MOST_THREADS, SPARE_BYTES
 from features.video.probe import probe, stated
 from features.video.readers import READERS, scaled
 
@@ -59,7 +60,8 @@ def main(shared: int, memory: int, threads: int) -> None:
     `shared` is the descriptor of the file behind the ring buffer, `memory` a limit in bytes.
     """
     signal.signal(signal.SIGINT, signal.SIG_IGN)
-    resource.setrlimit(resource.RLIMIT_DATA, (memory, memory))
+    threads = min(threads, MOST_THREADS)
+    limit_memory(memory, threads=2 * threads)  # FFmpeg and OpenCV each have a pool
     os.environ["OPENCV_FOR_THREADS_NUM"] = str(threads)  # OpenCV reads it when a video needs it
     connection = Connection(sys.stdin.buffer, os.fdopen(os.dup(1), "wb"))
     os.dup2(2, 1)  # what a library prints must not look like a message
@@ -80,18 +82,24 @@ def answer(request: dict[str, Any], shared: int, connection: Connection) -> None
         else:
             fill(_frames(path, request, connection), request, shared, connection)
             connection.send(end=True)
-    except Transient as error:
-        connection.send(transient=str(error))
-    except SourceError as error:
-        connection.send(refused=str(error))
-    except MemoryError:
-        text = "decoding it takes more memory than is allowed; re-encode it at a smaller size"
-        connection.send(transient=f"{path}: {text}")
-    except ImportError as error:
-        connection.send(missing=error.name or str(error))
     except Exception as error:  # a damaged file may raise anything
-        text = " ".join(str(error).split())
-        connection.send(refused=f"{path}: cannot be decoded ({type(error).__name__}: {text})")
+        connection.send(**_failure(path, error))
+
+
+def _failure(path: Path, error: Exception) -> dict[str, str]:
+    """Return the message for an error. Only `refused` is recorded, so a lack of memory must never become that."""
+    text = " ".join(str(error).split())
+    if isinstance(error, Transient):
+        return {"transient": text}
+    reported = not isinstance(error, SourceError) and reports_out_of_memory(text.replace(str(path), ""))
+    if isinstance(error, MemoryError) or reported or not can_allocate(SPARE_BYTES):
+        advice = memory_advice() if inherited_memory_limit() else "scale the video down"
+        return {"transient": f"{path}: decoding it takes more memory than is allowed; {advice}"}
+    if isinstance(error, SourceError):
+        return {"refused": text}
+    if isinstance(error, ImportError):
+        return {"missing": error.name or text}
+    return {"refused": f"{path}: cannot be decoded ({type(error).__name__}: {text})"}
 
 
 def _frames(path: Path, request: dict[str, Any], connection: Connection) -> Iterator[np.ndarray]:

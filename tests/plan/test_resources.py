@@ -217,7 +217,7 @@ def test_gpus_that_torch_cannot_use_are_left_to_others(cluster: Path, monkeypatc
 
 
 def test_the_login_node_says_nothing_of_the_cores_of_a_job(cluster: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(resources.os, "cpu_count", lambda: 512)
+    monkeypatch.setattr(resources, "usable_cores", lambda: 512)
     assert resources_of_run("cpu", ON_CLUSTER).cores == resources.JOB_CORES
 
 

@@ -9,7 +9,6 @@ import re
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 import time
 from collections.abc import Iterator, Mapping, Sequence
@@ -29,6 +28,7 @@ from features.extract.parameters import Part
 from features.extract.poses.backend import FramePoses, PoseBackend, PoseBackendRecipe, sampled_people
 from features.extract.weights import find_weights, placeholder, weights_path
 from features.recipe import Context, Weights
+from features.system import EXEC_WITH_PARENT, killed_with_parent
 from features.video.source import list_images
 
 WHAT = "poses backend 'alphapose'"
@@ -46,12 +46,7 @@ CHECKPOINT = "pretrained_models/fast_421_res152_256x192.pth"
 START_SECONDS, FRAME_SECONDS = 900.0, 10.0
 LOOK_EVERY = 0.5  # seconds between two looks at what the program prints
 TAIL_LINES = 3
-# Linux ends the program if this process is killed (prctl 1, PR_SET_PDEATHSIG), because this process cannot do it then.
-# If this process was killed before that, the program is not started.
-START = (
-    "import ctypes, os, sys; ctypes.CDLL(None).prctl(1, {signal}); "
-    "os.getppid() == {parent} and os.execvp(sys.argv[1], sys.argv[1:])"
-)
+START = EXEC_WITH_PARENT  # the released name
 
 
 class Checkout(Part):
@@ -187,7 +182,7 @@ def run(command: Sequence[str], folder: Path, logs: Path, seconds: float) -> Non
     printed, errors = logs / "stdout", logs / "stderr"
     with printed.open("wb") as out, errors.open("wb") as err:
         process = subprocess.Popen(
-            [sys.executable, "-c", START.format(signal=int(signal.SIGKILL), parent=os.getpid()), *command],
+            killed_with_parent(command),
             cwd=folder,
             stdin=subprocess.DEVNULL,
             stdout=out,

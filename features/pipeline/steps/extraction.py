@@ -22,9 +22,13 @@ from features.pipeline.waiting import artifact_lock
 from features.store.digest import artifact_key
 from features.store.layout import kind_of
 from features.store.store import Store
+from features.telemetry import disable_telemetry
 from features.video.index import Index
 from features.video.scan import ScanCache, scan_cache
 from features.video.source import FileWatch, changed_while_read
+
+# Each thread of a threaded feature holds up to 300 MB of frames and results, and one decoder cannot feed more of them.
+MAX_BLOCK_THREADS = 16
 
 
 def _silent(frames: int) -> None:
@@ -40,10 +44,12 @@ class Extraction:
     """
 
     def __init__(self, config: Config, stages: Stages, name: str, threads: int) -> None:
+        disable_telemetry()
         self.stages, self.name = stages, name
         self.recipe = stages.feature(name)
         self.store: Store = open_store(config)
         self.scans: ScanCache = scan_cache(self.store)
+        threads = min(threads, MAX_BLOCK_THREADS) if stages.threaded(name) else threads
         self.threads = self.decoding = threads
         self.machine = machine_for(config.device if self.recipe.uses_gpu else "cpu", threads)
         self.storing = 0.0

@@ -1,6 +1,5 @@
 """The step `report`: one page and one summary of what a run left in the store and in its receipts."""
 
-import os
 import platform
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -34,6 +33,7 @@ from features.report.results import curves_to_show, figure_in_words
 from features.report.summary import moments_in_words, remarks_in_words, summary
 from features.store.artifact import Artifact
 from features.store.store import software
+from features.system import usable_cores
 from features.video.index import Index, interruptions, shortfall
 
 FILMS = "films"  # the folder of films beside the page
@@ -122,7 +122,7 @@ def report_data(run: Run, artifact: Artifact, films: Path, threads: int = 1) -> 
             days=[camera_day(noted, ids) for scorer in scorers[:1] for noted in scorer.scores.days],
             provenance=provenance(run, artifact),
             software=software(),
-            machine={"system": platform.platform(), "processors": str(os.cpu_count())},
+            machine={"system": platform.platform(), "processors": str(usable_cores())},
             baselines=baseline_infos(run, evaluation),
             skipped_models=run.stages.skipped,
             failed_models=run.stages.failed,

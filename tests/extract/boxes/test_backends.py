@@ -15,6 +15,7 @@ from features.extract.frames.recipe import FramesRecipe
 from features.extract.onnx_session import threads
 from features.extract.weights import find_weights
 from features.recipe import Context
+from features.system import usable_cores
 from tests.extract.boxes.boxes_conformance import ArrayVideo, BoxesConformance, FlowOf, walkers
 from tests.extract.registered import backends, by_default
 
@@ -255,7 +256,6 @@ def test_without_onnxruntime_the_message_says_what_to_install(monkeypatch, tmp_p
 
 @pytest.mark.parametrize(("said", "count"), [("3", 3), ("", None)])
 def test_threads_are_the_jobs_share(monkeypatch, said, count):
-    import os
 
     monkeypatch.setenv("OMP_NUM_THREADS", said)
-    assert threads() == (count or len(os.sched_getaffinity(0)))
+    assert threads() == (count or usable_cores())

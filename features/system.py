@@ -1,0 +1,156 @@
+"""Every call that differs between operating systems: cores, resource limits, shared memory, child processes.
+
+Linux has all of them. Elsewhere, and wherever the system rejects a limit, the limit is left out and the work goes on.
+This module imports only the standard library, because decoding processes load it at startup.
+"""
+
+import math
+import mmap
+import os
+import resource
+import signal
+import sys
+import tempfile
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import BinaryIO
+
+CGROUPS = Path("/sys/fs/cgroup")
+OWN_CGROUPS = Path("/proc/self/cgroup")
+# Each library starts one thread per core unless told otherwise. OpenBLAS reserves up to 140 MB for each of them.
+THREAD_VARIABLES = (
+    "OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS", "MKL_NUM_THREADS", "VECLIB_MAXIMUM_THREADS", "RAYON_NUM_THREADS",
+    "OPENCV_FOR_THREADS_NUM",
+)  # fmt: skip
+# How native libraries and the dynamic loader report a failed allocation, in lower case.
+ALLOCATION_FAILURES = (
+    "memoryerror", "bad_alloc", "cannot allocate memory", "can't allocate memory", "memory allocation",
+    "insufficient memory", "out of memory", "failed to allocate", "failed to map segment", "cannot map zero-fill",
+)  # fmt: skip
+_DEFAULT_STACK_BYTES = 32 << 20  # the largest that glibc chooses when the stack size is unlimited
+# The limits that this process inherited. Its own limits never exceed them.
+_INHERITED = {
+    kind: resource.getrlimit(kind)[0]
+    for kind in (resource.RLIMIT_AS, resource.RLIMIT_CORE, resource.RLIMIT_CPU, resource.RLIMIT_DATA)
+}
+# prctl option 1 is PR_SET_PDEATHSIG. If the parent died before that call, the program is not started.
+EXEC_WITH_PARENT = (
+    "import ctypes, os, sys; getattr(ctypes.CDLL(None), 'prctl', lambda *_: 0)(1, {signal}); "
+    "os.getppid() == {parent} and os.execvp(sys.argv[1], sys.argv[1:])"
+)
+
+
+def usable_cores() -> int:
+    """Return the number of logical cores that this process may use, within its CPU affinity and cgroup quota."""
+    cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+    return max(1, min([cores, *(math.ceil(quota) for quota in _cpu_quotas())]))
+
+
+def _cpu_quotas() -> Iterator[float]:
+    """Yield the CPU quota, in cores, of each cgroup (version 1 or 2) that contains this process and has one."""
+    try:
+        groups = [line.split(":", 2)[1:] for line in OWN_CGROUPS.read_text(encoding="utf-8").splitlines()]
+    except OSError:
+        return
+    for controllers, name in groups:
+        if controllers and "cpu" not in controllers.split(","):
+            continue
+        files = ("cpu.cfs_quota_us", "cpu.cfs_period_us") if controllers else ("cpu.max",)
+        group = Path(name.lstrip("/"))
+        for level in (group, *group.parents):  # a container sees its own group as the root
+            with suppress(OSError, ValueError):  # no such file, or "max"
+                folder = CGROUPS / controllers / level
+                quota, period = map(int, " ".join((folder / file).read_text("ascii") for file in files).split())
+                if quota > 0:
+                    yield quota / period
+
+
+def single_threaded_environment() -> dict[str, str]:
+    """Return the environment for a child process whose memory use must not grow with the number of cores."""
+    return {**os.environ, **dict.fromkeys(THREAD_VARIABLES, "1")}
+
+
+def limit_memory(size: int, threads: int = 0) -> bool:
+    """Limit this process's heap to `size` bytes plus the stacks of `threads` threads. Return False if unsupported."""
+    stack = resource.getrlimit(resource.RLIMIT_STACK)[0]
+    stacks = threads * (_DEFAULT_STACK_BYTES if stack == resource.RLIM_INFINITY else stack)
+    return _set_soft_limit(resource.RLIMIT_DATA, size + stacks)
+
+
+def limit_cpu_time(seconds: int | None) -> bool:
+    """Send SIGXCPU to this process after that many more CPU seconds; None lifts the limit. False if unsupported."""
+    used = resource.getrusage(resource.RUSAGE_SELF)
+    total = None if seconds is None else round(used.ru_utime + used.ru_stime) + seconds
+    return _set_soft_limit(resource.RLIMIT_CPU, total)
+
+
+def disable_core_dumps() -> None:
+    """Keep a crash of this process from leaving a core file."""
+    _set_soft_limit(resource.RLIMIT_CORE, 0)
+
+
+def _set_soft_limit(kind: int, wanted: int | None) -> bool:
+    finite = [limit for limit in (wanted, _INHERITED[kind]) if limit not in (None, resource.RLIM_INFINITY)]
+    try:
+        resource.setrlimit(kind, (min(finite, default=resource.RLIM_INFINITY), resource.getrlimit(kind)[1]))
+    except (ValueError, OSError):  # macOS rejects a data limit below what the process has mapped
+        return False
+    return True
+
+
+def inherited_memory_limit() -> int | None:
+    """Return the lower of `ulimit -d` and `ulimit -v` at startup, in bytes; None if neither is set."""
+    limits = (_INHERITED[resource.RLIMIT_DATA], _INHERITED[resource.RLIMIT_AS])
+    return min((limit for limit in limits if limit != resource.RLIM_INFINITY), default=None)
+
+
+def can_allocate(size: int) -> bool:
+    """Return whether this process could allocate `size` more bytes. No page is touched."""
+    try:
+        mmap.mmap(-1, size, flags=mmap.MAP_PRIVATE).close()
+    except OSError:
+        return False
+    return True
+
+
+def reports_out_of_memory(text: str) -> bool:
+    """Return whether an error message, or the output of a process, reports a failed allocation."""
+    return any(words in text.lower() for words in ALLOCATION_FAILURES)
+
+
+def memory_advice() -> str:
+    """Return what to do about a lack of memory, naming the shell's limit if there is one."""
+    limit = inherited_memory_limit()
+    if limit is None:
+        return "give the job more memory, or run fewer jobs at once"
+    return f"raise the memory limit of {limit / 1e9:.2g} GB (ulimit -d, ulimit -v)"
+
+
+def died_of_memory(status: int, output: str, budget: int) -> bool:
+    """Return whether lack of memory is the likely reason why a child process ended with this `Popen.returncode`.
+
+    `output` is the end of its stderr, and `budget` the bytes that it was meant to have. The kernel's out-of-memory
+    killer sends SIGKILL. Native code often crashes without a message when an allocation fails.
+    """
+    limit = inherited_memory_limit()
+    starved = status in (-signal.SIGSEGV, -signal.SIGABRT, -signal.SIGBUS) and limit is not None and limit < budget
+    return status == -signal.SIGKILL or starved or reports_out_of_memory(output)
+
+
+def anonymous_file() -> BinaryIO:
+    """Open an unnamed file, in memory if the system supports it, else on disk. It cannot be left behind."""
+    if hasattr(os, "memfd_create"):
+        with suppress(OSError):  # some sandboxes reject the call
+            return os.fdopen(os.memfd_create("frames"), "r+b", buffering=0)
+    return tempfile.TemporaryFile(buffering=0)
+
+
+def killed_with_parent(command: Sequence[str]) -> list[str]:
+    """Wrap a command so that Linux kills it when this process dies. On other systems it just runs."""
+    return [sys.executable, "-c", EXEC_WITH_PARENT.format(signal=int(signal.SIGKILL), parent=os.getpid()), *command]
+
+
+def scheduler_statistics(process: int) -> Path:
+    """Return the file in which Linux reports how long a process ran and waited. Other systems have no such file."""
+    return Path(f"/proc/{process}/schedstat")
