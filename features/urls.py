@@ -40,6 +40,15 @@ def redact(text: str) -> str:
     return _URL_BODY.sub(_redact_match, text)
 
 
+def without_credentials(url: str) -> str:
+    """A URL for others to use: its login is removed, and any other credentials are masked.
+
+    >>> without_credentials("https://ann:secret@example.org/store")
+    'https://example.org/store'
+    """
+    return redact(url).replace(f"://{MASK}@", "://")
+
+
 def _redact_match(match: re.Match[str]) -> str:
     body = match[1].rstrip(_CLOSING_PUNCTUATION)
     return f"://{_mask(body, _secret_spans(body))}{match[1][len(body) :]}"

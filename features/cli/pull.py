@@ -43,9 +43,9 @@ def run(args: argparse.Namespace) -> int:
     return copy(args, library, Store(common.store_paths(args)[0], create=True))
 
 
-def copy(args: argparse.Namespace, library: Library, target: Store | RemoteStore) -> int:
+def copy(args: argparse.Namespace, library: Library, target: Store | RemoteStore, only_named: bool = False) -> int:
     """Copy what is named, and print what was done; 1 if a file is damaged."""
-    copied = copy_named(library, args.names, target, progress)
+    copied = copy_named(library, args.names, target, progress, only_named)
     result = {"source": str(library.store), "target": str(target), **asdict(copied)}
     common.emit(args, result, lambda: _text(copied, library, target))
     return 1 if copied.damaged else 0

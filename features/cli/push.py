@@ -29,7 +29,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Copy from the stores of the config; 1 if a file is damaged."""
-    return copy(args, common.library(args), _target(args.target))
+    return copy(args, common.library(args), _target(args.target), only_named=True)
 
 
 def _target(address: str) -> Store | RemoteStore:

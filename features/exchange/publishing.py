@@ -11,11 +11,12 @@ The folder, or the address, is a store, so `features pull` and `features.open` r
 
 import hashlib
 import json
+import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any
+from typing import Any, get_args
 
 from features.errors import ConfigError, NotStored, StoreError
 from features.exchange.card import TABLE, Description, Kind, as_yaml, card
@@ -23,14 +24,19 @@ from features.exchange.portable import PortableStore, packages, reading_code, re
 from features.exchange.video_table import COLUMNS, described, placed, table, videos
 from features.files import written
 from features.pipeline.stages import Stages
+from features.registry import find
 from features.store.artifact import read_artifact
 from features.store.copying import Artifact, Copied, copy_all, created, meant
 from features.store.digest import file_digest
 from features.store.layout import LAYOUT, SUMS, kind_of
 from features.store.library import Library
+from features.store.naming import RESULT_KEYS
 from features.store.remote import HubStore, RemoteStore
+from features.store.renaming import RenamingStore
 from features.store.roots import Root, as_json, root_path
+from features.store.selection import select, with_videos
 from features.store.store import Store
+from features.urls import without_credentials
 
 CARD, CROISSANT = "README.md", "croissant.json"
 
@@ -45,16 +51,17 @@ def publish(
 ) -> Copied:
     """Copy what these names mean to a folder or an fsspec address, and describe it there.
 
-    Names of people and of folders are left out. The description comes last, and only if everything has arrived: if an
-    artifact is `damaged`, there is none. What has arrived is not sent again. `portable` files are those that every
-    reader of zarr 3 opens.
+    Only the named datasets and videos appear in it, and no user or folder names. The description comes last, and only
+    if everything has arrived: if an artifact is `damaged`, there is none. What has arrived is not sent again.
+    `portable` files are those that every reader of zarr 3 opens.
 
     Raises NotStored if a name means nothing, StoreError if the folder holds other things than a store, if the set there
     has another form, or if the address cannot be reached.
     """
     wanted = {artifact: None for name in names for root in library.roots for artifact in meant(root, name)}
     files = {artifact: _file(library.store, *artifact) for artifact in wanted if library.store.has(*artifact)}
-    if not any(videos(library, files)):
+    roots = _public_roots(library, names, files, about.title)
+    if not any(videos(library, files, roots)):
         raise NotStored(f"{', '.join(names)}: no features of videos are stored under this name; features ls shows all")
     target = created(address)
     if any(target.root(name).owner for name in target.root_names()):
@@ -63,27 +70,50 @@ def publish(
     remote = isinstance(target, RemoteStore)
     with TemporaryDirectory(prefix="features-") as folder:
         source = PortableStore(library.store, Path(folder), keep=remote) if portable else library.store
+        if isinstance(source, Store):
+            source = RenamingStore(source, roots, Path(folder, "renamed"), keep=remote)
         copied = copy_all(source, wanted, target, progress)
         if not copied.damaged:
             there = source if remote else target  # nothing is read over the network
-            _describe(target, library, {artifact: _file(there, *artifact) for artifact in files}, about)
+            placed_files = {artifact: _file(there, *artifact) for artifact in files}
+            _describe(target, list(videos(library, placed_files, roots)), roots, placed_files, about)
         if isinstance(target, RemoteStore):
             target.finish()
     return copied
 
 
+def _public_roots(library: Library, names: Sequence[str], files: Collection[Artifact], title: str) -> list[Root]:
+    """The stored part of what the names select in each root. Roots that merely share keys with it are left out."""
+    roots: dict[str, Root] = {}
+    for root in library.roots:
+        selection = select(root, names)
+        datasets = [name for name in root.datasets if name in selection.videos or selection.results_of(name)]
+        selected = replace(root, features=selection.features, named=selection.named)
+        public = published(
+            with_videos(selected, {name: selection.videos.get(name, ()) for name in datasets}), files, title
+        )
+        if any(public.keys()):
+            while public.name in roots:  # configs that differ only in what was left out of their names
+                public = replace(public, config=f"{public.config}+")
+            roots[public.name] = public
+    return [*roots.values()]
+
+
 def _completed(about: Description, target: Store | RemoteStore) -> Description:
     """What the publisher says of the set, and what its address says."""
+    about = replace(about, url=without_credentials(about.url))
     if isinstance(target, HubStore):
         return replace(about, url=about.url or target.page, creator=about.creator or target.owner)
-    return replace(about, url=about.url or target.path) if isinstance(target, RemoteStore) else about
+    return (
+        replace(about, url=about.url or without_credentials(target.path)) if isinstance(target, RemoteStore) else about
+    )
 
 
 def _web_address(target: Store | RemoteStore, about: Description, name: str) -> str:
     """Where others find a file of the set; its name alone if nobody said where the folder will be."""
     if isinstance(target, HubStore):
         return target.web_address(name)
-    folder = target.path if isinstance(target, RemoteStore) else about.url
+    folder = without_credentials(target.path) if isinstance(target, RemoteStore) else about.url
     return f"{folder.rstrip('/')}/{name}" if folder else name
 
 
@@ -93,13 +123,16 @@ def _file(store: Store | RemoteStore, kind: str, key: str) -> Path:
 
 
 def _describe(
-    target: Store | RemoteStore, library: Library, files: Mapping[Artifact, Path], about: Description
+    target: Store | RemoteStore,
+    rows: Sequence[Mapping[str, Any]],
+    roots: Sequence[Root],
+    files: Mapping[Artifact, Path],
+    about: Description,
 ) -> None:
     """Write the description, and the checksums of everything."""
     about = _completed(about, target)
-    roots = [published(root, files, about.title) for root in library.roots if files.keys() & {*root.keys()}]
-    place = target.path if isinstance(target, RemoteStore) else about.url or target.path.absolute().name
-    rows = list(videos(library, files))
+    remote = isinstance(target, RemoteStore)
+    place = without_credentials(str(target.path)) if remote else about.url or Path(target.path).absolute().name
     texts = description(place, _web_address(target, about, TABLE), rows, files, roots, about)
     # What was there already was not sent again. It stays listed, since a server without lists shows nothing else.
     former = _former_sums(target)
@@ -152,11 +185,18 @@ def published(root: Root, wanted: Collection[tuple[str, str]], title: str) -> Ro
         path=title,
         place="",
         frozen={},
-        config=None if root.config is None else ", ".join(Path(part).name for part in root.config.split(", ")),
+        config=None if root.config is None else _public_config_name(root.config),
         features=features,
         named={kind: kept(kind, keys) for kind, keys in root.named.items()},
     )
     return replace(shown, asked=again(root, {kind_of(feature) for listed in features.values() for feature in listed}))
+
+
+def _public_config_name(config: str) -> str:
+    """A config's name without folders, and without the `--config` keys that may name other videos or datasets."""
+    files, *changes = re.split(f" (?=(?:{'|'.join(RESULT_KEYS)})=)", config)
+    kept = [change for change in changes if change.startswith(("features=", "protocols=")) and "/" not in change]
+    return " ".join([", ".join(Path(part).name for part in files.split(", ")), *kept])
 
 
 def _of_videos(facts: str, videos: Collection[str]) -> str:
@@ -171,14 +211,30 @@ def again(root: Root, kinds: Collection[str]) -> Mapping[str, Any]:
     """
     if not root.frozen:  # it was published before, and asks for no more than it needs
         return root.asked
+    if not kinds:
+        return {}
     try:
         needed, roles = Stages.unfrozen(root.frozen).to_make(kinds)
     except ConfigError:
         return {}
     features = {kind: choice for kind, choice in root.asked.get("features", {}).items() if kind in needed}
     published = {role: folder for role, folder in root.asked.get("published", {}).items() if role in roles}
-    asked = {**root.asked, "published": published, "features": features}
+    dataset = _with_placeholders(root.asked.get("dataset"))
+    asked = {**root.asked, "dataset": dataset, "published": published, "features": features}
     return {name: value for name, value in asked.items() if value} if features.keys() >= {*kinds} else {}
+
+
+def _with_placeholders(dataset: Any) -> Any:
+    """A config's `dataset`, with a word in capitals for each option that is a path: `normal: NORMAL`."""
+    if not isinstance(dataset, Mapping):
+        return dataset
+    try:
+        options = find("dataset", str(dataset.get("name"))).offers.model_fields
+    except ConfigError:  # a plug-in that is not installed here: any text may be a path
+        paths = {name for name, value in dataset.items() if isinstance(value, str)} - {"name", "as"}
+    else:
+        paths = {name for name, option in options.items() if Path in (option.annotation, *get_args(option.annotation))}
+    return {name: name.upper() if name in paths and value else value for name, value in dataset.items()}
 
 
 def description(

@@ -12,6 +12,7 @@ from features.exchange.card import TABLE, Description, croissant_licence
 from features.store.copying import Artifact
 from features.store.layout import SUFFIXES, kind_of
 from features.store.library import Library
+from features.store.roots import Root
 
 # Column -> its type for Croissant, and what it holds.
 COLUMNS = {
@@ -30,19 +31,25 @@ COLUMNS = {
 }
 
 
-def videos(library: Library, files: Mapping[Artifact, Path]) -> Iterator[dict[str, Any]]:
+def videos(
+    library: Library, files: Mapping[Artifact, Path], roots: Sequence[Root] | None = None
+) -> Iterator[dict[str, Any]]:
     """A row for each video that has one of these artifacts: `COLUMNS`, and feature -> its file in the store.
+
+    Only the videos and features that `roots` name are listed; the default is all roots of the library.
 
     Raises NotStored if nothing is known of one of these videos.
     """
-    wanted = _wanted(library, files)
+    roots = library.roots if roots is None else roots
+    wanted = _wanted(roots, files)
     known = {dataset for root in library.roots for dataset, facts in root.facts.items() if facts}
     described = {artifact for dataset in known & wanted.keys() for artifact in chain(*wanted[dataset].values())}
     for dataset, mine in wanted.items():
         if dataset not in known and described.issuperset(chain(*mine.values())):
             continue  # an earlier version ran the same videos by another name
         for video in library.dataset(dataset).videos:
-            found = {name: (kind_of(name), library.key(dataset, video.id, name) or "") for name in mine}
+            named = [name for name in mine if any(root.key(dataset, video.id, name) for root in roots)]
+            found = {name: (kind_of(name), library.key(dataset, video.id, name) or "") for name in named}
             there = {name: placed(files[artifact]) for name, artifact in found.items() if artifact in files}
             if there:
                 facts = {name: getattr(video, name) for name in ("split", "category", "frames", "height", "width")}
@@ -50,10 +57,10 @@ def videos(library: Library, files: Mapping[Artifact, Path]) -> Iterator[dict[st
                 yield {**row, "abnormal": stretches(video.labels), **there}
 
 
-def _wanted(library: Library, files: Collection[Artifact]) -> dict[str, dict[str, set[Artifact]]]:
+def _wanted(roots: Sequence[Root], files: Collection[Artifact]) -> dict[str, dict[str, set[Artifact]]]:
     """Data set -> feature -> its artifacts that are among these."""
     found: dict[str, dict[str, set[Artifact]]] = {}
-    for root in library.roots:
+    for root in roots:
         for dataset, listed in root.features.items():
             for name, keys in listed.items():
                 if mine := {(kind_of(name), key) for key in keys.values()}.intersection(files):

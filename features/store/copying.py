@@ -6,13 +6,16 @@ Only what the target lacks is copied. So if copying is interrupted, the next att
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 from features.errors import Damaged, NotStored
 from features.store.layout import kind_of
 from features.store.library import Library
 from features.store.ranges import is_remote
 from features.store.remote import HUB, HubStore, RemoteStore
+from features.store.renaming import RenamingStore
 from features.store.roots import Root
+from features.store.selection import select, with_videos
 from features.store.store import Store
 
 # (kind, key) of an artifact.
@@ -52,22 +55,10 @@ def meant(root: Root, name: str) -> Iterator[Artifact]:
     `plaza` is everything, with models and scores. `plaza/test`, `plaza/flow`, `plaza/test/1/flow` and
     `plaza/lbrspr/scores` are parts of it.
     """
-    above, _, last = name.rpartition("/")
-    kinds = {*root.named, *(feature for features in root.features.values() for feature in features)}
-    name, kinds = (above, {last}) if above and last in kinds else (name, kinds)
-    for dataset, videos in root.datasets.items():
-        if _is_in(name, dataset):
-            part = name[len(dataset) + 1 :]
-            sources = [source for video, source in videos.items() if _is_in(video, part)]
-            for feature in kinds.intersection(root.features[dataset]):
-                keys = root.features[dataset][feature]
-                yield from ((kind_of(feature), keys[source]) for source in sources if source in keys)
-    for kind in kinds.intersection(root.named):
-        yield from ((kind, key) for called, key in root.named[kind].items() if _is_in(called, name))
-
-
-def _is_in(name: str, folder: str) -> bool:
-    return not folder or f"{name}/".startswith(f"{folder}/")
+    selection = select(root, [name])
+    for listed in (*selection.features.values(), selection.named):
+        for feature, keys in listed.items():
+            yield from ((kind_of(feature), key) for key in keys.values())
 
 
 def copy_named(
@@ -75,8 +66,11 @@ def copy_named(
     names: Sequence[str],
     target: Store | RemoteStore,
     progress: Callable[[Copied], None],
+    only_named: bool = False,
 ) -> Copied:
     """Copy what these names mean in a library into another store. `progress` is called after each artifact.
+
+    With `only_named`, the target does not get the names of other videos, in roots or in the metadata of artifacts.
 
     Raises NotStored if a name means nothing.
     """
@@ -87,14 +81,33 @@ def copy_named(
             listed = ", ".join(library.datasets()) or "none"
             raise NotStored(f"{name!r} means nothing in {library.store}; its data sets are: {listed}")
     roots = {root.name: root for _, root, keys in found if keys}
+    if only_named:
+        roots = {name: _shared_part(root, names, target) for name, root in roots.items()}
     for root in roots.values():
         add_root(target, root)
     wanted = {artifact: None for _, _, keys in found for artifact in keys}
-    copied = copy_all(library.store, wanted, target, progress)
+    with TemporaryDirectory(prefix="features-") as folder:
+        source = library.store
+        if only_named and isinstance(source, Store):
+            source = RenamingStore(source, roots.values(), Path(folder))
+        copied = copy_all(source, wanted, target, progress)
     copied.projects = sorted({root.path for root in roots.values()})
     if isinstance(target, RemoteStore):
         target.finish()
     return copied
+
+
+def _shared_part(root: Root, names: Sequence[str], target: Store | RemoteStore) -> Root:
+    """A root with the named videos and those that the target lists already. Results need all videos of a dataset."""
+    selection = select(root, names)
+    listed = target.root(root.name).datasets if root.name in target.root_names() else {}
+    videos: dict[str, Collection[str]] = {}
+    for dataset, known in root.datasets.items():
+        if selection.results_of(dataset) or dataset in names:
+            videos[dataset] = known
+        elif dataset in selection.videos or dataset in listed:
+            videos[dataset] = {*selection.videos.get(dataset, ()), *listed.get(dataset, ())}
+    return with_videos(root, videos)
 
 
 def copy_all(
@@ -118,7 +131,8 @@ def copy_all(
 def add_root(store: Store | RemoteStore, root: Root) -> None:
     """Write a root of another store. If this store has a newer one of the same config, that one keeps the names."""
     former = store.root(root.name) if root.name in store.root_names() else root
-    newer, older = sorted((former, root), key=lambda each: each.time, reverse=True)
+    # With equal times the new copy wins: it may name more videos of the same root.
+    newer, older = sorted((root, former), key=lambda each: each.time, reverse=True)
     if newer.recipes != older.recipes:
         store.write_root(older.earlier_name, older)
     store.write_root(root.name, newer)

@@ -1,0 +1,110 @@
+"""What names such as `plaza/test/flow` select in a root.
+
+Artifacts are shared by content: a copy of a video, or a file that was scored with a model, refers to the same keys
+under other names. What leaves a store is therefore selected by name, never by key.
+"""
+
+import json
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from features.store.roots import Root
+
+
+@dataclass
+class Selection:
+    """A part of one root.
+
+    videos    dataset -> IDs of the selected videos
+    features  dataset -> feature -> source digest -> key
+    named     kind (`model`, `scores`, `evaluation`) -> name -> key
+    """
+
+    videos: dict[str, set[str]] = field(default_factory=dict)
+    features: dict[str, dict[str, dict[str, str]]] = field(default_factory=dict)
+    named: dict[str, dict[str, str]] = field(default_factory=dict)
+
+    def __bool__(self) -> bool:
+        return bool(self.features or self.named)
+
+    def results_of(self, dataset: str) -> bool:
+        """True if a model, scores or an evaluation of this dataset is selected."""
+        return any(_is_in(name, dataset) for keys in self.named.values() for name in keys)
+
+
+def select(root: Root, names: Iterable[str]) -> Selection:
+    """The part of a root that the names refer to: datasets, some of their videos, or one kind of artifact of these."""
+    selection = Selection()
+    all_kinds = {*root.named, *(feature for features in root.features.values() for feature in features)}
+    for name in names:
+        parent, _, last = name.rpartition("/")
+        prefix, kinds = (parent, {last}) if parent and last in all_kinds else (name, all_kinds)
+        for dataset, video, feature, source, key in _video_features(root, prefix, kinds):
+            selection.videos.setdefault(dataset, set()).add(video)
+            selection.features.setdefault(dataset, {}).setdefault(feature, {})[source] = key
+        for kind, keys in root.named.items():
+            if kind in kinds and (chosen := {each: key for each, key in keys.items() if _is_in(each, prefix)}):
+                selection.named.setdefault(kind, {}).update(chosen)
+    return selection
+
+
+def _video_features(root: Root, prefix: str, kinds: Collection[str]) -> Iterator[tuple[str, str, str, str, str]]:
+    """(dataset, video, feature, source, key) of the videos below a prefix."""
+    for dataset, videos in root.datasets.items():
+        if _is_in(prefix, dataset):
+            folder = prefix[len(dataset) + 1 :]
+            chosen = [(video, source) for video, source in videos.items() if _is_in(video, folder)]
+            for feature, keys in root.features[dataset].items():
+                if feature in kinds:
+                    yield from (
+                        (dataset, id_, feature, source, keys[source]) for id_, source in chosen if source in keys
+                    )
+
+
+def _is_in(name: str, folder: str) -> bool:
+    return not folder or f"{name}/".startswith(f"{folder}/")
+
+
+def with_videos(root: Root, videos: Mapping[str, Collection[str]]) -> Root:
+    """A root that names only these datasets and videos (dataset -> video IDs)."""
+    datasets = {
+        dataset: {video: source for video, source in listed.items() if video in videos[dataset]}
+        for dataset, listed in root.datasets.items()
+        if dataset in videos
+    }
+    features = {name: _of_sources(root.features.get(name, {}), {*listed.values()}) for name, listed in datasets.items()}
+    facts = {name: _facts_of(text, videos[name]) for name, text in root.facts.items() if name in videos}
+    omitted = root.datasets.keys() - videos.keys()
+    named = {
+        kind: {name: key for name, key in keys.items() if not any(_is_in(name, dataset) for dataset in omitted)}
+        for kind, keys in root.named.items()
+    }
+    frozen = _without_mark_names(root.frozen, {video for listed in datasets.values() for video in listed})
+    return replace(root, datasets=datasets, features=features, facts=facts, named=named, frozen=frozen)
+
+
+def _of_sources(features: Mapping[str, Mapping[str, str]], sources: Collection[str]) -> dict[str, dict[str, str]]:
+    return {
+        feature: {source: key for source, key in keys.items() if source in sources}
+        for feature, keys in features.items()
+    }
+
+
+def _facts_of(facts: str, videos: Collection[str]) -> str:
+    """The JSON facts of these videos only."""
+    rows = json.loads(facts or "{}")
+    kept = {video: row for video, row in rows.items() if video in videos}
+    return facts if len(kept) == len(rows) else json.dumps(kept)
+
+
+def _without_mark_names(value: Any, videos: Collection[str]) -> Any:
+    """Frozen recipes in which marks (`features normal`) name no other videos. A mark's name is not part of any key."""
+    if isinstance(value, list):
+        return [_without_mark_names(entry, videos) for entry in value]
+    if not isinstance(value, Mapping):
+        return value
+    is_foreign_mark = "camera" in value and value.get("name") not in videos
+    return {
+        key: _without_mark_names(entry, videos) for key, entry in value.items() if key != "name" or not is_foreign_mark
+    }
