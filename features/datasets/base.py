@@ -259,6 +259,14 @@ class Dataset(ABC):
         published = self.published_labels(video_id)
         return None if published is None else published.masks()
 
+    def annotation(self, video: Video) -> Annotation | None:
+        """The annotation of any video. A dataset may leave those of test videos out of `videos()`."""
+        return video.annotation
+
+    def trains_on_test(self) -> bool:
+        """Whether models may train on the test videos: they have video-level labels, and no split is given."""
+        return False
+
     def began(self, video: Video) -> str:
         """When a video began, see `Video.began`; "" if that is not known."""
         return ""

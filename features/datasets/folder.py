@@ -11,7 +11,10 @@ or, for many videos at once, `labels/intervals.json`, which says how it counts:
 
 With `"unit": "seconds", "fps": 25` the intervals are in seconds.
 
-`finding` looks for the videos, `folder_labels` reads the labels, `frame_tables` the numbers in a table of them.
+Video-level labels come from folder names (`normal/`, `abnormal/`, categories) or from a column of the split file.
+
+`finding` looks for the videos, `folder_labels` reads frame labels, `video_labels` video-level ones, and
+`folder_annotations` combines both for training.
 """
 
 import re
@@ -20,9 +23,10 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any, Literal
 
+import numpy as np
 from pydantic import Field
 
-from features.datasets.base import NORMAL, Dataset, Options, Split, Video
+from features.datasets.base import ABNORMAL, NORMAL, Annotation, Dataset, Options, Split, Video
 from features.datasets.began import began
 from features.datasets.finding import (
     LABELS,
@@ -32,15 +36,19 @@ from features.datasets.finding import (
     listing,
     videos_by_id,
 )
+from features.datasets.folder_annotations import annotation_from, implicitly_normal, label_summary, left_out_note, some
 from features.datasets.folder_labels import INTERVALS, label_files, open_labels, read_intervals
 from features.datasets.folder_labels import LabelFile as LabelFile
 from features.datasets.labels import FrameLabels
+from features.datasets.video_labels import SPLIT_FOLDERS as SPLIT_FOLDERS
+from features.datasets.video_labels import VideoLabel, labels_from_folders, labels_from_table, merge_labels
 from features.errors import DatasetError
-from features.sheets import SPLIT, TABLES, VIDEO, WORKBOOKS, read_sheet
+from features.sheets import SPLIT, TABLES, VIDEO, WORKBOOKS, Sheet, read_sheet
+from features.store.digest import digest
+from features.text import count
 from features.video.frame_names import in_natural_order
 
 SPLITS: tuple[Split, ...] = ("train", "test")
-SPLIT_FOLDERS: dict[str, Split] = {"train": "train", "training": "train", "test": "test", "testing": "test"}
 # Where people look for labels first.
 OTHER_LABELS = r"label|labels?\.(csv|txt|tsv|xlsx|ods|npy|npz|json)"
 
@@ -50,13 +58,15 @@ class FolderOptions(Options):
 
     split: Path | None = Field(
         None,
-        description="table with a line `id,train` or `id,test` for each video; by default `split.csv`, or another "
-        "table `split`, in `root`",
+        description="table with a line `id,train` or `id,test` for each video, and optionally its label; by default "
+        "`split.csv`, or another table `split`, in `root`",
     )
     normal: Path | None = Field(
         None, description="another folder, or a video, in which nothing unusual happens: its videos are for training"
     )
-    labels: Literal["auto", "none"] = Field("auto", description="`none` ignores `root/labels`")
+    labels: Literal["auto", "none"] = Field(
+        "auto", description="`none` ignores all labels: files, folder names, columns"
+    )
 
 
 class Folder(Dataset):
@@ -81,15 +91,72 @@ class Folder(Dataset):
     def __init__(self, root: Path | None, work: Path, **options: Any) -> None:
         super().__init__(root, work, **options)
         self._split_notes: list[str] = []
+        self._unsplit = False
+        self._table_labels: dict[str, VideoLabel] = {}
         self._opened: dict[str, FrameLabels | None] = {}
         self.unreadable: dict[str, str] = {}
 
     def videos(self) -> Sequence[Video]:
         """Training videos, then test videos, each in natural order: `clip 9` before `clip 10`.
 
-        Raises DatasetError where there are none, or the split file does not fit.
+        Raises DatasetError where there are none, the split file does not fit, or labels contradict each other.
         """
-        return self._videos
+        return self._annotated
+
+    @cached_property
+    def _annotated(self) -> list[Video]:
+        """The videos, with the annotations that training and evaluation use."""
+        videos = self._videos
+        if not self._video_labels and not self._labels:
+            return videos
+        labelled = self._video_labels.keys() | (self._labels or {}).keys()
+        for video in videos:
+            if video.id in self._video_labels or (video.split == "train" and video.id in labelled):
+                annotation = self.annotation(video)  # for each of them: it rejects contradictions
+                video.annotation = annotation if video.split == "train" or self._annotates_test else None
+        if unlabelled := implicitly_normal([video for video in videos if video.split == "train"], labelled):
+            for video in unlabelled:
+                video.annotation = Annotation(NORMAL)
+            self._split_notes.append(
+                f"only anomalies are labelled, so {count(len(unlabelled), 'unlabelled training video')} will count "
+                f"as normal: {some([video.id for video in unlabelled])}"
+            )
+        return videos
+
+    @cached_property
+    def _annotates_test(self) -> bool:
+        """Whether the test videos' video-level labels add anything to their frame labels.
+
+        Annotations are part of the evaluation's key, so they are left out if they do not.
+        """
+        labels = ((video.id, self._video_labels.get(video.id)) for video in self._videos if video.split == "test")
+        return self._unsplit or any(
+            label.category not in (NORMAL, ABNORMAL) or video not in (self._labels or {})
+            for video, label in labels
+            if label
+        )
+
+    def annotation(self, video: Video) -> Annotation | None:
+        """The annotation of a video, from all its labels. Raises DatasetError if they contradict each other."""
+        return video.annotation or annotation_from(video.id, self._video_labels.get(video.id), self.labels(video.id))
+
+    def trains_on_test(self) -> bool:
+        """Whether the videos have video-level labels, but no split."""
+        return bool(self._video_labels) and self._unsplit
+
+    @cached_property
+    def _video_labels(self) -> dict[str, VideoLabel]:
+        """Video ID -> its video-level label. Raises DatasetError if two sources contradict each other."""
+        videos = self._videos
+        if self.options.labels == "none":
+            return {}
+        labels = labels_from_folders(self._found)
+        for video, label in self._table_labels.items():
+            labels[video] = merge_labels(video, labels.get(video), label)
+        if self.options.normal is not None:
+            normal = VideoLabel(NORMAL, "the option normal")
+            labels |= {video.id: normal for video in videos if self._found.get(video.id) != video.path}
+        return {video.id: labels[video.id] for video in videos if video.id in labels} if labels else {}
 
     @property
     def folder(self) -> Path:
@@ -136,6 +203,7 @@ class Folder(Dataset):
             splits = {name: split for name in found if (split := tops.get(name[: name.find("/") + 1].lower()))}
             why = "lie outside train/ and test/"
         if file is None and not splits:
+            self._unsplit = self.options.normal is None
             if len(found) > 1 and self.options.normal is None:
                 self._split_notes.append(f"no split is given: all {len(found)} videos are test videos")
             return dict.fromkeys(found, "test")
@@ -155,7 +223,8 @@ class Folder(Dataset):
         return next(iter(found), None)
 
     def _from_file(self, file: Path, found: Mapping[str, Path]) -> dict[str, Split]:
-        listed = read_split(file)
+        sheet = read_sheet(file, VIDEO, SPLIT)
+        listed = _splits_in(sheet)
         by_name = _by_name(found)
         unknown = [name for name in listed if name not in by_name]
         if unknown:
@@ -163,6 +232,9 @@ class Folder(Dataset):
                 f"{file} names {len(listed)} videos, of which {len(unknown)} are not below {self.root}: "
                 f"{', '.join(unknown[:3])}; correct the ids or the root"
             )
+        if self.options.labels != "none":
+            labels = labels_from_table(sheet, self._split_notes)
+            self._table_labels = {by_name[name]: label for name, label in labels.items()}
         return {by_name[name]: split for name, split in listed.items()}
 
     @cached_property
@@ -176,7 +248,7 @@ class Folder(Dataset):
             return None
         if len(places) > 1:
             raise DatasetError(f"{places[0]} and {places[1].name} are both there; put all labels into one of them")
-        known = _by_name({video.id: video.path for video in self.videos()})
+        known = _by_name({video.id: video.path for video in self._videos})
         files, intervals = label_files(places[0], known), read_intervals(places[0] / INTERVALS)
         for name in files.keys() & intervals.keys():
             raise DatasetError(f"{files[name]} and {INTERVALS} both have labels of {name}; remove one")
@@ -217,6 +289,26 @@ class Folder(Dataset):
                 self.unreadable[video_id] = str(error)
         return self._opened[video_id]
 
+    def labels_for(self, video_id: str, frames: int) -> np.ndarray | None:
+        """int8 (frames,): the frame labels of a video. All frames of a video that is labelled normal are normal."""
+        return np.zeros(frames, np.int8) if video_id in self._all_normal else super().labels_for(video_id, frames)
+
+    @cached_property
+    def _all_normal(self) -> set[str]:
+        """The videos whose frame labels follow from the video-level label `normal`.
+
+        Test videos count only next to others with frame labels: alone, they would give metrics of one class.
+        """
+        framed = self._labels or {}
+        normal = {video for video, label in self._video_labels.items() if not label.abnormal} - framed.keys()
+        test = {video.id for video in self._videos if video.split == "test"} if normal else set()
+        return normal - test if test.isdisjoint(framed) else normal
+
+    def labels_digest(self, video_ids: Sequence[str]) -> str:
+        """sha256 over the names, labels and mask files of these videos, and which of them are labelled normal."""
+        framed, normal = super().labels_digest(video_ids), [video for video in video_ids if video in self._all_normal]
+        return digest("normal videos", [framed, normal]) if normal else framed
+
     def began(self, video: Video) -> str:
         """When a video began, from its name or its file."""
         return began(video.path)
@@ -225,12 +317,14 @@ class Folder(Dataset):
         """How to give labels to test videos without labels, as an instruction."""
         if self.options.labels == "none":
             return super().labelling()
-        first = next((video.id for video in self.videos() if video.split == "test"), "ID")
+        test = [video for video in self.videos() if video.split == "test"]
+        abnormal = [video for video in test if video.annotation and video.annotation.abnormal]
+        first = next((video.id for video in abnormal or test), "ID")
         folder = self.folder if self.folder.is_dir() else Path("FOLDER")
         move = "" if self.folder.is_dir() else "move the video into a FOLDER of its own, name that, and "
         return (
-            f"{move}put a file for each test video into {folder / LABELS}, such as {first}.csv with a line for each "
-            "frame: 1 where it is abnormal, else 0"
+            f"{move}put a file for each {'abnormal ' if abnormal else ''}test video into {folder / LABELS}, such "
+            f"as {first}.csv with a line for each frame: 1 where it is abnormal, else 0"
         )
 
     def notes(self) -> list[str]:
@@ -240,12 +334,33 @@ class Folder(Dataset):
         if self.options.labels != "none":
             unread = [path.name for path in _entries(self.folder) if re.fullmatch(OTHER_LABELS, path.name.lower())]
             notes += [f"{name} is not read; labels lie in the folder {LABELS}" for name in unread]
+        notes += self._label_notes()
         if self._labels is not None:
             for video in self._labels:
                 self.published_labels(video)
             labelled = len(self._labels.keys() - self.unreadable.keys())
             notes.append(f"labels of {labelled} of {len(videos)} videos in {LABELS}/")
-            notes += [f"{video} is not judged: {reason}" for video, reason in self.unreadable.items()]
+            training = {video.id for video in videos if video.split == "train"} if self.unreadable else set()
+            for name, reason in self.unreadable.items():
+                notes.append(f"{name} {'has no frame labels' if name in training else 'is not judged'}: {reason}")
+        return notes
+
+    def _label_notes(self) -> list[str]:
+        """What the video-level labels are, and what follows from the labels for training and evaluation."""
+        videos, framed = self.videos(), self._labels or {}
+        if not framed and not self._video_labels:
+            return []
+        below_root = {video: label for video, label in self._video_labels.items() if video in self._found}
+        notes = label_summary(below_root)
+        if self.trains_on_test():
+            notes.append(
+                "models that need training videos are trained on the labelled videos that they score, so their "
+                "results say nothing about new videos; to hold videos out, use train/ and test/"
+            )
+        notes += left_out_note([video for video in videos if video.split == "train" or self.trains_on_test()])
+        test = (video for video in videos if video.split == "test" and video.id not in framed)
+        if coarse := [video.id for video in test if video.annotation and video.annotation.abnormal]:
+            notes.append(f"abnormal test videos without frame labels are scored, but not evaluated: {some(coarse)}")
         return notes
 
 
@@ -271,13 +386,16 @@ def read_split(file: Path) -> dict[str, Split]:
 
     Raises DatasetError naming the line that is wrong, or a video that is named twice.
     """
+    return _splits_in(read_sheet(file, VIDEO, SPLIT))
+
+
+def _splits_in(sheet: Sheet) -> dict[str, Split]:
     found: dict[str, Split] = {}
-    sheet = read_sheet(file, VIDEO, SPLIT)
     names, splits = (sheet.column(VIDEO) or 0, sheet.column(SPLIT) or 0) if sheet.head else (0, 1)
     for number, row in enumerate(sheet.rows):
         if row[0].startswith("#"):
             continue
-        split = SPLIT_FOLDERS.get(row[splits].lower()) if sheet.head or len(row) == 2 else None
+        split = SPLIT_FOLDERS.get(row[splits].lower()) if sheet.head or len(row) in (2, 3) else None
         if split is None:
             raise DatasetError(f"{sheet.where(number)}: expected id,train or id,test, found {','.join(row)!r}")
         name = composed(row[names])

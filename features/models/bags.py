@@ -4,19 +4,22 @@ import tempfile
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import TypeVar
 
 import numpy as np
 
 from features.datasets.base import Annotation
 from features.errors import DatasetError
 from features.extract.clips.table import read_clips
-from features.models.base import Features
+from features.models.base import BagModelRecipe, Features, Say
 from features.recipe import Recipe
+from features.store.artifact import ArtifactWriter
 from features.store.digest import digest
 from features.store.lazy import LazyArray
 
 READ_CLIPS = 1024
 Prepare = Callable[[LazyArray], np.ndarray]
+AnyBagRecipe = TypeVar("AnyBagRecipe", bound=BagModelRecipe)
 
 
 @dataclass(frozen=True)
@@ -107,6 +110,17 @@ def annotation_of(video: Features) -> Annotation:
             "data set that says so, such as shanghaitech-weak or ucf_crime"
         )
     return video.annotation
+
+
+def fit_sample_size(recipe: AnyBagRecipe, bags: Bags, out: ArtifactWriter, progress: Say) -> AnyBagRecipe:
+    """The recipe to train with. With `fit_sample_size`, its `sample_size` is at most the size of the smaller class."""
+    if not recipe.fit_sample_size:
+        return recipe
+    abnormal = int(bags.abnormal.sum())
+    size = max(1, min(recipe.sample_size, abnormal, len(bags) - abnormal or abnormal))
+    progress(f"sample_size is {size}: {abnormal} of {len(bags)} training videos are abnormal")
+    out.note(sample_size=size)
+    return recipe.fitted(size)
 
 
 def groups(bags: Bags, size: int, both: bool = False) -> tuple[np.ndarray, np.ndarray]:

@@ -134,6 +134,11 @@ class ModelRecipe(Recipe):
         return ""
 
     @property
+    def one_class(self) -> bool:
+        """True if it takes all its training videos as normal, so that it must not get the abnormal ones."""
+        return not self.taught
+
+    @property
     def by_camera(self) -> bool:
         """True if it asks which videos one camera made. Only then do its keys depend on that."""
         return False
@@ -177,6 +182,37 @@ class ClipModelRecipe(ModelRecipe):
     seed: int = Field(0, ge=0)
     precision: Literal["float32", "bfloat16"] = "float32"
     snapshots: int = Field(0, ge=0, le=1000)
+
+
+class BagModelRecipe(ClipModelRecipe):
+    """The recipe of a network whose training steps draw equally many normal and abnormal videos.
+
+    fit_sample_size  lower `sample_size` to the number of videos in the smaller class; set for you if the dataset is too
+                     small for the default
+    """
+
+    sample_size: int = Field(30, ge=1)
+    fit_sample_size: bool = Field(False, exclude_if=lambda fit: not fit)
+
+    @property
+    def explicit_sample_size(self) -> bool:
+        """Whether the config sets `sample_size`, or forbids lowering it."""
+        return not self.model_fields_set.isdisjoint({"sample_size", "fit_sample_size"})
+
+    @property
+    def needs_normal_videos(self) -> bool:
+        """False if it can be trained on abnormal videos alone."""
+        return True
+
+    @property
+    def needs_frame_labels(self) -> bool:
+        """True if it must know the abnormal frames of each abnormal training video."""
+        return False
+
+    def fitted(self, sample_size: int | None = None) -> Self:
+        """A copy with `fit_sample_size`, and optionally with another `sample_size`."""
+        values = {name: getattr(self, name) for name in type(self).model_fields}
+        return type(self)(**{**values, "fit_sample_size": True, "sample_size": sample_size or self.sample_size})
 
 
 def parameters_of(choice: Mapping[str, Any], *others: str) -> dict[str, Any]:

@@ -18,6 +18,7 @@ from features.pipeline.plan import Plan
 from features.pipeline.run import Run
 from features.pipeline.sources import only, scan_of
 from features.pipeline.stages import ModelStage, Stages
+from features.pipeline.trainable import missing_video_labels, with_trainable_models
 from features.pipeline.videos import Videos, read_videos
 from features.registry import find, nearest
 from features.store.digest import artifact_key
@@ -29,7 +30,7 @@ def open_run(config: Config, named: str = "") -> Run:
     """Read the list of videos, resolve the recipes, and ask the scan cache and the store what they have.
 
     This reads only file names and small files. With `retry: failed`, videos with a recorded failure count as never
-    tried.
+    tried. Models that cannot be trained are rejected or skipped, see `features.pipeline.trainable`.
     """
     # Here: jobs do not need them, and each job is a new process.
     from features.pipeline.evaluation import evaluation_recipe
@@ -37,13 +38,14 @@ def open_run(config: Config, named: str = "") -> Run:
 
     dataset = open_dataset(config)
     stages = resolve(config, dataset.name)
-    listed = list_videos(config, dataset, stages)
+    listed = _videos_for(config, dataset, stages)
     evaluation_recipe(config, stages, listed)  # refuses unknown protocols
     namer(config)  # refuses a detector that is missing
     store, retry = open_store(config), config.retry == "failed"
     videos = scan_of(scan_cache(store), listed, stages.roles)
     videos = replace(videos, listed=placed(listed, videos.frames.tolist()))
-    return asked(config, named, dataset, stages, store, videos.untried() if retry else videos, retry=retry)
+    run = asked(config, named, dataset, stages, store, videos.untried() if retry else videos, retry=retry)
+    return with_trainable_models(run)
 
 
 def run_of(job: Job) -> Run:
@@ -163,6 +165,14 @@ def list_videos(config: Config, dataset: Dataset, stages: Stages) -> list[Video]
     Raises ConfigError if the config names published files that no feature reads, if an imported feature finds none, if
     a model has nothing to learn from, or if a feature needs pictures and no video has any.
     """
+    videos = _videos_for(config, dataset, stages)
+    for stage in stages.models:
+        require_teachers(stage, videos)
+    return videos
+
+
+def _videos_for(config: Config, dataset: Dataset, stages: Stages) -> list[Video]:
+    """As `list_videos`, without checking that the models can be trained."""
     for role in config.published:
         if role not in stages.roles:
             read = ", ".join(stages.roles) or "none"
@@ -171,8 +181,8 @@ def list_videos(config: Config, dataset: Dataset, stages: Stages) -> list[Video]
     videos = only(with_published(dataset.videos(), config.published), stages.roles)
     # What is imported reads files that are called like it. Files of other roles may be missing.
     require_published(videos, [recipe.kind for recipe in stages.features.values() if recipe.kind in recipe.roles])
-    for stage in stages.models:
-        require_teachers(stage, videos)
+    if any(stage.recipe.taught in ("videos", "frames") and "test" in stage.recipe.trains_on for stage in stages.models):
+        videos = [replace(video, annotation=dataset.annotation(video)) for video in videos]
     if any(stage.recipe.taught == "pixels" for stage in stages.models):
         videos = [replace(video, truth=dataset.truth_digest(video.id)) for video in videos]
     if any(stage.recipe.by_hour for stage in stages.models):
@@ -195,10 +205,5 @@ def require_teachers(stage: ModelStage, videos: Sequence[Video]) -> None:
     if stage.learned or stage.recipe.taught not in ("videos", "frames"):
         return
     training = [video for video in videos if video.split in stage.recipe.trains_on]
-    untold = next((video.id for video in training if video.annotation is None), "")
-    if training and (untold or not any(video.annotation and video.annotation.abnormal for video in training)):
-        found = f"nobody says whether {untold} is one" if untold else "there are none"
-        raise ConfigError(
-            f"model {stage.label} learns from abnormal training videos, and {found}; take another model, or a data set "
-            "such as shanghaitech-weak or ucf_crime"
-        )
+    if training and (reason := missing_video_labels(training)):
+        raise ConfigError(f"model {stage.label} {reason}")

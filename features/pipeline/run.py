@@ -8,6 +8,7 @@ from functools import cached_property
 import numpy as np
 
 from features.datasets.base import Annotation, Dataset, Video
+from features.datasets.folder_annotations import abnormal_runs
 from features.models.base import Taught
 from features.pipeline.config import Config
 from features.pipeline.sources import make_index_of
@@ -84,12 +85,17 @@ class Run:
 
     def select(self, names: Iterable[str], splits: Sequence[str], taught: Taught | None = None) -> Selection:
         """The videos of these splits that have all these features; a model so `taught` learns from them."""
-        listed = list(names)
-        wanted = [
+        return self._select(names, self._rows(splits, taught))
+
+    def _rows(self, splits: Sequence[str], taught: Taught | None) -> list[int]:
+        return [
             row
             for row, video in enumerate(self.videos)
             if video.split in splits and (taught is None or _teaches(video, taught))
         ]
+
+    def _select(self, names: Iterable[str], wanted: Sequence[int]) -> Selection:
+        listed = list(names)
         reasons = {row: problem for row, problem in enumerate(self.videos.problems) if problem}
         for name in reversed(listed):
             reasons |= {row: failure.reason for row, failure in self.failed[name].items()}
@@ -101,11 +107,44 @@ class Run:
         )
 
     def trained_on(self, stage: ModelStage) -> Selection:
-        """The videos that a model is trained on.
+        """The videos that a model is trained on, and those of `training_rows` that failed."""
+        return self._select(stage.reads.values(), self.training_rows(stage))
 
-        A model that gets no labels takes all training videos as normal. So it does not get the abnormal ones.
+    def training_rows(self, stage: ModelStage) -> list[int]:
+        """The rows of the videos that a model should be trained on, whether or not they have been read.
+
+        A one-class model takes all training videos as normal. So it does not get the abnormal ones.
         """
-        return self.select(stage.reads.values(), self.trained_splits(stage), stage.recipe.taught)
+        recipe = stage.recipe
+        if self._trains_on_labelled_test(stage):
+            return [row for row, video in enumerate(self.videos) if _is_example(video, recipe.one_class)]
+        return self._rows(self.trained_splits(stage), recipe.taught if recipe.taught or recipe.one_class else None)
+
+    def _trains_on_labelled_test(self, stage: ModelStage) -> bool:
+        """Whether a model that needs training videos takes labelled test videos, because the dataset has no split."""
+        recipe = stage.recipe
+        return (
+            not stage.learned
+            and recipe.trains_on == ("train",)
+            and recipe.taught != "pixels"
+            and self._is_unsplit
+            and any(_is_example(video, recipe.one_class) for video in self.videos)
+        )
+
+    @cached_property
+    def _is_unsplit(self) -> bool:
+        # The dataset is asked last: in a job, that lists its videos again.
+        return (
+            all(video.split == "test" for video in self.videos)
+            and any(video.annotation for video in self.videos)
+            and self.dataset.trains_on_test()
+        )
+
+    def training_note(self, stage: ModelStage) -> str:
+        """What a reader must know if a model was trained on the videos that it is evaluated on; "" if it was not."""
+        if self._trains_on_labelled_test(stage) and stage.recipe.one_class:
+            return "trained on the normal ones among the videos it is evaluated on"
+        return stage.recipe.on_test if "test" in self.trained_splits(stage) else ""
 
     def trained_splits(self, stage: ModelStage) -> tuple[str, ...]:
         """The splits that a model is trained on: its second choice if the data set has no video for the first.
@@ -115,6 +154,8 @@ class Run:
         recipe = stage.recipe
         if stage.learned:
             return ()
+        if self._trains_on_labelled_test(stage):
+            return ("test",)
         there = any(video.split in recipe.trains_on and _teaches(video, recipe.taught) for video in self.videos)
         return recipe.trains_on if there else recipe.else_trains_on or recipe.trains_on
 
@@ -149,7 +190,21 @@ class Run:
         return [of_feature[row] for row in rows for of_feature in keys]
 
     def annotation(self, stage: ModelStage, row: int) -> Annotation | None:
-        """The part of a training video's annotation that a model may see. Only some models see the abnormal frames."""
+        """The part of a training video's annotation that a model may see. Only some models see the abnormal frames.
+
+        Their numbers count the frames that the `frames` recipe keeps, as those of all features do.
+        """
+        found = self._visible_annotation(stage, row)
+        if found is None or not found.runs or not self._resamples:
+            return found
+        labels = found.labels(self.index(row).frames)
+        return Annotation(found.category, abnormal_runs(labels[self.frame_numbers(row)]))
+
+    @property
+    def _resamples(self) -> bool:
+        return "frames" in self.config.features and self.stages.sampling.policy != "native"
+
+    def _visible_annotation(self, stage: ModelStage, row: int) -> Annotation | None:
         found = self.videos[row].annotation if stage.recipe.taught in ("videos", "frames") else None
         return found if found is None or stage.recipe.taught == "frames" else Annotation(found.category)
 
@@ -160,9 +215,11 @@ class Run:
             return []
         if stage.recipe.taught == "pixels":
             return [digest("truths", sorted([sources[row], self.videos[row].truth] for row in rows))]
-        known = [(sources[row], self.annotation(stage, row)) for row in rows]
+        known = [(sources[row], self._visible_annotation(stage, row)) for row in rows]
         seen = [[source, None if found is None else [found.category, found.runs]] for source, found in known]
-        return [digest("annotations", sorted(seen, key=str))]
+        # Models of earlier versions got native frame numbers even for resampled videos, and must not be reused.
+        resampled = stage.recipe.taught == "frames" and self._resamples
+        return [digest("resampled annotations" if resampled else "annotations", sorted(seen, key=str))]
 
     def cameras(self, stage: ModelStage) -> dict[int, str]:
         """Row -> camera, for the videos of which a model may know it.
@@ -239,6 +296,11 @@ class Run:
     def scans(self) -> ScanCache:
         """What earlier scans know of paths."""
         return scan_cache(self.store)
+
+
+def _is_example(video: Video, one_class: bool) -> bool:
+    """Whether a video is labelled, and for a one-class model whether it is labelled normal."""
+    return video.annotation is not None and not (one_class and video.annotation.abnormal)
 
 
 def _teaches(video: Video, taught: Taught) -> bool:

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from features.cli import main
-from features.errors import StoreError
+from features.errors import ConfigError
 from features.evaluate.evaluation import Evaluation
 from features.store.store import Store
 from tests.pipeline.conftest import Lab, computed, write_video
@@ -71,5 +71,5 @@ def test_models_that_learn_from_masks_are_cross_validated_and_shown(lab: Lab, ca
 
 
 def test_without_folds_there_is_no_labelled_video_to_learn_from(lab: Lab) -> None:
-    with pytest.raises(StoreError, match=r"no labelled video of train is .*; to learn .* say folds: 4"):
-        lab.run(**ASKED | {"models": [{"name": "cells"}]})
+    with pytest.raises(ConfigError, match=r"cells needs videos with frame labels or masks in train, .* set folds: 4"):
+        lab.plan(**ASKED | {"models": [{"name": "cells"}]})

@@ -14,7 +14,7 @@ from torch.nn import functional
 from features.extract.clips.table import Clips
 from features.extract.devices import exact
 from features.models.arnet.recipe import ArNetRecipe
-from features.models.bags import Bags, gather, groups, one_view
+from features.models.bags import Bags, fit_sample_size, gather, groups, one_view
 from features.models.base import Features, Model, Say
 from features.models.networks import products, read_networks, train_on, xavier
 from features.models.scores import score_videos, spread
@@ -182,8 +182,8 @@ class ArNet(Model[ArNetRecipe]):
 
         Raises DatasetError if videos have no annotation, or there are too few of one kind.
         """
-        recipe = self.recipe
         bags = gather(videos, one_view, resume)
+        recipe = fit_sample_size(self.recipe, bags, out, progress)
         sampler = Sampler(bags, recipe)
         progress(f"{len(bags.rows)} clips of {len(bags)} videos, {bags.abnormal.sum()} of them abnormal")
         network = seeded(recipe.seed, lambda: drawn(recipe, bags.channels)).to(self.device)

@@ -4,10 +4,10 @@ from typing import ClassVar, Literal
 
 from pydantic import Field
 
-from features.models.base import ClipModelRecipe, Taught
+from features.models.base import BagModelRecipe, Taught
 
 
-class ArNetRecipe(ClipModelRecipe):
+class ArNetRecipe(BagModelRecipe):
     """Training and scoring of AR-Net. Defaults are the published settings: its options.py @82e18e1.
 
     network      `single`: each clip alone, the network of the paper; `mean`, `sequence`: convolutions in time over 1, 3

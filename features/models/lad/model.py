@@ -15,7 +15,7 @@ from features.datasets.base import NORMAL, Annotation
 from features.errors import DatasetError
 from features.extract.clips.table import Clips, read_clips
 from features.extract.devices import exact
-from features.models.bags import Bags, annotation_of, gather, groups, in_order, one_view
+from features.models.bags import Bags, annotation_of, fit_sample_size, gather, groups, in_order, one_view
 from features.models.base import Features, Model, Say
 from features.models.lad.recipe import LadRecipe
 from features.models.networks import Precision, products, read_networks, train_on
@@ -264,6 +264,7 @@ class Lad(Model[LadRecipe]):
             raise DatasetError(
                 f"lad: features have {bags.channels} numbers, and the network needs a multiple of {SIDE**2}"
             )
+        recipe = fit_sample_size(recipe, bags, out, progress)
         sampler = Sampler(bags, labels, recipe)
         progress(f"{len(bags.rows)} clips of {len(bags)} videos, {len(sampler.classes)} classes")
         out.note(classes=sampler.classes, abnormal_share=float(labels.mean()))

@@ -6,7 +6,7 @@ from typing import Any, ClassVar, Literal, Self
 from pydantic import Field
 
 from features.extract.parameters import checked
-from features.models.base import ClipModelRecipe, Taught, parameters_of, published_settings
+from features.models.base import BagModelRecipe, Taught, parameters_of, published_settings
 from features.recipe import Context
 
 # wanboyang/anomaly_detection_LAD2000 @ca51f97, the scripts *_i3d.sh, as far as they differ from LAD2000's.
@@ -19,7 +19,7 @@ PRESETS: dict[str, dict[str, Any]] = {
 }
 
 
-class LadRecipe(ClipModelRecipe):
+class LadRecipe(BagModelRecipe):
     """Training and scoring of LAD2000's network. Defaults are the published settings of LAD2000.
 
     max_seqlen            clips of a window; 10 except for LAD2000
@@ -61,4 +61,16 @@ class LadRecipe(ClipModelRecipe):
         published = published_settings(
             "lad", PRESETS, choice.get("preset"), lambda name: name in context.dataset.lower()
         )
-        return checked(cls, "model lad", {**published, **parameters_of(choice, "preset")})
+        entry = parameters_of(choice, "preset")
+        recipe = checked(cls, "model lad", {**published, **entry})
+        return cls.model_construct(set(entry), **dict(recipe))  # a preset's values are defaults, not explicit settings
+
+    @property
+    def needs_normal_videos(self) -> bool:
+        """False: without normal videos, windows of both kinds are drawn from the abnormal ones."""
+        return False
+
+    @property
+    def needs_frame_labels(self) -> bool:
+        """True unless all frames of a video without frame labels count as abnormal."""
+        return self.unknown == "refuse"

@@ -14,7 +14,7 @@ from features.errors import DatasetError
 from features.extract.clips.segments import average_segments
 from features.extract.clips.table import Clips
 from features.extract.devices import exact
-from features.models.bags import Bags, gather, groups
+from features.models.bags import Bags, fit_sample_size, gather, groups
 from features.models.base import Features, Model, Say
 from features.models.networks import products, read_networks, train_on, xavier
 from features.models.rtfm.recipe import RtfmRecipe
@@ -187,6 +187,7 @@ class Rtfm(Model[RtfmRecipe]):
             raise DatasetError(
                 f"rtfm: features have {bags.channels} numbers, and the network needs a multiple of 8; published: 2048"
             )
+        recipe = fit_sample_size(recipe, bags, out, progress)
         both = groups(bags, recipe.sample_size)
         progress(f"{recipe.segments} segments of each of {len(bags)} videos, {len(both[0])} of them abnormal")
         network = seeded(recipe.seed, lambda: drawn(bags.channels, recipe)).to(self.device)

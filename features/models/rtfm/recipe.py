@@ -4,10 +4,10 @@ from typing import ClassVar
 
 from pydantic import Field, model_validator
 
-from features.models.base import ClipModelRecipe, Taught
+from features.models.base import BagModelRecipe, Taught
 
 
-class RtfmRecipe(ClipModelRecipe):
+class RtfmRecipe(BagModelRecipe):
     """Training and scoring of RTFM. Defaults are the published settings: its main.py and train.py @cf938f4.
 
     segments     averages of neighbouring clips that a training video becomes; a scored video keeps its clips

@@ -126,6 +126,11 @@ class StgnfRecipe(ModelRecipe):
         return ("poses", "tracks", "person_labels") if self.supervised else ("poses", "tracks")
 
     @property
+    def one_class(self) -> bool:
+        """Supervised training needs the abnormal training videos."""
+        return not self.supervised
+
+    @property
     def trains_on(self) -> tuple[str, ...]:
         """The training videos; none with published weights."""
         return ("train",) if self.weights is None else ()

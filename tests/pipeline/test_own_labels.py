@@ -1,0 +1,121 @@
+"""A user's labels reach training, and models that cannot be trained are found at planning."""
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from features import registry
+from features.datasets.base import ABNORMAL, Annotation
+from features.errors import ConfigError
+from features.pipeline.opening import open_run
+from features.pipeline.resolving import resolve
+from features.pipeline.run import Run
+from tests.clips.feature.tiny import VIEW
+from tests.datasets import layouts
+from tests.pipeline.conftest import Lab, computed, planned, write_video
+
+CLIPS = {"clips": {"backend": "tiny", "weights": "random", **VIEW}}
+PERSONS = {
+    "motion": "dis",
+    "boxes": {"backend": "onnx", "weights": "detector.onnx"},
+    "poses": {"backend": "onnx", "weights": "poses.onnx"},
+    "tracks": "bytetrack",
+}
+ARNET = {"name": "arnet", "epochs": 1}
+LABELLED = "train/normal/a train/abnormal/b test/c"
+
+
+@pytest.fixture
+def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setitem(registry.BUILTIN["clips"], "tiny", "tests.clips.feature.tiny:TinyRecipe")
+    return Lab(tmp_path)
+
+
+def opened(lab: Lab, videos: str, *models: Any, **more: Any) -> Run:
+    """The run for empty video files, which planning does not read."""
+    layouts.files(lab.videos, *(f"{video}.mp4" for video in videos.split()))
+    layouts.files(lab.folder, "poses.onnx", "detector.onnx")
+    return open_run(lab.config(features=CLIPS | PERSONS, models=list(models), weights=lab.folder, **more))
+
+
+def training(run: Run) -> dict[str, list[str]]:
+    return {stage.label: [run.videos[row].id for row in run.training_rows(stage)] for stage in run.stages.models}
+
+
+def test_one_class_models_do_not_get_abnormal_videos(lab: Lab) -> None:
+    normal = ["train/normal/a"]
+    expected = {"stgnf": normal, "unusual": normal, "rtfm": ["train/abnormal/b", *normal]}
+    assert training(opened(lab, LABELLED, "stgnf", "unusual", "rtfm")) == expected
+
+
+def test_labelled_folders_without_a_split_are_trained_on_and_scored(lab: Lab) -> None:
+    run = opened(lab, "normal/a abnormal/b c", "stgnf", "arnet")
+    assert {video.split for video in run.videos} == {"test"}
+    assert training(run) == {"stgnf": ["normal/a"], "arnet": ["abnormal/b", "normal/a"]}
+    assert all(map(run.training_note, run.stages.models))
+
+
+def test_an_explicit_test_split_is_never_trained_on(lab: Lab) -> None:
+    run = opened(lab, "test/normal/a test/abnormal/b", "stgnf", "arnet", missing_labels="skip")
+    assert list(run.stages.skipped) == ["stgnf", "arnet"]
+
+
+def test_all_models_without_labels_are_rejected_in_one_message_or_skipped(lab: Lab) -> None:
+    models = ("stgnf", "unusual", "arnet", "lad")
+    with pytest.raises(ConfigError) as raised:
+        opened(lab, "a b", *models)
+    assert [line.split()[1] for line in str(raised.value).splitlines()] == ["stgnf", "arnet", "lad"]
+    stages = opened(lab, "a b", *models, missing_labels="skip").stages
+    assert [stage.label for stage in stages.models] == ["unusual"]
+    assert list(stages.skipped) == ["stgnf", "arnet", "lad"] and "train/abnormal/" in stages.skipped["arnet"]
+
+
+def test_lad_needs_frame_labels_unless_it_is_told_to_do_without(lab: Lab) -> None:
+    with pytest.raises(ConfigError, match=r"lad needs frame labels.*labels/train/abnormal/b.txt.*unknown: abnormal"):
+        opened(lab, LABELLED, "lad")
+    assert opened(lab, LABELLED, {"name": "lad", "unknown": "abnormal", "preset": "avenue"}).stages.models
+
+
+@pytest.mark.parametrize("setting, problem", [
+    ({"sample_size": 2}, "sample_size is 2, but there are 1 abnormal and 1 normal training videos"),
+    ({"folds": 2}, "folds is 2, but there .* only 1 labelled test video"),
+])  # fmt: skip
+def test_an_impossible_setting_is_rejected_and_not_skipped(lab: Lab, setting: dict[str, int], problem: str) -> None:
+    with pytest.raises(ConfigError, match=problem):
+        opened(lab, "train/normal/a train/abnormal/b test/normal/c", ARNET | setting, missing_labels="skip")
+
+
+def test_a_window_that_is_longer_than_every_training_video_is_rejected(lab: Lab) -> None:
+    write_video(lab.videos / "train/a.mp4", 10)
+    with pytest.raises(ConfigError, match="stgnf needs windows of 24 frames, and the longest training video has 10"):
+        opened(lab, "test/b", "stgnf")
+    assert opened(lab, "test/b", {"name": "stgnf", "seg_len": 8}).stages.models
+
+
+def test_a_dataset_large_enough_for_the_default_keeps_its_recipe(lab: Lab) -> None:
+    run = opened(lab, " ".join(f"train/{kind}/{n}" for kind in ("normal", "abnormal") for n in range(30)), "arnet")
+    assert run.stages.models == resolve(run.config, "folder").models
+    assert "fit_sample_size" not in run.stages.models[0].recipe.content()["parameters"]
+
+
+def test_the_default_sample_size_fits_the_videos_that_can_be_read(lab: Lab) -> None:
+    for seed, video in enumerate([*LABELLED.split(), "train/normal/d"]):
+        write_video(lab.videos / f"{video}.mp4", 8, seed=seed)
+    (lab.videos / "train/abnormal/broken.mp4").write_text("not a video")
+    asked = {"features": CLIPS, "models": [ARNET]}
+    assert computed(lab.run(**asked))["score"] == ["arnet"]
+    run = open_run(lab.config(**asked))
+    with run.store.open("model", run.model_key(run.stages.models[0])) as model:
+        assert (model.meta["statistics"]["sample_size"], model.meta["statistics"]["videos"]) == (1, 3)
+    assert planned(lab.plan(**asked)) == {}
+
+
+def test_abnormal_frames_are_counted_in_the_sampled_frames(lab: Lab) -> None:
+    write_video(lab.videos / "train/a.mp4", 8)
+    layouts.files(lab.videos, "labels/train/a.txt")
+    (lab.videos / "labels/train/a.txt").write_text("\n".join("00001110"))
+    lab.run(features={}, models=[])
+    run = open_run(lab.config(features={"frames": {"every": 2}, **CLIPS}, models=["lad"]))
+    assert run.annotation(run.stages.models[0], 0) == Annotation(ABNORMAL, ((2, 4),))
