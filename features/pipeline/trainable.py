@@ -17,6 +17,13 @@ OTHER_DATASET = "use another model, or a dataset such as shanghaitech-weak or uc
 LABEL_VIDEOS = "put the training videos into train/normal/ and train/abnormal/, or add a column 'label' to split.csv"
 
 
+class UntrainableModels(ConfigError):
+    """Some models cannot be trained on the dataset. The message has one line for each."""
+
+    def __str__(self) -> str:
+        return "\n".join(str(ConfigError(line)) for line in self.args)
+
+
 def with_trainable_models(run: Run) -> Run:
     """The run with the models that can be trained. With `missing_labels: skip`, the others go to `Stages.skipped`.
 
@@ -37,9 +44,9 @@ def with_trainable_models(run: Run) -> Run:
             models.append(_with_fitted_sample_size(run, stage, rows))
     if skipped and not skip:
         errors[:0] = [f"model {label} {reason}" for label, reason in skipped.items()]
-        errors[len(skipped) - 1] += " (missing_labels: skip runs the rest without such models)"
+        errors.insert(len(skipped), "to run without these models, set missing_labels: skip")
     if errors:
-        raise ConfigError("\n".join(errors))
+        raise UntrainableModels(*errors)
     if models == list(run.stages.models):
         return run
     return replace(run, stages=replace(run.stages, models=tuple(models), skipped=skipped))
