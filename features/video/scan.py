@@ -1,7 +1,7 @@
 """The scan cache: remembers what was found in each source, so that a source is hashed and decoded only once.
 
-A path is known by its signature (path, size, times, inode). If the signature changed (the file was moved, copied or
-touched), the file is hashed again. If its content is known, it need not be decoded.
+A path is known by its signature (real path, size, times, inode). If the signature changed (the file was moved, copied
+or touched), the file is hashed again. If its content is known, it need not be decoded.
 
 A file that was less than two seconds old when it was hashed may have changed since, with the same signature. It is
 hashed again when it is next asked for, and trusted from then on.
@@ -26,7 +26,17 @@ from features.video.former import doubtful
 from features.video.index import Index, corrected
 from features.video.reading import LIMITS, make_index
 from features.video.scan_log import ROW, ScanLog, ScanTable
-from features.video.source import FORMER, Signature, halves, require_same, signature_of, signatures_of, source_digest
+from features.video.source import (
+    EARLIER,
+    FORMER,
+    Signature,
+    earlier_signatures_of,
+    halves,
+    require_same,
+    signature_of,
+    signatures_of,
+    source_digest,
+)
 
 
 @dataclass(frozen=True)
@@ -198,7 +208,7 @@ class ScanCache:
             return {}
         line = self._added.get(signature.value)
         if line is None:
-            line = self._found(signature) or self._of_former(path)
+            line = self._found(signature) or self._found(signature_of(path, "spelled")) or self._of_former(path)
         return line if not line or line["settled"] or self._same_content(path, line) else {}
 
     def _found(self, signature: Signature | None) -> dict[str, Any]:
@@ -217,13 +227,14 @@ class ScanCache:
 
         What an earlier version may have read wrongly stays unknown.
         """
-        signed = []
-        for edition in FORMER if len(self._table.rows) else ():
-            unknown = unknown[rows[unknown] < 0]
-            found = self._table.find(signatures_of([paths[row] for row in unknown], edition)[0])
+        if not len(self._table.rows):
+            return
+        signed, earlier = [], earlier_signatures_of([paths[row] for row in unknown])
+        for number, edition in enumerate(EARLIER):
+            found = np.where(rows[unknown] < 0, self._table.find(earlier[:, number]), -1)
             for place, row in zip(unknown[found >= 0].tolist(), found[found >= 0].tolist(), strict=True):
                 line = self._log.line(self._table, row)
-                if not line or doubtful(paths[place], line):
+                if not line or (edition in FORMER and doubtful(paths[place], line)):
                     continue
                 rows[place] = row
                 if line.get("settled"):

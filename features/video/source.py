@@ -165,9 +165,9 @@ TRIED, SLOW_SECONDS, ASKED_AT_ONCE = 256, 100e-6, 32
 class Signature(NamedTuple):
     """What the file system says of a path.
 
-    value   16 bytes: a hash of path, size, mtime, ctime and inode. For a folder: of its images, or of all its visible
-            files if it has no images. Without the device number, which differs between clients of a network file
-            system.
+    value   16 bytes: a hash of real path, size, mtime, ctime and inode. For a folder: of its images, or of all its
+            visible files if it has no images. Without the device number, which differs between clients of a network
+            file system.
     newest  the latest mtime or ctime, in nanoseconds
     """
 
@@ -181,9 +181,11 @@ class Signature(NamedTuple):
 
 # The signatures of earlier versions. Versions may share a store. So a version does not read the lines of later ones.
 # `device`: with the device number, which can change when a machine starts. `release`: without it; some of these sources
-# were read wrongly (`features.video.former`).
-Edition = Literal["", "device", "release"]
+# were read wrongly (`features.video.former`). `spelled`: as today's, but of the path as written, with its `..` and
+# symlinks; the two are equal for a path without these.
+Edition = Literal["", "device", "release", "spelled"]
 FORMER: tuple[Edition, ...] = ("release", "device")
+EARLIER: tuple[Edition, ...] = ("spelled", *FORMER)
 
 
 def signature_of(path: Path, edition: Edition = "") -> Signature | None:
@@ -192,14 +194,18 @@ def signature_of(path: Path, edition: Edition = "") -> Signature | None:
     `edition` gives the signatures of earlier versions.
     """
     name = os.path.join(os.getcwd(), path)  # noqa: PTH109, PTH118 - a million Paths would take a minute
-    found = _signature(name, edition)
+    found = _signature(name if edition else os.path.realpath(name), edition)
     return Signature(*found) if found else None
 
 
 def _signature(name: str, edition: Edition) -> tuple[bytes, int] | None:
     """The fields of a `Signature`. A million of these classes would take half a second."""
     try:
-        found = os.stat(name)  # noqa: PTH116
+        # Callers resolve the folder. Resolving the last part only if it is a symlink costs other files no system call.
+        found = os.stat(name, follow_symlinks=bool(edition))  # noqa: PTH116
+        if stat.S_ISLNK(found.st_mode):
+            name = os.path.realpath(name)
+            found = os.stat(name)  # noqa: PTH116
         if not stat.S_ISDIR(found.st_mode):
             return _hash(name, found, edition), max(found.st_mtime_ns, found.st_ctime_ns)
         return _folder_signature(name, found.st_mtime_ns, edition)
@@ -223,7 +229,7 @@ def _hash(name: str, found: os.stat_result, edition: Edition) -> bytes:
     facts = f"{name}\0{found.st_size} {found.st_mtime_ns} {found.st_ctime_ns} {found.st_ino}"
     if edition == "device":
         facts += f" {found.st_dev}"
-    elif not edition:
+    elif edition != "release":
         facts += " 2"
     return hashlib.blake2b(facts.encode("utf-8", "surrogateescape"), digest_size=SIGNATURE_BYTES).digest()
 
@@ -234,13 +240,56 @@ def signatures_of(paths: Sequence[Path], edition: Edition = "") -> tuple[np.ndar
     4 us per path on a local disk. A file server takes a hundred times as long to answer, but answers many at a time.
     """
     here = os.path.join(os.getcwd(), "")  # noqa: PTH109, PTH118
-    nothing = bytes(SIGNATURE_BYTES)
+    nothing, folders = bytes(SIGNATURE_BYTES), _RealFolders()
 
     def value(path: Path) -> bytes:
         name = str(path)
-        found = _signature(name if name.startswith("/") else here + name, edition)
+        if edition:
+            name = name if name.startswith("/") else here + name
+        else:
+            folder, slash, last = name.rpartition("/")
+            name = os.path.realpath(name) if last in ("", ".", "..") else folders[folder + slash] + last
+        found = _signature(name, edition)
         return found[0] if found else nothing
 
+    signatures = halves(_for_each(value, paths))
+    exists: np.ndarray = np.any(signatures, axis=1)
+    return signatures, exists
+
+
+def earlier_signatures_of(paths: Sequence[Path]) -> np.ndarray:
+    """uint64 (n, editions, 2): the signatures of many paths in each of the `EARLIER` editions, by one `stat` a file."""
+    here = os.path.join(os.getcwd(), "")  # noqa: PTH109, PTH118
+
+    def values(path: Path) -> bytes:
+        name = str(path)
+        name = name if name.startswith("/") else here + name
+        try:
+            found = os.stat(name)  # noqa: PTH116
+            if stat.S_ISDIR(found.st_mode):
+                return b"".join([_folder_signature(name, 0, edition)[0] for edition in EARLIER])
+        except OSError:
+            return bytes(SIGNATURE_BYTES * len(EARLIER))
+        return b"".join([_hash(name, found, edition) for edition in EARLIER])
+
+    return halves(_for_each(values, paths)).reshape(len(paths), len(EARLIER), 2)
+
+
+class _RealFolders(dict[str, str]):
+    """Folder -> its real path, both with a trailing slash; "" is the current folder. Each costs one `lstat`."""
+
+    def __missing__(self, folder: str) -> str:
+        parent, slash, last = folder[:-1].rpartition("/")
+        if last in ("", ".", "..") or os.path.islink(folder[:-1]):  # noqa: PTH114
+            real = os.path.realpath(folder).rstrip("/") + "/"
+        else:
+            real = f"{self[parent + slash]}{last}/"
+        self[folder] = real
+        return real
+
+
+def _for_each(value: Callable[[Path], bytes], paths: Sequence[Path]) -> bytes:
+    """The joined values of all paths. A slow file system is asked for many at once."""
     start = time.perf_counter()
     found = list(map(value, paths[:TRIED]))
     if time.perf_counter() - start > TRIED * SLOW_SECONDS:
@@ -248,9 +297,7 @@ def signatures_of(paths: Sequence[Path], edition: Edition = "") -> tuple[np.ndar
             found += pool.map(value, paths[TRIED:])
     else:
         found += map(value, paths[TRIED:])
-    signatures = halves(b"".join(found))
-    exists: np.ndarray = np.any(signatures, axis=1)
-    return signatures, exists
+    return b"".join(found)
 
 
 def halves(values: bytes) -> np.ndarray:

@@ -346,3 +346,30 @@ def test_a_folder_of_which_earlier_versions_read_all_images(tmp_path: Path, type
             Image.fromarray(numbered(number)).save(folder / f"{number}.{suffix}")
     read_by_the_release(tmp_path / "sources", folder, frames=3 * len(types))
     assert ScanCache(tmp_path / "sources").lookup([folder]).known.tolist() == [known]
+
+
+@pytest.mark.parametrize("settled", [True, False])
+def test_a_line_for_a_path_as_it_was_spelled_is_taken_over(tmp_path: Path, settled: bool) -> None:
+    (path,) = sources(tmp_path, 1)
+    (tmp_path / "sources").mkdir()
+    spelled = tmp_path / "sources" / ".." / path.relative_to(tmp_path)
+    signature = signature_of(spelled, "spelled")
+    assert signature is not None and signature != signature_of(spelled) == signature_of(path, "spelled")
+    line = {"signature": signature.value.hex(), "digest": source_digest(path), "time": 1.0, "settled": settled}
+    (tmp_path / "sources/earlier.jsonl").write_text(json.dumps(line) + "\n")
+    cache = ScanCache(tmp_path / "sources")
+    assert cache.digest(spelled) == cache.lookup([spelled]).digests[0] == line["digest"]
+    assert cache.lookup([path]).known[0] or not settled
+
+
+def test_one_path_and_many_have_the_same_signatures(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "a/b").mkdir(parents=True)
+    (tmp_path / "a/b/1.png").write_bytes(b"image")
+    (tmp_path / "link").symlink_to("a/b")
+    (tmp_path / "loop").symlink_to("loop")
+    monkeypatch.chdir(tmp_path / "a/b")
+    paths = [*map(Path, (".", "../b", "../../link", "../../link/../b")), tmp_path / "link"]
+    signature = signature_of(tmp_path / "a/b")
+    assert signature is not None and {signature_of(path) for path in paths} == {signature}
+    signatures, exists = source.signatures_of([*paths, tmp_path / "loop", tmp_path / "loop/x"])
+    assert (signatures[:-2] == source.halves(signature.value)).all() and not exists[-2:].any()
