@@ -3,9 +3,12 @@
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
+    from os import PathLike
+
+    from features.store.artifact import Artifact
     from features.store.library import Library
 
-__all__ = ["__version__", "open"]
+__all__ = ["__version__", "compute", "open"]
 
 
 def __getattr__(name: str) -> Any:
@@ -18,11 +21,64 @@ def __getattr__(name: str) -> Any:
 
 
 def open(path: Any, project: Any = None, config: Any = None) -> "Library":
-    """The feature store at `path` (a folder, or an fsspec address), for reading.
+    """Open a feature store for reading.
 
-    Names are those of the project that the current folder lies in; where it lies in none, those of all projects.
-    `project`, a project's folder or `all`, asks for others; `config`, a config file, for the names by it alone.
+    Args:
+        path: A folder, an fsspec URL, or a list of folders. A single folder also reads the features that its projects
+            reuse from other stores.
+        project: The folder of the project whose names are used, or "all". Defaults to the project that contains the
+            current folder, or to all projects if there is none.
+        config: A config file, to use only the names that it gave.
+
+    Returns:
+        The library, which finds artifacts by dataset, video and feature name.
+
+    Raises:
+        StoreError: A store or the project does not exist.
     """
     from features.store.library import Library
 
     return Library(path, project, config)
+
+
+def compute(
+    video: "str | PathLike[str]",
+    *,
+    config: "str | PathLike[str] | None" = None,
+    threads: int | None = None,
+    keep: bool = True,
+    **options: Any,
+) -> "dict[str, Artifact]":
+    """Compute features of one video in this process, or reuse them from the store.
+
+    The artifacts have the keys that the pipeline gives them, so neither repeats the other's work.
+
+    Args:
+        video: A video file, or a folder of images.
+        config: A config file, or the name of a shipped config, that supplies features and settings. Its models are
+            ignored.
+        threads: Number of CPU threads. Defaults to `OMP_NUM_THREADS`, or to all available cores.
+        keep: Whether to protect the artifacts from `features gc`.
+        **options: Features, written as in a config: `flow="raft"`, `frames={"fps": 10}`, or a list of variants. `None`
+            removes a feature of `config`. Also the config keys `store` (a folder or a list; default "store"),
+            `weights`, `device`, `format`, `reader`, `published`, `retry`, `work`, and `dataset`, which selects
+            dataset-specific presets.
+
+    Returns:
+        Feature name -> artifact, in the order of computation. Arrays are read when they are indexed.
+
+    Raises:
+        ConfigError: An argument is invalid, or a feature needs one that was not requested.
+        WeightsError: A feature that is not stored needs missing weights. Nothing is downloaded.
+        SourceError: The video cannot be used. Features that were finished stay in the store.
+        StoreError: The store cannot be opened or written.
+
+    Example:
+        >>> clip = features.compute("clip.mp4", flow="raft", boxes="yolo", store="store")  # doctest: +SKIP
+        >>> flow = clip["flow"]["flow"][:8]  # doctest: +SKIP
+    """
+    from os import fspath
+
+    from features.pipeline.compute import compute_features
+
+    return compute_features(video, options, None if config is None else fspath(config), threads, keep)

@@ -24,6 +24,7 @@ from features.errors import StoreError
 from features.extract.poses.table import JOINTS
 from features.extract.rows import Rows, files_of, opened, rows_of
 from features.store.library import Library
+from features.store.linked import StorePaths
 
 # `Streamed` reads so many windows in a row, and from so many places at a time.
 PART, MIXED = 128, 16
@@ -34,7 +35,7 @@ Window = dict[str, Any]
 class Windows(Dataset[Window]):
     """All windows of `length` frames in the videos of a data set, `stride` frames apart. A shorter video has none.
 
-    store    a folder, an address, or an open library
+    store    a folder, a URL, a list of folders, or an open library
     kinds    the features to read, e.g. `["flow", "boxes"]`
     split    `train`, `test`, or None for all videos
     recipes  kind -> which of several variants, as in `Library.read`
@@ -56,7 +57,7 @@ class Windows(Dataset[Window]):
 
     def __init__(
         self,
-        store: Path | str | Library,
+        store: StorePaths | Library,
         dataset: str,
         kinds: Sequence[str],
         *,

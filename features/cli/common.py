@@ -13,6 +13,7 @@ from features.installation import CONFIG, config_file, default_config
 from features.paths import typed_path
 from features.quoting import command, in_shell
 from features.store.library import Library
+from features.store.linked import with_linked_stores
 from features.store.naming import RESULT_KEYS, config_name
 from features.store.ranges import is_remote
 from features.store.remote import RemoteStore
@@ -160,11 +161,11 @@ def config_values(config: Path) -> dict[str, Any]:
 
 
 def store(args: argparse.Namespace) -> Store:
-    """The store, without names. It also reads from the other stores of the config."""
+    """The store, without names. It also reads from the other stores of the config, or those that runs used."""
     first, *others = store_paths(args)
     if others and not first.exists():  # the first run makes it
         first, *others = others
-    return Store(first, others=others)
+    return Store(first, others=others) if others else with_linked_stores(Store(first), named=False)
 
 
 def own_store(args: argparse.Namespace) -> Store:

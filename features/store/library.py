@@ -24,6 +24,7 @@ from features.store import naming
 from features.store.artifact import Artifact
 from features.store.facts import DatasetFacts
 from features.store.layout import kind_of
+from features.store.linked import StorePaths, open_stores
 from features.store.ranges import is_remote
 from features.store.remote import RemoteStore
 from features.store.roots import Root, is_earlier, is_pin, project_id, project_of, read_all
@@ -52,7 +53,7 @@ class Variant:
 
 
 class Library:
-    """The artifacts of a store (a folder, or an fsspec address), found by names. An open store has the names of others.
+    """The artifacts of a store (a folder, an fsspec URL, or a list of folders), found by names.
 
     project  use the names of this project (its folder), or of `all` projects. Default: the project that the current
              folder belongs to, or all projects if it belongs to none
@@ -63,14 +64,14 @@ class Library:
 
     def __init__(
         self,
-        store: Path | str | Store | RemoteStore,
+        store: StorePaths | Store | RemoteStore,
         project: Path | str | None = None,
         config: Path | str | None = None,
     ) -> None:
-        self.store = store if isinstance(store, Store | RemoteStore) else opened(store)
+        self.store = store if isinstance(store, Store | RemoteStore) else open_stores(store, project, config)
         self._config = config
         # If two stores have a root of one name, that of the first store counts.
-        stores = reversed((self.store, *self.store.others))
+        stores = reversed((self.store, *(self.store.named_others if isinstance(self.store, Store) else ())))
         self._names = {name: each for each in stores for name in each.root_names()}
         self._project = self._project_id(project)
         self._by_dataset: dict[str, list[Root]] = {}

@@ -7,6 +7,7 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, closing, contextmanager, suppress
 from dataclasses import asdict, dataclass
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -28,6 +29,10 @@ if TYPE_CHECKING:
 
 # Packages whose versions are recorded in each artifact, if they are loaded. They can explain why two machines differ.
 _RECORDED = ("numpy", "torch", "torchvision", "transformers", "cv2", "av", "onnxruntime", "sklearn", "scipy", "PIL")
+
+# A folder with a file for each root whose run also read from other stores: a JSON list of their paths. Roots cannot
+# hold it, because earlier versions reject unknown fields in them.
+OTHERS = "others"
 
 # Artifacts are copied in blocks of this size, in bytes.
 _BLOCK = 8 << 20
@@ -67,7 +72,7 @@ class Store:
 
     `format` (`zarr` or `hdf5`) is the format of new artifacts. Both formats can be read. `create` makes a store if
     there is none. `others` are the folders of more stores. Artifacts and failures that this store lacks are read from
-    them. Nothing is written to them.
+    them. Nothing is written to them. `linked` stores are read in the same way, but their names are not used.
 
     Raises StoreError if there is no store, if it has another layout, or if the folder holds other files.
     """
@@ -80,6 +85,7 @@ class Store:
         others: Sequence[Path | str] = (),
         *,
         disk: Disk | None = None,
+        linked: Sequence[Path | str] = (),
     ) -> None:
         if format not in SUFFIXES:
             raise StoreError(f"format {format!r} is not known; there are: {', '.join(SUFFIXES)}")
@@ -89,10 +95,12 @@ class Store:
         if create and not (self.path / "format").exists():
             self._create()
         layout.check_layout(self.path)
-        self.others = tuple(Store(other, format) for other in others)
+        self.others = tuple(Store(other, format) for other in (*others, *linked))
+        self.named_others = self.others[: len(others)]
 
     def __reduce__(self) -> Any:
-        return type(self), (self.path, self.format, False, [other.path for other in self.others])
+        paths, named = [other.path for other in self.others], len(self.named_others)
+        return partial(type(self), linked=paths[named:]), (self.path, self.format, False, paths[:named])
 
     def __repr__(self) -> str:
         return f"Store({str(self)!r}, {self.format!r})"
@@ -313,6 +321,7 @@ class Store:
         """
         with replacing_file(self._disk, self.path / roots.root_path(name)) as file:
             file.write(roots.as_json(root))
+        self._record_others(name)
 
     def root_names(self) -> list[str]:
         """The names of all roots of this store, without the others."""
@@ -322,6 +331,25 @@ class Store:
         """The root of this name. Raises StoreError if its file is damaged, FileNotFoundError if there is none."""
         path = self.path / "roots" / f"{name}.json"
         return roots.parse_root(path.read_bytes(), str(path))
+
+    def _record_others(self, name: str) -> None:
+        """Record the other stores of the run that writes a root, so that readers find the artifacts that it reuses."""
+        record = self.path / OTHERS / f"{name}.json"
+        if self.others:
+            with replacing_file(self._disk, record) as file:
+                file.write(json.dumps([str(other.path.resolve()) for other in self.others]).encode())
+        elif record.exists():
+            with as_store_error(record), suppress(FileNotFoundError):
+                self._disk.unlink(record)
+
+    def recorded_others(self) -> list[Path]:
+        """The stores that runs have used together with this one. Unreadable records are ignored."""
+        paths: list[Path] = []
+        for file in sorted((self.path / OTHERS).glob("[!.]*.json")):
+            with suppress(OSError, ValueError, TypeError, RecursionError):
+                if (self.path / "roots" / file.name).exists():
+                    paths += [path for path in map(Path, json.loads(file.read_bytes())) if path.is_absolute()]
+        return paths
 
     def roots(self) -> list[Root]:
         """What all projects refer to, the newest first. Damaged roots are logged and left out."""

@@ -1,0 +1,205 @@
+"""`features.compute`: the features of one video, computed in this process under the pipeline's keys."""
+
+import os
+import sys
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from features.datasets.base import Video
+from features.datasets.finding import is_video
+from features.datasets.folder import Folder
+from features.datasets.shared_files import placed
+from features.errors import ConfigError, SourceError, StoreError, Transient, WeightsUnavailable
+from features.extract.missing_weights import download_command, missing_weights, offline_instructions, weights_table
+from features.extract.weights import allow_missing_weights
+from features.installation import config_file
+from features.pipeline.config import Config, config_keys, open_store, read_config
+from features.pipeline.job import LOGGER
+from features.pipeline.opening import asked, list_videos, open_dataset
+from features.pipeline.resolving import resolve
+from features.pipeline.roots import recipes_digest
+from features.pipeline.run import Run
+from features.pipeline.sources import file_digests, index_of, make_index_of
+from features.pipeline.stages import Stages
+from features.pipeline.steps.extraction import Extraction, with_repairs
+from features.pipeline.videos import Videos
+from features.pipeline.waiting import artifact_lock
+from features.refusals import only_known
+from features.registry import names
+from features.store.artifact import Artifact
+from features.store.digest import digest
+from features.store.linked import with_linked_stores
+from features.store.roots import new_root
+from features.video.index import Index, interruptions, shortfall
+from features.video.scan import scan_cache
+
+# The config keys that affect features. The others concern models, reports or scheduling.
+SETTINGS = ("store", "weights", "device", "format", "reader", "dataset", "published", "retry", "work", "features")
+# The project of the manifests written here. The caller's folder must not become a project: that would hide the names
+# of all other projects from it.
+PROJECT = Path("/features.compute")
+THREAD_VARIABLES = ("OMP_NUM_THREADS", "MKL_NUM_THREADS")
+
+
+def compute_features(
+    video: object, options: Mapping[str, Any], file: Path | str | None, threads: int | None, keep: bool
+) -> dict[str, Artifact]:
+    """See `features.compute`."""
+    if threads is not None and (not isinstance(threads, int) or threads < 1):
+        raise ConfigError(f"threads is {threads!r}; expected a positive integer")
+    path, config = _video_path(video), _config(options, file)
+    with allow_missing_weights():
+        stages = resolve(config, open_dataset(config).name)
+    if not stages.features:
+        raise ConfigError('no feature is requested; name one, e.g. flow="dis", or store frames with frames="jpeg"')
+    run = _open_run(config, stages, path)
+    _require_weights(run)
+    threads, artifacts = threads or _default_threads(), {}
+    with _restored_threads():
+        for name in stages.features:
+            artifacts[name] = with_repairs(partial(_artifact, run, name, threads), lambda: run, threads, [])
+    if keep:
+        _protect(run, path)
+    return artifacts
+
+
+def _video_path(video: object) -> Path:
+    if not isinstance(video, str | os.PathLike):
+        raise ConfigError(f"video is a {type(video).__name__}; expected the path of one video file or image folder")
+    path = Path(video).expanduser()
+    if not path.exists():
+        raise SourceError(f"{path} does not exist; check the path")
+    if not path.is_dir() and not is_video(path):
+        raise SourceError(f"{path} is not a video; pass a video file or a folder of images")
+    return path
+
+
+def _config(options: Mapping[str, Any], file: Path | str | None) -> Config:
+    """The config for these keyword arguments, which override the keys and features of a config file."""
+    kinds = names("feature")
+    only_known("features.compute", options, [*kinds, *SETTINGS], "argument")
+    from_file = {} if file is None else config_keys(config_file(str(file)))
+    values = {key: value for key, value in from_file.items() if key in (*SETTINGS, "only")}
+    values |= {key: value for key, value in options.items() if key in SETTINGS and value is not None}
+    chosen = {**(values.get("features") or {}), **{kind: options[kind] for kind in kinds if kind in options}}
+    features = {kind: choice for kind, choice in chosen.items() if choice is not None}
+    config = read_config({"dataset": "folder", **values, "features": features})
+    return config.model_copy(update={"models": ()})
+
+
+def _open_run(config: Config, stages: Stages, path: Path) -> Run:
+    """A run of one video, which is indexed now unless the scan cache knows it."""
+    dataset = Folder(path, config.work / "datasets", labels="none")
+    listed = list_videos(config, dataset, stages)
+    if len(listed) != 1:
+        raise ConfigError(f"{path} holds {len(listed):,} videos; call compute for each, or use features run")
+    store = open_store(config)
+    if not store.others:
+        store = with_linked_stores(store)
+        config = config.model_copy(update={"store": (store.path, *(other.path for other in store.others))})
+    scans, video = scan_cache(store), listed[0]
+    index = index_of(scans, video) or make_index_of(scans, video)
+    for remark in filter(None, (shortfall(index), interruptions(index))):
+        LOGGER.warning("%s: %s", path, remark)
+    files = {role: [found] for role, found in file_digests(scans, video, stages.roles).items()}
+    videos = _table(placed(listed, [index.frames]), index, files)
+    return asked(config, "", dataset, stages, store, videos)
+
+
+def _table(listed: Sequence[Video], index: Index, files: Mapping[str, list[str]]) -> Videos:
+    numbers = (np.array([value]) for value in (index.frames, index.height, index.width, index.rate))
+    frames, heights, widths, rates = numbers
+    return Videos(listed, [index.digest], [""], frames, heights, widths, rates, files, {0: index.to_json()})
+
+
+def _require_weights(run: Run) -> None:
+    """Raise one WeightsUnavailable for all weights that the missing features need."""
+    stages, folders, missing = run.stages, run.config.weights, []
+    for name, recipe in stages.features.items():
+        if not run.present[name][0]:
+            # A recipe contains those of its inputs, whose networks it does not load.
+            of_inputs = missing_weights([stages.recipes[read] for read in stages.reads(name).values()])
+            missing += [weights for weights in missing_weights(recipe) if weights not in of_inputs]
+    if missing:
+        command = download_command(missing, folders)
+        download = [f"Download them with: {command}"] if command else []
+        lines = ["weights are missing:", weights_table(missing), *download, offline_instructions(missing, folders)]
+        raise WeightsUnavailable("\n".join(lines))
+
+
+def _artifact(run: Run, name: str, threads: int) -> Artifact:
+    """Open one feature, after computing it if no store has it."""
+    store, kind, key = run.store, run.stages.recipes[name].kind, run.keys[name][0]
+    if run.config.retry == "failed":
+        store.forget_failure(kind, key)
+    with artifact_lock(store, kind, key) as ours:
+        if ours:
+            _extract(run, name, threads)
+    if not store.has(kind, key) and (failure := store.failure(kind, key)):
+        raise SourceError(f'{name} failed in an earlier run: {failure.reason}; pass retry="failed" to try again')
+    return store.open(kind, key)
+
+
+def _extract(run: Run, name: str, threads: int) -> None:
+    video, extraction = run.videos[0], Extraction(run.config, run.stages, name, threads)
+    try:
+        extraction.write(video, run.index(0), run.store)
+    except SourceError as error:
+        if not isinstance(error, Transient):
+            run.store.fail(extraction.recipe.kind, run.keys[name][0], str(error), name=video.id, where=str(video.path))
+        raise
+
+
+def _default_threads() -> int:
+    limit = os.environ.get(THREAD_VARIABLES[0], "")
+    available = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+    return int(limit) if limit.isdecimal() and int(limit) else available
+
+
+@contextmanager
+def _restored_threads() -> Iterator[None]:
+    """Restore the caller's thread settings, which an extraction changes for the whole process."""
+    import cv2
+
+    variables = {name: os.environ.get(name) for name in THREAD_VARIABLES}
+    torch = sys.modules.get("torch")
+    opencv_threads, torch_threads = cv2.getNumThreads(), torch.get_num_threads() if torch else 0
+    try:
+        yield
+    finally:
+        for name, value in variables.items():
+            os.environ.pop(name, None)
+            os.environ.update({} if value is None else {name: value})
+        cv2.setNumThreads(opencv_threads)
+        if torch:
+            torch.set_num_threads(torch_threads)
+
+
+def _protect(run: Run, path: Path) -> None:
+    """Add the artifacts to the user's manifest for these recipes, so that `features gc` keeps them."""
+    store, video = run.store, f"{PROJECT.name}{path.resolve()}"
+    root = new_root(PROJECT, {}, {}, {}, recipes=recipes_digest(run.stages))
+    root = replace(root, config=f"{PROJECT.name} {root.owner} {root.recipes[:12]}")
+    keys = {name: keys[0] for name, keys in run.keys.items()}
+
+    def listed() -> Mapping[str, Mapping[str, str]]:
+        return store.root(root.name).named if root.name in store.root_names() else {}
+
+    try:
+        while any(listed().get(name, {}).get(video) != key for name, key in keys.items()):
+            with store.lease("manifest", digest("manifest", root.name)) as ours:
+                if ours:
+                    former = listed()
+                    named = {name: {**former.get(name, {}), video: key} for name, key in keys.items()}
+                    store.write_root(root.name, replace(root, named=named))
+                    return
+            time.sleep(0.05)
+    except (StoreError, OSError) as error:
+        LOGGER.warning("the features of %s are not protected from features gc: %s", path, error)
