@@ -4,10 +4,11 @@ SHELL := bash
 .DEFAULT_GOAL := help
 PYTHON ?= python3
 CORES ?= 2
+DEVICE ?= cuda
 BIN := .venv/bin
 READY := .venv/ready
-LOCKS := $(addprefix requirements/,base.lock dev.lock torch-cpu.lock torch-cuda.lock openmmlab.lock)
-# cpu, cuda, or auto: the build with CUDA where there is an NVIDIA driver, or where the installer finds no other.
+LOCKS := $(addprefix requirements/,base.lock dev.lock torch-cpu.lock torch-cuda.lock torch-cuda12.lock openmmlab.lock)
+# The build of torch: auto, cpu, cuda, cuda12 or cuda13. See docs/install.md.
 TORCH ?= auto
 # A build that is asked for takes the place of the one that is there.
 ifeq ($(origin TORCH),command line)
@@ -17,7 +18,7 @@ endif
 SLURM := munge slurmctld slurmd slurm-client slurm-wlm-basic-plugins slurmdbd slurm-wlm-mysql-plugin mariadb-server \
 	bindfs fuse3
 
-.PHONY: help setup demo test test-full test-slurm check format docs lock bench clean
+.PHONY: help setup demo test test-full test-gpu test-slurm check format docs lock bench clean
 
 help: ## what there is
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 12
@@ -38,6 +39,9 @@ test: check ## all checks and tests
 
 test-full: check ## the same with the long proofs
 	@$(BIN)/python -m pytest -n $(CORES) --dist worksteal
+
+test-gpu: $(READY) ## compare each network on a GPU with its CPU result, and print throughput
+	@$(BIN)/python -m tests.compare_devices --device $(DEVICE)
 
 test-slurm: $(READY) ## whole runs on a SLURM cluster of two nodes on this computer; needs root and Debian
 	@dpkg -s $(SLURM) >/dev/null 2>&1 || apt-get install -y --no-install-recommends $(SLURM)

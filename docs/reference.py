@@ -25,7 +25,8 @@ from features.registry import BUILTIN
 PROJECT = Path(__file__).parent.parent
 CPU_WHEELS = "https://download.pytorch.org/whl/cpu"
 ENVIRONMENT = """\
-# {what} Written by `make docs` from {locks}.
+# {what}
+# Written by `make docs` from {locks}.
 # The pins are complete, and pip must not add what the packages ask for (requirements/overrides.txt says why). Snakemake
 # is told so by the pipeline. By hand: PIP_NO_DEPS=1 conda env create -f FILE
 channels: [conda-forge]
@@ -62,16 +63,27 @@ def generated() -> dict[Path, str]:
         },
         PROJECT / "config/schema.json": json.dumps(schema(), indent=2) + "\n",
         PROJECT / "envs/core.yaml": environment("What every job needs.", "base"),
-        PROJECT / "envs/torch.yaml": environment("The same with torch.", "base", "torch-cpu"),
-        PROJECT / "envs/cuda.yaml": environment("The same with torch for a GPU.", "base", "torch-cuda"),
+        PROJECT / "envs/torch.yaml": environment(
+            "The same with torch, mmdet and mmpose.", "base", "torch-cpu", "openmmlab"
+        ),
+        PROJECT / "envs/cuda.yaml": environment("The same for a GPU, with CUDA 13.", "base", "torch-cuda", "openmmlab"),
     }
 
 
 def environment(what: str, *locks: str) -> str:
     """A conda environment with the pins of lock files. Snakemake copies it elsewhere, so it cannot name the files."""
     index = [f"--extra-index-url {CPU_WHEELS}"] if "torch-cpu" in locks else []
-    lines = "".join(f"      - {pin}\n" for pin in [*index, *(pin for lock in locks for pin in _pins(lock))])
+    decord = [pin for pin in _pins("dev") if pin.startswith("decord==")]
+    pins = [each for lock in locks for pin in _pins(lock) for each in _by_platform(pin)]
+    lines = "".join(f"      - {pin}\n" for pin in [*index, *dict.fromkeys([*pins, *decord])])
     return ENVIRONMENT.format(what=what, locks=" and ".join(f"requirements/{lock}.lock" for lock in locks)) + lines
+
+
+def _by_platform(pin: str) -> list[str]:
+    """The CPU build of torch has no `+cpu` in its version on macOS."""
+    if not pin.endswith("+cpu"):
+        return [pin]
+    return [f"{pin} ; sys_platform != 'darwin'", f"{pin.removesuffix('+cpu')} ; sys_platform == 'darwin'"]
 
 
 def _pins(lock: str) -> list[str]:
@@ -146,7 +158,8 @@ def _default(field: FieldInfo) -> str:
 
 def _choices(field: FieldInfo) -> str:
     values = [value for value in get_args(field.annotation) if value] if get_origin(field.annotation) is Literal else []
-    return f" ({' or '.join(f'`{value}`' for value in values)})" if len(values) > 1 else ""
+    listed = " or ".join(f"`{value}`" for value in values)
+    return f" ({listed})" if len(values) > 1 and listed not in (field.description or "") else ""
 
 
 def _names() -> Iterator[str]:

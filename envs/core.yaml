@@ -1,4 +1,5 @@
-# What every job needs. Written by `make docs` from requirements/base.lock.
+# What every job needs.
+# Written by `make docs` from requirements/base.lock.
 # The pins are complete, and pip must not add what the packages ask for (requirements/overrides.txt says why). Snakemake
 # is told so by the pipeline. By hand: PIP_NO_DEPS=1 conda env create -f FILE
 channels: [conda-forge]
@@ -133,3 +134,4 @@ dependencies:
       - wrapt==2.5.2
       - yte==1.9.4
       - zarr==3.1.6
+      - decord==0.6.0 ; platform_machine == 'x86_64' and sys_platform == 'linux'

@@ -1,4 +1,5 @@
-# The same with torch. Written by `make docs` from requirements/base.lock and requirements/torch-cpu.lock.
+# The same with torch, mmdet and mmpose.
+# Written by `make docs` from requirements/base.lock and requirements/torch-cpu.lock and requirements/openmmlab.lock.
 # The pins are complete, and pip must not add what the packages ask for (requirements/overrides.txt says why). Snakemake
 # is told so by the pipeline. By hand: PIP_NO_DEPS=1 conda env create -f FILE
 channels: [conda-forge]
@@ -136,5 +137,24 @@ dependencies:
       - zarr==3.1.6
       - flatbuffers==25.12.19
       - onnxruntime==1.31.1
-      - torch==2.13.0+cpu
+      - torch==2.13.0+cpu ; sys_platform != 'darwin'
+      - torch==2.13.0 ; sys_platform == 'darwin'
       - torchvision==0.28.0
+      - addict==2.4.0
+      - imageio==2.38.2
+      - imaug==0.4.3
+      - json-tricks==3.17.3
+      - lazy-loader==0.6
+      - mmpose==1.3.2
+      - munkres==1.1.4
+      - onedl-mmcv==2.3.6
+      - onedl-mmdetection==3.5.1
+      - onedl-mmengine==0.10.12
+      - pycocotools==2.0.11
+      - scikit-image==0.26.0
+      - shapely==2.2.0
+      - six==1.17.0
+      - termcolor==3.4.0
+      - terminaltables==3.1.10
+      - yapf==0.43.0
+      - decord==0.6.0 ; platform_machine == 'x86_64' and sys_platform == 'linux'

@@ -1,20 +1,28 @@
-"""install.py auto|cpu|cuda: install the lock files and this project for this Python, and say how far it is.
+"""install.py auto|cpu|cuda|cuda12|cuda13: install the lock files and this project for this Python, with progress.
 
-`auto` takes the build with CUDA where there is an NVIDIA driver, or where the installer finds no build for CPUs.
+`auto` and `cuda` choose the CUDA version that the machine's GPUs and driver support. Without a driver, `auto` installs
+the CPU build.
 """
 
 import re
 import subprocess
 import sys
+import tempfile
 from collections import deque
-from importlib.metadata import PackageNotFoundError, distribution
+from importlib.metadata import PackageNotFoundError, distribution, distributions
 from pathlib import Path
 
 HERE = Path(__file__).parent
 PIP = [sys.executable, "-m", "pip", "--disable-pip-version-check"]
 # As in features/extract/devices.py, which cannot be imported yet.
 DRIVERS = ("/dev/nvidiactl", "/dev/dxg")
-# What differs between the two builds. The last two hold the same module.
+BUILDS = ("auto", "cpu", "cuda", "cuda12", "cuda13")
+# PyPI has torch for CUDA 13 on Linux, and for the CPU on macOS. The other builds come from here.
+PYTORCH_INDEX = "https://download.pytorch.org/whl"
+# The oldest driver for each CUDA version, and the compute capabilities that its build of torch supports.
+CUDA13_DRIVER, CUDA13_OLDEST_GPU = 580, 7.5
+CUDA12_DRIVER, CUDA12_OLDEST_GPU, CUDA12_NEWEST_GPU = 525, 5.0, 9.0
+# What differs between the builds. The last two hold the same module.
 BUILT = ("torch", "torchvision", "onnxruntime", "onnxruntime-gpu")
 FILE = re.compile(
     r" *(?:Downloading|Using cached|Processing) (?:\S*/)?([^/ ]+?)-\d\S*\.(?:whl|gz)(?: \((?:from .*|(\S+) (\w+))\))?$"
@@ -26,8 +34,8 @@ MEGABYTES = {None: 0.0, "kB": 0.001, "MB": 1.0, "GB": 1000.0}
 
 def main(build: str) -> int:
     """Install everything, in the order of need. Returns the exit status."""
-    if build not in ("auto", "cpu", "cuda"):
-        print(f"TORCH={build} is not known; say auto, cpu or cuda", file=sys.stderr)
+    if build not in BUILDS:
+        print(f"TORCH={build} is not known; use one of {', '.join(BUILDS)}", file=sys.stderr)
         return 2
     print("setting up .venv, once: 600 MB to load, 2.3 GB on the disk, some minutes", flush=True)
     reason = (
@@ -35,7 +43,7 @@ def main(build: str) -> int:
         or install_torch(build)
         or install_lock("dev")
         or install_lock("openmmlab")
-        or install("this project", 1, "--no-build-isolation", "--editable", str(HERE.parent))
+        or install("this project", 1, "--no-deps", "--no-build-isolation", "--editable", str(HERE.parent))
         or install_network()
     )
     if reason:
@@ -45,21 +53,89 @@ def main(build: str) -> int:
 
 def install_torch(build: str) -> str:
     """Install torch, torchvision and onnxruntime. Returns why it failed, or ""."""
-    if build == "auto" and not any(Path(driver).exists() for driver in DRIVERS):
-        if not install_build("cpu"):
-            return ""
-        print("  no build of torch for CPUs is in reach", flush=True)
-    if build != "cpu":
-        print("  torch with CUDA takes 4 GB more", flush=True)
-    return install_build("cpu" if build == "cpu" else "cuda")
+    if sys.platform == "darwin":
+        if build.startswith("cuda"):
+            return "macOS has no CUDA; run make setup TORCH=cpu"
+        return install_lock("torch-cuda")  # its markers select the CPU builds on macOS
+    chosen = choose_build(build)
+    reason = install_build(chosen)
+    if reason and (build, chosen) == ("auto", "cpu"):
+        print(f"  {PYTORCH_INDEX}/cpu is out of reach; using the build on PyPI, which also runs on a CPU", flush=True)
+        return install_build("cuda13")
+    return reason
+
+
+def choose_build(build: str) -> str:
+    """Resolve `auto` and `cuda` to cpu, cuda12 or cuda13, by the GPUs and the driver of this machine."""
+    if build not in ("auto", "cuda"):
+        return build
+    if not any(Path(driver).exists() for driver in DRIVERS):
+        return "cpu" if build == "auto" else "cuda13"
+    # Older drivers cannot report the compute capability, so the two are asked for separately.
+    driver = min(query_gpus("driver_version"), default=CUDA13_DRIVER)
+    capabilities = query_gpus("compute_cap") or [CUDA13_OLDEST_GPU]
+    oldest, newest = min(capabilities), max(capabilities)
+    if driver >= CUDA13_DRIVER and oldest >= CUDA13_OLDEST_GPU:
+        return "cuda13"
+    if newest > CUDA12_NEWEST_GPU:
+        print(f"  these GPUs need CUDA 13: driver {CUDA13_DRIVER} or newer, and GPUs from Turing on", flush=True)
+        return "cuda13"
+    if driver < CUDA12_DRIVER or newest < CUDA12_OLDEST_GPU:
+        print(
+            f"  the GPU cannot be used: torch needs driver {CUDA12_DRIVER} or newer, and Maxwell or newer", flush=True
+        )
+        return "cpu" if build == "auto" else "cuda12"
+    print("  choosing CUDA 12, because the GPU or its driver is too old for CUDA 13", flush=True)
+    return "cuda12"
+
+
+def query_gpus(field: str) -> list[float]:
+    """Return a numeric field of nvidia-smi, as major.minor, for each GPU; [] if it does not answer."""
+    command = ["nvidia-smi", f"--query-gpu={field}", "--format=csv,noheader"]
+    try:
+        answer = subprocess.run(command, capture_output=True, text=True, timeout=60, check=True)
+    except (OSError, subprocess.SubprocessError):
+        return []
+    return [float(number) for number in re.findall(r"^\d+\.\d+", answer.stdout, flags=re.MULTILINE)]
 
 
 def install_build(build: str) -> str:
-    """Install one build. The other one is removed first: pip would keep its torch, and mix the two onnxruntimes."""
+    """Install one build. Another one is removed first: pip would keep its torch, and mix the two onnxruntimes."""
     present = [*filter(is_installed, BUILT)]
-    if present and ("onnxruntime-gpu" in present) != (build == "cuda"):
-        subprocess.run([*PIP, "uninstall", "--quiet", "--yes", *present], check=True)
-    return install_lock(f"torch-{build}")
+    if present and installed_build() != build:
+        subprocess.run([*PIP, "uninstall", "--quiet", "--yes", *present, *cuda_libraries()], check=True)
+    if build != "cpu":
+        print("  torch with CUDA takes 4 GB more", flush=True)
+    if build == "cuda13":
+        return install_lock("torch-cuda")
+    if build == "cuda12":
+        return install_from_pytorch("cu126") or install_lock("torch-cuda12")
+    # The lock has the hash of one CPU wheel, for mirrors and wheel folders that hold it: Python 3.11 on x86-64.
+    if not install_lock("torch-cpu"):
+        return ""
+    return install_from_pytorch("cpu") or install_lock("torch-cpu", without=("torch", "torchvision"))
+
+
+def install_from_pytorch(variant: str) -> str:
+    """Install the locked versions of torch and torchvision from PyTorch's index, with the CUDA libraries they need.
+
+    pip checks the files against the hashes that the index publishes. Returns why it failed, or "".
+    """
+    versions = dict(re.findall(r"^(torch\w*)==([\d.]+)", (HERE / "torch-cpu.in").read_text(), flags=re.MULTILINE))
+    pins = [f"torch=={versions['torch']}+{variant}", f"torchvision=={versions['torchvision']}"]
+    return install(f"torch-{variant}", 0, "--retries", "2", "--index-url", f"{PYTORCH_INDEX}/{variant}", *pins)
+
+
+def installed_build() -> str:
+    """Return which build this Python has: cpu, cuda12 or cuda13; "" without torch."""
+    if not is_installed("torch"):
+        return ""
+    return {"cpu": "cpu", "cu126": "cuda12"}.get(distribution("torch").version.partition("+")[2], "cuda13")
+
+
+def cuda_libraries() -> list[str]:
+    """Return the installed CUDA libraries. Those for CUDA 12 and 13 write some of the same files."""
+    return sorted(found.name for found in distributions() if found.name.startswith(("nvidia-", "nvidia_", "cuda-")))
 
 
 def is_installed(package: str) -> bool:
@@ -70,15 +146,19 @@ def is_installed(package: str) -> bool:
         return False
 
 
-def install_lock(name: str) -> str:
-    """Install what a lock file names. Returns why it failed, or ""."""
-    lock = HERE / f"{name}.lock"
-    return install(name, lock.read_text().count("=="), "--require-hashes", "-r", str(lock))
+def install_lock(name: str, without: tuple[str, ...] = ()) -> str:
+    """Install what a lock file names, `without` some packages. Returns why it failed, or ""."""
+    entries = re.split(r"^(?=\w)", (HERE / f"{name}.lock").read_text(), flags=re.MULTILINE)
+    kept = [entry for entry in entries if entry and entry.partition("==")[0] not in without]
+    with tempfile.TemporaryDirectory() as folder:
+        lock = Path(folder, f"{name}.lock")
+        lock.write_text("".join(kept))
+        return install(name, len(kept), "--no-deps", "--require-hashes", "-r", str(lock))
 
 
 def install(name: str, total: int, *words: str) -> str:
-    """Run pip with these words. Returns its last lines if it fails, else ""."""
-    command = [*PIP, "install", "--no-deps", "--progress-bar", "off", *words]
+    """Run pip with these words, for `total` packages (0: unknown). Returns its last lines if it fails, else ""."""
+    command = [*PIP, "install", "--progress-bar", "off", *words]
     pip = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     assert pip.stdout
     last: deque[str] = deque(maxlen=20)
@@ -87,7 +167,7 @@ def install(name: str, total: int, *words: str) -> str:
         last.append(line)
         if found := FILE.match(line):
             count, size = count + 1, size + float(found[2] or 0) * MEGABYTES[found[3]]
-            show(f"  {name}: {count} of {total} packages, {size:.0f} MB: {found[1]}")
+            show(f"  {name}: {count} of {total or '?'} packages, {size:.0f} MB: {found[1]}")
         elif line.startswith("Installing collected packages"):
             show(f"  {name}: {count} packages, {size:.0f} MB, now unpacked")
     if pip.wait():
