@@ -17,7 +17,7 @@ from features.recipe import Context, Recipe
 from features.store.artifact import Artifact, ArtifactWriter
 from features.store.digest import digest
 from features.video.index import Index
-from features.video.reading import LIMITS, read_blocks
+from features.video.reading import LIMITS, Reader, read_blocks
 from features.video.sampling import Sampling, frame_size, sampled_frames
 
 Progress = Callable[[int], None]
@@ -150,7 +150,7 @@ class FeatureRecipe(BackendRecipe):
 class VideoInput:
     """One video, for an extractor. Frames are decoded, chosen and scaled as the `frames` recipe says.
 
-    Several `threads` may decode it.
+    Several `threads` may decode it. `reader` and `checksum_cache` are passed to `read_blocks`.
     """
 
     video: Video
@@ -159,6 +159,8 @@ class VideoInput:
     upstream: Mapping[str, Artifact]
     stored: Artifact | None
     threads: int = field(default=1, kw_only=True)
+    reader: Reader | None = field(default=None, kw_only=True)
+    checksum_cache: Path | None = field(default=None, kw_only=True)
 
     @property
     def names(self) -> Sequence[str]:
@@ -212,7 +214,15 @@ class VideoInput:
         if self.stored is not None:
             return StoredFrames(self.stored).blocks(rows)
         limits = replace(LIMITS, threads=self.threads)
-        return read_blocks(self.video.path, self.index, self.sampling, rows, limits=limits)
+        return read_blocks(
+            self.video.path,
+            self.index,
+            self.sampling,
+            rows,
+            reader=self.reader,
+            limits=limits,
+            checksum_cache=self.checksum_cache,
+        )
 
 
 def published_files(video: VideoInput, role: str, example: str) -> list[Path]:

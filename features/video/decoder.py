@@ -107,6 +107,14 @@ class Decoder:
         frames, height, width = self._answer(path)["stated"]
         return int(frames), int(height), int(width)
 
+    def checksums(self, path: str, frames: int, whole: bool) -> list[int]:
+        """The CRC-32 of each of the `frames` frames of a video file, by PyAV. If `whole`, it may have no more.
+
+        Raises the same errors as `index`.
+        """
+        self._ask({"ask": "checksums", "path": path, "frames": frames, "whole": whole})
+        return list(self._answer(path)["checksums"])
+
     def frames(self, path: str, request: dict[str, Any], ring: Ring) -> Iterator[np.ndarray]:
         """Views of the ring buffer, uint8 (rows, height, width, 3). Each is valid until the next one is asked for.
 

@@ -54,7 +54,7 @@ def read_images(
         yield from repeat(read_image(path / images[number]), len(list(same)))
 
 
-# Earlier versions read some videos with decord, which gave the same pixels and took longer. Their indexes name it.
+# By the reader that an index names. Old indexes may name decord, but it only decodes on request: see `decord_reader`.
 READERS: dict[str, Reader] = {"pyav": read_pyav, "decord": read_pyav, "images": read_images}
 
 

@@ -1,12 +1,16 @@
 """Reads videos: makes their index, and returns blocks of RGB frames. The decoding runs in another process."""
 
-from collections.abc import Iterator
+import logging
+from collections.abc import Generator, Iterator
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Any, Literal
 
 import numpy as np
 
-from features.video.decoder import Limits, Ring, borrowed
+from features.errors import PackageMissing, SourceError
+from features.video.checksums import frame_checksums
+from features.video.decoder import Decoder, Limits, Ring, borrowed
 from features.video.index import Index
 from features.video.sampling import Sampling, frame_size, sampled_frames
 
@@ -17,6 +21,14 @@ CHOSEN_ROWS = 16
 
 Reader = Literal["decord", "pyav", "images"]
 LIMITS = Limits()
+LOGGER = logging.getLogger("features")
+INSTALL_DECORD = "pip install decord (it has wheels for Linux on x86-64 only)"
+
+
+def require_reader(reader: str) -> None:
+    """Raise PackageMissing if the package for a config's `reader` is not installed. Nothing is imported."""
+    if reader == "decord" and find_spec("decord") is None:
+        raise PackageMissing(f"reader: decord needs the package decord; {INSTALL_DECORD}, or set reader: pyav")
 
 
 def make_index(path: Path, limits: Limits = LIMITS) -> Index:
@@ -46,20 +58,52 @@ def read_blocks(
     *,
     reader: Reader | None = None,
     limits: Limits = LIMITS,
+    checksum_cache: Path | None = None,
 ) -> Iterator[np.ndarray]:
     """The sampled frames in order, in blocks: uint8 (rows, height, width, 3) RGB. Only the last block may be shorter.
 
     The caller may keep and change each block. Up to two more blocks are decoded meanwhile, at most 256 MB or two
-    frames. `reader` chooses another reader than the index names.
+    frames.
+
+    `reader` chooses another reader than the index names. With `decord`, every frame is verified against the checksum of
+    PyAV's, and PyAV takes over where it differs. The folder `checksum_cache` keeps the checksums for later reads.
 
     Raises SourceError if the file has more or fewer frames than the index says, or if the decoder fails.
     """
     numbers = sampled_frames(index, sampling)
     height, width, _ = frame_size(index, sampling)
+    if reader == "decord" and index.reader != "images":
+        require_reader(reader)
+        checksums = frame_checksums(path, index, limits, checksum_cache)[numbers].tolist()
+        request = {**_request(index, numbers, index.frames, rows), "checksums": checksums}
+        done = yield from _decord_blocks(path, request, (height, width), limits)
+        numbers = numbers[done:]
+        if not len(numbers):
+            return
     request = {**_request(index, numbers, index.frames, rows), "whole": not index.problem}
-    if reader:
+    if reader and index.reader != "images":
         request["reader"] = reader
-    yield from _blocks(path, request, len(numbers), (height, width), limits)
+    with borrowed(limits) as decoder:
+        yield from _blocks(decoder, path, request, len(numbers), (height, width))
+
+
+def _decord_blocks(
+    path: Path, request: dict[str, Any], size: tuple[int, int], limits: Limits
+) -> Generator[np.ndarray, None, int]:
+    """Yield blocks until decord fails, crashes, hangs or returns a wrong frame. Return the number of frames yielded."""
+    done, count = 0, len(request["checksums"])
+    with borrowed(limits) as decoder:
+        try:
+            for block in _blocks(decoder, path, request, count, size):
+                done += len(block)
+                if done == count:  # the caller may not ask again after the last block
+                    LOGGER.info("%s: decoded by decord; every frame has the checksum of PyAV's", path)
+                yield block
+        except SourceError as error:
+            decoder.end()  # decord's threads may still be running
+            reason = str(error).removeprefix(f"{path.absolute()}: ").partition("; ")[0]
+            LOGGER.warning("%s: decord failed (%s); PyAV reads the video instead", path, reason)
+    return done
 
 
 def read_chosen(
@@ -92,21 +136,19 @@ def _request(index: Index, numbers: np.ndarray, end: int, rows: int) -> dict[str
 
 
 def _blocks(
-    path: Path, request: dict[str, Any], count: int, size: tuple[int, int], limits: Limits
+    decoder: Decoder, path: Path, request: dict[str, Any], count: int, size: tuple[int, int]
 ) -> Iterator[np.ndarray]:
     """The requested frames, `count` in all, in blocks of their own."""
     rows = request["block"]
-    with borrowed(limits) as decoder:
-        filled = done = 0
-        ring = ring_for(min(rows, count), *size)
-        for part in decoder.frames(str(path.absolute()), request, ring):
-            if not filled:
-                block = np.empty((min(rows, count - done), *size, 3), np.uint8)
-            block[filled : filled + len(part)] = part
-            filled += len(part)
-            if filled == len(block):
-                yield block
-                done, filled = done + filled, 0
+    filled = done = 0
+    for part in decoder.frames(str(path.absolute()), request, ring_for(min(rows, count), *size)):
+        if not filled:
+            block = np.empty((min(rows, count - done), *size, 3), np.uint8)
+        block[filled : filled + len(part)] = part
+        filled += len(part)
+        if filled == len(block):
+            yield block
+            done, filled = done + filled, 0
 
 
 def ring_for(rows: int, height: int, width: int) -> Ring:

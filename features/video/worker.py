@@ -21,8 +21,9 @@ import numpy as np
 from features.errors import SourceError, Transient
 from features.system import can_allocate, inherited_memory_limit, limit_memory, memory_advice, reports_out_of_memory
 from features.video.decoding import MOST_THREADS, SPARE_BYTES
+from features.video.decord_reader import frame_checksum, read_decord
 from features.video.probe import probe, stated
-from features.video.readers import READERS, scaled
+from features.video.readers import READERS, read_pyav, scaled
 
 BEAT_SECONDS = 1.0
 
@@ -79,6 +80,10 @@ def answer(request: dict[str, Any], shared: int, connection: Connection) -> None
             connection.send(index=probe(path, connection.beat).to_json())
         elif request["ask"] == "stated":
             connection.send(stated=stated(path))
+        elif request["ask"] == "checksums":
+            count = request["frames"]
+            frames = read_pyav(path, range(count), count, request["whole"], connection.beat, request["threads"])
+            connection.send(checksums=[frame_checksum(frame) for frame in frames])
         else:
             fill(_frames(path, request, connection), request, shared, connection)
             connection.send(end=True)
@@ -107,8 +112,10 @@ def _frames(path: Path, request: dict[str, Any], connection: Connection) -> Iter
     frames, height, width = request["source"]
     rows, columns = request["ring"][2:4]
     numbers: Sequence[int] = request["numbers"] if "numbers" in request else range(*request["range"])
-    read = READERS[request["reader"]]
-    found = read(path, numbers, frames, request["whole"], connection.beat, request["threads"])
+    if "checksums" in request:
+        found = read_decord(path, numbers, request["checksums"], connection.beat, request["threads"])
+    else:
+        found = READERS[request["reader"]](path, numbers, frames, request["whole"], connection.beat, request["threads"])
     for number, picture in zip(numbers, found, strict=True):
         if picture.shape != (height, width, 3):
             size = f"{picture.shape[1]}x{picture.shape[0]}"

@@ -52,6 +52,7 @@ class Extraction:
         threads = min(threads, MAX_BLOCK_THREADS) if stages.threaded(name) else threads
         self.threads = self.decoding = threads
         self.machine = machine_for(config.device if self.recipe.uses_gpu else "cpu", threads)
+        self.reader, self.checksum_cache = config.reader, config.work / "frame-checksums"
         self.storing = 0.0
         self._lock = Lock()
 
@@ -105,7 +106,16 @@ class Extraction:
         stored = None
         if self.recipe.kind != "frames" and "frames" in keys and self.store.has("frames", keys["frames"]):
             stored = stack.enter_context(self.store.open("frames", keys["frames"]))
-        return VideoInput(video, index, self.stages.sampling, upstream, stored, threads=self.decoding)
+        return VideoInput(
+            video,
+            index,
+            self.stages.sampling,
+            upstream,
+            stored,
+            threads=self.decoding,
+            reader=self.reader,
+            checksum_cache=self.checksum_cache,
+        )
 
 
 Outcome = TypeVar("Outcome")

@@ -1,0 +1,40 @@
+"""The checksums of a video's frames as PyAV decodes them, against which decord's frames are verified."""
+
+import logging
+from contextlib import suppress
+from importlib.metadata import version
+from pathlib import Path
+
+import numpy as np
+
+from features.files import written
+from features.video.decoder import Limits, borrowed
+from features.video.index import Index
+
+LOGGER = logging.getLogger("features")
+
+
+def frame_checksums(path: Path, index: Index, limits: Limits, cache: Path | None = None) -> np.ndarray:
+    """Return uint32 (frames,): the CRC-32 of each RGB frame. PyAV decodes the video unless the `cache` folder has them.
+
+    A wrong cache entry is harmless: the frames do not match it, and PyAV reads the video.
+
+    Raises the same errors as `features.video.reading.read_blocks`.
+    """
+    file = cache / f"{index.digest}-av{version('av')}.crc32" if cache else None
+    with suppress(OSError):
+        if file and len(stored := file.read_bytes()) == 4 * index.frames:
+            return np.frombuffer(stored, "<u4")
+    with borrowed(limits) as decoder:
+        checksums = np.array(decoder.checksums(str(path.absolute()), index.frames, not index.problem), "<u4")
+    if file:
+        _save(file, checksums)
+    return checksums
+
+
+def _save(file: Path, checksums: np.ndarray) -> None:
+    try:
+        with written(file) as temporary:
+            temporary.write_bytes(checksums.tobytes())
+    except OSError as error:
+        LOGGER.warning("frame checksums are not cached, so PyAV computes them again next time: %s", error)

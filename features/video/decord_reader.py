@@ -1,0 +1,47 @@
+"""Decodes a video file with decord, and verifies every frame. Used only in the decoding process.
+
+For some files decord returns other frames or other pixels than PyAV, without an error. Features have the same keys with
+either reader, so a frame is only passed on if it has the checksum of PyAV's frame.
+"""
+
+import zlib
+from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
+
+import numpy as np
+
+from features.errors import SourceError
+
+
+def frame_checksum(frame: np.ndarray) -> int:
+    """Return the CRC-32 of a frame's pixels."""
+    return zlib.crc32(np.ascontiguousarray(frame).data)
+
+
+def read_decord(
+    path: Path, numbers: Sequence[int], checksums: Sequence[int], beat: Callable[[], None], threads: int
+) -> Iterator[np.ndarray]:
+    """Yield the RGB frames with these numbers, which must not decrease. `checksums` has one entry for each.
+
+    Frames are decoded in order, because decord's seeking is inexact in open GOPs and with B-frames in AVI.
+
+    Raises SourceError at the first frame that decord cannot decode, or that differs.
+    """
+    import decord
+
+    decord.logging.set_level(decord.logging.QUIET)
+    position = 0
+    try:
+        video = decord.VideoReader(str(path), num_threads=threads)
+        for number, checksum in zip(numbers, checksums, strict=True):
+            while position <= number:
+                decoded = video.next()
+                position += 1
+                beat()
+            frame = decoded.asnumpy()
+            if frame_checksum(frame) != checksum:
+                raise SourceError(f"{path}: frame {number} differs from PyAV's")
+            yield frame
+    except (StopIteration, RuntimeError, decord.DECORDError, decord.DECORDLimitReachedError) as error:
+        reason = str(error).strip().partition("\n")[0].rpartition(": ")[2] or "the video ends early"
+        raise SourceError(f"{path}: frame {position} cannot be decoded ({reason})") from None
