@@ -1,23 +1,30 @@
 # yaml-language-server: $schema=config/schema.json
-# The demo: rendered videos of a small square; the people in them are known, as in NJUST-Anomaly. No weights, no downloads.
-# Your own videos need no config: features run /my/videos
+# The demo: every stage of the pipeline on synthetic videos of a small square. It needs no weights and no downloads.
+# The same chain with pretrained networks: features run /my/videos --config-file chain
 dataset: plaza
 store: store
 work: work
 
 features:
-  flow: dis
-  motion: dis  # how fast everything moves, in few numbers
+  flow: dis  # OpenCV's DIS in place of RAFT
+  motion: dis  # flow averaged over a coarse grid
 
 models: unusual
 
 only:
   plaza:
     features:
-      frames: {fps: 12.5}
-      poses: import
-      tracks: import
-      objects: {look: mobilenet}  # how each person moves, stands and looks
+      frames: {fps: 12.5, codec: jpeg}
+      boxes: motion  # frame differences in place of YOLO
+      poses: import  # the renderer's ground truth in place of RTMPose: both models' AUCs rest on it
+      tracks: bytetrack
+      cubes: lbrspr
+      objects: {look: off}  # velocity and pose of each box
+      # UNTRAINED: I3D with random weights, on small frames. It shows the stage; no model or baseline reads it.
+      clips: {preset: mist, weights: random, resize: {size: [96, 128]}}
+    models:
+      # Short windows and a high learning rate for 26 seconds of training video; chosen on plaza's seeds 1 and 2.
+      - {name: stgnf, seg_len: 8, seg_stride: 2, epochs: 3, batch_size: 64, learning_rate: 0.005}
   folder:  # snakemake --config dataset=folder root=/my/videos
     features:
       boxes: motion

@@ -15,10 +15,12 @@ features view plaza/test/1
 features view plaza/test/1 --model unusual --frames 20:50 --out clip.gif
 features view plaza/test/1 --kind poses --out stills.png
 features view ucsdped2/Test/Test001 --kind cubes --out cubes.png
+features view plaza/test/1 --kind clips --out clips.png
 features view ucsdped2/Test/Test001 --kind boxes --source /data/Test001.mkv
 """
 ALARMS, ALL = "alarms", "overlay"
-KINDS = (ALARMS, ALL, "boxes", "poses", "scores", "flow", "cubes")
+KINDS = (ALARMS, ALL, "boxes", "poses", "scores", "flow", "cubes", "clips")
+SHEETS = ("cubes", "clips")  # one image, without frames
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -41,17 +43,19 @@ def run(args: argparse.Namespace) -> int:
     library = common.library(args)
     dataset, video = common.dataset_and_video(library, args.video)
     kind = args.kind or _default_kind(library, dataset, video, args.model)
-    ending = ".png" if kind == "cubes" else ".mp4"
+    ending = ".png" if kind in SHEETS else ".mp4"
     out = args.out or Path(f"{dataset}-{video.replace('/', '-')}-{kind}{ending}")
     if not out.parent.is_dir():
         raise ConfigError(f"no folder {out.parent} for {out.name}; make it, or say another --out")
-    if kind == "cubes":
+    if kind in SHEETS:
+        from features.report.feature_images import clips_overview, marked_untrained
         from features.report.view import cubes_picture, write_picture
 
         if out.suffix.lower() != ".png":
-            raise ConfigError(f"cubes are one picture, {out.name} is none; name a .png file")
-        with library.read(dataset, video, "cubes") as cubes:
-            write_picture(out, cubes_picture(cubes, args.cubes))
+            raise ConfigError(f"{kind} are one picture, {out.name} is none; name a .png file")
+        with library.read(dataset, video, kind) as artifact:
+            image = cubes_picture(artifact, args.cubes) if kind == "cubes" else clips_overview(artifact)
+            write_picture(out, marked_untrained(image) if artifact.untrained else image)
     else:
         from features.exchange.pictures import Drawing
 

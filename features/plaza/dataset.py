@@ -73,6 +73,10 @@ class Plaza(Dataset):
     offers = PlazaOptions
     options: PlazaOptions
     ground_truth_roles = ("poses",)  # files that hold the renderer's exact values; the report points this out
+    next_step = (  # the last lines of a run's summary
+        "To run the real chain (RAFT, YOLO, RTMPose, I3D) on your own videos, with chain-small for a laptop CPU:",
+        "  features run /my/videos --config-file chain",
+    )
 
     def __init__(self, root: Path | None, work: Path, **options: Any) -> None:
         super().__init__(root, work, **options)

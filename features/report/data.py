@@ -11,6 +11,7 @@ from features.evaluate.evaluation import Evaluation, ProtocolInfo, Role, Row
 from features.evaluate.metrics import Figure
 from features.evaluate.moments import Unusual
 from features.evaluate.scores import Threshold
+from features.report.feature_data import FeatureSection
 
 # Figures as programs gave them to a report until version 968d828. `ReportData` still takes them.
 
@@ -256,6 +257,7 @@ class ReportData:
     skipped_models  label -> why a model of the config was not trained
     failed_models   label -> the error of a model whose training or scoring failed
     caveats     what a reader must know before trusting a result, as "Topic: sentence"
+    features    the Features section; without `models`, it is the page's only one
 
     In place of the evaluation, it takes `protocols` and `results`, as earlier versions did.
     """
@@ -289,6 +291,12 @@ class ReportData:
     skipped_models: Mapping[str, str] = field(default_factory=dict)
     failed_models: Mapping[str, str] = field(default_factory=dict)
     caveats: Sequence[str] = ()
+    features: FeatureSection | None = None
+
+    @property
+    def features_only(self) -> bool:
+        """Whether the page shows features in place of scores."""
+        return self.features is not None and not self.models
 
     def __post_init__(self, protocols: Sequence[Protocol], results: Sequence[Result]) -> None:
         if results:

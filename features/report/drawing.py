@@ -97,13 +97,14 @@ def draw_people(
     colours: Sequence[Colour],
     tags: Sequence[str] = (),
     limit: float = JOINT_SCORE,
+    pen: Pen | None = None,
 ) -> np.ndarray:
     """A copy of the frame uint8 (h, w, 3) RGB with skeletons of keypoints (k, 17, 3), x and y in its pixels.
 
     `tags` are texts beside the heads. Later persons lie over earlier ones.
     """
     picture = np.ascontiguousarray(frame).copy()
-    pen = Pen.of(picture)
+    pen = pen or Pen.of(picture)
     there = joints_there(keypoints, limit)
     for body, shown, colour in zip(keypoints, there, colours, strict=True):
         _skeleton(picture, body, shown, colour, pen)

@@ -12,7 +12,7 @@ from markupsafe import Markup
 from features import text
 from features.evaluate.evaluation import Evaluation, Place, Row
 from features.files import write_text
-from features.report import cards, charts, results
+from features.report import cards, charts, feature_graph, results
 from features.report.charts import Curve, Look
 from features.report.columns import HEADLINE, Metric, columns, figure_of, place_columns, value_of
 from features.report.data import ReportData, Video, Work
@@ -37,7 +37,7 @@ def render(data: ReportData) -> str:
     shown = cards.Videos(data, drawn)
     tables, places = results.tables(data), results.place_table(data.evaluation)
     metrics = columns(data.evaluation)
-    beside = {path for path in film_paths(data.videos) if path not in data.files}
+    beside = {path for path in media_paths(data) if path not in data.files}
     return rendered(
         "report.html",
         data=data,
@@ -80,6 +80,10 @@ def render(data: ReportData) -> str:
             (entry, json.dumps(entry.recipe, indent=2, ensure_ascii=False, sort_keys=True)) for entry in data.provenance
         ],
         listed_keys=LISTED_KEYS,
+        features_only=data.features_only,
+        graph=feature_graph.layout(data.features.nodes) if data.features else None,
+        node_size=(feature_graph.WIDTH, feature_graph.HEIGHT),
+        clock=text.clock,
     )
 
 
@@ -87,6 +91,11 @@ def film_paths(videos: Sequence[Video]) -> list[str]:
     """The files that the page shows of these videos."""
     films = [film for video in videos for film in (video.film, *video.clips.values()) if film]
     return [path for film in films for path in (film.mp4, film.jpeg) if path]
+
+
+def media_paths(data: ReportData) -> list[str]:
+    """All files that the page shows: the videos' films and the features' images."""
+    return [*film_paths(data.videos), *(data.features.images if data.features else ())]
 
 
 def _address(files: Mapping[str, bytes], path: str) -> Markup | str:
@@ -111,6 +120,8 @@ def _unsaid(data: ReportData) -> list[str]:
 
 def _facts(data: ReportData) -> list[str]:
     """The line of facts below the title."""
+    if data.features and data.features_only:
+        return [text.count(data.features.videos, "video"), "no model", data.config, data.when]
     splits = [video.split for video in data.videos if video.split]
     videos = text.count(len(data.videos), f"{splits[0]} video" if len(set(splits)) == 1 else "video")
     if len(set(splits)) > 1:

@@ -120,13 +120,13 @@ def cubes_picture(cubes: Artifact, count: int) -> np.ndarray:
     return contact_sheet(images, flow, captions)
 
 
-def draw_boxes(frame: np.ndarray, boxes: np.ndarray, labels: Sequence[str] = ()) -> np.ndarray:
+def draw_boxes(frame: np.ndarray, boxes: np.ndarray, labels: Sequence[str] = (), pen: Pen | None = None) -> np.ndarray:
     """A copy of the frame uint8 (h, w, 3) RGB with boxes (k, 4 or more) and their `labels`.
 
     In rows of a boxes table, column 6 is the origin. It decides the colour.
     """
     picture = np.ascontiguousarray(frame).copy()
-    pen = Pen.of(picture)
+    pen = pen or Pen.of(picture)
     for row, box in enumerate(boxes):
         origin = int(box[6]) if len(box) > 6 else 0
         colour = ORIGIN_COLOURS[origin % len(ORIGIN_COLOURS)]

@@ -54,7 +54,7 @@ def test_what_is_computed_from_untrained_features_is_untrained():
     features = {"flow": {"backend": "flownet2", "weights": "random"}, "boxes": "motion", "cubes": "lbrspr"}
     stages = resolve(read_config({"features": features, "models": ["lbrspr"]}), "plaza")
     assert caveats.caveats(SimpleNamespace(stages=stages, dataset=None)) == [
-        "Untrained: flow, cubes come from random weights, so their values are meaningless. "
+        "Untrained: the values of flow, cubes come from random weights and are meaningless. "
         "So are the results of lbrspr."
     ]
 

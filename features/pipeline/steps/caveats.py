@@ -54,7 +54,7 @@ def _untrained_caveats(run: Run) -> list[str]:
         return []
     models = [stage.label for stage in run.stages.models if untrained_features(run, stage.reads.values())]
     effect = f"So are the results of {', '.join(models)}." if models else "No model reads them."
-    return [f"Untrained: {', '.join(names)} come from random weights, so their values are meaningless. {effect}"]
+    return [f"Untrained: the values of {', '.join(names)} come from random weights and are meaningless. {effect}"]
 
 
 def _ground_truth_caveats(run: Run) -> list[str]:

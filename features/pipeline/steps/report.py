@@ -23,12 +23,13 @@ from features.pipeline.run import Run, Selection
 from features.pipeline.stages import ModelStage
 from features.pipeline.steps.caveats import baseline_infos, caveats, ground_truth_inputs, untrained_features
 from features.pipeline.steps.extraction import repairing
+from features.pipeline.steps.feature_section import feature_section
 from features.pipeline.steps.films import filmed, open_scorers, with_moments
 from features.pipeline.steps.names import named
 from features.report.data import Failure, ModelInfo, Provenance, ReportData, Video, Work, family_of
 from features.report.day import camera_day
 from features.report.films import embedded, remove_others
-from features.report.page import LISTED_VIDEOS, film_paths, write
+from features.report.page import LISTED_VIDEOS, film_paths, media_paths, write
 from features.report.results import curves_to_show, figure_in_words
 from features.report.summary import moments_in_words, remarks_in_words, summary
 from features.store.artifact import Artifact
@@ -57,8 +58,9 @@ def write_report(job: Job) -> Receipt:
     folder = job.plan.config.work
     with run.store.open("evaluation", key) as evaluation:
         data = report_data(run, evaluation, folder / FILMS, job.threads)
-    write(folder / "report.html", replace(data, work=work, failures=failures))
-    remove_others(folder / FILMS, film_paths(data.videos))
+    data = replace(data, work=work, failures=failures, features=feature_section(run, work, done, folder / FILMS))
+    write(folder / "report.html", replace(data, files=embedded(folder / FILMS, media_paths(data))))
+    remove_others(folder / FILMS, media_paths(data))
     repaired = [name for receipt in done for name in receipt.repaired]
     gaps = [f"{video}: {text}" for video, index in _indexes(run).items() if (text := interruptions(index))]
     repairs = [f"{name} was damaged in the store, and computed again" for name in repaired]
@@ -73,7 +75,7 @@ def write_report(job: Job) -> Receipt:
         figure_in_words(data),
         data.skipped_models,
         data.failed_models,
-        closing_lines(data),
+        closing_lines(data, getattr(run.dataset, "next_step", ())),
     )
     write_text(folder / "summary.txt", said)
     LOGGER.info("\n%s", said)
@@ -82,14 +84,14 @@ def write_report(job: Job) -> Receipt:
     return job.receipt(failed={run.videos[row].id: failure.reason for row, failure in failed})
 
 
-def closing_lines(data: ReportData) -> list[str]:
-    """The end of the summary: the AUC of each model after the first, then the caveats."""
+def closing_lines(data: ReportData, next_step: Sequence[str]) -> list[str]:
+    """The end of the summary: the AUC of each model after the first, the caveats, and what to try next."""
     others = (figure_in_words(data, model.name) for model in data.models[1:])
-    return [*filter(None, others), *data.caveats]
+    return [*filter(None, others), *data.caveats, *(["", *next_step] if next_step else [])]
 
 
 def report_data(run: Run, artifact: Artifact, films: Path, threads: int = 1) -> ReportData:
-    """Everything on the page except the work of this run. Films are made in the folder `films`."""
+    """Everything on the page except the work of this run and its features. Films are made in the folder `films`."""
     evaluation = Evaluation.from_json(artifact.meta["statistics"]["result"])
     infos = [model_info(run, stage) for stage in run.stages.models]
     shown = curves_to_show(evaluation, infos) or list(artifact.meta["statistics"]["systems"][:1])
@@ -97,7 +99,8 @@ def report_data(run: Run, artifact: Artifact, films: Path, threads: int = 1) -> 
         judged = {video.id: video for video in evaluated_videos(run, artifact, evaluation, shown)}
         videos = with_moments(run, [*judged.values(), *unjudged_videos(run, judged)], scorers)
         names = named(run, videos, scorers, films.parent)
-        videos = filmed(run, names.videos, scorers, films, threads)
+        # Without a model, the page shows features in place of films.
+        videos = filmed(run, names.videos, scorers, films, threads) if scorers else list(names.videos)
         persons = next((scorer for scorer in scorers if scorer.persons), None)
         ids = {source: video.id for source, video in zip(run.videos.digests, run.videos, strict=True)}
         return ReportData(

@@ -1,0 +1,108 @@
+"""Builds the report's Features section from a run: the graph's nodes, and one instant of the first videos."""
+
+import json
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+from pydantic import BaseModel
+
+from features.extract.feature import BackendRecipe, FeatureRecipe
+from features.extract.frames.recipe import FramesRecipe
+from features.pipeline.receipts import Receipt
+from features.pipeline.run import Run
+from features.pipeline.stages import ModelStage
+from features.pipeline.steps.caveats import is_ground_truth, untrained_features
+from features.pipeline.steps.feature_tiles import instant_of
+from features.recipe import Weights
+from features.report.data import Work
+from features.report.feature_data import FeatureSection, Node, Origin
+
+SHOWN_VIDEOS = 20
+# These run any network, so the name of the weight file says more.
+RUNTIMES = ("onnx", "mmdet", "mmpose", "timm", "transformers")
+
+
+def feature_section(run: Run, work: Sequence[Work], receipts: Sequence[Receipt], folder: Path) -> FeatureSection:
+    """The section, with its images in `folder`. `work` begins with a row for each stored feature."""
+    status = {name: _status(row) for name, row in zip(run.stages.features, work, strict=False)}
+    features = {name: feature_node(run, name, status.get(name, "not stored")) for name in _shown_features(run)}
+    trained = {label for receipt in receipts if receipt.rule == "train" for label in receipt.computed}
+    models = [model_node(run, stage, stage.label in trained) for stage in run.stages.models]
+    models += [Node(label, "model", "skipped", "see above", is_model=True) for label in run.stages.skipped]
+    models += [Node(label, "model", "failed", "see above", is_model=True) for label in run.stages.failed]
+    instants = [instant_of(run, row, features, folder) for row in range(min(len(run.videos), SHOWN_VIDEOS))]
+    return FeatureSection([*features.values(), *models], instants, setup_code(run), len(run.videos))
+
+
+def _shown_features(run: Run) -> list[str]:
+    """The stored features, and the frames unless every feature is imported."""
+    stored = run.stages.features
+    decoded = not stored or any(recipe.decodes for recipe in stored.values())
+    return [name for name in run.stages.recipes if name in stored or decoded]
+
+
+def _status(row: Work) -> str:
+    counts = {"computed": row.computed, "reused": row.reused, "failed": row.failed}
+    return ", ".join(f"{what} {number:,}" for what, number in counts.items() if number)
+
+
+def feature_node(run: Run, name: str, status: str) -> Node:
+    """A feature with its backend, its weights and its inputs."""
+    recipe = run.stages.recipes[name]
+    if isinstance(recipe, FramesRecipe):
+        return Node(name, recipe.codec if recipe.stored else "decoded on demand", "weight-free", status)
+    backends = list(_backends(recipe))
+    weights = tuple(dict.fromkeys(file for backend in backends for file in _weight_files(backend)))
+    inputs = dict.fromkeys([*(["frames"] if recipe.decodes else []), *run.stages.reads(name).values()])
+    label = " + ".join(dict.fromkeys(map(_backend_name, backends)))
+    return Node(name, label, _origin(run, name, bool(weights)), status, tuple(inputs), weights)
+
+
+def _backends(recipe: FeatureRecipe) -> Iterator[BackendRecipe]:
+    """The recipes that do a feature's own work. Nested recipes of its inputs do not; the flow inside `motion` does."""
+    parts = (getattr(recipe, field) for field in type(recipe).model_fields)
+    inner = [part for part in parts if isinstance(part, FeatureRecipe) and part.kind not in ("frames", *recipe.reads)]
+    own = [*recipe.backends, *(backend for part in inner for backend in _backends(part))]
+    yield from own or [recipe]
+
+
+def _weight_files(recipe: BaseModel) -> list[str]:
+    values = (getattr(recipe, field) for field in type(recipe).model_fields)
+    return [value.name for value in values if isinstance(value, Weights)]
+
+
+def _backend_name(recipe: BackendRecipe) -> str:
+    files = _weight_files(recipe)
+    return Path(files[0]).stem if files and recipe.backend in RUNTIMES else recipe.backend
+
+
+def _origin(run: Run, name: str, has_weights: bool) -> Origin:
+    recipe = run.stages.recipes[name]
+    if untrained_features(run, [name]):
+        return "untrained"
+    if is_ground_truth(run, name):
+        return "ground truth"
+    if has_weights or recipe.uses_gpu:
+        return "pretrained"
+    return "imported" if recipe.roles or any(part.backend == "import" for part in recipe.backends) else "weight-free"
+
+
+def model_node(run: Run, stage: ModelStage, trained: bool) -> Node:
+    """A model with its inputs. It counts as untrained if one of them is."""
+    inputs, weights = tuple(stage.reads.values()), tuple(_weight_files(stage.recipe))
+    origin: Origin = "untrained" if untrained_features(run, inputs) else "pretrained" if weights else "model"
+    status = "reused" if not trained else "loaded" if weights else "trained"
+    return Node(stage.label, stage.recipe.backend, origin, status, inputs, weights, is_model=True)
+
+
+def setup_code(run: Run) -> str:
+    """Python that opens the run's store, from the folder in which the run was started."""
+    here = Path.cwd()
+    paths = [str(path.relative_to(here) if path.is_relative_to(here) else path) for path in run.config.store]
+    arguments = [json.dumps(paths if len(paths) > 1 else paths[0], ensure_ascii=False)]
+    if run.named:  # another config may give the same names other recipes
+        arguments.append(f"config={json.dumps(run.named, ensure_ascii=False)}")
+    frames = run.stages.features.get("frames")
+    jpeg = isinstance(frames, FramesRecipe) and frames.codec == "jpeg"
+    imports = ["import features", *(["from features.extract.frames.stored import StoredFrames"] if jpeg else [])]
+    return "\n".join([*imports, f"store = features.open({', '.join(arguments)})"])

@@ -1,0 +1,355 @@
+"""One instant of a video as tiles: an image of each feature, its arrays, a health statistic and the line that reads it.
+
+Only frame offsets and the rows of that instant are read, so the cost does not grow with the length of a video.
+"""
+
+import json
+import os
+from collections.abc import Callable, Mapping
+from contextlib import ExitStack, suppress
+from dataclasses import asdict, dataclass, replace
+from functools import cached_property
+from pathlib import Path
+
+import cv2
+import numpy as np
+
+from features.datasets.people import COCO17, NOBODY
+from features.errors import FeaturesError, SourceError
+from features.extract.clips.table import FEATURES, START
+from features.extract.frames.stored import StoredFrames
+from features.extract.poses.table import IDS, JOINTS, POSES
+from features.extract.tracks.recipe import TracksRecipe
+from features.files import written
+from features.pipeline.job import LOGGER
+from features.pipeline.run import Run
+from features.pipeline.steps.caveats import MANY_UNTRACKED
+from features.report import feature_images as images
+from features.report.feature_data import ArtifactFacts, Instant, Node, Tile
+from features.report.films import Footage
+from features.report.verdict import classes_in
+from features.report.view import box_label
+from features.store.artifact import Artifact
+from features.store.digest import digest
+from features.store.table import OFFSETS
+from features.text import count
+
+VERSION = 1  # of the images; raise it if they are drawn differently
+JPEG_QUALITY = 82
+# Decoding starts at the first frame. Unless frames are stored, the instant is within this many source pixels of it:
+# 145 frames of 856x480, 7 of 4K.
+DECODED_PIXELS = 60_000_000
+SEARCHED_FRAMES = 100_000  # from the start, for an instant with people or boxes
+SEARCHED_MOTION = 256  # frames; `motion` has far more values per frame
+HEAT_MAP_CLIPS = 32
+LISTED_ARRAYS = 3
+BOOKKEEPING = (OFFSETS, "frame_numbers", "seconds", "offsets", "start", "stop", "valid")
+
+
+@dataclass(frozen=True)
+class Preview:
+    """How a feature is shown.
+
+    code     Python that reads the values shown, with `{}` for the artifact
+    health   see `ArtifactFacts`
+    draw     makes the image; None if there is none, and then `note` says why
+    """
+
+    code: str
+    health: str = ""
+    warning: bool = False
+    draw: Callable[[], np.ndarray] | None = None
+    note: str = ""
+
+
+def instant_of(run: Run, row: int, nodes: Mapping[str, Node], folder: Path) -> Instant:
+    """The tiles of a video for the features `nodes`. Images that `folder` lacks are written there."""
+    video = run.videos[row]
+    if problem := run.videos.problems[row]:
+        return Instant(video.id, video.split, problem=problem)
+    try:
+        footage = Footage(video.path, run.index(row), run.stages.sampling)
+    except SourceError as error:
+        return Instant(video.id, video.split, problem=str(error))
+    with ExitStack() as stack:
+        opened = {
+            name: stack.enter_context(run.store.open(recipe.kind, run.keys[name][row]))
+            for name, recipe in run.stages.features.items()
+            if run.present[name][row]
+        }
+        sample = Sample(run, row, footage, opened)
+        merged = {sample.tracks_for(name) for name in opened}
+        tiles = [_tile(sample, name, nodes, folder) for name in nodes if name not in merged]
+        seconds = None if footage.index.clock == "none" else float(footage.times[sample.frame])
+        return Instant(video.id, video.split, sample.frame, footage.count, seconds, sample.size, tiles)
+
+
+def representative_frame(amounts: np.ndarray) -> int:
+    """A busy frame, by an amount (frames,) such as the number of people; of equal ones, the nearest to the middle.
+
+    It takes the 90th percentile of the frames that have any: the maximum is often a burst of false detections.
+    """
+    busy = amounts[amounts > 0]
+    candidates = np.arange(len(amounts))
+    if len(busy):
+        candidates = candidates[amounts == np.percentile(busy, 90, method="higher")]
+    return int(candidates[np.abs(candidates - len(amounts) // 2).argmin()])
+
+
+@dataclass(frozen=True)
+class Sample:
+    """A video of a run with its open artifacts by feature name, and the frame that the report shows of it."""
+
+    run: Run
+    row: int
+    footage: Footage
+    opened: Mapping[str, Artifact]
+
+    @cached_property
+    def frame(self) -> int:
+        """The frame that is shown: one with many tracks, or else many poses or boxes, or else much motion."""
+        reach = min(self._reach(), SEARCHED_FRAMES)
+        if "tracks" in self.opened:
+            offsets = self.opened["tracks"][OFFSETS][: reach + 1]
+            tracked = np.append(0, np.cumsum(self.opened["tracks"][IDS][: offsets[-1]] != NOBODY))
+            if tracked[-1]:
+                return representative_frame(np.diff(tracked[offsets]))
+        for name in ("poses", "boxes", "objects", "things"):
+            if name in self.opened and (counts := np.diff(self.opened[name][OFFSETS][: reach + 1])).any():
+                return representative_frame(counts)
+        if "motion" in self.opened:
+            motion = self.opened["motion"]["motion"][: min(reach, SEARCHED_MOTION)]
+            return representative_frame(np.nan_to_num(np.square(motion)).sum(axis=(1, 2, 3)))
+        return reach // 2
+
+    def _reach(self) -> int:
+        """How many frames from the start are cheap to get."""
+        index = self.footage.index
+        if "frames" in self.opened or index.reader in ("none", "images"):
+            return self.footage.count
+        return max(1, int(np.searchsorted(self.footage.sampled, DECODED_PIXELS // (index.height * index.width))))
+
+    @cached_property
+    def size(self) -> images.Size:
+        """Height and width of the images."""
+        return images.tile_size(*self.footage.size())
+
+    @property
+    def scale(self) -> float:
+        """From pixels of the features to pixels of the images."""
+        return self.size[1] / self.footage.size()[1]
+
+    @cached_property
+    def image(self) -> np.ndarray:
+        """The frame at the size of the images. Raises SourceError if it must be decoded and cannot be."""
+        if "frames" in self.opened:
+            return images.resized(StoredFrames(self.opened["frames"])[self.frame], self.size)
+        (frame,) = self.footage.frames([self.frame], self.size[1])
+        return images.resized(frame, self.size)
+
+    def rows(self, table: Artifact) -> slice:
+        """The rows of the frame in a ragged table."""
+        return slice(*table[OFFSETS][self.frame : self.frame + 2].tolist())
+
+    def tracks_for(self, name: str) -> str:
+        """The first tracks that were made from this feature, and share its tile; "" if there are none."""
+        tracks = (each for each, artifact in self.opened.items() if artifact.kind == "tracks")
+        return next((each for each in tracks if self.tracked(each) == name), "")
+
+    def tracked(self, name: str) -> str:
+        """The feature whose rows these tracks identify."""
+        recipe = self.run.stages.recipes[name]
+        assert isinstance(recipe, TracksRecipe)
+        return self.run.stages.reads(name)[recipe.rows.kind]
+
+
+# One function per kind of feature.
+
+
+def _frames(sample: Sample, name: str) -> Preview:
+    health = f"{count(sample.footage.count, 'frame')} at {sample.footage.fps:.3g} fps"
+    code = ""
+    if name in sample.opened:
+        jpeg = "data" in sample.opened[name].names
+        code = f"StoredFrames({{}})[{sample.frame}]" if jpeg else f'{{}}["frames"][{sample.frame}]'
+    if sample.footage.index.reader == "none":
+        return Preview(code, health, note="This dataset has no video frames.")
+    return Preview(code, health, draw=lambda: sample.image)
+
+
+def _flow(sample: Sample, name: str) -> Preview:
+    kind = sample.opened[name].kind
+    array = sample.opened[name][kind]
+    if not len(array):
+        return Preview(f'{{}}["{kind}"][:]', note="A single frame has no flow.")
+    row, step = min(sample.frame, len(array) - 1), max(1, array.shape[-1] // sample.size[1])
+    flow = array[row, :, ::step, ::step]
+    lengths = np.hypot(*flow)
+    known = lengths[np.isfinite(lengths)]
+    unit = "px" if kind == "flow" else "sides/s"
+    health = (
+        f"median {np.median(known):.2f}, largest {known.max():.2f} {unit} here" if len(known) else "no valid values"
+    )
+    code = f'{{}}["{kind}"][{row}]'
+    return Preview(code, health, not len(known), lambda: images.flow_image(flow, sample.size, unit))
+
+
+def _per_frame(rows: int, frames: int, noun: str) -> str:
+    return f"{rows / frames:.{1 if rows >= frames else 2}f} {noun} per frame" if rows else f"no {noun} in this video"
+
+
+def _boxes(sample: Sample, name: str, tracks: str = "") -> Preview:
+    """Boxes, objects and things: their tables begin with the corners of a box."""
+    artifact, tracks = sample.opened[name], tracks or sample.tracks_for(name)
+    table = "things" if artifact.kind == "things" else "boxes"
+
+    def draw() -> np.ndarray:
+        rows = sample.rows(artifact)
+        boxes = artifact[table][rows]
+        if tracks:
+            return images.tracked_boxes_image(
+                sample.image, boxes, sample.scale, sample.opened[tracks][IDS][rows].tolist()
+            )
+        if artifact.kind != "boxes":
+            return images.boxes_image(sample.image, boxes[:, :4], sample.scale)
+        labels = [box_label(box, classes_in(artifact)) if np.isfinite(box[4]) else "" for box in boxes]
+        return images.boxes_image(sample.image, boxes, sample.scale, labels)
+
+    total = len(artifact[table])
+    code = f'{{}}.table("{table}").frame({sample.frame})'
+    return Preview(code, _per_frame(total, sample.footage.count, artifact.kind), not total, draw)
+
+
+def _poses(sample: Sample, name: str, tracks: str = "") -> Preview:
+    poses, tracks = sample.opened[name], tracks or sample.tracks_for(name)
+
+    def draw() -> np.ndarray:
+        rows = sample.rows(poses)
+        keypoints = poses[POSES][rows][:, JOINTS].reshape(-1, len(COCO17), 3)
+        source = sample.opened[tracks] if tracks else poses
+        ids = source[IDS][rows].tolist() if IDS in source.names else [NOBODY] * len(keypoints)
+        return images.skeletons_image(sample.image, keypoints, sample.scale, ids)
+
+    total = len(poses[POSES])
+    code = f'{{}}.table("{POSES}").frame({sample.frame})'
+    return Preview(code, _per_frame(total, sample.footage.count, POSES), not total, draw)
+
+
+def _tracks(sample: Sample, name: str) -> Preview:
+    tracks, table = sample.opened[name], sample.tracked(name)
+    statistics, total, rows = tracks.meta["statistics"], len(tracks[IDS]), sample.rows(tracks)
+    kind, untracked = sample.run.stages.recipes[table].kind, statistics.get("rows_without_track", 0)
+    health = f"{count(statistics.get('tracks', 0), 'track')}; {untracked:,} of {total:,} {kind} without a track"
+    draw = (_poses if kind == POSES else _boxes)(sample, table, name).draw if table in sample.opened else None
+    return Preview(f'{{}}["{IDS}"][{rows.start}:{rows.stop}]', health, untracked >= MANY_UNTRACKED * total > 0, draw)
+
+
+def _cubes(sample: Sample, name: str) -> Preview:
+    cubes = sample.opened[name]
+    total, with_flow = len(cubes["cubes"]), "flow_cubes" in cubes.names
+    health, rows = _per_frame(total, sample.footage.count, "cubes"), sample.rows(cubes)
+    most = images.cubes_per_image(sample.size, cubes["cubes"].shape[1], with_flow)
+    rows = slice(rows.start, min(rows.stop, rows.start + most))
+    code = f'{{}}["cubes"][{rows.start}:{rows.stop}]'
+    if rows.start == rows.stop:
+        return Preview(code, health, not total, note="This frame has no boxes, so no cubes.")
+
+    def draw() -> np.ndarray:
+        return images.cubes_image(cubes["cubes"][rows], cubes["flow_cubes"][rows] if with_flow else None, sample.size)
+
+    return Preview(code, health, draw=draw)
+
+
+def _clips(sample: Sample, name: str) -> Preview:
+    clips = sample.opened[name]
+    total, statistics = len(clips[FEATURES]), clips.meta["statistics"]
+    current = max(0, int(np.searchsorted(clips[START][:], sample.frame, side="right")) - 1)
+    first = max(0, min(current - HEAT_MAP_CLIPS // 2, total - HEAT_MAP_CLIPS))
+    rows = range(first, min(total, first + HEAT_MAP_CLIPS))
+    health = count(total, "clip")
+    if "norms" in statistics:
+        health += f"; L2 norm {statistics['norms']['min']:.3g} to {statistics['norms']['max']:.3g}"
+    code = f'{{}}["{FEATURES}"][{rows.start}:{rows.stop}, 0]'
+    return Preview(code, health, draw=lambda: images.clips_image(clips, rows, sample.size, current))
+
+
+def _other(sample: Sample, name: str) -> Preview:
+    """Any other kind, plug-ins included: its arrays are listed, and not drawn."""
+    arrays = _arrays(sample, name)
+    return Preview(f"{{}}[{_literal(arrays[0][0])}][:1]" if arrays else "{}.meta", note="No preview for this feature.")
+
+
+PREVIEWS: dict[str, Callable[[Sample, str], Preview]] = {
+    "frames": _frames,
+    "flow": _flow,
+    "motion": _flow,
+    "boxes": _boxes,
+    "objects": _boxes,
+    "things": _boxes,
+    "poses": _poses,
+    "tracks": _tracks,
+    "cubes": _cubes,
+    "clips": _clips,
+}
+
+
+def _tile(sample: Sample, name: str, nodes: Mapping[str, Node], folder: Path) -> Tile:
+    """The tile of a feature and of its tracks. A defect in a preview costs the tile, not the report."""
+    run = sample.run
+    if name in run.stages.features and name not in sample.opened:
+        failure = run.failed[name].get(sample.row)
+        health = f"failed: {failure.reason}" if failure else "not computed"
+        return Tile([ArtifactFacts(nodes[name], health=health, warning=True)], note="Not available for this video.")
+    names = [name, *filter(None, [sample.tracks_for(name)])]
+    facts = [ArtifactFacts(nodes[each]) for each in names]
+    try:
+        previews = [PREVIEWS.get(run.stages.recipes[each].kind, _other)(sample, each) for each in names]
+        facts = [_facts(sample, nodes[each], preview) for each, preview in zip(names, previews, strict=True)]
+        if previews[0].draw is None:
+            return Tile(facts, note=previews[0].note)
+        return Tile(facts, _cached_image(sample, [nodes[each] for each in names], previews[0].draw, folder))
+    except SourceError as error:
+        return Tile(facts, note=f"The frame cannot be decoded: {error}")
+    except FeaturesError:  # about the store: the report step repairs a damaged artifact and starts again
+        raise
+    except Exception:
+        LOGGER.exception("cannot draw %s of %s for the report", name, run.videos[sample.row].id)
+        return Tile(facts, note="Drawing failed; the report's log has the error.")
+
+
+def _facts(sample: Sample, node: Node, preview: Preview) -> ArtifactFacts:
+    run, artifact = sample.run, sample.opened.get(node.name)
+    facts = ArtifactFacts(node, _arrays(sample, node.name), health=preview.health, warning=preview.warning)
+    if artifact is None:
+        return facts
+    read = f"store.read({', '.join(map(_literal, (run.called, run.videos[sample.row].id, node.name)))})"
+    return replace(facts, bytes=run.store.size(artifact.kind, artifact.key), code=preview.code.replace("{}", read, 1))
+
+
+def _literal(text: str) -> str:
+    """A Python string literal, with escapes only where the page could not show the text."""
+    return json.dumps(text, ensure_ascii=False) if text.isprintable() else ascii(text)
+
+
+def _arrays(sample: Sample, name: str) -> list[tuple[str, tuple[int, ...], str]]:
+    """Name, shape and dtype of a feature's main arrays, as a reader gets them."""
+    if name == "frames":
+        return [("frames", (sample.footage.count, *sample.footage.size(), 3), "uint8")]
+    artifact = sample.opened[name]
+    main = [each for each in artifact.names if each not in BOOKKEEPING] or list(artifact.names)
+    return [(each, artifact[each].shape, str(artifact[each].dtype)) for each in main[:LISTED_ARRAYS]]
+
+
+def _cached_image(sample: Sample, nodes: list[Node], draw: Callable[[], np.ndarray], folder: Path) -> str:
+    """The path of an image relative to the page. Its name is a digest of its content, so it is drawn only once."""
+    keys = [sample.opened[node.name].key if node.name in sample.opened else node.name for node in nodes]
+    shown = [VERSION, sample.footage.index.digest, asdict(sample.footage.sampling), keys, sample.frame]
+    path = folder / f"{digest('feature image', shown)[:32]}.jpg"
+    if path.exists():
+        with suppress(OSError):  # a recent file is safe from the clean-up of another run; it may be another user's
+            os.utime(path)
+    else:
+        image = images.marked_untrained(draw()) if any(node.origin == "untrained" for node in nodes) else draw()
+        with written(path) as partial:
+            partial.write_bytes(cv2.imencode(".jpg", image[..., ::-1], [cv2.IMWRITE_JPEG_QUALITY, JPEG_QUALITY])[1])
+    return f"{folder.name}/{path.name}"

@@ -1,0 +1,89 @@
+"""Plain records for the report's Features section: the graph of a run, and one instant of each video."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Literal
+
+Origin = Literal["pretrained", "weight-free", "imported", "ground truth", "untrained", "model", "skipped", "failed"]
+
+
+@dataclass(frozen=True)
+class Node:
+    """A feature or a model in the graph.
+
+    backend  what computes it, such as `raft`
+    origin   where its values come from; for a model, whether it was trained
+    status   what the run did, such as `computed 2, reused 1`
+    inputs   names of the features that it reads
+    weights  names of its weight files
+    """
+
+    name: str
+    backend: str
+    origin: Origin
+    status: str = ""
+    inputs: tuple[str, ...] = ()
+    weights: tuple[str, ...] = ()
+    is_model: bool = False
+
+
+@dataclass(frozen=True)
+class ArtifactFacts:
+    """One feature of one video.
+
+    arrays   name, shape and dtype of its main arrays
+    bytes    size in the store; 0 if it is not stored
+    code     the Python expression that reads the values shown; "" if it is not stored
+    health   a statistic that reveals a bad result, such as boxes per frame
+    warning  whether `health` needs attention
+    """
+
+    node: Node
+    arrays: Sequence[tuple[str, tuple[int, ...], str]] = ()
+    bytes: int = 0
+    code: str = ""
+    health: str = ""
+    warning: bool = False
+
+
+@dataclass(frozen=True)
+class Tile:
+    """One image with the features that it shows. `image` is a path relative to the page, or "" with a `note` why."""
+
+    artifacts: Sequence[ArtifactFacts]
+    image: str = ""
+    note: str = ""
+
+
+@dataclass(frozen=True)
+class Instant:
+    """The features of one video at one frame.
+
+    seconds  time of the frame; None if the source has no clock
+    size     height and width of the images
+    problem  why the video cannot be used at all; it has no tiles then
+    """
+
+    video: str
+    split: str
+    frame: int = 0
+    frames: int = 0
+    seconds: float | None = None
+    size: tuple[int, int] = (0, 0)
+    tiles: Sequence[Tile] = ()
+    problem: str = ""
+
+
+@dataclass(frozen=True)
+class FeatureSection:
+    """The whole section. `setup` is the Python code that the tiles' lines need; `videos` counts the whole dataset."""
+
+    nodes: Sequence[Node]
+    instants: Sequence[Instant]
+    setup: str
+    videos: int
+
+    @property
+    def images(self) -> list[str]:
+        """The paths of all images."""
+        return [tile.image for instant in self.instants for tile in instant.tiles if tile.image]

@@ -1,0 +1,151 @@
+"""Images of features for the report and for `features view`. All are uint8 (height, width, 3) RGB."""
+
+from collections.abc import Sequence
+
+import cv2
+import numpy as np
+
+from features.extract.clips.table import FEATURES, START
+from features.report.drawing import INK, PAPER, Pen, draw_people, id_colour, id_tag, plate
+from features.report.view import contact_sheet, draw_boxes, flow_wheel, wheel_legend
+from features.store.artifact import Artifact
+
+Size = tuple[int, int]  # height, width
+
+LARGEST: Size = (480, 640)
+# The page shows a tile at half its size, so that it is sharp on dense screens; lines and text must survive that.
+PEN = Pen(line=2, dot=2, edge=1, font=0.55, weight=1)
+DIMMED = 0.6  # brightness of the frame behind skeletons
+CUBE_COLUMNS = 2
+MOST_CLIPS = 256  # rows of a heat map
+MARGINS = (12, 14, 34, 62)  # of a heat map: top, right, bottom, left
+
+
+def tile_size(height: int, width: int) -> Size:
+    """The size of a frame scaled to fit `LARGEST`."""
+    scale = min(LARGEST[0] / height, LARGEST[1] / width)
+    return max(1, round(height * scale)), max(1, round(width * scale))
+
+
+def resized(image: np.ndarray, size: Size) -> np.ndarray:
+    """The image at this size."""
+    method = cv2.INTER_AREA if size[1] < image.shape[1] else cv2.INTER_CUBIC
+    return np.asarray(cv2.resize(image, size[::-1], interpolation=method))
+
+
+def flow_image(flow: np.ndarray, size: Size, unit: str = "px") -> np.ndarray:
+    """Flow (2, h, w) in the colours of the wheel, with its legend."""
+    vectors = np.ascontiguousarray(np.moveaxis(flow, 0, -1))
+    lengths = np.nan_to_num(np.hypot(vectors[..., 0], vectors[..., 1]))
+    # People are a small part of a surveillance frame. The floor keeps the noise of a still scene pale.
+    limit = max(float(np.percentile(lengths, 99.8)), 1.0 if unit == "px" else 0.05)
+    smooth = cv2.INTER_AREA if size[1] < vectors.shape[1] else cv2.INTER_LINEAR
+    image = np.asarray(cv2.resize(flow_wheel(vectors, limit), size[::-1], interpolation=smooth))
+    side, text = 44, f"{limit:.2g} {unit}" if limit < 100 else f"{limit:.0f} {unit}"
+    if min(size) >= 4 * side:
+        wheel = wheel_legend(side, limit)[:side]
+        image[-side - 8 : -8, -side - 8 : -8] = wheel
+        PEN.write(image, text, (size[1] - side - 14 - PEN.width_of(text), size[0] - 12), INK)
+    return image
+
+
+def boxes_image(frame: np.ndarray, boxes: np.ndarray, scale: float, labels: Sequence[str] = ()) -> np.ndarray:
+    """Rows of a boxes table on a frame that was resized by `scale`. Labels that would overlap are left out."""
+    scaled = np.array(boxes, np.float64)
+    scaled[:, :4] *= scale
+    return draw_boxes(frame, scaled, _without_overlaps(labels, scaled, frame.shape[1]), PEN)
+
+
+def _without_overlaps(labels: Sequence[str], boxes: np.ndarray, width: int) -> list[str]:
+    """The labels, with "" for each one that would cover an earlier one."""
+    kept, taken = [], list[tuple[float, float, float]]()
+    for label, (x, y) in zip(labels, boxes[:, :2].tolist(), strict=False):
+        length = PEN.width_of(label) + 4
+        left = max(0, min(x, width - length))
+        free = all(left > end or left + length < start or abs(y - row) > PEN.height + 4 for start, end, row in taken)
+        kept.append(label if free else "")
+        if label and free:
+            taken.append((left, left + length, y))
+    return kept
+
+
+def tracked_boxes_image(frame: np.ndarray, boxes: np.ndarray, scale: float, ids: Sequence[int]) -> np.ndarray:
+    """Boxes in the colours of their track IDs; grey without a track."""
+    image = frame.copy()
+    for (x1, y1, x2, y2), track in zip(np.rint(boxes[:, :4] * scale).astype(int).tolist(), ids, strict=True):
+        cv2.rectangle(image, (x1, y1), (x2, y2), id_colour(track), PEN.line)
+        if tag := id_tag(track):
+            plate(image, tag, (x1, y1), id_colour(track), PEN)
+    return image
+
+
+def skeletons_image(frame: np.ndarray, keypoints: np.ndarray, scale: float, ids: Sequence[int]) -> np.ndarray:
+    """Keypoints (k, 17, 3) with their track IDs on a frame that was resized by `scale`; grey without a track."""
+    dimmed = (frame * DIMMED).astype(np.uint8)
+    colours, tags = [id_colour(track) for track in ids], [id_tag(track) for track in ids]
+    return draw_people(dimmed, keypoints * (scale, scale, 1), colours, tags, pen=PEN)
+
+
+def cubes_per_image(size: Size, length: int, with_flow: bool) -> int:
+    """How many cubes of `length` frames fill an image of this size."""
+    cell_height = size[1] / CUBE_COLUMNS / length * (1 + with_flow) + 16
+    return CUBE_COLUMNS * int(np.clip(round(size[0] / cell_height), 1, 4))
+
+
+def cubes_image(cubes: np.ndarray, flow_cubes: np.ndarray | None, size: Size) -> np.ndarray:
+    """The contact sheet of some cubes, centred on a white image."""
+    sheet = contact_sheet(cubes, flow_cubes, columns=CUBE_COLUMNS if len(cubes) > 2 else 1)
+    scale = min(size[0] / sheet.shape[0], size[1] / sheet.shape[1])
+    height, width = (max(1, int(side * scale)) for side in sheet.shape[:2])
+    image = np.full((*size, 3), PAPER, np.uint8)
+    top, left = (size[0] - height) // 2, (size[1] - width) // 2
+    image[top : top + height, left : left + width] = resized(sheet, (height, width))
+    return image
+
+
+def clips_image(clips: Artifact, rows: Sequence[int], size: Size, current: int | None = None) -> np.ndarray:
+    """A heat map of the first crop of these clips: one row per clip, one column per channel.
+
+    Rows are labelled with their first frame, and the clip `current` has a marker. Colours span the 1st to the 99th
+    percentile. Clips are read one by one, so memory does not depend on the length of the video.
+    """
+    values = np.stack([clips[FEATURES][row, 0] for row in rows])
+    size = max(size[0], 160), max(size[1], 320)
+    top, right, bottom, left = MARGINS
+    height, width = size[0] - top - bottom, size[1] - left - right
+    low, high = np.percentile(values, (1, 99)).tolist()
+    levels = (np.clip((values - low) / (high - low or 1), 0, 1) * 255).astype(np.uint8)
+    narrow = cv2.resize(levels, (min(width, levels.shape[1]), len(rows)), interpolation=cv2.INTER_AREA)
+    grid = cv2.resize(narrow, (width, height), interpolation=cv2.INTER_NEAREST)
+    image = np.full((*size, 3), PAPER, np.uint8)
+    image[top : top + height, left : left + width] = cv2.applyColorMap(grid, cv2.COLORMAP_MAGMA)[..., ::-1]
+    step = height / len(rows)
+    if step >= 12:
+        image[[top + round(number * step) for number in range(1, len(rows))], left : left + width] = PAPER
+    starts = clips[START][rows[0] : rows[-1] + 1]
+    for number in range(0, len(rows), int(np.ceil(40 / step))):
+        label = str(starts[rows[number] - rows[0]])
+        y = top + round((number + 0.5) * step) + PEN.height // 2
+        PEN.write(image, label, (max(0, left - 6 - PEN.width_of(label)), y), INK)
+    if current in rows:
+        x, y = left + width + 2, top + round((list(rows).index(current) + 0.5) * step)
+        cv2.fillConvexPoly(image, np.array([(x, y), (x + 10, y - 7), (x + 10, y + 7)]), INK, cv2.LINE_AA)
+    PEN.write(image, "frame", (4, size[0] - 11), INK)
+    legend = f"{values.shape[1]} channels; dark {low:.2g}, bright {high:.2g}"
+    PEN.write(image, legend, (max(left, left + (width - PEN.width_of(legend)) // 2), size[0] - 11), INK)
+    return image
+
+
+def clips_overview(clips: Artifact) -> np.ndarray:
+    """The heat map of a whole video: all clips, or `MOST_CLIPS` evenly spaced ones."""
+    count = len(clips[FEATURES])
+    rows = np.linspace(0, count - 1, min(count, MOST_CLIPS)).round().astype(int).tolist()
+    return clips_image(clips, rows, (MARGINS[0] + MARGINS[2] + 2 * MOST_CLIPS, MARGINS[1] + MARGINS[3] + 1024))
+
+
+def marked_untrained(image: np.ndarray) -> np.ndarray:
+    """A copy of the image with a warning, which stays with it if it is copied out of the page."""
+    marked = np.ascontiguousarray(image).copy()
+    pen, text = Pen(2, 2, 6, 0.6, 1), "UNTRAINED: random weights"
+    plate(marked, text, ((marked.shape[1] - pen.width_of(text)) // 2, 0), (230, 159, 0), pen)
+    return marked
