@@ -1,5 +1,6 @@
 """A person as drawn: parts that hang on joints, each with its patch, and where they are in a frame."""
 
+import math
 from dataclasses import dataclass
 
 import numpy as np
@@ -41,9 +42,13 @@ class Drawn:
     def extent(self) -> np.ndarray:
         """Smallest box x1, y1, x2, y2 in pixels around the part, not clipped."""
         patch = self.part.patch
-        ends = np.array([[patch.start, patch.axis, 1.0], [patch.end, patch.axis, 1.0]]) @ self.matrix.T
-        reach = np.outer(patch.radii, np.linalg.norm(self.matrix[:, :2], axis=1))
-        return np.concatenate([(ends - reach).min(axis=0), (ends + reach).max(axis=0)])
+        lows, highs = [], []
+        for along, across, offset in self.matrix.tolist():  # x, then y
+            start, end = (at * along + patch.axis * across + offset for at in (patch.start, patch.end))
+            scale = math.sqrt(along * along + across * across)
+            lows.append(min(start - patch.radii[0] * scale, end - patch.radii[1] * scale))
+            highs.append(max(start + patch.radii[0] * scale, end + patch.radii[1] * scale))
+        return np.array(lows + highs)
 
 
 class Wardrobe:
@@ -114,21 +119,22 @@ class Wardrobe:
 
 def draw_part(part: Part, image: np.ndarray, depth: np.ndarray, camera: Camera) -> Drawn:
     """Where a capsule is, given the image points (joints, 2) and depths (joints,) of its person."""
-    first, last = image[part.start], image[part.end]
+    # Plain floats: this runs 140 times per frame, and NumPy is several times slower on two values.
+    (x1, y1), (x2, y2) = image[part.start].tolist(), image[part.end].tolist()
     middle = float(depth[part.start] + depth[part.end]) / 2
-    scale = camera.focal / middle
-    reach = last - first
-    length = float(np.linalg.norm(reach))
-    along = reach / length if length > 1e-9 else np.array([1.0, 0.0])
-    across = np.array([-along[1], along[0]])
-    radii, patch = np.array(part.radii) * scale, part.patch
-    stretch = (length + radii.sum()) / (patch.end - patch.start + sum(patch.radii))
+    scale, patch = camera.focal / middle, part.patch
+    length = math.sqrt((x2 - x1) ** 2 + (y2 - y1) ** 2)
+    along_x, along_y = ((x2 - x1) / length, (y2 - y1) / length) if length > 1e-9 else (1.0, 0.0)
+    first, last = part.radii[0] * scale, part.radii[1] * scale
     # The whole capsule, caps included, is stretched evenly: it stays a disc where a limb points at the camera.
-    centre = (first - along * radii[0] + last + along * radii[1]) / 2
+    stretch = (length + (first + last)) / (patch.end - patch.start + sum(patch.radii))
     patch_centre = (patch.start - patch.radii[0] + patch.end + patch.radii[1]) / 2
-    axes = np.stack([along * stretch, across * radii.max() / max(patch.radii)], axis=1)
-    offset = centre - axes @ [patch_centre, patch.axis]
-    return Drawn(part, np.column_stack([axes, offset]), middle - part.nearer)
+    rows = []
+    for start, end, along, across in ((x1, x2, along_x, -along_y), (y1, y2, along_y, along_x)):
+        centre = (start - along * first + end + along * last) / 2
+        long_axis, short_axis = along * stretch, across * max(first, last) / max(patch.radii)
+        rows.append((long_axis, short_axis, centre - (long_axis * patch_centre + short_axis * patch.axis)))
+    return Drawn(part, np.array(rows), middle - part.nearer)
 
 
 def draw_wheel(part: Part, hub: np.ndarray, ahead: np.ndarray, turned: float, camera: Camera) -> Drawn:

@@ -73,9 +73,18 @@ class Actor:
 
     def pose(self, frame: int) -> np.ndarray:
         """World coordinates (joints, 3) in a frame."""
-        metres = float(self.metres(frame))
-        x, y = self.path.at(np.asarray(metres))
-        return placed(self._stance(frame, metres + self.phase), float(x), float(y), self.path.heading)
+        if (joints := self._last_pose.get(frame)) is None:
+            metres = float(self.metres(frame))
+            x, y = self.path.at(np.asarray(metres))
+            joints = placed(self._stance(frame, metres + self.phase), float(x), float(y), self.path.heading)
+            self._last_pose.clear()
+            self._last_pose[frame] = joints
+        return joints.copy()
+
+    @cached_property
+    def _last_pose(self) -> dict[int, np.ndarray]:
+        """Frame -> the last pose computed. The body, its shadow and its keypoints all need it."""
+        return {}
 
     def _stance(self, frame: int, metres: float) -> np.ndarray:
         if self.role == "cyclist":

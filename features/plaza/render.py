@@ -1,5 +1,6 @@
 """Draws frames of the plaza: people and furniture from far to near over the paving, with shadows and sensor noise."""
 
+import math
 from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import lru_cache
@@ -60,10 +61,15 @@ def draw(clip: PlazaClip, frame: int) -> Frame:
     for entry in order:
         _lay(entry, identity, image)
         if not isinstance(entry, Occluder):
-            own = window.of(identity) // PARTS == entry[0].track
+            own = pixels_of(window.of(identity), entry[0].track)
             if own.any():
                 whole[entry[0].track] = own
     return Frame(people, window.of(image), window.of(identity), whole, window)
+
+
+def pixels_of(identity: np.ndarray, track: int) -> np.ndarray:
+    """bool (h, w): the pixels of one person."""
+    return np.asarray((identity >= PARTS * track) & (identity < PARTS * (track + 1)))
 
 
 def anomaly_mask(clip: PlazaClip, frame: int) -> np.ndarray:
@@ -76,8 +82,7 @@ def anomaly_mask(clip: PlazaClip, frame: int) -> np.ndarray:
     first = next(n for n, entry in enumerate(order) if not isinstance(entry, Occluder) and entry[0] in abnormal)
     for entry in order[first:]:
         _lay(entry, identity, None)
-    mask: np.ndarray = np.isin(window.of(identity) // PARTS, [actor.track for actor in abnormal])
-    return mask
+    return np.asarray(np.any([pixels_of(window.of(identity), actor.track) for actor in abnormal], axis=0))
 
 
 def _lay(entry: Upright, identity: np.ndarray, image: np.ndarray | None) -> None:
@@ -92,9 +97,9 @@ def _lay(entry: Upright, identity: np.ndarray, image: np.ndarray | None) -> None
 
 def _draw_part(image: np.ndarray | None, identity: np.ndarray, drawn: Drawn, number: int) -> None:
     height, width = identity.shape
-    x1, y1, x2, y2 = drawn.extent()
-    left, top = max(int(np.floor(x1)) - 1, 0), max(int(np.floor(y1)) - 1, 0)
-    right, bottom = min(int(np.ceil(x2)) + 2, width), min(int(np.ceil(y2)) + 2, height)
+    x1, y1, x2, y2 = drawn.extent().tolist()
+    left, top = max(math.floor(x1) - 1, 0), max(math.floor(y1) - 1, 0)
+    right, bottom = min(math.ceil(x2) + 2, width), min(math.ceil(y2) + 2, height)
     if left >= right or top >= bottom:
         return
     matrix = drawn.matrix - [[0, 0, left], [0, 0, top]]
@@ -134,16 +139,16 @@ def _cast_shadow(shade: np.ndarray, actor: Actor, frame: int) -> None:
     ground[:, :2] += joints[:, 2:] * SUN
     ground[:, 2] = 0.0
     image, depth = actor.camera.project(ground)
-    points = np.rint(np.clip(image, -4000, 4000) * 16).astype(np.int32)
+    points = np.rint(np.clip(image, -4000, 4000) * 16).astype(np.int32).tolist()
     for part in actor.parts:
         radius = max(part.radii) * actor.camera.focal / float(depth[part.start])
         if part.wheel:
             axes = (round(radius * 0.8 * 16), round(radius * 0.35 * 16))
-            cv2.ellipse(shade, points[part.start].tolist(), axes, 0, 0, 360, 255, 2, cv2.LINE_AA, shift=4)
+            cv2.ellipse(shade, points[part.start], axes, 0, 0, 360, 255, 2, cv2.LINE_AA, shift=4)
             continue
         # Seen at a low angle, a round shadow is half as tall as it is wide.
         thickness = max(round(1.5 * radius), 1)
-        cv2.line(shade, points[part.start].tolist(), points[part.end].tolist(), 255, thickness, cv2.LINE_AA, shift=4)
+        cv2.line(shade, points[part.start], points[part.end], 255, thickness, cv2.LINE_AA, shift=4)
 
 
 @lru_cache(maxsize=1)

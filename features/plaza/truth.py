@@ -9,7 +9,7 @@ from features.datasets.people import COCO17
 from features.plaza.body import Drawn
 from features.plaza.cast import Actor, PlazaClip
 from features.plaza.figure import INDEX, Role
-from features.plaza.render import PARTS, Frame, anomaly_mask, draw
+from features.plaza.render import PARTS, Frame, anomaly_mask, draw, pixels_of
 
 # COCO's marks for keypoints.
 ABSENT, HIDDEN, VISIBLE = 0, 1, 2
@@ -125,7 +125,7 @@ def _person(actor: Actor, parts: list[Drawn], found: Frame, frame: int) -> Perso
         track=actor.track,
         role=actor.role,
         box=np.array([columns[0], rows[0], columns[-1] + 1, rows[-1] + 1], np.float64),
-        visible=float(np.count_nonzero(found.identity // PARTS == actor.track)) / np.count_nonzero(whole),
+        visible=float(np.count_nonzero(pixels_of(found.identity, actor.track))) / np.count_nonzero(whole),
         keypoints=_keypoints(actor, parts, found, frame),
         abnormal=actor.abnormal(frame),
     )
@@ -138,8 +138,7 @@ def _keypoints(actor: Actor, parts: list[Drawn], found: Frame, frame: int) -> np
     head = (depth[INDEX["left_ear"]] + depth[INDEX["right_ear"]]) / 2
     names = [part.part.name for part in parts]
     marked = np.zeros((len(COCO17), 3))
-    for number, joint in enumerate(COCO17):
-        column, row = np.rint(points[number]).astype(int)
+    for number, (joint, (column, row)) in enumerate(zip(COCO17, np.rint(points).astype(int).tolist(), strict=True)):
         if not (0 <= row < identity.shape[0] and 0 <= column < identity.shape[1]):
             continue
         track, part = divmod(int(identity[row, column]), PARTS)

@@ -127,7 +127,7 @@ def clips_image(clips: Artifact, rows: Sequence[int], size: Size, current: int |
         label = str(starts[rows[number] - rows[0]])
         y = top + round((number + 0.5) * step) + PEN.height // 2
         PEN.write(image, label, (max(0, left - 6 - PEN.width_of(label)), y), INK)
-    if current in rows:
+    if current is not None and current in rows:
         x, y = left + width + 2, top + round((list(rows).index(current) + 0.5) * step)
         cv2.fillConvexPoly(image, np.array([(x, y), (x + 10, y - 7), (x + 10, y + 7)]), INK, cv2.LINE_AA)
     PEN.write(image, "frame", (4, size[0] - 11), INK)

@@ -351,5 +351,7 @@ def _cached_image(sample: Sample, nodes: list[Node], draw: Callable[[], np.ndarr
     else:
         image = images.marked_untrained(draw()) if any(node.origin == "untrained" for node in nodes) else draw()
         with written(path) as partial:
-            partial.write_bytes(cv2.imencode(".jpg", image[..., ::-1], [cv2.IMWRITE_JPEG_QUALITY, JPEG_QUALITY])[1])
+            partial.write_bytes(
+                cv2.imencode(".jpg", image[..., ::-1], [cv2.IMWRITE_JPEG_QUALITY, JPEG_QUALITY])[1].tobytes()
+            )
     return f"{folder.name}/{path.name}"
