@@ -1,6 +1,7 @@
 # yaml-language-server: $schema=schema.json
 # A memory of normal objects on UCSD Ped2, with the boxes that VEC published (docs/attributes.md), each attribute and the sum.
 #   snakemake --cores 2 --configfile config/ucsdped2-attributes.yaml --config root=/data/ucsdped2 weights=[/data/ucsdped2,/data/weights]
+# The figures in docs/attributes.md were measured with weights: mobilenet_v2_imagenet.pt.
 dataset: {name: ucsd, part: ped2}
 store: store
 work: work/ucsdped2-attributes
@@ -8,7 +9,7 @@ work: work/ucsdped2-attributes
 features:
   flow: {backend: dis, size: 480}
   boxes: {backend: import, files: [vec_boxes_train.npz, vec_boxes_test.npz]}
-  objects: corrected
+  objects: {look: {preset: mobilenet, weights: mobilenet_v2-b0353104.pth, side: 128}}  # torchvision's weights
 
 models:
   - attributes

@@ -19,11 +19,13 @@ class ModelHub(BaseHTTPRequestHandler):
     commits  name -> commit -> path -> content; the last commit is `main`
     gated    names of models whose files need consent
     broken   how many answers break off in the middle
+    down     every answer is 503
     """
 
     commits: ClassVar[dict[str, dict[str, Files]]]
     gated: ClassVar[set[str]]
     broken: ClassVar[int]
+    down: ClassVar[bool] = False
 
     @classmethod
     def add(cls, name: str, folder: Path, **changed: bytes) -> str:
@@ -40,6 +42,8 @@ class ModelHub(BaseHTTPRequestHandler):
         self.do_GET()
 
     def do_GET(self) -> None:
+        if self.down:
+            return self._send(b"", 503)
         path = self.path.partition("?")[0].removeprefix("/api/models").strip("/")
         owner, model, what, *rest = [*path.split("/"), "", ""]
         name = f"{owner}/{model}"

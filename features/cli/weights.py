@@ -6,6 +6,7 @@ features of a sample video, and compares them with the published ones.
 
 import argparse
 import sys
+from collections.abc import Iterator
 from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -20,14 +21,15 @@ if TYPE_CHECKING:
 
 EXAMPLE = """
 features weights ls yolox
-features weights get raft-small.pth
-features weights get mobilenet_v2_imagenet.pt --everywhere
+features weights get yolox_s.onnx rgb_imagenet.pt
+features weights get mobilenet_v2-b0353104.pth --everywhere
 features weights get hf-hub:timm/resnet50.a1_in1k
 features weights get --for ucsdped2-vec
 features weights check
 features weights verify i3d_rgb --weights /data/weights --reference golden/video_features
 """
 DEFAULT = Path("weights")
+WEIGHTS_SUFFIXES = (".bin", ".ckpt", ".npz", ".onnx", ".pkl", ".pt", ".pth", ".safetensors", ".tar", ".weights")
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -42,7 +44,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     place.add_argument(
         "--everywhere", action="store_true", help="put them where all runs of this installation find them"
     )
-    checked = actions.add_parser("check", help="compare the files of a folder with their digests")
+    checked = actions.add_parser("check", help="report each file of a folder as verified, wrong or unknown")
+    checked.add_argument("--details", action="store_true", help="with --json: give each file's status and reason")
     for action in (place, checked):
         action.add_argument(
             "--weights", type=Path, metavar="DIR", help=f"their folder (default: that of the config, ./{DEFAULT})"
@@ -86,11 +89,22 @@ def _get(args: argparse.Namespace) -> int:
 
         paths = get_for(load_config(args.config_file), folder)
     elif args.names:
-        paths = [get_shown(name, folder or DEFAULT) for name in args.names]
+        paths = _get_named(args.names, folder or DEFAULT)
     else:
-        raise ConfigError("say which weights: names as in features weights ls, or --for CONFIG")
+        raise ConfigError("specify which weights: names as in features weights ls, or --for CONFIG")
     common.emit(args, [str(path) for path in paths], lambda: "\n".join(map(str, paths)) or "all weights are there")
     return 0
+
+
+def _get_named(names: list[str], folder: Path) -> list[Path]:
+    from features.extract.known_weights import suggest
+    from features.extract.missing_weights import can_download, download_all
+    from features.extract.weights import placeholder
+
+    wanted = [placeholder(name) for name in names]
+    if unknown := [f"{weights.name!r}{suggest(weights.name)}" for weights in wanted if not can_download(weights)]:
+        raise ConfigError(f"no weights {', '.join(unknown)} are known; see features weights ls")
+    return download_all(wanted, [folder])
 
 
 def get_for(config: "Config", folder: Path | None = None) -> list[Path]:
@@ -120,17 +134,39 @@ def get_shown(name: str, folder: Path) -> Path:
 
 
 def _check(args: argparse.Namespace) -> int:
-    from features.extract.downloads import fault
-    from features.store.layout import SUMS
+    from features.extract.downloads import check
+    from features.extract.integrity import Integrity
+    from features.foreign import error_text
 
     folder = args.weights or DEFAULT
     if not folder.is_dir():
-        raise ConfigError(f"no folder {folder}; say --weights DIR")
-    files = [path for path in sorted(folder.iterdir()) if path.is_file() and path.name[0] != "." and path.name != SUMS]
-    faults = {path.name: fault(path) for path in files}
-    rows = [(name, wrong or "right") for name, wrong in faults.items()]
-    common.emit(args, faults, lambda: common.table(("file", "content"), rows))
+        raise ConfigError(f"no folder {folder}; pass --weights DIR")
+    results = {}
+    for path in _weights_files(folder):
+        try:
+            result = check(path)
+        except OSError as error:
+            result = Integrity("wrong", f"it cannot be read: {error_text(error)}")
+        results[path.relative_to(folder).as_posix()] = result
+    faults = {name: result.reason if result.status == "wrong" else "" for name, result in results.items()}
+    details = {name: result._asdict() for name, result in results.items()}
+    rows = [(name, *result) for name, result in results.items()]
+    common.emit(args, details if args.details else faults, lambda: common.table(("file", "status", "reason"), rows))
     return 1 if any(faults.values()) else 0
+
+
+def _weights_files(folder: Path, ancestors: tuple[Path, ...] = ()) -> Iterator[Path]:
+    """The files of a folder, and the weights files in its subfolders, which may also hold configs and source code."""
+    from features.store.layout import SUMS
+
+    for path in sorted(folder.iterdir()):
+        if path.name.startswith(".") or path.name == SUMS:
+            continue
+        if path.is_dir():
+            if path.resolve() not in (parents := (*ancestors, folder.resolve())):  # a link may lead back up
+                yield from _weights_files(path, parents)
+        elif (path.is_file() or not path.exists()) and (not ancestors or path.suffix in WEIGHTS_SUFFIXES):
+            yield path
 
 
 def _verify(args: argparse.Namespace) -> int:

@@ -1,7 +1,7 @@
 """Networks of Hugging Face's hub, as its library `transformers` builds them: boxes, poses, vectors of pictures.
 
-A model is a folder below `weights`, as `features weights get hf-hub:OWNER/NAME` makes it. Nothing is downloaded here,
-and no code of a model runs, neither Python nor compiled.
+A model is a folder below `weights`, as `features weights get hf-hub:OWNER/NAME` makes it, or a snapshot in
+`HF_HOME`. Nothing is downloaded here, and no code of a model runs, neither Python nor compiled.
 """
 
 import json
@@ -18,6 +18,7 @@ from typing import Any, ClassVar, Self, TypedDict
 from features import installation
 from features.errors import ConfigError, MissingWeights, PackageMissing, WeightsError
 from features.extract.feature import BackendRecipe
+from features.extract.hub_cache import PREPROCESSORS, SHARD_INDEX, SHARDED, cached_model, commit_of
 from features.extract.known_weights import HUB, HUB_CONFIG, HUB_WEIGHTS, hub_page
 from features.extract.weights import (
     RANDOM,
@@ -33,9 +34,7 @@ from features.recipe import Context, Weights
 from features.store.digest import digest, file_digest
 
 CONFIG, WEIGHTS = HUB_CONFIG, HUB_WEIGHTS
-SHARD_INDEX = f"{WEIGHTS}.index.json"
-# How a model wants its pictures: one of these files says it.
-READERS = ("preprocessor_config.json", "video_preprocessor_config.json", "processor_config.json")
+READERS = PREPROCESSORS
 PLACEHOLDER = "LABEL_"  # how the classes of a network are called that has none, or whose classes have no names
 
 
@@ -112,7 +111,9 @@ def _needs_download(name: str, folders: Sequence[Path], with_weights: bool) -> b
 
 def _model_folders(name: str, folders: Sequence[Path]) -> Iterator[Path]:
     """Every folder that has the config.json of a model, in the order of the search."""
-    return (place / name for place in (*folders, installation.WEIGHTS) if (place / name / CONFIG).is_file())
+    yield from (place / name for place in (*folders, installation.WEIGHTS) if (place / name / CONFIG).is_file())
+    if snapshot := cached_model(name):
+        yield snapshot
 
 
 def require_task(what: str, model: Weights, tasks: Sequence[str]) -> None:
@@ -170,8 +171,10 @@ def _identified(folder: Path, name: str) -> Weights:
 
 def _weights(folder: Path, name: str, folders: Sequence[Path]) -> Weights:
     if not (folder / WEIGHTS).is_file():
+        if (folder / SHARD_INDEX).is_file():
+            raise WeightsError(f"{folder} {SHARDED}")
         raise WeightsError(
-            f"{folder} has no {WEIGHTS}, the only form that is read: other forms may hold code, or several files; "
+            f"{folder} has no {WEIGHTS}, the only form that is read: other forms may hold code; "
             "get the model again, or name another one"
         )
     return find_weights(f"{name}/{WEIGHTS}", folders)
@@ -179,10 +182,7 @@ def _weights(folder: Path, name: str, folders: Sequence[Path]) -> Weights:
 
 def revision(folder: Path) -> str:
     """The commit of the hub that a downloaded model is of; "" if nobody knows."""
-    with suppress(OSError, IndexError, UnicodeDecodeError):
-        noted = folder / ".cache" / "huggingface" / "download" / f"{CONFIG}.metadata"
-        return noted.read_text(encoding="utf-8").split()[0]
-    return ""
+    return commit_of(folder)
 
 
 def stated(model: Weights) -> dict[str, Any]:

@@ -24,6 +24,7 @@ from features.extract.known_weights import (
 from features.extract.weights import canonical_name, command_to_get_all, is_present
 from features.recipe import Weights
 from features.text import count, printable, size
+from features.urls import redact
 
 UNKNOWN = "unknown"
 
@@ -51,7 +52,7 @@ def weights_table(missing: Iterable[Weights]) -> str:
     ]
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     lines = ["  ".join(map(str.ljust, row, widths)).rstrip() for row in rows]
-    return "\n".join([*lines, _total([entry.size for entry in entries.values()])])
+    return "\n".join([*lines, _total(list(entries.values()))])
 
 
 def download_command(missing: Iterable[Weights], folders: Sequence[Path]) -> str:
@@ -86,7 +87,7 @@ def download_all(missing: Iterable[Weights], folders: Sequence[Path]) -> list[Pa
             paths.append(download(weights.name, _first(folders)))
         except (WeightsError, Unwritable) as error:
             failed.append(weights)
-            reasons.append(f"  {error}")
+            reasons += [f"  {line}" for line in str(error).splitlines()]
     if failed:
         headline = f"could not download {count(len(failed), 'weights file')} of {len(failed) + len(paths)}"
         raise WeightsUnavailable("\n".join([headline, *reasons, offline_instructions(failed, folders)]))
@@ -127,15 +128,10 @@ def _describe(name: str) -> KnownWeights:
     return KnownWeights()
 
 
-def _total(sizes: Sequence[str]) -> str:
-    """The sum of sizes such as `3.7 MB`, `over 110 MB` or "" (unknown)."""
-    units = {"kB": 1e3, "MB": 1e6, "GB": 1e9}
-    stated = [found for text in sizes if (found := re.search(r"([\d.]+) (kB|MB|GB)$", text))]
-    if not stated:
-        return f"{count(len(sizes), 'file')}, size {UNKNOWN}"
-    exact = all(text[:1].isdigit() for text in sizes)
-    total = size(sum(float(found[1]) * units[found[2]] for found in stated))
-    return f"{count(len(sizes), 'file')}, {'' if exact else 'at least '}{total} in total"
+def _total(entries: Sequence[KnownWeights]) -> str:
+    files, total = count(len(entries), "file"), sum(entry.size_bytes for entry in entries)
+    exact = all(entry.size[:1].isdigit() for entry in entries)  # not "" or "over 110 MB"
+    return f"{files}, {'' if exact else 'at least '}{size(total)} in total" if total else f"{files}, size {UNKNOWN}"
 
 
 def _sources(name: str) -> list[str]:
@@ -145,7 +141,7 @@ def _sources(name: str) -> list[str]:
     entry = catalogue_entry(name)
     if entry is None:
         return [f"not in the catalogue of features weights ls{suggest(name)}; use your own copy, or correct the config"]
-    return [f"from {entry.place}", *(f"or {mirror}" for mirror in entry.mirrors)]
+    return [f"from {entry.place}", *(f"or {redact(mirror)}" for mirror in entry.mirrors)]
 
 
 def _relative_path(name: str) -> PurePath:

@@ -16,7 +16,9 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
+from features import installation
 from features.errors import ConfigError, MissingWeights, PackageMissing, WeightsError
+from features.extract.hub_cache import cached_model
 from features.extract.known_weights import HUB, HUB_CONFIG, HUB_WEIGHTS, hub_page
 from features.extract.weights import command_to_get, missing_allowed
 from features.files import write_text
@@ -96,14 +98,18 @@ def found(name: str, weights: bool, folders: Sequence[Path]) -> tuple[str, dict[
     Raises ConfigError if timm has no such model, WeightsError if `weights` are wanted and missing.
     """
     for place in (name, f"timm/{name}"):
-        for folder in folders:
+        for folder in (*folders, installation.WEIGHTS):
             if (folder / place / CONFIG).is_file() and (not weights or (folder / place / WEIGHTS).is_file()):
                 return place, _stated(folder / place / CONFIG)
+    if weights and "/" in name and (snapshot := cached_model(name)):
+        return name, _stated(snapshot / CONFIG)
     stated = _asked(name)
     place = stated["pretrained_cfg"].get("hf_hub_id") or ""
-    if not weights or (
-        place and (missing_allowed() or any((folder / place / WEIGHTS).is_file() for folder in folders))
-    ):
+    if not weights or (place and any((folder / place / WEIGHTS).is_file() for folder in folders)):
+        return place, stated
+    if place and (snapshot := cached_model(place)):
+        return place, _stated(snapshot / CONFIG)
+    if place and missing_allowed():
         return place, stated
     facts = f"{stated['size']} MB, {stated['pretrained_cfg'].get('license') or 'licence not stated'}"
     searched = ", ".join(map(str, folders)) or "."

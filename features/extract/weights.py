@@ -13,7 +13,8 @@ from typing import Any
 
 from features import installation
 from features.errors import ConfigError, MissingWeights, WeightsError
-from features.extract.known_weights import catalogue_entry, known_weights, suggest
+from features.extract.hub_cache import cached_model
+from features.extract.known_weights import HUB_WEIGHTS, catalogue_entry, known_weights, suggest
 from features.extract.torch_check import Anything, check_torch_file
 from features.foreign import reading, refuse_pointer
 from features.recipe import Weights
@@ -78,14 +79,14 @@ def find_weights(name: str, folders: Sequence[Path]) -> Weights:
     """Find a weights file by its path below one of the folders, or by an absolute path, and compute its digest.
 
     The first folder that has it wins; the installation's own folder comes last. If none has it, the same is tried with
-    or without the optional subfolder (`onnx/`, `stgnf/`).
+    or without the optional subfolder (`onnx/`, `stgnf/`). The weights of a hub model are also found in `HF_HOME`.
 
     Raises ConfigError if `name` is not a file name, and MissingWeights outside `allow_missing_weights`.
     """
     if not isinstance(name, str) or not name:
         raise ConfigError(f"weights is {name!r}, expected the name of a file; name one, or leave weights out")
-    for spelling, folder in product(_spellings(name), (*(folders or [Path()]), installation.WEIGHTS)):
-        if (path := Path(folder) / spelling).is_file():
+    for spelling, path in _candidates(name, folders):
+        if path.is_file():
             refuse_pointer(path, WeightsError)
             # A recipe travels with its artifacts, so it must not contain folders of this machine.
             recorded = path.name if Path(spelling).is_absolute() else spelling
@@ -100,6 +101,14 @@ def find_weights(name: str, folders: Sequence[Path]) -> Weights:
         (f" ({known})", f"run {command_to_get(name, folders)}") if known else (suggest(name), "put them there")
     )
     raise MissingWeights(f"weights {name!r}{facts} are in none of {searched}; {advice}", name)
+
+
+def _candidates(name: str, folders: Sequence[Path]) -> Iterator[tuple[str, Path]]:
+    """(name to record, path) of each place where a file may be, in the order of the search."""
+    for spelling, folder in product(_spellings(name), (*(folders or [Path()]), installation.WEIGHTS)):
+        yield spelling, Path(folder) / spelling
+    if name.endswith(f"/{HUB_WEIGHTS}") and (snapshot := cached_model(name.removesuffix(f"/{HUB_WEIGHTS}"))):
+        yield name, snapshot / HUB_WEIGHTS
 
 
 def _spellings(name: str) -> list[str]:

@@ -68,10 +68,10 @@ def test_a_changed_file_is_found(
     monkeypatch.setattr(downloads, "known_weights", lambda: known)
     assert main(["weights", "check"]) == 1
     lines = capsys.readouterr().out.splitlines()
-    assert lines[1].split() == ["right.pt", "right"]
+    assert lines[1].split() == ["right.pt", "unknown", "no", "digest", "is", "known"]
     assert f"expected {digest[:16]}..." in lines[2]
 
 
 def test_without_a_name_it_asks_for_one(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["weights", "get"]) == 2
-    assert "say which weights" in capsys.readouterr().err
+    assert "specify which weights" in capsys.readouterr().err

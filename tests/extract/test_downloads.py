@@ -126,7 +126,7 @@ def test_one_process_downloads_for_all(server: type[Server], tmp_path: Path) -> 
     ("name", "message"),
     [
         ("gone.pt", r"the server refuses it \(404\); get the file by hand"),
-        ("later.pt", r"later is busy \(429 .*\); wait 2 hours, then start it again"),
+        ("later.pt", r"later is busy \(429 .*\); wait 2 hours, then run the command again"),
         ("page.pt", "is a web page, not a file; get it with a browser"),
         ("other.pt", r"other\.pt: its sha256 is .*, expected .*; the file from http.*/other was not kept"),
         ("lies.pt", r"lies\.pt: its sha256 is .*, expected .*; the file from http.*/lies was not kept"),
@@ -153,7 +153,7 @@ def test_a_server_that_never_answers_well_is_given_up(
     server: type[Server], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(downloads, "TRIES", 2)
-    with pytest.raises(WeightsError, match=r"failed 2 times \(429 .*\); start it again"):
+    with pytest.raises(WeightsError, match=r"failed 2 times \(429 .*\); run the command again"):
         get("busy.pt", tmp_path)
 
 

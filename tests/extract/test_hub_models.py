@@ -61,7 +61,10 @@ def test_a_revision_is_the_model_as_it_was(hub: type[ModelHub], tmp_path: Path) 
 @pytest.mark.parametrize(
     ("name", "message"),
     [
-        ("owner/gated", r"/owner/gated asks for your consent; give it there, say hf auth login, then start it again$"),
+        (
+            "owner/gated",
+            r"/owner/gated is gated; accept its terms there, run hf auth login, then run the command again$",
+        ),
         ("owner/nothing", r"/owner/nothing does not exist, or is private; check its name$"),
         ("owner/pickled", r"/owner/pickled has no model\.safetensors, and other forms of weights may hold code; name"),
         ("owner/gated@feed", r"/owner/gated has no revision 'feed'; its page lists them below Files and versions$"),
@@ -82,13 +85,13 @@ def test_a_download_that_broke_off_is_no_model_and_goes_on(
     hub.add("owner/detr", saved(tmp_path, "detr"))
     hub.broken = 1000
     weights, address = tmp_path / "weights", hub_models.hub_page("")
-    with pytest.raises(WeightsError, match=r"cannot be had \(.*\); start it again to go on"):
+    with pytest.raises(WeightsError, match=r"cannot be downloaded \(.*\); run the command again to resume"):
         get_shown("hf-hub:owner/detr", weights)
     with pytest.raises(WeightsError, match=r"has no model\.safetensors, the only form that is read"):
         recipe(weights, "owner/detr")
     client = sys.modules["huggingface_hub.constants"]
     monkeypatch.setattr(client, "ENDPOINT", "http://127.0.0.1:9")  # nobody answers
-    with pytest.raises(WeightsError, match=r"cannot be had \(.*\); start it again to go on"):
+    with pytest.raises(WeightsError, match=r"cannot be downloaded \(.*\); run the command again to resume"):
         get_shown("hf-hub:owner/detr", weights)
     monkeypatch.setattr(client, "ENDPOINT", address.rstrip("/"))
     hub.broken = 0

@@ -9,7 +9,7 @@ import yaml
 from features.errors import WeightsError
 from features.extract import known_weights as module
 from features.extract.flow.raft import DEFAULT_WEIGHTS
-from features.extract.known_weights import known_weights
+from features.extract.known_weights import HUB_MODELS, known_weights
 from features.extract.weights import find_weights
 
 
@@ -50,3 +50,12 @@ def test_a_missing_file_is_described_with_the_command_that_gets_it() -> None:
 def test_a_file_in_an_archive_and_what_to_know_of_it_are_said() -> None:
     said = str(known_weights()["raft-sintel.pth"])
     assert re.search(r"from models/raft-sintel\.pth in https://.*/models\.zip; the archive has 79 MB", said)
+
+
+def test_the_manual_names_only_files_of_the_catalogue_and_all_that_were_measured(project: Path) -> None:
+    pages = [project / "docs" / f"{name}.md" for name in ("weights", "flow", "boxes", "poses", "clips")]
+    texts = [page.read_text(encoding="utf-8") for page in pages]
+    named = {name for text in texts for name in re.findall(r"[\w-]+\.(?:onnx|pth\.tar|pth|pt|pkl)\b", text)}
+    assert named - known_weights().keys() == {"mine.pth", "my_i3d.pt", "nanodet.onnx"}  # the user's own; a test fixture
+    measured = {name for name, entry in (HUB_MODELS | dict(known_weights())).items() if "measured" in entry.source}
+    assert set(re.findall(r"`([\w/-]+\.\w+|[\w-]+/[\w-]+)`", texts[0].partition("| state |")[2])) == measured

@@ -70,7 +70,7 @@ FILMS = [("Arrest001_x264", 48, [[5, 10], [31, 40]]), ("Normal_Videos_003_x264",
 CLIPS = ("Train/Train001", "Train/Train002", "Test/Test001", "Test/Test002")
 UCSD = "UCSD_Anomaly_Dataset.v1p2"
 # Weights files that pages name and that nobody publishes under this name.
-OWN_WEIGHTS = ("rtmdet_nano.onnx", "my_i3d.pt", "mine.pth", "rtmpose-s.onnx", "rtmo-s.onnx", "rtmpose-s.pth")
+OWN_WEIGHTS = ("rtmdet_nano.onnx", "my_i3d.pt", "mine.pth")
 
 
 def moving(folder: Path, speed: int) -> None:

@@ -3,6 +3,8 @@ from pathlib import Path
 import pytest
 
 from features.errors import ConfigError
+from features.extract.missing_weights import can_download, missing_weights
+from features.extract.weights import allow_missing_weights
 from features.pipeline.config import load_config, read_config
 from features.pipeline.opening import open_dataset
 from features.pipeline.resolving import resolve
@@ -120,7 +122,10 @@ def test_every_config_that_is_shipped_can_be_planned(project: Path, shared: Path
     weights = (shared / "weights", shared / "data" / "ucsdped2")
     for path in (project / "config").glob("*.yaml"):
         config = load_config(path, root=shared, weights=weights)
-        stages = resolve(config, open_dataset(config).name)
+        with allow_missing_weights():
+            stages = resolve(config, open_dataset(config).name)
+        missing = missing_weights([stages.recipes, [stage.recipe for stage in stages.models]])
+        assert all(map(can_download, missing)), path
         recipes = [getattr(stage.recipe, "model", stage.recipe) for stage in stages.models]  # within folds
         assert {recipe.backend for recipe in recipes} == {model["name"] for model in config.models}
 

@@ -1,11 +1,13 @@
 """Detectors of Hugging Face's hub: DETR, RT-DETR, YOLOS and their kin, by `transformers`."""
 
 from collections.abc import Mapping, Sequence
+from itertools import pairwise
 from typing import Any, ClassVar, Self
 
 import numpy as np
 from pydantic import Field
 
+from features.errors import ConfigError
 from features.extract import hub_models
 from features.extract.boxes.backend import DETECTOR, Block, BoxBackend, BoxBackendRecipe
 from features.extract.devices import inference
@@ -17,6 +19,7 @@ from features.refusals import only_known
 # The usual detector where classes matter. With this side it finds the same vehicles as with its own, in a third of the
 # time.
 DETR = {"backend": "transformers", "model": "facebook/detr-resnet-50", "side": 480}
+MAX_SIDE = 4096
 
 
 class TransformersRecipe(hub_models.HubRecipe, BoxBackendRecipe):
@@ -31,7 +34,7 @@ class TransformersRecipe(hub_models.HubRecipe, BoxBackendRecipe):
     origin: ClassVar[int] = DETECTOR
     worker: ClassVar[str] = "features.extract.boxes.transformers:Transformers"
 
-    side: int | None = Field(None, ge=32, le=4096)
+    side: int | None = Field(None, ge=32, le=MAX_SIDE)
     floor: float = Field(0.05, ge=0, lt=1)
     only: tuple[str, ...] = ()
 
@@ -41,6 +44,7 @@ class TransformersRecipe(hub_models.HubRecipe, BoxBackendRecipe):
         recipe = super().configured(parameters, context)
         if not is_placeholder(recipe.model):
             only_known(recipe.model.name, recipe.only, sorted({*recipe.classes.values()}), "class")
+            require_valid_side(recipe.model.name, hub_models.stated(recipe.model), recipe.side)
         return recipe
 
     @property
@@ -79,6 +83,30 @@ class Transformers(BoxBackend):
                 tables = self.reader.post_process_object_detection(results, threshold=self.floor, target_sizes=sizes)
             found += map(_rows, tables)
         return found if self.kept is None else [rows[np.isin(rows[:, 5], self.kept)] for rows in found]
+
+
+def require_valid_side(model: str, config: Mapping[str, Any], side: int | None) -> None:
+    """Raise ConfigError if RT-DETR or a related network cannot take a square input of this side.
+
+    Each level of its feature pyramid must be exactly twice as large as the next. It also selects its queries among the
+    cells of all levels, so there must be enough cells.
+    """
+    strides = sorted(config.get("feat_strides") or ())
+    if side is None or not strides:
+        return
+
+    def fits(length: int) -> bool:
+        levels = [-(-length // stride) for stride in strides]
+        doubling = all(fine == 2 * coarse for fine, coarse in pairwise(levels))
+        return doubling and sum(level**2 for level in levels) >= int(config.get("num_queries", 0))
+
+    step = strides[-1]
+    valid = [length for length in range(step, MAX_SIDE + 1, step) if fits(length)]
+    if valid and not fits(side):
+        raise ConfigError(
+            f"boxes: {model} needs a side that is a multiple of {step} and at least {valid[0]}, not {side}; "
+            f"set side: {min(valid, key=lambda length: abs(length - side))}"
+        )
 
 
 def seen_size(stated: Mapping[str, Any], side: int | None) -> dict[str, int]:

@@ -157,7 +157,7 @@ class OnnxRecipe(NetworkRecipe):
     """
 
     backend: ClassVar[str] = "onnx"
-    example: ClassVar[str] = "rtmpose-s.onnx"
+    example: ClassVar[str] = "movenet-lightning.onnx"
     reads: ClassVar[tuple[str, ...]] = ("boxes",)
     worker: ClassVar[str] = "features.extract.poses.onnx:TopDown"
 

@@ -10,6 +10,7 @@ def _mmpose(config: str, weights: str) -> dict[str, Any]:
 # Configs and checkpoints are paired as in the metafiles of mmpose 1.3.2.
 PRESETS: dict[str, dict[str, Any]] = {
     "rtmpose": {"backend": "onnx", "weights": "rtmpose-s_simcc-body7_pt-body7_420e-256x192-acd4a1ef_20230504.onnx"},
+    "rtmo-s": {"backend": "rtmo", "weights": "rtmo-s_8xb32-600e_body7-640x640-dac2bf74_20231211.onnx"},
     "mmpose-rtmpose-t": _mmpose(
         "rtmpose-t_8xb256-420e_body8-256x192", "rtmpose-t_simcc-body7_pt-body7_420e-256x192-026a1439_20230504.pth"
     ),

@@ -31,7 +31,7 @@ class RtmoRecipe(NetworkRecipe):
     """
 
     backend: ClassVar[str] = "rtmo"
-    example: ClassVar[str] = "rtmo-s.onnx"
+    example: ClassVar[str] = "rtmo-s_8xb32-600e_body7-640x640-dac2bf74_20231211.onnx"
     worker: ClassVar[str] = "features.extract.poses.rtmo:Rtmo"
 
     colour: Literal["rgb", "bgr"] = "bgr"

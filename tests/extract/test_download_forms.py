@@ -1,0 +1,233 @@
+"""Each form of download in the catalogue, against a loopback server with the publisher's layout."""
+
+import hashlib
+import io
+import json
+import re
+import tarfile
+import threading
+import zipfile
+from collections.abc import Callable, Iterator
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path, PurePath
+from urllib.parse import urlsplit
+
+import pytest
+
+from features.cli import main
+from features.errors import WeightsError
+from features.extract import downloads
+from features.extract.integrity import git_blob_id
+from features.extract.known_weights import KnownWeights, known_weights
+from features.store import servers
+
+CONTENT = bytes(range(256)) * 8
+SHA256 = hashlib.sha256(CONTENT).hexdigest()
+BLOB = hashlib.sha1(b"blob 2048\0" + CONTENT, usedforsecurity=False).hexdigest()
+RTMPOSE = "rtmpose-s_simcc-body7_pt-body7_420e-256x192-acd4a1ef_20230504.onnx"
+ARCHIVED = [name for name, entry in known_weights().items() if entry.member == "end2end.onnx"]
+YOLOV3 = "yolov3_d53_mstrain-608_273e_coco-139f5633.pth"
+
+
+class Web:
+    """Files by `/HOST/PATH?QUERY`. Each is served after a redirect, as GitHub and the hub do."""
+
+    def __init__(self, address: str, files: dict[str, bytes], patch: Callable[[str, KnownWeights], None]) -> None:
+        self.address, self.files, self._patch = address, files, patch
+
+    def entry(self, name: str, **changes: object) -> KnownWeights:
+        """Point a real catalogue entry at this server. It keeps its form, and expects CONTENT."""
+        real = known_weights()[name]
+        urls = [url if downloads.DRIVE.match(url) else self.local(url) for url in (real.url, *real.mirrors)]
+        digests = {"sha256": SHA256[: len(real.sha256)], "git_blob": BLOB if real.git_blob else "", "size": "2 kB"}
+        entry = real.model_copy(update={"url": urls[0], "mirrors": tuple(urls[1:]), **digests, **changes})
+        self._patch(name, entry)
+        return entry
+
+    def local(self, url: str) -> str:
+        return url.replace("https:/", self.address)
+
+    def put(self, url: str, content: bytes) -> None:
+        self.files[url.removeprefix(self.address)] = content
+
+
+@pytest.fixture
+def web(monkeypatch: pytest.MonkeyPatch) -> Iterator[Web]:
+    files: dict[str, bytes] = {}
+
+    class Handler(BaseHTTPRequestHandler):
+        def log_message(self, *_: object) -> None: ...
+
+        def do_GET(self) -> None:
+            redirected = self.path.startswith("/cdn")
+            content = files.get(self.path.removeprefix("/cdn"))
+            self.send_response(404 if content is None else 200 if redirected else 302)
+            self.send_header("Location", f"/cdn{self.path}")
+            self.send_header("Content-Length", str(len(content or b"") if redirected else 0))
+            self.end_headers()
+            self.wfile.write((content or b"") if redirected else b"")
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
+        found = Web(
+            f"http://127.0.0.1:{server.server_port}", files, lambda *pair: monkeypatch.setitem(known_weights(), *pair)
+        )  # type: ignore[arg-type]
+        monkeypatch.setattr(downloads, "DRIVE_DOWNLOAD", found.local(downloads.DRIVE_DOWNLOAD))
+        monkeypatch.setattr(servers, "PAUSE", 0.001)
+        yield found
+        server.shutdown()
+
+
+def zip_of(files: dict[str, bytes]) -> bytes:
+    buffer = io.BytesIO()
+    with zipfile.ZipFile(buffer, "w", zipfile.ZIP_DEFLATED) as archive:
+        for name, content in files.items():
+            archive.writestr(name, content)
+    return buffer.getvalue()
+
+
+def sdk_archive(folder: str) -> bytes:
+    """An export of OpenMMLab's mmdeploy."""
+    return zip_of({f"{folder}deploy.json": b"{}", f"{folder}end2end.onnx": CONTENT, f"{folder}pipeline.json": b"{}"})
+
+
+@pytest.mark.parametrize(
+    "name",
+    ["yolox_s.onnx", "raft_small_C_T_V2-01064c6d.pth", "rgb_imagenet.pt", "i3d_rgb.pt", "s3d-d76dad2f.pth", YOLOV3],
+)
+def test_a_plain_file_is_downloaded_and_verified(web: Web, tmp_path: Path, name: str) -> None:
+    web.put(web.entry(name).url, CONTENT)
+    path = downloads.get(name, tmp_path)
+    assert path.read_bytes() == CONTENT and downloads.check(path).status == "verified"
+
+
+@pytest.mark.parametrize("name", ARCHIVED)
+@pytest.mark.parametrize("folder", ["20230831/rtmpose_onnx/{}/", ""])
+def test_a_member_is_found_by_the_end_of_its_path(web: Web, tmp_path: Path, name: str, folder: str) -> None:
+    web.put(web.entry(name).url, sdk_archive(folder.format(PurePath(name).stem)))
+    assert downloads.get(name, tmp_path).read_bytes() == CONTENT
+
+
+def test_one_of_several_checkpoints_is_taken_from_a_zip_or_tar(web: Web, tmp_path: Path) -> None:
+    url = web.entry("raft-sintel.pth").url
+    web.put(url, zip_of({"models/raft-things.pth": b"other", "models/raft-sintel.pth": CONTENT}))
+    assert downloads.get("raft-sintel.pth", tmp_path / "zip").read_bytes() == CONTENT
+    with tarfile.open(tmp_path / "models.tgz", "w:gz") as tar:
+        tar.add(tmp_path / "zip" / "raft-sintel.pth", "./models/raft-sintel.pth")
+    web.put(url, (tmp_path / "models.tgz").read_bytes())
+    assert downloads.get("raft-sintel.pth", tmp_path / "tar").read_bytes() == CONTENT
+
+
+def test_an_ambiguous_member_is_rejected(web: Web, tmp_path: Path) -> None:
+    web.put(web.entry(RTMPOSE).url, zip_of({"a/end2end.onnx": CONTENT, "b/end2end.onnx": b"other"}))
+    with pytest.raises(WeightsError, match="2 of its 2 entries have that name"):
+        downloads.get(RTMPOSE, tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("name", "file_id"),
+    [
+        ("FlowNet2_checkpoint.pth.tar", "1LLYdnObBYzs7rDYYUCGscuC2nwO7y85I"),
+        ("fast_421_res152_256x192.pth", "1kfyedqyn8exjbbNmYq8XGd2EooQjPtF9"),
+    ],
+)
+def test_google_drive_is_asked_for_the_file_itself(web: Web, tmp_path: Path, name: str, file_id: str) -> None:
+    web.entry(name)
+    url = f"{web.address}/drive.usercontent.google.com/download?id={file_id}&export=download&confirm=t"
+    web.put(url, b"<!DOCTYPE html><title>Quota exceeded</title>")
+    with pytest.raises(WeightsError, match="it is a web page"):
+        downloads.get(name, tmp_path)
+    web.put(url, CONTENT)
+    assert downloads.check(downloads.get(name, tmp_path)).status == "unknown"
+
+
+@pytest.mark.parametrize(
+    "first", [None, b"not an archive", sdk_archive("")[:-30], zip_of({"end2end.onnx": CONTENT[::-1]})], ids=range(4)
+)
+def test_a_mirror_replaces_a_source_that_fails(web: Web, tmp_path: Path, first: bytes | None) -> None:
+    entry = web.entry(RTMPOSE)
+    if first:
+        web.put(entry.url, first)
+    with pytest.raises(WeightsError, match=r"^.+\n.*huggingface\.co.*404"):
+        downloads.get(RTMPOSE, tmp_path)
+    web.put(entry.mirrors[0], sdk_archive("20230831/"))
+    assert downloads.get(RTMPOSE, tmp_path).read_bytes() == CONTENT
+    assert not list(tmp_path.glob(".*.part"))
+
+
+def test_a_git_blob_id_is_checked(web: Web, tmp_path: Path) -> None:
+    web.put(web.entry("i3d_rgb.pt").url, CONTENT[::-1])
+    with pytest.raises(WeightsError, match="its git blob ID is"):
+        downloads.get("i3d_rgb.pt", tmp_path)
+    (tmp_path / "hello").write_text("hello\n")
+    assert git_blob_id(tmp_path / "hello") == "ce013625030ba8dba906f756967f9e9ca394464a"
+
+
+def test_a_file_unlike_unconfirmed_digits_is_kept_for_the_user_to_accept(web: Web, tmp_path: Path) -> None:
+    web.put(web.entry(YOLOV3, sha256="139f5633").url, CONTENT)
+    held = tmp_path / f"{YOLOV3}.unverified"
+    with pytest.raises(WeightsError, match=f"remove the ending .unverified from {re.escape(str(held))}$"):
+        downloads.get(YOLOV3, tmp_path)
+    assert not (tmp_path / YOLOV3).exists()
+    path = held.rename(tmp_path / YOLOV3)
+    web.files.clear()
+    assert downloads.get(YOLOV3, tmp_path) == path and downloads.check(path).status == "unknown"
+    path.write_bytes(CONTENT[::-1])
+    assert downloads.check(path).status == "wrong"
+
+
+def test_a_different_file_of_the_same_name_is_not_lost(web: Web, tmp_path: Path) -> None:
+    web.put(web.entry("yolox_s.onnx").url, CONTENT)
+    (tmp_path / "yolox_s.onnx").write_bytes(b"my own export")
+    assert downloads.get("yolox_s.onnx", tmp_path).read_bytes() == CONTENT
+    assert [path.read_bytes() for path in tmp_path.glob("*.previous")] == [b"my own export"]
+
+
+def test_offline_the_command_lists_what_is_left_without_credentials(
+    web: Web, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    with ThreadingHTTPServer(("127.0.0.1", 0), BaseHTTPRequestHandler) as closed:
+        url = f"http://user:secret@127.0.0.1:{closed.server_port}/a.onnx?token=secret"
+    web.entry("yolox_s.onnx", url=url, mirrors=(url,))
+    web.put(web.entry("rgb_imagenet.pt").url, CONTENT)
+    assert main(["weights", "get", "yolox_s.onnx", "rgb_imagenet.pt", "--weights", str(tmp_path)]) == 2
+    message = capsys.readouterr().err
+    assert "cannot be reached (Connection refused)" in message and "secret" not in message
+    assert f"\n  {tmp_path / 'yolox_s.onnx'}\n" in message and (tmp_path / "rgb_imagenet.pt").is_file()
+
+
+def test_check_reports_verified_wrong_or_unknown(web: Web, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    web.entry("yolox_s.onnx")
+    files = {
+        "onnx/yolox_s.onnx": (CONTENT, "verified"),
+        "yolox_s.onnx": (CONTENT[::-1], "wrong"),
+        "i3d_rgb.pt": (b"", "wrong"),
+        "own/empty.pth": (b"", "wrong"),
+        "FlowNet2_checkpoint.pth.tar": (b"<html><body>Sign in</body></html>", "wrong"),
+        "FlowNet2-S_checkpoint.pth.tar": (CONTENT, "wrong"),  # truncated
+        "own/net.pth": (CONTENT, "unknown"),
+        "own/pointer.pth": (b"version https://git-lfs.github.com/spec/v1\n", "wrong"),
+        "a/b/model.safetensors": (CONTENT, "verified"),
+        "a/b/.cache/huggingface/download/model.safetensors.metadata": (f"{'0' * 40}\n{SHA256}\n0".encode(), None),
+        "own/__init__.py": (b"", None),
+    }
+    for name, (content, _) in files.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_bytes(content)
+    (tmp_path / "own" / "loop").symlink_to(tmp_path)
+    expected = {name: status for name, (_, status) in files.items() if status}
+    command = ["weights", "check", "--weights", str(tmp_path)]
+    assert main(command) == 1
+    assert dict(line.split()[:2] for line in capsys.readouterr().out.splitlines()[1:]) == expected
+    assert main([*command, "--json", "--details"]) == 1
+    assert {name: result["status"] for name, result in json.loads(capsys.readouterr().out).items()} == expected
+    assert main([*command, "--json"]) == 1
+    faults = json.loads(capsys.readouterr().out)
+    assert {name for name in faults if faults[name]} == {name for name in expected if expected[name] == "wrong"}
+
+
+def test_mirrors_and_repository_files_are_pinned() -> None:
+    for name, entry in known_weights().items():
+        assert entry.publisher, name
+        assert not entry.mirrors or entry.full_digest or entry.git_blob, name
+        assert {"main", "master"}.isdisjoint(urlsplit(entry.url).path.split("/")), name
