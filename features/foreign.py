@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from features.errors import FeaturesError, PackageMissing, SourceError, StoreError, Transient, Unreachable
+from features.urls import redact
 
 LOGGER = logging.getLogger("features")
 Place = TypeVar("Place")
@@ -64,7 +65,7 @@ def readable(places: Iterable[Place], read: Callable[[Place], Record]) -> Iterat
             LOGGER.warning("%s", error)
         except OSError as error:
             name, reason = error.filename or place, error.strerror or error
-            LOGGER.warning("%s cannot be read (%s); check the rights on it", name, reason)
+            LOGGER.warning("%s cannot be read (%s); check the rights on it", redact(str(name)), redact(str(reason)))
 
 
 def from_record(kind: type[Record], found: Mapping[str, Any]) -> Record:
@@ -97,11 +98,13 @@ def refuse_pointer(path: Path, raises: type[FeaturesError] = SourceError) -> Non
 
 def error_text(error: Exception) -> str:
     """The message of an error, shortened. With the name of its class if the message alone does not explain it."""
-    text = " ".join(str(error).split())
+    text = " ".join(redact(str(error)).split())
     if "allow_pickle" in text:  # NumPy's message tells the user to allow them
         text = "it holds Python objects, which are not opened"
     elif isinstance(error, MemoryError):
         text = "it asks for more memory than there is"
+    elif isinstance(error, RecursionError):
+        text = "it is nested too deeply"
     elif isinstance(error, OSError) and error.strerror:
         text = error.strerror
     elif not text or not isinstance(error, ValueError | OSError):

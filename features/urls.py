@@ -17,7 +17,10 @@ _LOGIN = re.compile(
     re.IGNORECASE,
 )
 # What follows `://`. A password may contain spaces: `user:` without a port number continues to an `@` in its line.
-_URL_BODY = re.compile(r"://((?:[^\s/:\[]*:(?!\d*(?:[/?#]|[:;,.)'\"]*\s))(?:(?!://)[^@\n]){0,256}@)?\S*)")
+# `pathlib` turns the `//` of a URL that was given for a path into `/`.
+_URL_BODY = re.compile(
+    r"(://|\b(?:rt[sm]ps?|https?|s?ftp|s3):/(?!/))((?:[^\s/:\[]*:(?!\d*(?:[/?#]|[:;,.)'\"]*\s))(?:(?!://)[^@\n]){0,256}@)?\S*)"
+)
 _HAS_LOGIN = re.compile(r"(?!\[)[^/?#]*[:@]")
 _CLOSING_PUNCTUATION = ":;,.)]>'\"`"
 
@@ -50,8 +53,8 @@ def without_credentials(url: str) -> str:
 
 
 def _redact_match(match: re.Match[str]) -> str:
-    body = match[1].rstrip(_CLOSING_PUNCTUATION)
-    return f"://{_mask(body, _secret_spans(body))}{match[1][len(body) :]}"
+    body = match[2].rstrip(_CLOSING_PUNCTUATION)
+    return f"{match[1]}{_mask(body, _secret_spans(body))}{match[2][len(body) :]}"
 
 
 def _secret_spans(body: str) -> Iterator[Span]:

@@ -4,8 +4,9 @@ PLACE is a folder, `s3://bucket/folder`, or `hf://datasets/NAME/REPOSITORY` of t
 repository is private until you open it on its page. NAME is as `features ls` shows it: a data set, a part of it
 (`plaza/test`), or one kind of these (`plaza/flow`). Name all at once: the description is of what you name.
 
-Others read the set with `features.open` and `features pull`. Your name and those of your folders are left out. Publish
-only what the data set's terms allow. The description comes last. After an interruption, the same command goes on.
+Others read the set with `features.open` and `features pull`. It names only the videos that you publish, and
+neither you nor your folders. Publish only what the dataset's terms allow. The description is written last. After an
+interruption, the same command resumes.
 """
 
 import argparse
@@ -17,6 +18,7 @@ from features.exchange.card import Description
 from features.exchange.publishing import publish
 from features.store.copying import Copied
 from features.text import count, printable, size
+from features.urls import redact
 
 EXAMPLE = """
 features publish /tmp/ped2-flow ucsdped2/flow --title "DIS flow of UCSD Ped2" --licence CC-BY-4.0
@@ -51,7 +53,8 @@ def run(args: argparse.Namespace) -> int:
     library = common.library(args)
     names = [library.called(name) for name in args.names]
     copied = publish(library, names, args.place, about, progress, args.portable)
-    common.emit(args, {"place": args.place, **asdict(copied)}, lambda: _text(copied, args.place))
+    place = redact(args.place)
+    common.emit(args, {"place": place, **asdict(copied)}, lambda: _text(copied, place))
     return 1 if copied.damaged else 0
 
 

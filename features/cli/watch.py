@@ -3,6 +3,8 @@
 SOURCE is an address such as rtsp://..., a camera such as /dev/video0, or a file. Each alarm is a line of JSON on the
 standard output when it begins, and another when it is over, with a picture and a clip in --out. The speed, what had to
 be left out, and each break of the source go to the standard error.
+
+To keep a password off the command line, write ${NAME} in the URL, in single quotes: it is read from the environment.
 """
 
 import argparse
@@ -21,6 +23,7 @@ import numpy as np
 
 from features.cli import common
 from features.cli.score import learned_model
+from features.credentials import variable_names
 from features.errors import ConfigError, SourceError
 from features.evaluate.alarms import Alarms
 from features.models.moments import Moment
@@ -36,6 +39,7 @@ from features.video.live import Break
 
 EXAMPLE = """
 features watch rtsp://camera.local/stream --model lobby
+features watch 'rtsp://admin:${CAMERA_PASSWORD}@camera.local/stream' --model lobby
 features watch film.mp4 --model lobby --paced --threshold 1.5
 features watch /dev/video0 --model lobby --ignore '0%,0% 100%,0% 100%,20% 0%,20%' --run ./tell.sh
 """
@@ -114,7 +118,8 @@ def run(args: argparse.Namespace) -> int:
     ignored = ignored_pixels(regions, *first.size)
     recent = Recent(watcher.label, first.fps, threshold)
     folder = AlarmFolder(args.out, args.keep, say)
-    with AlarmCommand(args.run, say) as command, Log(recent, folder, command, learned) as log:
+    hook = AlarmCommand(args.run, say, hidden=variable_names(args.source))
+    with hook as command, Log(recent, folder, command, learned) as log:
         for part in chain([first], parts):
             if isinstance(part, Piece):
                 seen = replace(part, pictures=painted(part.pictures, ignored), began=source_began(args.source, part))

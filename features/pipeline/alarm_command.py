@@ -5,7 +5,7 @@ import queue
 import signal
 import subprocess
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from pathlib import Path
 from types import TracebackType
@@ -32,10 +32,11 @@ class AlarmCommand:
 
     command  a line for the shell; None: there is nothing to do
     tell     is called with one line if something is wrong
+    hidden   environment variables that the command does not inherit: the camera's credentials
     """
 
-    def __init__(self, command: str | None, tell: Callable[[str], None]) -> None:
-        self._command, self._tell = command, tell
+    def __init__(self, command: str | None, tell: Callable[[str], None], hidden: Collection[str] = ()) -> None:
+        self._command, self._tell, self._hidden = command, tell, hidden
         self._waiting: queue.Queue[Call | None] = queue.Queue(WAITING)
         self._process: subprocess.Popen[bytes] | None = None
         self._ended = False
@@ -79,11 +80,12 @@ class AlarmCommand:
 
     def _run(self, call: Call) -> str:
         """What went wrong; "" if nothing did."""
+        inherited = {name: value for name, value in os.environ.items() if name not in self._hidden}
         process = subprocess.Popen(
             ["/bin/sh", "-c", str(self._command)],
             stdin=subprocess.PIPE,
             stdout=STDERR,
-            env={**os.environ, PICTURE: str(Path(call.picture).absolute()) if call.picture else ""},
+            env={**inherited, PICTURE: str(Path(call.picture).absolute()) if call.picture else ""},
             start_new_session=True,  # so that all that it has started can be stopped
         )
         self._process = process

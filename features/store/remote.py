@@ -30,6 +30,7 @@ from features.store.layout import (
 from features.store.roots import Root, as_json, parse_root, root_path
 from features.store.servers import TRIES, Answer, answer, is_web, page, remote
 from features.store.store import Failure, Store, parse_failure
+from features.urls import redact
 
 # Object stores have no folders. Their clients would make a bucket instead, if its name is mistyped.
 WITHOUT_FOLDERS = ("s3", "gs", "gcs", "az", "abfs")
@@ -52,8 +53,8 @@ class RemoteStore:
         self.others: tuple[Store, ...] = ()
 
     def __str__(self) -> str:
-        """The address, for messages."""
-        return self.path
+        """The URL without its credentials, for messages."""
+        return redact(self.path)
 
     def has(self, kind: str, key: str) -> bool:
         """True if an artifact exists."""

@@ -17,10 +17,12 @@ from contextlib import suppress
 from email.utils import parsedate_to_datetime
 from typing import Any, TypeVar
 
+from features.credentials import expand_login
 from features.errors import FeaturesError, PackageMissing, StoreError, Unreachable
 from features.foreign import error_text
 from features.store.commit import FULL
 from features.text import roughly
+from features.urls import redact
 
 LOGGER = logging.getLogger("features")
 
@@ -74,7 +76,7 @@ def retry_after(headers: Mapping[str, str]) -> float:
 def wait(address: str, seconds: float) -> None:
     """Wait before the next try. Who waits long is told why."""
     if seconds > 10:
-        LOGGER.warning("%s is busy; it is asked again in %s", address, roughly(seconds))
+        LOGGER.warning("%s is busy; it is asked again in %s", redact(address), roughly(seconds))
     time.sleep(seconds)
 
 
@@ -110,13 +112,18 @@ def remote(address: str) -> tuple[Any, str]:
     try:
         from fsspec.core import url_to_fs
 
-        system, path = url_to_fs(address, **({web[1]: {"get_client": _web_client}} if web else {}))
+        system, path = url_to_fs(expand_login(address), **({web[1]: {"get_client": _web_client}} if web else {}))
     except ImportError as error:
         advice = "pip install 'fsspec[http]', also s3fs for s3://, huggingface_hub for hf://"
         raise PackageMissing(f"{address} cannot be reached ({error}); {advice}") from error
     except ValueError as error:
-        raise StoreError(f"{address} cannot be reached ({error}); check the address") from error
+        raise StoreError(f"{address} cannot be reached ({error}); check the address") from _shown_cause(address, error)
     return system, path
+
+
+def _shown_cause(address: str, error: Exception) -> Exception | None:
+    """The cause for a traceback. None if the URL has credentials: the errors of clients repeat it as it is."""
+    return error if redact(address) == address else None
 
 
 async def _web_client(**options: Any) -> Any:
@@ -147,12 +154,12 @@ def answer(address: str, ask: Callable[[], Answer], tries: int = TRIES) -> Answe
         except Exception as error:
             if getattr(error, "errno", None) in FULL:  # the disk of this machine
                 raise
-            cause = _cause(error)
+            cause, shown = _cause(error), _shown_cause(address, error)
             if isinstance(cause, FileNotFoundError) or status_of(cause) in ABSENT:
-                raise FileNotFoundError(errno.ENOENT, "there is no such file", address) from error
+                raise FileNotFoundError(errno.ENOENT, "there is no such file", redact(address)) from shown
             seconds = pause(cause, attempt)
             if attempt == tries or seconds > LONGEST_PAUSE or not may_pass(cause, attempt):
-                raise _unreachable(address, cause, seconds) from error
+                raise _unreachable(address, cause, seconds) from shown
         wait(address, seconds)
         attempt += 1
 
@@ -166,6 +173,9 @@ def _cause(error: Exception) -> Exception:
 
 
 def _unreachable(address: str, error: Exception, seconds: float) -> Unreachable:
+    if type(error).__name__ == "NoCredentialsError":  # of botocore, which needs a login even for a public bucket
+        advice = "set FSSPEC_S3_ANON=true to read a public bucket, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
+        return Unreachable(f"{address}: no AWS credentials were found; {advice}", refused=True)
     status, reason = status_of(error), getattr(error, "message", None)
     said = f"{status} {reason}".strip() if status and isinstance(reason, str) else error_text(error)
     later = f"wait {roughly(seconds)}" if seconds > LONGEST_PAUSE else "wait some minutes"

@@ -13,8 +13,10 @@ from typing import Any, NamedTuple
 import av
 import numpy as np
 
+from features.credentials import expand_camera_url
 from features.errors import SourceError, Transient
 from features.text import clock, duration
+from features.urls import redact
 from features.video.decoding import Screen, pictures_of
 from features.video.rate import GAP_SECONDS, GAP_STEPS
 from features.video.readers import scaled
@@ -43,7 +45,8 @@ class Shot(NamedTuple):
 def live_frames(source: str, sampling: Sampling, paced: bool = False) -> Iterator[Shot]:
     """Each frame that the sampling keeps, until the source ends.
 
-    source  a file, an address such as `rtsp://...`, or a camera such as `/dev/video0`
+    source  a file, an address such as `rtsp://...`, or a camera such as `/dev/video0`. A URL may refer to
+            environment variables, see `features.credentials`
     paced   a file is read at its own speed, as a camera would give it, but without its gaps
 
     Raises SourceError if the source cannot be opened, or is no video, and Transient if a camera sends no more.
@@ -63,7 +66,7 @@ def live_frames(source: str, sampling: Sampling, paced: bool = False) -> Iterato
                 picture, size = _sized(whole, sampling), (whole.shape[0], whole.shape[1])
             before = seconds
             yield Shot(seconds, picture, size)
-        if not _ends(source, container):
+        if not _ends(expand_camera_url(source), container):
             raise Transient(f"{source}: no pictures come from it; check the camera and the network")
 
 
@@ -80,12 +83,15 @@ def _opened(source: str) -> Iterator[tuple[Any, Any]]:
     # A file that grows is read on at its end. Other protocols do not know the option.
     follow = {"follow": "1"} if Path(source).is_file() else {}
     options = {} if camera else {"protocol_whitelist": PROTOCOLS, **follow}
+    url = expand_camera_url(source)
     try:
-        container = av.open(source, format="v4l2" if camera else None, options=options, timeout=WAIT_SECONDS)
+        container = av.open(url, format="v4l2" if camera else None, options=options, timeout=WAIT_SECONDS)
     except (av.FFmpegError, ValueError, OSError) as error:
         silent = isinstance(error, av.error.ExitError)  # which FFmpeg calls an immediate exit
         reason = f"it sent nothing for {WAIT_SECONDS:.0f} s" if silent else getattr(error, "strerror", None) or error
-        raise SourceError(f"{source}: cannot be opened as a video ({reason}); check the path or the address") from None
+        # Also `admin:password@camera/live`, where the scheme was forgotten.
+        shown = source if "://" in source or ":" not in source else redact(f"://{source}").removeprefix("://")
+        raise SourceError(f"{shown}: cannot be opened as a video ({reason}); check the path or the address") from None
     with container:
         stream = pictures_of(container)
         if stream is None:

@@ -28,6 +28,7 @@ from tests.commands import Run, commands
 from tests.pipeline.conftest import Lab, write_video
 from tests.poses.nets import rtmo_net
 from tests.video.test_reconnecting import serve
+from tests.web import serving
 
 ASKED = {
     "features": {
@@ -176,3 +177,16 @@ def test_a_camera_has_begun_when_its_first_frame_was_shown(tmp_path: Path) -> No
     assert abs((datetime.now() - began).total_seconds() - 3602) < 60
     (tmp_path / "20261224_085300.mp4").write_bytes(b"")
     assert source_began(str(tmp_path / "20261224_085300.mp4"), piece) == "2026-12-24T08:53:00"
+
+
+def test_the_password_is_in_no_alarm_file_or_hook(lobby: Lab, features: Run, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("CAMERA_PASSWORD", "SECRET")
+    with serving(lobby.folder) as web:
+        url = web.address.replace("://", "://admin:${CAMERA_PASSWORD}@") + "/run.mp4?token=SECRET"
+        hook = "cat > said; env | grep -e ^ALARM -e ^CAMERA > environment"
+        options = ["--store", lobby.folder / "store", "--threshold", 0.05, "--run", hook]
+        status, alarms, progress = features("watch", url, *options)
+    assert status == 0 and '"alarm": 1' in alarms, progress
+    assert "ALARM_PICTURE=" in Path("environment").read_text()
+    written = b"".join(path.read_bytes() for path in Path().rglob("*") if path.is_file())
+    assert b"SECRET" not in written and "SECRET" not in alarms + progress
