@@ -9,6 +9,7 @@ import io
 import os
 import re
 import shlex
+from collections.abc import Collection, Iterable, Sequence
 
 from features.text import printable
 
@@ -16,6 +17,19 @@ from features.text import printable
 _MARKDOWN = re.compile(r"([\\`*\[\]<>|])")
 # How a cell begins that Excel and LibreOffice may take for a formula.
 _FORMULA = re.compile(r"[=+\-@\t\r]")
+# Names that spreadsheets or pandas would read as something other than text.
+_NOT_TEXT = re.compile(
+    r"""
+    (?!(?:0|[1-9][0-9]{0,8})\Z)  # a small whole number keeps its spelling everywhere
+    (?: ['\t\r\n].* | \s*[=+\-@\uff1d\uff0b\uff0d\uff20].*  # a formula, also with full-width signs
+      | \s*(?: [$\u20ac\u00a3(]?[.,]?\d[\d.,]*(?:e[+-]?\d+|\ ?[%)])? | inf(?:inity)? | true | false
+             | \d{1,4}(?:[-/:.]\d{1,4}){1,3}(?:[\ T]\d+:[\d:.]+)?(?:\ ?[ap]m)?  # a date or a time
+             | na | n/a | nan | null | none | <na> | 1\.\#(?:ind|qnan)  # a missing value
+             | \#(?:n/?a(?:\ n/a)?|[a-z/0]+[!?])  # an error
+           )\s*
+    )""",
+    re.IGNORECASE | re.VERBOSE | re.DOTALL,
+)
 
 
 def command(begin: str, *names: str) -> str:
@@ -78,8 +92,8 @@ def csv_line(*cells: object) -> str:
     "a, b.npy",3
     """
     line = io.StringIO()
-    csv.writer(line, lineterminator="").writerow(cells)
-    return line.getvalue()
+    csv.writer(line, lineterminator="\r\n").writerow(cells)  # quotes cells that contain either character
+    return line.getvalue().removesuffix("\r\n")
 
 
 def in_spreadsheet(text: str) -> str:
@@ -89,6 +103,41 @@ def in_spreadsheet(text: str) -> str:
     ("'=1+1", '-1.5', 'flow')
     """
     return f"'{text}" if _FORMULA.match(text) and not _is_number(text) else text
+
+
+def escape_name(name: str) -> str:
+    """A name as a CSV cell that stays text: with an apostrophe in front if it looks like a formula, number or date.
+
+    A name that starts with an apostrophe gets another one, so removing one from every cell restores all names.
+
+    >>> [escape_name(name) for name in ("=1+1", "007", "NA", "'tis", "test/01_0014", "12")]
+    ["'=1+1", "'007", "'NA", "''tis", 'test/01_0014', '12']
+    """
+    return f"'{name}" if _NOT_TEXT.fullmatch(name) else name
+
+
+def unescape_name(cell: str) -> str:
+    """The inverse of `escape_name`. An apostrophe that it would not have written stays.
+
+    >>> [unescape_name(cell) for cell in ("'=1+1", "''007", "007", "'tis")]
+    ['=1+1', "'007", '007', "'tis"]
+    """
+    return cell[1:] if cell.startswith("'") and _NOT_TEXT.fullmatch(cell[1:]) else cell
+
+
+def csv_table(header: Sequence[str], rows: Iterable[Sequence[object]], names: Collection[str]) -> str:
+    """A CSV file for people and programs. The cells of the columns `names` stay text, see `escape_name`.
+
+    >>> print(csv_table(["video", "frames"], [["1e5", 10], ["a, b", 20]], names=["video"]), end="")
+    video,frames
+    '1e5,10
+    "a, b",20
+    """
+    is_name = [column in names for column in header]
+    escaped = (
+        [escape_name(str(cell)) if name else cell for name, cell in zip(is_name, row, strict=True)] for row in rows
+    )
+    return "".join(f"{csv_line(*row)}\n" for row in (map(in_spreadsheet, header), *escaped))
 
 
 def _is_number(text: str) -> bool:

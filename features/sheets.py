@@ -26,10 +26,15 @@ import numpy as np
 from features.documents import read_text
 from features.errors import DatasetError
 from features.foreign import reading
+from features.quoting import unescape_name
+from features.workbooks import read_workbook
 
 SEPARATORS = ",;\t| "  # in the order in which they are tried
 LOOKED_AT = 100  # rows in which the head and the separator are looked for
 LONGEST_HEAD = 80  # characters of the name of a column
+# Limits of a table. A row for each frame of a day at 30 fps, in three columns, has 8 million cells.
+MAX_BYTES, MAX_CELLS, MAX_COLUMNS = 500_000_000, 50_000_000, 10_000
+TOO_LARGE = "delete stray cells and unused columns, or use a file for each video"
 TABLES = (".csv", ".txt", ".tsv", ".tab")
 # Spreadsheets that hold more than text.
 WORKBOOKS = (".xlsx", ".xlsm", ".xlsb", ".xls", ".ods")
@@ -186,16 +191,33 @@ def read_sheet(path: Path, *needed: Column, expected: str = "table") -> Sheet:
     """The table in a text file or a workbook. Its head is the row that has a column of each of the kinds `needed`.
 
     Raises DatasetError if the file is neither (it is then called no `expected`), if a row has more cells than the head,
-    or if a workbook has several tables.
+    if a workbook has several tables, or if the table exceeds the limits.
     """
     with reading(path, expected, DatasetError, "save it as CSV"):
         if path.suffix.lower() in WORKBOOKS:
             return _workbook(path, needed)
-        text = unicodedata.normalize("NFC", read_text(path))
+        text = _table_text(path)
         said = re.match(r'"?sep=(.)"?\n', text)  # Excel's own way to name the separator
         text = "\n" + text[said.end() :] if said else text
         separator = said[1] if said else _separator(text, needed)
+        if separator == " " and len(text) > 2 * MAX_CELLS:  # runs of spaces are one separator
+            check_cells(path, sum(1 for _ in re.finditer(r"\S+", text)))
         return as_sheet(path, *_split(text, separator), needed, separator)
+
+
+def _table_text(path: Path) -> str:
+    """The text of a table, checked against the limits before it is split: a cell takes far more memory than text."""
+    if (size := path.stat().st_size) > MAX_BYTES:
+        raise DatasetError(f"{path} has {size:,} bytes, the limit for a table is {MAX_BYTES:,}; {TOO_LARGE}")
+    text = read_text(path)
+    check_cells(path, text.count("\n") + max(map(text.count, SEPARATORS.strip(" "))))
+    return unicodedata.normalize("NFC", text)
+
+
+def check_cells(path: Path, cells: int) -> None:
+    """Raise DatasetError if a table has more than `MAX_CELLS` cells, empty ones included."""
+    if cells > MAX_CELLS:
+        raise DatasetError(f"{path} has {cells:,} cells, the limit for a table is {MAX_CELLS:,}; {TOO_LARGE}")
 
 
 def as_sheet(
@@ -213,6 +235,9 @@ def as_sheet(
     if separator != "," and rest and all(len(row) == len(head) + 1 and row[-1] for row in rest):
         head.insert(0, "")
     width = len(head)
+    if width > MAX_COLUMNS:
+        raise DatasetError(f"{path} has {width:,} columns, the limit for a table is {MAX_COLUMNS:,}; {TOO_LARGE}")
+    check_cells(path, width * len(rest))  # short rows are padded
     long = next((at for at, row in enumerate(rest) if len(row) > width and any(row[width:])), None)
     if long is not None:
         raise DatasetError(
@@ -223,22 +248,25 @@ def as_sheet(
         kept = [at for at, row in enumerate(rest) if row != named]
         rest, numbers = [rest[at] for at in kept], [numbers[at] for at in kept]
     cells = [row if len(row) == width else [*row[:width], *[""] * (width - len(row))] for row in rest]
-    return Sheet(path, head, cells, numbers, separator)
+    return Sheet(path, head, _with_plain_names(head, cells), numbers, separator)
+
+
+def _with_plain_names(head: Sequence[str], rows: list[Sequence[str]]) -> list[Sequence[str]]:
+    """Rows in which video names have lost the apostrophe that keeps them text, see `features.quoting.escape_name`."""
+    for column in (column for column, name in enumerate(head) if VIDEO.fits(name)):
+        for number, row in enumerate(rows):
+            if row[column].startswith("'"):
+                rows[number] = [*row[:column], unescape_name(row[column]), *row[column + 1 :]]
+    return rows
 
 
 def _workbook(path: Path, needed: Sequence[Column]) -> Sheet:
     """The table of the only sheet that has the head, or else of the only one that is not empty."""
-    try:
-        from python_calamine import load_workbook
-    except ImportError:
-        raise DatasetError(f"{path}: workbooks need python-calamine; save it as CSV, or install that") from None
     found: dict[str, Sheet] = {}
-    with load_workbook(path) as book:
-        for name in book.sheet_names:
-            cells = [[*map(_text, row)] for row in book.get_sheet_by_name(name).to_python(skip_empty_area=False)]
-            lines = [line for line, row in enumerate(cells, 1) if any(row)]
-            if lines:
-                found[name] = as_sheet(path, [cells[line - 1] for line in lines], lines, needed)
+    for name, rows in read_workbook(path).items():
+        cells = {line: texts for line, row in rows.items() if any(texts := [*map(_text, row)])}
+        if cells:
+            found[name] = as_sheet(path, [*cells.values()], [*cells], needed)
     found = {name: sheet for name, sheet in found.items() if sheet.head} or found
     if len(found) != 1:
         listed = " and ".join(map(repr, [*found][:2])) or "none"
@@ -293,8 +321,8 @@ def _head(rows: Sequence[Sequence[str]], needed: Sequence[Column]) -> int | None
         cells = sum(map(bool, row))
         if cells <= widest:
             continue
-        named = all(any(kind.fits(cell) for cell in row) for kind in needed)
-        if needed and named and not any(map(FIGURE.fullmatch, row)):
+        names = {*row}  # a very wide row is mostly empty cells, or numbers
+        if needed and not any(map(FIGURE.fullmatch, names)) and all(any(map(kind.fits, names)) for kind in needed):
             found = place
         if not row[0].startswith("#"):
             widest = cells

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from features.cli import common
+from features.text import printable
 
 if TYPE_CHECKING:
     from features.exchange.search import Found, Moment
@@ -73,8 +74,8 @@ def _text(found: "Found", page: Path | None) -> str:
     rows = [(number, *_row(moment)) for number, moment in enumerate(found.moments, start=1)]
     lines = [common.table(("", "video", "at", "from", "to", "value"), rows)]
     if found.left_out:
-        lines += [f"not searched, since nothing is stored of them: {', '.join(found.left_out)}"]
-    look = f"open {page}" if page else "look at them: --html FILE"
+        lines += [f"not searched, since nothing is stored of them: {printable(', '.join(found.left_out))}"]
+    look = f"open {printable(str(page))}" if page else "look at them: --html FILE"
     lines += [
         f"the nearest of {found.pictures} pictures, half of which are below {found.usual:.3f}: they may show something "
         f"else; {look}"

@@ -20,7 +20,7 @@ from features.extract.poses.table import read_people
 from features.files import write_text
 from features.pipeline.config import Config
 from features.pipeline.opening import open_dataset
-from features.quoting import csv_line
+from features.quoting import csv_table
 from features.registry import nearest
 from features.store.library import Library
 from features.text import count
@@ -162,8 +162,8 @@ def export_for_stgnf(
                 raise ConfigError(f"{video} has no labels, and STG-NF needs those of all test videos")
             write_labels(place / MASKS, names[video], labels, LAYOUTS["shanghaitech"])
         _refuse_others(place, out / STGNF)
-        rows = [("clip", "video"), *((names[video.id], video.id) for video in videos)]
-        write_text(place / "clips.csv", "".join(f"{csv_line(*row)}\n" for row in rows))
+        rows = [(names[video.id], video.id) for video in videos]
+        write_text(place / "clips.csv", csv_table(("clip", "video"), rows, names=["video"]))
     written.append(f"{out / STGNF / MASKS}: labels of {count(len(tested), 'video')}")
     return [*written, f"{out / STGNF}/clips.csv: which clip is which video", *remarks], missing
 

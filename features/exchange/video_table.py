@@ -1,7 +1,5 @@
 """The table of a published set, with a row for each video, and its description for programs."""
 
-import csv
-import io
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from itertools import chain
@@ -9,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from features.exchange.card import TABLE, Description, croissant_licence
+from features.quoting import csv_table
 from features.store.copying import Artifact
 from features.store.layout import SUFFIXES, kind_of
 from features.store.library import Library
@@ -90,11 +89,8 @@ def stretches(labels: Any) -> str:
 
 def table(rows: Sequence[Mapping[str, Any]], kinds: Sequence[str]) -> str:
     """The rows as CSV."""
-    text = io.StringIO()
-    writer = csv.DictWriter(text, [*COLUMNS, *kinds], restval="", lineterminator="\n")
-    writer.writeheader()
-    writer.writerows(rows)
-    return text.getvalue()
+    header = [*COLUMNS, *kinds]
+    return csv_table(header, ([row.get(name, "") for name in header] for row in rows), ("dataset", "video", "category"))
 
 
 # The description is Croissant 1.1 (https://mlcommons.org/croissant).

@@ -28,7 +28,19 @@ from features.errors import ConfigError, DatasetError, PackageMissing
 from features.foreign import reading
 from features.forensics.audit import PUBLISHED, Published
 from features.forensics.audit_fit import fit_row, placed
-from features.sheets import FRAME, LABEL, SCORE, TABLES, VIDEO, WORKBOOKS, Column, as_sheet, read_sheet
+from features.sheets import (
+    FRAME,
+    LABEL,
+    MAX_BYTES,
+    SCORE,
+    TABLES,
+    VIDEO,
+    WORKBOOKS,
+    Column,
+    as_sheet,
+    check_cells,
+    read_sheet,
+)
 
 LOGGER = logging.getLogger("features")
 FORMS = (
@@ -265,6 +277,7 @@ def _npy(path: Path, kind: Column, column: str) -> np.ndarray | ByVideo:
     with reading(path, "npy file of numbers", DatasetError, f"expected {FORMS}"):
         found = np.lib.format.open_memmap(path, mode="r")
         if found.dtype.names:  # a table, as `features export` writes it
+            check_cells(path, len(found.dtype.names) * found.size)
             return _records(path, found.dtype.names, found.tolist(), kind, column)
         if kind is LABEL and found.ndim == 3 and min(found.shape) > 1:  # masks
             return np.array([mask.any() for mask in found], np.float64)
@@ -283,6 +296,8 @@ def _parquet(path: Path, kind: Column, column: str) -> np.ndarray | ByVideo:
         parquet = import_module("pyarrow.parquet")
     except ImportError:
         raise PackageMissing(f"{path}: parquet needs pyarrow; pip install pyarrow, or save it as CSV") from None
+    metadata = parquet.read_metadata(path)
+    check_cells(path, metadata.num_rows * metadata.num_columns)
     columns = parquet.read_table(path).to_pydict()
     return _records(path, list(columns), zip(*columns.values(), strict=True), kind, column)
 
@@ -313,6 +328,10 @@ def _folder(path: Path, kind: Column, column: str) -> ByVideo:
 
 def _npz(path: Path, kind: Column) -> np.ndarray | ByVideo:
     with path.open("rb") as file, np.load(file, allow_pickle=False) as stored:
+        if (size := sum(entry.file_size for entry in stored.zip.infolist())) > MAX_BYTES:
+            raise DatasetError(
+                f"{path} unpacks to {size:,} bytes, the limit is {MAX_BYTES:,}; use a file for each video"
+            )
         return _of_kind({name: _row(stored[name], name) for name in stored.files}, kind)
 
 
@@ -320,6 +339,7 @@ def _json(path: Path, kind: Column, column: str) -> np.ndarray | ByVideo:
     found = read_json(path, nan=True)
     if isinstance(found, list) and found and isinstance(found[0], dict):
         names = list(found[0])
+        check_cells(path, len(names) * len(found))
         return _records(path, names, ([each.get(name, "") for name in names] for each in found), kind, column)
     if not isinstance(found, dict):
         return _row(found, path.name)

@@ -21,6 +21,9 @@ from features.paths import typed_path
 
 # References let a few lines stand for more entries than fit into memory.
 MOST = 100_000
+# Levels of nested lists and mappings. Real configs have fewer than ten, and Python's stack ends at a few hundred.
+MAX_DEPTH = 64
+_TOO_DEEP = f"the config is nested more than {MAX_DEPTH} levels deep; check its brackets and indentation"
 # The config's keys whose values are paths.
 PATHS = ("root", "store", "work", "weights", "published")
 _TEXT = "tag:yaml.org,2002:str"
@@ -44,7 +47,9 @@ def read_yaml(path: Path) -> Any:
             raise ConfigError(f"{path}: {error}") from None
         except yaml.YAMLError as error:
             with suppress(ValueError):
-                return parse_json(text)  # which may have tabs
+                values = parse_json(text)  # which may have tabs
+                refuse_repeated(values)
+                return values
             raise ValueError(_reason(error, text)) from None
 
 
@@ -67,9 +72,9 @@ def parse_yaml(text: str, key: str = "") -> Any:
     """The content of a YAML text; `key` says of which key of --config it is the value.
 
     Raises yaml.YAMLError if it is not valid, and ConfigError if a key stands twice, a value means something else to
-    YAML than to people, or there are too many entries.
+    YAML than to people, or there are too many entries or levels.
     """
-    loader = yaml.SafeLoader(text)
+    loader = _DepthLimitedLoader(text)
     node = loader.get_single_node()
     if node is None:
         return None
@@ -83,6 +88,20 @@ def parse_yaml(text: str, key: str = "") -> Any:
     for line, advice in _misread(node, loader.construct_object, key):
         raise ConfigError(f"{where}line {line}: {advice}")
     return loader.construct_document(node)
+
+
+class _DepthLimitedLoader(yaml.SafeLoader):
+    """Stops at `MAX_DEPTH`: PyYAML recurses for each level."""
+
+    _depth = 0
+
+    def compose_node(self, parent: yaml.Node | None, index: int) -> yaml.Node | None:
+        if self._depth > MAX_DEPTH:
+            raise ConfigError(f"line {self.peek_event().start_mark.line + 1}: {_TOO_DEEP}")  # type: ignore[no-untyped-call]
+        self._depth += 1
+        node = super().compose_node(parent, index)
+        self._depth -= 1
+        return node
 
 
 def _reason(error: yaml.YAMLError, text: str) -> str:
@@ -216,17 +235,25 @@ def _is_there(path: str) -> bool:
 
 
 def refuse_repeated(value: Any) -> None:
-    """Raise ConfigError if references make more than `MOST` entries of nested values, or of nodes of YAML."""
+    """Raise ConfigError if values or YAML nodes expand to more than `MOST` entries or `MAX_DEPTH` levels."""
     known: dict[int, float] = {}
     if _entries(value, known) > max(MOST, len(known)):
         raise ConfigError(f"references (*name) in the config stand for more than {MOST:,} entries; write less")
+    # References can nest values more deeply than the text does.
+    level = [value]
+    for _ in range(MAX_DEPTH + 1):
+        level = [*{id(entry): entry for parent in level for entry in _inside(parent)}.values()]
+    if level:
+        raise ConfigError(_TOO_DEEP)
 
 
-def _entries(value: Any, known: dict[int, float]) -> float:
+def _entries(value: Any, known: dict[int, float], depth: int = 0) -> float:
     """Number of entries of a value. Each counts once for each reference; infinite if the value contains itself."""
+    if depth > MAX_DEPTH:
+        raise ConfigError(_TOO_DEEP)
     if id(value) not in known:
         known[id(value)] = math.inf
-        known[id(value)] = 1 + sum(_entries(entry, known) for entry in _inside(value))
+        known[id(value)] = 1 + sum(_entries(entry, known, depth + 1) for entry in _inside(value))
     return known[id(value)]
 
 
