@@ -103,8 +103,6 @@ def error_text(error: Exception) -> str:
         text = "it holds Python objects, which are not opened"
     elif isinstance(error, MemoryError):
         text = "it asks for more memory than there is"
-    elif isinstance(error, RecursionError):
-        text = "it is nested too deeply"
     elif isinstance(error, OSError) and error.strerror:
         text = error.strerror
     elif not text or not isinstance(error, ValueError | OSError):

@@ -2,7 +2,8 @@
 
 The folder must exist; an empty one becomes a store. NAME is as `features ls` shows it: a data set, a part of it
 (`plaza/test`), or one kind of these (`plaza/flow`). Only what is absent there is copied, and each file is checked.
-After an interruption, the same command copies the rest.
+After an interruption, the same command copies the rest. The target gets your user name and the project's folder;
+for strangers, use `features publish`.
 """
 
 import argparse

@@ -237,6 +237,7 @@ Features of {videos}. Licence: {licence}.
 {features}
 
 `{table}` has a row for each video, with its labels and files. `sha256sum -c SHA256SUMS` checks all files.
+A name that a spreadsheet would not keep as text has an apostrophe in front of it there.
 
 ## Read them
 
