@@ -15,7 +15,7 @@ Size = tuple[int, int]  # height, width
 LARGEST: Size = (480, 640)
 # The page shows a tile at half its size, so that it is sharp on dense screens; lines and text must survive that.
 PEN = Pen(line=2, dot=2, edge=1, font=0.55, weight=1)
-DIMMED = 0.6  # brightness of the frame behind skeletons
+DIMMED = 0.72  # brightness of the frame behind boxes and skeletons
 CUBE_COLUMNS = 2
 MOST_CLIPS = 256  # rows of a heat map
 MARGINS = (12, 14, 34, 62)  # of a heat map: top, right, bottom, left
@@ -33,12 +33,16 @@ def resized(image: np.ndarray, size: Size) -> np.ndarray:
     return np.asarray(cv2.resize(image, size[::-1], interpolation=method))
 
 
-def flow_image(flow: np.ndarray, size: Size, unit: str = "px") -> np.ndarray:
-    """Flow (2, h, w) in the colours of the wheel, with its legend."""
+def _dimmed(frame: np.ndarray) -> np.ndarray:
+    return np.asarray(cv2.convertScaleAbs(frame, alpha=DIMMED))
+
+
+def flow_image(flow: np.ndarray, size: Size, floor: float, unit: str) -> np.ndarray:
+    """Flow (2, h, w) in the colours of the wheel, with its legend. Magnitudes below `floor` stay pale."""
     vectors = np.ascontiguousarray(np.moveaxis(flow, 0, -1))
     lengths = np.nan_to_num(np.hypot(vectors[..., 0], vectors[..., 1]))
-    # People are a small part of a surveillance frame. The floor keeps the noise of a still scene pale.
-    limit = max(float(np.percentile(lengths, 99.8)), 1.0 if unit == "px" else 0.05)
+    # People are a small part of a surveillance frame. Without the floor, noise would fill a still scene.
+    limit = max(float(np.percentile(lengths, 99.8)), floor)
     smooth = cv2.INTER_AREA if size[1] < vectors.shape[1] else cv2.INTER_LINEAR
     image = np.asarray(cv2.resize(flow_wheel(vectors, limit), size[::-1], interpolation=smooth))
     side, text = 44, f"{limit:.2g} {unit}" if limit < 100 else f"{limit:.0f} {unit}"
@@ -53,7 +57,7 @@ def boxes_image(frame: np.ndarray, boxes: np.ndarray, scale: float, labels: Sequ
     """Rows of a boxes table on a frame that was resized by `scale`. Labels that would overlap are left out."""
     scaled = np.array(boxes, np.float64)
     scaled[:, :4] *= scale
-    return draw_boxes(frame, scaled, _without_overlaps(labels, scaled, frame.shape[1]), PEN)
+    return draw_boxes(_dimmed(frame), scaled, _without_overlaps(labels, scaled, frame.shape[1]), PEN)
 
 
 def _without_overlaps(labels: Sequence[str], boxes: np.ndarray, width: int) -> list[str]:
@@ -71,7 +75,7 @@ def _without_overlaps(labels: Sequence[str], boxes: np.ndarray, width: int) -> l
 
 def tracked_boxes_image(frame: np.ndarray, boxes: np.ndarray, scale: float, ids: Sequence[int]) -> np.ndarray:
     """Boxes in the colours of their track IDs; grey without a track."""
-    image = frame.copy()
+    image = _dimmed(frame)
     for (x1, y1, x2, y2), track in zip(np.rint(boxes[:, :4] * scale).astype(int).tolist(), ids, strict=True):
         cv2.rectangle(image, (x1, y1), (x2, y2), id_colour(track), PEN.line)
         if tag := id_tag(track):
@@ -81,9 +85,8 @@ def tracked_boxes_image(frame: np.ndarray, boxes: np.ndarray, scale: float, ids:
 
 def skeletons_image(frame: np.ndarray, keypoints: np.ndarray, scale: float, ids: Sequence[int]) -> np.ndarray:
     """Keypoints (k, 17, 3) with their track IDs on a frame that was resized by `scale`; grey without a track."""
-    dimmed = (frame * DIMMED).astype(np.uint8)
     colours, tags = [id_colour(track) for track in ids], [id_tag(track) for track in ids]
-    return draw_people(dimmed, keypoints * (scale, scale, 1), colours, tags, pen=PEN)
+    return draw_people(_dimmed(frame), keypoints * (scale, scale, 1), colours, tags, pen=PEN)
 
 
 def cubes_per_image(size: Size, length: int, with_flow: bool) -> int:

@@ -37,7 +37,7 @@ from features.text import count
 VERSION = 1  # of the images; raise it if they are drawn differently
 JPEG_QUALITY = 82
 # Decoding starts at the first frame. Unless frames are stored, the instant is within this many source pixels of it:
-# 145 frames of 856x480, 7 of 4K.
+# 146 frames of 856x480, 7 of 4K.
 DECODED_PIXELS = 60_000_000
 SEARCHED_FRAMES = 100_000  # from the start, for an instant with people or boxes
 SEARCHED_MOTION = 256  # frames; `motion` has far more values per frame
@@ -186,12 +186,12 @@ def _flow(sample: Sample, name: str) -> Preview:
     flow = array[row, :, ::step, ::step]
     lengths = np.hypot(*flow)
     known = lengths[np.isfinite(lengths)]
-    unit = "px" if kind == "flow" else "sides/s"
+    unit, floor = ("px", max(1, array.shape[-1] / 300)) if kind == "flow" else ("sides/s", 0.05)
     health = (
         f"median {np.median(known):.2f}, largest {known.max():.2f} {unit} here" if len(known) else "no valid values"
     )
     code = f'{{}}["{kind}"][{row}]'
-    return Preview(code, health, not len(known), lambda: images.flow_image(flow, sample.size, unit))
+    return Preview(code, health, not len(known), lambda: images.flow_image(flow, sample.size, floor, unit))
 
 
 def _per_frame(rows: int, frames: int, noun: str) -> str:
