@@ -49,6 +49,8 @@ LEFT_OUT = {
     "features normal ": "it needs an alarm; tests/cli/test_normal.py has some",
     "features watch /dev/video0 ": "it needs a camera",
     "features watch rtsp://camera.local/stream --model lobby --ignore ": "tests/cli/test_watch.py has masks",
+    "read -rs ": "it is about the user's own shell",
+    "features watch rtsp://admin:": "it needs a camera with a login; tests/test_credentials.py has a server with one",
     "features explore ": "it needs the viewer Rerun",
     "features find ": "it needs real networks; tests/cli/test_find.py has small ones",
     "features run /my/videos --name lobby --search": "the same",
