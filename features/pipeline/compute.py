@@ -2,10 +2,8 @@
 
 import os
 import sys
-import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -20,11 +18,11 @@ from features.errors import ConfigError, SourceError, StoreError, Transient, Wei
 from features.extract.missing_weights import download_command, missing_weights, offline_instructions, weights_table
 from features.extract.weights import allow_missing_weights
 from features.installation import config_file
+from features.pipeline.compute_manifest import add_to_manifest
 from features.pipeline.config import Config, config_keys, open_store, read_config
 from features.pipeline.job import LOGGER
 from features.pipeline.opening import asked, list_videos, open_dataset
 from features.pipeline.resolving import resolve
-from features.pipeline.roots import recipes_digest
 from features.pipeline.run import Run
 from features.pipeline.sources import file_digests, index_of, make_index_of
 from features.pipeline.stages import Stages
@@ -34,17 +32,12 @@ from features.pipeline.waiting import artifact_lock
 from features.refusals import only_known
 from features.registry import names
 from features.store.artifact import Artifact
-from features.store.digest import digest
 from features.store.linked import with_linked_stores
-from features.store.roots import new_root
 from features.video.index import Index, interruptions, shortfall
 from features.video.scan import scan_cache
 
 # The config keys that affect features. The others concern models, reports or scheduling.
 SETTINGS = ("store", "weights", "device", "format", "reader", "dataset", "published", "retry", "work", "features")
-# The project of the manifests written here. The caller's folder must not become a project: that would hide the names
-# of all other projects from it.
-PROJECT = Path("/features.compute")
 THREAD_VARIABLES = ("OMP_NUM_THREADS", "MKL_NUM_THREADS")
 
 
@@ -66,7 +59,7 @@ def compute_features(
         for name in stages.features:
             artifacts[name] = with_repairs(partial(_artifact, run, name, threads), lambda: run, threads, [])
     if keep:
-        _protect(run, path)
+        _protect(run)
     return artifacts
 
 
@@ -182,24 +175,9 @@ def _restored_threads() -> Iterator[None]:
             torch.set_num_threads(torch_threads)
 
 
-def _protect(run: Run, path: Path) -> None:
-    """Add the artifacts to the user's manifest for these recipes, so that `features gc` keeps them."""
-    store, video = run.store, f"{PROJECT.name}{path.resolve()}"
-    root = new_root(PROJECT, {}, {}, {}, recipes=recipes_digest(run.stages))
-    root = replace(root, config=f"{PROJECT.name} {root.owner} {root.recipes[:12]}")
-    keys = {name: keys[0] for name, keys in run.keys.items()}
-
-    def listed() -> Mapping[str, Mapping[str, str]]:
-        return store.root(root.name).named if root.name in store.root_names() else {}
-
+def _protect(run: Run) -> None:
+    """Protect the artifacts from `features gc`. A read-only store still gives them to the caller."""
     try:
-        while any(listed().get(name, {}).get(video) != key for name, key in keys.items()):
-            with store.lease("manifest", digest("manifest", root.name)) as ours:
-                if ours:
-                    former = listed()
-                    named = {name: {**former.get(name, {}), video: key} for name, key in keys.items()}
-                    store.write_root(root.name, replace(root, named=named))
-                    return
-            time.sleep(0.05)
+        add_to_manifest(run)
     except (StoreError, OSError) as error:
-        LOGGER.warning("the features of %s are not protected from features gc: %s", path, error)
+        LOGGER.warning("the features of %s are not protected from features gc: %s", run.videos[0].path, error)

@@ -140,6 +140,10 @@ class Run:
             and self.dataset.trains_on_test()
         )
 
+    def training_split(self, stage: ModelStage, row: int) -> str:
+        """The split of a video as a model sees it in training. Labelled videos without a split count as `train`."""
+        return "train" if self._trains_on_labelled_test(stage) else self.videos[row].split
+
     def training_note(self, stage: ModelStage) -> str:
         """What a reader must know if a model was trained on the videos that it is evaluated on; "" if it was not."""
         if self._trains_on_labelled_test(stage) and stage.recipe.one_class:

@@ -44,7 +44,7 @@ def with_trainable_models(run: Run) -> Run:
             models.append(_with_fitted_sample_size(run, stage, rows))
     if skipped and not skip:
         errors[:0] = [f"model {label} {reason}" for label, reason in skipped.items()]
-        errors.insert(len(skipped), "to run without these models, set missing_labels: skip")
+        errors[len(skipped) - 1] += " (missing_labels: skip runs the rest without such models)"
     if errors:
         raise UntrainableModels(*errors)
     if models == list(run.stages.models):

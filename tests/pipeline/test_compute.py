@@ -53,7 +53,16 @@ def test_gc_keeps_the_results_unless_told_otherwise(clip: Path) -> None:
         features.compute(video, flow="dis")
     loose = features.compute(clip, boxes="motion", keep=False)["boxes"]
     assert [stored.key for stored in find_unused(Store("store"), grace=-1).artifacts] == [loose.key]
-    assert features.open("store").datasets() == []
+    library = features.open("store", project="compute")
+    (dataset,) = library.datasets()
+    assert [Path(video.id).name for video in library.dataset(dataset).videos] == ["clip.mp4", "other.mp4"]
+
+
+def test_the_names_of_other_projects_stay_visible(clip: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    Lab(Path.cwd()).run(features={"flow": "dis"}, models=[])
+    monkeypatch.chdir("videos")
+    features.compute("clip.mp4", boxes="motion", store="../store")
+    assert features.open("../store").datasets() == ["videos"]
 
 
 def test_a_damaged_input_is_computed_again(clip: Path) -> None:

@@ -1,0 +1,54 @@
+"""The manifests of `features.compute`: they name its results, and protect them from `features gc`."""
+
+import json
+import time
+from dataclasses import replace
+from pathlib import Path
+
+from features.pipeline.roots import recipes_digest
+from features.pipeline.run import Run
+from features.pipeline.truth import facts_of
+from features.store.digest import digest
+from features.store.roots import Root, new_root
+
+# The manifests have a project of their own. Making the caller's folder a project would hide from it the names of all
+# other projects, and those of the project around it.
+PROJECT = "compute"
+RETRY_SECONDS = 0.05
+
+
+def add_to_manifest(run: Run) -> None:
+    """Add the only video of a run to the user's manifest for its recipes. Raises StoreError if it cannot be written."""
+    video, store = run.videos[0].path.resolve().as_posix().lstrip("/"), run.store
+    empty = new_root(Path(PROJECT), {}, {}, {}, "features.compute", recipes=recipes_digest(run.stages))
+    dataset = f"{PROJECT}-{digest('manifest', [empty.owner, empty.recipes])[:8]}"
+    empty = replace(empty, project=PROJECT, path=PROJECT, datasets={dataset: {}})
+
+    def current() -> Root:
+        return store.root(empty.name) if empty.name in store.root_names() else empty
+
+    def is_listed(root: Root) -> bool:
+        return all(root.key(dataset, video, name) == keys[0] for name, keys in run.keys.items())
+
+    while not is_listed(current()):
+        with store.lease("manifest", digest("manifest", empty.name)) as ours:
+            if ours:
+                store.write_root(empty.name, _with_video(current(), dataset, video, run))
+                return
+        time.sleep(RETRY_SECONDS)
+
+
+def _with_video(root: Root, dataset: str, video: str, run: Run) -> Root:
+    source = run.videos.digests[0]
+    videos = {**root.datasets[dataset], video: source}
+    # If the file at this path has changed, the features of its earlier content are released.
+    sources, former = set(videos.values()), root.features.get(dataset, {})
+    features = {
+        name: {**{known: key for known, key in former.get(name, {}).items() if known in sources}, source: keys[0]}
+        for name, keys in run.keys.items()
+    }
+    (row,) = json.loads(facts_of(run)).values()
+    facts = json.dumps({**json.loads(root.facts.get(dataset, "{}")), video: row}, separators=(",", ":"))
+    return replace(
+        root, time=time.time(), datasets={dataset: videos}, features={dataset: features}, facts={dataset: facts}
+    )
