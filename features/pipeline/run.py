@@ -116,11 +116,11 @@ class Run:
         A one-class model takes all training videos as normal. So it does not get the abnormal ones.
         """
         recipe = stage.recipe
-        if self._trains_on_labelled_test(stage):
+        if self.trains_on_labelled_test(stage):
             return [row for row, video in enumerate(self.videos) if _is_example(video, recipe.one_class)]
         return self._rows(self.trained_splits(stage), recipe.taught if recipe.taught or recipe.one_class else None)
 
-    def _trains_on_labelled_test(self, stage: ModelStage) -> bool:
+    def trains_on_labelled_test(self, stage: ModelStage) -> bool:
         """Whether a model that needs training videos takes labelled test videos, because the dataset has no split."""
         recipe = stage.recipe
         return (
@@ -140,13 +140,9 @@ class Run:
             and self.dataset.trains_on_test()
         )
 
-    def training_split(self, stage: ModelStage, row: int) -> str:
-        """The split of a video as a model sees it in training. Labelled videos without a split count as `train`."""
-        return "train" if self._trains_on_labelled_test(stage) else self.videos[row].split
-
     def training_note(self, stage: ModelStage) -> str:
         """What a reader must know if a model was trained on the videos that it is evaluated on; "" if it was not."""
-        if self._trains_on_labelled_test(stage) and stage.recipe.one_class:
+        if self.trains_on_labelled_test(stage) and stage.recipe.one_class:
             return "trained on the normal ones among the videos it is evaluated on"
         return stage.recipe.on_test if "test" in self.trained_splits(stage) else ""
 
@@ -158,7 +154,7 @@ class Run:
         recipe = stage.recipe
         if stage.learned:
             return ()
-        if self._trains_on_labelled_test(stage):
+        if self.trains_on_labelled_test(stage):
             return ("test",)
         there = any(video.split in recipe.trains_on and _teaches(video, recipe.taught) for video in self.videos)
         return recipe.trains_on if there else recipe.else_trains_on or recipe.trains_on
