@@ -33,6 +33,7 @@ from features.refusals import only_known
 from features.registry import names
 from features.store.artifact import Artifact
 from features.store.linked import with_linked_stores
+from features.system import usable_cores
 from features.video.index import Index, interruptions, shortfall
 from features.video.scan import scan_cache
 
@@ -152,8 +153,7 @@ def _extract(run: Run, name: str, threads: int) -> None:
 
 def _default_threads() -> int:
     limit = os.environ.get(THREAD_VARIABLES[0], "")
-    available = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
-    return int(limit) if limit.isdecimal() and int(limit) else available
+    return int(limit) if limit.isdecimal() and int(limit) else usable_cores()
 
 
 @contextmanager

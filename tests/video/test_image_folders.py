@@ -186,7 +186,7 @@ def test_thirty_two_bits_are_refused(tmp_path: Path) -> None:
 def test_an_image_that_claims_to_be_huge_is_refused_and_not_made(tmp_path: Path) -> None:
     head = struct.pack("<2sIHHIIiiHHIIiiII", b"BM", 54, 0, 0, 54, 40, 60_000, 60_000, 1, 24, 0, 0, 0, 0, 0, 0)
     (tmp_path / "1.bmp").write_bytes(head)
-    with pytest.raises(SourceError, match=r"1.bmp cannot be decoded: .*Image size \(3600000000 pixels\) exceeds limit"):
+    with pytest.raises(SourceError, match=r"1.bmp cannot be decoded: the image exceeds the limit of 134 megapixels"):
         make_index(tmp_path)
 
 
