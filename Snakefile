@@ -1,9 +1,9 @@
 # From raw videos to a scored report. `snakemake --cores N` makes the report, `snakemake -n` says what it would do.
 #
-#   videos -> index -> survey -> frames -+-> flow -+-> boxes -+-> cubes -----------> train -> score -> evaluate -> report
-#                                        |         |          +-> objects ---------+
-#                                        |         |          +-> poses -> tracks -+
-#                                        +---------+-> clips ----------------------+
+#   videos -> index -> survey -> frames -> flow, motion, boxes, poses, tracks, cubes, clips, ...
+#          -> train -> score -> evaluate -> report
+#
+# `snakemake --dag` draws the graph of a config; see docs/snakemake.md.
 #
 # The store decides what has to be computed, Snakemake when and where. The plan is made once, here, and frozen: the
 # jobs read it and nothing else. Rules see batches of videos, by id; what a job does lives in the package `features`.
@@ -44,12 +44,17 @@ localrules:
 
 
 rule all:
+    """The default target: features, models, scores and the report."""
     input:
         PIPELINE.report,
 
 
 onsuccess:
     PIPELINE.end()
+
+
+onerror:
+    PIPELINE.end_after_failure()
 
 
 include: "rules/index.smk"

@@ -2,6 +2,7 @@
 
 
 rule evaluate:
+    """Target: the metrics of every model and baseline."""
     input:
         PIPELINE.all("evaluate"),
     message:
@@ -9,9 +10,9 @@ rule evaluate:
 
 
 rule evaluate_scores:
+    """Compare the scores of all models and baselines with the labels."""
     input:
-        PIPELINE.after_features("evaluate"),
-        PIPELINE.all("score"),
+        PIPELINE.before("evaluate"),
     output:
         PIPELINE.receipt("evaluate"),
     log:

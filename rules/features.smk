@@ -5,6 +5,7 @@
 for name, memory in PIPELINE.features.items():
 
     rule:
+        """Target: this feature of every video."""
         name:
             name
         input:
@@ -13,6 +14,7 @@ for name, memory in PIPELINE.features.items():
             f"{name}: all videos"
 
     rule:
+        """Compute this feature for one batch of videos."""
         name:
             f"{name}_batch"
         input:

@@ -2,6 +2,7 @@
 
 
 rule prepare:
+    """Render the videos of a synthetic dataset."""
     output:
         PIPELINE.receipt("prepare"),
     log:
@@ -22,6 +23,7 @@ rule prepare:
 
 
 rule index:
+    """Target: index every video."""
     input:
         PIPELINE.all("index"),
     message:
@@ -29,6 +31,7 @@ rule index:
 
 
 rule index_batch:
+    """Hash one batch of videos, and count and time their frames."""
     input:
         PIPELINE.all("prepare"),
     output:
@@ -53,6 +56,7 @@ rule index_batch:
 
 
 rule survey:
+    """Check frame counts against the labels, and the expected size against the free disk space."""
     input:
         PIPELINE.all("index"),
     output:

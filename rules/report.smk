@@ -2,6 +2,7 @@
 
 
 rule report:
+    """Write report.html and summary.txt into the work folder."""
     input:
         PIPELINE.results,
     output:

@@ -2,6 +2,7 @@
 
 
 rule score:
+    """Target: score the videos with every model."""
     input:
         PIPELINE.all("score"),
     message:
@@ -9,9 +10,9 @@ rule score:
 
 
 rule score_model:
+    """Score the videos with one trained model."""
     input:
-        PIPELINE.after_features("score"),
-        PIPELINE.all("train"),
+        PIPELINE.before("score"),
     output:
         PIPELINE.receipt("score"),
     log:

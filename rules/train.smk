@@ -2,6 +2,7 @@
 
 
 rule train:
+    """Target: train every model."""
     input:
         PIPELINE.all("train"),
     message:
@@ -9,8 +10,9 @@ rule train:
 
 
 rule train_model:
+    """Train one model on its stored features."""
     input:
-        PIPELINE.after_features("train"),
+        PIPELINE.before("train"),
     output:
         PIPELINE.receipt("train"),
     log:

@@ -76,7 +76,7 @@ class Rates:
         return recipe in self._rates or rule in self._rates
 
 
-def measured_rates(work: Path) -> Rates:
+def measured_rates(work: Path, update_cache: bool = True) -> Rates:
     """The rates measured by the runs whose plans lie in a work folder.
 
     `rates.json` keeps the sums of each plan. So only the receipts of plans that have got new ones are read: a cluster
@@ -88,7 +88,7 @@ def measured_rates(work: Path) -> Rates:
         count, jobs = len(receipt_files(folder)), known.get(folder.name)
         same = jobs is not None and jobs["receipts"] == count
         found[folder.name] = jobs if jobs and same else {"receipts": count, "jobs": _sums(receipts(folder))}
-    if found != known:
+    if update_cache and found != known:
         write_text(file, json.dumps(found))
     rows = (row for plan in found.values() for row in plan["jobs"])
     return Rates(
@@ -181,6 +181,12 @@ def work_seconds(stages: Stages, videos: Videos, missing: Mapping[str, np.ndarra
     return seconds
 
 
+def free_bytes(folder: Path) -> int:
+    """Free space on the disk that holds a folder, or will hold it."""
+    folder = folder.absolute()
+    return shutil.disk_usage(next(path for path in (folder, *folder.parents) if path.exists())).free
+
+
 def refuse_if_full(run: Run) -> None:
     """Check that the missing artifacts fit on the store's disk. Videos that were never read are not counted.
 
@@ -191,9 +197,9 @@ def refuse_if_full(run: Run) -> None:
         feature_bytes(recipe, run.videos, run.missing(name) & known, run.stages.sampling)
         for name, recipe in run.stages.features.items()
     )
-    free = shutil.disk_usage(run.store.path).free
+    store, free = run.config.store[0], free_bytes(run.config.store[0])
     if needed > free and not run.config.force:
         raise NoSpace(
-            f"what is missing needs about {needed / 1e6:,.0f} MB and {run.store} has {free / 1e6:,.0f} MB free; "
+            f"what is missing needs about {needed / 1e6:,.0f} MB and {store} has {free / 1e6:,.0f} MB free; "
             "make room, ask for fewer features, or say --config force=true"
         )

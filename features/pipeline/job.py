@@ -83,11 +83,17 @@ def run(snakemake: Any, work: Callable[[Job], Receipt]) -> None:
                 "%s; finished videos are in the store; start snakemake again for the rest", error or "interrupted"
             )
             sys.exit(130)
-        except Exception:
-            LOGGER.exception("%s: a defect of the program, not of your data", rule)
+        except Exception as error:
+            LOGGER.exception("%s: a defect of the program, not of your data: %r", rule, error)
             sys.exit(1)
         if receipt is not None:
             write_receipt(job.plan, receipt)
+
+
+def logged_errors(log: Path) -> list[str]:
+    """The error messages in a job's log, in order; none if the job never started."""
+    lines = log.read_text(encoding="utf-8", errors="replace").splitlines() if log.exists() else []
+    return [line.partition(" ERROR ")[2] for line in lines if " ERROR " in line]
 
 
 def _stop(number: int, frame: Any) -> None:

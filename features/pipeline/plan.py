@@ -41,6 +41,7 @@ class Batch:
     videos    number of videos
     frames    number of their frames, 0 if not yet known
     seconds   estimated time of the job
+    input_groups  of a step over many videos, the groups that hold its videos; None means all groups
     """
 
     id: str
@@ -49,6 +50,7 @@ class Batch:
     videos: int
     frames: int
     seconds: float
+    input_groups: Sequence[int] | None = None
 
 
 @dataclass(frozen=True)
@@ -148,11 +150,21 @@ def batch_id(rule: str, ids: Sequence[str]) -> str:
 
 def new_folder(work: Path) -> Path:
     """Make a new plan folder in the work folder. Its name begins with the time, so the last one is the newest."""
+    return create_folder(work, folder_path(work))
+
+
+def folder_path(work: Path) -> Path:
+    """A path for a new plan folder. Nothing is created."""
     stamp = datetime.now(UTC).strftime("%Y%m%dT%H%M%S.%f")
-    folder = work / "plans" / f"{stamp}-{secrets.token_hex(3)}"
+    return work / "plans" / f"{stamp}-{secrets.token_hex(3)}"
+
+
+def create_folder(work: Path, folder: Path) -> Path:
+    """Create a plan folder, and mark the work folder so that its previews are never listed as input videos."""
     make_folder(folder)
-    if not (work / NO_MEDIA).exists():  # a colleague's cannot be touched
-        (work / NO_MEDIA).touch()  # the films of its report are no videos of the user's
+    make_folder(work)
+    if not (work / NO_MEDIA).exists():  # another user's marker cannot be touched
+        (work / NO_MEDIA).touch()
     return folder
 
 
@@ -198,10 +210,7 @@ def _opened(folder: Path) -> zipfile.ZipFile:
 
 
 def _header(plan: Plan) -> dict[str, Any]:
-    rows = {
-        rule: [(batch.id, batch.name, batch.group, batch.videos, batch.frames, batch.seconds) for batch in batches]
-        for rule, batches in plan.batches.items()
-    }
+    rows = {rule: [astuple(batch) for batch in batches] for rule, batches in plan.batches.items()}
     return {
         "config": plan.config.model_dump(),
         "dataset": plan.dataset,

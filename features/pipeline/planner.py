@@ -8,17 +8,19 @@ with the number of groups, not with its square.
 import gc
 import shutil
 import time
-from collections.abc import Iterator, Sequence
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import numpy as np
 
-from features.pipeline.config import Config
+from features.pipeline.config import Config, open_store
 from features.pipeline.estimate import Rates, expected_frames, measured_rates, refuse_if_full, work_seconds
-from features.pipeline.evaluation import evaluation_key, evaluation_recipe, report_digest
-from features.pipeline.opening import open_run
-from features.pipeline.plan import Batch, Plan, batch_id, freeze, new_folder
+from features.pipeline.evaluation import JUDGED, evaluation_key, evaluation_recipe, report_digest
+from features.pipeline.inspection import inspect_run
+from features.pipeline.plan import Batch, Plan, batch_id, create_folder, folder_path, freeze
 from features.pipeline.roots import former_root, refuse_taken_name, root_of, same_content
 from features.pipeline.run import Run
 from features.pipeline.videos import write_known
@@ -27,7 +29,7 @@ from features.recipe import Recipe
 JOB_SECONDS = 600.0
 MOST_GROUPS = 500
 # Plan folders are kept for a while: a run may still use one, their receipts tell how fast features are, and users read
-# the logs. The folder of a dry run holds only the plan, and is deleted after a day.
+# the logs. The folder of a run without jobs holds only the plan, and is deleted after a day.
 KEPT_SECONDS = 14 * 86_400.0
 KEPT_DRY_SECONDS = 86_400.0
 
@@ -46,21 +48,40 @@ def without_collector() -> Iterator[None]:
             gc.enable()
 
 
+@dataclass(frozen=True)
+class Draft:
+    """A plan that exists in memory only. That is all that a dry run or `--dag` needs."""
+
+    plan: Plan
+    run: Run
+    members: Members
+
+
 @without_collector()
 def make_plan(config: Config, cores: int, named: str = "", folder: Path | None = None) -> Plan:
     """Plan a run, and write the plan into a new folder of its own; `named` is the config's name.
 
+    Raises ConfigError, DatasetError, MissingWeights, or NoSpace if the results do not fit on the disk.
+    """
+    return save_plan(draft_plan(config, cores, named, folder))
+
+
+@without_collector()
+def draft_plan(config: Config, cores: int, named: str = "", folder: Path | None = None) -> Draft:
+    """Plan a run without writing to the store or the work folder, and without needing weight files.
+
     Raises ConfigError, DatasetError, or NoSpace if the results do not fit on the disk.
     """
-    run, rates = open_run(config, named), measured_rates(config.work)
+    run, rates = inspect_run(config, named), measured_rates(config.work, update_cache=False)
     refuse_if_full(run)
     batches, members = feature_batches(run, rates, cores)
     settled = bool(run.videos.known.all())
     pending, failures = any(batches.values()), any(run.failed.values())
-    batches |= step_batches(run, rates, settled, pending)
-    forget_old_plans(config.work)
+    groups = _groups_by_split(run, batches, members)
+    for rule, steps in step_batches(run, rates, settled, pending).items():
+        batches[rule] = [_with_input_groups(run, rule, step, groups) for step in steps]
     plan = Plan(
-        folder=folder or new_folder(config.work),
+        folder=folder or folder_path(config.work),
         config=config,
         dataset=run.dataset.name,
         frozen=run.stages.frozen(),
@@ -71,9 +92,43 @@ def make_plan(config: Config, cores: int, named: str = "", folder: Path | None =
         report="" if pending or not settled or failures else report_digest(run),
         named=named,
     )
-    freeze(plan, run.videos.listed, members)
-    write_known(plan, run.videos)
+    return Draft(plan, run, members)
+
+
+@without_collector()
+def save_plan(draft: Draft) -> Plan:
+    """Create the store and the plan's folder, and write the plan for the jobs. Raises MissingWeights."""
+    plan, work = draft.plan, draft.plan.config.work
+    open_store(plan.config)
+    measured_rates(work)  # caches the sums of the last run's receipts
+    forget_old_plans(work)
+    create_folder(work, plan.folder)
+    freeze(plan, draft.run.videos.listed, draft.members)
+    write_known(plan, draft.run.videos)
     return plan
+
+
+def _groups_by_split(run: Run, batches: Mapping[str, Sequence[Batch]], members: Members) -> dict[str, set[int]]:
+    """Split -> the groups that hold videos of it."""
+    rows = {batch.group: np.zeros(0, np.int64) for listed in batches.values() for batch in listed}
+    for rule, listed in batches.items():
+        for batch in listed:
+            rows[batch.group] = np.union1d(rows[batch.group], members[rule, batch.id])
+    groups: dict[str, set[int]] = defaultdict(set)
+    for group, of_group in rows.items():
+        for split in {run.videos.listed[row].split for row in of_group.tolist()}:
+            groups[split].add(group)
+    return groups
+
+
+def _with_input_groups(run: Run, rule: str, step: Batch, groups: Mapping[str, set[int]]) -> Batch:
+    """A step that knows which groups it reads. So a training does not wait for the features of test videos."""
+    if rule in ("train", "score"):
+        stage = run.stages.model(step.name)
+        splits = run.trained_splits(stage) if rule == "train" else stage.recipe.scores_on
+    else:
+        splits = JUDGED if rule == "evaluate" else ()
+    return replace(step, input_groups=sorted({group for split in splits for group in groups.get(split, ())}))
 
 
 def feature_batches(run: Run, rates: Rates, cores: int) -> tuple[dict[str, list[Batch]], Members]:
@@ -160,7 +215,11 @@ def _reads(run: Run) -> dict[str, list[str]]:
     """Rule -> features whose batches its jobs wait for. Stored frames come before everything that reads pixels."""
     stages = run.stages
     frames = [name for name in ("frames",) if name in stages.features]
-    reads = {name: [*frames, *stages.reads(name).values()] for name in stages.features if name != "frames"}
+    reads = {
+        name: [*(frames if recipe.decodes else ()), *stages.reads(name).values()]
+        for name, recipe in stages.features.items()
+        if name != "frames"
+    }
     models = [name for name in stages.features if any(name in stage.reads.values() for stage in stages.models)]
     wanted = evaluation_recipe(run.config, stages, run.videos.listed).reads
     judged = [name for name in stages.features if name in wanted]

@@ -1,6 +1,7 @@
 """Runs the workflow for a config, and follows it: what is done of each feature and each step."""
 
 import os
+import re
 import subprocess
 import sys
 import time
@@ -10,8 +11,8 @@ from pathlib import Path
 
 from features.errors import ConfigError, FeaturesError
 from features.installation import workflow_folder
-from features.pipeline.job import PROGRESS
-from features.pipeline.plan import PLAN_VARIABLE, Batch, Plan, load
+from features.pipeline.job import PROGRESS, logged_errors
+from features.pipeline.plan import PLAN_VARIABLE, Batch, Plan, load, receipt_path
 
 SNAKEFILE = workflow_folder() / "Snakefile"
 LOG = "run.log"
@@ -38,10 +39,10 @@ def run_workflow(config: Path, folder: Path, cores: int) -> Iterator[Sequence[St
     if not SNAKEFILE.is_file():
         raise ConfigError(f"{SNAKEFILE} is missing, so the installation is not whole; install the project anew")
     (folder / PROGRESS).mkdir()  # asks the jobs for their progress
-    command = [sys.executable, "-m", "snakemake", "--snakefile", str(SNAKEFILE), "--configfile", str(config)]
+    # -P keeps the working directory off the import path, where a user's own features.py would hide this package.
+    command = [sys.executable, "-P", "-m", "snakemake", "--snakefile", str(SNAKEFILE), "--configfile", str(config)]
     command += ["--workflow-profile", str(SNAKEFILE.parent / "profiles" / "default")]
-    command += ["--cores", str(cores), "--quiet", "all"]
-    command += ["--no-hooks"]  # the caller says which videos failed
+    command += ["--cores", str(cores), "--quiet", "rules", "progress", "host", "reason"]
     with (folder / LOG).open("wb") as log:
         environment = {**os.environ, PLAN_VARIABLE: str(folder.absolute())}
         process = subprocess.Popen(command, stdout=log, stderr=subprocess.STDOUT, env=environment)
@@ -56,7 +57,8 @@ def run_workflow(config: Path, folder: Path, cores: int) -> Iterator[Sequence[St
             if process.poll() is None:
                 process.terminate()
                 process.wait()
-    if process.returncode:
+    # With failed videos or models, Snakemake exits with 1 after the report. The caller names them.
+    if process.returncode and not receipt_path(folder, "report", "report").exists():
         raise FeaturesError(_reasons(folder))
     if plan := plan or _plan_in(folder):
         yield stands(plan)
@@ -92,10 +94,16 @@ def _done(plan: Plan, rule: str, batch: Batch) -> float:
 
 
 def _reasons(folder: Path) -> str:
-    """Why a run failed: the errors in the logs of its jobs, or the last line that Snakemake said."""
-    logs = sorted((folder / "logs").glob("*/*.log"))
-    lines = [line for log in logs for line in log.read_text(encoding="utf-8", errors="replace").splitlines()]
-    errors = list(dict.fromkeys(line.partition(" ERROR ")[2] for line in lines if " ERROR " in line))
-    said = (folder / LOG).read_text(encoding="utf-8", errors="replace").strip().splitlines()
-    found = errors or [line.removeprefix("features: ") for line in said[-1:]] or ["Snakemake gave no reason"]
-    return f"{'; '.join(found[:3])} (all messages are in {folder / LOG})"
+    """Why a run failed: the errors in the logs of its jobs, else our own last message, else Snakemake's last lines."""
+    errors = list(dict.fromkeys(error for log in sorted(folder.glob("logs/*/*.log")) for error in logged_errors(log)))
+    lines = [line.strip() for line in (folder / LOG).read_text(encoding="utf-8", errors="replace").splitlines()]
+    ours = [line.removeprefix("features: ") for line in lines[-1:] if line.startswith("features: ")]
+    reasons = errors[:3] or ours or [" ".join(_last_error(lines)) or "Snakemake gave no reason"]
+    return f"{'; '.join(reasons)} (all messages are in {folder / LOG})"
+
+
+def _last_error(lines: Sequence[str]) -> list[str]:
+    """Snakemake's report of an exception: its `...Error in file ...` line and the message, without the traceback."""
+    starts = [number for number, line in enumerate(lines) if re.match(r"\w*(Error|Exception)\b", line)]
+    rest = lines[starts[-1] :] if starts else lines[-1:]
+    return [line for line in rest if line and not line.startswith('File "')][:3]

@@ -17,9 +17,13 @@ from features.extract.feature import FeatureRecipe
 from features.installation import default_config
 from features.pipeline.cluster_options import UNKNOWN, complete, sending
 from features.pipeline.config import OFF, has_braces, read_config
+from features.pipeline.dependencies import Dependencies, JobId
+from features.pipeline.inspection import scratch_store
+from features.pipeline.job_labels import label_nodes
+from features.pipeline.partial_report import only_models_failed, record_failures, write_partial_report
 from features.pipeline.plan import PLAN_VARIABLE, Batch, Plan, load
-from features.pipeline.planner import make_plan
-from features.pipeline.receipts import left_out
+from features.pipeline.planner import Draft, draft_plan, save_plan
+from features.pipeline.receipts import failed_models, left_out
 from features.pipeline.resources import VIDEO_MEMORY, Resources, resources_of_job, resources_of_rules, resources_of_run
 from features.pipeline.yaml_text import PATHS, parse_yaml, read_yaml
 from features.registry import names
@@ -36,7 +40,7 @@ PINS_ALONE = ("PIP_NO_DEPS", "1")
 
 FORCED = (
     "features: --force, --forceall and --forcerun compute nothing again, because the store keeps what it has; "
-    "say 'features verify --recompute 100%' to compute again and compare, or delete the file that 'features show' names"
+    "run 'features verify --recompute 100%' to compute again and compare, or add -n to --forceall to list every job"
 )
 
 Wildcards = Any
@@ -49,13 +53,21 @@ class Workflow:
     resources  what its jobs may use
     run        Snakemake's own workflow object in the main process, and None in jobs
     by_rule    feature or step -> what its jobs may use, where that differs
+    draft      the plan before it is saved. It is saved once Snakemake is about to run jobs, so never in a dry run
     features   name of each feature -> megabytes that a job asks for
     """
 
     def __init__(
-        self, plan: Plan, resources: Resources, run: Any = None, by_rule: Mapping[str, Resources] = MappingProxyType({})
+        self,
+        plan: Plan,
+        resources: Resources,
+        run: Any = None,
+        by_rule: Mapping[str, Resources] = MappingProxyType({}),
+        draft: Draft | None = None,
     ) -> None:
         self.plan = plan
+        self._dependencies = Dependencies(plan)
+        self._draft, self._unsaved = draft, False
         self.resources = resources
         self._by_rule = by_rule
         self._run = run
@@ -99,34 +111,50 @@ class Workflow:
         return [name, *(each for each in self.features if kind_of(each) == name != each)]
 
     def _look_at_options(self) -> None:
-        """Complete the options for a cluster. End Snakemake with one line if it is told to force what is in the store.
+        """Act on Snakemake's options. It knows them only after it has read the rules, when it asks for inputs.
 
-        That is anything but the report. Snakemake knows its own options only after it has read the rules, when it asks
-        for inputs.
+        A real run saves the plan, and rejects forcing anything but the report. A dry run or a graph saves nothing, and
+        takes --forceall as `plan: all`.
         """
         settings = None if self._run is None else self._run.dag_settings
         if settings is None:
             return
-        complete(self._run, self.plan.folder / "logs" / "slurm")
+        draft, self._draft = self._draft, None
+        if draft:
+            self._unsaved = self._run.execution_settings is None or self._run.dryrun
         forced = {*settings.forcerun, *(settings.targets or {"all"} if settings.forcetargets else ())}
-        if settings.forceall or forced - {"report", self.report}:
+        if (settings.forceall and not self._unsaved) or forced - {"report", self.report}:
             sys.exit(FORCED)
+        try:
+            if draft and self._unsaved:
+                self._inspect(draft, everything=settings.forceall)
+            elif draft:
+                save_plan(draft)
+        except FeaturesError as error:
+            sys.exit(f"features: {error}")
+        if not self._unsaved:
+            complete(self._run, self.plan.folder / "logs" / "slurm")
+
+    def _inspect(self, draft: Draft, everything: bool) -> None:
+        if everything:
+            config = self.plan.config.model_copy(update={"plan": "all"})
+            self.plan = draft_plan(config, self.resources.groups, self.plan.named, self.plan.folder).plan
+            self._dependencies = Dependencies(self.plan)
+        label_nodes(self._run.dag, self.plan)
 
     def _receipts(self, *rules: str) -> list[str]:
         return [str(self.plan.receipt(rule, b.id)) for rule in rules for b in self.plan.batches.get(rule, ())]
 
     def before(self, rule: str) -> InputFunction:
-        """Input function of a feature's rule: the batches of the same group for the features that it reads."""
+        """Input function: the receipts of the jobs that produce the inputs of one job of this rule."""
 
         def receipts(wildcards: Wildcards) -> list[str]:
-            group = self.plan.batch(rule, wildcards.batch).group
-            listed = self._receipts("survey")
-            for above in self.plan.reads[rule]:
-                same = (batch for batch in self.plan.batches.get(above, ()) if batch.group == group)
-                listed += [str(self.plan.receipt(above, batch.id)) for batch in same]
-            return listed
+            return self._paths(self._dependencies.of(rule, self.plan.batch(rule, wildcards.batch)))
 
         return receipts
+
+    def _paths(self, jobs: Sequence[JobId]) -> list[str]:
+        return [str(self.plan.receipt(*job)) for job in jobs]
 
     def after_features(self, rule: str) -> list[str]:
         """Receipts of the survey, and of all batches of the features that a step over all videos reads."""
@@ -139,15 +167,34 @@ class Workflow:
         again if it is newer than all receipts, but the plan file is always newer.
         """
         self._look_at_options()
-        receipts = self._receipts(*self.plan.batches)
+        receipts = self._paths(self._dependencies.final)
         current = self.plan.report and page_digest(Path(self.report)) == self.plan.report
-        return receipts if current and not receipts else [*receipts, str(self.plan.folder / "plan.zip")]
+        if current and not receipts:
+            return []
+        if self._unsaved:  # there is no plan file, and the scratch store is as new
+            return receipts or [str(scratch_store() / "format")]
+        return [*receipts, str(self.plan.folder / "plan.zip")]
 
     def end(self) -> None:
         """End Snakemake with status 1 and one line if videos have failed. All else is done by then."""
         if failed := left_out(self.plan.folder):
             video, reason = next(iter(failed.items()))
             sys.exit(f"features: {count(len(failed), 'video')} failed, all others are done; {video}: {reason}")
+
+    def end_after_failure(self) -> None:
+        """If only models have failed, write the report without them. Snakemake then exits with status 1."""
+        receipts = [Path(file) for job in self._run.scheduler.failed for file in job.output]
+        failed = [(path.parent.name, path.stem) for path in receipts]
+        if not only_models_failed(self.plan, failed):
+            return
+        record_failures(self.plan, failed)
+        try:
+            if any(self.report in job.output for job in self._run.dag.jobs):
+                write_partial_report(self.plan, self._run.resource_settings.cores or 1)
+        except FeaturesError as error:
+            print(f"features: the report could not be written: {error}", file=sys.stderr)
+        for label, reason in failed_models(self.plan.folder).items():
+            print(f"features: model {label} failed: {reason}", file=sys.stderr)
 
     def minutes(self, rule: str, unknown: int = 10) -> Callable[..., int]:
         """Resource function: run time in minutes. Three times the estimate, or `unknown`, and more at each attempt.
@@ -295,15 +342,17 @@ def workflow_of(
         # A named folder without a plan waits for this one. A plan that somebody named is not for this run.
         place = planned if planned and planned.is_dir() and not (planned / "plan.zip").exists() else None
         asked = asked.model_copy(update={"device": device})
-        plan = make_plan(asked, resources.groups, config_name(files, changes), place)
+        draft = draft_plan(asked, resources.groups, config_name(files, changes), place)
     except FeaturesError as error:
         sys.exit(f"features: {error}")
     for note in sorted({each.note for each in (resources, *by_rule.values()) if each.note}):
         print(f"features: {note}", file=sys.stderr)
-    os.environ[PLAN_VARIABLE] = str(plan.folder)
+    for label, reason in draft.run.stages.skipped.items():
+        print(f"features: skipping model {label}: {reason}", file=sys.stderr)
+    os.environ[PLAN_VARIABLE] = str(draft.plan.folder)
     if run.resource_settings.cores and resources.gpus and "gpu" not in run.global_resources:
         run.register_resource("gpu", resources.gpus)  # else Snakemake starts more jobs than there are GPUs
-    workflow = Workflow(plan, resources, run, by_rule)
+    workflow = Workflow(draft.plan, resources, run, by_rule, draft)
     if refusal := workflow.refusal():
         sys.exit(f"features: {refusal}")
     return workflow

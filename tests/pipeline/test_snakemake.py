@@ -71,7 +71,7 @@ def test_a_dry_run_is_right_before_anything_was_scanned_and_writes_no_artifact(l
     assert answer.returncode == 0, answer.stderr
     for rule in ("index_batch", "flow_batch", "cubes_batch", "train_model", "evaluate_scores", "report"):
         assert rule in answer.stdout + answer.stderr
-    assert not list((lab.folder / "store" / "objects").glob("*/*"))
+    assert {path.name for path in lab.folder.iterdir()} == {"videos", "config.yaml", ".snakemake"}
 
 
 def test_a_partition_that_the_cluster_does_not_have_is_refused_by_a_dry_run(
@@ -154,7 +154,7 @@ def test_forcing_what_the_store_has_is_refused_in_one_line(lab: Lab, words: list
 
 def test_a_config_file_that_is_named_stands_alone(lab: Lab) -> None:
     other = lab.folder / "other.yaml"
-    words = ("flow", "--cores", "1", "--configfile", str(other), "--dry-run")
+    words = ("flow", "--cores", "1", "--configfile", str(other))
     command = command_line(lab, *words, protocols="[raw]", device="cpu")
     values = lab.config(features={"boxes": "motion"}, models=[]).model_dump(mode="json", exclude_defaults=True)
     other.write_text(yaml.safe_dump(values, allow_unicode=True), encoding="utf-8")

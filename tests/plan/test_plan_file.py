@@ -164,7 +164,7 @@ def test_batches_of_one_group_follow_each_other(tmp_path: Path) -> None:
     }
     workflow = Workflow(plan_in(tmp_path, batches=batches, reads={"boxes": ["flow"], "flow": []}), ROOM)
     before = {name: waits_for(workflow, "boxes", name) for name in ("b1", "b2")}
-    assert before == {"b1": ["survey/s", "flow/f1"], "b2": ["survey/s"]}
+    assert before == {"b1": ["flow/f1"], "b2": ["survey/s"]}
     assert waits_for(workflow, "flow", "f0") == ["survey/s"]
 
 

@@ -17,7 +17,8 @@ def test_every_feature_is_a_target_by_its_name(project: Path, tmp_path: Path) ->
     command = [sys.executable, "-m", "snakemake", "--list-rules", "--snakefile", str(project / "Snakefile")]
     config = ["--config", f"store={tmp_path / 'store'}", f"work={tmp_path / 'work'}"]
     answer = subprocess.run([*command, *config], cwd=project, capture_output=True, text=True, check=True)
-    rules = {line.strip() for line in answer.stdout.splitlines()}
+    rules = {line.split()[0] for line in answer.stdout.splitlines()}
+    assert all(re.fullmatch(r"\w+ \(.{20,}\)", line) for line in answer.stdout.splitlines()), "each has a description"
     assert {name for kind in names("feature") for name in (kind, f"{kind}_batch")} <= rules
 
 

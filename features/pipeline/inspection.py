@@ -1,0 +1,30 @@
+"""Opens a run for planning and dry runs. It creates no store, and weight files may be missing."""
+
+import atexit
+import shutil
+import tempfile
+from dataclasses import replace
+from functools import cache
+from pathlib import Path
+
+from features.pipeline.config import Config
+from features.pipeline.opening import open_run
+from features.pipeline.run import Run
+from features.store.layout import may_become_store
+from features.store.store import Store
+
+
+def inspect_run(config: Config, named: str = "") -> Run:
+    """Like `open_run`. If the config's first store does not exist yet, an empty temporary one takes its place."""
+    first, *others = config.store
+    if first.exists() and ((first / "format").exists() or not may_become_store(first)):
+        return open_run(config, named)
+    return replace(open_run(config.model_copy(update={"store": (scratch_store(), *others)}), named), config=config)
+
+
+@cache
+def scratch_store() -> Path:
+    """An empty store that is deleted when this process ends."""
+    folder = tempfile.mkdtemp(prefix="features-empty-")
+    atexit.register(shutil.rmtree, folder, ignore_errors=True)
+    return Store(folder, create=True).path

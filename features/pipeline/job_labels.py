@@ -1,0 +1,65 @@
+"""Readable labels for the nodes of `snakemake --dag`: `flow raft, 3 videos` or `train lbrspr`."""
+
+import re
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from features import registry
+from features.extract.feature import FeatureRecipe
+from features.pipeline.plan import Plan
+from features.text import count
+
+
+def job_label(plan: Plan, rule: str, batch_id: str) -> str:
+    """What one job of a plan does, in a few words."""
+    batch = plan.batch(rule, batch_id)
+    if rule in ("train", "score"):
+        return f"{rule} {batch.name}"
+    if not batch.videos:
+        return rule
+    recipe = plan.stages.features.get(rule)
+    return f"{' '.join(filter(None, [rule, backend_name(recipe) if recipe else '']))}, {count(batch.videos, 'video')}"
+
+
+def backend_name(recipe: FeatureRecipe) -> str:
+    """The backends of a feature, such as `raft`. Runtimes that can run any network are named by their weights."""
+    names = []
+    for backend in recipe.backends or [recipe]:
+        network = getattr(backend, "weights", None) or getattr(backend, "model", None)
+        generic = backend.backend in ("onnx", "mmdet", "mmpose", "timm", "transformers")
+        names.append(Path(network.name).stem if generic and hasattr(network, "name") else backend.backend)
+    return " + ".join(name for name in dict.fromkeys(names) if recipe.backends or name in registry.names(recipe.kind))
+
+
+def label_nodes(dag: Any, plan: Plan) -> None:
+    """Make Snakemake's DAG object print these labels.
+
+    Snakemake labels a node with its rule and wildcards, here a batch digest, and has no option to change that. So this
+    wraps its two renderers. If a later Snakemake lacks them, the graph keeps the default labels.
+    """
+    for name, escape in (("_dot", _for_dot), ("_mermaid_js", _for_mermaid)):
+        if render := getattr(dag, name, None):
+            setattr(dag, name, partial(_render, render, escape, plan))
+
+
+def _render(render: Callable[..., str], escape: Callable[[str], str], plan: Plan, graph: Any, **options: Any) -> str:
+    default = options.get("node2label")
+    if default is None:  # --rulegraph: its nodes are rules, and their names are what profiles refer to
+        return render(graph, **options)
+
+    def label(job: Any) -> str:
+        receipt = Path(job.output[0]) if job.output else None
+        ours = receipt is not None and receipt.is_relative_to(plan.folder / "receipts")
+        return escape(job_label(plan, receipt.parent.name, receipt.stem)) if receipt and ours else str(default(job))
+
+    return render(graph, **{**options, "node2label": label})
+
+
+def _for_dot(label: str) -> str:
+    return re.sub(r'["\\]', r"\\\g<0>", label)
+
+
+def _for_mermaid(label: str) -> str:
+    return '"' + label.replace('"', "#quot;") + '"'

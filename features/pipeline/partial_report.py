@@ -1,0 +1,45 @@
+"""Finishes a run in which only models failed: evaluates the other models, and writes the report.
+
+A failed training is a failed Snakemake job, so it is retried and sets the exit status like any other. But Snakemake
+then skips the evaluation and the report. This runs both in Snakemake's own process, from its `onerror` hook. It also
+covers a job that was killed, for example for lack of memory, and so could record nothing.
+"""
+
+from collections.abc import Collection
+
+from features.pipeline.dependencies import JobId
+from features.pipeline.job import Job, logged_errors, logging_to
+from features.pipeline.plan import Plan, batch_id
+from features.pipeline.receipts import Receipt, write_receipt
+
+
+def only_models_failed(plan: Plan, failed: Collection[JobId]) -> bool:
+    """Whether all `failed` jobs train or score, and every job that does not depend on them is done."""
+    if not failed or any(rule not in ("train", "score") for rule, _ in failed):
+        return False
+    labels = {plan.batch(*job).name for job in failed}
+    return all(
+        plan.receipt(rule, batch.id).exists() or (rule in ("train", "score") and batch.name in labels)
+        for rule, batches in plan.batches.items()
+        if rule != "evaluate"
+        for batch in batches
+    )
+
+
+def record_failures(plan: Plan, failed: Collection[JobId]) -> None:
+    """Write a receipt with the error of each failed training or scoring job."""
+    for rule, batch in failed:
+        log = plan.folder / "logs" / rule / f"{batch}.log"
+        errors = logged_errors(log) or ["its job was killed, for example for lack of memory or time"]
+        write_receipt(plan, Receipt(rule, batch, errors={plan.batch(rule, batch).name: f"{errors[-1]} (log: {log})"}))
+
+
+def write_partial_report(plan: Plan, threads: int) -> None:
+    """Evaluate and report without the models that `record_failures` named. Raises what these two steps raise."""
+    from features.pipeline.steps.evaluate import evaluate_scores
+    from features.pipeline.steps.report import write_report
+
+    steps = (("evaluate", batch_id("evaluate", [plan.dataset]), evaluate_scores), ("report", "report", write_report))
+    for rule, batch, step in steps:
+        with logging_to(plan.folder / "logs" / rule / f"{batch}.log", rule):
+            write_receipt(plan, step(Job(plan, rule, batch, threads)))

@@ -1,0 +1,95 @@
+"""The job graph as Snakemake users inspect it, and a run in which one model fails."""
+
+import json
+import re
+from pathlib import Path
+
+import features
+from features.pipeline.dependencies import Dependencies
+from features.pipeline.job_labels import job_label
+from features.pipeline.partial_report import only_models_failed, record_failures, write_partial_report
+from features.pipeline.plan import Plan
+from features.pipeline.planner import draft_plan
+from features.pipeline.receipts import failed_models, write_receipt
+from tests.pipeline.conftest import Lab, do, order
+from tests.pipeline.test_snakemake import snakemake
+
+CHAIN = {
+    "features": {"flow": "dis", "motion": "dis", "boxes": "motion", "cubes": "lbrspr"},
+    "models": ["unusual", {"name": "lbrspr", "epochs": 1, "batch": 8}],
+}
+
+
+def inputs_by_label(plan: Plan) -> dict[str, set[str]]:
+    graph = Dependencies(plan)
+    return {
+        job_label(plan, rule, batch.id): {job_label(plan, *job) for job in graph.of(rule, batch)}
+        for rule, batches in plan.batches.items()
+        for batch in batches
+    }
+
+
+def test_each_job_waits_for_its_own_inputs_only(lab: Lab) -> None:
+    plan = draft_plan(lab.config(**CHAIN), cores=1).plan
+    inputs = inputs_by_label(plan)
+    assert inputs["flow dis, 4 videos"] == inputs["motion, 4 videos"] == {"survey"}
+    assert inputs["train unusual"] == {"motion, 4 videos"}
+    assert inputs["train lbrspr"] == {"cubes, 4 videos"}
+    assert inputs["score unusual"] == {"motion, 4 videos", "train unusual"}
+    assert inputs["score lbrspr"] == {"cubes, 4 videos", "train lbrspr"}
+    assert [job_label(plan, *job) for job in Dependencies(plan).final] == ["evaluate"]
+
+
+def test_training_does_not_wait_for_test_videos(lab: Lab) -> None:
+    plan = draft_plan(lab.config(**CHAIN, batch=1), cores=1).plan
+    graph = Dependencies(plan)
+    videos = {
+        rule: {plan.batch(*job).name for job in graph.of(rule, plan.batches[rule][0]) if job[0] == "motion"}
+        for rule in ("train", "score")
+    }
+    assert videos == {"train": {"train/walk 0", "train/walk 1"}, "score": {"test/fußgänger", "test/läufer"}}
+    final = {job_label(plan, *job) for job in graph.final}
+    assert final == {"evaluate", "cubes, 1 video"}, "no model reads the cubes of training videos, so the report waits"
+
+
+def test_forceall_shows_the_whole_graph_after_a_run_and_writes_nothing(finished: Lab) -> None:
+    def files() -> dict[Path, int]:
+        # Not the scan cache: any lookup confirms the entries of files that had just been written when they were read.
+        folders = (finished.folder / "store" / "objects", finished.folder / "store" / "roots", finished.folder / "work")
+        return {path: path.stat().st_mtime_ns for folder in folders for path in folder.rglob("*")}
+
+    before = files()
+    answer = snakemake(finished, "--dag", "--forceall", "--cores", "1")
+    assert answer.returncode == 0, answer.stderr
+    labels = set(re.findall(r'label = "([^"]*)"', answer.stdout))
+    assert {"flow dis, 4 videos", "cubes, 4 videos", "train lbrspr", "score lbrspr", "report"} <= labels
+    assert files() == before
+
+
+def test_a_killed_training_leaves_the_other_scores_and_the_report(lab: Lab) -> None:
+    plan = lab.plan(**CHAIN)
+    failed = [("train", plan.batches["train"][1].id)]
+    for rule in order(plan)[:-1]:
+        assert not only_models_failed(plan, failed), "other jobs are unfinished"
+        for batch in (batch for batch in plan.batches.get(rule, ()) if batch.name != "lbrspr"):
+            write_receipt(plan, do(plan, rule, batch.id))
+    assert only_models_failed(plan, failed)
+    assert not only_models_failed(plan, []), "after Ctrl-C no job counts as failed"
+    record_failures(plan, failed)
+    write_partial_report(plan, threads=1)
+    assert "was killed" in failed_models(plan.folder)["lbrspr"]
+    assert "was killed" in (lab.folder / "work" / "report.html").read_text(encoding="utf-8")
+    with features.open("store").read_named("videos/unusual", "scores") as scores:
+        assert len(scores["scores"][:]) == 28
+    assert [batch.name for batch in lab.plan(**CHAIN).batches["train"]] == ["lbrspr"], "the next run tries again"
+
+
+def test_a_failed_model_ends_snakemake_with_status_1_after_the_report(lab: Lab) -> None:
+    asked = {"features": {"motion": "dis"}, "models": ["unusual", {"name": "unusual", "label": "broken", "folds": 2}]}
+    answer = snakemake(lab, "--cores", "1", asked=asked)
+    assert answer.returncode == 1
+    assert "features: model broken failed: " in answer.stderr
+    summary = (lab.folder / "work" / "summary.txt").read_text(encoding="utf-8")
+    assert "broken" in summary and "Nothing failed" not in summary
+    (receipt,) = lab.folder.glob("work/plans/*/receipts/evaluate/*.json")
+    assert json.loads(receipt.read_bytes())["computed"]
