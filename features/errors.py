@@ -2,6 +2,7 @@
 
 FeaturesError
 ├── ConfigError        the config or a command line is wrong
+│   └── ConfigErrors    several such errors, one per line
 ├── DatasetError       the folder of a data set does not have the expected files
 ├── SourceError        a video cannot be used; this is recorded, and other videos go on
 │   └── Transient       a video could not be used this time, but its bytes are not to blame; it is tried again
@@ -40,6 +41,20 @@ class FeaturesError(Exception):
 
 class ConfigError(FeaturesError):
     """The config or a command line is wrong."""
+
+
+class ConfigErrors(ConfigError):
+    """Several errors of one config. The message lists them, one per line."""
+
+    def __str__(self) -> str:
+        return "\n".join([f"the config has {len(self.args)} errors:", *(f"  - {error}" for error in self.args)])
+
+    @staticmethod
+    def of(errors: "list[FeaturesError]") -> FeaturesError:
+        """One exception for these errors: the error itself if there is only one."""
+        flat = [each for error in errors for each in (error.args if isinstance(error, ConfigErrors) else [error])]
+        distinct = list({str(error): error for error in flat}.values())
+        return distinct[0] if len(distinct) == 1 else ConfigErrors(*distinct)
 
 
 class DatasetError(FeaturesError):

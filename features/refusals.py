@@ -42,15 +42,13 @@ class Refusal(NamedTuple):
 
 
 def only_known(what: str, names: Iterable[Any], known: Iterable[str], word: str = "parameter") -> None:
-    """Raise ConfigError if one of `names` is not in `known`. The message names the most similar known one.
+    """Raise ConfigError for all `names` that are not in `known`, each with the most similar known name.
 
     `what` says what they belong to, e.g. `flow backend 'dis'`. `word` says what they are.
     """
     known = list(known)  # a list, because names from YAML may be lists or mappings, which no set can hold
-    for name in names:
-        if name not in known:
-            there_are = ", ".join(known) or "none"
-            raise ConfigError(f"{what} has no {word} {name!r}{nearest(str(name), known)}; there are: {there_are}")
+    if unknown := [f"{name!r}{nearest(str(name), known)}" for name in names if name not in known]:
+        raise ConfigError(f"{what} has no {word} {' or '.join(unknown)}; there are: {', '.join(known) or 'none'}")
 
 
 def refuse_switches(what: str, given: Any, made: Any) -> None:

@@ -148,7 +148,9 @@ def _fail(name: str, error: Exception) -> int:
     message = str(error)
     if isinstance(error, OSError) and error.filename:
         message = f"{error.filename}: {error.strerror}; check the path and its rights"
-    print(f"features {name}: {printable(' '.join(redact(message).split()))}", file=sys.stderr)
+    # Our own errors are one line, unless they are lists, such as that of all errors in a config.
+    lines = message.splitlines() if isinstance(error, FeaturesError) else [" ".join(message.split())]
+    print(f"features {name}:", "\n".join(printable(redact(line)) for line in lines), file=sys.stderr)
     return MISTAKE
 
 

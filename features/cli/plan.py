@@ -1,15 +1,16 @@
 """What a run would compute, how long it would take, and how much room; nothing is computed."""
 
 import argparse
-import shutil
 from collections.abc import Iterator
 from typing import Any
 
 import numpy as np
 
 from features.cli import common
-from features.pipeline.estimate import NATIVE, as_stated, expected_frames, feature_bytes, measured_rates
-from features.pipeline.opening import open_run
+from features.pipeline.config_check import check_config
+from features.pipeline.estimate import NATIVE, as_stated, expected_frames, feature_bytes, free_bytes, measured_rates
+from features.pipeline.inspection import inspect_run
+from features.pipeline.required_weights import describe, required_weights
 from features.pipeline.run import Run
 from features.text import count, duration, size
 
@@ -29,14 +30,18 @@ def run(args: argparse.Namespace) -> int:
     """Print a row for each feature of the config; 0."""
     if not args.config:
         args.config_file = common.config_to_run(args)
-    asked = open_run(common.config_of(args))
+    asked = inspect_run(check_config({**common.file_keys(args), **common.changed_keys(args.config)}))
     result = {"dataset": asked.called, "free": _free(asked), "features": list(table_rows(asked))}
+    result |= {
+        "skipped_models": asked.stages.skipped,
+        "missing_weights": [weights.name for weights in required_weights(asked)],
+    }
     common.emit(args, result, lambda: plan_text(asked))
     return 0
 
 
 def _free(run: Run) -> int:
-    return shutil.disk_usage(run.store.path).free
+    return free_bytes(run.config.store[0])
 
 
 def table_rows(run: Run) -> Iterator[dict[str, Any]]:
@@ -68,13 +73,19 @@ def plan_text(run: Run) -> str:
     plain = ("feature", "videos", "there", "failed", "to_do", "frames")
     cells = [(*(row[name] for name in plain), _time(row), size(row["bytes"])) for row in rows]
     head = (*(name.replace("_", " ") for name in plain), "time", "size")
-    lines = [f"data set {run.called}, store {run.store}", "", common.table(head, cells), ""]
+    stores = ", ".join(map(str, run.config.store))
+    lines = [f"data set {run.called}, store {stores}", "", common.table(head, cells), ""]
     lines.append(f"{size(sum(row['bytes'] for row in rows))} needed, {size(_free(run))} free")
     if unknown := int(np.count_nonzero(~run.videos.known)):
         lines.append(f"{count(unknown, 'video was', 'videos were')} never read: the files say how long they are")
     if any(row["to_do"] and not row["measured"] for row in rows):
         lines.append("? not known: no run on this machine has measured this feature yet")
     lines += [f"{row['feature']}: a GPU needs {count(row['cores'], 'core')} to be busy" for row in rows if row["cores"]]
+    if run.stages.models:
+        lines.append(f"models: {', '.join(stage.label for stage in run.stages.models)}")
+    lines += [f"skipping model {label}: {reason}" for label, reason in run.stages.skipped.items()]
+    if missing := required_weights(run):
+        lines.append(f"before a run, {describe(missing, run.config)}")
     return "\n".join(lines)
 
 

@@ -3,7 +3,8 @@
 VIDEOS is a folder of videos, or one file. If you have videos in which nothing unusual happens, name their folder with
 --normal: the model learns from them. Otherwise each video is judged by all others.
 
-Without VIDEOS, this runs the config file.
+With --config-file, the config's features and models run on VIDEOS: `chain` and `chain-small` compute optical flow,
+boxes, poses, tracks, cubes and I3D clips, and train the published models. Without VIDEOS, this runs the config file.
 """
 
 import argparse
@@ -16,6 +17,7 @@ from typing import TYPE_CHECKING, Any
 from features.cli import common
 from features.errors import ConfigError
 from features.installation import snakemake
+from features.paths import path_to_type
 from features.quoting import in_shell
 from features.system import usable_cores
 
@@ -26,8 +28,10 @@ EXAMPLE = """
 features run /my/videos
 features run /my/videos --normal /my/normal-videos --name lobby
 features run /my/videos --name lobby --search
+features run /my/videos --config-file chain --get-weights
 features run --config-file config/ucsdped2.yaml --config root=/data/ucsd
 """
+WEIGHTS = [Path("weights")]
 TITLES = {
     "prepare": "making the videos",
     "index": "reading the videos",
@@ -55,7 +59,15 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--normal", type=Path, metavar="VIDEOS", help="videos in which nothing unusual happens")
     parser.add_argument("--name", help="what to call these videos (default: the folder's name)")
     parser.add_argument("--search", action="store_true", help="let `features find` search them in words; takes long")
-    parser.add_argument("--weights", type=Path, nargs="+", default=[Path("weights")], metavar="DIR", help="networks")
+    parser.add_argument(
+        "--weights", type=Path, nargs="+", default=WEIGHTS, metavar="DIR", help="folders to search for weight files"
+    )
+    parser.add_argument("--get-weights", action="store_true", help="download missing weight files without asking")
+    parser.add_argument(
+        "--new-defaults",
+        action="store_true",
+        help="use today's default features and model, even if earlier runs of these videos used others",
+    )
     parser.add_argument("--cores", type=common.positive, default=usable_cores(), help="default: all")
     common.add_config(parser)
     common.add_store(parser)
@@ -64,9 +76,14 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     """Write the config of own videos, run it, and say where to look."""
     file, values = _config(args)
-    if (args.videos or args.test) and "features" not in common.changed_keys(args.config):
-        print(end=_missing(args.weights))
-    return run_config(file, values, args.cores)
+    if _uses_defaults(args) and values and "features" not in common.changed_keys(args.config):
+        print(end=_missing(args.weights) if "motion" in values["features"] else "")
+    return run_config(file, values, args.cores, args.get_weights)
+
+
+def _uses_defaults(args: argparse.Namespace) -> bool:
+    """Whether this is the default detector on the user's videos, without a config file."""
+    return bool(args.videos or args.test) and args.config_file is common.DEFAULT_CONFIG
 
 
 def _missing(weights: Sequence[Path]) -> str:
@@ -77,29 +94,35 @@ def _missing(weights: Sequence[Path]) -> str:
     return f"not looked for: {', '.join(lacking)}; {to_get(lacking)}\n" if lacking else ""
 
 
-def run_config(file: Path, values: Mapping[str, Any] | None, cores: int) -> int:
-    """Show the plan for a config file, run it with a line of progress for each step, and say where to look.
+def run_config(file: Path, values: Mapping[str, Any] | None, cores: int, get_weights: bool = False) -> int:
+    """Print the plan for a config file, run it with a progress line for each step, and print the summary.
 
-    `values` are the keys of a new config. Its file is written when it is known that they can be used.
+    `values` are the keys of a new config. Its file is written once they are known to be valid. With `get_weights`,
+    missing weight files are downloaded without a prompt.
 
-    Returns 0, or 1 if a video has failed.
+    Returns 0, or 1 if a video or a model has failed.
     """
+    from features.cli.get_weights import get_missing_weights
     from features.cli.plan import plan_text
-    from features.pipeline.config import load_config, read_config
-    from features.pipeline.opening import open_run
+    from features.pipeline.config import config_keys
+    from features.pipeline.config_check import check_config
+    from features.pipeline.inspection import inspect_run
     from features.pipeline.own_videos import write_config
-    from features.pipeline.plan import new_folder
-    from features.pipeline.receipts import left_out
+    from features.pipeline.plan import new_folder, receipt_path
+    from features.pipeline.receipts import failed_models, left_out
+    from features.pipeline.reuse_summary import update_summary
     from features.pipeline.running import run_workflow
-    from features.pipeline.speed import measure
+    from features.pipeline.speed import measure_if_worthwhile
 
-    config = load_config(file) if values is None else read_config(values, typed=False)
-    asked = open_run(config)
+    config = check_config(config_keys(file)) if values is None else check_config(values, typed=False)
+    asked = inspect_run(config)
     if values is not None:
         _refuse_taken_name(file, values)
+    if get_missing_weights(asked, get_weights):
+        asked = inspect_run(config)
+    if values is not None:
         write_config(file, values)
-    if measure(asked):
-        asked = open_run(config)
+    measure_if_worthwhile(asked)
     print(plan_text(asked), flush=True)
     folder = new_folder(config.work)
     try:
@@ -107,10 +130,12 @@ def run_config(file: Path, values: Mapping[str, Any] | None, cores: int) -> int:
     except KeyboardInterrupt:
         print("interrupted; what is finished is kept, and the same command goes on from there", file=sys.stderr)
         raise
+    if not receipt_path(folder, "report", "report").exists():
+        update_summary(asked)
     print((config.work / "summary.txt").read_text(encoding="utf-8"))
     print(f"open {config.work / 'report.html'}")
     print(f"on a cluster: {snakemake('slurm')} --configfile {in_shell(str(file))}")
-    return int(bool(left_out(folder)))
+    return int(bool(left_out(folder) or failed_models(folder)))
 
 
 def _refuse_taken_name(file: Path, values: Mapping[str, Any]) -> None:
@@ -131,26 +156,66 @@ def _refuse_taken_name(file: Path, values: Mapping[str, Any]) -> None:
 
 def _config(args: argparse.Namespace) -> tuple[Path, dict[str, Any] | None]:
     """The config file to run, and None; or a new file for the user's videos or for changed keys, with its values."""
-    from features.pipeline.config import with_paths
+    from features.pipeline.config import config_keys, with_paths
     from features.pipeline.own_videos import marks_in, own_model, with_marks
 
     videos, changes = args.videos or args.test, common.changed_keys(args.config)
     if videos is None and args.normal:
         raise ConfigError("--normal names normal videos; name the videos to look at, too: features run VIDEOS")
-    if videos is None and args.search:
+    if args.search and not _uses_defaults(args):
         raise ConfigError("--search belongs to VIDEOS; in a config, write things: siglip below 'features'")
+    if args.weights is not WEIGHTS and not _uses_defaults(args):
+        changes = {"weights": [path_to_type(str(folder.absolute())) for folder in args.weights], **changes}
     if videos is None and not changes:
         file = common.config_to_run(args)
         if not file.exists() or _is_utf8(file):  # Snakemake reads no other text
             return file, None
-    values = _own_videos(args, videos) if videos else with_paths(common.file_keys(args))
+    if _uses_defaults(args):
+        values = _own_videos(args, videos)
+    else:
+        values = with_paths(common.file_keys(args) if args.config else config_keys(common.config_to_run(args)))
+        values |= _videos_for_config(args, videos, values) if videos else {}
     values |= with_paths(changes)
     file = Path(values.get("work", "work"), "config.yaml")
-    if videos and "models" not in changes:
+    if _uses_defaults(args) and "models" not in changes:
         values["models"] = [own_model(values["features"])]
-    if videos and not marks_in(values):
+        if not args.new_defaults:
+            values |= _kept_choices(values, with_paths(common.config_values(file)), "features" in changes)
+    if videos and values.get("models") and not marks_in(values):
         values["models"] = with_marks(values["models"], marks_in(common.config_values(file)))
     return file, values
+
+
+def _kept_choices(values: Mapping[str, Any], former: Mapping[str, Any], features_given: bool) -> dict[str, Any]:
+    """The features and models of an existing project, if today's defaults would replace them. A line says so."""
+    from features.pipeline.own_videos import project_choices
+
+    kept = project_choices(values, former, features_given)
+    if kept:
+        models = [model["name"] if isinstance(model, Mapping) else model for model in kept["models"]]
+        print(
+            f"{values['dataset']['as']} keeps its features ({', '.join(kept['features'])}) and its model "
+            f"({', '.join(models) or 'none'}); to switch to today's defaults, add --new-defaults"
+        )
+    return kept
+
+
+def _videos_for_config(args: argparse.Namespace, videos: Path, config: Mapping[str, Any]) -> dict[str, Any]:
+    """The keys that point a config file at VIDEOS. Its work folder is not that of the default detector."""
+    normal = {"normal": os.path.normpath(args.normal.absolute())} if args.normal else {}
+    keys = places(args, videos, args.name, **normal)
+    dataset = config.get("dataset", {})
+    dataset = {"name": dataset} if isinstance(dataset, str) else dict(dataset)
+    if dataset.get("name", "folder") not in ("folder", "plaza"):  # VIDEOS is the root of a public dataset
+        keys["dataset"] = {**dataset, **({"as": args.name} if args.name else {}), **normal}
+    elif dataset.get("name") != "plaza":
+        keys["dataset"] = {**keys["dataset"], **dataset, **({"as": args.name} if args.name else {}), **normal}
+    folders = config.get("weights", "weights")
+    return {
+        **keys,
+        "work": config.get("work", f"{keys['work']}-{args.config_file.stem}"),
+        "weights": [str(Path(folder).absolute()) for folder in (folders if isinstance(folders, list) else [folders])],
+    }
 
 
 def _is_utf8(file: Path) -> bool:

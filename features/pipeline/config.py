@@ -3,13 +3,14 @@
 import os
 import re
 import unicodedata
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Literal
 
 from pydantic import BaseModel, ConfigDict, Field, ValidationError, field_validator
 
-from features.errors import ConfigError
+from features.errors import ConfigError, ConfigErrors, FeaturesError
 from features.installation import config_names
 from features.paths import each_path, typed_path
 from features.pipeline.yaml_text import PATHS, read_yaml, refuse_repeated
@@ -227,8 +228,6 @@ def _by_name(value: Any) -> Any:
 
 def _with_extras(config: Config) -> Config:
     """The config with the extras of its data set. `only` is empty then, so they are not added twice."""
-    for name in config.only:
-        require_name("dataset", name)
     extra = config.only.get(config.dataset_name, Extra())
     return config.model_copy(
         update={
@@ -248,31 +247,65 @@ def with_paths(values: Mapping[str, Any], change: Callable[[str], str] = typed_p
 
 
 def read_config(values: Mapping[str, Any], typed: bool = True) -> Config:
-    """Check a config. If people `typed` it, it gets real paths (`with_paths`).
+    """Validate a config. If a person `typed` it, `~` and variables in its paths are expanded (`with_paths`).
 
-    Raises ConfigError with the wrong key, its value, and the nearest valid name.
+    Raises ConfigError with each wrong key, its value, and the nearest valid name.
     """
+    config, errors = read_valid_keys(values, typed)
+    if errors:
+        raise ConfigErrors.of(errors)
+    return config
+
+
+def read_valid_keys(values: Mapping[str, Any], typed: bool = True) -> tuple[Config, list[FeaturesError]]:
+    """A config without its invalid keys, unknown features and unknown models, and one error for each of those."""
     refuse_repeated(values)
-    only_known("config", values, Config.model_fields, "key")
     options = values.get("dataset") or {}
     if values.get("root") and isinstance(options, Mapping) and "name" not in options:
-        # Who names a folder and no data set has videos there, and does not want the demo in it.
+        # A root without a dataset is a folder of the user's videos, not a place for the demo.
         values = {**values, "dataset": {"name": "folder", **options} if options else "folder"}
+    errors: list[FeaturesError] = []
+    valid: dict[str, Any] = {}
+    for key, value in values.items():
+        with collecting(errors):
+            valid[key] = _valid_value(key, value, typed)
+    config = Config.model_validate(valid)
+    features, models = {}, []
+    for kind, choice in _with_extras(config).features.items():
+        with collecting(errors):
+            require_name("feature", kind)
+            features[kind] = choice
+    for model in _with_extras(config).models:
+        with collecting(errors):
+            if "name" not in model:
+                raise ConfigError(f"config key 'models': {model} has no name; there are: {', '.join(names('model'))}")
+            require_name("model", str(model["name"]))
+            models.append(model)
+    return config.model_copy(update={"features": features, "models": tuple(models), "only": {}}), errors
+
+
+def _valid_value(key: str, value: Any, typed: bool) -> Any:
+    only_known("config", [key], Config.model_fields, "key")
+    expanded = with_paths({key: value})[key] if typed else value
     try:
-        config = Config.model_validate(with_paths(values) if typed else dict(values))
+        alone = Config.model_validate({key: expanded})
     except ValidationError as error:
         where, what = refusal(error, Config)
         raise ConfigError(f"config key {where!r}: {what}") from None
-    refuse_switches("config key 'batch'", values.get("batch"), config.batch)
-    require_name("dataset", config.dataset_name)
-    config = _with_extras(config)
-    for kind in config.features:
-        require_name("feature", kind)
-    for model in config.models:
-        if "name" not in model:
-            raise ConfigError(f"config key 'models': {model} has no name; there are: {', '.join(names('model'))}")
-        require_name("model", str(model["name"]))
-    return config
+    if key == "batch":
+        refuse_switches("config key 'batch'", value, alone.batch)
+    for dataset in (alone.dataset_name, *alone.only):
+        require_name("dataset", dataset)
+    return expanded
+
+
+@contextmanager
+def collecting(errors: list[FeaturesError]) -> Iterator[None]:
+    """Append a ConfigError of the block to `errors`, and continue after it."""
+    try:
+        yield
+    except ConfigError as error:
+        errors.append(error)
 
 
 def load_config(path: Path, **changes: Any) -> Config:

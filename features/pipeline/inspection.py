@@ -7,6 +7,7 @@ from dataclasses import replace
 from functools import cache
 from pathlib import Path
 
+from features.extract.weights import allow_missing_weights
 from features.pipeline.config import Config
 from features.pipeline.opening import open_run
 from features.pipeline.run import Run
@@ -18,8 +19,11 @@ def inspect_run(config: Config, named: str = "") -> Run:
     """Like `open_run`. If the config's first store does not exist yet, an empty temporary one takes its place."""
     first, *others = config.store
     if first.exists() and ((first / "format").exists() or not may_become_store(first)):
-        return open_run(config, named)
-    return replace(open_run(config.model_copy(update={"store": (scratch_store(), *others)}), named), config=config)
+        opened = config
+    else:
+        opened = config.model_copy(update={"store": (scratch_store(), *others)})
+    with allow_missing_weights():
+        return replace(open_run(opened, named), config=config)
 
 
 @cache

@@ -68,6 +68,24 @@ def own_model(features: Mapping[str, Any]) -> str:
     return "attributes" if "objects" in features and "motion" not in features else "unusual"
 
 
+def project_choices(new: Mapping[str, Any], former: Mapping[str, Any], features_given: bool) -> dict[str, Any]:
+    """The `features` and `models` of a project's `former` config, if the `new` one would replace them; else nothing.
+
+    Defaults change between versions, and another model has other names and another score scale. Features that are only
+    added, because the user has downloaded networks for them, replace nothing.
+    """
+    if former.get("learned") or not isinstance(former.get("features"), Mapping):
+        return {}
+    # `things` follows --search in each run, and no model reads it.
+    old = {kind: choice for kind, choice in former["features"].items() if kind != "things"}
+    unchanged = all(new["features"].get(kind) == choice for kind, choice in old.items())
+    models = _entries(former.get("models"))
+    if (unchanged and with_marks(models, []) == new["models"]) or (features_given and not unchanged):
+        return {}
+    searched = {kind: choice for kind, choice in new["features"].items() if kind == "things"}
+    return {"features": new["features"] if features_given else old | searched, "models": with_marks(models, [])}
+
+
 def not_looked_for(weights: Sequence[Path]) -> dict[str, list[str]]:
     """What is not found in videos, since networks are missing: for each the files to get."""
     lacking = {what: [names[0] for names in needed if not _first(names, weights)] for what, needed in NEEDS.items()}

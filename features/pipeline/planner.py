@@ -16,11 +16,13 @@ from pathlib import Path
 
 import numpy as np
 
+from features.extract.weights import allow_missing_weights
 from features.pipeline.config import Config, open_store
 from features.pipeline.estimate import Rates, expected_frames, measured_rates, refuse_if_full, work_seconds
 from features.pipeline.evaluation import JUDGED, evaluation_key, evaluation_recipe, report_digest
 from features.pipeline.inspection import inspect_run
 from features.pipeline.plan import Batch, Plan, batch_id, create_folder, folder_path, freeze
+from features.pipeline.required_weights import require_weights
 from features.pipeline.roots import former_root, refuse_taken_name, root_of, same_content
 from features.pipeline.run import Run
 from features.pipeline.videos import write_known
@@ -61,12 +63,13 @@ class Draft:
 def make_plan(config: Config, cores: int, named: str = "", folder: Path | None = None) -> Plan:
     """Plan a run, and write the plan into a new folder of its own; `named` is the config's name.
 
-    Raises ConfigError, DatasetError, MissingWeights, or NoSpace if the results do not fit on the disk.
+    Raises ConfigError, DatasetError, WeightsUnavailable, or NoSpace if the results do not fit on the disk.
     """
     return save_plan(draft_plan(config, cores, named, folder))
 
 
 @without_collector()
+@allow_missing_weights()
 def draft_plan(config: Config, cores: int, named: str = "", folder: Path | None = None) -> Draft:
     """Plan a run without writing to the store or the work folder, and without needing weight files.
 
@@ -97,8 +100,9 @@ def draft_plan(config: Config, cores: int, named: str = "", folder: Path | None 
 
 @without_collector()
 def save_plan(draft: Draft) -> Plan:
-    """Create the store and the plan's folder, and write the plan for the jobs. Raises MissingWeights."""
+    """Create the store and the plan's folder, and write the plan for the jobs. Raises WeightsUnavailable."""
     plan, work = draft.plan, draft.plan.config.work
+    require_weights(draft.run)
     open_store(plan.config)
     measured_rates(work)  # caches the sums of the last run's receipts
     forget_old_plans(work)

@@ -7,39 +7,57 @@ in common is computed once. So each model is there once for each variant of what
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from itertools import product
 from typing import Any
 
-from features.errors import ConfigError
+from features.errors import ConfigError, ConfigErrors, FeaturesError
 from features.extract.feature import FeatureRecipe
+from features.extract.weights import allow_missing_weights
 from features.models.base import ModelRecipe
 from features.models.folds import FoldsRecipe
-from features.pipeline.config import Choice, Choices, Config, open_store
+from features.pipeline.config import Choice, Choices, Config, collecting, open_store
 from features.pipeline.stages import ModelStage, Stages, learned_stages
 from features.recipe import Context
 from features.registry import find, names
 from features.store.library import Library
 
 LABEL = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
+# Takes the place of a wrong entry, so that the entries that read it can be checked too. It is never computed.
+SUBSTITUTES = {
+    "frames": "native",
+    "flow": "dis",
+    "motion": "dis",
+    "boxes": "yolo",
+    "poses": "rtmpose",
+    "tracks": "bytetrack",
+    "cubes": "lbrspr",
+    "clips": "i3d",
+    "objects": "corrected",
+}
 
 
 def resolve(config: Config, dataset: str) -> Stages:
     """The recipes of a config for a data set (its full name, e.g. `ucsdped2`), or those that it has `learned`.
 
-    Raises ConfigError if a recipe reads a feature that the config does not name. Nothing is computed that the user did
-    not name.
+    Raises ConfigError with every entry that is wrong, or that reads a feature that the config does not name. Nothing is
+    computed that the user did not name.
     """
     if config.learned:
         return learned_stages(Library(open_store(config)), config.learned, config.weights)
     found = Combined()
+    errors: list[FeaturesError] = []
     for labels, features in combinations(config.features):
-        recipes = _features(features, Context(dataset, config.weights, {}))
-        variants = found.add_features(recipes, labels)
+        recipes = _features(features, Context(dataset, config.weights, {}), errors)
+        variants = {} if errors else found.add_features(recipes, labels)
         context = Context(dataset, config.weights, recipes)
         for number, choice in enumerate(config.models):
             label = "-".join([str(choice.get("label") or choice["name"]), *labels])
-            for entry in seeded({**choice, "label": label}):
-                found.add_model(number, ModelStage(str(entry["label"]), _model(entry, context), variants=variants))
+            with collecting(errors):
+                for entry in seeded({**choice, "label": label}):
+                    found.add_model(number, ModelStage(str(entry["label"]), _model(entry, context), variants=variants))
+    if errors:
+        raise ConfigErrors.of(errors)
     return found.stages()
 
 
@@ -126,15 +144,19 @@ def _variants(kind: str, entry: Choices) -> list[tuple[str, Choice]]:
     return found
 
 
-def _features(wanted: Mapping[str, Choice], context: Context) -> dict[str, FeatureRecipe]:
-    """Kind -> recipe, in the order of computation. `frames` is always there."""
+def _features(wanted: Mapping[str, Choice], context: Context, errors: list[FeaturesError]) -> dict[str, FeatureRecipe]:
+    """Kind -> recipe, in the order of computation. `frames` is always there. Wrong entries add to `errors`."""
     recipes: dict[str, FeatureRecipe] = {}
     wanted = {"frames": "native", **wanted}
     for kind in (kind for kind in names("feature") if kind in wanted):
         known = Context(context.dataset, context.weights, dict(recipes))
-        recipes[kind] = find("feature", kind).resolve(wanted[kind], known)
-        if recipes[kind].stored:
-            _require(kind, recipes[kind].reads, known)
+        with collecting(errors):
+            recipes[kind] = find("feature", kind).resolve(wanted[kind], known)
+            if recipes[kind].stored:
+                _require(kind, recipes[kind].reads, known)
+        if kind not in recipes and kind in SUBSTITUTES:
+            with allow_missing_weights(), suppress(ConfigError):  # the entry's own error is already recorded
+                recipes[kind] = find("feature", kind).resolve(SUBSTITUTES[kind], known)
     return recipes
 
 

@@ -19,6 +19,10 @@ SECONDS = 3.0
 IMAGES = 75  # three seconds at 25 frames a second
 
 
+def measure_if_worthwhile(run: Run) -> None:
+    measure(run)
+
+
 def measure(run: Run) -> bool:
     """Compute all features of a short clip in a temporary store, if the speed of one that is missing is not known.
 

@@ -16,7 +16,8 @@ from features.errors import ConfigError, FeaturesError
 from features.extract.feature import FeatureRecipe
 from features.installation import default_config
 from features.pipeline.cluster_options import UNKNOWN, complete, sending
-from features.pipeline.config import OFF, has_braces, read_config
+from features.pipeline.config import OFF, has_braces
+from features.pipeline.config_check import check_config
 from features.pipeline.dependencies import Dependencies, JobId
 from features.pipeline.inspection import scratch_store
 from features.pipeline.job_labels import label_nodes
@@ -24,6 +25,7 @@ from features.pipeline.partial_report import only_models_failed, record_failures
 from features.pipeline.plan import PLAN_VARIABLE, Batch, Plan, load
 from features.pipeline.planner import Draft, draft_plan, save_plan
 from features.pipeline.receipts import failed_models, left_out
+from features.pipeline.required_weights import describe, required_weights
 from features.pipeline.resources import VIDEO_MEMORY, Resources, resources_of_job, resources_of_rules, resources_of_run
 from features.pipeline.yaml_text import PATHS, parse_yaml, read_yaml
 from features.registry import names
@@ -140,6 +142,8 @@ class Workflow:
             config = self.plan.config.model_copy(update={"plan": "all"})
             self.plan = draft_plan(config, self.resources.groups, self.plan.named, self.plan.folder).plan
             self._dependencies = Dependencies(self.plan)
+        if missing := required_weights(draft.run):
+            print(f"features: before a real run, {describe(missing, self.plan.config)}", file=sys.stderr)
         label_nodes(self._run.dag, self.plan)
 
     def _receipts(self, *rules: str) -> list[str]:
@@ -333,7 +337,7 @@ def workflow_of(
             return Workflow(plan, resources_of_job(plan.config.device))
         if not run.modifier.skip_configfile:  # as a module, it gets its config from another workflow
             config = as_typed(config, run.configfiles, run.config_settings.config_args)
-        asked = read_config(config)
+        asked = check_config(config)
         sent = sending() if run.resource_settings.nodes else UNKNOWN
         resources = resources_of_run(asked.device, run.resource_settings, sent)
         by_rule = resources_of_rules(asked.device, run.resource_settings, sent)

@@ -11,7 +11,7 @@ from features.pipeline.partial_report import only_models_failed, record_failures
 from features.pipeline.plan import Plan
 from features.pipeline.planner import draft_plan
 from features.pipeline.receipts import failed_models, write_receipt
-from tests.pipeline.conftest import Lab, do, order
+from tests.pipeline.conftest import Lab, do, order, write_video
 from tests.pipeline.test_snakemake import snakemake
 
 CHAIN = {
@@ -85,7 +85,10 @@ def test_a_killed_training_leaves_the_other_scores_and_the_report(lab: Lab) -> N
 
 
 def test_a_failed_model_ends_snakemake_with_status_1_after_the_report(lab: Lab) -> None:
-    asked = {"features": {"motion": "dis"}, "models": ["unusual", {"name": "unusual", "label": "broken", "folds": 2}]}
+    for seed, video in enumerate(lab.videos.glob("test/*.mp4")):
+        write_video(video, speed=0, seed=seed)  # no boxes, so LBR-SPR has nothing to train on
+    features = {"motion": "dis", "boxes": "motion", "cubes": {"preset": "lbrspr", "flow": False}}
+    asked = {"features": features, "models": ["unusual", {"name": "lbrspr", "label": "broken"}]}
     answer = snakemake(lab, "--cores", "1", asked=asked)
     assert answer.returncode == 1
     assert "features: model broken failed: " in answer.stderr

@@ -6,6 +6,7 @@ from features.pipeline.estimate import refuse_if_full
 from features.pipeline.job import LOGGER, Job
 from features.pipeline.opening import open_dataset, run_of
 from features.pipeline.receipts import Receipt
+from features.pipeline.required_weights import require_weights
 from features.pipeline.roots import write_root
 from features.pipeline.run import Run
 from features.pipeline.truth import facts_of
@@ -50,6 +51,7 @@ def look_over(job: Job) -> tuple[Run, Receipt]:
     check_boxes(run.videos.listed, run.videos.frames.tolist(), run.videos.problems)
     tidy(run.store)
     refuse_if_full(run)
+    require_weights(run)
     for note in run.dataset.notes():
         LOGGER.info("%s", note)
     undecodable = {v.id: p for v, p in zip(run.videos, run.videos.problems, strict=True) if p}

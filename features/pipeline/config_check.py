@@ -1,0 +1,24 @@
+"""Finds all errors of a config in one pass, so that the user need not restart once for each."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from features.errors import ConfigErrors
+from features.evaluate.protocols import find_protocols
+from features.extract.weights import allow_missing_weights
+from features.pipeline.config import Config, collecting, read_valid_keys
+from features.pipeline.resolving import resolve
+
+
+def check_config(values: Mapping[str, Any], typed: bool = True) -> Config:
+    """Like `read_config`, but if a key is wrong, the error also lists what is wrong with the recipes and protocols."""
+    config, errors = read_valid_keys(values, typed)
+    for protocol in config.protocols:
+        with collecting(errors):
+            find_protocols([protocol])
+    if not errors:
+        return config  # if only recipes are wrong, `resolve` lists those together when the run is opened
+    if config.features and not config.learned:
+        with allow_missing_weights(), collecting(errors):
+            resolve(config, config.dataset_name)
+    raise ConfigErrors.of(errors)
