@@ -26,7 +26,7 @@ for name, memory in PIPELINE.features.items():
         benchmark:
             PIPELINE.benchmark(name)
         conda:
-            f"../envs/{PIPELINE.network if PIPELINE.uses_gpu(name) else 'core'}.yaml"
+            f"../envs/{PIPELINE.environment(name)}.yaml"
         threads: PIPELINE.threads(name)
         resources:
             mem_mb=PIPELINE.memory(memory, name),

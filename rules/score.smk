@@ -20,7 +20,7 @@ rule score_model:
     benchmark:
         PIPELINE.benchmark("score")
     conda:
-        f"../envs/{PIPELINE.network}.yaml"
+        f"../envs/{PIPELINE.environment('score')}.yaml"
     threads: PIPELINE.cores
     resources:
         mem_mb=PIPELINE.memory(8000, "score"),

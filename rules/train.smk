@@ -20,7 +20,7 @@ rule train_model:
     benchmark:
         PIPELINE.benchmark("train")
     conda:
-        f"../envs/{PIPELINE.network}.yaml"
+        f"../envs/{PIPELINE.environment('train')}.yaml"
     threads: PIPELINE.cores
     resources:
         mem_mb=PIPELINE.memory(8000, "train"),

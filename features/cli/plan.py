@@ -8,7 +8,8 @@ import numpy as np
 
 from features.cli import common
 from features.pipeline.config_check import check_config
-from features.pipeline.estimate import NATIVE, as_stated, expected_frames, feature_bytes, free_bytes, measured_rates
+from features.pipeline.estimate import free_bytes, measured_rates
+from features.pipeline.forecast import Forecast
 from features.pipeline.inspection import inspect_run
 from features.pipeline.required_weights import describe, required_weights
 from features.pipeline.run import Run
@@ -49,27 +50,37 @@ def table_rows(run: Run) -> Iterator[dict[str, Any]]:
 
     `cores` keep a GPU busy; 0 if no run on a GPU has shown how many.
     """
-    missing, rates, videos = run.wanted(), measured_rates(run.config.work), as_stated(run.videos)
-    frames, sampled = (expected_frames(videos, sampling) for sampling in (NATIVE, run.stages.sampling))
+    return _rows(Forecast(run, measured_rates(run.config.work, update_cache=False)))
+
+
+def _rows(forecast: Forecast) -> Iterator[dict[str, Any]]:
+    run = forecast.run
     for name, recipe in run.stages.features.items():
-        wanted = missing[name]
         yield {
             "feature": name,
             "videos": len(run.videos),
             "there": int(np.count_nonzero(run.present[name])),
             "failed": len(run.failed[name]),
-            "to_do": int(np.count_nonzero(wanted)),
-            "frames": int(frames[wanted].sum()),
-            "seconds": float(sampled[wanted].sum()) / rates.of_feature(recipe),
-            "measured": rates.measured(name, recipe.digest),
-            "bytes": feature_bytes(recipe, videos, wanted, run.stages.sampling),
-            "cores": rates.cores(recipe),
+            **_work(forecast, name),
+            "bytes": forecast.stored_bytes(name),
+            "cores": forecast.rates.cores(recipe),
         }
+
+
+def _work(forecast: Forecast, rule: str) -> dict[str, Any]:
+    wanted = forecast.wanted[rule]
+    return {
+        "to_do": int(np.count_nonzero(wanted)),
+        "frames": int(forecast.frames("index")[wanted].sum()),
+        "seconds": float(forecast.seconds(rule)[wanted].sum()),
+        "measured": forecast.measured(rule),
+    }
 
 
 def plan_text(run: Run) -> str:
     """The table of what there is and what is to do, with notes below it."""
-    rows = list(table_rows(run))
+    forecast = Forecast(run, measured_rates(run.config.work, update_cache=False))
+    rows = list(_rows(forecast))
     plain = ("feature", "videos", "there", "failed", "to_do", "frames")
     cells = [(*(row[name] for name in plain), _time(row), size(row["bytes"])) for row in rows]
     head = (*(name.replace("_", " ") for name in plain), "time", "size")
@@ -77,9 +88,10 @@ def plan_text(run: Run) -> str:
     lines = [f"data set {run.called}, store {stores}", "", common.table(head, cells), ""]
     lines.append(f"{size(sum(row['bytes'] for row in rows))} needed, {size(_free(run))} free")
     if unknown := int(np.count_nonzero(~run.videos.known)):
-        lines.append(f"{count(unknown, 'video was', 'videos were')} never read: the files say how long they are")
+        indexing = duration(_work(forecast, "index")["seconds"])
+        lines.append(f"{count(unknown, 'video is', 'videos are')} not indexed yet, which takes about {indexing}")
     if any(row["to_do"] and not row["measured"] for row in rows):
-        lines.append("? not known: no run on this machine has measured this feature yet")
+        lines.append("~ estimated from frame size and codec; no run has measured this recipe here yet")
     lines += [f"{row['feature']}: a GPU needs {count(row['cores'], 'core')} to be busy" for row in rows if row["cores"]]
     if run.stages.models:
         lines.append(f"models: {', '.join(stage.label for stage in run.stages.models)}")
@@ -90,4 +102,4 @@ def plan_text(run: Run) -> str:
 
 
 def _time(row: dict[str, Any]) -> str:
-    return duration(row["seconds"]) if row["measured"] or not row["to_do"] else "?"
+    return ("" if row["measured"] or not row["to_do"] else "~") + duration(row["seconds"])

@@ -164,7 +164,7 @@ def _config(args: argparse.Namespace) -> tuple[Path, dict[str, Any] | None]:
         raise ConfigError("--normal names normal videos; name the videos to look at, too: features run VIDEOS")
     if args.search and not _uses_defaults(args):
         raise ConfigError("--search belongs to VIDEOS; in a config, write things: siglip below 'features'")
-    if args.weights is not WEIGHTS and not _uses_defaults(args):
+    if args.weights != WEIGHTS and not _uses_defaults(args):
         changes = {"weights": [path_to_type(str(folder.absolute())) for folder in args.weights], **changes}
     if videos is None and not changes:
         file = common.config_to_run(args)

@@ -14,15 +14,14 @@ from importlib.util import find_spec
 from itertools import takewhile
 from pathlib import Path
 from shutil import which
-from typing import Literal
+from typing import Any, Literal
 
 from features.errors import ConfigError
 from features.extract.feature import Machine
+from features.extract.gpu_check import DRIVERS, cuda_problem, device_problem
 
 # Frames in a forward pass. A GPU needs many to be busy. On a CPU more than a few do not fit into its caches.
 BATCH = {"cpu": 4, "cuda": 16}
-# One of these exists if the system has a usable GPU: NVIDIA's driver on Linux, and its bridge in Windows' Linux.
-DRIVERS = ("/dev/nvidiactl", "/dev/dxg")
 
 LOGGER = logging.getLogger(__name__)
 # Of a network's products. `float16` is for GPUs, and gives other numbers.
@@ -35,11 +34,15 @@ def machine_for(device: str, threads: int) -> Machine:
     `auto` is a GPU if there is one, else the CPU. If there are several GPUs, `auto` and `cuda` take one that no other
     job on this host uses.
 
-    Raises ConfigError if there is no such device.
+    A GPU must pass a test computation. Raises ConfigError if there is no such device, or if one that was named fails.
     """
     chosen = _chosen(device)
     use_threads(threads)
-    return Machine(chosen, BATCH[chosen.partition(":")[0]], required=device != "auto")
+    machine = Machine(chosen, BATCH[chosen.partition(":")[0]], required=device != "auto")
+    if chosen != "cpu" and (problem := device_problem(chosen)):
+        cannot_use(machine, *problem.rpartition("; ")[::2])
+        return Machine("cpu", BATCH["cpu"], required=False)
+    return machine
 
 
 def cannot_use(machine: Machine, problem: str, remedy: str) -> None:
@@ -62,7 +65,8 @@ def _chosen(device: str) -> str:
     if device == "auto" and not count:
         return "cpu"
     if int(number or 0) >= count:
-        raise ConfigError(f"device {device!r} does not exist: torch finds {count} GPUs; say device: cpu")
+        reason = cuda_problem(DRIVERS) or f"torch finds {count} GPUs; set device: cpu"
+        raise ConfigError(f"device {device!r} does not exist: {reason}")
     return device if number else f"cuda:{free_gpu(count)}"
 
 
@@ -72,20 +76,22 @@ def gpu_count() -> int:
         return 0
     import torch
 
-    if torch.version.cuda is None:
-        LOGGER.warning("this machine has a GPU driver, but its torch is made for CPUs only; install torch for CUDA")
+    if problem := cuda_problem(DRIVERS):
+        LOGGER.warning("%s", problem)
+        return 0
     return torch.cuda.device_count() if torch.cuda.is_available() else 0
 
 
 def free_gpu(count: int, files: Sequence[Path] | None = None) -> int:
-    """The number of a GPU that no other process uses. This process keeps it until it ends.
+    """The number of the GPU with the most free memory among those that no other job holds. It is held until exit.
 
     Snakemake does not give local jobs GPUs of their own. The device file of a GPU is its lock, so users need no folder
     that all of them can write. If all GPUs are in use, jobs share them, by process number.
     """
     if count == 1:
         return 0
-    for number, path in enumerate((gpu_files() if files is None else files)[:count]):
+    candidates = list(enumerate((gpu_files() if files is None else files)[:count]))
+    for number, path in sorted(candidates, key=lambda candidate: -_free_memory(f"cuda:{candidate[0]}")):
         with suppress(OSError):
             handle = os.open(path, os.O_RDONLY)
             try:
@@ -95,6 +101,16 @@ def free_gpu(count: int, files: Sequence[Path] | None = None) -> int:
                 continue
             return number
     return os.getpid() % count
+
+
+def _free_memory(device: str) -> int:
+    """Free MiB of a GPU according to `nvidia-smi`, which also sees other programs; 0 if it does not answer."""
+    ask = ["nvidia-smi", "--query-gpu=memory.free", "--format=csv,noheader,nounits", f"--id={_name(device)}"]
+    try:
+        answer = subprocess.run(ask, capture_output=True, text=True, timeout=30, check=False).stdout.strip()
+    except (OSError, subprocess.TimeoutExpired):
+        return 0
+    return int(answer) if answer.isdigit() else 0
 
 
 def use_threads(threads: int) -> None:
@@ -140,14 +156,28 @@ def exact() -> Iterator[None]:
     """
     import torch
 
-    with _turn:
-        before = torch.get_float32_matmul_precision()
-        torch.set_float32_matmul_precision("highest")
-        try:
-            with torch.backends.cudnn.flags(enabled=True, benchmark=False, deterministic=True, allow_tf32=False):
-                yield
-        finally:
-            torch.set_float32_matmul_precision(before)
+    deterministic = torch.backends.cudnn.flags(enabled=True, benchmark=False, deterministic=True, allow_tf32=False)
+    with _turn, _without_tf32_products(), deterministic:
+        yield
+
+
+@contextmanager
+def _without_tf32_products() -> Iterator[None]:
+    import torch
+
+    backends: list[Any] = [torch.backends.cuda.matmul, torch.backends.mkldnn.matmul]  # type: ignore[attr-defined]
+    per_backend = [backend.fp32_precision for backend in backends]
+    try:
+        overall = torch.get_float32_matmul_precision()
+    except RuntimeError:  # a plug-in has set `fp32_precision`, after which torch rejects this older getter
+        overall = "highest"
+    torch.set_float32_matmul_precision("highest")
+    try:
+        yield
+    finally:
+        torch.set_float32_matmul_precision(overall)
+        for backend, precision in zip(backends, per_backend, strict=True):
+            backend.fp32_precision = precision
 
 
 @contextmanager
@@ -167,6 +197,7 @@ def inference(device: str, precision: Precision = "float32") -> Iterator[None]:
 # Which GPUs there are, told without torch: importing it takes seconds.
 
 DEVICES = Path("/dev")
+DRIVER_GPUS = Path("/proc/driver/nvidia/gpus")
 
 
 def gpu_files(devices: Path = DEVICES) -> list[Path]:
@@ -186,7 +217,23 @@ def gpu_files(devices: Path = DEVICES) -> list[Path]:
     names = [*takewhile(lambda name: name.strip() not in ("", "-1"), allowed.split(","))]
     if all(name.strip().isdigit() and int(name) < len(files) for name in names):
         return [files[int(name)] for name in names]
-    return files[: len(names)]
+    by_uuid = [_file_of_uuid(name.strip(), devices) for name in names]
+    # A MIG instance has no device file, and CUDA gives a process only one of them.
+    return [path for path in by_uuid if path] if all(by_uuid) else files[: len(names)]
+
+
+def _file_of_uuid(name: str, devices: Path) -> Path | None:
+    """The device file of the GPU whose UUID begins with `name`, as the driver lists it."""
+    for information in DRIVER_GPUS.glob("*/information") if name.startswith("GPU-") else ():
+        text = information.read_text(encoding="utf-8", errors="replace")
+        if name in text and (minor := re.search(r"Device Minor:\s*(\d+)", text)):
+            return devices / f"nvidia{minor[1]}"
+    return None
+
+
+def resolves_to_gpu(device: str) -> bool:
+    """Whether a config's `device` means a GPU: it names one, or it is `auto` and this machine has one."""
+    return device.startswith("cuda") or (device == "auto" and bool(gpu_files()))
 
 
 def torch_uses_gpus() -> bool:

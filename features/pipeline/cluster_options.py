@@ -3,7 +3,7 @@
 import os
 import sys
 from collections.abc import Sequence
-from contextlib import redirect_stderr, suppress
+from contextlib import redirect_stderr
 from dataclasses import dataclass, replace
 from io import StringIO
 from pathlib import Path
@@ -41,11 +41,12 @@ def sending() -> Sending:
     program = Path(sys.argv[0])
     if "snakemake" not in (program.stem, program.parent.name):
         return UNKNOWN
-    with suppress(SystemExit, Exception), redirect_stderr(StringIO()):
+    with redirect_stderr(StringIO()):  # Snakemake has parsed the same words, and has printed its remarks
         _, options = parse_args(sys.argv[1:])
-        file = getattr(options, "slurm_partition_config", None) or os.environ.get(PARTITION_FILE)
-        return Sending(options.executor or "local", Path(file) if file else None)
-    return UNKNOWN
+    file = getattr(options, "slurm_partition_config", None)
+    if not isinstance(file, str | Path):  # the default of a plugin's option is dataclasses.MISSING
+        file = os.environ.get(PARTITION_FILE)
+    return Sending(options.executor or "local", Path(file) if file else None)
 
 
 def complete(run: Any, folder: Path) -> None:

@@ -3,11 +3,12 @@
 from collections.abc import Mapping
 from typing import Any
 
-from features.errors import ConfigErrors
+from features.errors import ConfigErrors, PackageMissing
 from features.evaluate.protocols import find_protocols
 from features.extract.weights import allow_missing_weights
 from features.pipeline.config import Config, collecting, read_valid_keys
 from features.pipeline.resolving import resolve
+from features.video.reading import require_reader
 
 
 def check_config(values: Mapping[str, Any], typed: bool = True) -> Config:
@@ -16,6 +17,10 @@ def check_config(values: Mapping[str, Any], typed: bool = True) -> Config:
     for protocol in config.protocols:
         with collecting(errors):
             find_protocols([protocol])
+    try:
+        require_reader(config.reader)
+    except PackageMissing as error:
+        errors.append(error)
     if not errors:
         return config  # if only recipes are wrong, `resolve` lists those together when the run is opened
     if config.features and not config.learned:

@@ -5,21 +5,20 @@ import math
 import shutil
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
-from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import numpy as np
 
-from features.errors import FeaturesError, NoSpace
+from features.errors import NoSpace
 from features.extract.feature import FeatureRecipe
 from features.files import write_text
+from features.pipeline.footage import MAX_HEADERS, footage_of
 from features.pipeline.receipts import Receipt, receipt_files, receipts
 from features.pipeline.run import Run
 from features.pipeline.stages import Stages
 from features.pipeline.videos import Videos
-from features.video.reading import stated
 from features.video.sampling import Sampling
 
 # Frames per second of a network on one core, if no earlier run has measured it. Only the order of magnitude is right.
@@ -31,49 +30,64 @@ BUSY = 0.85
 # Frames (ten seconds at 25 fps) and size of a video that was never scanned.
 GUESSED_FRAMES, GUESSED_FPS = 250, 25.0
 GUESSED_SIZE = (360, 640)
-MOST_ASKED = 20  # of the videos that were never scanned, for what their files say
+MOST_ASKED = MAX_HEADERS  # its name until version 2d91940
 NATIVE = Sampling()
 
 
 class Rates:
-    """Frames per second for each recipe, of one core or GPU, by earlier jobs; and the cores that a GPU needs."""
+    """What earlier jobs measured: frames per second of one core or GPU, and the cores that keep a GPU busy.
+
+    A measurement holds for one recipe on one kind of device (`cpu` or `cuda`) only. A rule without a recipe, such as
+    `index`, goes by its name.
+    """
 
     def __init__(self, earlier: Iterable[Receipt]) -> None:
-        frames: dict[str, int] = defaultdict(int)
-        seconds: dict[str, float] = defaultdict(float)
-        computing: dict[str, float] = defaultdict(float)
-        cores: dict[str, float] = defaultdict(float)
+        # Frames, seconds; modelled and measured seconds of the jobs that recorded both; GPU and core seconds.
+        self._sums: dict[tuple[str, str], np.ndarray] = defaultdict(lambda: np.zeros(6))
         for receipt in earlier:
             if receipt.frames and receipt.seconds:
                 # Threads that feed a GPU do not add to its speed.
                 spent = receipt.seconds * (1 if receipt.busy else max(1, receipt.threads))
-                for name in filter(None, (receipt.recipe, receipt.rule)):
-                    frames[name] += receipt.frames
-                    seconds[name] += spent
-                    computing[name] += receipt.seconds * receipt.busy
-                    cores[name] += receipt.seconds * receipt.threads if receipt.busy else 0.0
-        self._rates = {name: frames[name] / seconds[name] for name in frames}
-        self._cores = {name: cores[name] / spent for name, spent in computing.items() if spent}
+                modelled = (receipt.frames * receipt.frame_cost, spent if receipt.frame_cost else 0.0)
+                on_gpu = (receipt.seconds * receipt.busy, receipt.seconds * receipt.threads if receipt.busy else 0.0)
+                key = receipt.recipe or receipt.rule, _device_kind(receipt)
+                self._sums[key] += (receipt.frames, spent, *modelled, *on_gpu)
 
-    def of(self, rule: str, recipe: str, guess: float = GUESSED_RATE) -> float:
-        """Frames per second of a recipe (its digest). If it was never measured: those of its rule, or the guess."""
-        return self._rates.get(recipe, self._rates.get(rule, guess))
+    def of(self, rule: str, recipe: str, guess: float = GUESSED_RATE, device: str = "cpu") -> float:
+        """Frames per second of a recipe (its digest), or the guess if it was never measured."""
+        sums = self._sums.get((recipe or rule, device))
+        return guess if sums is None else float(sums[0] / sums[1])
 
     def of_index(self) -> float:
         """Frames per second of the index."""
         return self.of("index", "", READING_RATE)
 
     def of_feature(self, recipe: FeatureRecipe) -> float:
-        """Frames per second of a feature."""
+        """Frames per second of a feature on a CPU."""
         return self.of(recipe.kind, recipe.digest, GUESSED_RATE if recipe.decodes else READING_RATE)
+
+    def corrected(self, recipe: str, device: str, frames: np.ndarray, modelled: np.ndarray) -> np.ndarray:
+        """Seconds for videos: the `modelled` ones, times the factor by which earlier jobs differed from the model.
+
+        So a measurement on small frames also gives the time of large ones.
+        """
+        sums = self._sums.get((recipe, device))
+        if sums is None:
+            return modelled
+        return np.asarray(modelled * sums[3] / sums[2] if sums[2] else frames * sums[1] / sums[0])
 
     def cores(self, recipe: FeatureRecipe) -> int:
         """Number of cores that keep a GPU busy with a feature. 0 if it was never measured on a GPU."""
-        return math.ceil(BUSY * self._cores.get(recipe.digest, 0.0))
+        sums = self._sums.get((recipe.digest, "cuda"))
+        return math.ceil(BUSY * sums[5] / sums[4]) if sums is not None and sums[4] else 0
 
-    def measured(self, rule: str, recipe: str) -> bool:
-        """True if an earlier run measured this recipe or its rule."""
-        return recipe in self._rates or rule in self._rates
+    def measured(self, rule: str, recipe: str, device: str = "cpu") -> bool:
+        """True if an earlier run measured this recipe on this kind of device."""
+        return (recipe or rule, device) in self._sums
+
+
+def _device_kind(receipt: Receipt) -> str:
+    return "cuda" if receipt.busy else receipt.device.partition(":")[0]
 
 
 def measured_rates(work: Path, update_cache: bool = True) -> Rates:
@@ -91,10 +105,13 @@ def measured_rates(work: Path, update_cache: bool = True) -> Rates:
     if update_cache and found != known:
         write_text(file, json.dumps(found))
     rows = (row for plan in found.values() for row in plan["jobs"])
-    return Rates(
-        Receipt(rule, "", recipe=recipe, threads=threads, frames=frames, seconds=seconds, busy=computing / seconds)
-        for rule, recipe, threads, frames, seconds, computing in rows
-    )
+    return Rates(_receipt(*row) for row in rows)
+
+
+def _receipt(rule: str, recipe: str, device: str, threads: int, frames: int, seconds: float, *sums: float) -> Receipt:
+    """One receipt for a row of `_sums`."""
+    receipt = Receipt(rule, "", frames=frames, seconds=seconds, device=device, recipe=recipe, threads=threads)
+    return replace(receipt, busy=sums[0] / seconds, frame_cost=sums[1] / frames)
 
 
 def _known_sums(file: Path) -> dict[str, Any]:
@@ -108,17 +125,18 @@ def _known_sums(file: Path) -> dict[str, Any]:
         return {}
 
 
-def _row(rule: str, recipe: str, threads: int, frames: int, seconds: float, computing: float) -> list[Any]:
-    return [str(rule), str(recipe), int(threads), int(frames), float(seconds), float(computing)]
+def _row(rule: str, recipe: str, device: str, threads: int, frames: int, *seconds: float) -> list[Any]:
+    spent, computing, modelled = map(float, seconds)
+    return [str(rule), str(recipe), str(device), int(threads), int(frames), spent, computing, modelled]
 
 
 def _sums(earlier: Iterable[Receipt]) -> list[list[Any]]:
-    """`[rule, recipe, threads, frames, seconds, seconds in which a GPU computed]` for each kind of job."""
-    sums: dict[tuple[str, str, int], list[float]] = defaultdict(lambda: [0, 0.0, 0.0])
-    for receipt in earlier:
-        if receipt.frames and receipt.seconds:
-            numbers = receipt.frames, receipt.seconds, receipt.seconds * receipt.busy
-            kind = receipt.rule, receipt.recipe, receipt.threads
+    """For each kind of job: rule, recipe, device, threads; its frames, seconds, GPU seconds and modelled seconds."""
+    sums: dict[tuple[str, str, str, int], list[float]] = defaultdict(lambda: [0, 0.0, 0.0, 0.0])
+    for each in earlier:
+        if each.frames and each.seconds:
+            numbers = each.frames, each.seconds, each.seconds * each.busy, each.frames * each.frame_cost
+            kind = each.rule, each.recipe, _device_kind(each), each.threads
             sums[kind] = [sum(pair) for pair in zip(sums[kind], numbers, strict=True)]
     return [[*names, *numbers] for names, numbers in sums.items()]
 
@@ -132,23 +150,8 @@ def expected_frames(videos: Videos, sampling: Sampling = NATIVE) -> np.ndarray:
 
 
 def as_stated(videos: Videos) -> Videos:
-    """The videos for an estimate: those that were never read are as long and as large as their files say.
-
-    Of many, only some are asked. All others count as their mean.
-    """
-    unread = np.flatnonzero(~videos.known & (videos.frames == 0))
-    asked = unread[:: len(unread) // MOST_ASKED + 1].tolist()
-    found = {}
-    for row in asked:
-        with suppress(FeaturesError):  # the run itself says what is wrong
-            found[row] = stated(videos[row].path)
-    if not found:
-        return videos
-    columns = [videos.frames.copy(), videos.heights.copy(), videos.widths.copy()]
-    for column, values in zip(columns, np.array([*found.values()]).T, strict=True):
-        column[unread] = round(values.mean())
-        column[[*found]] = values
-    return replace(videos, frames=columns[0], heights=columns[1], widths=columns[2])
+    """The videos for an estimate: those that were never indexed are as long and as large as their headers state."""
+    return footage_of(videos, ~videos.known).videos
 
 
 def feature_bytes(recipe: FeatureRecipe, videos: Videos, rows: np.ndarray, sampling: Sampling = NATIVE) -> int:
@@ -156,20 +159,26 @@ def feature_bytes(recipe: FeatureRecipe, videos: Videos, rows: np.ndarray, sampl
     frames = expected_frames(videos, sampling)
     heights = np.where(videos.heights > 0, videos.heights, GUESSED_SIZE[0])
     widths = np.where(videos.widths > 0, videos.widths, GUESSED_SIZE[1])
-    sizes, counts = _by_size(frames, heights, widths, rows)
+    sizes, which = sampled_sizes(heights[rows], widths[rows], sampling)
+    counts = np.bincount(which, frames[rows], len(sizes))
     return sum(
-        int(recipe.estimated_bytes(int(total), int(height), int(width)))
-        for (height, width), total in zip(sizes, counts, strict=True)
+        int(recipe.estimated_bytes(int(total), height, width))
+        for (height, width), total in zip(sizes.tolist(), counts, strict=True)
     )
 
 
-def _by_size(
-    frames: np.ndarray, heights: np.ndarray, widths: np.ndarray, rows: np.ndarray
-) -> tuple[np.ndarray, np.ndarray]:
-    """The frame sizes among these rows, and the number of frames of each. Even a million videos have few sizes."""
+def sampled_sizes(heights: np.ndarray, widths: np.ndarray, sampling: Sampling) -> tuple[np.ndarray, np.ndarray]:
+    """int64 (sizes, 2): the distinct frame sizes after scaling; and for each video, its row in that table.
+
+    Even a million videos have few sizes.
+    """
     # One number for both sides of a frame: rows of two numbers take ten times as long to sort.
-    sizes, which = np.unique(heights[rows] << 32 | widths[rows], return_inverse=True)
-    return np.stack([sizes >> 32, sizes & 0xFFFFFFFF], axis=1), np.bincount(which, frames[rows], len(sizes))
+    packed, which = np.unique(heights << 32 | widths, return_inverse=True)
+    sizes = np.stack([packed >> 32, packed & 0xFFFFFFFF], axis=1)
+    if sampling.max_side:
+        scale = np.minimum(1, sampling.max_side / np.maximum(1, sizes.max(axis=1, keepdims=True)))
+        sizes = np.maximum(1, (sizes * scale).round()).astype(np.int64)
+    return sizes, which
 
 
 def work_seconds(stages: Stages, videos: Videos, missing: Mapping[str, np.ndarray], rates: Rates) -> np.ndarray:

@@ -12,6 +12,8 @@ from pathlib import Path
 from typing import Any
 
 from features.errors import FeaturesError
+from features.pipeline.config import Config
+from features.pipeline.out_of_memory import explain, is_out_of_memory
 from features.pipeline.plan import Plan, load
 from features.pipeline.receipts import Receipt, write_receipt
 
@@ -39,6 +41,11 @@ class Job:
         return self.plan.batch(self.rule, self.batch).name
 
     @property
+    def config(self) -> Config:
+        """The plan's config, with the device of this job's rule."""
+        return self.plan.config.model_copy(update={"device": self.plan.device(self.rule)})
+
+    @property
     def progress(self) -> Path | None:
         """Where the job says how far it is; None if nobody wants to know."""
         folder = self.plan.folder / PROGRESS
@@ -46,7 +53,8 @@ class Job:
 
     def receipt(self, **facts: Any) -> Receipt:
         """An empty receipt of this job."""
-        return Receipt(self.rule, self.batch, **facts)
+        planned = (batch for batch in self.plan.batches.get(self.rule, ()) if batch.id == self.batch)
+        return Receipt(self.rule, self.batch, **{"frame_cost": next((b.frame_cost for b in planned), 0.0), **facts})
 
 
 def look_up() -> None:
@@ -84,7 +92,10 @@ def run(snakemake: Any, work: Callable[[Job], Receipt]) -> None:
             )
             sys.exit(130)
         except Exception as error:
-            LOGGER.exception("%s: a defect of the program, not of your data: %r", rule, error)
+            if is_out_of_memory(error):
+                LOGGER.error("%s", explain(error, rule))
+            else:
+                LOGGER.exception("%s: a defect of the program, not of your data: %r", rule, error)
             sys.exit(1)
         if receipt is not None:
             write_receipt(job.plan, receipt)

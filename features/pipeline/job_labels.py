@@ -11,6 +11,8 @@ from features.extract.feature import FeatureRecipe
 from features.pipeline.plan import Plan
 from features.text import count
 
+LONGEST_NAME = 24  # OpenMMLab's file names spell out the whole training schedule
+
 
 def job_label(plan: Plan, rule: str, batch_id: str) -> str:
     """What one job of a plan does, in a few words."""
@@ -29,7 +31,8 @@ def backend_name(recipe: FeatureRecipe) -> str:
     for backend in recipe.backends or [recipe]:
         network = getattr(backend, "weights", None) or getattr(backend, "model", None)
         generic = backend.backend in ("onnx", "mmdet", "mmpose", "timm", "transformers")
-        names.append(Path(network.name).stem if generic and hasattr(network, "name") else backend.backend)
+        file = getattr(network, "name", "") if generic else ""
+        names.append(Path(file).stem[:LONGEST_NAME] or backend.backend)
     return " + ".join(name for name in dict.fromkeys(names) if recipe.backends or name in registry.names(recipe.kind))
 
 

@@ -11,7 +11,7 @@ import os
 import secrets
 import zipfile
 from collections.abc import Mapping, Sequence
-from dataclasses import astuple, dataclass
+from dataclasses import astuple, dataclass, field
 from datetime import UTC, datetime
 from functools import cached_property
 from pathlib import Path
@@ -42,6 +42,8 @@ class Batch:
     frames    number of their frames, 0 if not yet known
     seconds   estimated time of the job
     input_groups  of a step over many videos, the groups that hold its videos; None means all groups
+    frame_cost    seconds per frame by the cost model, before measurements correct it
+    extra_memory  megabytes that its largest frames need beyond the feature's usual request
     """
 
     id: str
@@ -51,6 +53,8 @@ class Batch:
     frames: int
     seconds: float
     input_groups: Sequence[int] | None = None
+    frame_cost: float = 0.0
+    extra_memory: int = 0
 
 
 @dataclass(frozen=True)
@@ -64,6 +68,7 @@ class Plan:
     batches   rule -> its batches; a step over all videos has one batch for each thing that it makes
     report    digest of what the report shows; the page holds it, so a page with other content is written again
     named     the config's name: its files and what the command line added
+    devices   rule -> its device, for rules that run in a partition of their own; all others use the config's
     """
 
     folder: Path
@@ -75,6 +80,11 @@ class Plan:
     batches: Mapping[str, Sequence[Batch]]
     report: str
     named: str = ""
+    devices: Mapping[str, str] = field(default_factory=dict)
+
+    def device(self, rule: str) -> str:
+        """The device of a rule's jobs."""
+        return self.devices.get(rule, self.config.device)
 
     @property
     def called(self) -> str:
@@ -199,6 +209,7 @@ def load(folder: Path) -> Plan:
         batches={rule: [Batch(*row) for row in rows] for rule, rows in header["batches"].items()},
         report=header["report"],
         named=header["named"],
+        devices=header.get("devices", {}),
     )
 
 
@@ -220,6 +231,7 @@ def _header(plan: Plan) -> dict[str, Any]:
         "batches": rows,
         "report": plan.report,
         "named": plan.named,
+        "devices": dict(plan.devices),
     }
 
 

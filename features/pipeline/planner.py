@@ -16,10 +16,12 @@ from pathlib import Path
 
 import numpy as np
 
+from features.extract.devices import resolves_to_gpu
 from features.extract.weights import allow_missing_weights
 from features.pipeline.config import Config, open_store
-from features.pipeline.estimate import Rates, expected_frames, measured_rates, refuse_if_full, work_seconds
+from features.pipeline.estimate import Rates, as_stated, expected_frames, measured_rates, refuse_if_full
 from features.pipeline.evaluation import JUDGED, evaluation_key, evaluation_recipe, report_digest
+from features.pipeline.forecast import Forecast
 from features.pipeline.inspection import inspect_run
 from features.pipeline.plan import Batch, Plan, batch_id, create_folder, folder_path, freeze
 from features.pipeline.required_weights import require_weights
@@ -137,27 +139,32 @@ def _with_input_groups(run: Run, rule: str, step: Batch, groups: Mapping[str, se
 
 def feature_batches(run: Run, rates: Rates, cores: int) -> tuple[dict[str, list[Batch]], Members]:
     """The batches of the index and of every feature, and the rows of their videos."""
-    missing, frames = run.wanted(), expected_frames(run.videos)
-    sampled = expected_frames(run.videos, run.stages.sampling)
-    work = {name: sampled / rates.of_feature(run.stages.feature(name)) for name in missing}
-    work["index"] = frames / rates.of_index()
-    unknown = ~run.videos.known if run.config.plan == "missing" else np.ones(len(run.videos), bool)
-    wanted = {"index": unknown, **missing}
-    seconds = work_seconds(run.stages, run.videos, missing, rates)
-    ids = [video.id for video in run.videos]
+    forecast = Forecast(run, rates)
+    wanted = forecast.wanted
     batches: dict[str, list[Batch]] = {rule: [] for rule in wanted}
     members: Members = {}
-    anything = np.logical_or.reduce(list(wanted.values()))
-    for group, rows in enumerate(cut_groups(np.flatnonzero(anything), seconds, run.config.batch, cores)):
-        for rule, needed in wanted.items():
-            chosen = rows[needed[rows]]
-            if len(chosen):
+    pending = np.flatnonzero(np.logical_or.reduce(list(wanted.values())))
+    seconds = {rule: forecast.seconds(rule) * needed for rule, needed in wanted.items() if needed.any()}
+    groups = cut_groups(pending, np.sum([*seconds.values()], axis=0), run.config.batch, cores)
+    ids, source_frames = [video.id for video in run.videos], forecast.frames("index")
+    for rule, estimate in seconds.items():
+        frames, modelled = forecast.frames(rule), forecast.modelled(rule)
+        extra = np.zeros(len(ids), np.int64) if rule == "index" else forecast.extra_bytes(rule)
+        for group, rows in enumerate(groups):
+            if len(chosen := rows[wanted[rule][rows]]):
                 names = [ids[row] for row in chosen.tolist()]
-                batch = batch_id(rule, names)
-                count = int(frames[chosen].sum())
-                name = called([names[0], names[-1]], len(chosen))
-                batches[rule].append(Batch(batch, name, group, len(chosen), count, float(work[rule][chosen].sum())))
-                members[rule, batch] = chosen
+                batch = Batch(
+                    id=batch_id(rule, names),
+                    name=called([names[0], names[-1]], len(chosen)),
+                    group=group,
+                    videos=len(chosen),
+                    frames=int(source_frames[chosen].sum()),
+                    seconds=float(estimate[chosen].sum()),
+                    frame_cost=float(modelled[chosen].sum() / max(1, frames[chosen].sum())),
+                    extra_memory=int(extra[chosen].max() // 10**6),
+                )
+                batches[rule].append(batch)
+                members[rule, batch.id] = chosen
     return batches, members
 
 
@@ -183,7 +190,8 @@ def cut_groups(rows: np.ndarray, seconds: np.ndarray, size: int | None, cores: i
     # A video that only needs its index is some work, too.
     work = np.cumsum(seconds[rows] + 0.01)
     count = int(np.clip(np.ceil(work[-1] / JOB_SECONDS), min(cores, len(rows)), MOST_GROUPS))
-    edges = np.searchsorted(work, work[-1] * np.arange(1, count) / count)
+    # Each video goes to the group that holds its midpoint, so a long one never shares a group with another long one.
+    edges = np.searchsorted(work - (seconds[rows] + 0.01) / 2, work[-1] * np.arange(1, count) / count)
     return [part for part in np.split(rows, edges) if len(part)]
 
 
@@ -198,12 +206,13 @@ def step_batches(run: Run, rates: Rates, settled: bool, computing: bool) -> dict
     if everything or not run.dataset.ready():
         steps["prepare"] = [_step("prepare", run.dataset.name)]
     for stage in run.stages.models:
+        gpu = stage.recipe.uses_gpu
         scored = settled and run.store.has("scores", run.scores_key(stage))
         trained = settled and run.store.has("model", run.model_key(stage))  # the report reads it, too
         if not stage.learned and (everything or not trained):
-            steps["train"].append(_step("train", stage.label, _seconds(run, rates, "train", stage.recipe)))
+            steps["train"].append(_step("train", stage.label, _seconds(run, rates, "train", stage.recipe, gpu)))
         if everything or not scored:
-            steps["score"].append(_step("score", stage.label, _seconds(run, rates, "score", stage.scores)))
+            steps["score"].append(_step("score", stage.label, _seconds(run, rates, "score", stage.scores, gpu)))
     evaluation = evaluation_key(run) if settled and not steps["score"] else ""
     if everything or not (evaluation and run.store.has("evaluation", evaluation)):
         steps["evaluate"] = [_step("evaluate", run.dataset.name)]
@@ -234,11 +243,13 @@ def _step(rule: str, name: str, seconds: float = 0.0) -> Batch:
     return Batch(batch_id(rule, [name]), name, 0, 0, 0, seconds)
 
 
-def _seconds(run: Run, rates: Rates, rule: str, recipe: Recipe) -> float:
-    """Estimated seconds of a step over all videos; 0 if no earlier run has measured it."""
-    if not rates.measured(rule, recipe.digest):
+def _seconds(run: Run, rates: Rates, rule: str, recipe: Recipe, gpu: bool) -> float:
+    """Estimated seconds of a step over all videos; 0 if no earlier run has measured this recipe on this device."""
+    device = "cuda" if gpu and resolves_to_gpu(run.config.device) else "cpu"
+    if not rates.measured(rule, recipe.digest, device):
         return 0.0
-    return float(expected_frames(run.videos).sum() / rates.of(rule, recipe.digest))
+    frames = expected_frames(as_stated(run.videos), run.stages.sampling)
+    return float(frames.sum() / rates.of(rule, recipe.digest, device=device))
 
 
 def forget_old_plans(work: Path) -> None:

@@ -23,6 +23,7 @@ class Receipt:
     busy        share of the time (0 to 1) in which its GPU computed; 0 if nobody knows
     threads     of the job, if they fed a GPU or computed side by side
     errors      model label -> why its training or scoring failed
+    frame_cost  seconds per frame that the cost model predicted; later plans compare it with `seconds`
     """
 
     rule: str
@@ -39,6 +40,7 @@ class Receipt:
     busy: float = 0.0
     threads: int = 0
     errors: dict[str, str] = field(default_factory=dict)
+    frame_cost: float = 0.0
 
 
 def write_receipt(plan: Plan, receipt: Receipt) -> None:

@@ -95,6 +95,11 @@ def _on_cluster(device: str, resources: Any, known: Sequence[Partition], sent: S
         device = "cuda" if torch_uses_gpus() else "cpu"
         if device == "cpu":
             note = f"partition {found.name} has GPUs, but torch here is built for CPUs; say make setup TORCH=cuda"
+    elif device == "auto" and sent.executor == "slurm" and (with_gpus := [each.name for each in known if each.gpus]):
+        note = (
+            f"partition {found.name} has no GPUs, so networks will run on CPUs; to use GPUs, set slurm_partition: "
+            f"{with_gpus[0]} in the profile, or else device: cpu"
+        )
     return Resources(
         device,
         min(JOB_CORES, found.cores or JOB_CORES),

@@ -11,7 +11,7 @@ from typing import Any
 
 from snakemake_executor_plugin_slurm import Executor  # type: ignore[import-untyped]
 
-from features.pipeline.slurm_jobs import Status, statuses
+from features.pipeline.slurm_jobs import Status, statuses, user_has_jobs
 
 # Seconds between two looks at the jobs, at most. More would keep a user waiting who ends the run.
 LONGEST_PAUSE = 30
@@ -23,6 +23,11 @@ ARRAY = "Part of failed array sbatch submission"
 LATER = re.compile(
     rf"\w*SubmitJob\w*|temporarily un\w+|Unable to contact slurm controller|timed out|Zero Bytes|{ARRAY}"
 )
+# Seconds for which SLURM may refuse jobs while the user has none in the queue. A limit on the user's own submissions
+# cannot be the reason then, and a missing or wrong account gives the same message. Other refusals can pass: the
+# controller restarts, or the jobs of colleagues end.
+OWN_LIMIT_TIMEOUT, REFUSAL_TIMEOUT = 15, 1800
+OWN_LIMIT = re.compile(r"MaxSubmitJob")
 # Why a job waits that will start by itself.
 USUAL = ("None", "Priority", "Resources", "Dependency", "BeginTime", "Prolog", "JobArrayTaskLimit")
 
@@ -32,7 +37,7 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
 
     - How did a job end? The plugin does not know `CANCELLED by 0`, nor jobs that the controller has forgotten.
     - What about a job that was preempted and cancelled? It is sent again, as often as that happens.
-    - What if SLURM takes no more jobs? The others are sent when it does.
+    - What if SLURM takes no more jobs? The others are sent when it does, unless the refusal is permanent.
     - Why does a job not start? The reason is said once, unless it is the usual one.
     """
 
@@ -41,6 +46,7 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
         self._told: set[str] = set()
         self._watched: Sequence[Any] = ()
         self._pause = 1
+        self._refused_since: dict[str, float] = {}
         super().__init__(workflow, logger)  # starts the thread that calls check_active_jobs
 
     async def check_active_jobs(self, active_jobs: Sequence[Any]) -> AsyncIterator[Any]:
@@ -87,9 +93,34 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
         if refused is None:
             super().report_job_error(job_info, msg=msg, **more)
             return
+        if refused[0] != ARRAY and self._is_permanent(refused[0]):
+            advice = "check slurm_account in the profile's default-resources" if "SubmitJob" in refused[0] else ""
+            line = f"SLURM keeps refusing jobs although you have none in the queue ({refused[0]})"
+            self._tell(f"{line}; {advice or 'check the cluster with sinfo'}")
+            super().report_job_error(job_info, msg=msg, **more)
+            return
         if refused[0] != ARRAY:
             self._tell(f"SLURM takes no more jobs at present ({refused[0]}); the others are sent when it does")
         self._unsent.append(job_info.job)
+
+    def _is_permanent(self, reason: str) -> bool:
+        if user_has_jobs():
+            self._refused_since.clear()
+            return False
+        waited = monotonic() - self._refused_since.setdefault(reason, monotonic())
+        return waited >= (OWN_LIMIT_TIMEOUT if OWN_LIMIT.search(reason) else REFUSAL_TIMEOUT)
+
+    def report_job_submission(self, *arguments: Any, **options: Any) -> None:
+        """Note that SLURM takes jobs again."""
+        self._refused_since.clear()
+        super().report_job_submission(*arguments, **options)
+
+    def run_jobs(self, jobs: Sequence[Any]) -> None:
+        """Submit jobs. A default `gpu_model` is dropped from those without a GPU, or they would ask for `a100:0`."""
+        for job in jobs:
+            if job.resources.get("gpu_model") and job.resources.get("gpu") == 0:
+                job.resources.gpu_model = ""
+        super().run_jobs(jobs)
 
     def _send_again(self) -> None:
         for _ in range(len(self._unsent)):

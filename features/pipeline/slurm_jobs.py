@@ -1,5 +1,6 @@
 """What became of jobs of SLURM. As a program it says so of one job, in the words of Snakemake's `cluster-generic`."""
 
+import os
 import subprocess
 import sys
 from collections.abc import Iterator, Sequence
@@ -55,10 +56,17 @@ def statuses(jobs: Sequence[str], cluster: str = "") -> dict[str, Status]:
     return dict.fromkeys(gone, Status("")) | {job: Status(state.split()[0]) for job, state in ended} | found
 
 
+def user_has_jobs() -> bool:
+    """Whether the user has any pending or running job. False if the controller does not answer."""
+    return bool(_lines("squeue", f"--user={os.getuid()}", "--noheader", "--format=%i|%T|%r"))
+
+
 def _lines(*command: str) -> list[list[str]] | None:
     """The fields of what SLURM lists. [] also if it knows no such job, or has no accounting; None if it is away."""
+    # Variables such as SQUEUE_PARTITION filter the output, so a running job would look forgotten.
+    environment = {name: value for name, value in os.environ.items() if not name.startswith(("SQUEUE_", "SACCT_"))}
     try:
-        done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+        done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False, env=environment)
     except FileNotFoundError:
         return []
     except (OSError, subprocess.TimeoutExpired):

@@ -1,10 +1,12 @@
 """What the Snakefile asks about a plan: paths, dependencies, resources. So each rule is a few lines."""
 
+import math
 import os
 import re
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from datetime import date
 from pathlib import Path
 from types import MappingProxyType
@@ -24,6 +26,7 @@ from features.pipeline.job_labels import label_nodes
 from features.pipeline.partial_report import only_models_failed, record_failures, write_partial_report
 from features.pipeline.plan import PLAN_VARIABLE, Batch, Plan, load
 from features.pipeline.planner import Draft, draft_plan, save_plan
+from features.pipeline.preflight import LARGEST_GPU, gres_problem, local_memory, memory_problem, software_problem
 from features.pipeline.receipts import failed_models, left_out
 from features.pipeline.required_weights import describe, required_weights
 from features.pipeline.resources import VIDEO_MEMORY, Resources, resources_of_job, resources_of_rules, resources_of_run
@@ -127,6 +130,8 @@ class Workflow:
         forced = {*settings.forcerun, *(settings.targets or {"all"} if settings.forcetargets else ())}
         if (settings.forceall and not self._unsaved) or forced - {"report", self.report}:
             sys.exit(FORCED)
+        if draft and (problem := self._preflight()):
+            sys.exit(f"features: {problem}")
         try:
             if draft and self._unsaved:
                 self._inspect(draft, everything=settings.forceall)
@@ -140,7 +145,8 @@ class Workflow:
     def _inspect(self, draft: Draft, everything: bool) -> None:
         if everything:
             config = self.plan.config.model_copy(update={"plan": "all"})
-            self.plan = draft_plan(config, self.resources.groups, self.plan.named, self.plan.folder).plan
+            whole = draft_plan(config, self.resources.groups, self.plan.named, self.plan.folder).plan
+            self.plan = replace(whole, devices=self.plan.devices)
             self._dependencies = Dependencies(self.plan)
         if missing := required_weights(draft.run):
             print(f"features: before a real run, {describe(missing, self.plan.config)}", file=sys.stderr)
@@ -222,7 +228,11 @@ class Workflow:
         resources = self._resources(kind)
 
         def mem_mb(wildcards: Wildcards, attempt: int, threads: int) -> int:
-            needed = megabytes + (VIDEO_MEMORY * (threads - 1) if kind and self.gpus(kind) else 0)
+            needed = megabytes
+            if kind and self.gpus(kind):
+                needed += VIDEO_MEMORY * (threads - 1)
+            elif kind in self.plan.batches and kind in self.plan.stages.features:
+                needed += self.plan.batch(kind, wildcards.batch).extra_memory
             return int(min(needed * attempt + resources.overhead, resources.memory))
 
         return mem_mb
@@ -258,13 +268,37 @@ class Workflow:
         """Why the cluster will refuse jobs of this plan; "" if it will not."""
         changed = (self._run.resource_settings.overwrite_resources or {}) if self._run else {}
         own = {rule.rpartition("_")[0] for rule, resources in changed.items() if "gpu" in resources}
-        for rule, batches in self.plan.batches.items():
-            if not (reason := self._resources(rule).refusal) or rule in own:
-                continue
-            by_model = rule in ("train", "score")
-            if any(self._gpus_of_model(rule, each) if by_model else self.gpus(rule) for each in batches):
-                return reason
-        return ""
+        reasons = (self._resources(rule).refusal for rule in self._gpu_rules() if rule not in own)
+        return next(filter(None, reasons), "")
+
+    def notes(self) -> list[str]:
+        """What the user should know about the resources of the planned jobs that could use a GPU."""
+        models = ("train", "score") if any(stage.recipe.uses_gpu for stage in self.plan.stages.models) else ()
+        rules = [rule for rule in (*self.plan.gpus, *models) if rule in self.plan.batches]
+        return sorted({self._resources(rule).note for rule in rules} - {""})
+
+    def _gpu_rules(self) -> list[str]:
+        """The planned rules that have a job with a GPU."""
+
+        def gpus(rule: str, batch: Batch) -> int:
+            return self._gpus_of_model(rule, batch) if rule in ("train", "score") else self.gpus(rule)
+
+        return [rule for rule, batches in self.plan.batches.items() if any(gpus(rule, each) for each in batches)]
+
+    def _preflight(self) -> str:
+        """Why a job of this plan is certain to fail once it starts; "" if none is."""
+        settings, problems = self._run.resource_settings, []
+        for rule in self.plan.stages.features:
+            resources = self._resources(rule)
+            host = (resources.memory or math.inf) if resources.overhead else local_memory()
+            problems.append(memory_problem(self.plan, rule, LARGEST_GPU if self.gpus(rule) else host))
+        for rule in self._gpu_rules():
+            # With conda or a container, jobs get an environment that matches their device.
+            if self.plan.device(rule).startswith("cuda") and not self._run.deployment_settings.deployment_method:
+                problems.append(software_problem(self.plan, rule))
+        for resources in (settings.default_resources, *(settings.overwrite_resources or {}).values()):
+            problems.append(gres_problem(resources) if self._gpu_rules() else "")
+        return next(filter(None, problems), "")
 
     def _resources(self, name: str) -> Resources:
         """What the jobs of a feature or a step may use."""
@@ -278,6 +312,12 @@ class Workflow:
     def network(self) -> str:
         """The environment of jobs with a network, for `--sdm conda`: `cuda` if the device is a GPU, else `torch`."""
         return "cuda" if self.plan.config.device.startswith("cuda") else "torch"
+
+    def environment(self, rule: str) -> str:
+        """The same for one feature or step, which may run in a partition of its own."""
+        if rule not in ("train", "score") and not self.uses_gpu(rule):
+            return "core"
+        return "cuda" if self._resources(rule).gpus or self.plan.device(rule).startswith("cuda") else "torch"
 
     @property
     def page(self) -> str:
@@ -334,23 +374,22 @@ def workflow_of(
             raise ConfigError(f"the Snakefile lies in {folder}, and Snakemake takes {{...}} for a wildcard; rename it")
         if planned is not None and not main:
             plan = load(planned)
-            return Workflow(plan, resources_of_job(plan.config.device))
+            own = {rule: resources_of_job(device) for rule, device in plan.devices.items()}
+            return Workflow(plan, resources_of_job(plan.config.device), by_rule=own)
         if not run.modifier.skip_configfile:  # as a module, it gets its config from another workflow
             config = as_typed(config, run.configfiles, run.config_settings.config_args)
         asked = check_config(config)
         sent = sending() if run.resource_settings.nodes else UNKNOWN
         resources = resources_of_run(asked.device, run.resource_settings, sent)
         by_rule = resources_of_rules(asked.device, run.resource_settings, sent)
-        # Where only some of the jobs get a GPU, each looks for its own.
-        device = resources.device if all(each.device == resources.device for each in by_rule.values()) else asked.device
         # A named folder without a plan waits for this one. A plan that somebody named is not for this run.
         place = planned if planned and planned.is_dir() and not (planned / "plan.zip").exists() else None
-        asked = asked.model_copy(update={"device": device})
+        asked = asked.model_copy(update={"device": resources.device})
         draft = draft_plan(asked, resources.groups, config_name(files, changes), place)
+        devices = {rule: each.device for rule, each in by_rule.items()}
+        draft = replace(draft, plan=replace(draft.plan, devices=devices))
     except FeaturesError as error:
         sys.exit(f"features: {error}")
-    for note in sorted({each.note for each in (resources, *by_rule.values()) if each.note}):
-        print(f"features: {note}", file=sys.stderr)
     for label, reason in draft.run.stages.skipped.items():
         print(f"features: skipping model {label}: {reason}", file=sys.stderr)
     os.environ[PLAN_VARIABLE] = str(draft.plan.folder)
@@ -359,6 +398,8 @@ def workflow_of(
     workflow = Workflow(draft.plan, resources, run, by_rule, draft)
     if refusal := workflow.refusal():
         sys.exit(f"features: {refusal}")
+    for note in workflow.notes():
+        print(f"features: {note}", file=sys.stderr)
     return workflow
 
 

@@ -22,6 +22,7 @@ from features.errors import FeaturesError, PackageMissing, SourceError, Transien
 from features.installation import install_pipeline
 from features.patience import Patience
 from features.system import anonymous_file, died_of_memory, memory_advice, single_threaded_environment
+from features.video.header import Header
 
 GIB = 1 << 30
 START_SECONDS = 120.0  # to import what it needs, perhaps from a slow network file system
@@ -103,9 +104,12 @@ class Decoder:
 
         Raises the same errors as `index`.
         """
+        return self.header(path)[:3]
+
+    def header(self, path: str) -> Header:
+        """The header of a source. Raises the same errors as `index`."""
         self._ask({"ask": "stated", "path": path})
-        frames, height, width = self._answer(path)["stated"]
-        return int(frames), int(height), int(width)
+        return Header(*self._answer(path)["stated"])
 
     def checksums(self, path: str, frames: int, whole: bool) -> list[int]:
         """The CRC-32 of each of the `frames` frames of a video file, by PyAV. If `whole`, it may have no more.

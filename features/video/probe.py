@@ -13,6 +13,7 @@ from features.video.clock import Shown, times_of
 from features.video.decoding import Decoding, all_pictures, opened
 from features.video.former import correction
 from features.video.frame_names import Frames
+from features.video.header import IMAGES, Header
 from features.video.images import are_copies, read_image, some
 from features.video.index import Index, corrected, seconds_of
 from features.video.source import frames_in, list_images, source_digest, unreadable
@@ -109,12 +110,19 @@ def stated(path: Path) -> tuple[int, int, int]:
 
     Raises SourceError if it is neither a video nor a folder of images.
     """
+    return header_of(path)[:3]
+
+
+def header_of(path: Path) -> Header:
+    """Read the header of a video, or the first image of a folder. Raises SourceError if it is neither."""
     if path.is_dir():
         images = list_images(path)
-        return len(images), *read_image(images[0]).shape[:2]
+        height, width = read_image(images[0]).shape[:2]
+        return Header(len(images), height, width, 25.0, IMAGES)
     with opened(path) as (container, stream):
-        seconds = (container.duration or 0) / av.time_base
-        return stream.frames or round(seconds * (stream.average_rate or 25)), stream.height, stream.width
+        fps = float(stream.average_rate or 25)
+        frames = stream.frames or round((container.duration or 0) / av.time_base * fps)
+        return Header(frames, stream.height, stream.width, fps, stream.codec_context.name)
 
 
 @dataclass

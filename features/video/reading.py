@@ -11,6 +11,7 @@ import numpy as np
 from features.errors import PackageMissing, SourceError
 from features.video.checksums import frame_checksums
 from features.video.decoder import Decoder, Limits, Ring, borrowed
+from features.video.header import Header
 from features.video.index import Index
 from features.video.sampling import Sampling, frame_size, sampled_frames
 
@@ -48,6 +49,12 @@ def stated(path: Path, limits: Limits = LIMITS) -> tuple[int, int, int]:
     """
     with borrowed(limits) as decoder:
         return decoder.stated(str(path.absolute()))
+
+
+def read_header(path: Path, limits: Limits = LIMITS) -> Header:
+    """Read the header of a source in the decoding process. Raises the same errors as `make_index`."""
+    with borrowed(limits) as decoder:
+        return decoder.header(str(path.absolute()))
 
 
 def read_blocks(

@@ -22,7 +22,7 @@ from features.errors import SourceError, Transient
 from features.system import can_allocate, inherited_memory_limit, limit_memory, memory_advice, reports_out_of_memory
 from features.video.decoding import MOST_THREADS, SPARE_BYTES
 from features.video.decord_reader import frame_checksum, read_decord
-from features.video.probe import probe, stated
+from features.video.probe import header_of, probe
 from features.video.readers import READERS, read_pyav, scaled
 
 BEAT_SECONDS = 1.0
@@ -79,7 +79,7 @@ def answer(request: dict[str, Any], shared: int, connection: Connection) -> None
         if request["ask"] == "index":
             connection.send(index=probe(path, connection.beat).to_json())
         elif request["ask"] == "stated":
-            connection.send(stated=stated(path))
+            connection.send(stated=header_of(path))
         elif request["ask"] == "checksums":
             count = request["frames"]
             frames = read_pyav(path, range(count), count, request["whole"], connection.beat, request["threads"])

@@ -57,8 +57,8 @@ def test_the_table_says_what_is_guessed_what_is_needed_and_what_is_free(plan: As
     assert lines[2].split() == ["feature", "videos", "there", "failed", "to", "do", "frames", "time", "size"]
     assert lines[3].split()[:6] == ["flow", "4", "0", "0", "4", "56"]
     assert "needed" in out and "free" in out
-    assert "4 videos were never read: the files say how long they are" in out
-    assert "? not known: no run on this machine has measured this feature yet" in out
+    assert "4 videos are not indexed yet, which takes about" in out
+    assert "~ estimated from frame size and codec; no run has measured" in out
 
 
 def test_looking_at_a_plan_computes_nothing_and_freezes_none(plan: Asked) -> None:
@@ -82,7 +82,7 @@ def test_what_a_single_key_changes_is_to_do_again(plan: Asked) -> None:
     rows = plan.rows("--config", "features={flow: {backend: dis, quality: fast}, boxes: motion}", "protocols=[raw]")
     assert {name: row["to_do"] for name, row in rows.items()} == {"flow": 4, "boxes": 0}
     assert rows["flow"]["frames"] == 4 * 14
-    assert rows["flow"]["measured"], "the rate of the same feature is known"
+    assert not rows["flow"]["measured"], "the rate of another recipe says nothing about this one"
 
 
 def test_an_undecodable_video_is_failed_and_not_to_do(plan: Asked) -> None:

@@ -88,6 +88,7 @@ def test_the_cpu_is_always_there() -> None:
 
 def test_a_gpu_is_required_if_the_user_named_it(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(devices, "gpu_count", lambda: 1)
+    monkeypatch.setattr(devices, "device_problem", lambda device: "")
     found = [machine_for(device, 1) for device in ("auto", "cuda", "cuda:0")]
     assert [(machine.device, machine.required) for machine in found] == [
         ("cuda:0", False),
@@ -98,7 +99,7 @@ def test_a_gpu_is_required_if_the_user_named_it(monkeypatch: pytest.MonkeyPatch)
 
 def test_a_gpu_that_is_not_there_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(devices, "DRIVERS", ())
-    with pytest.raises(ConfigError, match="device 'cuda' does not exist: torch finds 0 GPUs; say device: cpu"):
+    with pytest.raises(ConfigError, match="device 'cuda' does not exist: torch finds 0 GPUs; set device: cpu"):
         machine_for("cuda", 1)
 
 

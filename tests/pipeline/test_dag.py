@@ -87,7 +87,7 @@ def test_a_killed_training_leaves_the_other_scores_and_the_report(lab: Lab) -> N
 def test_a_failed_model_ends_snakemake_with_status_1_after_the_report(lab: Lab) -> None:
     for seed, video in enumerate(lab.videos.glob("test/*.mp4")):
         write_video(video, speed=0, seed=seed)  # no boxes, so LBR-SPR has nothing to train on
-    features = {"motion": "dis", "boxes": "motion", "cubes": {"preset": "lbrspr", "flow": False}}
+    features = {"motion": "dis", "boxes": "motion", "cubes": {"preset": "lbrspr", "with_flow": False}}
     asked = {"features": features, "models": ["unusual", {"name": "lbrspr", "label": "broken"}]}
     answer = snakemake(lab, "--cores", "1", asked=asked)
     assert answer.returncode == 1

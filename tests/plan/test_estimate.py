@@ -8,7 +8,7 @@ import pytest
 
 from features.datasets.base import Video
 from features.errors import NoSpace, SourceError
-from features.pipeline import estimate
+from features.pipeline import estimate, footage
 from features.pipeline.config import read_config
 from features.pipeline.estimate import (
     GUESSED_FRAMES,
@@ -29,6 +29,7 @@ from features.pipeline.run import Run
 from features.pipeline.stages import Stages
 from features.pipeline.videos import Videos
 from features.store.store import Store
+from features.video.header import Header
 from features.video.sampling import Sampling
 from tests.plan.runs import run_of, videos_of
 
@@ -107,9 +108,10 @@ def test_receipts_of_a_finished_plan_are_read_once(tmp_path: Path, monkeypatch: 
     assert read == [plans[1].folder]
 
 
-def test_a_recipe_that_never_ran_takes_the_rate_of_its_feature_and_a_feature_a_guess() -> None:
+def test_a_rate_holds_only_for_the_same_recipe_on_the_same_kind_of_device() -> None:
     rates = Rates([Receipt("flow", "b", frames=80, seconds=2.0, recipe="medium")])
-    assert rates.of("flow", "fast") == 40.0
+    assert rates.of("flow", "medium") == 40.0
+    assert rates.of("flow", "fast") == rates.of("flow", "medium", device="cuda") == GUESSED_RATE
     assert rates.of("boxes", "motion") == GUESSED_RATE
     assert not rates.measured("boxes", "motion")
 
@@ -137,17 +139,18 @@ def test_a_video_that_was_never_read_has_a_guessed_length(stages: Stages) -> Non
 def test_some_unread_videos_are_asked_how_long_they_are(monkeypatch: pytest.MonkeyPatch) -> None:
     asked: list[Path] = []
 
-    def stated(path: Path) -> tuple[int, int, int]:
+    def read_header(path: Path) -> Header:
         asked.append(path)
         if path == Path("1"):
             raise SourceError("no video")
-        return 100 + 2 * len(asked), 480, 640
+        return Header(100 + 2 * len(asked), 480, 640, 25.0, "h264")
 
-    monkeypatch.setattr(estimate, "stated", stated)
+    monkeypatch.setattr(footage, "read_header", read_header)
+    monkeypatch.setattr(footage, "MAX_HEADERS", 10)
     found = as_stated(long([40] + [0] * 60))
-    assert 10 < len(asked) <= 20
-    assert found.frames[[0, 5, 9]].tolist() == [40, 104, 106]  # known, and asked
-    assert found.frames[[2, 3, 4]].tolist() == [117] * 3  # the mean of those
+    assert len(asked) == 9
+    assert found.frames[[0, 8, 15]].tolist() == [40, 104, 106]  # known, and asked
+    assert found.frames[[2, 3, 4]].tolist() == [111] * 3  # the mean of those
     assert set(found.heights[1:].tolist()) == {480}
 
 
@@ -178,7 +181,7 @@ def test_bytes_are_those_of_the_videos_that_are_asked_for(stages: Stages) -> Non
 
 def test_the_work_of_a_video_is_the_sum_of_what_it_lacks(stages: Stages) -> None:
     asked = long([100, 200])
-    rates = Rates([Receipt(kind, "b", frames=100, seconds=1.0) for kind in stages.features])
+    rates = Rates([Receipt(k, "b", frames=100, seconds=1.0, recipe=r.digest) for k, r in stages.features.items()])
     missing = {"flow": np.array([True, True]), "boxes": np.array([False, True]), "cubes": np.array([False, False])}
     assert work_seconds(stages, asked, missing, rates).tolist() == [1.0, 4.0]
 

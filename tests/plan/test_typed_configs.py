@@ -180,7 +180,8 @@ class TestPaths:
         (tmp_path / "home/c.yaml").write_text("{root: ~/videos, store: ~/store, features: {flow: dis}}")
         code, out, _ = commands(capsys)("plan", "--config-file=~/c.yaml", "--config", "work=~/work")
         assert code == 0 and ["flow", "1"] in [line.split()[:2] for line in out.splitlines()]
-        assert sorted(path.name for path in (tmp_path / "home").iterdir()) == ["c.yaml", "store", "videos"]
+        assert sorted(path.name for path in (tmp_path / "home").iterdir()) == ["c.yaml", "videos"]
+        assert f"store {tmp_path}/home/store" in out
         assert commands(capsys)("ls", "--store=$NOWHERE/x")[2].count("\n") == 1
 
     def test_the_store_of_a_command_is_the_config_s(self, monkeypatch: pytest.MonkeyPatch) -> None:

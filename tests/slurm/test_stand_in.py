@@ -34,6 +34,7 @@ echo $number
 """
 # The first job does not start at once.
 SQUEUE = """
+case "$1" in --user=*) exec cat queue;; esac
 [ -e asked ] && exec cat queue
 touch asked
 echo '1|PENDING|PartitionTimeLimit'
@@ -169,3 +170,17 @@ def run(programs: Path, folder: Path, *fates: str, accounting: bool = True) -> "
         cwd=folder, capture_output=True, text=True, check=False, timeout=120,
         env={**os.environ, "PYTHONPATH": str(ROOT)},
     )  # fmt: skip
+
+
+def test_a_missing_account_ends_the_run_with_slurms_message(programs: Path, tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr(sys.modules[__name__], "SQUEUE", "true")  # the user has no job in the queue
+    monkeypatch.setattr(sys.modules[__name__], "SNAKEFILE", SNAKEFILE.replace("FORGOTTEN", "OWN_LIMIT_TIMEOUT"))
+    done = run(programs, tmp_path, *["sbatch: error: AssocMaxSubmitJobLimit"] * 99)
+    assert done.returncode == 1
+    assert "you have none in the queue (AssocMaxSubmitJobLimit); check slurm_account" in done.stderr
+
+
+def test_the_users_filters_for_squeue_hide_no_job(programs: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    program(programs / "squeue", """[ -n "$SQUEUE_PARTITION" ] || echo '15|RUNNING|None'""")
+    monkeypatch.setenv("SQUEUE_PARTITION", "other")
+    assert [*main(["15"])] == ["running"]

@@ -9,6 +9,7 @@ Locks, failures and progress are here. `features.pipeline.steps.extraction` comp
 import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import FIRST_EXCEPTION, ThreadPoolExecutor, wait
+from dataclasses import replace
 from functools import partial
 from threading import Lock
 
@@ -18,6 +19,7 @@ from features.extract.devices import NETWORKS, Usage
 from features.pipeline.config import open_store
 from features.pipeline.job import LOGGER, Job, Progress, look_up, stopped
 from features.pipeline.opening import batch_run_of
+from features.pipeline.out_of_memory import explain, is_out_of_memory, on_gpu
 from features.pipeline.receipts import Receipt
 from features.pipeline.sources import file_digests, index_of, make_index_of
 from features.pipeline.steps.extraction import Extraction, with_repairs
@@ -112,7 +114,7 @@ class Batch:
 
     def __init__(self, job: Job, feature: str) -> None:
         self.run = batch_run_of(job)
-        self.work = Extraction(job.plan.config, self.run.stages, feature, job.threads)
+        self.work = Extraction(job.config, self.run.stages, feature, job.threads)
         self.receipt = job.receipt(device=self.work.machine.device, recipe=self.work.recipe.digest)
         videos, frames = self.run.videos, self.run.videos.frames.tolist()
         self.progress = Progress(
@@ -183,7 +185,9 @@ class Batch:
             self.progress.count(video.id, index.frames, frames)
 
         write = partial(self.work.write, video, index, self.work.store, progress)
-        frames = with_repairs(write, lambda: self.run, self._job.threads, self.receipt.repaired)
+        frames = self._within_memory(
+            lambda: with_repairs(write, lambda: self.run, self._job.threads, self.receipt.repaired)
+        )
         if not self.work.store.has(self._kind, key):
             raise Transient(f"{video.id}: a published file of it changed since it was read; start snakemake again")
         with self._noting:
@@ -193,6 +197,30 @@ class Batch:
             self.receipt.frames += frames
             self.receipt.seconds = round(end - self._began, 3)
             self.receipt.bytes += self.work.store.size(self._kind, key)
+
+    def _within_memory(self, compute: Callable[[], int]) -> int:
+        """Call `compute`. When the GPU runs out of memory, halve the batch and call it again.
+
+        The batch size is in no key: features agree across batch sizes up to floating-point rounding.
+
+        Raises Transient, which names the setting to change, if one frame does not fit or the host's memory runs out.
+        """
+        while True:
+            machine = self.work.machine
+            try:
+                return compute()
+            except SourceError:  # the decoding process reports its own lack of memory
+                raise
+            except Exception as error:
+                if not is_out_of_memory(error):
+                    raise
+                if not on_gpu(error) or machine.batch == 1:
+                    raise Transient(explain(error, self._kind)) from None
+            with self._noting:
+                if self.work.machine is machine:  # else the thread of another video has halved it already
+                    LOGGER.warning("out of GPU memory; continuing with a batch of %d", machine.batch // 2)
+                    self.work.machine = replace(machine, batch=machine.batch // 2)
+                    vars(self.work).pop("extractor", None)  # it is loaded again for the new batch size
 
     def tell(self, busy: float | None) -> None:
         """Write into the log where the time went, and keep in the receipt how `busy` the GPU was (0 to 1)."""

@@ -100,7 +100,7 @@ def _make(job: Job, run: Run, stage: ModelStage, output: Output, work: Work) -> 
     start = time.perf_counter()
     with artifact_lock(run.store, output.kind, output.key) as ours:
         if ours:
-            machine = machine_for(job.plan.config.device if stage.recipe.uses_gpu else "cpu", job.threads)
+            machine = machine_for(job.config.device if stage.recipe.uses_gpu else "cpu", job.threads)
             cameras = run.cameras(stage)
             videos = [
                 replace(_features(run, row, stage, output.taught), camera=cameras.get(row, ""))
