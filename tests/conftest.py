@@ -13,6 +13,8 @@ settings.register_profile("untimed", deadline=None, suppress_health_check=[Healt
 settings.load_profile("untimed")
 
 os.environ.setdefault("OMP_NUM_THREADS", "1")
+# Models in the developer's own Hugging Face cache would be found by tests that expect them to be missing.
+os.environ["HF_HUB_CACHE"] = str(Path(__file__).parent / "no-hub-cache")
 disable_telemetry()
 
 PROJECT = Path(__file__).resolve().parent.parent

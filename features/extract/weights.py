@@ -98,7 +98,7 @@ def find_weights(name: str, folders: Sequence[Path]) -> Weights:
     searched, known = ", ".join(map(str, folders)) or ".", catalogue_entry(name)
     # What to do comes last: a long message loses its middle.
     facts, advice = (
-        (f" ({known})", f"run {command_to_get(name, folders)}") if known else (suggest(name), "put them there")
+        (f" ({known})", f"run {command_to_get(name, folders)}") if known else ("", f"put them there{suggest(name)}")
     )
     raise MissingWeights(f"weights {name!r}{facts} are in none of {searched}; {advice}", name)
 
