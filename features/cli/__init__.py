@@ -55,7 +55,7 @@ COMMANDS = {
     "pin": "keep the results of a data set, whatever happens to its config",
     "weights": "published weights: list, download and check them",
     "workflow": "the folder with the Snakefile, the profiles and the configs",
-    "doctor": "packages, devices, disk: what works here and what does not",
+    "doctor": "check the packages, video decoding, GPUs and disk of this machine",
 }
 MISTAKE, INTERRUPTED, TERMINATED = 2, 130, 143
 # What an option takes, by the function that reads it.

@@ -1,4 +1,4 @@
-"""Look at what works here: packages and their versions, devices, and whether a store can live on this disk.
+"""Check this machine: packages and their versions, video decoding, each GPU, and the disk of the store.
 
 Exit code 1 if something that the pipeline needs does not work.
 """
@@ -18,7 +18,7 @@ from importlib.metadata import PackageNotFoundError, version
 from pathlib import Path
 
 from features.cli import common
-from features.errors import FeaturesError
+from features.errors import ConfigError, FeaturesError
 from features.installation import workflow_folder
 from features.system import usable_cores
 from features.text import count, size
@@ -39,6 +39,7 @@ OPTIONAL = {
     "snakemake-executor-plugin-cluster-generic": "jobs on another cluster",
     "transformers": "networks of Hugging Face's hub",
     "sentencepiece": "sentences for some of these networks",
+    "decord": "reader: decord",
     "fsspec": "stores over HTTP and S3",
     "pyarrow": "features export --format parquet",
     "rerun-sdk": "features explore",
@@ -77,7 +78,10 @@ def examine(store: Path) -> Iterator[Check]:
         yield package(name)
     for name, purpose in OPTIONAL.items():
         yield package(name, purpose)
+    yield from openmmlab()
+    yield guarded("av", decoding)
     yield guarded("torch", devices)
+    yield guarded("onnxruntime", onnx_network)
     yield guarded("torchvision", torchvision_operators)
     yield workflow()
     yield from networks()
@@ -136,6 +140,32 @@ def package(name: str, optional: str = "") -> Check:
     return Check(name, state, f"not installed; {why}pip install {name}")
 
 
+def openmmlab() -> Iterator[Check]:
+    """Whether mmdet and mmpose are installed. Upstream and its maintained fork have the same modules."""
+    install = 'pip install --no-deps -r "$(features workflow)/requirements/openmmlab.lock"'
+    for module, distributions in {
+        "mmdet": ("onedl-mmdetection", "mmdet"),
+        "mmpose": ("mmpose", "onedl-mmpose"),
+    }.items():
+        found = [check.says for check in map(package, distributions) if check.state == "ok"]
+        lacking = [name for name in (module, "mmengine", "mmcv") if importlib.util.find_spec(name) is None]
+        if lacking:
+            yield Check(module, "note", f"{', '.join(lacking)} not installed; backend {module}; {install}")
+        else:
+            yield Check(module, "ok", found[0] if found else "installed")
+
+
+def decoding() -> Check:
+    """Whether a real frame comes back from the decoding process."""
+    from features.video.self_test import decode_test_video
+
+    try:
+        decode_test_video()
+    except FeaturesError as error:
+        return Check("video decoding", "broken", str(error))
+    return Check("video decoding", "ok", "a test frame was decoded and scaled")
+
+
 def guarded(name: str, look: Callable[[], Check]) -> Check:
     """Do a check that needs a package. The package may be missing, or fail to load."""
     if importlib.util.find_spec(name) is None:
@@ -147,13 +177,43 @@ def guarded(name: str, look: Callable[[], Check]) -> Check:
 
 
 def devices() -> Check:
-    """The CUDA devices that torch can use."""
+    """Whether each GPU computes a matrix product and a convolution, or why torch cannot use the GPUs."""
+    from features.extract.gpu_check import check_device, cuda_problem
+
     torch = importlib.import_module("torch")
     if not torch.cuda.is_available():
+        if problem := cuda_problem():  # a CPU build may be what the user wanted
+            return Check("devices", "broken" if torch.version.cuda else "note", problem)
         built = f"torch is built for CUDA {torch.version.cuda}" if torch.version.cuda else "torch is built for CPU only"
-        return Check("devices", "note", f"no CUDA device ({built}); all runs on the CPU")
-    names = [torch.cuda.get_device_name(number) for number in range(torch.cuda.device_count())]
-    return Check("devices", "ok", f"CUDA {torch.version.cuda}: {', '.join(names)}")
+        return Check("devices", "note", f"no CUDA device ({built}); everything runs on the CPU")
+    working, problems = [], []
+    for number in range(torch.cuda.device_count()):
+        try:
+            check_device(f"cuda:{number}")
+            working.append(f"cuda:{number} ({torch.cuda.get_device_name(number)}) works")
+        except ConfigError as error:
+            problems.append(str(error))
+    says = f"CUDA {torch.version.cuda}: {'; '.join([*working, *problems])}"
+    return Check("devices", "broken" if problems else "ok", says)
+
+
+def onnx_network() -> Check:
+    """Whether onnxruntime runs a network: on each GPU that torch sees, or else on the CPU."""
+    import numpy as np
+
+    from features.extract.devices import gpu_count
+    from features.extract.feature import Machine
+    from features.extract.onnx_session import open_session, run_session
+
+    example, name = importlib.import_module("onnxruntime.datasets").get_example("mul_1.onnx"), "ONNX networks"
+    gpus = gpu_count() if importlib.util.find_spec("torch") else 0
+    targets = [f"cuda:{number}" for number in range(gpus)] or ["cpu"]
+    try:
+        for device in targets:
+            run_session(open_session(example, name, Machine(device)), name, {"X": np.ones((3, 2), np.float32)})
+    except FeaturesError as error:
+        return Check("onnxruntime at work", "broken", str(error))
+    return Check("onnxruntime at work", "ok", f"a test network ran on {', '.join(targets)}")
 
 
 def torchvision_operators() -> Check:

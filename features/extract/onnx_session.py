@@ -18,6 +18,7 @@ Size = tuple[int, int]
 # Full float32 as on a CPU, and algorithms that are not chosen by how fast they were in a trial: equal keys mean equal
 # numbers.
 EXACT = {"use_tf32": 0, "cudnn_conv_algo_search": "HEURISTIC"}
+INSTALL_GPU_BUILD = "install onnxruntime-gpu in its place (make setup TORCH=cuda does that)"
 
 
 class OnnxFileRecipe(BackendRecipe):
@@ -123,6 +124,6 @@ def _providers(onnxruntime: Any, name: str, machine: Machine) -> list[Any]:
     if kind != "cuda":
         return ["CPUExecutionProvider"]
     if "CUDAExecutionProvider" not in onnxruntime.get_available_providers():
-        cannot_use(machine, f"this onnxruntime has no CUDA for {name}", "install onnxruntime-gpu in its place")
+        cannot_use(machine, f"this onnxruntime has no CUDA for {name}", INSTALL_GPU_BUILD)
         return ["CPUExecutionProvider"]
     return [("CUDAExecutionProvider", {"device_id": int(number or 0), **EXACT}), "CPUExecutionProvider"]

@@ -6,8 +6,13 @@ import tomllib
 from pathlib import Path
 
 import pytest
+import torch
 
 from features.cli import doctor
+from features.errors import ConfigError
+from features.extract import devices, gpu_check
+from features.extract.openmmlab import INSTALL
+from features.video.decoder import Limits
 from tests.commands import Run
 
 
@@ -73,3 +78,44 @@ def test_it_says_what_a_cluster_grants_and_what_becomes_of_preempted_jobs(
     assert found["partition main"] == "up to any time; nodes with unknown cores, unknown memory and 0 GPUs, the default"
     assert found["partition cheap"].endswith("2 GPUs; preempted jobs are cancelled, and sent again")
     assert found["partition day"].endswith("0 GPUs; preempted jobs start again")
+
+
+def test_a_real_frame_is_decoded(monkeypatch: pytest.MonkeyPatch) -> None:
+    assert doctor.decoding().state == "ok"
+    monkeypatch.setattr("features.video.self_test.Limits", lambda threads: Limits(worker="absent"))
+    check = doctor.decoding()
+    assert check.state == "broken" and "no decoding process" in check.says
+
+
+def test_openmmlab_is_found_or_its_installation_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
+    assert [(check.what, check.state) for check in doctor.openmmlab()] == [("mmdet", "ok"), ("mmpose", "ok")]
+    monkeypatch.setattr(doctor.importlib.util, "find_spec", lambda name: None)
+    assert [check.says.endswith(INSTALL) for check in doctor.openmmlab() if check.state == "note"] == [True, True]
+
+
+def test_each_gpu_has_to_compute(monkeypatch: pytest.MonkeyPatch) -> None:
+    def check_device(device: str) -> None:
+        if device == "cuda:1":
+            raise ConfigError("cuda:1 is too old; install CUDA 12")
+
+    for name, answer in {"is_available": True, "device_count": 2, "get_device_name": "A100"}.items():
+        monkeypatch.setattr(torch.cuda, name, lambda *_, answer=answer: answer)
+    monkeypatch.setattr(gpu_check, "check_device", check_device)
+    check = doctor.devices()
+    assert check.state == "broken" and check.says.endswith("cuda:0 (A100) works; cuda:1 is too old; install CUDA 12")
+
+
+def test_an_old_driver_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(torch.cuda, "is_available", lambda: False)
+    monkeypatch.setattr(torch.version, "cuda", "13.0")
+    monkeypatch.setattr(gpu_check, "cuda_problem", lambda: "the driver is too old")
+    assert doctor.devices() == doctor.Check("devices", "broken", "the driver is too old")
+
+
+def test_onnxruntime_without_cuda_is_broken_only_beside_a_gpu(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("onnxruntime.get_available_providers", lambda: ["CPUExecutionProvider"])
+    monkeypatch.setattr(devices, "gpu_count", lambda: 0)
+    assert doctor.onnx_network().says == "a test network ran on cpu"
+    monkeypatch.setattr(devices, "gpu_count", lambda: 1)
+    check = doctor.onnx_network()
+    assert check.state == "broken" and "install onnxruntime-gpu" in check.says
