@@ -18,6 +18,7 @@ from typing import BinaryIO
 
 CGROUPS = Path("/sys/fs/cgroup")
 OWN_CGROUPS = Path("/proc/self/cgroup")
+NVIDIA_GPUS = Path("/proc/driver/nvidia/gpus")  # one folder per GPU, on Linux only
 # Each library starts one thread per core unless told otherwise. OpenBLAS reserves up to 140 MB for each of them.
 THREAD_VARIABLES = (
     "OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS", "MKL_NUM_THREADS", "VECLIB_MAXIMUM_THREADS", "RAYON_NUM_THREADS",

@@ -9,10 +9,10 @@ import sys
 from pathlib import Path
 
 import pytest
-from features.extract.gpu_check import check_device, cuda_problem
 
 from features.errors import ConfigError
 from features.extract.devices import gpu_count, machine_for
+from features.extract.gpu_check import check_device, cuda_problem
 from features.system import usable_cores
 
 DEVICE_VARIABLE = "FEATURES_TEST_DEVICE"

@@ -19,6 +19,7 @@ from typing import Any, Literal
 from features.errors import ConfigError
 from features.extract.feature import Machine
 from features.extract.gpu_check import DRIVERS, cuda_problem, device_problem
+from features.system import NVIDIA_GPUS
 
 # Frames in a forward pass. A GPU needs many to be busy. On a CPU more than a few do not fit into its caches.
 BATCH = {"cpu": 4, "cuda": 16}
@@ -197,7 +198,7 @@ def inference(device: str, precision: Precision = "float32") -> Iterator[None]:
 # Which GPUs there are, told without torch: importing it takes seconds.
 
 DEVICES = Path("/dev")
-DRIVER_GPUS = Path("/proc/driver/nvidia/gpus")
+DRIVER_GPUS = NVIDIA_GPUS
 
 
 def gpu_files(devices: Path = DEVICES) -> list[Path]:

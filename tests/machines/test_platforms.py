@@ -15,6 +15,9 @@ import pytest
 
 from features import system
 from features.extract.onnx_session import threads
+from features.pipeline.config import read_config
+from features.pipeline.resolving import resolve
+from features.pipeline.steps import extraction
 from features.video.decoder import _is_readable
 from tests.video.numbered import write_video
 
@@ -134,3 +137,15 @@ def test_telemetry_is_off_before_onnxruntime_is_imported() -> None:
     )
     environment = {name: value for name, value in os.environ.items() if "TELEMETRY" not in name}
     assert subprocess.run([sys.executable, "-c", code], env=environment, capture_output=True).stdout == b"1\n"
+
+
+@pytest.mark.parametrize(("cores", "used"), [(1, 1), (256, 16)])
+def test_one_video_does_not_get_a_thread_for_every_core(
+    cores: int, used: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Each thread of DIS holds blocks of frames, so 256 of them would take tens of gigabytes."""
+    asked = []
+    monkeypatch.setattr(extraction, "machine_for", lambda device, threads: asked.append(threads))
+    config = read_config({"store": str(tmp_path / "store"), "features": {"flow": "dis"}})
+    extraction.Extraction(config, resolve(config, "plaza"), "flow", cores)
+    assert asked == [used]
