@@ -20,6 +20,7 @@ from features.forensics.match_set import Made, is_set, made
 from features.store.library import Library
 from features.store.why import Difference, differences, shown, weights
 from features.text import count, printable
+from features.urls import redact
 
 if TYPE_CHECKING:
     from features.forensics.match import Match, Ranked
@@ -71,7 +72,7 @@ def _run_on_set(args: argparse.Namespace) -> int:
     ]
     lines = [line for pair in zip(found, compared, strict=True) for line in _set_lines(*pair, str(args.config_file))]
     lines += [f"not compared with {args.config_file}: {printable(problem)}"] if problem else []
-    result = {"published": args.published, "features": features, "not_compared": problem}
+    result = {"published": redact(args.published), "features": features, "not_compared": problem}
     common.emit(args, result, lambda: "\n".join(lines))
     return 1 if any(each.problems for each in found) else 0
 
@@ -133,7 +134,7 @@ def _run_on_files(args: argparse.Namespace, path: Path) -> int:
     for name, findings in (found.remarks if found else {}).items():
         remarks.setdefault(name, []).extend(finding.said for finding in findings)
     result = {
-        "published": args.published,
+        "published": redact(args.published),
         "findings": [asdict(finding) for finding in described.findings],
         "ranking": _numbers(found.ranking) if found else [],
         "changed": _numbers(found.changed) if found else [],

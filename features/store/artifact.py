@@ -25,6 +25,7 @@ from features.store.checksums import LeafHasher, artifact_digest
 from features.store.layout import SUFFIXES, parse_name
 from features.store.lazy import LazyArray
 from features.store.table import Table
+from features.urls import redact
 
 if TYPE_CHECKING:
     from zarr import Group
@@ -205,7 +206,7 @@ class Artifact:
         return type(self), (self.address,)
 
     def __repr__(self) -> str:
-        return f"Artifact({str(self.address)!r})"
+        return f"Artifact({redact(str(self.address))!r})"
 
     def __enter__(self) -> Self:
         return self
