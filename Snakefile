@@ -8,6 +8,16 @@
 # The store decides what has to be computed, Snakemake when and where. The plan is made once, here, and frozen: the
 # jobs read it and nothing else. Rules see batches of videos, by id; what a job does lives in the package `features`.
 
+import os
+import sys
+
+# Cluster jobs start as `python -m snakemake`, so a user's own features.py in the working directory would hide the package.
+sys.path[:] = [
+    folder
+    for folder in sys.path
+    if not os.path.isfile(os.path.join(folder, "features.py"))
+]
+
 from features.pipeline.workflow import default_file, workflow_of
 
 # A config file that is named stands alone: Snakemake would add the features of the default to its own. So does the config

@@ -14,9 +14,9 @@ features:
   clips: i3d
 
 models:
-  - {name: lbrspr, epochs: 2, warmup: 1}
+  - {name: lbrspr, epochs: 2, warmup: 1, batch: 64}
   - stgnf
   - arnet
-  - lad
+  - {name: lad, max_epoch: 10}
 missing_labels: skip
 protocols: [raw, gaussian-per-video]

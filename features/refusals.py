@@ -65,7 +65,18 @@ def refuse_switches(what: str, given: Any, made: Any) -> None:
 
 def refusal(error: ValidationError, kind: type[BaseModel]) -> Refusal:
     """The first error in the values for a model `kind`. Unknown names come before all others."""
-    errors = error.errors(include_url=False)
+    return _refusal(error.errors(include_url=False), kind)
+
+
+def refusals(error: ValidationError, kind: type[BaseModel]) -> list[Refusal]:
+    """The same for each parameter that is wrong."""
+    by_parameter: dict[Any, list[ErrorDetails]] = {}
+    for each in error.errors(include_url=False):
+        by_parameter.setdefault(each["loc"][:1], []).append(each)
+    return [_refusal(errors, kind) for errors in by_parameter.values()]
+
+
+def _refusal(errors: list[ErrorDetails], kind: type[BaseModel]) -> Refusal:
     first = next((each for each in errors if each["type"] == "extra_forbidden"), _inmost(errors))
     path = _path(first)
     where = ".".join(map(str, path))

@@ -5,8 +5,8 @@ from typing import Any, TypeVar
 
 from pydantic import BaseModel, ConfigDict, ValidationError
 
-from features.errors import ConfigError
-from features.refusals import only_known, refusal, refuse_switches
+from features.errors import ConfigError, ConfigErrors
+from features.refusals import only_known, refusals, refuse_switches
 from features.registry import names
 
 Checked = TypeVar("Checked", bound=BaseModel)
@@ -38,6 +38,6 @@ def checked(kind: type[Checked], what: str, parameters: Mapping[str, Any]) -> Ch
     try:
         made = kind(**parameters)
     except ValidationError as error:
-        raise ConfigError(f"{what}: {refusal(error, kind)}") from None
+        raise ConfigErrors.of([ConfigError(f"{what}: {each}") for each in refusals(error, kind)]) from None
     refuse_switches(what, parameters, made)
     return made

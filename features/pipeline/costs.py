@@ -1,6 +1,6 @@
 """A model of the CPU time and memory of decoding and of each feature, for recipes that no run has measured yet.
 
-The constants are CPU seconds on one server core, from the table in docs/cluster.md. They need to be right within a
+The constants are CPU seconds on one server core, rounded from runs on street clips. They need to be right within a
 factor of two: a job asks for three times its estimate, and a measured rate replaces the model's level afterwards. A
 backend that is not listed gets a default.
 """

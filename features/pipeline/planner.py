@@ -32,6 +32,7 @@ from features.recipe import Recipe
 
 JOB_SECONDS = 600.0
 MOST_GROUPS = 500
+NETWORK_SECONDS = 5.0  # to start a job, import its framework and load its network
 # Plan folders are kept for a while: a run may still use one, their receipts tell how fast features are, and users read
 # the logs. The folder of a run without jobs holds only the plan, and is deleted after a day.
 KEPT_SECONDS = 14 * 86_400.0
@@ -145,7 +146,11 @@ def feature_batches(run: Run, rates: Rates, cores: int) -> tuple[dict[str, list[
     members: Members = {}
     pending = np.flatnonzero(np.logical_or.reduce(list(wanted.values())))
     seconds = {rule: forecast.seconds(rule) * needed for rule, needed in wanted.items() if needed.any()}
-    groups = cut_groups(pending, np.sum([*seconds.values()], axis=0), run.config.batch, cores)
+    total = np.sum([*seconds.values()], axis=0)
+    # Every group loads every network again. That only pays for enough work.
+    startup = NETWORK_SECONDS * sum(run.stages.features[name].uses_gpu for name in seconds if name != "index")
+    worthwhile = max(1, int(total.sum() / (2 * startup))) if startup else cores
+    groups = cut_groups(pending, total, run.config.batch, min(cores, worthwhile))
     ids, source_frames = [video.id for video in run.videos], forecast.frames("index")
     for rule, estimate in seconds.items():
         frames, modelled = forecast.frames(rule), forecast.modelled(rule)

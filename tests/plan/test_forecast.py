@@ -57,6 +57,13 @@ def test_long_files_among_many_short_ones_are_found_by_their_size(plan_for) -> N
     assert [batch.frames for batch in draft.plan.batches["index"]] == lengths
 
 
+def test_short_videos_share_a_job_if_networks_take_longer_to_load_than_to_run(plan_for) -> None:
+    config = plan_for([Header(48, 240, 428, 25.0, "h264")] * 3, features={"flow": "dis"}).plan.config
+    heavy = config.model_copy(update={"features": {"flow": "raft"}})
+    small = config.model_copy(update={"features": {"flow": {"backend": "raft", "model": "small", "size": 64}}})
+    assert [len(draft_plan(each, cores=8).plan.batches["flow"]) for each in (config, heavy, small)] == [3, 3, 1]
+
+
 def test_sizes_are_those_of_the_sampled_frames(plan_for) -> None:
     features = {"frames": {"codec": "lossless", "fps": 5, "max_side": 640}}
     (row,) = table_rows(plan_for([Header(500, 2160, 3840, 50.0, "h264")], features=features).run)
