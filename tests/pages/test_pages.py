@@ -109,7 +109,10 @@ def here(words: list[str]) -> list[str]:
 def run_features(words: list[str]) -> int:
     """The command. Whole runs of a config are planned, with weights that somebody has downloaded."""
     if words[1] == "run" and "--config-file" in words:
-        words = with_weights(["features", "plan", *words[2:]])
+        options = [word for word in words[2:] if word != "--get-weights"]
+        if not options[0].startswith("--"):  # VIDEOS
+            options = [*options[1:], "--config", f"root={options[0]}"]
+        words = with_weights(["features", "plan", *options])
     return main(words[1:])
 
 
