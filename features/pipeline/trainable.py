@@ -116,9 +116,9 @@ def _missing_class_or_frames(recipe: ModelRecipe, training: Sequence[Video], dat
 
 
 def _too_short(run: Run, stage: ModelStage, rows: Sequence[int]) -> str:
-    """Whether no training video is as long as one window of the model, as a phrase after its name; else ""."""
+    """A phrase after the model's name if none of the user's training videos fills one of its windows; else ""."""
     window, videos = stage.recipe.window, run.videos
-    if window == 1 or not rows or len(videos) > MOST_ASKED:
+    if window == 1 or not rows or not run.dataset.own or len(videos) > MOST_ASKED:
         return ""
     # A rate is only estimated before a video is read, so it must not decide.
     if run.stages.sampling.policy == "fps" and not videos.known.all():

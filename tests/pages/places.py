@@ -11,6 +11,7 @@ import numpy as np
 import yaml
 from PIL import Image
 
+import features
 from features.cli import main
 from features.extract.known_weights import known_weights
 from features.pipeline.config import load_config
@@ -67,7 +68,8 @@ HUB: Mapping[str, tuple[str, dict[str, Any]]] = {
     "usyd-community/vitpose-base-simple": ("vitpose", {}),
 }
 FILMS = [("Arrest001_x264", 48, [[5, 10], [31, 40]]), ("Normal_Videos_003_x264", 32, [])]
-CLIPS = ("Train/Train001", "Train/Train002", "Test/Test001", "Test/Test002")
+TESTED = (1, 2, 3, 4)  # one for each fold of the pages' cross-validation
+CLIPS = ("Train/Train001", "Train/Train002", *(f"Test/Test00{number}" for number in TESTED))
 UCSD = "UCSD_Anomaly_Dataset.v1p2"
 # Weights files that pages name and that nobody publishes under this name.
 OWN_WEIGHTS = ("rtmdet_nano.onnx", "my_i3d.pt", "mine.pth")
@@ -97,8 +99,17 @@ def make_data(data: Path) -> None:
     for name in ("SH_Train_ten_crop_i3d", "SH_ten_crop_i3d"):
         shutil.copytree(data / "ShanghaiTech-I3D/clips", data / name)
         np.save(data / name / "01_001.npy", np.ones((3, 4), np.float32))  # RTFM has a clip more
+    add_normal_training_video(data / "XD-Violence")
     make_ucsd(data)
     make_weights(data)
+
+
+def add_normal_training_video(xd_violence: Path) -> None:
+    """Weakly supervised models are planned only with training videos of both classes."""
+    name, file = "Bad.Boys.1995__#00-01-00_00-02-00_label_A", xd_violence / "video_lists.json"
+    lists = json.loads(file.read_text())
+    file.write_text(json.dumps({**lists, "train": [*lists["train"], name]}))
+    weak_layouts.features(xd_violence / "features", {name: 4})
 
 
 def make_ucsd(data: Path) -> None:
@@ -106,13 +117,13 @@ def make_ucsd(data: Path) -> None:
     for part in ("UCSDped1", "UCSDped2"):
         for speed, clip in enumerate(CLIPS, 2):
             moving(data / UCSD / part / clip, speed)
-        for number in (1, 2):
+        for number in TESTED:
             layouts.bmp_masks(data / UCSD / part / f"Test/Test00{number}_gt", [0] * 6 + [1] * 6, PUBLISHED)
     layouts.files(data / UCSD, "vec_boxes_train.npz", "vec_boxes_test.npz")
     for name in ("ucsd", "ucsdped2"):
         (data / name).symlink_to(data / UCSD)
     (data / "Test001.mkv").symlink_to(data / UCSD / "UCSDped2/Test/Test001")
-    save_boxes(data / "VEC_VAD/raw_datasets/UCSDped2/bboxes.npy", [frame_boxes(2)] * 4 * FRAMES)
+    save_boxes(data / "VEC_VAD/raw_datasets/UCSDped2/bboxes.npy", [frame_boxes(2)] * len(CLIPS) * FRAMES)
     for clip in CLIPS:
         layouts.files(data / "tvl1" / Path(clip).name, "flow_x_00001.jpg", "flow_y_00001.jpg")
 
@@ -180,6 +191,7 @@ def make_project(folder: Path) -> None:
     )
     assert main(["run", str(own / "videos"), "--normal", str(own / "normal-videos"), "--name", "lobby"]) == 0
     assert main(["pin", "ucsdped2"]) == 0
+    features.compute(own / "videos/test/1.mp4", boxes="motion")
     make_files(folder)
 
 
@@ -213,6 +225,6 @@ def make_scores() -> None:
     frames = sum(frames for _, frames, _ in FILMS)
     np.save("pred.npy", rng.random(frames))
     np.save("gt-sh2.npy", np.arange(frames) < 20)
-    rows = [f"Test/Test00{clip},{frame},{rng.random()}" for clip in (1, 2) for frame in range(FRAMES)]
+    rows = [f"Test/Test00{clip},{frame},{rng.random()}" for clip in TESTED for frame in range(FRAMES)]
     weak_layouts.lines(Path("scores.csv"), "video,frame,score", *rows)
     np.save("Arrest001_x264_i3d.npy", np.load("elsewhere/data/UCF-Crime/clips/Arrest001_x264.npy"))
