@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from features.cli import common
-from features.errors import ConfigError, WeightsUnavailable
+from features.errors import ConfigError
 from features.installation import WEIGHTS, config_file
 
 if TYPE_CHECKING:
@@ -62,11 +62,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Do the action; 1 if a file or its features are wrong."""
-    try:
-        return {"ls": _list, "get": _get, "check": _check, "verify": _verify}[args.action](args)
-    except WeightsUnavailable as error:  # a list, which the common handler would join into one line
-        print(f"features weights: {error}", file=sys.stderr)
-        return 2
+    return {"ls": _list, "get": _get, "check": _check, "verify": _verify}[args.action](args)
 
 
 def _list(args: argparse.Namespace) -> int:

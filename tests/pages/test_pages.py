@@ -45,6 +45,7 @@ LEFT_OUT = {
     "chmod ": "it needs a group of users",
     "pip install ": "it needs a package index",
     "features weights get ": "it needs the internet",
+    "features weights check": "the weights here are stubs; tests/extract/test_download_forms.py runs it",
     "features weights verify ": "it needs published weights",
     "features normal ": "it needs an alarm; tests/cli/test_normal.py has some",
     "features watch /dev/video0 ": "it needs a camera",
