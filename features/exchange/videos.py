@@ -120,7 +120,9 @@ def scorer(library: Library, dataset: str, video: str, model: str | None) -> str
 
 
 def _names(library: Library, dataset: str) -> list[str]:
-    return [name for name in library.names("scores") if name.startswith(f"{dataset}/")]
+    """The names of a dataset's scores: those of the newest config first, each config's in its own order."""
+    names = dict.fromkeys(name for root in library.roots for name in root.named.get("scores", ()))
+    return [name for name in names if name.startswith(f"{dataset}/")]
 
 
 def footage_of(

@@ -11,6 +11,7 @@ import yaml
 
 from features.cli import main
 from features.errors import SourceError
+from features.exchange.videos import scorers
 from features.extract.flow.dis import Dis
 from features.pipeline.config import read_config
 from features.pipeline.job import Job
@@ -22,6 +23,7 @@ from features.pipeline.steps.report import write_report
 from features.report import feature_graph, feature_images
 from features.report.feature_data import Node
 from features.report.films import Footage
+from features.store.library import Library
 from tests.pipeline.conftest import Lab, write_video
 from tests.report.test_report_page import Page
 
@@ -209,3 +211,8 @@ def test_a_skeleton_is_drawn_where_the_person_is():
     size = feature_images.tile_size(2160, 3840)
     image = feature_images.skeletons_image(np.zeros((*size, 3), np.uint8), keypoints, size[1] / 3840, [1])
     assert size == (360, 640) and tuple(image[100, 180]) == (230, 159, 0) and not image[200:].any()
+
+
+def test_view_shows_the_first_model_of_the_config(lab):
+    lab.run(features={"motion": "dis"}, models=[{"name": "unusual", "label": label} for label in ("z", "a")])
+    assert scorers(Library("store"), "videos", "test/moving") == ["videos/z", "videos/a"]
