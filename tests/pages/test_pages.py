@@ -69,7 +69,8 @@ PLACES = {
     r"rtsp://camera\.local/stream|^SOURCE$": "new.mp4",
     r"\$\(features workflow\)": ".",
     r"^ARTIFACT$": "plaza/test/1/flow",
-    r"^(CONFIG|(old|new)\.yaml)$": "config.yaml",
+    r"^CONFIG$": "config.yaml",
+    r"^(old|new)\.yaml$": "unusual",  # the demo has two models, so its config does not name one run
     r"^[AB]$": "plaza/test/1/flow",
     r"^flow-raft$": "flow",
     r"\.gif$": ".png",  # a film of this kind takes long
