@@ -59,7 +59,7 @@ JobCompType=jobcomp/filetxt
 JobCompLoc={folder}/jobs.txt
 GresTypes=gpu
 NodeName=node1 NodeHostName={host} NodeAddr=127.0.0.1 Port={node1} CPUs=2 RealMemory=6000 State=UNKNOWN
-NodeName=node2 NodeHostName={host} NodeAddr=127.0.0.1 Port={node2} CPUs=2 RealMemory=6000 Gres=gpu:1 State=UNKNOWN
+NodeName=node2 NodeHostName={host} NodeAddr=127.0.0.1 Port={node2} CPUs=2 RealMemory=6000 Gres=gpu:a100:1 State=UNKNOWN
 PartitionName=main Nodes=node1,node2 Default=YES LLN=YES MaxTime=12:00:00 State=UP
 PartitionName=day Nodes=node1,node2 LLN=YES MaxTime=24:00:00 State=UP Hidden=YES
 PartitionName=plain Nodes=node1 MaxTime=12:00:00 State=UP
@@ -97,7 +97,9 @@ def cluster(folder: Path) -> Iterator[Path]:
     settings = folder / "slurm.conf"
     settings.write_text(SETTINGS.format(host=host, folder=folder, **ports), encoding="ascii")
     (folder / "gpu").touch()
-    (folder / "gres.conf").write_text(f"AutoDetect=off\nNodeName=node2 Name=gpu File={folder}/gpu\n", encoding="ascii")
+    (folder / "gres.conf").write_text(
+        f"AutoDetect=off\nNodeName=node2 Name=gpu Type=a100 File={folder}/gpu\n", encoding="ascii"
+    )
     password = secrets.token_hex()
     accounts = folder / "slurmdbd.conf"
     accounts.touch(mode=0o600)

@@ -8,9 +8,11 @@ import subprocess
 import sys
 from collections import Counter
 from collections.abc import Callable, Iterator
+from itertools import islice
 from pathlib import Path
 from shutil import which
 
+import av
 import numpy as np
 import pytest
 import yaml
@@ -18,6 +20,7 @@ from filelock import FileLock
 
 from features.pipeline.receipts import receipts
 from features.store.store import Store
+from tests.conftest import SHARED
 from tests.pipeline.conftest import write_video
 from tests.slurm.cluster import PROGRAMS, cluster, said, wait_for
 
@@ -70,9 +73,9 @@ class Run:
         """Start it on the cluster, as the documentation says."""
         return self.start("--profile", "profile", *options)
 
-    def end(self, process: subprocess.Popen[bytes]) -> None:
+    def end(self, process: subprocess.Popen[bytes], timeout: int = 600) -> None:
         """Wait for its end. It must have done everything."""
-        assert process.wait(600) == 0, (self.folder / "log.txt").read_text()[-3000:]
+        assert process.wait(timeout) == 0, (self.folder / "log.txt").read_text()[-3000:]
 
     def job(self) -> str:
         """Wait until a job computes flow; its number in SLURM."""
@@ -208,6 +211,59 @@ def test_jobs_with_a_gpu_get_a_partition_that_has_some(shared: Path, local: dict
     jobs = said("squeue", "--states=all", "--noheader", "--format=%k %P", f"--name={run.number()}").splitlines()
     assert {(job.startswith("rule_flow_batch"), job.split()[1]) for job in jobs} == {(True, "gpu"), (False, "plain")}
     assert same(run.flow(), local)
+
+
+@pytest.mark.slow
+def test_a_default_gpu_type_applies_to_jobs_with_a_gpu_only(shared: Path, local: dict[str, np.ndarray]) -> None:
+    run = Run(shared, "gpu-type")
+    defaults = ("--default-resources", "slurm_partition=day", "gpu_model=a100")
+    run.end(run.submit(*defaults, "--set-resources", "flow_batch:gpu=1"))
+    fields = "--Format=Comment:60,tres-per-job:40"
+    jobs = said("squeue", "--states=all", "--noheader", fields, f"--name={run.number()}").splitlines()
+    assert {(job.startswith("rule_flow_batch"), "a100" in job) for job in jobs} == {(True, True), (False, False)}
+    assert same(run.flow(), local)
+
+
+@pytest.mark.slow
+def test_chain_small_runs_on_both_nodes(shared: Path) -> None:
+    """With the networks of the shared data in place of those that would be downloaded, and an untrained I3D."""
+    if not (SHARED / "weights").is_dir():
+        pytest.skip(f"no weights at {SHARED}; set FEATURES_SHARED to its folder")
+    run = Run(shared, "chain")
+    (run.folder / "features.py").write_text("raise SystemExit('a user module, not the package')", encoding="utf-8")
+    for name, clip, first, label in CUTS:
+        cut(SHARED / "data" / "shanghaitech_clip" / f"{clip}.mp4", run.folder / "videos" / f"{name}.mp4", first)
+        (run.folder / "videos" / "labels" / name).parent.mkdir(parents=True, exist_ok=True)
+        np.save(run.folder / "videos" / "labels" / f"{name}.npy", np.arange(48) >= label)
+    config = yaml.safe_load((ROOT / "config" / "chain-small.yaml").read_text(encoding="utf-8"))
+    config["features"]["flow"]["preset"] = "raft-small"
+    config["features"] |= {
+        "poses": "ultralight_simplepose_256x192.onnx",
+        "clips": {"preset": "i3d", "weights": "random"},
+    }
+    config |= {"root": "videos", "weights": str(SHARED / "weights"), "device": "cpu", "format": "hdf5"}
+    (run.folder / "config.yaml").write_text(yaml.safe_dump(config), encoding="utf-8")
+    run.end(run.submit(), timeout=1500)
+    kinds = Counter(each.kind for each in Store(run.folder / "store").artifacts())
+    assert kinds == dict.fromkeys(config["features"], 3) | {"model": 4, "scores": 4, "evaluation": 1}
+    jobs = [line for line in (shared.parent / "jobs.txt").read_text().splitlines() if f"{run.folder} " in line]
+    assert {re.findall(r"NodeList=(\w+)", job)[0] for job in jobs} == {"node1", "node2"}
+    assert (run.folder / "work" / "report.html").is_file()
+
+
+# Video, clip of ShanghaiTech, first frame, and the first abnormal frame of the cut.
+CUTS = (("train/normal", "01_0014", 40, 48), ("train/scooter", "01_0016", 218, 0), ("test/bike", "01_0014", 138, 16))
+
+
+def cut(source: Path, target: Path, first: int) -> None:
+    """Write 48 frames of a video."""
+    target.parent.mkdir(parents=True, exist_ok=True)
+    with av.open(str(source)) as clip, av.open(str(target), "w") as out:
+        stream = out.add_stream("libx264", rate=25, options={"crf": "18"})
+        stream.width, stream.height, stream.pix_fmt = 856, 480, "yuv420p"
+        for frame in islice(clip.decode(video=0), first, first + 48):
+            out.mux(stream.encode(av.VideoFrame.from_ndarray(frame.to_ndarray(format="rgb24"), format="rgb24")))
+        out.mux(stream.encode())
 
 
 @pytest.mark.slow
