@@ -27,6 +27,7 @@ from features.pipeline.config import Config, read_config
 from features.pipeline.stages import Stages
 
 PART = 1000
+MAX_BATCH_CORES = 16  # one video uses no more threads; further cores stay free for other jobs
 # The environment variable that names the plan's folder to the jobs, on this machine or another.
 PLAN_VARIABLE = "FEATURES_PLAN"
 
@@ -135,7 +136,7 @@ class Plan:
             if not (self.stages.threaded(name) or self._follows(name, rule) or self._follows(rule, name))
             for batch in self.batches.get(name, ())
         )
-        every, fewer = cores // len(batches), max(1, (cores - 1) // len(batches))
+        every, fewer = (min(MAX_BATCH_CORES, max(1, usable // len(batches))) for usable in (cores, cores - 1))
         together = own / len(batches) / every + beside
         return every if together < max(own / len(batches) / fewer, beside) else fewer
 

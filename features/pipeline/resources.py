@@ -9,6 +9,7 @@ from typing import Any
 from features.extract.devices import gpu_files, torch_uses_gpus
 from features.pipeline.cluster import Partition, granted, named_partitions, partitions
 from features.pipeline.cluster_options import UNKNOWN, Sending, offered
+from features.pipeline.plan import MAX_BATCH_CORES
 from features.system import usable_cores
 
 # A network on a CPU gains little from more cores than this, and a job with fewer starts sooner.
@@ -66,7 +67,7 @@ def resources_of_run(device: str, settings: Any, sent: Sending = UNKNOWN) -> Res
     cores = settings.cores or usable_cores()
     # `cuda:N` is one GPU. One that was asked for and is missing counts, too: its job says so.
     count = 0 if device == "cpu" else 1 if ":" in device else len(gpu_files()) or int(device == "cuda")
-    return Resources(device, cores, max(1, cores // max(1, count)), count, groups=cores)
+    return Resources(device, cores, min(MAX_BATCH_CORES, max(1, cores // max(1, count))), count, groups=cores)
 
 
 def resources_of_rules(device: str, settings: Any, sent: Sending = UNKNOWN) -> dict[str, Resources]:

@@ -18,6 +18,7 @@ from features.errors import SourceError, Transient
 from features.text import clock, duration
 from features.urls import redact
 from features.video.decoding import Screen, pictures_of
+from features.video.frame_limit import oversize
 from features.video.rate import GAP_SECONDS, GAP_STEPS
 from features.video.readers import scaled
 from features.video.sampling import TICK_TOLERANCE, Sampling
@@ -96,6 +97,8 @@ def _opened(source: str) -> Iterator[tuple[Any, Any]]:
         stream = pictures_of(container)
         if stream is None:
             raise SourceError(f"{source}: it has no pictures; name a video")
+        if problem := oversize(stream.width, stream.height):
+            raise SourceError(f"{source}: {problem}; use the camera's smaller stream")
         yield container, stream
 
 
