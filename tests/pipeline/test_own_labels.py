@@ -57,6 +57,14 @@ def test_labelled_folders_without_a_split_are_trained_on_and_scored(lab: Lab) ->
     assert all(map(run.training_note, run.stages.models))
 
 
+def test_a_normal_folder_without_a_split_gives_a_threshold(lab: Lab) -> None:
+    for seed, video in enumerate(("normal/a", "abnormal/b")):
+        write_video(lab.videos / f"{video}.mp4", 8, seed=seed)
+    run = open_run(lab.run(features={"motion": "dis"}, models=["unusual"]).config)
+    with run.store.open("model", run.model_key(run.stages.models[0])) as model:
+        assert model.meta["names"] == ["normal/a"] and "threshold" in model.meta["statistics"]
+
+
 def test_an_explicit_test_split_is_never_trained_on(lab: Lab) -> None:
     run = opened(lab, "test/normal/a test/abnormal/b", "stgnf", "arnet", missing_labels="skip")
     assert list(run.stages.skipped) == ["stgnf", "arnet"]

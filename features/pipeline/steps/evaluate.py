@@ -106,7 +106,7 @@ def _models(run: Run, rows: Mapping[str, int], stack: ExitStack, snapshots: bool
             stage.label,
             "model",
             scores.by_video(sources),
-            training=stage.recipe.on_test if "test" in run.trained_splits(stage) else "",
+            training=run.training_note(stage),
             threshold=scores.threshold,
             snapshots=scores.snapshots_by_video(sources) if snapshots else {},
             objects=_objects(scores, sources) if scores.objects_in_all else None,

@@ -106,6 +106,8 @@ def _make(job: Job, run: Run, stage: ModelStage, output: Output, work: Work) -> 
                 replace(_features(run, row, stage, output.taught), camera=cameras.get(row, ""))
                 for row in output.videos.used
             ]
+            if output.kind == "model" and run.trains_on_labelled_test(stage):  # they stand in for a training split
+                videos = [replace(video, split="train") for video in videos]
             with run.store.create(
                 output.kind,
                 output.key,
