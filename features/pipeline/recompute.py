@@ -40,7 +40,7 @@ def recompute(
 
     Raises NotStored if the store has none of them: a check that compares nothing would prove nothing.
     """
-    run = open_run(config)
+    run = open_run(config.model_copy(update={"models": ()}))  # only features are computed again
     there = [
         (name, row)
         for name in run.stages.features

@@ -18,7 +18,7 @@ from features.errors import ConfigError, FeaturesError
 from features.extract.feature import FeatureRecipe
 from features.installation import default_config
 from features.pipeline.cluster_options import UNKNOWN, complete, sending
-from features.pipeline.config import OFF, has_braces
+from features.pipeline.config import OFF, Config, has_braces
 from features.pipeline.config_check import check_config
 from features.pipeline.dependencies import Dependencies, JobId
 from features.pipeline.inspection import scratch_store
@@ -30,6 +30,7 @@ from features.pipeline.preflight import LARGEST_GPU, gres_problem, local_memory,
 from features.pipeline.receipts import failed_models, left_out
 from features.pipeline.required_weights import describe, required_weights
 from features.pipeline.resources import VIDEO_MEMORY, Resources, resources_of_job, resources_of_rules, resources_of_run
+from features.pipeline.trainable import UntrainableModels
 from features.pipeline.yaml_text import PATHS, parse_yaml, read_yaml
 from features.registry import names
 from features.store.layout import kind_of
@@ -59,6 +60,7 @@ class Workflow:
     run        Snakemake's own workflow object in the main process, and None in jobs
     by_rule    feature or step -> what its jobs may use, where that differs
     draft      the plan before it is saved. It is saved once Snakemake is about to run jobs, so never in a dry run
+    untrainable  why the config's models cannot be trained. The plan then has none, and serves feature targets only
     features   name of each feature -> megabytes that a job asks for
     """
 
@@ -69,10 +71,12 @@ class Workflow:
         run: Any = None,
         by_rule: Mapping[str, Resources] = MappingProxyType({}),
         draft: Draft | None = None,
+        untrainable: str = "",
     ) -> None:
         self.plan = plan
         self._dependencies = Dependencies(plan)
         self._draft, self._unsaved = draft, False
+        self._untrainable = untrainable
         self.resources = resources
         self._by_rule = by_rule
         self._run = run
@@ -101,6 +105,8 @@ class Workflow:
         """
 
         def receipts(wildcards: Wildcards) -> list[str]:
+            if self._untrainable and not {"train", "score", "evaluate"}.isdisjoint(rules):
+                sys.exit(f"features: {self._untrainable}")
             self._look_at_options()
             for name in {*rules} & {*self.features} - {*self.plan.stages.recipes} - self._lacking:
                 self._lacking.add(name)
@@ -176,6 +182,8 @@ class Workflow:
         The plan file is among it if there is work, or if the page shows another run. Snakemake would not write the page
         again if it is newer than all receipts, but the plan file is always newer.
         """
+        if self._untrainable:
+            sys.exit(f"features: {self._untrainable}")
         self._look_at_options()
         receipts = self._paths(self._dependencies.final)
         current = self.plan.report and page_digest(Path(self.report)) == self.plan.report
@@ -385,7 +393,7 @@ def workflow_of(
         # A named folder without a plan waits for this one. A plan that somebody named is not for this run.
         place = planned if planned and planned.is_dir() and not (planned / "plan.zip").exists() else None
         asked = asked.model_copy(update={"device": resources.device})
-        draft = draft_plan(asked, resources.groups, config_name(files, changes), place)
+        draft, untrainable = _draft(asked, resources.groups, config_name(files, changes), place)
         devices = {rule: each.device for rule, each in by_rule.items()}
         draft = replace(draft, plan=replace(draft.plan, devices=devices))
     except FeaturesError as error:
@@ -395,12 +403,20 @@ def workflow_of(
     os.environ[PLAN_VARIABLE] = str(draft.plan.folder)
     if run.resource_settings.cores and resources.gpus and "gpu" not in run.global_resources:
         run.register_resource("gpu", resources.gpus)  # else Snakemake starts more jobs than there are GPUs
-    workflow = Workflow(draft.plan, resources, run, by_rule, draft)
+    workflow = Workflow(draft.plan, resources, run, by_rule, draft, untrainable)
     if refusal := workflow.refusal():
         sys.exit(f"features: {refusal}")
     for note in workflow.notes():
         print(f"features: {note}", file=sys.stderr)
     return workflow
+
+
+def _draft(config: Config, cores: int, named: str, folder: Path | None) -> tuple[Draft, str]:
+    """The draft, and why it has no models if they cannot be trained: the targets are not known yet."""
+    try:
+        return draft_plan(config, cores, named, folder), ""
+    except UntrainableModels as error:
+        return draft_plan(config.model_copy(update={"models": ()}), cores, named, folder), str(error)
 
 
 def as_typed(config: Mapping[str, Any], files: Sequence[str | Path], words: Any) -> dict[str, Any]:

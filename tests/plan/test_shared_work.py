@@ -41,7 +41,7 @@ def use(work: Path, user: int) -> None:
     write_receipt(plan, Receipt("flow", "b", frames=100 * (user - GROUP), seconds=1.0))
     write_text(work / "report.html", f"{user}")
     write_text(work / "weights" / "a", "the same")
-    _note(work / "weights" / "a")
+    _note(work / "weights" / "a", work / "weights" / "a")
 
 
 @pytest.mark.skipif(os.getuid() != 0, reason="only root can become other users")
