@@ -9,7 +9,8 @@ features:
   flow: raft
   boxes: yolo
   poses: rtmpose
-  tracks: bytetrack
+  # ByteTrack's own thresholds leave many distant people without a track.
+  tracks: {backend: bytetrack, track_activation_threshold: 0.5, high_conf_det_threshold: 0.4}
   cubes: lbrspr
   clips: i3d
 

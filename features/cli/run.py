@@ -132,9 +132,10 @@ def run_config(file: Path, values: Mapping[str, Any] | None, cores: int, get_wei
         raise
     if not receipt_path(folder, "report", "report").exists():
         update_summary(asked)
-    print((config.work / "summary.txt").read_text(encoding="utf-8"))
+    next_step = "".join(f"\n{line}" for line in getattr(asked.dataset, "next_step", ()))  # the demo ends with it
+    print((config.work / "summary.txt").read_text(encoding="utf-8").removesuffix(f"{next_step}\n" if next_step else ""))
     print(f"open {config.work / 'report.html'}")
-    print(f"on a cluster: {snakemake('slurm')} --configfile {in_shell(str(file))}")
+    print(next_step or f"on a cluster: {snakemake('slurm')} --configfile {in_shell(str(file))}")
     return int(bool(left_out(folder) or failed_models(folder)))
 
 

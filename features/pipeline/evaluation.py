@@ -87,4 +87,5 @@ def report_digest(run: Run) -> str:
     detector = namer(run.config)
     names = detector.digest if detector else digest("names", run.config.names) if run.config.names else ""
     recipes = [recipe.digest for recipe in run.stages.features.values()]
-    return artifact_key(evaluation_key(run), filter(None, [*recipes, names, *run.videos.digests]))
+    skipped = digest("skipped", dict(run.stages.skipped))
+    return artifact_key(evaluation_key(run), filter(None, [*recipes, names, skipped, *run.videos.digests]))
