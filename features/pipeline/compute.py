@@ -15,13 +15,13 @@ from features.datasets.finding import is_video
 from features.datasets.folder import Folder
 from features.datasets.shared_files import placed
 from features.errors import ConfigError, SourceError, StoreError, Transient, WeightsUnavailable
-from features.extract.missing_weights import download_command, missing_weights, offline_instructions, weights_table
 from features.extract.weights import allow_missing_weights
 from features.installation import config_file
 from features.pipeline.compute_manifest import add_to_manifest
 from features.pipeline.config import Config, config_keys, open_store, read_config
 from features.pipeline.job import LOGGER
 from features.pipeline.opening import asked, list_videos, open_dataset
+from features.pipeline.required_weights import describe, own_missing_weights
 from features.pipeline.resolving import resolve
 from features.pipeline.run import Run
 from features.pipeline.sources import file_digests, index_of, make_index_of
@@ -115,17 +115,9 @@ def _table(listed: Sequence[Video], index: Index, files: Mapping[str, list[str]]
 
 def _require_weights(run: Run) -> None:
     """Raise one WeightsUnavailable for all weights that the missing features need."""
-    stages, folders, missing = run.stages, run.config.weights, []
-    for name, recipe in stages.features.items():
-        if not run.present[name][0]:
-            # A recipe contains those of its inputs, whose networks it does not load.
-            of_inputs = missing_weights([stages.recipes[read] for read in stages.reads(name).values()])
-            missing += [weights for weights in missing_weights(recipe) if weights not in of_inputs]
-    if missing:
-        command = download_command(missing, folders)
-        download = [f"Download them with: {command}"] if command else []
-        lines = ["weights are missing:", weights_table(missing), *download, offline_instructions(missing, folders)]
-        raise WeightsUnavailable("\n".join(lines))
+    pending = [name for name in run.stages.features if not run.present[name][0]]
+    if missing := [weights for name in pending for weights in own_missing_weights(run.stages, name)]:
+        raise WeightsUnavailable(describe(missing, run.config))
 
 
 def _artifact(run: Run, name: str, threads: int) -> Artifact:

@@ -7,11 +7,9 @@ from pathlib import Path
 from typing import Any
 
 from features import registry
-from features.extract.feature import FeatureRecipe
+from features.pipeline.backend_names import backend_label, own_backends
 from features.pipeline.plan import Plan
 from features.text import count
-
-LONGEST_NAME = 24  # OpenMMLab's file names spell out the whole training schedule
 
 
 def job_label(plan: Plan, rule: str, batch_id: str) -> str:
@@ -22,18 +20,10 @@ def job_label(plan: Plan, rule: str, batch_id: str) -> str:
     if not batch.videos:
         return rule
     recipe = plan.stages.features.get(rule)
-    return f"{' '.join(filter(None, [rule, backend_name(recipe) if recipe else '']))}, {count(batch.videos, 'video')}"
-
-
-def backend_name(recipe: FeatureRecipe) -> str:
-    """The backends of a feature, such as `raft`. Runtimes that can run any network are named by their weights."""
-    names = []
-    for backend in recipe.backends or [recipe]:
-        network = getattr(backend, "weights", None) or getattr(backend, "model", None)
-        generic = backend.backend in ("onnx", "mmdet", "mmpose", "timm", "transformers")
-        file = getattr(network, "name", "") if generic else ""
-        names.append(Path(file).stem[:LONGEST_NAME] or backend.backend)
-    return " + ".join(name for name in dict.fromkeys(names) if recipe.backends or name in registry.names(recipe.kind))
+    # A feature with one way to compute it, such as cubes, has no backend worth naming.
+    has_choice = recipe is not None and (bool(registry.names(recipe.kind)) or [*own_backends(recipe)] != [recipe])
+    backend = f" {backend_label(recipe)}" if recipe and has_choice else ""
+    return f"{rule}{backend}, {count(batch.videos, 'video')}"
 
 
 def label_nodes(dag: Any, plan: Plan) -> None:

@@ -17,6 +17,7 @@ from features.extract.weights import allow_missing_weights
 from features.pipeline.config import Config
 from features.pipeline.names import namer
 from features.pipeline.run import Run
+from features.pipeline.stages import Stages
 from features.recipe import Weights
 
 
@@ -27,11 +28,8 @@ def required_weights(run: Run, if_unindexed: bool = False) -> list[Weights]:
     """
     with allow_missing_weights():
         required = missing_weights(namer(run.config))
-    for name, recipe in run.stages.features.items():
-        # A recipe contains those of the features that it reads, but loads only its own networks.
-        upstream = missing_weights([run.stages.recipes[read] for read in run.stages.reads(name).values()])
-        own = [weights for weights in missing_weights(recipe) if weights not in upstream]
-        missing = run.missing(name)
+    for name in run.stages.features:
+        own, missing = own_missing_weights(run.stages, name), run.missing(name)
         if own and missing.any() and (if_unindexed or _must_compute(run, missing, own)):
             required += own
     for stage in run.stages.models:
@@ -39,6 +37,12 @@ def required_weights(run: Run, if_unindexed: bool = False) -> list[Weights]:
         if own and not (run.videos.known.all() and run.store.has("scores", run.scores_key(stage))):
             required += own
     return required
+
+
+def own_missing_weights(stages: Stages, name: str) -> list[Weights]:
+    """The missing weights that one feature loads. Its recipe also contains those of its inputs, which it does not."""
+    upstream = missing_weights([stages.recipes[read] for read in stages.reads(name).values()])
+    return [weights for weights in missing_weights(stages.recipes[name]) if weights not in upstream]
 
 
 def _must_compute(run: Run, missing: np.ndarray, weights: Sequence[Weights]) -> bool:

@@ -32,10 +32,10 @@ def inputs_by_label(plan: Plan) -> dict[str, set[str]]:
 def test_each_job_waits_for_its_own_inputs_only(lab: Lab) -> None:
     plan = draft_plan(lab.config(**CHAIN), cores=1).plan
     inputs = inputs_by_label(plan)
-    assert inputs["flow dis, 4 videos"] == inputs["motion, 4 videos"] == {"survey"}
-    assert inputs["train unusual"] == {"motion, 4 videos"}
+    assert inputs["flow dis, 4 videos"] == inputs["motion dis, 4 videos"] == {"survey"}
+    assert inputs["train unusual"] == {"motion dis, 4 videos"}
     assert inputs["train lbrspr"] == {"cubes, 4 videos"}
-    assert inputs["score unusual"] == {"motion, 4 videos", "train unusual"}
+    assert inputs["score unusual"] == {"motion dis, 4 videos", "train unusual"}
     assert inputs["score lbrspr"] == {"cubes, 4 videos", "train lbrspr"}
     assert [job_label(plan, *job) for job in Dependencies(plan).final] == ["evaluate"]
 

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+import features as package
 from features.models.attributes.recipe import AttributesRecipe
 from features.pipeline import own_videos, running
 from features.pipeline.receipts import receipts
@@ -40,6 +41,14 @@ def test_a_second_run_computes_only_what_was_wrong(lobby: Path, features: Run, r
         status, said, _ = features(*AGAIN, "--config", f"features={LOBBY_ASKED}")
         assert status == 1 and "1 failure" in said  # the broken video
         assert computed("lobby") - {"index", "survey", "report"} == wrong
+
+
+def test_the_same_command_keeps_the_projects_model(lobby: Path, features: Run) -> None:
+    status, said, _ = features(*AGAIN)
+    assert status == 1 and "lobby keeps its features" in said  # the broken video
+    assert not {"flow", "boxes", "motion"} & computed("lobby")
+    with package.open("store").read_named("lobby/attributes", "scores") as scores:
+        assert len(scores["scores"][:]) == 20
 
 
 def test_new_videos_are_judged_by_what_was_learned(lobby: Path, features: Run) -> None:

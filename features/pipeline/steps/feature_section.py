@@ -1,25 +1,20 @@
 """Builds the report's Features section from a run: the graph's nodes, and one instant of the first videos."""
 
 import json
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
-from pydantic import BaseModel
-
-from features.extract.feature import BackendRecipe, FeatureRecipe
 from features.extract.frames.recipe import FramesRecipe
+from features.pipeline.backend_names import backend_label, own_backends, weight_files
 from features.pipeline.receipts import Receipt
 from features.pipeline.run import Run
 from features.pipeline.stages import ModelStage
 from features.pipeline.steps.caveats import is_ground_truth, untrained_features
 from features.pipeline.steps.feature_tiles import instant_of
-from features.recipe import Weights
 from features.report.data import Work
 from features.report.feature_data import FeatureSection, Node, Origin
 
 SHOWN_VIDEOS = 20
-# These run any network, so the name of the weight file says more.
-RUNTIMES = ("onnx", "mmdet", "mmpose", "timm", "transformers")
 
 
 def feature_section(run: Run, work: Sequence[Work], receipts: Sequence[Receipt], folder: Path) -> FeatureSection:
@@ -51,29 +46,9 @@ def feature_node(run: Run, name: str, status: str) -> Node:
     recipe = run.stages.recipes[name]
     if isinstance(recipe, FramesRecipe):
         return Node(name, recipe.codec if recipe.stored else "decoded on demand", "weight-free", status)
-    backends = list(_backends(recipe))
-    weights = tuple(dict.fromkeys(file for backend in backends for file in _weight_files(backend)))
+    weights = tuple(dict.fromkeys(file for backend in own_backends(recipe) for file in weight_files(backend)))
     inputs = dict.fromkeys([*(["frames"] if recipe.decodes else []), *run.stages.reads(name).values()])
-    label = " + ".join(dict.fromkeys(map(_backend_name, backends)))
-    return Node(name, label, _origin(run, name, bool(weights)), status, tuple(inputs), weights)
-
-
-def _backends(recipe: FeatureRecipe) -> Iterator[BackendRecipe]:
-    """The recipes that do a feature's own work. Nested recipes of its inputs do not; the flow inside `motion` does."""
-    parts = (getattr(recipe, field) for field in type(recipe).model_fields)
-    inner = [part for part in parts if isinstance(part, FeatureRecipe) and part.kind not in ("frames", *recipe.reads)]
-    own = [*recipe.backends, *(backend for part in inner for backend in _backends(part))]
-    yield from own or [recipe]
-
-
-def _weight_files(recipe: BaseModel) -> list[str]:
-    values = (getattr(recipe, field) for field in type(recipe).model_fields)
-    return [value.name for value in values if isinstance(value, Weights)]
-
-
-def _backend_name(recipe: BackendRecipe) -> str:
-    files = _weight_files(recipe)
-    return Path(files[0]).stem if files and recipe.backend in RUNTIMES else recipe.backend
+    return Node(name, backend_label(recipe), _origin(run, name, bool(weights)), status, tuple(inputs), weights)
 
 
 def _origin(run: Run, name: str, has_weights: bool) -> Origin:
@@ -89,7 +64,7 @@ def _origin(run: Run, name: str, has_weights: bool) -> Origin:
 
 def model_node(run: Run, stage: ModelStage, trained: bool) -> Node:
     """A model with its inputs. It counts as untrained if one of them is."""
-    inputs, weights = tuple(stage.reads.values()), tuple(_weight_files(stage.recipe))
+    inputs, weights = tuple(stage.reads.values()), tuple(weight_files(stage.recipe))
     origin: Origin = "untrained" if untrained_features(run, inputs) else "pretrained" if weights else "model"
     status = "reused" if not trained else "loaded" if weights else "trained"
     return Node(stage.label, stage.recipe.backend, origin, status, inputs, weights, is_model=True)
