@@ -17,6 +17,7 @@ import numpy as np
 
 from features.datasets.base import Split, Video
 from features.datasets.formats.base import FARTHEST
+from features.datasets.formats.corrections import was_misread
 from features.datasets.formats.unpickle import read_plain
 from features.errors import ConfigError, DatasetError, SourceError
 from features.foreign import reading
@@ -27,6 +28,7 @@ ROLE = "boxes"
 NAME = re.compile(r"(?!\.|.*_classes\.).*bboxes.*\.npy", re.IGNORECASE)
 # Word in a file's name -> whose frames it holds. `merge` is LBR-SPR's word for training videos, then test videos.
 SPLITS: dict[str, tuple[Split, ...]] = {"train": ("train",), "test": ("test",), "merge": ("train", "test")}
+POSES_ROLE = "poses"
 _HEADERS = {(1, 0): np.lib.format.read_array_header_1_0, (2, 0): np.lib.format.read_array_header_2_0}
 
 
@@ -86,7 +88,7 @@ def own_digests(videos: Sequence[Video], files: Mapping[str, Sequence[str]]) -> 
     """Role -> digest of each video's part, from the digests of its files; "" where its place in a file is not known."""
     return {
         role: [own_digest(video, role, content) for video, content in zip(videos, digests, strict=True)]
-        if role == ROLE
+        if role in (ROLE, POSES_ROLE)
         else digests
         for role, digests in files.items()
     }
@@ -98,7 +100,13 @@ def own_files(video: Video, files: Mapping[str, str]) -> dict[str, str]:
 
 
 def own_digest(video: Video, role: str, content: str) -> str:
-    """The digest of a video's part of a file, from the file's digest."""
+    """The digest of a video's part of a file, from the file's digest.
+
+    A pose file that released versions misread gets another digest, so that their artifacts are not reused.
+    """
+    if content and role == POSES_ROLE:
+        path = video.files.get(role, video.path if video.recording else None)
+        return digest("corrected poses", content) if path and was_misread(path) else content
     if not content or role != ROLE or not in_shared_file(video):
         return content
     return digest("frames in a row", [content, video.before[role]]) if role in video.before else ""

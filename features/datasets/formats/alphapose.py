@@ -64,7 +64,7 @@ class AlphaPoseResults(PoseFormat):
         remark = (
             f"{untracked} of {len(listed)} poses belong to no track; run AlphaPose with --pose_track, or add tracks"
         )
-        return PoseFile(rows.people(), (remark,) if untracked else (), matched=bool(matched))
+        return PoseFile(rows.people(), rows.remarks + ((remark,) if untracked else ()), matched=bool(matched))
 
     def put(self, found: People, path: Path, names: Sequence[str], remarks: list[str]) -> None:
         """Write all persons by frame. Images are called `0.jpg`, `1.jpg`, ... unless `names` has other names."""

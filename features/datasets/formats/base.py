@@ -8,6 +8,7 @@ from typing import Any, ClassVar
 
 import numpy as np
 
+from features.datasets.formats.skeletons import EXTENDED_SKELETONS
 from features.datasets.people import COCO17, NOBODY, People, box_around, people, spot
 from features.errors import SourceError
 from features.foreign import reading
@@ -99,6 +100,7 @@ class PersonRows:
 
     def __init__(self, path: Path) -> None:
         self.path = path
+        self._extended: set[int] = set()
         self._seen: set[tuple[int, int]] = set()
         self._frames: list[int] = []
         self._ids: list[int] = []
@@ -116,6 +118,8 @@ class PersonRows:
     ) -> None:
         """One person in one frame: 51 numbers, a score or None, x1, y1, x2, y2 and the detector's score.
 
+        Of a skeleton that extends COCO's, the first 17 joints are kept.
+
         Raises SourceError for anything else, and for a person who is twice in a frame.
         """
         where = f"{self.path}: {spot(person, frame)}"
@@ -126,9 +130,29 @@ class PersonRows:
         self._seen.add((person, frame))
         self._frames.append(frame)
         self._ids.append(person)
-        self._keypoints.append(numbers(keypoints, KEYPOINTS, where, "keypoints (x, y, score of 17 joints)"))
+        self._keypoints.append(self._coco_joints(keypoints, where))
         self._scores.append(np.nan if score is None else float(numbers([score], 1, where, "score")[0]))
         self._boxes.append(np.full(5, np.nan) if box is None else box)
+
+    def _coco_joints(self, keypoints: Any, where: str) -> np.ndarray:
+        if isinstance(keypoints, list) and len(keypoints) != KEYPOINTS and len(keypoints) % 3 == 0 and keypoints:
+            joints = len(keypoints) // 3
+            if joints not in EXTENDED_SKELETONS:
+                raise SourceError(
+                    f"{where}: keypoints has {len(keypoints)} numbers, expected {KEYPOINTS}; a skeleton of {joints} "
+                    "joints is unknown, so export COCO's 17, or COCO annotations that name the joints"
+                )
+            self._extended.add(joints)
+            keypoints = keypoints[:KEYPOINTS]
+        return numbers(keypoints, KEYPOINTS, where, "keypoints (x, y, score of 17 joints)")
+
+    @property
+    def remarks(self) -> tuple[str, ...]:
+        """Which joints were dropped."""
+        return tuple(
+            f"poses have {joints} joints ({EXTENDED_SKELETONS[joints]}); the first 17, which are COCO's, were kept"
+            for joints in sorted(self._extended)
+        )
 
     def people(self) -> People:
         """All persons, by frame."""

@@ -7,7 +7,9 @@ from typing import Any
 
 import numpy as np
 
-from features.datasets.formats.base import PersonRows, PoseFile, PoseFormat, around, corners, whole, xywh
+from features.datasets.formats.base import PersonRows, PoseFile, PoseFormat, around, corners, numbers, whole, xywh
+from features.datasets.formats.coco_categories import PERSON as PERSON
+from features.datasets.formats.coco_categories import PersonCategories, person_categories, result_categories
 from features.datasets.formats.json_files import (
     as_entries,
     entries,
@@ -20,11 +22,11 @@ from features.datasets.formats.json_files import (
     write_json,
 )
 from features.datasets.formats.njust import has_reference
+from features.datasets.formats.skeletons import JointOrder
 from features.datasets.people import BONES, COCO17, NOBODY, People
 from features.errors import SourceError
 
 _ANNOTATIONS = re.compile(r'\s*\{\s*"(info|images|annotations|categories|licenses)"\s*:')
-PERSON = 1
 
 
 class Coco(PoseFormat):
@@ -32,7 +34,9 @@ class Coco(PoseFormat):
 
     A frame of an image folder is the place of its image in the folder, where the file names its images; otherwise it is
     the number at the end of its image's file name; in results, and for images without file names, it is the image's
-    id. `track_id`, where there is one, says who it is.
+    id. `track_id`, also in `attributes`, identifies the person.
+
+    `categories` gives the category IDs of people and the order of their joints.
     """
 
     name = "coco"
@@ -58,7 +62,7 @@ class Coco(PoseFormat):
         listed = entries(path, content)
         images = [entry.get("image_id") for entry in listed]
         matched = places(names, images)
-        return _persons(path, listed, image_frames(path, images, matched), bool(matched))
+        return _persons(path, listed, image_frames(path, images, matched), bool(matched), result_categories(listed))
 
     def put(self, found: People, path: Path, names: Sequence[str], remarks: list[str]) -> None:
         """Write results, images numbered as the frames; with `names` annotations, which name the images of all frames.
@@ -76,26 +80,56 @@ def _annotations(path: Path, content: Mapping[str, Any], names: Sequence[str]) -
     for number, image in enumerate(entries(path, content.get("images", []))):
         images[whole(image.get("id"), f"{path}: image {number}", "id")] = image.get("file_name")
     matched = places(names, list(images.values()))
-    numbers = matched or image_numbers(path, [name for name in images.values() if name is not None])
-    frames = {image: image if name is None else numbers[name] for image, name in images.items()}
+    by_name = matched or image_numbers(path, [name for name in images.values() if name is not None])
+    frames = {image: image if name is None else by_name[name] for image, name in images.items()}
     listed = entries(path, content["annotations"])
     for number, entry in enumerate(listed):
         if whole(entry.get("image_id"), f"{path}: annotation {number}", "image_id") not in frames:
             raise SourceError(f"{path}: annotation {number} is of image {entry['image_id']}, which is not listed")
-    return _persons(path, listed, [frames[int(entry["image_id"])] for entry in listed], bool(matched))
+    categories = content.get("categories")
+    people = person_categories(categories) if categories else result_categories(listed)
+    return _persons(path, listed, [frames[int(entry["image_id"])] for entry in listed], bool(matched), people)
 
 
-def _persons(path: Path, listed: Sequence[Mapping[str, Any]], frames: Sequence[int], matched: bool) -> PoseFile:
-    rows, left_out = PersonRows(path), 0
+def _persons(
+    path: Path, listed: Sequence[Mapping[str, Any]], frames: Sequence[int], matched: bool, people: PersonCategories
+) -> PoseFile:
+    rows, left_out, default = PersonRows(path), 0, next(iter(people))
     for frame, entry in zip(frames, listed, strict=True):
-        where = f"{path}: frame {frame}"
-        if entry.get("category_id", PERSON) != PERSON or entry.get("iscrowd"):
+        where, category = f"{path}: frame {frame}", entry.get("category_id", default)
+        if category not in people or entry.get("iscrowd"):
             left_out += 1
             continue
-        person = whole(entry["track_id"], where, "track_id") if "track_id" in entry else NOBODY
-        rows.add(frame, person, entry.get("keypoints"), entry.get("score"), corners(entry.get("bbox"), where))
-    remark = f"{left_out} of {len(listed)} entries are crowds or no persons and were left out"
-    return PoseFile(rows.people(), (remark,) if left_out else (), matched=matched)
+        keypoints = _in_coco_order(entry.get("keypoints"), people[category], where)
+        rows.add(frame, _track_id(entry, where), keypoints, entry.get("score"), corners(entry.get("bbox"), where))
+    remarks = [*rows.remarks, *dict.fromkeys(filter(None, map(_joint_remark, people.values())))]
+    if left_out:
+        remarks.append(f"{left_out} of {len(listed)} entries are crowds or no persons and were left out")
+    return PoseFile(rows.people(), tuple(remarks), matched=matched)
+
+
+def _track_id(entry: Mapping[str, Any], where: str) -> int:
+    """`track_id` of an annotation, or of its `attributes`, where CVAT writes it."""
+    if "track_id" in entry:
+        return whole(entry["track_id"], where, "track_id")
+    attributes = entry.get("attributes")
+    track = attributes.get("track_id") if isinstance(attributes, dict) else None
+    if track in (None, "", NOBODY, str(NOBODY)):
+        return NOBODY
+    return whole(int(track) if isinstance(track, str) and track.isdecimal() else track, where, "track_id")
+
+
+def _in_coco_order(keypoints: Any, order: JointOrder | None, where: str) -> Any:
+    if order is None or order == JointOrder():
+        return keypoints
+    what = f"keypoints (x, y, score of the {order.joints} joints that its category names)"
+    return order.to_coco(numbers(keypoints, 3 * order.joints, where, what).tolist())
+
+
+def _joint_remark(order: JointOrder | None) -> str:
+    if order is None:
+        return "the joints do not have COCO's names and were assumed to be in its order; if not, name them as COCO does"
+    return f"the file has no {', '.join(order.missing)}; these joints were given the score 0" if order.missing else ""
 
 
 def _annotated(persons: Sequence[Mapping[str, Any]], names: Sequence[str]) -> dict[str, Any]:

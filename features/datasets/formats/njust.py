@@ -49,7 +49,7 @@ class Njust(PoseFormat):
             frame = whole(entry.get("image_id"), where, "image_id")
             person = whole(entry.get("track_id"), where, "track_id")
             rows.add(frame, person, entry.get("keypoints"), entry.get("score"), _box(entry, where))
-        return PoseFile(rows.people())
+        return PoseFile(rows.people(), rows.remarks)
 
     def put(self, found: People, path: Path, names: Sequence[str], remarks: list[str]) -> None:
         """Write all persons with an id. A pose without a box gets the box around its joints, and a remark says so."""

@@ -56,7 +56,7 @@ class TrackedPerson(PoseFormat):
                 if not isinstance(entry, dict) or "keypoints" not in entry:
                     raise SourceError(f"{path}: person {person}, frame {frame} has no keypoints; get the file again")
                 rows.add(frame, person, entry["keypoints"], entry.get("scores"))
-        return PoseFile(rows.people(), permuted=_permutation(permuted, len(content)))
+        return PoseFile(rows.people(), rows.remarks, permuted=_permutation(permuted, len(content)))
 
     def put(self, found: People, path: Path, names: Sequence[str], remarks: list[str]) -> None:
         """Write all persons with an id; numbers of frames are padded with zeros."""
