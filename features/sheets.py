@@ -329,6 +329,11 @@ def _head(rows: Sequence[Sequence[str]], needed: Sequence[Column]) -> int | None
     return found
 
 
+def normalize_spaces(name: str) -> str:
+    """A name for comparison: no-break and other Unicode spaces become plain ones, and invisible ones are removed."""
+    return name if name.isascii() else re.sub(r"\s", " ", re.sub("[\u200b\u2060\ufeff]", "", name))
+
+
 def _plain(name: str) -> str:
     """The name of a column in small letters without accents, and digits: `Vidéo Idx` and `video_idx` are one."""
     return "".join(filter(str.isalnum, unicodedata.normalize("NFKD", name).casefold()))

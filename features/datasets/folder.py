@@ -18,7 +18,7 @@ Video-level labels come from folder names (`normal/`, `abnormal/`, categories) o
 """
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property
 from pathlib import Path
 from typing import Any, Literal
@@ -43,7 +43,7 @@ from features.datasets.labels import FrameLabels
 from features.datasets.video_labels import SPLIT_FOLDERS as SPLIT_FOLDERS
 from features.datasets.video_labels import VideoLabel, labels_from_folders, labels_from_table, merge_labels
 from features.errors import DatasetError
-from features.sheets import SPLIT, TABLES, VIDEO, WORKBOOKS, Sheet, read_sheet
+from features.sheets import SPLIT, TABLES, VIDEO, WORKBOOKS, Sheet, normalize_spaces, read_sheet
 from features.store.digest import digest
 from features.text import count
 from features.video.frame_names import in_natural_order
@@ -225,7 +225,7 @@ class Folder(Dataset):
     def _from_file(self, file: Path, found: Mapping[str, Path]) -> dict[str, Split]:
         sheet = read_sheet(file, VIDEO, SPLIT)
         listed = _splits_in(sheet)
-        by_name = _by_name(found)
+        by_name = _with_spellings(_by_name(found), listed)
         unknown = [name for name in listed if name not in by_name]
         if unknown:
             raise DatasetError(
@@ -252,6 +252,7 @@ class Folder(Dataset):
         files, intervals = label_files(places[0], known), read_intervals(places[0] / INTERVALS)
         for name in files.keys() & intervals.keys():
             raise DatasetError(f"{files[name]} and {INTERVALS} both have labels of {name}; remove one")
+        known = _with_spellings(known, [*files, *intervals])
         left_out = _by_name(self._found).keys() - known.keys()
         there: dict[str, Path | FrameLabels] = {**files, **intervals}
         listed = {name: labels for name, labels in there.items() if name not in left_out}
@@ -402,6 +403,12 @@ def _splits_in(sheet: Sheet) -> dict[str, Split]:
         if found.setdefault(name, split) != split:
             raise DatasetError(f"{sheet.where(number)}: {name} is both train and test; keep one")
     return found
+
+
+def _with_spellings(known: Mapping[str, str], names: Iterable[str]) -> dict[str, str]:
+    """`known` (name -> video ID), plus those of `names` that differ from a known one only in the kind of space."""
+    normalized = {normalize_spaces(name): video for name, video in known.items()}
+    return {name: video for name in names if (video := normalized.get(normalize_spaces(name)))} | dict(known)
 
 
 def _by_name(videos: Mapping[str, Path]) -> dict[str, str]:

@@ -118,7 +118,7 @@ def read_intervals(path: Path) -> dict[str, IntervalLabels]:
             where = f"{path}: {name}"
             frames, runs = frame_count(entry["frames"], where), []
             for first, last in entry["abnormal"]:
-                runs.append(_run(first, last, {**content, **entry}, where))
+                runs.append(_run(first, last, {**content, **entry, "frames": frames}, where))
                 if not 0 <= runs[-1][0] < runs[-1][1] <= frames:
                     raise DatasetError(
                         f"{where}: [{first}, {last}] lies outside its {frames} frames; check how it counts"

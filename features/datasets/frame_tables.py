@@ -10,9 +10,10 @@ import numpy as np
 
 from features.datasets.expand import CLIP_FRAMES
 from features.datasets.frame_columns import frame_column, refuse_rest, value_column, video_column, with_frames
+from features.datasets.interval_tables import interval_values
 from features.datasets.video_lists import MOST_FRAMES
 from features.errors import DatasetError
-from features.sheets import SCORE, Column, Sheet
+from features.sheets import SCORE, Column, Sheet, normalize_spaces
 
 ByVideo = dict[str, np.ndarray]
 
@@ -35,7 +36,8 @@ def frame_values(sheet: Sheet, kind: Column, chosen: str = "", alone: bool = Fal
     chosen  its name, if several could be meant
     alone   whether the table is of one video, whatever other columns say
 
-    The column `frame` places the rows; it counts from 0. Without it they stand in order.
+    The column `frame` places the rows; it counts from 0. Or the columns `start` and `end` give each row an
+    interval of frames. Without either, the rows are in order.
 
     Raises DatasetError for a table that can be read in two ways, and for a frame with two rows.
     """
@@ -44,11 +46,14 @@ def frame_values(sheet: Sheet, kind: Column, chosen: str = "", alone: bool = Fal
     if not sheet.head:
         return _one_row(sheet, kind)
     sheet = with_frames(sheet)
-    column, names = value_column(sheet, kind, chosen), video_column(sheet)
-    values, videos = sheet.numbers(column), _rows_of(sheet, names)
+    names = video_column(sheet)
+    videos = _rows_of(sheet, names)
     if names is not None and "" in videos:
         raise DatasetError(f"{sheet.where(0)} names no video")
-    each = list(videos.values())
+    if (expanded := interval_values(sheet, videos, kind, chosen)) is not None:
+        return Numbered(expanded)
+    column = value_column(sheet, kind, chosen)
+    values, each = sheet.numbers(column), list(videos.values())
     frame = frame_column(sheet, each)
     refuse_rest(sheet, column, names, frame, each, alone)
     if frame is None:
@@ -67,7 +72,11 @@ def _rows_of(sheet: Sheet, names: int | None) -> dict[str, np.ndarray]:
     for row, name in enumerate(sheet.texts(names) if names is not None else [""] * len(sheet.rows)):
         last = name or last
         found[last].append(row)
-    return {name: np.array(rows) for name, rows in found.items()}
+    spellings: dict[str, str] = {}
+    for name in list(found):
+        if (first := spellings.setdefault(normalize_spaces(name), name)) != name:
+            found[first] += found.pop(name)
+    return {name: np.sort(rows) for name, rows in found.items()}
 
 
 def _frames(sheet: Sheet, column: int) -> np.ndarray:

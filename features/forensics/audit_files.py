@@ -39,6 +39,7 @@ from features.sheets import (
     Column,
     as_sheet,
     check_cells,
+    normalize_spaces,
     read_sheet,
 )
 
@@ -103,7 +104,7 @@ def plain(name: str) -> str:
     >>> plain("/data/SH_Train_ten_crop_i3d/01_0014_i3d.npy"), plain("Abuse/Abuse028_x264.mp4")
     ('01_0014', 'Abuse028')
     """
-    last = composed(re.split(r"[/\\]", name.strip().rstrip("/\\"))[-1])
+    last = composed(re.split(r"[/\\]", normalize_spaces(name).strip().rstrip("/\\"))[-1])
     while ADDED.search(last):
         last = ADDED.sub("", last)
     return last
@@ -342,10 +343,17 @@ def _json(path: Path, kind: Column, column: str) -> np.ndarray | ByVideo:
         check_cells(path, len(names) * len(found))
         return _records(path, names, ([each.get(name, "") for name in names] for each in found), kind, column)
     if not isinstance(found, dict):
-        return _row(found, path.name)
+        return _row(_nulls_as_nan(found), path.name)
     if "first_frame" in found:
         return {name: labels.read().astype(np.float64) for name, labels in read_intervals(path).items()}
-    return _of_kind({str(name): _row(values, str(name)) for name, values in found.items()}, kind)
+    return _of_kind({str(name): _row(_nulls_as_nan(values), str(name)) for name, values in found.items()}, kind)
+
+
+def _nulls_as_nan(values: Any) -> Any:
+    """JSON has no NaN, so pandas and JavaScript write null for a missing value."""
+    if not isinstance(values, list):
+        return values
+    return [np.nan if value is None else _nulls_as_nan(value) for value in values]
 
 
 def _of_kind(rows: ByVideo, kind: Column) -> np.ndarray | ByVideo:
