@@ -1,4 +1,4 @@
-"""When a video began, by the clock on the wall before the camera: from its name, or from what an mp4 file says."""
+"""When a video began, by the clock on the wall before the camera: from its path, or from what an mp4 file says."""
 
 import re
 import struct
@@ -9,12 +9,22 @@ from pathlib import Path
 from typing import BinaryIO
 
 from features.datasets.finding import is_video_name
+from features.datasets.recorder_layouts import folder_date, hour_folder_time, is_counter, unix_time
 
 # 08-53-00, 08.53.00, 085300; thousandths may follow if nothing else parts the digits. `PM` says that it counts to 12.
-TIME = r"(\d\d)([-_.: h]?)(\d\d)[-_.: m]?(\d\d)(?:(?<=\d{14})\d{3})?(?!\d)(?!\s*[ap]m)"
-BETWEEN = r"(?:[-_. T]{0,3}| at )"
+TIME = (
+    r"(\d\d|(?<!\d)\d(?=[-_.:]\d\d[-_.:]\d\d[-_.\s]?[ap]\.?m(?![a-z]))|(?<=, )\d(?=\.))"
+    r"([-_.: h]?)(\d\d)[-_.: m]?(\d\d)(?:(?<=\d{14})\d{3})?(?!\d)"
+    r"(?:(?:[.,]\d{1,6})?[-_.\s]?(?P<half>[ap])\.?m(?![a-z]))?"
+)
+BETWEEN = r"(?:[-_. T]{0,3}|[ _]at[ _]|, )"
 YEAR_FIRST = re.compile(rf"(?<!\d)(20\d\d)([-_.]?)(\d\d)\2(\d\d){BETWEEN}{TIME}", re.IGNORECASE)
-YEAR_LAST = re.compile(rf"(?<!\d)(\d\d)([-_.])(\d\d)\2(20\d\d){BETWEEN}{TIME}", re.IGNORECASE)
+YEAR_LAST = re.compile(rf"(?<!\d)(\d\d?)([-_.])(\d\d?)\2(20\d\d){BETWEEN}{TIME}", re.IGNORECASE)
+# UniFi Protect always writes the month first: `Front Door - 2-9-2026, 11.21.12pm`.
+_UNIFI = re.compile(r"\d\d?-\d\d?-20\d\d, \d\d?\.\d\d\.\d\d")
+# A time after the name of a camera, in a folder with the date: `porch_08-53-00`. Six bare digits could be anything.
+_LATER_TIME = re.compile(r"(?<=[a-z\d][-_ ])(?<!\d\d[-_.])\d\d?([-_.:])\d\d\1\d\d(?!\d)", re.IGNORECASE)
+_HEADER_TOLERANCE = timedelta(minutes=1)
 LONGEST = timedelta(days=1)  # from the first to the second time in a name, if they are beginning and end
 
 EPOCH = datetime(1904, 1, 1, tzinfo=UTC)  # of mp4
@@ -30,9 +40,30 @@ def began(path: Path) -> str:
     A name counts more than what the file says: recorders write local time into it, and copies keep it.
     """
     name = path.stem if is_video_name(path.name) else path.name
+    path = path.absolute()
+    named = _in_name(name)
+    if is_counter(path, name, dated=named is not None):
+        named, name = None, "-"
     # Some recorders have a folder for each day: `2026-12-24/08-53-00.mp4`.
-    found = _in_name(name) or _in_name(f"{path.parent.name} {name}") or _in_file(path)
+    found = named or _in_name(f"{path.parent.name} {name}")
+    if found is None:
+        by_folders, header = _in_folders(path.parent / name), _in_file(path)
+        # Start times are part of model keys, so a header that agrees with the folders is kept as it is.
+        agree = by_folders and header and abs(by_folders - header) <= _HEADER_TOLERANCE
+        found = header if agree else by_folders or header
     return found.isoformat(timespec="seconds") if found else ""
+
+
+def _in_folders(path: Path) -> datetime | None:
+    """The time that the folders and the name (without suffix) of a video give together."""
+    if time := hour_folder_time(path):
+        return time
+    date = folder_date(path)
+    if date is None or YEAR_FIRST.search(path.name) or YEAR_LAST.search(path.name):
+        return None
+    later = _LATER_TIME.search(path.name)
+    times = (path.name, path.name[later.start() :] if later else "")
+    return next(filter(None, (_in_name(f"{date:%Y-%m-%d} {time}") for time in times)), unix_time(path.name, date))
 
 
 def _in_name(name: str) -> datetime | None:
@@ -47,8 +78,12 @@ def _in_name(name: str) -> datetime | None:
 
 def _readings(match: re.Match[str]) -> set[datetime]:
     """All times that the digits can mean: 03-04-2026 is in April or in March."""
-    one, _, two, three, hour, _, minute, second = match.groups()
+    one, _, two, three, hour, _, minute, second, half = match.groups()
+    if half and 1 <= int(hour) <= 12:
+        hour = int(hour) % 12 + (12 if half in "pP" else 0)
     dates = [(one, two, three)] if match.re is YEAR_FIRST else [(three, two, one), (three, one, two)]
+    if _UNIFI.match(match[0]) and int(one) <= 12:
+        dates = [(three, one, two)]
     readings = set()
     for date in dates:
         with suppress(ValueError):

@@ -42,7 +42,9 @@ def test_names_of_recorders_say_when_a_video_began(name: str) -> None:
     [
         "clip 12.mp4", "Test001", "20261324_085300.mp4", "20261224_256100.mp4", "20261224.mp4",
         "03-04-2026_08-53-00.mp4",  # in March or in April
-        "2026-12-24 08-53-00 PM.mp4",
+        "2026-12-24/000123.mp4", "2026/12/24/000123.mp4", "2026-12-24/porch/000001.mp4",  # counters
+        "2026-12-24/08/53.mp4", "2026-12-24/porch/53.00.mp4", "2026-12-24/porch/clip_085300.mp4",
+        "2026-12-24/25/porch/53.00.mp4", "2026/03/04/03-04-2026_08-53-00.mp4", "2020/01/01/1798098780.mp4",
         "PXL_20261224_085300123.mp4",  # these phones write UTC
         "20261224_085300_20261222_085300.mp4",  # which of them?
         "1766566380085300123456.mp4",
@@ -50,6 +52,62 @@ def test_names_of_recorders_say_when_a_video_began(name: str) -> None:
 )  # fmt: skip
 def test_other_names_say_nothing(name: str) -> None:
     assert began(Path("/videos") / name) == ""
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        "2026-12-24/07/porch/53.00.mp4",  # Frigate counts in UTC
+        "2026-12/24/08/porch/53.00.mp4", "2026-12-24/porch/08/53-00.mp4", "2026-12-24/porch/08-53-00.mp4",
+        "2026-12-24/porch/085300.mp4", "2026/12/24/08-53-00.mp4", "porch/2026/12/24/085300.mp4",
+        "2026/12/24/porch/08.53.00.mp4", "20261224/porch/cam1_08-53-00.mp4", "2020-01-01/2026-12-24/a/08-53-00.mp4",
+        "2026Y12M24D08H/53M00S60.mp4", "2026Y12M24D08H/E153M00S60.mp4", "2026122408/53M00S_1798098780.mp4",
+        "2026-12-24/001/dav/08/08.53.00-08.54.10[M][0@0][0].mp4", "record/20261224/08/53.mp4",
+        "2026/12/24/1798098780000_1798098782000.mp4", "Front Door - 12-24-2026, 8.53.00am.mp4",
+        "G4 Pro 12-24-2026, 08.53.00 GMT+1 - 12-24-2026, 08.54.00 GMT+1.mp4",
+    ],
+)  # fmt: skip
+def test_recorder_layouts(name: str) -> None:
+    assert began(Path("/videos") / name) == CHRISTMAS_EVE
+
+
+@pytest.mark.parametrize(
+    ("name", "time"),
+    [
+        ("2026-11-03_05-06-56-PM.mp4", "17:06:56"), ("2026-11-03 05-06-56 pm.mp4", "17:06:56"),
+        ("2026-11-03_12-06-56-AM.mp4", "00:06:56"), ("2026-11-03_12-06-56_PM.mp4", "12:06:56"),
+        ("Recording 2026-11-03 at 5.06.56\u202fPM.mov", "17:06:56"), ("20261103_050656PM.mp4", "17:06:56"),
+        ("Door - 11-3-2026, 5.06.56pm.mp4", "17:06:56"), ("2026-11-03/porch/5.06.56 p.m..mp4", "17:06:56"),
+        ("2026-11-03_12-06-56_amsterdam.mp4", "12:06:56"), ("2026-11-03_17-06-56-PM.mp4", "17:06:56"),
+    ],
+)  # fmt: skip
+def test_twelve_hour_clock(name: str, time: str) -> None:
+    assert began(Path("/videos") / name) == f"2026-11-03T{time}"
+
+
+@pytest.mark.parametrize(
+    ("names", "expected"),
+    [
+        (["000123", "000124", "000125"], ""),
+        (["104512", "104513", "104514"], ""),
+        (["010123", "010199"], ""),
+        (["20261224_000123", "20261224_000124"], ""),
+        (["000123", "085300"], "2026-12-24T00:01:23"),
+        (["000100", "000200"], "2026-12-24T00:01:00"),
+        (["20261224_000123"], "2026-12-24T00:01:23"),
+    ],
+)
+def test_neighbours_tell_a_counter_from_a_time(tmp_path: Path, names: list[str], expected: str) -> None:
+    (folder := tmp_path / "2026-12-24").mkdir()
+    for name in names:
+        (folder / f"{name}.mp4").touch()
+    assert began(folder / f"{names[0]}.mp4") == expected
+
+
+def test_a_header_counts_only_if_it_agrees_with_the_folders(tmp_path: Path) -> None:
+    (folder := tmp_path / "2026-12-28/porch").mkdir(parents=True)
+    assert began(mp4(folder / "09-52-58.mp4", SINCE_1904, 60)) == "2026-12-28T09:53:00"
+    assert began(mp4(folder / "03-00-00.mp4", SINCE_1904, 60)) == "2026-12-28T03:00:00"
 
 
 def mp4(path: Path, created: int, seconds: int, open_for: int = 0, version: int = 0) -> Path:
