@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+from dataclasses import replace
 from itertools import pairwise
 
 import numpy as np
@@ -86,6 +87,14 @@ def test_what_was_tracked_before_changes_nothing(backend, crowd, other):
     before = ids_of(backend, Blind(len(crowd)), rows)
     ids_of(backend, Blind(len(other)), table(other))
     assert ids_of(backend, Blind(len(crowd)), rows).tolist() == before.tolist()
+
+
+@pytest.mark.parametrize("kept", [1, 3])
+def test_a_track_ends_at_a_recording_gap(online, kept):
+    video = Blind(30, kept=kept)
+    seconds = np.array(video.index.seconds) + 45 * (np.arange(30 * kept) // (10 * kept))
+    video.index, video.numbers = replace(video.index, seconds=tuple(seconds)), np.arange(30) * kept
+    assert ids_of(online, video, table([[walk(0)]] * 30)).tolist() == [0] * 10 + [1] * 10 + [2] * 10
 
 
 @pytest.mark.parametrize("speed", [0.0, 2.0, -3.0])

@@ -51,21 +51,35 @@ class OnlineRecipe(TrackBackendRecipe, TrackBackend):
         """Ids from 0 in the order of first appearance. If tracks begin in the same frame, the leftmost box is first.
 
         Rows have no track if their box is NaN, extremely far away, or without area. The order of rows within a frame
-        does not matter.
+        does not matter. All tracks end at a recording gap.
         """
         ids = np.full(len(detections.boxes), NOBODY, np.int64)
         if video.frames == 0:
             return Tracked(ids)
-        tracker = self.tracker(frame_rate(video))
+        tracker, restarts, first_id = self.tracker(frame_rate(video)), frames_after_gaps(video), 0
+        notes: dict[str, Any] = {}
         order = left_to_right(detections)
         usable = has_area(detections.boxes)
         pictures = bgr_frames(video) if self.decodes else repeat(None, video.frames)
         for frame, picture in enumerate(pictures):
             here = order[detections.offsets[frame] : detections.offsets[frame + 1]]
-            step(tracker, detections, here[usable[here]], picture, ids)
+            if frame in restarts:
+                notes = _add_notes(notes, self.notes(tracker))
+                tracker, first_id = self.tracker(frame_rate(video)), int(ids.max(initial=NOBODY)) + 1
+            step(tracker, detections, here[usable[here]], picture, ids, first_id)
             progress(frame + 1)
-        notes = {"rows_without_box": int((~usable).sum()), **self.notes(tracker)}
+        notes = {"rows_without_box": int((~usable).sum()), **_add_notes(notes, self.notes(tracker))}
         return Tracked(numbered(ids, order), notes)
+
+
+def frames_after_gaps(video: VideoInput) -> set[int]:
+    """The first sampled frame after each recording gap."""
+    return {int(np.searchsorted(video.numbers, gap, side="right")) for gap in video.index.gaps}
+
+
+def _add_notes(earlier: dict[str, Any], notes: dict[str, Any]) -> dict[str, Any]:
+    """A tracker's notes, with the counts of the trackers before it added."""
+    return {name: value + earlier.get(name, 0) if type(value) is int else value for name, value in notes.items()}
 
 
 def bgr_frames(video: VideoInput) -> Iterator[np.ndarray]:
@@ -96,8 +110,18 @@ def left_to_right(detections: Detections) -> np.ndarray:
     return np.lexsort([-detections.scores, y2, x2, y1, x1, detections.frames])
 
 
-def step(tracker: Any, detections: Detections, here: np.ndarray, picture: np.ndarray | None, ids: np.ndarray) -> None:
-    """Give the tracker the rows `here` of one frame (there may be none), and write the ids that it confirms."""
+def step(
+    tracker: Any,
+    detections: Detections,
+    here: np.ndarray,
+    picture: np.ndarray | None,
+    ids: np.ndarray,
+    first_id: int = 0,
+) -> None:
+    """Give the tracker the rows `here` of one frame (there may be none), and write the ids that it confirms.
+
+    `first_id` is added to the tracker's ids, which start at 0 again after a recording gap.
+    """
     import supervision
 
     boxes, scores = detections.boxes[here], detections.scores[here]
@@ -112,7 +136,7 @@ def step(tracker: Any, detections: Detections, here: np.ndarray, picture: np.nda
         estimator = track.state_estimator
         estimator.rows.append(listed[estimator.seen].pop())
         if track.tracker_id != NOBODY:
-            ids[estimator.rows] = track.tracker_id
+            ids[estimator.rows] = first_id + track.tracker_id
             estimator.rows.clear()
 
 
