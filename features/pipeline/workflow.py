@@ -31,7 +31,7 @@ from features.pipeline.receipts import failed_models, left_out
 from features.pipeline.required_weights import describe, required_weights
 from features.pipeline.resources import VIDEO_MEMORY, Resources, resources_of_job, resources_of_rules, resources_of_run
 from features.pipeline.trainable import UntrainableModels
-from features.pipeline.yaml_text import PATHS, parse_yaml, read_yaml
+from features.pipeline.yaml_text import PATHS, parse_yaml, read_yaml, restore_nulls
 from features.registry import names
 from features.store.layout import kind_of
 from features.store.naming import config_name
@@ -423,21 +423,32 @@ def as_typed(config: Mapping[str, Any], files: Sequence[str | Path], words: Any)
     """The config that Snakemake has read from these files and the `words` of --config.
 
     Snakemake takes a folder called `01_0014` for a number, and the end of `vids #1` for a comment. Of a key that stands
-    twice it drops the first without a word. So everything is read once more as `features` reads it. Raises ConfigError
-    for what is refused there.
+    twice it drops the first without a word, and a `null` in --config is text to it. So everything is read once more as
+    `features` reads it. Raises ConfigError for what is refused there.
+
+    `root=DIR` alone replaces the demo dataset of the default config with the videos in DIR.
     """
     from snakemake.utils import update_config
 
     typed: dict[str, Any] = {}
     for file in files:
         update_config(typed, read_yaml(Path(file)) or {})
-    for word in words if isinstance(words, list) else ():  # it is a text if no command line was given
+    words = words if isinstance(words, list) else []  # it is a text if no command line was given
+    for word in words:
         with suppress(yaml.YAMLError, ValueError):  # Snakemake takes what is no YAML as text
             key, _, value = word.partition("=")
             update_config(typed, {key: parse_yaml(value, key)})
-    return {
-        key: _meant(value, typed.get(key)) if key in (*PATHS, "dataset") else value for key, value in config.items()
+    values = {
+        key: _meant(value, typed.get(key)) if key in (*PATHS, "dataset") else value
+        for key, value in restore_nulls(dict(config), typed).items()
     }
+    changed = {word.partition("=")[0] for word in words}
+    is_demo = values.get("dataset") == "plaza" and [Path(file).resolve() for file in files] == [
+        default_config().resolve()
+    ]
+    if is_demo and values.get("root") and "root" in changed and "dataset" not in changed:
+        values["dataset"] = "folder"
+    return values
 
 
 def _meant(read: Any, typed: Any) -> Any:

@@ -68,6 +68,19 @@ def read_words(words: Sequence[str]) -> dict[str, Any]:
     return changes
 
 
+def restore_nulls(loaded: Any, parsed: Any, key: str = "") -> Any:
+    """A config that Snakemake has `loaded`, with None wherever YAML `parsed` a null that Snakemake kept as text."""
+    if isinstance(loaded, dict) and isinstance(parsed, dict):
+        return {
+            name: restore_nulls(value, parsed[name], key or name) if name in parsed else value
+            for name, value in loaded.items()
+        }
+    if isinstance(loaded, list) and isinstance(parsed, list) and len(loaded) == len(parsed):
+        return [restore_nulls(*pair, key) for pair in zip(loaded, parsed, strict=True)]
+    is_home = loaded == "~" and key in PATHS
+    return None if parsed is None and loaded in ("", "~", "null", "Null", "NULL") and not is_home else loaded
+
+
 def parse_yaml(text: str, key: str = "") -> Any:
     """The content of a YAML text; `key` says of which key of --config it is the value.
 

@@ -189,6 +189,18 @@ class TestPaths:
         assert store_paths(asked) == [Path("/home/ann/our-store")]  # type: ignore[arg-type]
 
 
+def test_null_on_snakemake_s_command_line_is_null() -> None:
+    loaded = {"features": {"frames": {"max_side": "null", "codec": "null"}}, "store": "~"}
+    words = ["features={frames: {max_side: null, codec: 'null'}}", "store=~"]
+    assert as_typed(loaded, [], words) == {"features": {"frames": {"max_side": None, "codec": "null"}}, "store": "~"}
+
+
+def test_a_root_alone_replaces_the_demo_dataset() -> None:
+    loaded = {"dataset": "plaza", "root": "videos"}
+    assert as_typed(loaded, [default_file()], ["root=videos"])["dataset"] == "folder"
+    assert as_typed(loaded, [default_file()], ["root=videos", "dataset=plaza"])["dataset"] == "plaza"
+
+
 class TestNumbersThatAreNames:
     @pytest.mark.parametrize("typed", ["01_0014", "0123", "2024", "2024-05-01", "12:30", "no", "1e3", "0x10"])
     def test_a_folder_has_the_name_that_was_typed(self, typed: str) -> None:
