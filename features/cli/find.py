@@ -15,6 +15,9 @@ from features.text import printable
 
 if TYPE_CHECKING:
     from features.exchange.search import Found, Moment
+    from features.pipeline.source_frames import SourceFrames
+
+    Sources = dict[tuple[str, str], SourceFrames]
 
 EXAMPLE = """
 features find "a person riding a bicycle"
@@ -44,34 +47,41 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     """Print the moments."""
     from features.exchange.search import search
+    from features.pipeline.source_frames import SourceFrames
 
     library = common.library(args)
     videos = [pair for name in args.names for pair in common.videos_below(library, name)]
     found = search(library, args.sentence, [*dict.fromkeys(videos)] or None, args.most, args.weights)
+    shown = {(moment.dataset, moment.video) for moment in found.moments}
+    sources = {pair: SourceFrames.from_store(library, pair[1], library.source(*pair)) for pair in shown}
     if args.html:
         from features.files import write_text
 
-        write_text(args.html, _page(args.sentence, found))
-    common.emit(args, _json(found), lambda: _text(found, args.html))
+        write_text(args.html, _page(args.sentence, found, sources))
+    common.emit(args, _json(found, sources), lambda: _text(found, sources, args.html))
     return 0
 
 
-def _page(sentence: str, found: "Found") -> str:
+def _page(sentence: str, found: "Found", sources: "Sources") -> str:
     """The pictures of all moments."""
     from features.report.templates import rendered
-    from features.text import clock
+
+    def position(moment: "Moment", seconds: float) -> str:
+        return sources[moment.dataset, moment.video].describe(seconds, 0)
 
     pictures = [b64encode(moment.picture).decode("ascii") for moment in found.moments]
-    return rendered("found.html", sentence=sentence, found=found, pictures=pictures, clock=clock)
+    return rendered("found.html", sentence=sentence, found=found, pictures=pictures, position=position)
 
 
-def _json(found: "Found") -> dict[str, object]:
+def _json(found: "Found", sources: "Sources") -> dict[str, object]:
     moments = [{name: value for name, value in asdict(each).items() if name != "picture"} for each in found.moments]
+    for entry, moment in zip(moments, found.moments, strict=True):
+        entry["source_frame"] = sources[moment.dataset, moment.video].frame_at(moment.seconds)
     return {**asdict(found), "moments": moments}
 
 
-def _text(found: "Found", page: Path | None) -> str:
-    rows = [(number, *_row(moment)) for number, moment in enumerate(found.moments, start=1)]
+def _text(found: "Found", sources: "Sources", page: Path | None) -> str:
+    rows = [(number, *_row(moment, sources)) for number, moment in enumerate(found.moments, start=1)]
     lines = [common.table(("", "video", "at", "from", "to", "value"), rows)]
     if found.left_out:
         lines += [f"not searched, since nothing is stored of them: {printable(', '.join(found.left_out))}"]
@@ -83,8 +93,6 @@ def _text(found: "Found", page: Path | None) -> str:
     return "\n".join(lines)
 
 
-def _row(moment: "Moment") -> tuple[str, ...]:
-    from features.text import clock
-
-    times = (clock(seconds) for seconds in (moment.seconds, moment.first, moment.last))
+def _row(moment: "Moment", sources: "Sources") -> tuple[str, ...]:
+    times = map(sources[moment.dataset, moment.video].describe, (moment.seconds, moment.first, moment.last))
     return f"{moment.dataset}/{moment.video}", *times, f"{moment.value:.3f}"

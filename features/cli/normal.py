@@ -1,6 +1,6 @@
 """Say that an alarm was nothing unusual. From then on, such things are no alarm there. Nothing is learned again.
 
-MOMENT is a video and a time, as the page and the terminal show them, or the picture or clip of an alarm of
+MOMENT is a video and a time or a frame, as the report and the summary show them, or the picture or clip of an alarm of
 `features watch`. What is faster than that, or elsewhere, still is an alarm. Without MOMENT, this lists what was said.
 """
 
@@ -29,11 +29,13 @@ features normal
 """
 # The terminal shows `Test003  0:08.4 to 0:11.8`, which may be copied as it stands.
 MOMENT = re.compile(r"(\S.*?)\s+(?:(?:(\d+):)?(\d+):)?(\d+(?:\.\d+)?)(?:\s+to\s+[\d:.]+)?\s*", re.ASCII)
+# For a folder of images it shows `Test003  frame 102 to frame 117`, and the report `frames 102 to 117`.
+_FRAME = re.compile(r"(\S.*?)\s+frames?\s+(\d[\d,]{0,14})(?:\s+to\s+(?:frame\s+)?[\d,]+)?\s*", re.ASCII)
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add the command's options."""
-    parser.add_argument("moment", nargs="*", metavar="MOMENT", help="VIDEO TIME, or a file of an alarm")
+    parser.add_argument("moment", nargs="*", metavar="MOMENT", help="VIDEO TIME, VIDEO frame N, or a file of an alarm")
     parser.add_argument("--undo", action="store_true", help="take back what was said of MOMENT; without it, the last")
     parser.add_argument("--model", metavar="NAME", help="what it has learned from; needed if there are several")
     common.add_store(parser)
@@ -55,27 +57,28 @@ def run(args: argparse.Namespace) -> int:
 
 def _say(args: argparse.Namespace, library: Library) -> None:
     from features.models.unusual.marks import words
-    from features.pipeline.telling import mark_of_alarm, mark_of_video
+    from features.pipeline.telling import describe_mark, mark_of_alarm, mark_of_video
 
     file = _alarm_file(args.moment)
     learned, mark = (
         mark_of_alarm(library, file, args.model)
         if file
-        else mark_of_video(library, *video_and_time(args.moment), args.model)
+        else mark_of_video(library, *_video_and_seconds(args, library), args.model)
     )
     _tell(args, learned, [*learned.recipe.normal, mark])
-    print(printable(f"{mark.moment}  normal from now on: {words(mark)}{learned.camera(library.store, mark)}"))
+    moment = describe_mark(library, learned, mark)
+    print(printable(f"{moment}  normal from now on: {words(mark)}{learned.camera(library.store, mark)}"))
 
 
 def _undo(args: argparse.Namespace, library: Library) -> None:
     """Take back what was said of a moment, or else what was said last."""
-    from features.pipeline.telling import told
+    from features.pipeline.telling import describe_mark, told
 
     said = [(learned, mark) for learned in told(library, args.model) for mark in learned.recipe.normal]
     if file := _alarm_file(args.moment):
         said = [(learned, mark) for learned, mark in said if mark.name == file.stem]
     elif args.moment:
-        video, seconds = video_and_time(args.moment)
+        video, seconds = _video_and_seconds(args, library)
         said = [(learned, mark) for learned, mark in said if mark.is_of(video, seconds)]
     if not said:
         raise ConfigError(
@@ -86,15 +89,15 @@ def _undo(args: argparse.Namespace, library: Library) -> None:
         raise ConfigError(f"this was said of what was learned from {names}; choose one: --model NAME")
     learned, last = said[-1]
     _tell(args, learned, [mark for mark in learned.recipe.normal if mark != last])
-    print(printable(f"{last.moment}  no longer called normal"))
+    print(printable(f"{describe_mark(library, learned, last)}  no longer called normal"))
 
 
 def _list(args: argparse.Namespace, library: Library) -> None:
     from features.models.unusual.marks import words
-    from features.pipeline.telling import told
+    from features.pipeline.telling import describe_mark, told
 
     rows = [
-        (learned.name, mark.moment, words(mark))
+        (learned.name, describe_mark(library, learned, mark), words(mark))
         for learned in told(library, args.model)
         for mark in learned.recipe.normal
     ]
@@ -114,6 +117,17 @@ def _alarm_file(moment: Sequence[str]) -> Path | None:
     """The file that says what was seen in an alarm of `features watch`; None if a video and a time are meant."""
     file = Path(*moment) if len(moment) == 1 else None
     return file.with_suffix(".json") if file and file.suffix in (".jpg", ".mp4", ".json") else None
+
+
+def _video_and_seconds(args: argparse.Namespace, library: Library) -> tuple[str, float]:
+    """The video's name and the time in it, from a time or the number of a source frame."""
+    from features.pipeline.telling import judged_video, source_frames
+
+    match = _FRAME.fullmatch(" ".join(args.moment))
+    if not match:
+        return video_and_time(args.moment)
+    frames = source_frames(library, judged_video(library, match[1], args.model))
+    return match[1], frames.seconds_of(int(match[2].replace(",", "")))
 
 
 def video_and_time(moment: Sequence[str]) -> tuple[str, float]:

@@ -29,6 +29,7 @@ from features.models.unusual.recipe import UnusualRecipe
 from features.pipeline.config import config_keys, with_paths
 from features.pipeline.own_videos import MODEL, is_own, with_marks, write_config
 from features.pipeline.roots import recipes_digest, replace_root
+from features.pipeline.source_frames import SourceFrames
 from features.pipeline.stages import Stages, learned_datasets, learned_root, unfrozen
 from features.registry import nearest
 from features.store.artifact import Artifact
@@ -38,7 +39,6 @@ from features.store.library import Library
 from features.store.remote import RemoteStore
 from features.store.roots import Root
 from features.store.store import Store
-from features.text import clock
 
 
 @dataclass(frozen=True)
@@ -244,6 +244,20 @@ def _scored(library: Library, root: Root) -> Collection[str]:
     return ()
 
 
+def source_frames(library: Library, judged: Judged) -> SourceFrames:
+    """The frames of a scored video before sampling."""
+    return SourceFrames.from_store(library, judged.video, judged.source)
+
+
+def describe_mark(library: Library, learned: Learned, mark: Mark) -> str:
+    """The video and the interval of a mark as the summary shows them: in frames for a folder of images."""
+    if mark.until:
+        with suppress(ConfigError):  # the video may have left the store
+            describe = source_frames(library, judged_video(library, mark.name, learned.name)).describe
+            return f"{mark.name}  {describe(mark.since)} to {describe(mark.until)}"
+    return mark.moment
+
+
 def features_of(library: Library, judged: Judged, label: str) -> tuple[VideoFacts, Features]:
     """What is known of a judged video, and its features for the model of this label."""
     facts = library.dataset(judged.dataset)[judged.video]
@@ -260,7 +274,7 @@ def span_at(library: Library, judged: Judged, label: str, facts: VideoFacts, sec
 
     Raises ConfigError if the video is shorter, or if there is none. Then it names the alarms that there are.
     """
-    end = float(facts.seconds[-1])
+    end, clock = float(facts.seconds[-1]), source_frames(library, judged).describe
     if seconds > end + APART_SECONDS:
         raise ConfigError(f"{judged.video} ends at {clock(end)}; there is no {clock(seconds)}")
     with library.read_named(f"{judged.dataset}/{label}", "scores") as artifact:
@@ -311,8 +325,9 @@ def mark_of_video(library: Library, video: str, seconds: float, name: str | None
     with library.store.open("model", learned.key) as artifact:
         mark = model.mark(artifact, features, frames, span.alarm)
     if mark is None:
+        when = source_frames(library, judged).describe(seconds)
         raise ConfigError(
-            f"{judged.video} has no unusual movement at {clock(seconds)} that was not called normal before; if an old "
+            f"{judged.video} has no unusual movement at {when} that was not called normal before; if an old "
             "result shows an alarm there, score it again (an unusual hour cannot be called normal)"
         )
     since, until = (float(facts.seconds[frame]) for frame in (span.first, span.last))

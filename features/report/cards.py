@@ -234,7 +234,7 @@ def _level(look: Look) -> Look:
 def _when(video: Video, first: int, last: int) -> str:
     """From when to when a moment lasts."""
     if video.times is None:
-        return f"frames {first:,} to {last:,}"
+        return f"frames {video.source_frame(first):,} to {video.source_frame(last):,}"
     begins, ends = text.clock(video.times[first]), text.clock(video.times[last])
     return f"{begins} to {ends}" if begins != ends else begins
 

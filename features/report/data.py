@@ -121,6 +121,7 @@ class Video:
     persons   the scores of each person, by the first model that scores persons
     trouble   why nobody judged this video, or not all of it; "" if nothing is wrong
     remarks   what a reader must know of it, e.g. that nothing moved
+    numbers   int64 (frames,): the number of each frame in the source, from 0; None if no frame was left out
     """
 
     id: str
@@ -137,6 +138,11 @@ class Video:
     persons: Sequence[Timeline] = ()
     trouble: str = ""
     remarks: Sequence[str] = ()
+    numbers: np.ndarray | None = None
+
+    def source_frame(self, frame: int) -> int:
+        """The number that a sampled frame has in the source. Users are shown these numbers."""
+        return frame if self.numbers is None else int(self.numbers[frame])
 
     def __post_init__(self) -> None:
         """Raises ValueError where labels or scores are not one per frame."""

@@ -40,8 +40,11 @@ def ticks(video: Video) -> list[tuple[float, str]]:
         marks = range(0, int(0.96 * video.seconds) + 1, step)
         return [(100 * at / video.seconds, text.clock(at + _left_out(video, at), 0)) for at in marks]
     sizes = (base * 10**power for power in range(12) for base in (1, 2, 5))
-    step = next(step for step in sizes if video.frames <= TICKS * step)
-    return [(100 * at / video.frames, f"{at:,}") for at in range(0, video.frames, step)]
+    numbers = np.arange(video.frames) if video.numbers is None else video.numbers
+    total = int(numbers.max(initial=-1)) + 1
+    step = next(step for step in sizes if total <= TICKS * step)
+    rows = np.arange(video.frames)
+    return [(100 * float(np.interp(at, numbers, rows)) / video.frames, f"{at:,}") for at in range(0, total, step)]
 
 
 def _left_out(video: Video, at: float) -> float:

@@ -55,7 +55,10 @@ def moments_in_words(data: ReportData, most: int = 3) -> list[str]:
     lines = []
     for video, found in striking(data.videos, model, of_each=1)[:most]:
         ends = (found.moment.first, found.moment.last)
-        when = [clock(float(video.times[end])) if video.times is not None else f"frame {end:,}" for end in ends]
+        when = [
+            clock(float(video.times[end])) if video.times is not None else f"frame {video.source_frame(end):,}"
+            for end in ends
+        ]
         lines.append("  ".join(filter(None, [video.id, f"{when[0]} to {when[1]}", *_told(found, model, threshold)])))
     searched = any(model in video.moments for video in data.videos)  # a baseline has curves, but no events
     return lines or (["nothing stands out"] if searched else [])

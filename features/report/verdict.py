@@ -139,6 +139,7 @@ class Facts:
     boxes    the table of found boxes: x1, y1, x2, y2, score, label, origin
     tracks   int64 (boxes,): the number of each box's object in the video, NOBODY without one
     classes  label of a box -> name, if the detector has classes of its own
+    numbers  (frames,): the source's number of each frame, shown in place of the time; None if the source has a clock
     """
 
     seconds: np.ndarray
@@ -147,10 +148,13 @@ class Facts:
     people: People = field(default_factory=People.nobody)
     verdict: Verdict | None = None
     classes: Mapping[int, str] | None = None
+    numbers: np.ndarray | None = None
 
     def at(self, frame: int) -> Known:
         """What is known of a frame."""
         things, clock = self.things(frame), clock_text(float(self.seconds[frame]))
+        if self.numbers is not None:
+            clock = f"frame {self.numbers[frame]:,}"
         if self.verdict is None:
             return Known(things, clock)
         reason, told = self.verdict.reason(frame), self.verdict.measures is not None

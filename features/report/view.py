@@ -104,14 +104,18 @@ def clip_limit(flow: Artifact) -> float:
     return max((wheel_limit(np.moveaxis(rows[row], 0, -1)) for row in spread.tolist()), default=0.5)
 
 
-def cubes_picture(cubes: Artifact, count: int) -> np.ndarray:
-    """The contact sheet of `count` cubes spread over a video. Captions name the frame, and the box in it."""
+def cubes_picture(cubes: Artifact, count: int, numbers: Sequence[int] | None = None) -> np.ndarray:
+    """The contact sheet of `count` cubes spread over a video. Captions name the frame, and the box in it.
+
+    `numbers` are the source's numbers of the sampled frames.
+    """
     table = cubes.table("boxes")
     total = len(table.values)
     chosen = np.unique(np.linspace(0, total - 1, min(count, total)).astype(int)).tolist()
     frames = np.searchsorted(table.frame_offsets, chosen, side="right") - 1
     captions = [
-        f"frame {frame}, box {row - int(table.frame_offsets[frame])}" for frame, row in zip(frames, chosen, strict=True)
+        f"frame {numbers[frame] if numbers else frame}, box {row - int(table.frame_offsets[frame])}"
+        for frame, row in zip(frames, chosen, strict=True)
     ]
     if not chosen:
         return contact_sheet(cubes["cubes"][0:0])

@@ -60,6 +60,7 @@ def test_a_search_ranks_moments_and_shows_them(features: Run, tmp_path: Path) ->
     found = json.loads(features("find", "a person riding", "lobby/b", "--json")[1])
     assert {moment["video"] for moment in found["moments"]} == {"b"}
     assert found["moments"][0]["value"] >= found["usual"] and found["moments"][0]["kind"] == "person"
+    assert found["moments"][0]["source_frame"] == round(25 * found["moments"][0]["seconds"])
 
     library = package.open(tmp_path / "store")
     assert "things" not in learned_stages(library, "lobby").features  # a new video is scored without it

@@ -26,6 +26,7 @@ from features.pipeline.steps.extraction import repairing
 from features.pipeline.steps.feature_section import feature_section
 from features.pipeline.steps.films import filmed, open_scorers, with_moments
 from features.pipeline.steps.names import named
+from features.pipeline.steps.start_times import start_time_notes
 from features.report.data import Failure, ModelInfo, Provenance, ReportData, Video, Work, family_of
 from features.report.day import camera_day
 from features.report.films import embedded, remove_others
@@ -65,7 +66,7 @@ def write_report(job: Job) -> Receipt:
     gaps = [f"{video}: {text}" for video, index in _indexes(run).items() if (text := interruptions(index))]
     repairs = [f"{name} was damaged in the store, and computed again" for name in repaired]
     notes = [*run.dataset.notes(), *images_left_out(video.path for video in run.videos), *gaps, *repairs]
-    notes += remarks_in_words(data)
+    notes += [*start_time_notes(run), *remarks_in_words(data)]
     said = summary(
         f"data set {job.plan.called}",
         work,
@@ -170,7 +171,7 @@ def listed_video(run: Run, row: int) -> Video:
     if index.clock != "none":
         shown_at = np.array(index.seconds)
         seconds, times = index.length + 1 / index.fps, shown_at[numbers]
-    return Video(run.videos[row].id, len(numbers), "test", seconds, times)
+    return Video(run.videos[row].id, len(numbers), "test", seconds, times, numbers=index.whole[numbers])
 
 
 def work_rows(run: Run, done: Sequence[Receipt], evaluation: str) -> list[Work]:

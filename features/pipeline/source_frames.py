@@ -1,0 +1,47 @@
+"""Converts between times and source frame numbers for commands that have only the store, not the video."""
+
+from dataclasses import dataclass
+
+import numpy as np
+
+from features.errors import ConfigError
+from features.store.library import Library
+from features.text import clock
+from features.video.index import Index
+from features.video.scan import scan_cache
+
+
+@dataclass(frozen=True)
+class SourceFrames:
+    """The frames of a video before sampling, numbered from 0. `index` is None if the store never scanned it."""
+
+    video: str
+    index: Index | None = None
+
+    @classmethod
+    def from_store(cls, library: Library, video: str, source: str | None) -> "SourceFrames":
+        """The frames of the video with the sha256 `source`."""
+        return cls(video, scan_cache(library.store).index_by_digest(source) if source else None)
+
+    @property
+    def has_clock(self) -> bool:
+        """False for a folder of images, whose times are nominal."""
+        return self.index is None or self.index.clock != "none"
+
+    def frame_at(self, seconds: float) -> int | None:
+        """The number of the frame nearest to a time; None if that is unknown."""
+        if self.index is None:
+            return None
+        return int(self.index.whole[np.abs(np.asarray(self.index.seconds) - seconds).argmin()])
+
+    def seconds_of(self, frame: int) -> float:
+        """When a frame is shown. Raises ConfigError if the video has no such frame, or its frames are unknown."""
+        if self.index is None:
+            raise ConfigError(f"this store does not know the frame numbers of {self.video}; give a time, such as 0:14")
+        if frame > self.index.whole[-1]:
+            raise ConfigError(f"{self.video} ends at frame {self.index.whole[-1]:,}; there is no frame {frame:,}")
+        return float(self.index.seconds[np.searchsorted(self.index.whole, frame)])
+
+    def describe(self, seconds: float, decimals: int = 1) -> str:
+        """A position as the report shows it: `0:04.1`, or `frame 102` in a folder of images."""
+        return clock(seconds, decimals) if self.has_clock else f"frame {self.frame_at(seconds):,}"
