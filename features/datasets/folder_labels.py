@@ -1,6 +1,7 @@
 """The labels of people's own videos: a file for each, or the abnormal intervals of many."""
 
 import math
+import re
 from collections.abc import Container, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
@@ -116,7 +117,7 @@ def read_intervals(path: Path) -> dict[str, IntervalLabels]:
         found = {}
         for name, entry in content["videos"].items():
             where = f"{path}: {name}"
-            frames, runs = frame_count(entry["frames"], where), []
+            frames, runs = frame_count(_as_number(entry["frames"]), where), []
             for first, last in entry["abnormal"]:
                 runs.append(_run(first, last, {**content, **entry, "frames": frames}, where))
                 if not 0 <= runs[-1][0] < runs[-1][1] <= frames:
@@ -125,6 +126,11 @@ def read_intervals(path: Path) -> dict[str, IntervalLabels]:
                     )
             found[composed(name)] = IntervalLabels(frames, runs)
         return found
+
+
+def _as_number(value: Any) -> Any:
+    """A number that was typed in quotes, as a number; any other value unchanged."""
+    return float(value) if isinstance(value, str) and re.fullmatch(r"\s*[0-9]{1,18}(\.0*)?\s*", value) else value
 
 
 def _run(first: Any, last: Any, said: Mapping[str, Any], where: str) -> tuple[int, int]:

@@ -147,9 +147,8 @@ def frame_count(said: Any, where: str) -> int:
 
     Raises DatasetError for anything but a whole number from 1 to `MOST_FRAMES`.
     """
-    number = float(said) if isinstance(said, str) and re.fullmatch(r"\s*[0-9]{1,18}(\.0*)?\s*", said) else said
-    if type(number) in (int, float) and 1 <= number <= MOST_FRAMES and number == int(number):
-        return int(number)
+    if type(said) in (int, float) and 1 <= said <= MOST_FRAMES and said == int(said):
+        return int(said)
     raise DatasetError(f"{where} is said to have {said!r} frames; expected a whole number from 1 to {MOST_FRAMES:,}")
 
 
