@@ -20,7 +20,10 @@ USUAL_SUFFIXES = (
     *(".mp4", ".avi", ".mkv", ".mov", ".webm", ".m4v", ".mpg", ".mpeg", ".ts", ".mts", ".m2ts"),
     *(".wmv", ".flv", ".vob", ".3gp", ".ogv", ".mxf"),
 )
-VIDEO_SUFFIXES = (*USUAL_SUFFIXES, ".asf", ".h264", ".264", ".h265", ".265", ".hevc", ".h263", ".mjpg", ".mjpeg")
+VIDEO_SUFFIXES = (
+    *USUAL_SUFFIXES,
+    *(".asf", ".h264", ".264", ".h265", ".265", ".hevc", ".h263", ".mjpg", ".mjpeg", ".dav"),
+)
 # Files that are no videos, or a camera's small copies of them, backups, or not complete. Other types are opened.
 NO_VIDEO = re.compile(
     r"\..*|.*\.(?:bmp|csv|docx?|exe|exr|flo|gif|gz|h5|hdf5|html?|ini|jpe?g|json|log|m|m4a|mat|md|mp3|npy|npz|onnx|pdf"
@@ -48,6 +51,7 @@ BEGINNING = re.compile(
     rb"|\x30\x26\xb2\x75\x8e\x66\xcf\x11"  # ASF, WMV
     rb"|\xb7\xd8\x00\x20\x37\x49\xda\x11"  # WTV
     rb"|\x06\x0e\x2b\x34\x02\x05\x01\x01"  # MXF
+    rb"|DHAV[\xf0\xf1\xfc\xfd]|DAHUA"  # Dahua: a frame of sound, of metadata or of video; a recorder's header
     rb"|RIFF....AVI|FLV\x01|YUV4MPEG2 |DKIF|nut/multimedia container|\.RMF|\x1f\x07\x00|\x12\x00\x0a"
     rb"|OggS.*(?:theora|OVP80|BBCD\x00|\x01video)"
     # MPEG program and elementary streams; parameter sets, delimiters and pictures of H.264; the same of HEVC

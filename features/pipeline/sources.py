@@ -11,7 +11,7 @@ import numpy as np
 from features.datasets.base import Recording, Video, files_of
 from features.pipeline.videos import Videos
 from features.store.digest import digest
-from features.video.index import Index, corrected
+from features.video.index import Index, corrected, displayed
 from features.video.scan import ScanCache
 from features.video.source import source_digest
 
@@ -22,8 +22,10 @@ NO_FILE = digest("no file", None)
 def scan_of(scans: ScanCache, listed: Sequence[Video], roles: Sequence[str]) -> Videos:
     """What earlier scans know of videos, and of their published files of these roles. Reads no video."""
     named = [(role, row, files_of(video.files, role)) for role in roles for row, video in enumerate(listed)]
-    found = scans.lookup([video.path for video in listed] + [path for *_, paths in named for path in paths])
-    count = len(listed)
+    count, published = len(listed), [path for *_, paths in named for path in paths]
+    # Published files are never decoded as frames, even in the folder of a video's images.
+    as_stored = [video.recording is not None for video in listed] + [True] * len(published)
+    found = scans.lookup([video.path for video in listed] + published, as_stored=as_stored)
     files = {role: [NO_FILE] * count for role in roles}
     known = iter(found.digests[count:])
     for role, row, paths in named:
@@ -86,9 +88,10 @@ def is_content_of(scans: ScanCache, video: Video, digest_: str) -> bool:
     Raises SourceError if the video cannot be read.
     """
     content = scans.digest(video.path) or source_digest(video.path)
-    return digest_ in (
-        [recorded_digest(content, video.recording)] if video.recording else [content, corrected(content)]
-    )
+    if video.recording:
+        return digest_ == recorded_digest(content, video.recording)
+    stored = (content, corrected(content))
+    return digest_ in (*stored, *map(displayed, stored))
 
 
 def _joined(digests: Sequence[str]) -> str:

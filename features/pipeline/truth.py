@@ -7,6 +7,7 @@ from typing import Any
 import numpy as np
 
 from features.errors import StoreError
+from features.extract.frames.alignment import position_of_image
 from features.models.base import Truth
 from features.pipeline.run import Run
 from features.run_lengths import runs
@@ -39,7 +40,9 @@ def masks_of(run: Run, row: int) -> Callable[[], Iterator[np.ndarray]] | None:
 
         found = run.dataset.masks(video)
         assert found is not None
-        return sampled(found, numbers, video)
+        index = run.index(row)
+        chosen = sampled(found, numbers, video)
+        return (position_of_image(mask.shape[0], mask.shape[1], index).orient(mask) for mask in chosen)
 
     return None if run.dataset.masks(video) is None else masks
 

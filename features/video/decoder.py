@@ -111,6 +111,11 @@ class Decoder:
         self._ask({"ask": "stated", "path": path})
         return Header(*self._answer(path)["stated"])
 
+    def may_need_display(self, path: str) -> bool:
+        """Whether the index of a source may have a `Display`, by its headers. Raises the same errors as `index`."""
+        self._ask({"ask": "display", "path": path})
+        return bool(self._answer(path)["display"])
+
     def checksums(self, path: str, frames: int, whole: bool) -> list[int]:
         """The CRC-32 of each of the `frames` frames of a video file, by PyAV. If `whole`, it may have no more.
 

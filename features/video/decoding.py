@@ -18,36 +18,15 @@ from av.video.reformatter import VideoReformatter
 
 from features.errors import SourceError, Transient
 from features.system import can_allocate
+from features.video.colour import deep_pixels, is_deep, rgb24
+from features.video.display import Position, pixel_aspect
 from features.video.frame_limit import MAX_FRAME_PIXELS, oversize
+from features.video.levels import to_rgb
 
 # How a stored picture has to be turned and mirrored, so that it looks as players show it.
 
 # A matrix may be rounded. Beyond this part of its largest number, the picture is turned by no quarter.
 ROUNDED = 0.01
-
-
-class Position(NamedTuple):
-    """One of the eight positions of a picture. First rows and columns are swapped, then the picture is mirrored.
-
-    swapped      rows become columns
-    left_right   left and right are mirrored
-    up_down      the upper and the lower edge are mirrored
-    """
-
-    swapped: bool = False
-    left_right: bool = False
-    up_down: bool = False
-
-    @property
-    def mirrored(self) -> bool:
-        """True if turning alone does not give this position."""
-        return self.swapped ^ self.left_right ^ self.up_down
-
-    @property
-    def clockwise(self) -> int:
-        """Degrees by which the stored picture is turned. If it is mirrored, left and right change places after that."""
-        left_right = self.left_right ^ self.mirrored
-        return (90 if left_right else 270) if self.swapped else (180 if left_right else 0)
 
 
 def position_of(frame: Any) -> Position:
@@ -80,14 +59,27 @@ class Screen:
         # One converter for all frames takes a third of the time of a new one for each.
         self._converter = VideoReformatter()
 
-    def rgb(self, frame: Any) -> np.ndarray:
-        """uint8 (height, width, 3) RGB of a frame, with its colour tags and its position applied."""
-        picture: np.ndarray = self._converter.reformat(frame, format="rgb24", threads=1).to_ndarray()
-        if self.position.swapped:
-            picture = picture.transpose(1, 0, 2)
-        if self.position.left_right:
-            picture = picture[:, ::-1]
-        return picture[::-1] if self.position.up_down else picture
+    def rgb(self, frame: Any, levels: tuple[int, int] | None = None) -> np.ndarray:
+        """uint8 (height, width, 3) RGB of a frame, with its colour tags and its position applied.
+
+        `levels` are the 16-bit values that become 0 and 255.
+        """
+        pixels = to_rgb(self.deep(frame), levels) if levels else rgb24(frame, self._converter)
+        return self.position.orient(pixels)
+
+    def deep(self, frame: Any) -> np.ndarray:
+        """Return the 16-bit values of a frame as it is stored, see `deep_pixels`."""
+        return deep_pixels(frame, self._converter)
+
+    def aspect(self, stream: Any) -> tuple[int, int]:
+        """Return the width and height of a pixel of the upright frame."""
+        across, down = aspect_of(stream)
+        return (down, across) if self.position.swapped else (across, down)
+
+
+def aspect_of(stream: Any) -> tuple[int, int]:
+    """Return the width and height of a stored pixel. The container's tag takes precedence over the codec's."""
+    return pixel_aspect(stream.sample_aspect_ratio, stream.height, stream.width)
 
 
 NO_PICTURES = "not a video, it has no picture stream; replace or remove it"
@@ -102,7 +94,7 @@ ALONE = {"hevc", "mpegts"}
 # Without this list, FFmpeg opens text as animation and pictures as videos, and follows playlists to other files.
 FORMATS = (
     "mov,mp4,m4a,3gp,3g2,mj2,matroska,webm,avi,mpeg,mpegts,mpegvideo,m4v,h264,hevc,obu,av1,ivf,vc1,h263,mjpeg,"
-    "yuv4mpegpipe,asf,flv,live_flv,ogg,mxf,nut,rm,dv,gif,wtv"
+    "yuv4mpegpipe,asf,flv,live_flv,ogg,mxf,nut,rm,dv,gif,wtv,dhav"
 )
 
 
@@ -111,7 +103,7 @@ def opened(path: Path, threads: int = 1, *, counted: bool = False) -> Iterator[t
     """The container of a video file and its pictures' stream, as `pictures_of` (PyAV objects).
 
     Several threads give the same frames, but lose some before a damaged place: see `Decoding.anew`. Frames that are
-    only `counted` are not smoothed, which saves a third of the time.
+    only `counted` are not smoothed, which saves a third of the time. 16-bit frames always are: their range is measured.
 
     Raises SourceError if the file is not a video, and Transient if the machine cannot read it.
     """
@@ -131,7 +123,8 @@ def opened(path: Path, threads: int = 1, *, counted: bool = False) -> Iterator[t
         if problem := oversize(stream.width, stream.height):
             raise SourceError(f"{path}: {problem}; scale the video down")
         stream.codec_context.thread_count = 1
-        options = {"skip_loop_filter": "all", "skip_idct": "all"} if counted else {}
+        rough = counted and not is_deep(stream.codec_context.format)
+        options = {"skip_loop_filter": "all", "skip_idct": "all"} if rough else {}
         # For a stream that grows beyond the size in its header. FFmpeg counts the padding of a frame, too.
         options["max_pixels"] = str(MAX_FRAME_PIXELS * 9 // 8)
         threads = min(threads, MOST_THREADS, THREADED_PIXELS // max(1, stream.width * stream.height))

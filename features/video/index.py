@@ -1,8 +1,8 @@
 """The index of a source: what is known of it after one read."""
 
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from functools import cached_property
-from typing import Any, Literal
+from typing import Any, Literal, NamedTuple
 
 import numpy as np
 
@@ -10,10 +10,19 @@ from features.foreign import from_record
 from features.run_lengths import runs, unrolled
 from features.store.digest import digest
 from features.text import clock, count, duration
+from features.video.display import SQUARE, Display
 from features.video.rate import gaps_of, steady_rate, without_gaps
 
 Clock = Literal["timestamps", "frame rate", "none"]
 MOST_NAMED = 3
+
+
+class StoredReading(NamedTuple):
+    """The digest and the frame size of a source without the adjustments of its `Display`."""
+
+    digest: str
+    height: int
+    width: int
 
 
 @dataclass(frozen=True)
@@ -23,7 +32,7 @@ class Index:
     digest      sha256 (64 hex digits) of the source, see `features.video.source.source_digest` and `corrected`
     reader      `pyav` or `images`; earlier versions also wrote `decord`
     frames      the number of good frames, counted by decoding them (the number that a file states can be wrong)
-    height, width   pixels of a frame, after rotation
+    height, width   pixels of a frame, after rotation and `display`
     rotation    degrees clockwise by which stored frames are turned
     seconds     when each frame is shown, the first at 0
     key_frames  numbers of the frames from which decoding can start
@@ -36,6 +45,8 @@ class Index:
     missing     numbers, in the whole video, of frames that are not there or could not be decoded. `frames` does not
                 count them, and `seconds` keeps their time free
     correction  what earlier versions got wrong, if anything; then `digest` is another one than theirs
+    display     the EXIF orientation, pixel aspect ratio and 16-bit range that are applied, if any
+    stored      what the index would say without `display`; None if that adjusts nothing
     """
 
     digest: str
@@ -53,6 +64,36 @@ class Index:
     mirrored: bool = False
     missing: tuple[int, ...] = ()
     correction: str = ""
+    display: Display = Display()  # noqa: RUF009 - it is frozen
+    stored: StoredReading | None = None
+
+    def with_display(self, display: Display, height: int, width: int) -> "Index":
+        """Return the index of the adjusted frames, which have this size and a digest of their own."""
+        if not display:
+            return self
+        return replace(
+            self,
+            digest=displayed(self.digest),
+            height=height,
+            width=width,
+            correction=self.correction or display.correction,
+            display=display,
+            stored=StoredReading(self.digest, self.height, self.width),
+        )
+
+    def as_stored(self) -> "Index":
+        """Return the index of the frames without `display`, as reference implementations read them."""
+        if self.stored is None:
+            return self
+        correction = "" if self.correction == self.display.correction else self.correction
+        return replace(self, **self.stored._asdict(), correction=correction, display=Display(), stored=None)
+
+    @property
+    def unstretched_size(self) -> tuple[int, int]:
+        """(height, width) of the upright frame before its pixels are made square. Other tools' coordinates use it."""
+        if self.stored is None or self.display.aspect == SQUARE:
+            return self.height, self.width
+        return self.stored.height, self.stored.width
 
     @cached_property
     def gaps(self) -> list[int]:
@@ -101,7 +142,13 @@ class Index:
         ticks = [round(second * denominator / numerator) for second in self.seconds]
         exact = [seconds_of(tick, self.time_base) for tick in ticks] == list(self.seconds)
         # Earlier versions may share the store. They know no sources that have these fields, and refuse the fields.
-        later = {"mirrored": self.mirrored, "missing": runs(self.missing), "correction": self.correction}
+        later: dict[str, Any] = {
+            "mirrored": self.mirrored,
+            "missing": runs(self.missing),
+            "correction": self.correction,
+        }
+        # These never enter the scan cache, see `features.video.scan_lines`.
+        later |= {"display": self.display and self.display.to_json(), "stored": self.stored and list(self.stored)}
         return {
             **{name: value for name, value in asdict(self).items() if name not in later},
             **{name: value for name, value in later.items() if value},
@@ -120,7 +167,11 @@ class Index:
         seconds = tuple(seconds_of(tick, base) for tick in ticks) if "runs" in stored else tuple(stored["values"])
         frames = {"key_frames": tuple(unrolled(value["key_frames"])), "damaged": tuple(value["damaged"])}
         frames["missing"] = tuple(unrolled(value.get("missing", [])))
-        return from_record(cls, {**value, **frames, "seconds": seconds, "time_base": base})
+        display = {
+            "display": Display.from_json(value.get("display", {})),
+            "stored": StoredReading(*value["stored"]) if "stored" in value else None,
+        }
+        return from_record(cls, {**value, **frames, **display, "seconds": seconds, "time_base": base})
 
 
 def corrected(content: str) -> str:
@@ -129,6 +180,11 @@ def corrected(content: str) -> str:
     `content` is the digest of its bytes. So its features get new keys, and all other sources keep theirs.
     """
     return digest("corrected reading", content)
+
+
+def displayed(stored: str) -> str:
+    """Return the digest of a source whose frames are adjusted by a `Display`, from that of its stored reading."""
+    return digest("displayed reading", stored)
 
 
 def seconds_of(tick: int, time_base: tuple[int, int]) -> float:

@@ -17,8 +17,12 @@ from features.credentials import expand_camera_url
 from features.errors import SourceError, Transient
 from features.text import clock, duration
 from features.urls import redact
+from features.video.colour import is_deep
 from features.video.decoding import Screen, pictures_of
+from features.video.display import stretch
 from features.video.frame_limit import oversize
+from features.video.levels import LevelMeter
+from features.video.probe import measure_levels
 from features.video.rate import GAP_SECONDS, GAP_STEPS
 from features.video.readers import scaled
 from features.video.sampling import TICK_TOLERANCE, Sampling
@@ -63,12 +67,29 @@ def live_frames(source: str, sampling: Sampling, paced: bool = False) -> Iterato
             if frame is not last:
                 if looks != (looks := (frame.width, frame.height, frame.rotation)):
                     screen = Screen(frame)
-                whole, last = screen.rgb(frame), frame
+                    aspect, levels = screen.aspect(stream), None
+                    unmeasured = is_deep(frame.format)
+                if unmeasured:
+                    levels, unmeasured = _levels(source, screen.deep(frame))
+                whole, last = stretch(screen.rgb(frame, levels), aspect), frame
                 picture, size = _sized(whole, sampling), (whole.shape[0], whole.shape[1])
             before = seconds
             yield Shot(seconds, picture, size)
         if not _ends(expand_camera_url(source), container):
             raise Transient(f"{source}: no pictures come from it; check the camera and the network")
+
+
+def _levels(source: str, frame: np.ndarray) -> tuple[tuple[int, int] | None, bool]:
+    """Return the range of a 16-bit source, and whether the next frame must be measured instead of this one.
+
+    A file gets the range of its index. A camera gets that of its first frame that is not blank.
+    """
+    if Path(source).is_file():
+        with suppress(SourceError):  # a playlist, which has no index
+            return measure_levels(Path(source)), False
+    meter = LevelMeter()
+    meter.add(frame)
+    return meter.levels(), bool(frame.min() == frame.max())
 
 
 def _ends(source: str, container: Any) -> bool:

@@ -1,6 +1,7 @@
 """Makes the index of a source: decodes, counts and times every frame once. Used only in the decoding process."""
 
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -10,12 +11,15 @@ import av
 from features.errors import SourceError
 from features.foreign import refuse_pointer
 from features.video.clock import Shown, times_of
-from features.video.decoding import Decoding, all_pictures, opened
+from features.video.colour import is_deep
+from features.video.decoding import Decoding, all_pictures, aspect_of, opened
+from features.video.display import EXIF_POSITIONS, SQUARE, Display, stretched_size
 from features.video.former import correction
 from features.video.frame_names import Frames
 from features.video.header import IMAGES, Header
-from features.video.images import are_copies, read_image, some
+from features.video.images import ImageHeader, are_copies, read_image_header, read_samples, some
 from features.video.index import Index, corrected, seconds_of
+from features.video.levels import LevelMeter
 from features.video.source import frames_in, list_images, source_digest, unreadable
 
 # Makes the index of a folder of images. Used only in the decoding process.
@@ -30,7 +34,9 @@ def index_images(folder: Path, digest: str, beat: Callable[[], None]) -> Index:
 
     Raises SourceError if no image can be decoded, if one has another size, or if there are several series of images.
     """
-    size: tuple[int, ...] = ()
+    first: ImageHeader | None = None
+    orientations: set[int] = set()
+    meter = LevelMeter()
     problem = ""
     shown: list[int] = []
     listed = frames_in(folder)
@@ -38,27 +44,28 @@ def index_images(folder: Path, digest: str, beat: Callable[[], None]) -> Index:
     for number, image in listed.numbered().items():
         beat()
         try:
-            found = read_image(folder / image).shape
+            header, pixels = read_samples(folder / image)
         except OSError as error:
             raise unreadable(folder / image, error) from None
         except ValueError as error:
             problem = problem or f"{image} cannot be decoded: {error}"
             continue
-        size = size or found
-        if found != size:
-            sizes = f"{found[1]}x{found[0]} pixels, the images before it {size[1]}x{size[0]}"
-            raise SourceError(f"{folder / image}: {sizes}; the images of a video must be of one size")
+        first = first or header
+        _require_same_size(folder / image, header, first)
+        orientations.add(header.orientation)
+        if header.deep:
+            meter.add(pixels)
         shown.append(number)
         problem = ""
-    if not shown:
+    if first is None:
         raise SourceError(f"{folder}: no frames, {problem}; replace or remove it")
     missing = sorted(set(range(shown[-1])).difference(shown))
-    return Index(
+    index = Index(
         digest=corrected(digest) if missing or listed.moved else digest,
         reader="images",
         frames=len(shown),
-        height=size[0],
-        width=size[1],
+        height=first.height,
+        width=first.width,
         rotation=0,
         seconds=tuple(seconds_of(number - shown[0], TIME_BASE) for number in shown),
         key_frames=tuple(range(len(shown))),
@@ -68,6 +75,26 @@ def index_images(folder: Path, digest: str, beat: Callable[[], None]) -> Index:
         missing=tuple(missing),
         correction="gaps between images were closed" if missing else "images had another order" if listed.moved else "",
     )
+    display = Display(() if orientations == {1} else tuple(sorted(orientations)), levels=meter.levels())
+    return index.with_display(display, *_upright_size(first))
+
+
+def _upright_size(header: ImageHeader) -> tuple[int, int]:
+    swapped = EXIF_POSITIONS[header.orientation].swapped
+    return (header.width, header.height) if swapped else (header.height, header.width)
+
+
+def _require_same_size(image: Path, header: ImageHeader, first: ImageHeader) -> None:
+    (height, width), expected = _upright_size(header), _upright_size(first)
+    if (height, width) == expected:
+        return
+    sizes = f"{width}x{height} pixels, the images before it {expected[1]}x{expected[0]}"
+    if header[:2] == first[:2]:
+        raise SourceError(
+            f"{image}: {sizes}, because its EXIF orientation is {header.orientation} and not {first.orientation}; "
+            "give all images of the video the same orientation tag"
+        )
+    raise SourceError(f"{image}: {sizes}; the images of a video must be of one size")
 
 
 def _require_one_series(folder: Path, listed: Frames) -> None:
@@ -117,12 +144,43 @@ def header_of(path: Path) -> Header:
     """Read the header of a video, or the first image of a folder. Raises SourceError if it is neither."""
     if path.is_dir():
         images = list_images(path)
-        height, width = read_image(images[0]).shape[:2]
+        height, width = _upright_size(read_image_header(images[0]))
         return Header(len(images), height, width, 25.0, IMAGES)
     with opened(path) as (container, stream):
         fps = float(stream.average_rate or 25)
         frames = stream.frames or round((container.duration or 0) / av.time_base * fps)
-        return Header(frames, stream.height, stream.width, fps, stream.codec_context.name)
+        height, width = stretched_size(stream.height, stream.width, aspect_of(stream))
+        return Header(frames, height, width, fps, stream.codec_context.name)
+
+
+def may_need_display(path: Path, beat: Beat) -> bool:
+    """Whether the index of a source may have a `Display`, by its headers alone.
+
+    Raises SourceError if it is neither a video nor a folder of images.
+    """
+    if not path.is_dir():
+        with opened(path) as (_, stream):
+            return is_deep(stream.codec_context.format) or aspect_of(stream) != SQUARE
+    for image in list_images(path):
+        beat()
+        try:
+            with suppress(ValueError):  # a missing frame
+                header = read_image_header(image)
+                if header.deep or header.orientation != 1:
+                    return True
+        except OSError as error:
+            raise unreadable(image, error) from None
+    return False
+
+
+def measure_levels(path: Path) -> tuple[int, int] | None:
+    """Return the `Display.levels` of a video file, without making its index. Raises SourceError if it is no video."""
+    meter = LevelMeter()
+    with opened(path) as (container, stream):
+        decoding = Decoding(path, container, stream)
+        for frame in decoding.frames():
+            meter.add(decoding.screen.deep(frame))
+    return meter.levels()
 
 
 @dataclass
@@ -148,12 +206,16 @@ def _probe_video(path: Path, digest: str, beat: Beat) -> Index:
 
     Raises SourceError if it is not a video, or if no frame can be decoded.
     """
-    seen = _Pass()
+    seen, meter = _Pass(), None
     with opened(path, counted=True) as (container, stream):
         decoding = Decoding(path, container, stream)
         for number, frame in enumerate(decoding.frames()):
             beat()
             seen.add(number, frame)
+            if number == 0 and is_deep(frame.format):
+                meter = LevelMeter()
+            if meter:
+                meter.add(decoding.screen.deep(frame))
         if not seen.frames:
             raise SourceError(f"{path}: no frames, {decoding.problem or 'nothing in it decodes'}; replace or remove it")
         times, position = times_of(seen.frames, decoding, stream), decoding.screen.position
@@ -178,7 +240,8 @@ def _probe_video(path: Path, digest: str, beat: Beat) -> Index:
             index, [frame.stamp for frame in seen.frames], decoding.sound, stream, all_pictures(container)[0]
         ):
             index = replace(index, digest=corrected(digest), correction=wrong)
-    return index
+        display = Display(aspect=decoding.screen.aspect(stream), levels=meter.levels() if meter else None)
+    return index.with_display(display, *stretched_size(height, width, display.aspect))
 
 
 def _broken_off(path: Path) -> str:

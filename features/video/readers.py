@@ -9,19 +9,28 @@ import numpy as np
 
 from features.errors import SourceError
 from features.video.decoding import Decoding, opened
-from features.video.images import read_image
+from features.video.display import Display
+from features.video.images import read_frame
 from features.video.source import frames_in
 
 Beat = Callable[[], None]
-Reader = Callable[[Path, Sequence[int], int, bool, Beat, int], Iterator[np.ndarray]]
+Reader = Callable[[Path, Sequence[int], int, bool, Beat, int, Display], Iterator[np.ndarray]]
+AS_STORED = Display()
 
 
 def read_pyav(
-    path: Path, numbers: Sequence[int], expected: int, whole: bool, beat: Beat, threads: int = 1
+    path: Path,
+    numbers: Sequence[int],
+    expected: int,
+    whole: bool,
+    beat: Beat,
+    threads: int = 1,
+    display: Display = AS_STORED,
 ) -> Iterator[np.ndarray]:
     """RGB of the frames with these numbers. Numbers must not decrease. A repeated number gives its frame again.
 
-    To check the number of frames, it reads to the end of the file (`whole`), or to frame `expected`.
+    To check the number of frames, it reads to the end of the file (`whole`), or to frame `expected`. The pixel
+    aspect ratio of `display` is left to the caller.
 
     Raises SourceError if the file does not have `expected` frames.
     """
@@ -32,18 +41,25 @@ def read_pyav(
         for frame in decoding.frames():
             beat()
             if count in times:
-                yield from repeat(decoding.screen.rgb(frame), times[count])
+                yield from repeat(decoding.screen.rgb(frame, display.levels), times[count])
             count += 1
             if count > expected or (count == expected and not whole):
                 break
     if decoding.anew:
-        yield from read_pyav(path, [number for number in numbers if number >= count], expected, whole, beat)
+        remaining = [number for number in numbers if number >= count]
+        yield from read_pyav(path, remaining, expected, whole, beat, 1, display)
         return
     _check_count(path, count, expected)
 
 
 def read_images(
-    path: Path, numbers: Sequence[int], expected: int, whole: bool, beat: Beat, threads: int = 1
+    path: Path,
+    numbers: Sequence[int],
+    expected: int,
+    whole: bool,
+    beat: Beat,
+    threads: int = 1,
+    display: Display = AS_STORED,
 ) -> Iterator[np.ndarray]:
     """Like `read_pyav`, but for a folder of images. All numbers are those in the whole video."""
     images = frames_in(path).numbered()
@@ -51,7 +67,7 @@ def read_images(
     _check_count(path, count if whole else min(count, expected), expected)
     for number, same in groupby(numbers):
         beat()
-        yield from repeat(read_image(path / images[number]), len(list(same)))
+        yield from repeat(read_frame(path / images[number], display), len(list(same)))
 
 
 # By the reader that an index names. Old indexes may name decord, but it only decodes on request: see `decord_reader`.

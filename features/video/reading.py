@@ -79,7 +79,9 @@ def read_blocks(
     """
     numbers = sampled_frames(index, sampling)
     height, width, _ = frame_size(index, sampling)
-    if reader == "decord" and index.reader != "images":
+    if reader == "decord" and index.reader != "images" and index.display.levels:
+        LOGGER.warning("%s: decord returns 8 bits only; PyAV reads the video instead", path)
+    elif reader == "decord" and index.reader != "images":
         require_reader(reader)
         checksums = frame_checksums(path, index, limits, checksum_cache)[numbers].tolist()
         request = {**_request(index, numbers, index.frames, rows), "checksums": checksums}
@@ -138,6 +140,7 @@ def _request(index: Index, numbers: np.ndarray, end: int, rows: int) -> dict[str
         "reader": index.reader,
         "block": rows,
         "source": [int(named(end - 1)) + 1, index.height, index.width],
+        "display": index.display.to_json(),
         **_as_json(named(numbers)),
     }
 

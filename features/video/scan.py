@@ -13,6 +13,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
+from itertools import compress
 from pathlib import Path
 from typing import Any
 
@@ -25,6 +26,7 @@ from features.video.decoder import Limits
 from features.video.former import doubtful
 from features.video.index import Index, corrected
 from features.video.reading import LIMITS, make_index
+from features.video.scan_lines import index_fields, index_in, is_outdated, need_no_display
 from features.video.scan_log import ROW, ScanLog, ScanTable
 from features.video.source import (
     EARLIER,
@@ -37,6 +39,9 @@ from features.video.source import (
     signatures_of,
     source_digest,
 )
+
+# Headers that are read before the result is saved, so that an interrupted run loses little.
+REVIEWED_AT_ONCE = 4096
 
 
 @dataclass(frozen=True)
@@ -63,18 +68,23 @@ class Scan:
 class ScanCache:
     """The scan cache in a folder. It sees what other processes add when `lookup` or `unusable` is called.
 
-    It also reads the scan caches in the folders `others`, and writes nothing there.
+    It also reads the scan caches in the folders `others`, and writes nothing there. With `as_stored`, it returns
+    digests, sizes and indexes as `Index.as_stored` has them.
     """
 
-    def __init__(self, folder: Path, others: Sequence[Path] = ()) -> None:
+    def __init__(self, folder: Path, others: Sequence[Path] = (), as_stored: bool = False) -> None:
+        self._as_stored = as_stored
         self._log = ScanLog(folder, others)
         self._added: dict[bytes, dict[str, Any]] = {}
 
-    def lookup(self, paths: Sequence[Path], recheck: float = 0.0) -> Scan:
+    def lookup(self, paths: Sequence[Path], recheck: float = 0.0, as_stored: Sequence[bool] | bool = False) -> Scan:
         """What is known of these paths, without reading the files. About ten seconds for a million paths.
 
         `recheck` (0 to 1) is the share of the known files that are hashed all the same, chosen at random. If the bytes
         of one differ, it counts as not known.
+
+        `as_stored` asks for the stored reading of single paths. For the others, the header of a video that an earlier
+        version indexed is read once.
         """
         self._refresh()
         signatures, exists = signatures_of(paths)
@@ -82,11 +92,16 @@ class ScanCache:
         self._take_over(paths, signatures, rows, np.flatnonzero(exists & (rows < 0)))
         rows[~exists] = -1
         self._forget_changed(paths, rows, recheck)
+        stored = np.broadcast_to(np.asarray(as_stored, bool) | self._as_stored, len(rows))
+        self._review_outdated(paths, signatures, rows, stored)
         known = rows >= 0
 
         def column(name: str) -> np.ndarray:
             found = np.zeros(len(rows), ROW[name])
             found[known] = self._table.rows[name][rows[known]]
+            if name in ("digest", "height", "width"):
+                adjusted = known & ~stored
+                found[adjusted] = self._table.rows[f"display_{name}"][rows[adjusted]]
             return found
 
         digests, problems = _hex(column("digest")), [""] * len(rows)
@@ -98,14 +113,19 @@ class ScanCache:
 
     def index(self, path: Path) -> Index | None:
         """The index of a source. None if its content was never decoded, or cannot be used."""
-        line = self._line(path)
-        if not line:
-            return self._index_by_content(path)
-        return Index.from_json(line["index"]) if line.get("index") else None
+        line = self._line(path) or self._line_by_content(path)
+        if not line.get("index"):
+            return None
+        if self._as_stored:
+            return Index.from_json(line["index"])
+        if is_outdated(line) and (signature := signature_of(path)):
+            return index_in(line) if self._confirm([path], [signature.value], [line])[0] else None
+        return index_in(line)
 
     def problem(self, path: Path) -> str:
         """Why a source cannot be used. "" if it can be used, or is not known."""
-        return str(self._line(path).get("problem", ""))
+        line = self._line(path)
+        return "" if is_outdated(line) else str(line.get("problem", ""))
 
     def digest(self, path: Path) -> str:
         """The digest of a file or folder. "" if it is not known, or has changed."""
@@ -113,6 +133,8 @@ class ScanCache:
 
     def former(self, path: Path) -> bool:
         """True if an earlier version has read a source."""
+        if is_outdated(self._found(signature_of(path)) or self._found(signature_of(path, "spelled"))):
+            return True
         return any(self._found(signature_of(path, edition)) for edition in FORMER)
 
     def unusable(self) -> set[str]:
@@ -123,10 +145,17 @@ class ScanCache:
 
     def index_by_digest(self, digest: str) -> Index | None:
         """The index of a source with this digest, wherever it was when it was decoded. None if it never was."""
+        if line := self._line_with("digest", digest):
+            return Index.from_json(line["index"])
+        line = self._line_with("display_digest", digest)
+        return index_in(line) if line else None
+
+    def _line_with(self, column: str, digest: str) -> dict[str, Any]:
+        """A line of a usable source with this digest, if possible one that is not outdated. Empty if there is none."""
         rows = self._table.rows
-        same = np.flatnonzero((rows["frames"] > 0) & (rows["digest"] == np.void(bytes.fromhex(digest))))
-        value = self._log.line(self._table, int(same[-1])).get("index") if len(same) else None
-        return Index.from_json(value) if value else None
+        same = np.flatnonzero((rows["frames"] > 0) & (rows[column] == np.void(bytes.fromhex(digest))))
+        current = same[~rows["outdated"][same]]
+        return self._log.line(self._table, int((current if len(current) else same)[-1])) if len(same) else {}
 
     def make_index(self, path: Path, limits: Limits = LIMITS) -> Index:
         """Decode a source, and remember its index, or why it cannot be used.
@@ -143,7 +172,7 @@ class ScanCache:
         require_same(path, before)
         if problem is None:
             self.add(path, index, moment)
-            return index
+            return index.as_stored() if self._as_stored else index
         if not isinstance(problem, Transient):
             self.add_problem(path, str(problem), moment)
         raise problem
@@ -161,12 +190,12 @@ class ScanCache:
 
     def add(self, path: Path, index: Index, moment: int | None = None) -> None:
         """Remember an index that was made at `moment` (nanoseconds; default: now)."""
-        self._remember(signature_of(path), index.digest, moment, **_told(index))
+        self._remember(signature_of(path), index.as_stored().digest, moment, **index_fields(index))
 
     def add_problem(self, path: Path, reason: str, moment: int | None = None) -> None:
         """Remember why a source cannot be used. A source that is missing or cannot be read is not remembered."""
         with suppress(SourceError):
-            self._remember(signature_of(path), source_digest(path), moment, problem=reason)
+            self._remember(signature_of(path), source_digest(path), moment, problem=reason, display={})
 
     def _remember(self, signature: Signature | None, digest: str, moment: int | None, **found: Any) -> None:
         if signature is None:
@@ -176,21 +205,52 @@ class ScanCache:
         self._log.append(line)
         self._added[signature.value] = line
 
-    def _index_by_content(self, path: Path) -> Index | None:
-        """The index of a path that is not known, found by its digest. It is remembered for the path."""
+    def _line_by_content(self, path: Path) -> dict[str, Any]:
+        """The line of a path that is not known, found by its digest. It is remembered for the path."""
         if not (self._table.rows["frames"] > 0).any():
-            return None
+            return {}
         before, moment = signature_of(path), time.time_ns()
         try:
             content = source_digest(path)
         except SourceError:
-            return None
-        index = self.index_by_digest(corrected(content)) or self.index_by_digest(content)
-        if index is None or signature_of(path) != before or doubtful(path, {"index": index.to_json()}):
-            return None
+            return {}
+        line = self._line_with("digest", corrected(content)) or self._line_with("digest", content)
+        if not line or before is None or signature_of(path) != before or doubtful(path, line):
+            return {}
         with suppress(StoreError):  # if the store cannot be written, this is done again next time
-            self._remember(before, index.digest, moment, **_told(index))
-        return index
+            self._remember(before, line["digest"], moment, **_findings(line))
+        return {**line, "settled": before.settled(moment)}
+
+    def _review_outdated(
+        self, paths: Sequence[Path], signatures: np.ndarray, rows: np.ndarray, stored: np.ndarray
+    ) -> None:
+        """Set the rows to -1 whose outdated lines may be wrong: failures, and sources that may need a `Display`."""
+        known = np.flatnonzero(rows >= 0)
+        outdated = known[self._table.rows["outdated"][rows[known]]]
+        failed = self._table.rows["failed"][rows[outdated]]
+        rows[outdated[failed]] = -1
+        usable = outdated[~failed & ~stored[outdated]]
+        for start in range(0, len(usable), REVIEWED_AT_ONCE):
+            part = usable[start : start + REVIEWED_AT_ONCE]
+            lines = [self._log.line(self._table, int(row)) for row in rows[part]]
+            values = [signature.astype(">u8").tobytes() for signature in signatures[part]]
+            confirmed = self._confirm([paths[place] for place in part], values, lines)
+            rows[part[~np.array(confirmed)]] = -1
+
+    def _confirm(
+        self, paths: Sequence[Path], signatures: Sequence[bytes], lines: Sequence[dict[str, Any]]
+    ) -> list[bool]:
+        """Return whether each outdated line is still right, and record those that are."""
+        right = [bool(line) and plain for line, plain in zip(lines, need_no_display(paths), strict=True)]
+        renewed = {
+            signature: {**line, "signature": signature.hex(), "time": time.time(), "display": {}}
+            for signature, line in compress(zip(signatures, lines, strict=True), right)
+        }
+        if renewed:
+            self._added |= renewed
+            with suppress(StoreError):  # if the store cannot be written, this is done again next time
+                self._log.append(*renewed.values())
+        return right
 
     @cached_property
     def _table(self) -> ScanTable:
@@ -253,9 +313,8 @@ class ScanCache:
         except SourceError:
             return False
         if same and not line["settled"] and signature is not None and signature.settled(moment):
-            found = {name: line[name] for name in ("index", "problem", "rate") if name in line}
             with suppress(StoreError):  # if the store cannot be written, this is done again next time
-                self._remember(signature, line["digest"], moment, **found)
+                self._remember(signature, line["digest"], moment, **_findings(line))
         return same
 
     def _forget_changed(self, paths: Sequence[Path], rows: np.ndarray, recheck: float) -> None:
@@ -269,14 +328,14 @@ class ScanCache:
                 rows[position] = -1
 
 
-def _told(index: Index) -> dict[str, Any]:
-    """What a line says of a source that can be used."""
-    return {"index": index.to_json(), "rate": index.rate}
+def _findings(line: dict[str, Any]) -> dict[str, Any]:
+    """The fields of a line that depend on the content of the source alone."""
+    return {name: line[name] for name in ("index", "problem", "rate", "display") if name in line}
 
 
-def scan_cache(store: Store | RemoteStore) -> ScanCache:
+def scan_cache(store: Store | RemoteStore, as_stored: bool = True) -> ScanCache:
     """What earlier scans know of paths. It lies in the store's folder."""
-    return ScanCache(Path(store.path) / "sources", [other.path / "sources" for other in store.others])
+    return ScanCache(Path(store.path) / "sources", [other.path / "sources" for other in store.others], as_stored)
 
 
 def _hex(digests: np.ndarray) -> list[str]:

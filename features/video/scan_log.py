@@ -25,13 +25,15 @@ import numpy as np
 from features.errors import StoreError
 from features.foreign import readable
 from features.store.commit import Disk, replacing_file
-from features.video.index import Index
+from features.video.index import Index, displayed
+from features.video.scan_lines import is_outdated
 from features.video.source import halves
 
 # When more bytes than this are not in the snapshot, a new one is made. That is about 10,000 lines.
 COMPACT_BYTES = 4 << 20
 
-ROW = np.dtype(
+# Earlier versions discard a snapshot whose `rows` have other columns. So those that they lack are a second array.
+SHARED_COLUMNS = np.dtype(
     [
         ("signature", np.uint64, (2,)),
         ("digest", "V32"),
@@ -47,6 +49,16 @@ ROW = np.dtype(
         ("length", np.int32),
     ]
 )
+# See `features.video.scan_lines`. Digest and size equal those above if the line has no display.
+DISPLAY_COLUMNS = np.dtype(
+    [
+        ("outdated", np.bool_),
+        ("display_digest", "V32"),
+        ("display_height", np.int32),
+        ("display_width", np.int32),
+    ]
+)
+ROW = np.dtype([*SHARED_COLUMNS.descr, *DISPLAY_COLUMNS.descr])
 
 
 @dataclass(frozen=True)
@@ -148,17 +160,27 @@ class ScanLog:
         try:
             with (self.folder / "snapshot.npz").open("rb") as file, np.load(file, allow_pickle=False) as kept:
                 segments = dict(zip(map(str, kept["names"]), map(int, kept["covered"]), strict=True))
-                rows = kept["rows"]
+                shared, display = kept["rows"], kept["display"]
         except (OSError, ValueError, KeyError, EOFError, zipfile.BadZipFile):
             return EMPTY
-        if rows.dtype != ROW or any(sizes.get(name, -1) < covered for name, covered in segments.items()):
+        if (shared.dtype, display.dtype, shared.shape) != (SHARED_COLUMNS, DISPLAY_COLUMNS, display.shape):
             return EMPTY
+        if any(sizes.get(name, -1) < covered for name, covered in segments.items()):
+            return EMPTY
+        rows = np.empty(len(shared), ROW)
+        for part in (shared, display):
+            rows[list(part.dtype.names)] = part
         return ScanTable(segments, np.ascontiguousarray(rows["signature"]), rows)
 
     def _write_snapshot(self, table: ScanTable) -> None:
         names, covered = np.array(list(table.segments), np.str_), np.array(list(table.segments.values()), np.int64)
         with replacing_file(Disk(), self.folder / "snapshot.npz") as file:
-            np.savez(file, names=names, covered=covered, rows=table.rows)
+            shared, display = (_columns(table.rows, kind) for kind in (SHARED_COLUMNS, DISPLAY_COLUMNS))
+            np.savez(file, names=names, covered=covered, rows=shared, display=display)
+
+
+def _columns(rows: np.ndarray, kind: np.dtype) -> np.ndarray:
+    return rows[list(kind.names or ())].astype(kind)
 
 
 def _bytes_between(path: Path, start: int, stop: int) -> bytes:
@@ -193,6 +215,7 @@ def _as_row(line: bytes, segment: int, offset: int) -> tuple[Any, ...] | None:
         rate = value.get("rate")
         if rate is None:  # an earlier version wrote the line
             rate = Index.from_json(index).rate if "seconds" in index else 0.0
+        display = value.get("display")
         return (
             halves(bytes.fromhex(value["signature"]))[0],
             bytes.fromhex(value["digest"]),
@@ -206,6 +229,10 @@ def _as_row(line: bytes, segment: int, offset: int) -> tuple[Any, ...] | None:
             segment,
             offset,
             len(line),
+            is_outdated(value),
+            bytes.fromhex(displayed(value["digest"]) if display else value["digest"]),
+            (display or index)["height"],
+            (display or index)["width"],
         )
     except (ValueError, KeyError, IndexError, TypeError, AttributeError):
         return None

@@ -102,7 +102,10 @@ def _without_masks(folder: Path, names: Sequence[str]) -> Frames:
     """The frames among the images of a folder. Where names do not tell them from masks, some images are looked at."""
     names = _without_flow(names)
     found = frames_among(names)
-    masks = [series for series in found.series if show_masks([folder / name for name in series.values()])]
+    # By the high byte, which also leaves out depth maps. The choice enters the digest, so it must never change.
+    masks = [
+        series for series in found.series if show_masks([folder / name for name in series.values()], high_byte=True)
+    ]
     if not masks or len(masks) == len(found.series):
         return found
     left_out = {name for series in masks for name in series.values()}

@@ -22,7 +22,8 @@ from features.errors import SourceError, Transient
 from features.system import can_allocate, inherited_memory_limit, limit_memory, memory_advice, reports_out_of_memory
 from features.video.decoding import MOST_THREADS, SPARE_BYTES
 from features.video.decord_reader import frame_checksum, read_decord
-from features.video.probe import header_of, probe
+from features.video.display import Display, stretch
+from features.video.probe import header_of, may_need_display, probe
 from features.video.readers import READERS, read_pyav, scaled
 
 BEAT_SECONDS = 1.0
@@ -80,6 +81,8 @@ def answer(request: dict[str, Any], shared: int, connection: Connection) -> None
             connection.send(index=probe(path, connection.beat).to_json())
         elif request["ask"] == "stated":
             connection.send(stated=header_of(path))
+        elif request["ask"] == "display":
+            connection.send(display=may_need_display(path, connection.beat))
         elif request["ask"] == "checksums":
             count = request["frames"]
             frames = read_pyav(path, range(count), count, request["whole"], connection.beat, request["threads"])
@@ -112,11 +115,14 @@ def _frames(path: Path, request: dict[str, Any], connection: Connection) -> Iter
     frames, height, width = request["source"]
     rows, columns = request["ring"][2:4]
     numbers: Sequence[int] = request["numbers"] if "numbers" in request else range(*request["range"])
+    display = Display.from_json(request.get("display", {}))
     if "checksums" in request:
         found = read_decord(path, numbers, request["checksums"], connection.beat, request["threads"])
     else:
-        found = READERS[request["reader"]](path, numbers, frames, request["whole"], connection.beat, request["threads"])
-    for number, picture in zip(numbers, found, strict=True):
+        read = READERS[request["reader"]]
+        found = read(path, numbers, frames, request["whole"], connection.beat, request["threads"], display)
+    for number, decoded in zip(numbers, found, strict=True):
+        picture = stretch(decoded, display.aspect)
         if picture.shape != (height, width, 3):
             size = f"{picture.shape[1]}x{picture.shape[0]}"
             raise SourceError(f"{path}: frame {number} has {size} pixels, its index says {width}x{height}")

@@ -6,21 +6,26 @@ from pathlib import Path
 from typing import Any, ClassVar, Self
 
 import numpy as np
+from pydantic import Field
 
 from features.datasets.shared_files import ROLE, read_frames
 from features.errors import ConfigError, SourceError, WeightsError
 from features.extract.boxes.backend import IMPORTED, Block, BoxBackend, BoxBackendRecipe, plain_rows
 from features.extract.feature import Machine, VideoInput
+from features.extract.frames.alignment import Coordinates, position_to_apply, upright_boxes
 from features.extract.weights import find_weights, weights_path
 from features.foreign import reading
 from features.recipe import Context, Weights
+from features.video.display import Position
 
 
 class ImportRecipe(BoxBackendRecipe):
     """Published boxes, in pixels of the source. They come from the video's published file, which holds many videos.
 
-    files  npz files to read instead: `<clip>_boxes` (n, 4) and `<clip>_offsets` (frames + 1) for each clip; frame i of
-           a clip has the rows offsets[i] to offsets[i + 1]
+    files        npz files to read instead: `<clip>_boxes` (n, 4) and `<clip>_offsets` (frames + 1) for each clip; frame
+                 i of a clip has the rows offsets[i] to offsets[i + 1]
+    coordinates  for images with an EXIF orientation: the boxes refer to the `upright` or to the `stored` image; `auto`:
+                 upright, unless they fit the stored image better
     """
 
     backend: ClassVar[str] = "import"
@@ -29,6 +34,7 @@ class ImportRecipe(BoxBackendRecipe):
     worker: ClassVar[str] = "features.extract.boxes.imported:Imported"
 
     files: tuple[Weights, ...] = ()
+    coordinates: Coordinates = Field("auto", exclude_if=lambda coordinates: coordinates == "auto")
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
@@ -80,14 +86,26 @@ class Imported(BoxBackend):
         self.clips = {clip: rows for file in recipe.files for clip, rows in read_clips(weights_path(file)).items()}
         # Most videos of a batch are in the same file.
         self._read_frames = lru_cache(maxsize=1)(read_frames)
+        self._coordinates = recipe.coordinates
+        self._oriented: tuple[VideoInput, Position] | None = None
 
     def boxes(self, block: Block, found: Sequence[np.ndarray]) -> list[np.ndarray]:
         """One table for each frame; no scores."""
         video = block.video
         boxes, offsets = self._of_clip(video) if self.clips else self._of_role(video)
-        scale = np.array([video.width / video.index.width, video.height / video.index.height] * 2, np.float32)
+        position = self._position(video, boxes[offsets[0] : offsets[-1]])
+        height, width = video.index.unstretched_size
+        scale = np.array([video.width / width, video.height / height] * 2, np.float32)
         numbers = video.numbers[block.numbers.start : block.numbers.stop]
-        return [plain_rows(boxes[offsets[frame] : offsets[frame + 1]] * scale) for frame in numbers]
+        of_frames = (boxes[offsets[frame] : offsets[frame + 1]] for frame in numbers)
+        return [plain_rows(upright_boxes(rows, position, video.index) * scale) for rows in of_frames]
+
+    def _position(self, video: VideoInput, boxes: np.ndarray) -> Position:
+        """The transform that makes all boxes of a video upright. It is decided once for all blocks."""
+        if self._oriented is None or self._oriented[0] is not video:
+            corners = boxes.reshape(-1, 2)
+            self._oriented = video, position_to_apply(corners, video.index, self._coordinates, video.names[0])
+        return self._oriented[1]
 
     def _of_clip(self, video: VideoInput) -> tuple[np.ndarray, np.ndarray]:
         """Boxes and offsets of the clip whose name is the last part of the video's name."""

@@ -12,9 +12,11 @@ from features.errors import ConfigError, SourceError
 from features.extract.feature import VideoInput
 from features.extract.flow.backend import FlowBackend
 from features.extract.flow.recipe import FlowRecipe
+from features.extract.frames.alignment import position_of_image
 from features.foreign import reading
 from features.recipe import Context
 from features.video.images import read_image
+from features.video.sampling import frame_size
 from features.video.source import FLOW_PICTURE, image_files
 
 # piergiaj/pytorch-i3d @05783d1, charades_dataset.py: `<video>-000001x.jpg`.
@@ -75,8 +77,8 @@ class Imported(FlowBackend):
             )
         for start in range(0, len(found), batch):
             some = found[start : start + batch]
-            levels = np.stack([[_levels(picture, video) for picture in pair] for pair in some])
-            yield vectors(levels, self.recipe.bound), start + len(some) + 1
+            flows = [_aligned(vectors(_pair(pair, video), self.recipe.bound), video) for pair in some]
+            yield np.stack(flows), start + len(some) + 1
 
 
 def vectors(levels: np.ndarray, bound: float) -> np.ndarray:
@@ -113,12 +115,36 @@ def _pairs(folder: Path, found: Mapping[tuple[str, int], Path], count: int) -> l
     return [(found["x", number], found["y", number]) for number in numbers]
 
 
+def _pair(images: tuple[Path, Path], video: VideoInput) -> np.ndarray:
+    """uint8 (2, height, width): the levels of x and y."""
+    x, y = (_levels(image, video) for image in images)
+    if x.shape != y.shape:
+        raise SourceError(f"{images[0]} and {images[1].name} differ in size; compute the folder again")
+    return np.stack([x, y])
+
+
+def _aligned(flow: np.ndarray, video: VideoInput) -> np.ndarray:
+    """Return vectors (2, height, width) in the video's frames. Those of the stored frames are rotated or stretched."""
+    _, height, width = flow.shape
+    if (height, width) == (video.height, video.width):
+        return flow
+    import cv2
+
+    position = position_of_image(height, width, video.index)
+    field = np.ascontiguousarray(position.orient(flow.transpose(1, 2, 0))[..., :: -1 if position.swapped else 1])
+    signs = np.where([position.left_right, position.up_down], -1, 1)
+    scale = (signs * np.divide([video.width, video.height], field.shape[1::-1])).astype(np.float32)
+    resized = cv2.resize(field, (video.width, video.height), interpolation=cv2.INTER_LINEAR)
+    return np.asarray(resized * scale).transpose(2, 0, 1)
+
+
 def _levels(picture: Path, video: VideoInput) -> np.ndarray:
     """uint8 (height, width) of a gray picture."""
     with reading(picture, "picture"):
         found = read_image(picture)[..., 0]
     height, width = found.shape
-    if (height, width) != (video.height, video.width):
+    stored_size = frame_size(video.index.as_stored(), video.sampling)[:2] if video.index.display else None
+    if (height, width) not in ((video.height, video.width), stored_size):
         raise SourceError(
             f"{picture}: {width}x{height} pixels, the frames are {video.width}x{video.height}; vectors of another size "
             f"are not scaled: set frames: {{max_side: {max(height, width)}}} if the pictures are smaller"

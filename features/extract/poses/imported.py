@@ -13,6 +13,7 @@ from features.datasets.formats import detect, pose_format
 from features.datasets.people import People, check_against, counted_from_zero
 from features.errors import SourceError
 from features.extract.feature import VideoInput, published_files
+from features.extract.frames.alignment import Coordinates, position_to_apply, upright_boxes
 from features.extract.poses.backend import FramePoses, PoseBackend, PoseBackendRecipe, sampled_people
 from features.recipe import Context
 from features.registry import require_name
@@ -46,6 +47,8 @@ class ImportRecipe(PoseBackendRecipe):
                  rate`
     unpadded     frame keys that sort in another way as text than as numbers: `refuse` the file, or `sort` them as
                  numbers
+    coordinates  for images with an EXIF orientation: the poses refer to the `upright` or to the `stored` image; `auto`:
+                 upright, unless they fit the stored image better
     """
 
     backend: ClassVar[str] = "import"
@@ -60,6 +63,7 @@ class ImportRecipe(PoseBackendRecipe):
     first_frame: Literal[0, 1] = 0
     counted: Literal["frames", "constant rate"] = Field("frames", exclude_if=lambda counted: counted == "frames")
     unpadded: Literal["refuse", "sort"] = "refuse"
+    coordinates: Coordinates = Field("auto", exclude_if=lambda coordinates: coordinates == "auto")
 
     @field_validator("provenance")
     @classmethod
@@ -97,10 +101,23 @@ class Imported(PoseBackend):
         index, said = video.index, ""
         if not (file.matched or index.rate):
             found, said = self._counted(found, at_constant_rate(np.asarray(index.seconds)), path.name)
-        remarks = (said, *check_against(found, index.frames, index.height, index.width, path.name))
+        found = self._upright(found, video)
+        remarks = (said, *check_against(found, index.frames, *index.unstretched_size, path.name))
         for remark in filter(None, (*file.remarks, file.permuted, *remarks)):
             REMARKS.warning("%s: %s", video.names[0], remark)
         return found
+
+    def _upright(self, found: People, video: VideoInput) -> People:
+        """People in pixels of the upright frames. Missing joints stay at 0."""
+        index, points = video.index, found.keypoints[..., :2]
+        position = position_to_apply(points, index, self.recipe.coordinates, video.names[0])
+        if not any(position):
+            return found
+        keypoints, boxes = found.keypoints.copy(), found.boxes.copy()
+        present = found.keypoints.any(axis=-1)
+        keypoints[present, :2] = position.orient_points(points[present], index.height, index.width)
+        boxes[:, :4] = upright_boxes(boxes[:, :4], position, index)
+        return replace(found, keypoints=keypoints, boxes=boxes)
 
     def _counted(self, found: People, pictures: np.ndarray, name: str) -> tuple[People, str]:
         """People by the frames of a video, and what to say if it leaves some out.

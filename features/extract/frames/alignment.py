@@ -1,0 +1,68 @@
+"""Aligns imported coordinates and masks with the frames of images that have an EXIF orientation.
+
+OpenCV, browsers and most annotation tools apply the orientation. Pillow and torchvision do not, unless asked to. So a
+file may refer to either the upright or the stored image.
+"""
+
+import logging
+from typing import Literal
+
+import numpy as np
+
+from features.errors import SourceError
+from features.video.display import Position
+from features.video.index import Index
+
+Coordinates = Literal["auto", "upright", "stored"]
+LOGGER = logging.getLogger("features")
+# Estimators place joints and corners a little outside the image. This is a share of its size.
+MARGIN = 0.05
+
+
+def position_to_apply(points: np.ndarray, index: Index, coordinates: Coordinates, name: str) -> Position:
+    """Return the transform that makes a video's imported points (..., 2) upright.
+
+    With `auto` they are upright already, unless they fit the stored image better than the upright one.
+
+    Raises SourceError if they are in stored pixels and the images differ in their orientation.
+    """
+    position = index.display.position
+    if not index.display.orientations or coordinates == "upright":
+        return Position()
+    if coordinates == "stored":
+        if position is None:
+            raise SourceError(
+                f"{name}: its images differ in their EXIF orientation; import coordinates of the upright images, and "
+                "set coordinates: upright"
+            )
+        return position
+    size = np.array([index.width, index.height])
+    if position and position.swapped and _outside(points, size[::-1]) < _outside(points, size):
+        LOGGER.info("%s: the imported coordinates fit the stored images, and get their EXIF orientation", name)
+        return position
+    LOGGER.warning(
+        "%s: the imported coordinates are taken to be those of the upright images; if their tool ignored EXIF "
+        "orientation, set coordinates: stored",
+        name,
+    )
+    return Position()
+
+
+def _outside(points: np.ndarray, size: np.ndarray) -> int:
+    return int((points > (1 + MARGIN) * size).any(axis=-1).sum())
+
+
+def upright_boxes(boxes: np.ndarray, position: Position, index: Index) -> np.ndarray:
+    """Return boxes (n, 4), x1, y1, x2, y2, after a transform from `position_to_apply`."""
+    if not any(position):
+        return boxes
+    corners = position.orient_points(boxes.reshape(-1, 2, 2), index.height, index.width)
+    return np.concatenate([corners.min(axis=1), corners.max(axis=1)], axis=1)
+
+
+def position_of_image(height: int, width: int, index: Index) -> Position:
+    """Return the transform that makes a mask or a flow image of this size upright. Only its shape can tell."""
+    position = index.display.position
+    if position and position.swapped and (height - width) * (index.height - index.width) < 0:
+        return position
+    return Position()

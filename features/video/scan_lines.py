@@ -1,0 +1,55 @@
+"""How an index is written into a line of the scan cache, so that all versions can share the cache.
+
+`digest` and `index` describe the frames as they are stored, which is all that earlier versions can read. The field
+`display` holds the adjustments and the size of the adjusted frames, or `{}` if there are none. Earlier versions ignore
+it, and write lines without it.
+"""
+
+import os
+from collections.abc import Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+from features.errors import FeaturesError, SourceError, Transient
+from features.video.decoder import Limits, borrowed
+from features.video.display import Display
+from features.video.index import Index
+
+# Reading a header takes some milliseconds, and starting a decoding process as long as a hundred of them.
+PATHS_PER_PROCESS, MAX_PROCESSES = 200, 8
+
+
+def index_fields(index: Index) -> dict[str, Any]:
+    """Return the fields of a line for a usable source, except `digest`."""
+    display = {**index.display.to_json(), "height": index.height, "width": index.width} if index.display else {}
+    return {"index": index.as_stored().to_json(), "rate": index.rate, "display": display}
+
+
+def index_in(line: Mapping[str, Any]) -> Index:
+    """Return the index in the line of a usable source."""
+    index, display = Index.from_json(line["index"]), line.get("display")
+    return index.with_display(Display.from_json(display), display["height"], display["width"]) if display else index
+
+
+def is_outdated(line: Mapping[str, Any]) -> bool:
+    """Whether a line is about a video and was written by a version that does not know `display`."""
+    return "display" not in line and ("index" in line or "problem" in line)
+
+
+def need_no_display(paths: Sequence[Path]) -> list[bool]:
+    """Return for each source whether its headers show that its stored frames are right. No video is decoded."""
+    processes = min(1 + len(paths) // PATHS_PER_PROCESS, MAX_PROCESSES, os.cpu_count() or 1)
+    if processes == 1:
+        return list(map(_needs_no_display, paths))
+    with ThreadPoolExecutor(processes) as pool:
+        return list(pool.map(_needs_no_display, paths))
+
+
+def _needs_no_display(path: Path) -> bool:
+    try:
+        with borrowed(Limits()) as decoder:
+            return not decoder.may_need_display(str(path.absolute()))
+    except FeaturesError as error:
+        # A file without a readable header has no tags. After any other error, indexing it again reports the reason.
+        return isinstance(error, SourceError) and not isinstance(error, Transient)
