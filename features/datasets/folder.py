@@ -67,6 +67,10 @@ class FolderOptions(Options):
     labels: Literal["auto", "none"] = Field(
         "auto", description="`none` ignores all labels: files, folder names, columns"
     )
+    display: Literal["auto", "stored"] = Field(
+        "auto",
+        description="`stored` ignores pixel aspect ratio and EXIF orientation, and keeps the high byte of 16 bits",
+    )
 
 
 class Folder(Dataset):

@@ -15,7 +15,7 @@ from features.datasets.people import People
 from features.errors import ConfigError, NotStored
 from features.exchange.cube_files import TRAINERS
 from features.exchange.export_files import file_names, placed
-from features.exchange.videos import known_index, listed_video
+from features.exchange.videos import known_index, listed_video, stored_index
 from features.extract.poses.table import read_people
 from features.files import write_text
 from features.pipeline.config import Config
@@ -203,10 +203,11 @@ def _people(library: Library, dataset: str, video: str, config: Callable[[], Con
         of_poses = tracks is not None and tracks.meta["recipe"]["parameters"]["rows"]["kind"] == "poses"
         found = read_people(poses, tracks if of_poses else None)
         sampled = poses.meta["recipe"]["parameters"]["frames"]["parameters"]
-    if sampled["policy"] == "native" and sampled["max_side"] is None:
+        stretched = poses.meta.get("statistics", {}).get("stretched")
+    if sampled["policy"] == "native" and sampled["max_side"] is None and not stretched:
         return found
     known = listed_video(config(), dataset, video)
-    index = known_index(library, known) if known else None
+    index = (stored_index(library, dataset, known) or known_index(library, known)) if known else None
     if index is None:
         raise ConfigError(
             f"the config knows no {dataset}/{video} that was read, and its frames were sampled or scaled; say "
@@ -221,7 +222,8 @@ def in_source(found: People, index: Index, sampled: dict[str, Any]) -> People:
     numbers, first = np.unique(sampled_frames(index, sampling), return_index=True)
     kept = found.only(np.isin(found.frames, first))
     height, width, _ = frame_size(index, sampling)
-    scale = np.array([index.width / width, index.height / height, 1.0])
+    source_height, source_width = index.unstretched_size
+    scale = np.array([source_width / width, source_height / height, 1.0])
     frames = numbers[np.searchsorted(first, kept.frames)]
     boxes = kept.boxes * np.array([*scale[:2], *scale[:2], 1.0])
     return People(frames, kept.ids, kept.keypoints * scale, kept.scores, boxes)

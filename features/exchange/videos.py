@@ -41,6 +41,12 @@ def known_index(library: Library, video: Video) -> Index | None:
     return scanned_index(scan_cache(library.store), video)
 
 
+def stored_index(library: Library, dataset: str, video: Video) -> Index | None:
+    """Return the index with which the store's features of a video were computed, if the scan cache has it."""
+    source = library.source(dataset, video.id)
+    return scan_cache(library.store).index_by_digest(source) if source and video.recording is None else None
+
+
 def index_of(library: Library, video: Video) -> Index:
     """The index of a video: from the scan cache, or else by reading the video.
 
@@ -134,6 +140,8 @@ def footage_of(
     """
     shown = source()
     index = index_of(library, shown)
+    if index.as_stored().digest == library.source(dataset, video):
+        index = index.as_stored()
     if index.digest != library.source(dataset, video):
         raise ConfigError(f"{shown.path} is not the video {dataset}/{video} that the store knows; name that one")
     recipes = (artifact.meta["recipe"]["parameters"] for artifact in opened.values())

@@ -114,7 +114,7 @@ def with_videos(published: Path, folder: Path, most: int | None, format_name: st
     videos: dict[str, IndexedVideo] = {}
     for name in sets:
         try:
-            videos[name] = IndexedVideo(paths[name], make_index(paths[name]))
+            videos[name] = IndexedVideo(paths[name], make_index(paths[name]).as_stored())
             sets[name] = replace(sets[name], frames=videos[name].index.frames)
         except SourceError as error:
             problems[name] = str(error)

@@ -16,14 +16,13 @@ from features.pipeline.job import Job
 from features.pipeline.names import namer
 from features.pipeline.plan import Plan
 from features.pipeline.run import Run
-from features.pipeline.sources import only, scan_of
+from features.pipeline.sources import only, scan_of, scans_for
 from features.pipeline.stages import ModelStage, Stages
 from features.pipeline.trainable import missing_video_labels, with_trainable_models
 from features.pipeline.videos import Videos, read_videos
 from features.registry import find, nearest
 from features.store.digest import artifact_key
 from features.store.store import Failure, Store
-from features.video.scan import scan_cache
 
 
 def open_run(config: Config, named: str = "") -> Run:
@@ -42,7 +41,7 @@ def open_run(config: Config, named: str = "") -> Run:
     evaluation_recipe(config, stages, listed)  # refuses unknown protocols
     namer(config)  # refuses a detector that is missing
     store, retry = open_store(config), config.retry == "failed"
-    videos = scan_of(scan_cache(store), listed, stages.roles)
+    videos = scan_of(scans_for(config, store), listed, stages.roles)
     videos = replace(videos, listed=placed(listed, videos.frames.tolist()))
     run = asked(config, named, dataset, stages, store, videos.untried() if retry else videos, retry=retry)
     return with_trainable_models(run)

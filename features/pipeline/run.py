@@ -11,14 +11,14 @@ from features.datasets.base import Annotation, Dataset, Video
 from features.datasets.folder_annotations import abnormal_runs
 from features.models.base import Taught
 from features.pipeline.config import Config
-from features.pipeline.sources import make_index_of
+from features.pipeline.sources import make_index_of, scans_for
 from features.pipeline.stages import ModelStage, Stages
 from features.pipeline.videos import Videos, complete
 from features.store.digest import artifact_key, digest
 from features.store.store import Failure, Store
 from features.video.index import Index
 from features.video.sampling import exact_seconds, frame_size, sampled_frames
-from features.video.scan import ScanCache, scan_cache
+from features.video.scan import ScanCache
 from features.video.source import changed_while_read
 
 
@@ -295,7 +295,7 @@ class Run:
     @cached_property
     def scans(self) -> ScanCache:
         """What earlier scans know of paths."""
-        return scan_cache(self.store)
+        return scans_for(self.config, self.store)
 
 
 def _is_example(video: Video, one_class: bool) -> bool:

@@ -9,14 +9,26 @@ from dataclasses import replace
 import numpy as np
 
 from features.datasets.base import Recording, Video, files_of
+from features.pipeline.config import Config
 from features.pipeline.videos import Videos
+from features.registry import find
 from features.store.digest import digest
+from features.store.store import Store
 from features.video.index import Index, corrected, displayed
-from features.video.scan import ScanCache
+from features.video.scan import ScanCache, scan_cache
 from features.video.source import source_digest
 
 # The digest that a key gets if a video has no file of a role. If a file appears later, the key changes.
 NO_FILE = digest("no file", None)
+
+
+def scans_for(config: Config, store: Store) -> ScanCache:
+    """Return the store's scan cache, with the reading that a config's videos get.
+
+    Public datasets are read as stored, like the code of their papers does, whatever tags their files carry.
+    """
+    own = find("dataset", config.dataset_name).own
+    return scan_cache(store, as_stored=not own or config.dataset_options.get("display") == "stored")
 
 
 def scan_of(scans: ScanCache, listed: Sequence[Video], roles: Sequence[str]) -> Videos:

@@ -88,6 +88,11 @@ class Index:
         correction = "" if self.correction == self.display.correction else self.correction
         return replace(self, **self.stored._asdict(), correction=correction, display=Display(), stored=None)
 
+    def unstretched(self) -> "Index":
+        """Return an index that reads the frames with their stored pixel aspect ratio, and is otherwise the same."""
+        height, width = self.unstretched_size
+        return replace(self, height=height, width=width, display=replace(self.display, aspect=SQUARE))
+
     @property
     def unstretched_size(self) -> tuple[int, int]:
         """(height, width) of the upright frame before its pixels are made square. Other tools' coordinates use it."""

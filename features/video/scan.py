@@ -333,7 +333,7 @@ def _findings(line: dict[str, Any]) -> dict[str, Any]:
     return {name: line[name] for name in ("index", "problem", "rate", "display") if name in line}
 
 
-def scan_cache(store: Store | RemoteStore, as_stored: bool = True) -> ScanCache:
+def scan_cache(store: Store | RemoteStore, as_stored: bool = False) -> ScanCache:
     """What earlier scans know of paths. It lies in the store's folder."""
     return ScanCache(Path(store.path) / "sources", [other.path / "sources" for other in store.others], as_stored)
 

@@ -11,6 +11,7 @@ from features.errors import ConfigError, MissingWeights, SourceError
 from features.extract.clips.backend import ClipBackend, ClipBackendRecipe
 from features.extract.clips.batches import ahead, batches
 from features.extract.clips.cuts import Cuts, cuts_of
+from features.extract.clips.reference_pixels import input_for
 from features.extract.clips.table import ClipRows
 from features.extract.clips.view import CROPS, View, streams_of, view_of
 from features.extract.feature import Machine, Progress, VideoInput
@@ -173,6 +174,7 @@ class NetworkBackend(ClipBackend):
     def clips(self, video: VideoInput, progress: Progress) -> Iterator[ClipRows]:
         """The clips of a video, in order. The next batch is prepared while the network computes one."""
         view = self.recipe.view
+        video = input_for(view, video)
         cuts = cuts_of(view, video)
         size, crops = self.together(cuts.length(0)), self.recipe.crops
         waiting: list[np.ndarray] = []

@@ -107,7 +107,7 @@ class PersonLabelsRecipe(PlainRecipe, FeatureRecipe, Extractor):
         masks, objects = masks_of(video), read_tracks(video.files["tracks"])
         # Masks are cut to the smallest height and width among them, as in orhir/STG-NF @edb5f32, utils/pose_utils.py.
         height, width = np.min([picture_size(mask) for mask in masks], axis=0)
-        scale = np.array([video.index.width / video.width, video.index.height / video.height])
+        scale = np.divide(video.index.unstretched_size[::-1], [video.width, video.height])
         counts = np.zeros(len(poses), np.int16)
         for frame, number in enumerate(video.numbers.tolist()):
             abnormal = abnormal_at(objects, number, last_included=self.rule == "inclusive")

@@ -10,6 +10,7 @@ from features.datasets.people import COCO17, People
 from features.extract.feature import BackendRecipe, Extractor, Machine, Progress, VideoInput
 from features.extract.poses.table import BOX, PosesWriter, rows_of
 from features.store.artifact import ArtifactWriter
+from features.video.display import SQUARE
 
 # The rows of one frame, with the columns of `features.extract.poses.table`, and the persons' ids if they are known.
 FramePoses = tuple[np.ndarray, np.ndarray | None]
@@ -60,6 +61,8 @@ class PoseBackend(Extractor):
         table.close()
         means = [float(total / count) if count else None for total, count in zip(sums, counts, strict=True)]
         out.note(persons=persons, frames_with_persons=frames, mean_scores=dict(zip(SCORES, means, strict=True)))
+        if video.index.display.aspect != SQUARE:
+            out.note(stretched=True)  # an export must undo that
 
 
 def estimated_rows(boxes: np.ndarray, joints: np.ndarray) -> np.ndarray:
@@ -79,7 +82,8 @@ def sampled_people(found: People, video: VideoInput) -> Iterator[tuple[np.ndarra
 
     `found` are the persons in all frames of the source. Their coordinates are scaled like the frames.
     """
-    x, y = video.width / video.index.width, video.height / video.index.height
+    height, width = video.index.unstretched_size
+    x, y = video.width / width, video.height / height
     rows = rows_of(found) * np.array([x, y, x, y, 1, 1, *([x, y, 1] * len(COCO17))])
     for number in video.numbers:
         frame = slice(*np.searchsorted(found.frames, [number, number + 1]))

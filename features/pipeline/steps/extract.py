@@ -21,13 +21,12 @@ from features.pipeline.job import LOGGER, Job, Progress, look_up, stopped
 from features.pipeline.opening import batch_run_of
 from features.pipeline.out_of_memory import explain, is_out_of_memory, on_gpu
 from features.pipeline.receipts import Receipt
-from features.pipeline.sources import file_digests, index_of, make_index_of
+from features.pipeline.sources import file_digests, index_of, make_index_of, scans_for
 from features.pipeline.steps.extraction import Extraction, with_repairs
 from features.pipeline.videos import Found, write_found
 from features.pipeline.waiting import artifact_lock, await_late
 from features.text import count
 from features.video.index import interruptions, shortfall
-from features.video.scan import scan_cache
 
 # Works on one video, by its row. False if the video has to wait for another job. The last attempt waits itself.
 Work = Callable[[int, bool], bool]
@@ -260,7 +259,7 @@ class Indexing:
     def __init__(self, job: Job) -> None:
         members = job.plan.members(job.rule, job.batch)
         self.rows, self.videos = list(members), list(members.values())
-        self.scans = scan_cache(open_store(job.plan.config))
+        self.scans = scans_for(job.plan.config, open_store(job.plan.config))
         self.receipt = job.receipt()
         self.progress = Progress(dict.fromkeys([video.id for video in self.videos], 0), file=job.progress)
         self.found: dict[int, Found] = {}

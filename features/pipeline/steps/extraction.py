@@ -16,7 +16,7 @@ from features.pipeline.job import LOGGER, Job, look_up
 from features.pipeline.opening import run_of
 from features.pipeline.receipts import Receipt
 from features.pipeline.run import Run
-from features.pipeline.sources import file_digests, is_content_of
+from features.pipeline.sources import file_digests, is_content_of, scans_for
 from features.pipeline.stages import Stages
 from features.pipeline.waiting import artifact_lock
 from features.store.digest import artifact_key
@@ -24,7 +24,7 @@ from features.store.layout import kind_of
 from features.store.store import Store
 from features.telemetry import disable_telemetry
 from features.video.index import Index
-from features.video.scan import ScanCache, scan_cache
+from features.video.scan import ScanCache
 from features.video.source import FileWatch, changed_while_read
 
 # Each thread of a threaded feature holds up to 300 MB of frames and results, and one decoder cannot feed more of them.
@@ -48,7 +48,7 @@ class Extraction:
         self.stages, self.name = stages, name
         self.recipe = stages.feature(name)
         self.store: Store = open_store(config)
-        self.scans: ScanCache = scan_cache(self.store)
+        self.scans: ScanCache = scans_for(config, self.store)
         threads = min(threads, MAX_BLOCK_THREADS) if stages.threaded(name) else threads
         self.threads = self.decoding = threads
         self.machine = machine_for(config.device if self.recipe.uses_gpu else "cpu", threads)

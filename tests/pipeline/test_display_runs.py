@@ -1,0 +1,123 @@
+"""Display adjustments in a run: who gets them, and that imported annotations follow the frames."""
+
+import json
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import numpy as np
+import pytest
+from PIL import Image
+
+import features
+from features.datasets.base import Video
+from features.datasets.folder import Folder
+from features.exchange.exporting import _people
+from features.extract.clips.presets import ALL_PRESETS
+from features.extract.clips.reference_pixels import input_for
+from features.extract.clips.view import View
+from features.extract.feature import VideoInput
+from features.pipeline.truth import masks_of
+from features.video.reading import make_index
+from features.video.sampling import Sampling
+from features.video.source import source_digest
+from tests.formats.box_files import save_boxes
+from tests.pipeline.conftest import Lab, planned
+from tests.video.cameras import TO_STORED, anamorphic, frames_of, oriented
+
+
+@pytest.fixture
+def empty(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
+    monkeypatch.chdir(tmp_path)
+    return Lab(tmp_path)
+
+
+def run_imports(lab: Lab, box: list[int], joint: list[int], flow_size: tuple[int, int], **options: str) -> Any:
+    """Import a box, a pose and a flow of (4, -4) for the four frames of `test/clip`. Return those of the first one."""
+    save_boxes(lab.folder / "boxes/bboxes_test_obj_det_with_motion.npy", [np.array([box], np.float32)] * 4)
+    (lab.folder / "poses/test").mkdir(parents=True)
+    track = {f"{frame:04d}": {"keypoints": [*joint, 0.9] * 16 + [0, 0, 0], "scores": 2.5} for frame in range(4)}
+    (lab.folder / "poses/test/clip_alphapose_tracked_person.json").write_text(json.dumps({"1": track}))
+    (lab.folder / "flow/clip").mkdir(parents=True)
+    for number in range(1, 4):
+        for component, level in (("x", 153), ("y", 102)):
+            Image.new("L", flow_size[::-1], level).save(lab.folder / f"flow/clip/flow_{component}_{number:05d}.png")
+    wanted = {"flow": "import", **{kind: {"backend": "import", **options} for kind in ("boxes", "poses")}}
+    config = {"published": {kind: lab.folder / kind for kind in wanted}, "features": wanted, "models": []}
+    lab.run(**config)
+    library = features.open(lab.folder / "store")
+    with (
+        library.read("videos", "test/clip", "boxes") as boxes,
+        library.read("videos", "test/clip", "poses") as poses,
+        library.read("videos", "test/clip", "flow") as flow,
+    ):
+        assert flow["flow"].shape[2:] == (48, 64)
+        joints = poses.table("poses").frame(0)[0, 6:].reshape(17, 3)
+        assert not joints[16].any()
+        found = boxes.table("boxes").frame(0)[0, :4].tolist(), joints[0, :2].tolist()
+        vector = np.rint(flow["flow"][0][:, 0, 0]).tolist()
+    return *found, vector, _people(library, "videos", "test/clip", lambda: lab.config(**config))
+
+
+def test_imports_are_stretched_with_the_frames_and_exported_as_they_came(empty: Lab) -> None:
+    anamorphic(empty.videos / "test/clip.mp4")
+    *found, exported = run_imports(empty, [4, 6, 20, 40], [10, 30], (48, 32))
+    assert found == [[8, 6, 40, 40], [20, 30], [8, -4]]
+    assert exported.keypoints[0, 0, :2].tolist() == [10, 30]
+
+
+@pytest.mark.parametrize(
+    "orientation, options, given, flow_size, expected",
+    [
+        (6, {}, ([4, 6, 20, 60], [10, 60]), (64, 48), [[4, 4, 58, 20], [4, 10], [4, 4]]),
+        (6, {}, ([4, 6, 60, 20], [60, 10]), (48, 64), [[4, 6, 60, 20], [60, 10], [4, -4]]),
+        (3, {"coordinates": "stored"}, ([4, 6, 20, 40], [10, 30]), (48, 64), [[44, 8, 60, 42], [54, 18], [4, -4]]),
+    ],
+    ids=["fit the stored image", "upright", "declared as stored"],
+)
+def test_imports_line_up_with_oriented_images(
+    empty: Lab, orientation: int, options: Any, given: Any, flow_size: Any, expected: Any
+) -> None:
+    oriented(empty.videos / "test/clip", [orientation] * 4)
+    assert list(run_imports(empty, given[0], given[1], flow_size, **options)[:3]) == expected
+
+
+def test_masks_of_the_stored_images_are_rotated(tmp_path: Path) -> None:
+    index, upright = make_index(oriented(tmp_path / "clip", [8])), np.zeros((48, 64), bool)
+    upright[2:9, 40:] = True
+    for mask in (upright, np.asarray(Image.fromarray(upright).transpose(TO_STORED[8]))):
+        dataset = SimpleNamespace(label_frames=lambda _: 1, masks=lambda _, mask=mask: iter([mask]))
+        videos = [Video("clip", tmp_path, "test")]
+        run: Any = SimpleNamespace(
+            videos=videos, dataset=dataset, index=lambda _: index, frame_numbers=lambda _: index.whole
+        )
+        masks = masks_of(run, 0)
+        assert masks is not None
+        np.testing.assert_array_equal(list(masks()), [upright])
+
+
+def test_public_datasets_keep_their_pixels_and_keys(empty: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
+    path = anamorphic(empty.videos / "test/clip.mp4")
+
+    def run(**changes: Any) -> tuple[bool, int]:
+        config = {"features": {"frames": "lossless"}, "models": [], **changes}
+        empty.run(**config)
+        assert planned(empty.plan(**config)) == {}
+        library = features.open(empty.folder / "store")
+        with library.read("clips", "test/clip", "frames") as frames:
+            return library.source("clips", "test/clip") == source_digest(path), frames["frames"].shape[2]
+
+    folder = {"name": "folder", "as": "clips"}
+    assert run(dataset=folder) == (False, 64)
+    assert run(dataset={**folder, "display": "stored"}) == (True, 32)
+    monkeypatch.setattr(Folder, "own", False)
+    assert run(dataset=folder) == (True, 32)
+
+
+@pytest.mark.parametrize("preset, stored", [("rtfm", True), ("deepmind", True), ("vadclip", True), ("i3d", False)])
+def test_reference_presets_see_stored_pixels(tmp_path: Path, preset: str, stored: bool) -> None:
+    path = anamorphic(tmp_path / "clip.mp4")
+    index = make_index(path)
+    view = View.model_validate({**ALL_PRESETS[preset].view, "flow": None})
+    video = input_for(view, VideoInput(Video("clip", path, "test"), index, Sampling(), {}, None))
+    np.testing.assert_array_equal(next(video.blocks(4)), frames_of(path, index.as_stored() if stored else index))
