@@ -20,10 +20,9 @@ from features.pipeline.forecast import Forecast
 from features.pipeline.plan import new_folder
 from features.pipeline.receipts import Receipt, write_into
 from features.pipeline.run import Run
-from features.pipeline.sources import scan_of
+from features.pipeline.sources import scan_of, scans_for
 from features.pipeline.stages import Stages
 from features.pipeline.steps.extraction import Extraction
-from features.video.scan import scan_cache
 from features.video.source import is_image_name
 
 SECONDS = 3.0
@@ -69,9 +68,9 @@ def _measure_in_child(request: Path) -> None:
     config, stages = read_config(asked["config"], typed=False), Stages.unfrozen(asked["stages"])
     video = Video("probe", first_seconds(Path(asked["video"]), request.parent), "test")
     store = open_store(config)
-    index = scan_cache(store).make_index(video.path)
+    index = scans_for(config, store).make_index(video.path)
     run = opening.asked(
-        config, "", opening.open_dataset(config), stages, store, scan_of(scan_cache(store), [video], ())
+        config, "", opening.open_dataset(config), stages, store, scan_of(scans_for(config, store), [video], ())
     )
     forecast, receipts = Forecast(run, Rates([])), []
     for name, recipe in stages.features.items():
