@@ -23,6 +23,7 @@ from features.video.sampling import Sampling, frame_size, sampled_frames
 Progress = Callable[[int], None]
 BLOCK_BYTES = 64 << 20
 TRUE_TIMES = digest("true times", None)
+_SPLIT_AT_GAPS = digest("split at gaps", None)
 
 
 @dataclass(frozen=True)
@@ -135,6 +136,15 @@ class FeatureRecipe(BackendRecipe):
     def mistimed(self, rate: float) -> bool:
         """True if earlier versions took wrong frames or times of a video with this rate."""
         return False
+
+    @property
+    def splits_at_gaps(self) -> bool:
+        """True if released versions ignored recording gaps, so that videos with gaps need new keys."""
+        return False
+
+    def gap_input(self, has_gaps: bool) -> dict[str, str]:
+        """The input that gives such a video its new key; all other videos keep theirs."""
+        return {"gaps": _SPLIT_AT_GAPS} if has_gaps and self.splits_at_gaps else {}
 
     @property
     def stored(self) -> bool:

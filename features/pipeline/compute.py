@@ -110,7 +110,18 @@ def _open_run(config: Config, stages: Stages, path: Path) -> Run:
 def _table(listed: Sequence[Video], index: Index, files: Mapping[str, list[str]]) -> Videos:
     numbers = (np.array([value]) for value in (index.frames, index.height, index.width, index.rate))
     frames, heights, widths, rates = numbers
-    return Videos(listed, [index.digest], [""], frames, heights, widths, rates, files, {0: index.to_json()})
+    return Videos(
+        listed,
+        [index.digest],
+        [""],
+        frames,
+        heights,
+        widths,
+        rates,
+        files,
+        {0: index.to_json()},
+        {0} if index.gaps else set(),
+    )
 
 
 def _require_weights(run: Run) -> None:

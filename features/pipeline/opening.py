@@ -16,7 +16,7 @@ from features.pipeline.job import Job
 from features.pipeline.names import namer
 from features.pipeline.plan import Plan
 from features.pipeline.run import Run
-from features.pipeline.sources import only, scan_of, scans_for
+from features.pipeline.sources import gapped_rows, only, scan_of, scans_for
 from features.pipeline.stages import ModelStage, Stages
 from features.pipeline.trainable import missing_video_labels, with_trainable_models
 from features.pipeline.videos import Videos, read_videos
@@ -41,7 +41,10 @@ def open_run(config: Config, named: str = "") -> Run:
     evaluation_recipe(config, stages, listed)  # refuses unknown protocols
     namer(config)  # refuses a detector that is missing
     store, retry = open_store(config), config.retry == "failed"
-    videos = scan_of(scans_for(config, store), listed, stages.roles)
+    scans = scans_for(config, store)
+    videos = scan_of(scans, listed, stages.roles)
+    if any(recipe.splits_at_gaps for recipe in stages.features.values()):
+        videos = replace(videos, gapped=gapped_rows(scans, videos))
     videos = replace(videos, listed=placed(listed, videos.frames.tolist()))
     run = asked(config, named, dataset, stages, store, videos.untried() if retry else videos, retry=retry)
     return with_trainable_models(run)
@@ -127,6 +130,8 @@ def _keys(stages: Stages, videos: Videos) -> dict[str, list[str]]:
         times = {rate: (*recipe.times(rate).values(),) for rate in set(rates)}
         if any(times.values()):  # most features and videos have none
             rows = (parts + times[rate] for parts, rate in zip(rows, rates, strict=True))
+        if gaps := (*recipe.gap_input(bool(videos.gapped)).values(),):
+            rows = [parts + gaps if row in videos.gapped else parts for row, parts in enumerate(rows)]
         own = recipe.digest
         keys[name] = [artifact_key(own, parts) if "" not in parts else "" for parts in rows]
     return keys

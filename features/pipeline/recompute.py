@@ -65,7 +65,7 @@ def _again(config: Config, stages: Stages, name: str, video: Video, aside: Store
     files = own_files(video, file_digests(work.scans, video, stages.roles))
     if index is None or not all(files.values()):
         raise SourceError(f"{video.id} changed while its artifacts were compared; start the command again")
-    key = stages.keys(index.digest, files, index.rate)[name]
+    key = stages.keys(index.digest, files, index.rate, bool(index.gaps))[name]
     work.write(video, index, aside)
     with work.store.open(kind, key) as kept, aside.open(kind, key) as made:
         return Difference(

@@ -59,6 +59,12 @@ def scan_of(scans: ScanCache, listed: Sequence[Video], roles: Sequence[str]) -> 
     return videos
 
 
+def gapped_rows(scans: ScanCache, videos: Videos) -> set[int]:
+    """The rows of the scanned videos that have recording gaps. Only videos without a steady rate are looked up."""
+    unsteady = np.flatnonzero((videos.rates == 0) & (videos.frames > 0)).tolist()
+    return {row for row in unsteady if (index := index_of(scans, videos[row])) and index.gaps}
+
+
 def _record(videos: Videos, row: int, recording: Recording) -> None:
     videos.digests[row], videos.problems[row] = recorded_digest(videos.digests[row], recording), ""
     videos.frames[row], videos.rates[row] = recording.frames, recording.fps

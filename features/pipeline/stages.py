@@ -143,18 +143,26 @@ class Stages:
         """The roles of published files that at least one feature reads."""
         return tuple(dict.fromkeys(role for recipe in self.features.values() for role in recipe.roles))
 
-    def keys(self, source: str, files: Mapping[str, str], rate: float = STEADY) -> dict[str, str]:
+    def keys(
+        self, source: str, files: Mapping[str, str], rate: float = STEADY, has_gaps: bool = False
+    ) -> dict[str, str]:
         """Name -> key of each feature of one video, from the digests of its source and of its published files.
 
         rate  of the video, see `features.video.rate.steady_rate`
         """
         keys: dict[str, str] = {}
         for name, recipe in self.features.items():
-            keys[name] = artifact_key(recipe.digest, self.inputs(name, source, files, keys, rate).values())
+            keys[name] = artifact_key(recipe.digest, self.inputs(name, source, files, keys, rate, has_gaps).values())
         return keys
 
     def inputs(
-        self, name: str, source: str, files: Mapping[str, str], keys: Mapping[str, str], rate: float = STEADY
+        self,
+        name: str,
+        source: str,
+        files: Mapping[str, str],
+        keys: Mapping[str, str],
+        rate: float = STEADY,
+        has_gaps: bool = False,
     ) -> dict[str, str]:
         """Role -> digest or key of everything that an artifact is made from. It is recorded in the artifact.
 
@@ -163,7 +171,7 @@ class Stages:
         recipe = self.recipes[name]
         published = {f"published {role}": files[role] for role in recipe.roles}
         read = {kind: keys[read] for kind, read in self.reads(name).items()}
-        return {"source": source, **read, **published, **recipe.times(rate)}
+        return {"source": source, **read, **published, **recipe.times(rate), **recipe.gap_input(has_gaps)}
 
     def to_make(self, kinds: Collection[str]) -> tuple[set[str], set[str]]:
         """What a config must name to make these kinds: all kinds that they need, and the roles of published files."""

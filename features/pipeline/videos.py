@@ -38,6 +38,7 @@ class Videos:
     rates     float64 (n,): see `features.video.rate.steady_rate`
     files     role -> digest of each video's published files of that role, "" if one was never scanned
     indexes   row -> index, as JSON, of the videos that were read in this run
+    gapped    rows of the videos with recording gaps; complete only if a feature `splits_at_gaps`
     """
 
     listed: Sequence[Video]
@@ -49,6 +50,7 @@ class Videos:
     rates: np.ndarray
     files: Mapping[str, list[str]] = field(default_factory=dict)
     indexes: dict[int, Mapping[str, Any]] = field(default_factory=dict)
+    gapped: set[int] = field(default_factory=set)
 
     def __len__(self) -> int:
         """Number of videos."""
@@ -156,7 +158,9 @@ def _put(
     if index:
         videos.indexes[row] = index
         videos.frames[row], videos.heights[row], videos.widths[row] = index["frames"], index["height"], index["width"]
-        videos.rates[row] = Index.from_json(dict(index)).rate
+        parsed = Index.from_json(dict(index))
+        videos.rates[row] = parsed.rate
+        (videos.gapped.add if parsed.gaps else videos.gapped.discard)(row)
 
 
 def read_videos(plan: Plan, members: Mapping[int, Video] | None = None) -> Videos:
@@ -181,6 +185,7 @@ def _write(path: Path, videos: Videos) -> None:
                 **{name: getattr(videos, name)[rows].tolist() for name in NUMBERS},
                 "files": {role: listed[rows] for role, listed in videos.files.items()},
                 "indexes": [videos.indexes.get(row) for row in range(*rows.indices(len(videos)))],
+                "gapped": [row - first for row in videos.gapped if first <= row < first + PART],
             }
             out.writestr(f"{first // PART}.json", json.dumps(part))
 
@@ -201,4 +206,5 @@ def _read(path: Path, listed: Mapping[int, Video]) -> Videos:
         **{name: np.array([part[name][place] for part, place in places], kind) for name, kind in NUMBERS.items()},
         files={role: [part["files"][role][place] for part, place in places] for role in roles},
         indexes={row: part["indexes"][place] for row, (part, place) in enumerate(places) if part["indexes"][place]},
+        gapped={row for row, (part, place) in enumerate(places) if place in part.get("gapped", ())},
     )

@@ -11,6 +11,7 @@ from features.extract.boxes.backend import USUAL_BOXES
 from features.extract.feature import Extractor, FeatureRecipe, Machine, Progress, VideoInput
 from features.extract.poses.table import POSES, boxes_of, read_people, write_tracks
 from features.extract.tracks.backend import Detections, TrackBackend, TrackBackendRecipe
+from features.extract.tracks.online import OnlineRecipe
 from features.recipe import Context, Recipe
 from features.registry import find, nearest
 from features.store.artifact import Artifact, ArtifactWriter
@@ -74,6 +75,11 @@ class TracksRecipe(FeatureRecipe):
     def reads(self) -> tuple[str, ...]:
         """The table, and what the tracker reads."""
         return (*super().reads, self.rows.kind)
+
+    @property
+    def splits_at_gaps(self) -> bool:
+        """True for the built-in trackers. Imported IDs stay as the file gives them."""
+        return isinstance(self.tracker, OnlineRecipe)
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """About a dozen ids of eight bytes for each frame, and the offsets. Both compress to about a quarter."""

@@ -74,9 +74,11 @@ class Extraction:
         if not is_content_of(self.scans, video, index.digest):
             raise changed_while_read(video.path)
         files = own_files(video, file_digests(self.scans, video, self.stages.roles))
-        keys = self.stages.keys(index.digest, files, index.rate)
-        inputs = self.stages.inputs(self.name, index.digest, files, keys, index.rate)
-        former = artifact_key(self.recipe.digest, [found for role, found in inputs.items() if role != "times"])
+        keys = self.stages.keys(index.digest, files, index.rate, bool(index.gaps))
+        inputs = self.stages.inputs(self.name, index.digest, files, keys, index.rate, bool(index.gaps))
+        former = artifact_key(
+            self.recipe.digest, [found for role, found in inputs.items() if role not in ("times", "gaps")]
+        )
         if former != keys[self.name] and self.store.has(self.recipe.kind, former):
             LOGGER.info("%s: an earlier version took wrong times for its %s; computed again", video.id, self.name)
         with self._lock:

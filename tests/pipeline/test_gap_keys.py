@@ -1,0 +1,28 @@
+"""Tracks get new keys only for videos with a recording gap."""
+
+from pathlib import Path
+from typing import Any
+
+import cv2
+import numpy as np
+import pytest
+
+from features.pipeline.opening import open_run
+from tests.pipeline.conftest import Lab
+
+ASKED: dict[str, Any] = {"features": {"boxes": "motion", "tracks": {"of": "boxes"}}, "models": []}
+
+
+def test_only_a_video_with_a_gap_has_a_new_key(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    lab = Lab(tmp_path)
+    for name, skipped in (("gap", 300), ("steady", 0), ("uneven", 3)):
+        (lab.videos / name).mkdir(parents=True)
+        for number in range(40):
+            frame = np.full((48, 64, 3), number + skipped % 7, np.uint8)
+            cv2.imwrite(str(lab.videos / name / f"{number + skipped * (number > 19):04}.png"), frame)
+    lab.run(**ASKED)
+    run = open_run(lab.config(**ASKED))
+    assert run.present["tracks"].all()
+    released = [run.stages.keys(source, {})["tracks"] for source in run.videos.digests]
+    assert [old != new for old, new in zip(released, run.keys["tracks"], strict=True)] == [True, False, False]
