@@ -44,7 +44,8 @@ def run(args: argparse.Namespace) -> int:
     name = scorer(library, dataset, video, args.model) if asked else None
     with ExitStack() as stack:
         known = open_video(library, dataset, video, name, lambda: common.video_file(args, dataset, video), stack)
-        explore(known, frame_range(args.frames, known.footage.count, None), args.video, args.save)
+        frames = frame_range(args.frames, known.footage.count, None, known.footage.source_numbers)
+        explore(known, frames, args.video, args.save)
     if args.save:
         print(args.save)
     return 0

@@ -30,7 +30,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--kind", choices=KINDS, help="alarms: what a model says (default); overlay: all features (without a model)"
     )
     parser.add_argument("--out", type=Path, metavar="FILE", help=".mp4, .gif, or .png (stills spread over the video)")
-    parser.add_argument("--frames", metavar="A:B", default=":", help="frames A to B - 1 only")
+    parser.add_argument("--frames", metavar="A:B", default=":", help="only frames A to B - 1 of the source")
     parser.add_argument("--joints", type=float, metavar="S", help="leave joints below this score out (default: 0.3)")
     parser.add_argument("--model", metavar="NAME", help="whose scores (default: the first model that scored it)")
     parser.add_argument("--cubes", type=int, default=32, metavar="N", help="cubes on the sheet (default: 32)")
@@ -54,7 +54,10 @@ def run(args: argparse.Namespace) -> int:
         if out.suffix.lower() != ".png":
             raise ConfigError(f"{kind} are one picture, {out.name} is none; name a .png file")
         with library.read(dataset, video, kind) as artifact:
-            image = cubes_picture(artifact, args.cubes) if kind == "cubes" else clips_overview(artifact)
+            if kind == "cubes":
+                image = cubes_picture(artifact, args.cubes, _source_numbers(library, dataset, video))
+            else:
+                image = clips_overview(artifact)
             write_picture(out, marked_untrained(image) if artifact.untrained else image)
     else:
         from features.exchange.pictures import Drawing
@@ -63,6 +66,20 @@ def run(args: argparse.Namespace) -> int:
         drawing.write(out, lambda: common.video_file(args, dataset, video))
     print(out)
     return 0
+
+
+def _source_numbers(library: "Library", dataset: str, video: str) -> list[int] | None:
+    """The source's number of each sampled frame; None if the store never scanned the video."""
+    import numpy as np
+
+    from features.pipeline.source_frames import SourceFrames
+
+    index = SourceFrames.from_store(library, video, library.source(dataset, video)).index
+    if index is None:
+        return None
+    seconds = library.dataset(dataset)[video].seconds
+    nearest = np.rint(np.interp(seconds, index.seconds, np.arange(index.frames))).astype(np.int64)
+    return [int(number) for number in index.whole[nearest]]
 
 
 def _default_kind(library: "Library", dataset: str, video: str, model: str | None) -> str:

@@ -1,9 +1,12 @@
 """Stored features drawn over the frames that they were computed from."""
 
+from bisect import bisect_left
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
+
+import numpy as np
 
 from features.datasets.base import Video
 from features.datasets.people import People
@@ -37,7 +40,7 @@ class Drawing:
     """What is drawn of a video.
 
     what    a key of `DRAWN`, or `ALARMS`
-    frames  `A:B`: frames A to B - 1
+    frames  `A:B`: frames A to B - 1 of the source
     joints  joints with a lower score are left out; None: the usual limit
     model   whose scores; None: those of the first model that scored the video
     """
@@ -57,7 +60,8 @@ class Drawing:
         """
         with ExitStack() as stack:
             footage, layers = (self._alarms if self.what == ALARMS else self._features)(stack, source)
-            numbers = frame_range(self.frames, footage.count, STILLS if out.suffix.lower() == ".png" else None)
+            stills = STILLS if out.suffix.lower() == ".png" else None
+            numbers = frame_range(self.frames, footage.count, stills, footage.source_numbers)
             view.write_clip(out, view.overlays(footage.frames(numbers), numbers, layers), footage.fps)
 
     def _alarms(self, stack: ExitStack, source: Callable[[], Video]) -> tuple[Footage, list[view.Layer]]:
@@ -111,15 +115,19 @@ class Drawing:
             return view.scores_layer(people, values, score_scale(scores.object_scores()), self._limit)
 
 
-def frame_range(wish: str, count: int, stills: int | None) -> range:
+def frame_range(wish: str, count: int, stills: int | None, source_numbers: np.ndarray | None = None) -> range:
     """The frames `A:B` of a video with `count` frames; if `stills` is set, about so many of them, evenly spread.
+
+    A and B count source frames, if `source_numbers` (count,) gives the number of each sampled frame.
 
     Raises ConfigError for any other form, and if no frame is left.
     """
     first, colon, last = wish.partition(":")
     if not colon or not all(part.isdigit() or not part for part in (first, last)):
         raise ConfigError(f"--frames takes A:B, found {wish!r}")
-    numbers = range(count)[int(first or 0) : int(last or count)]
+    source = range(count) if source_numbers is None else source_numbers.tolist()
+    numbers = range(bisect_left(source, int(first or 0)), bisect_left(source, int(last)) if last else count)
     if not numbers:
-        raise ConfigError(f"--frames {wish} leaves none of the {count} frames")
+        sampled = f", which were sampled from frames 0 to {source[-1]}" if count and source[-1] != count - 1 else ""
+        raise ConfigError(f"--frames {wish} leaves none of the {count} frames{sampled}")
     return numbers[:: max(1, -(-len(numbers) // stills))] if stills else numbers

@@ -163,6 +163,7 @@ def read_facts(opened: Mapping[str, Artifact], footage: Footage, verdict: Verdic
         read_people(poses, of_poses) if poses else People.nobody(),
         verdict,
         classes_in(boxes) if boxes else None,
+        footage.source_numbers if footage.index.clock == "none" else None,
     )
 
 

@@ -62,6 +62,7 @@ class Instant:
     seconds  time of the frame; None if the source has no clock
     size     height and width of the images
     problem  why the video cannot be used at all; it has no tiles then
+    row      index of the frame in the stored arrays, if sampling makes it differ from the source's `frame`
     """
 
     video: str
@@ -72,6 +73,7 @@ class Instant:
     size: tuple[int, int] = (0, 0)
     tiles: Sequence[Tile] = ()
     problem: str = ""
+    row: int | None = None
 
 
 @dataclass(frozen=True)

@@ -54,6 +54,11 @@ class Footage:
         return sampled_frames(self.index, self.sampling)
 
     @property
+    def source_numbers(self) -> np.ndarray:
+        """int64 (count,): the same as users count them, including frames that are missing in the source."""
+        return np.asarray(self.index.whole[self.sampled])
+
+    @property
     def count(self) -> int:
         """How many frames were sampled."""
         return len(self.sampled)

@@ -244,3 +244,7 @@ def test_a_sheet_of_an_artifact_without_cubes(tmp_path, place):
         table.close()
     with store.open("cubes", "e" * 64) as cubes:
         assert (cubes_picture(cubes, 4) == 255).all()
+
+
+def test_a_range_counts_source_frames() -> None:
+    assert frame_range("102:118", 50, None, np.arange(50) * 5 // 2) == range(41, 48)

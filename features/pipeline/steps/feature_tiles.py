@@ -81,7 +81,9 @@ def instant_of(run: Run, row: int, nodes: Mapping[str, Node], folder: Path) -> I
         merged = {sample.tracks_for(name) for name in opened}
         tiles = [_tile(sample, name, nodes, folder) for name in nodes if name not in merged]
         seconds = None if footage.index.clock == "none" else float(footage.times[sample.frame])
-        return Instant(video.id, video.split, sample.frame, footage.count, seconds, sample.size, tiles)
+        frame, frames = int(footage.source_numbers[sample.frame]), int(footage.index.whole[-1]) + 1
+        stored_row = None if frame == sample.frame else sample.frame
+        return Instant(video.id, video.split, frame, frames, seconds, sample.size, tiles, row=stored_row)
 
 
 def representative_frame(amounts: np.ndarray) -> int:
