@@ -1,4 +1,4 @@
-"""Find damaged artifacts: a flipped bit, a cut file, a missing chunk, a hole, swapped files.
+"""Find damaged artifacts: a flipped bit, a cut file, a missing chunk, a hole, swapped files, implausible values.
 
 Depths: `structure` reads a few kB of each file, `share` also a random part of the content, `everything` all of it.
 Exit code 1 if anything is damaged. A damaged artifact is mended by deleting its file and running the pipeline again.
@@ -7,18 +7,19 @@ If the config names several stores, only the first one is checked as a whole. --
 
 import argparse
 import sys
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
 from features import text
 from features.cli import common
-from features.errors import ConfigError
+from features.errors import ConfigError, FeaturesError
 from features.quoting import in_shell
+from features.store.invariants import Invariant
 from features.store.layout import Stored, unknown_files
 from features.store.store import Store
-from features.store.verify import DEPTHS, Depth, Problem, broken_records, check
+from features.store.verify import DEPTHS, Depth, Problem, broken_records, check, implausible_values
 
 EXAMPLE = """
 features verify
@@ -59,7 +60,8 @@ def run(args: argparse.Namespace) -> int:
     store = common.store(args)
     located = [common.library(args).locate(reference) for reference in args.artifacts]
     chosen = [Stored(kind, key, path) for kind, key in located if (path := store.find(kind, key))]
-    artifacts, size, damages = verify(store, chosen, args.depth, share(args.share or "10%"))
+    invariants = RecordedInvariants()
+    artifacts, size, damages = verify(store, chosen, args.depth, share(args.share or "10%"), invariants)
     result = {
         "store": str(store.path),
         "depth": args.depth,
@@ -67,12 +69,48 @@ def run(args: argparse.Namespace) -> int:
         "bytes": size,
         "findings": [{"file": str(f.path), "where": f.where, "what": f.what} for f in damages],
         "not checked": [] if chosen else [str(other.path) for other in store.others],
+        "unknown recipes": invariants.unknown,
     }
     common.emit(args, result, lambda: _text(result))
+    if invariants.unknown:
+        unchecked = text.count(invariants.unknown, "artifact")
+        print(f"values not checked for plausibility: {unchecked} of unknown recipes", file=sys.stderr)
     return 1 if damages else 0
 
 
-def verify(store: Store, chosen: Sequence[Stored], depth: Depth, part: float) -> tuple[int, int, list[Problem]]:
+class RecordedInvariants:
+    """Looks up the invariants of an artifact by the recipe in its metadata.
+
+    unknown  the number of features whose recipe this installation cannot build, e.g. without a plug-in
+    """
+
+    def __init__(self) -> None:
+        self.unknown = 0
+        self._by_recipe: dict[str, Sequence[Invariant] | None] = {}
+
+    def __call__(self, meta: Mapping[str, Any]) -> Sequence[Invariant]:
+        """The invariants of a feature; none for models, scores, evaluations and other artifacts without a video."""
+        if "source" not in meta.get("inputs", {}):
+            return ()
+        recipe = str(meta.get("recipe_digest"))
+        if recipe not in self._by_recipe:
+            self._by_recipe[recipe] = _invariants_of(meta.get("recipe"))
+        self.unknown += self._by_recipe[recipe] is None
+        return self._by_recipe[recipe] or ()
+
+
+def _invariants_of(content: Any) -> Sequence[Invariant] | None:
+    try:
+        from features.pipeline.stages import unfrozen
+
+        return getattr(unfrozen(content), "invariants", None)
+    except (ImportError, FeaturesError):  # an installation for reading only, or a recipe of another version
+        return None
+
+
+def verify(
+    store: Store, chosen: Sequence[Stored], depth: Depth, part: float, invariants: RecordedInvariants | None = None
+) -> tuple[int, int, list[Problem]]:
     """The number of artifacts and bytes that were checked, and what is wrong.
 
     If no artifacts are chosen, the whole store is checked, with unknown files and damaged records.
@@ -82,10 +120,12 @@ def verify(store: Store, chosen: Sequence[Stored], depth: Depth, part: float) ->
         unknown = "it is no artifact's name, or a link to a file that is gone"
         findings += [Problem(path, "name", unknown) for path in unknown_files(store.path)]
         findings += broken_records(store.path)
+    invariants = invariants or RecordedInvariants()
     artifacts = size = 0
     for stored in chosen or store.artifacts():
         try:
-            findings += check(stored.path, depth, part)
+            damages = check(stored.path, depth, part)
+            findings += damages if damages or depth == "structure" else implausible_values(stored.path, invariants)
             size += stored.path.stat().st_size
         except FileNotFoundError:  # removed since it was listed
             continue

@@ -16,6 +16,7 @@ from features.extract.parameters import checked
 from features.recipe import Context, Recipe
 from features.store.artifact import Artifact, ArtifactWriter
 from features.store.digest import digest
+from features.store.invariants import NO_INFINITY, Invariant
 from features.video.index import Index
 from features.video.reading import LIMITS, Reader, read_blocks
 from features.video.sampling import Sampling, frame_size, sampled_frames
@@ -150,6 +151,11 @@ class FeatureRecipe(BackendRecipe):
     def stored(self) -> bool:
         """True if the feature has artifacts. `frames` without a codec has none."""
         return True
+
+    @property
+    def invariants(self) -> tuple[Invariant, ...]:
+        """What its values must satisfy to be committed, and to pass `features verify`. By default none is infinite."""
+        return (NO_INFINITY,)
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """Roughly the size of an artifact in bytes."""

@@ -17,6 +17,7 @@ from typing import Any, ClassVar, Self, TypedDict
 
 from features import installation
 from features.errors import ConfigError, MissingWeights, PackageMissing, WeightsError
+from features.extract.checkpoints import surplus_blocks
 from features.extract.feature import BackendRecipe
 from features.extract.hub_cache import PREPROCESSORS, SHARD_INDEX, SHARDED, cached_model, commit_of
 from features.extract.known_weights import HUB, HUB_CONFIG, HUB_WEIGHTS, hub_page
@@ -35,6 +36,9 @@ from features.store.digest import digest, file_digest
 
 CONFIG, WEIGHTS = HUB_CONFIG, HUB_WEIGHTS
 READERS = PREPROCESSORS
+# With the package `peft`, the library applies an adapter that it finds next to a model.
+ADAPTER_FILES = ("adapter_config.json", "adapter_model.safetensors")
+TOKENIZER_FILES = ("*token*", "*vocab*", "*.model", "merges.txt", "*.codes", "chat_template.*")
 PLACEHOLDER = "LABEL_"  # how the classes of a network are called that has none, or whose classes have no names
 
 
@@ -160,13 +164,21 @@ def find_again(name: str, folders: Sequence[Path]) -> Weights:
 
 def _identified(folder: Path, name: str) -> Weights:
     """A model by what its network and its pictures depend on, beside the weights. Its name tells the revision."""
-    files = [folder / file for file in (CONFIG, *READERS) if (folder / file).is_file()]
+    files = [folder / file for file in (CONFIG, *READERS, *ADAPTER_FILES) if (folder / file).is_file()]
     known = revision(folder)
     return Weights(
         name=(folder.name if Path(name).is_absolute() else name) + (f"@{known}" if known else ""),
         sha256=digest("hub model", {file.name: file_digest(file) for file in files}),
         path=folder.absolute(),
     )
+
+
+def tokenizer_digest(model: Weights) -> str:
+    """The digest of a model's tokenizer files, for the keys of results that depend on text; "" if it is missing."""
+    if model.path is None:
+        return ""
+    files = {file for pattern in TOKENIZER_FILES for file in model.path.glob(pattern) if file.is_file()}
+    return digest("tokenizer", {file.name: file_digest(file) for file in files})
 
 
 def _weights(folder: Path, name: str, folders: Sequence[Path]) -> Weights:
@@ -177,7 +189,11 @@ def _weights(folder: Path, name: str, folders: Sequence[Path]) -> Weights:
             f"{folder} has no {WEIGHTS}, the only form that is read: other forms may hold code; "
             "get the model again, or name another one"
         )
-    return find_weights(f"{name}/{WEIGHTS}", folders)
+    weights = find_weights(f"{name}/{WEIGHTS}", folders)
+    if weights.path == (folder / WEIGHTS).absolute():
+        return weights
+    # An earlier folder has a file of this name but no config. The library reads the one next to the config.
+    return find_weights(str((folder / WEIGHTS).absolute()), folders).model_copy(update={"name": weights.name})
 
 
 def revision(folder: Path) -> str:
@@ -234,12 +250,16 @@ def built(task: str, model: Weights, weights: Weights | None, seed: int) -> Any:
             config = package().AutoConfig.from_pretrained(folder, **safe)
             return drawn(lambda: auto.from_config(config), seed)
         weights_path(weights)
+        if (other := stated(model).get("transformers_weights", WEIGHTS)) != WEIGHTS:
+            raise WeightsError(f"{folder / CONFIG} names {other} as its weights; only {WEIGHTS} is read, so rename it")
         safe |= {"use_safetensors": True, "use_kernels": False}
         safe |= {"output_loading_info": True, "ignore_mismatched_sizes": True}  # what is wrong is said below
         network, found = auto.from_pretrained(folder, dtype=import_module("torch").float32, **safe)
         lacking = {name for name in found["missing_keys"] if not name.startswith("pooler.")}
         if wrong := sorted(lacking | {name for name, *_ in found["mismatched_keys"]}):
             raise WeightsError(f"{folder} has no fitting parameters for {', '.join(wrong[:3])}; get the model again")
+        if surplus := sorted(surplus_blocks(found["unexpected_keys"], network.state_dict())):
+            raise WeightsError(f"{folder} has more layers than its {CONFIG}, e.g. {surplus[0]}; get the model again")
         if lacking != found["missing_keys"]:
             network.pooler = None  # classifiers are published without this layer; it would hold random numbers
     return network.eval()

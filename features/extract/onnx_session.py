@@ -5,10 +5,15 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, ClassVar, Self
 
+import numpy as np
+
 from features.errors import ConfigError, PackageMissing, WeightsError
 from features.extract.devices import NETWORKS, cannot_use
+from features.extract.export_advice import reject_checkpoint
 from features.extract.feature import BackendRecipe, Machine
-from features.extract.weights import find_weights
+from features.extract.known_weights import known_weights
+from features.extract.onnx_header import OnnxHeader, read_onnx_header
+from features.extract.weights import find_weights, weights_path
 from features.foreign import reading
 from features.recipe import Context, Weights
 from features.system import usable_cores
@@ -18,6 +23,7 @@ Size = tuple[int, int]
 # Full float32 as on a CPU, and algorithms that are not chosen by how fast they were in a trial: equal keys mean equal
 # numbers.
 EXACT = {"use_tf32": 0, "cudnn_conv_algo_search": "HEURISTIC"}
+FLOAT_INPUTS = {"tensor(float)": np.float32, "tensor(float16)": np.float16}
 INSTALL_GPU_BUILD = "install onnxruntime-gpu in its place (make setup TORCH=cuda does that)"
 
 
@@ -39,6 +45,7 @@ class OnnxFileRecipe(BackendRecipe):
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
         """The recipe for `weights` (a file's name) and what else `parameters` say."""
+        reject_checkpoint(cls.kind, parameters.get("weights", parameters.get("model")))
         if "weights" not in parameters:
             raise ConfigError(
                 f"{cls.kind} backend {cls.backend!r} needs weights: the name of an ONNX file, e.g. {cls.example}"
@@ -54,6 +61,16 @@ class OnnxFileRecipe(BackendRecipe):
                 f"{self.weights.name} takes {pictures} of {own} only, the recipe says {self.size}; leave 'size' out"
             )
         return self.size or own or usual
+
+
+def header_of(weights: Weights) -> OnnxHeader:
+    """The header of a user's ONNX file; empty for a missing file and for a file of the catalogue.
+
+    A catalogue file has its key before it is downloaded, so its recipe must not depend on its header.
+    """
+    if weights.path is None or any(entry.full_digest == weights.sha256 for entry in known_weights().values()):
+        return OnnxHeader()
+    return read_onnx_header(weights_path(weights))
 
 
 def open_session(path: str, name: str, machine: Machine) -> Any:
@@ -101,6 +118,24 @@ def run_session(session: Any, name: str, inputs: dict[str, Any]) -> list[Any]:
         reason = str(error).strip().partition("\n")[0]
         raise WeightsError(f"{name} cannot compute an input of shape {shapes}: {reason}") from None
     return outputs
+
+
+def run_padded(session: Any, name: str, images: np.ndarray) -> list[np.ndarray]:
+    """The outputs of a single-input network, one row per image; float16 outputs become float32.
+
+    The images are cast to the input's type and padded to its batch size, if that is fixed.
+
+    Raises WeightsError if the network does not accept them, or if an output has no row for each.
+    """
+    (declared,) = session.get_inputs()
+    batch = images.astype(FLOAT_INPUTS.get(declared.type, images.dtype), copy=False)
+    if isinstance(size := declared.shape[0], int) and len(batch) < size:
+        batch = np.concatenate([batch, np.zeros((size - len(batch), *batch.shape[1:]), batch.dtype)])
+    outputs = [np.asarray(output) for output in run_session(session, name, {declared.name: batch})]
+    for output in outputs:
+        if output.shape[:1] != batch.shape[:1]:
+            raise WeightsError(f"{name} gives {output.shape} for {len(batch)} images, expected a row for each")
+    return [(output.astype(np.float32) if output.dtype == np.float16 else output)[: len(images)] for output in outputs]
 
 
 def threads() -> int:

@@ -1,22 +1,27 @@
 """Configs of OpenMMLab's packages (mmdet, mmpose), found and identified without importing the packages."""
 
 import ast
-from collections.abc import Iterator, Mapping, Sequence
-from importlib.util import find_spec
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, ClassVar, Self
 
-from features.errors import ConfigError, PackageMissing, WeightsError
+from features.errors import ConfigError, WeightsError
 from features.extract.feature import BackendRecipe
+from features.extract.openmmlab_config import (
+    CONFIGS,
+    INSTALL,
+    files_read,
+    inherited_files,
+    package_folder,
+    syntax_tree,
+    target,
+)
 from features.extract.weights import RANDOM, find_weights
-from features.foreign import reading
 from features.recipe import Context, Weights
 from features.registry import nearest
 from features.store.digest import digest, file_digest
 
-# Where the packages have their configs.
-CONFIGS = ".mim/configs"
-INSTALL = 'pip install --no-deps -r "$(features workflow)/requirements/openmmlab.lock"'
+__all__ = ["CONFIGS", "INSTALL", "OpenMMLabRecipe", "config_path", "find_config", "model_type"]
 
 
 class OpenMMLabRecipe(BackendRecipe):
@@ -56,7 +61,7 @@ def find_config(name: Any, package: str, folders: Sequence[Path]) -> Weights:
 
     Raises ConfigError where there is none of this name, PackageMissing without the package.
     """
-    own = _package_folder(package) / CONFIGS
+    own = package_folder(package) / CONFIGS
     if isinstance(name, str) and name.endswith(".py"):
         path = next((folder / name for folder in folders or [Path()] if (folder / name).is_file()), None)
         if path is None:
@@ -78,53 +83,14 @@ def config_path(config: Weights) -> Path:
 
 def model_type(path: Path) -> str:
     """The class of the config's model, e.g. `YOLOX`, as the file itself or the next one that it stands on says."""
-    for file in _files(path):
-        for node in _tree(file).body:
-            if isinstance(node, ast.Assign) and isinstance(node.value, ast.Call) and _assigned(node) == "model":
+    for file in inherited_files(path):
+        for node in syntax_tree(file).body:
+            if isinstance(node, ast.Assign) and isinstance(node.value, ast.Call) and target(node) == "model":
                 for keyword in node.value.keywords:
                     if keyword.arg == "type":
                         return ast.unparse(keyword.value).strip("'").rpartition(".")[2]
     raise ConfigError(f"config {path} does not say the type of its model; add model = dict(type=...)")
 
 
-def _package_folder(package: str) -> Path:
-    spec = find_spec(package)
-    if spec is None or spec.origin is None:
-        raise PackageMissing(f"{package} is not installed; {INSTALL}")
-    return Path(spec.origin).parent
-
-
 def _digest(path: Path) -> str:
-    return digest("config", [file_digest(file) for file in _files(path)])
-
-
-def _files(path: Path) -> Iterator[Path]:
-    """The config file and those that it stands on, which mmengine merges."""
-    yield path
-    for base in _bases(path):
-        yield from _files(base)
-
-
-def _bases(path: Path) -> Iterator[Path]:
-    """What a config names as `_base_`, or imports below `with read_base():`."""
-    for node in _tree(path).body:
-        if isinstance(node, ast.Assign) and _assigned(node) == "_base_":
-            with reading(path, "config with a plain _base_", ConfigError, "name its files as text"):
-                bases = ast.literal_eval(node.value)
-            for base in [bases] if isinstance(bases, str) else bases:
-                package, _, name = base.rpartition("::")
-                yield _package_folder(package) / CONFIGS / name if package else path.parent / name
-        elif isinstance(node, ast.With):
-            for entry in node.body:
-                if isinstance(entry, ast.ImportFrom) and entry.level and entry.module:
-                    yield path.parents[entry.level - 1] / f"{entry.module.replace('.', '/')}.py"
-
-
-def _tree(path: Path) -> ast.Module:
-    with reading(path, "config in Python", ConfigError, "name another"):
-        return ast.parse(path.read_text(encoding="utf-8"))
-
-
-def _assigned(node: ast.Assign) -> str:
-    target = node.targets[0]
-    return target.id if isinstance(target, ast.Name) else ""
+    return digest("config", [file_digest(file) for file in files_read(path)])

@@ -23,6 +23,7 @@ import torch
 from torch import Tensor, nn
 
 from features.errors import PackageMissing, WeightsError
+from features.extract.checkpoints import surplus_parameters
 from features.extract.devices import inference
 from features.extract.networks import drawn
 from features.extract.openmmlab import INSTALL, config_path
@@ -187,14 +188,18 @@ def _forget_downloads(settings: Any) -> None:
 
 
 def _fill(model: nn.Module, weights: Weights, config: str) -> None:
-    """Give the network its weights. Official files may hold more, e.g. averages of the training, which is ignored.
+    """Load the checkpoint. Tensors that only training uses, such as moving averages, are ignored.
 
-    Raises WeightsError where parameters are missing or have other shapes.
+    Raises WeightsError if parameters are missing, have other shapes, or belong to layers that the network lacks.
     """
     try:
-        missing = model.load_state_dict(load_torch(weights), strict=False).missing_keys
+        missing, unexpected = model.load_state_dict(load_torch(weights), strict=False)
     except RuntimeError as error:
-        missing = [" ".join(str(error).split())[:200]]
+        missing, unexpected = [" ".join(str(error).split())[:200]], []
     missing = [name for name in missing if not name.endswith("num_batches_tracked")]
-    if missing:
-        raise WeightsError(f"{weights.name} is not of the network {config}: {len(missing)} missing, e.g. {missing[0]}")
+    for problem, names in (("missing", missing), ("unused", surplus_parameters(unexpected))):
+        if names:
+            raise WeightsError(
+                f"{weights.name} is not of the network {config}: {len(names)} {problem}, e.g. {names[0]}; name the "
+                "config that it was trained with"
+            )

@@ -8,12 +8,14 @@ import zipfile
 from _compat_pickle import IMPORT_MAPPING, NAME_MAPPING
 from collections import OrderedDict
 from pathlib import Path
-from typing import IO, Any
+from typing import IO, Any, Literal
 
 # Longest name of a class. If a name has 100,000 characters, torch needs more than a minute for its error message.
 LONGEST_NAME = 200
 # Number of objects before the parameters in files from before torch 1.6: a magic number, a protocol, sizes of numbers.
 BEFORE = 3
+
+Use = Literal["object", "mapping", "list"]
 
 
 def check_torch_file(path: Path) -> set[str]:
@@ -23,7 +25,12 @@ def check_torch_file(path: Path) -> set[str]:
 
     Raises NameError if the name of a class is too long to be real, and MemoryError if the check cannot finish.
     """
-    named: set[str] = set()
+    return set(pickled_globals(path))
+
+
+def pickled_globals(path: Path) -> dict[str, Use]:
+    """The same check. Returns each class or function with what the file uses it as."""
+    named: dict[str, Use] = {}
     if not zipfile.is_zipfile(path):
         with path.open("rb") as file:
             _load(file, BEFORE + 1, named)
@@ -36,7 +43,7 @@ def check_torch_file(path: Path) -> set[str]:
     return named
 
 
-def _load(file: IO[bytes], times: int, named: set[str]) -> None:
+def _load(file: IO[bytes], times: int, named: dict[str, Use]) -> None:
     try:
         for _ in range(times):
             _Unpickler(file, named).load()
@@ -54,8 +61,38 @@ class Anything:
     def __setstate__(self, state: Any) -> None: ...
 
 
+class _AnyMapping:
+    """Replaces a `defaultdict` or another subclass of dict: torch fills only plain containers."""
+
+    def __new__(cls, *_: Any, **__: Any) -> Any:
+        return OrderedDict()
+
+
+class _AnyList:
+    """Replaces a `deque` or a subclass of list."""
+
+    def __new__(cls, *_: Any, **__: Any) -> Any:
+        return []
+
+
+STAND_INS: dict[Use, Any] = {"object": Anything, "mapping": _AnyMapping, "list": _AnyList}
+
+
+def _recorder(name: str, named: dict[str, Use]) -> type:
+    """A stand-in that records in `named` whether the file fills its instances."""
+
+    class Recorder(Anything):
+        def __setitem__(self, key: Any, value: Any) -> None:
+            named[name] = "mapping"
+
+        def append(self, value: Any) -> None:
+            named[name] = "list"
+
+    return Recorder
+
+
 class _Unpickler(pickle.Unpickler):
-    def __init__(self, file: IO[bytes], named: set[str]) -> None:
+    def __init__(self, file: IO[bytes], named: dict[str, Use]) -> None:
         super().__init__(file, encoding="latin1")
         self._named = named
 
@@ -64,8 +101,8 @@ class _Unpickler(pickle.Unpickler):
             raise NameError(f"a class with a name of {len(name):,} letters")
         # Names of Python 2, which torch writes, in those of Python 3.
         module, name = NAME_MAPPING.get((module, name), (IMPORT_MAPPING.get(module, module), name))
-        self._named.add(f"{module}.{name}")
-        return OrderedDict if name == "OrderedDict" else Anything
+        self._named.setdefault(f"{module}.{name}", "object")
+        return OrderedDict if name == "OrderedDict" else _recorder(f"{module}.{name}", self._named)
 
     def persistent_load(self, pid: Any) -> Any:
         return Anything()

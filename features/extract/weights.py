@@ -13,12 +13,15 @@ from typing import Any
 
 from features import installation
 from features.errors import ConfigError, MissingWeights, WeightsError
+from features.extract.checkpoints import find_state_dicts, strip_wrappers
+from features.extract.export_advice import export_command
 from features.extract.hub_cache import cached_model
 from features.extract.known_weights import HUB_WEIGHTS, catalogue_entry, known_weights, suggest
-from features.extract.torch_check import Anything, check_torch_file
+from features.extract.onnx_header import external_data_files
+from features.extract.torch_check import STAND_INS, check_torch_file, pickled_globals
 from features.foreign import reading, refuse_pointer
 from features.recipe import Weights
-from features.store.digest import file_digest
+from features.store.digest import digest, file_digest
 from features.video.subprocess_reader import read_in_subprocess
 
 # What a config says in place of a file's name for a network whose weights are drawn by chance.
@@ -26,6 +29,8 @@ RANDOM = "random"
 # File suffix -> a subfolder that a config, or a folder of weights, may leave out.
 OPTIONAL_SUBFOLDERS = {".onnx": "onnx", ".tar": "stgnf"}
 
+_ULTRALYTICS_MODELS = ("ultralytics.nn.tasks.", "models.yolo.")
+_NOT_ONNX = (".pt", ".pth", ".safetensors", ".npz", ".pkl", ".tar")
 _PLACEHOLDER = "missing:"  # not hexadecimal, so it equals no digest
 _MISSING_ALLOWED = ContextVar("missing_weights_allowed", default=False)
 
@@ -156,14 +161,12 @@ def weights_path(weights: Weights) -> Path:
 def load_torch(weights: Weights) -> dict[str, Any]:
     """The parameters in a torch or safetensors file, by name, on the CPU.
 
-    A wrapping `state_dict` and `module.` prefixes are removed.
+    They may be nested in a training checkpoint, and have the prefixes of DataParallel, torch.compile or Lightning.
 
     Of a TorchScript file, such as OpenAI's of CLIP, only the parameters are read.
 
     Raises WeightsError for a file of anything else.
     """
-    import torch
-
     from features.extract.torchscript import is_torchscript, read_parameters
 
     path = weights_path(weights)
@@ -178,11 +181,20 @@ def load_torch(weights: Weights) -> dict[str, Any]:
             content: Any = load_file(path)
     else:
         content = torch_content(path)
-    if isinstance(content, dict) and isinstance(content.get("state_dict"), dict):
-        content = content["state_dict"]
-    if not isinstance(content, dict) or not all(isinstance(entry, torch.Tensor) for entry in content.values()):
+    return state_dict_of(content, path)
+
+
+def state_dict_of(content: Any, path: Path) -> dict[str, Any]:
+    """The parameters in what a checkpoint holds, by the network's own names.
+
+    Raises WeightsError unless it holds one network.
+    """
+    candidates = find_state_dicts(content)
+    if len(candidates) > 1:
+        raise WeightsError(f"{path} holds several networks ({', '.join(candidates)}); save one as 'state_dict'")
+    if not candidates:
         raise WeightsError(f"{path} does not hold tensors by name; export the network's state_dict")
-    return {str(name).removeprefix("module."): tensor for name, tensor in content.items()}
+    return strip_wrappers(*candidates.values())
 
 
 def torch_content(path: Path) -> Any:
@@ -196,10 +208,12 @@ def torch_content(path: Path) -> Any:
     import torch
 
     with reading(path, "torch file", WeightsError):
-        named = read_in_subprocess(check_torch_file, path)
+        named = read_in_subprocess(pickled_globals, path)
+    if any(name.startswith(_ULTRALYTICS_MODELS) for name in named):
+        raise WeightsError(f"{path} is a checkpoint of Ultralytics; use its ONNX export: {export_command(str(path))}")
     try:
         # torch still uses its own classes for tensors and containers, not these replacements.
-        with torch.serialization.safe_globals([(Anything, name) for name in named]):
+        with torch.serialization.safe_globals([(STAND_INS[use], name) for name, use in named.items()]):
             return torch.load(path, map_location="cpu", weights_only=True)
     except Exception as error:  # damaged bytes make the unpickler stumble over anything: struct.error, IndexError, ...
         if isinstance(error, pickle.UnpicklingError) and zipfile.is_zipfile(path):
@@ -212,6 +226,26 @@ def torch_content(path: Path) -> Any:
 
 
 def _digest(path: Path) -> str:
+    """The sha256 of a file; for an ONNX file with external data, a digest of all its files."""
+    external = {name: _single_digest(_external_file(path, name)) for name in _external_names(path)}
+    return digest("onnx model", [_single_digest(path), external]) if external else _single_digest(path)
+
+
+def _external_names(path: Path) -> tuple[str, ...]:
+    return () if path.suffix in _NOT_ONNX else external_data_files(path)
+
+
+def _external_file(model: Path, name: str) -> Path:
+    if PurePath(name).is_absolute() or ".." in PurePath(name).parts:
+        raise WeightsError(f"{model} keeps tensors in {name!r}, outside its folder; export it again")
+    path = model.parent / name
+    if not path.is_file():
+        raise WeightsError(f"{model} keeps tensors in {name!r}, which is missing; copy that file next to it")
+    refuse_pointer(path, WeightsError)
+    return path
+
+
+def _single_digest(path: Path) -> str:
     stat = path.stat()
     return _digest_of(path, stat.st_size, stat.st_mtime_ns, stat.st_ino)
 

@@ -11,17 +11,18 @@ an HDF5 file is checked at every depth. If it is broken, another process looks i
 """
 
 import multiprocessing
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Literal
 
 import numpy as np
 
-from features.errors import FeaturesError, Newer
+from features.errors import Damaged, FeaturesError, Newer
 from features.patience import Patience
 from features.store.artifact import Artifact
 from features.store.checksums import array_digest, artifact_digest, blocks, hdf5_seal_holds, leaf, zip_seal_holds
+from features.store.invariants import Invariant, stored_violations
 from features.store.layout import SUFFIXES
 from features.store.roots import parse_root
 from features.store.store import parse_failure
@@ -62,6 +63,16 @@ def check(path: Path, depth: Depth = "everything", share: float = 0.1) -> list[P
             what = "the file's bytes are not those that were committed, or it was never finished"
             return [Problem(path, "seal", what), *(_problems_by_fork(path, part) if hdf5 else _problems(path, part))]
     return _problems(path, part)
+
+
+def implausible_values(path: Path, invariants_of: Callable[[Mapping[str, Any]], Sequence[Invariant]]) -> list[Problem]:
+    """The values of an intact artifact that break the invariants which `invariants_of` gives for its metadata."""
+    with Artifact(path) as artifact:
+        try:
+            violations = list(stored_violations(artifact, invariants_of(artifact.meta)))
+        except Damaged as error:  # in rows that a sample did not read
+            return [Problem(path, "file", _text(error, path))]
+    return [Problem(path, name, f"implausible values: {what}") for name, what in violations]
 
 
 def broken_records(store: Path) -> list[Problem]:

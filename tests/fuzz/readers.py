@@ -23,12 +23,13 @@ from features.datasets.clip_formats import detect as detect_clips
 from features.datasets.formats import detect, pose_format
 from features.datasets.shared_files import read_frames as read_boxes
 from features.extract.boxes.imported import read_clips
+from features.extract.boxes.onnx_graph import was_misread
 from features.extract.clips.resnet3d import read_parameters
 from features.extract.feature import Machine
 from features.extract.flow.imported import Imported, ImportRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.hub_models import classes
-from features.extract.onnx_session import open_session
+from features.extract.onnx_session import header_of, open_session
 from features.extract.weights import find_weights, load_torch, weights_path
 from features.forensics.audit_files import read_list, read_values
 from features.forensics.clip_files import read_frames
@@ -390,6 +391,7 @@ OTHERS: dict[str, Reader] = {
     "weights/torchscript": _file("n.pt", write_program, lambda path: load_torch(_weights(path))),
     "weights/caffe2": _file("n.pkl", _caffe2, lambda path: read_parameters(_weights(path))),
     "weights/onnx": _network("n.onnx", heatmap_net, lambda path: open_session(str(path), path.name, Machine())),
+    "weights/onnx header": _network("n.onnx", heatmap_net, lambda path: was_misread(header_of(_weights(path)))),
     "weights/stgnf.tar": _network("n.tar", _checkpoint, read_checkpoint),
     "weights/stgnf.npz": _network("n.npz", _checkpoint, read_checkpoint),
     "weights/hub": Reader(_hub, _read_hub),

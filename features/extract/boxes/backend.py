@@ -1,13 +1,16 @@
 """What a backend of `boxes` is: it gets consecutive frames, and returns a table of boxes for each."""
 
+import math
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
 import numpy as np
+from pydantic import Field
 
 from features.extract.feature import BackendRecipe, VideoInput
+from features.store.invariants import NO_INFINITY, Invariant, probability
 
 COLUMNS = ("x1", "y1", "x2", "y2", "score", "label", "origin")
 USUAL_BOXES = 12  # in a frame, for estimates of size
@@ -44,6 +47,38 @@ class BoxBackendRecipe(BackendRecipe):
     def person(self) -> int | None:
         """The label of persons; None: it finds none."""
         return next((label for label, name in self.classes.items() if name.lower() == "person"), None)
+
+
+class NamedClassesRecipe(BoxBackendRecipe):
+    """The recipe of a detector that may be trained on other classes than COCO's.
+
+    names  class names in the order of their labels; by default those of the file's metadata or the config, else COCO's
+    """
+
+    names: tuple[str, ...] = Field((), exclude_if=lambda names: not names)
+
+    @property
+    def classes(self) -> Mapping[int, str]:
+        """Label -> name."""
+        return dict(enumerate(self.names or COCO80))
+
+
+def differs_from_coco(names: Sequence[str]) -> bool:
+    """Whether any of these class names is not COCO's name for the same label."""
+    return tuple(names) != COCO80[: len(names)]
+
+
+def box_invariants(table: str, detector: BoxBackendRecipe | None) -> tuple[Invariant, ...]:
+    """The invariants of a table that begins with the columns of boxes. Imported boxes are taken as they are."""
+    if detector is not None and detector.origin == IMPORTED:
+        return (NO_INFINITY,)
+    # Without names of its own, a network may know more classes than COCO.
+    labels = len(detector.names) if isinstance(detector, NamedClassesRecipe) and detector.names else math.inf
+    return (
+        Invariant(table, COLUMNS[:4], near_frame=detector is None or not detector.untrained),
+        probability(table, "score"),
+        Invariant(table, ("label",), low=-1, high=labels - 1, integer=True),
+    )
 
 
 @dataclass(frozen=True)

@@ -62,6 +62,14 @@ def decode_raw(output: np.ndarray, height: int, width: int, floor: float) -> np.
     return np.concatenate(columns, axis=1, dtype=np.float32)
 
 
+def decode_yolox(output: np.ndarray, floor: float) -> np.ndarray:
+    """float32 (k, 6), as of `decode_raw`, from a YOLOX that was exported with decoding: centre and size in pixels."""
+    scores = output[:, 4:5] * output[:, 5:]
+    row, label = np.nonzero(scores > floor)
+    centre, half = output[row, :2], output[row, 2:4] / 2
+    return np.column_stack([centre - half, centre + half, scores[row, label], label]).astype(np.float32)
+
+
 def nanodet_cells(height: int, width: int) -> dict[int, int]:
     """Stride -> how many cells a NanoDet head has there. Half cells at the border count."""
     return {stride: -(-height // stride) * -(-width // stride) for stride in NANODET_STRIDES}

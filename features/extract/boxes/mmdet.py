@@ -1,17 +1,19 @@
 """Detectors of OpenMMLab's mmdet, by the name of a config and a checkpoint."""
 
 from collections.abc import Mapping, Sequence
-from typing import ClassVar
+from typing import Any, ClassVar, Self
 
 import numpy as np
 from pydantic import Field
 
-from features.extract.boxes.backend import DETECTOR, Block, BoxBackend, BoxBackendRecipe
+from features.extract.boxes.backend import DETECTOR, Block, BoxBackend, NamedClassesRecipe, differs_from_coco
 from features.extract.feature import Machine
-from features.extract.openmmlab import OpenMMLabRecipe
+from features.extract.openmmlab import OpenMMLabRecipe, config_path
+from features.extract.openmmlab_config import declared_classes
+from features.recipe import Context
 
 
-class MmdetRecipe(OpenMMLabRecipe, BoxBackendRecipe):
+class MmdetRecipe(OpenMMLabRecipe, NamedClassesRecipe):
     """A detector. Overlapping boxes are suppressed as its config says.
 
     floor  boxes with this score or a lower one are dropped
@@ -22,6 +24,13 @@ class MmdetRecipe(OpenMMLabRecipe, BoxBackendRecipe):
     worker: ClassVar[str] = "features.extract.boxes.mmdet:Mmdet"
 
     floor: float = Field(0.05, ge=0, lt=1)
+
+    @classmethod
+    def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
+        """The recipe, with the class names of the config's `metainfo` unless they are COCO's."""
+        recipe = super().configured(parameters, context)
+        names = recipe.names or declared_classes(config_path(recipe.config))
+        return recipe.model_copy(update={"names": names}) if differs_from_coco(names) else recipe
 
 
 class Mmdet(BoxBackend):

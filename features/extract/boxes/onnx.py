@@ -1,44 +1,44 @@
-"""Detectors as ONNX files: YOLOX, NanoDet, and the exports of Ultralytics and mmdeploy."""
+"""Detectors as ONNX files: YOLOX, NanoDet, YOLOv5, and the exports of Ultralytics and mmdeploy."""
 
-from collections.abc import Sequence
-from typing import ClassVar, Literal
+from collections.abc import Mapping, Sequence
+from typing import Any, ClassVar, Literal, Self
 
 import numpy as np
 from pydantic import Field
 
 from features.errors import WeightsError
 from features.extract.boxes import ultralytics
-from features.extract.boxes.backend import DETECTOR, Block, BoxBackend, BoxBackendRecipe
-from features.extract.boxes.decode import (
-    cells,
-    decode_nanodet,
-    decode_raw,
-    letterbox,
-    nanodet_cells,
-    network_input,
-    suppressed,
-)
-from features.extract.devices import NETWORKS
+from features.extract.boxes.backend import DETECTOR, Block, BoxBackend, NamedClassesRecipe, differs_from_coco
+from features.extract.boxes.decode import decode_nanodet, decode_raw, decode_yolox, letterbox, network_input, suppressed
+from features.extract.boxes.onnx_graph import is_mmdeploy_yolox, was_misread
+from features.extract.boxes.onnx_layouts import CENTRED_RGB, Layout, cell_counts, compatible_layouts, identify_layout
 from features.extract.feature import Machine
-from features.extract.onnx_session import OnnxFileRecipe, open_session, run_session
+from features.extract.known_weights import known_weights
+from features.extract.onnx_session import FLOAT_INPUTS, OnnxFileRecipe, header_of, open_session, run_padded
 from features.extract.weights import weights_path
+from features.recipe import Context
 
-Kind = Literal["yolox", "nanodet", "boxes", "ultralytics", "end-to-end"]
-ULTRALYTICS = ("ultralytics", "end-to-end")
 MAX_EXTENT = 1000  # no detection reaches this many input sizes beyond the frame
+CONFIDENT = 0.25
 ANY_SIZE = (320, 320)
 RTMDET_MEAN = (103.53, 116.28, 123.675)
 RTMDET_STD = (57.375, 57.12, 58.395)
+# Ultralytics' tasks whose outputs begin with upright boxes.
+TASKS = ("detect", "pose", "segment")
+# Catalogue files that mmdeploy exported from YOLOX. Their keys must be known before they are downloaded.
+MMDEPLOY_YOLOX = ("yolox_tiny_8xb8-300e_humanart-6f3252f9.onnx", "yolox_m_8xb8-300e_humanart-c2c7a14a.onnx")
 
 
-class OnnxRecipe(OnnxFileRecipe, BoxBackendRecipe):
-    """A detector network. Where the file takes any size, it sees 320 x 320 pixels; Ultralytics' 640 x 640.
+class OnnxRecipe(OnnxFileRecipe, NamedClassesRecipe):
+    """A detector network. A file with dynamic shapes gets 320 x 320 pixels; a YOLO export, its own `imgsz` or 640.
 
-    input  values of the pictures: `plain` (0 to 255), `normalised` (by the mean and std of RTMDet's and NanoDet's
-           training), or `auto`: plain for YOLOX, RGB from 0 to 1 for Ultralytics' exports, else normalised
-    floor  boxes with this score or a lower one are dropped
-    nms    of boxes of one class that overlap by more, the best is kept; files that do so themselves ignore it
-    limit  most boxes of a frame
+    input    pixel values: `plain` (BGR, 0 to 255), `normalised` (BGR, by RTMDet's and NanoDet's mean and std), `unit`
+             (RGB, 0 to 1), or `auto`: by the layout
+    floor    boxes with this score or a lower one are dropped
+    nms      of boxes of one class that overlap by more, the best is kept; files that do so themselves ignore it
+    limit    most boxes of a frame
+    layout   of the outputs: `auto`, `yolox`, `yolox-decoded`, `nanodet`, `boxes`, `yolov5`, `ultralytics`, `end-to-end`
+    decoder  revision of the decoding, set from the file; it keeps boxes of a wrong decoder from being reused
     """
 
     backend: ClassVar[str] = "onnx"
@@ -46,14 +46,30 @@ class OnnxRecipe(OnnxFileRecipe, BoxBackendRecipe):
     example: ClassVar[str] = "yolox_nano.onnx"
     worker: ClassVar[str] = "features.extract.boxes.onnx:Detector"
 
-    input: Literal["auto", "plain", "normalised"] = "auto"
+    input: Literal["auto", "plain", "normalised", "unit"] = "auto"
     floor: float = Field(0.05, ge=0, lt=1)
     nms: float = Field(0.45, gt=0, le=1)
     limit: int = Field(100, ge=1)
+    layout: Literal["auto", Layout] = Field("auto", exclude_if=lambda layout: layout == "auto")
+    decoder: int = Field(1, ge=1, le=2, exclude_if=lambda revision: revision == 1)
+
+    @classmethod
+    def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
+        """The recipe, completed from the file's header. Raw YOLOX, NanoDet and RTMDet need nothing from it."""
+        recipe = super().configured(parameters, context)
+        header = header_of(recipe.weights)
+        update: dict[str, Any] = {"decoder": 2} if was_misread(header) else {}
+        names = ultralytics.class_names(header.metadata)
+        if not recipe.names and (update or differs_from_coco(names)):
+            update["names"] = names
+        catalogued = recipe.weights.sha256 in {known_weights()[name].sha256 for name in MMDEPLOY_YOLOX}
+        if recipe.input == "auto" and (catalogued or is_mmdeploy_yolox(header)):
+            update["input"] = "plain"
+        return recipe.model_copy(update=update)
 
 
 class Detector(BoxBackend):
-    """Detections of an ONNX network.
+    """Detections of an ONNX network. A forward pass on a blank image identifies its layout.
 
     batch       frames per forward pass
     kind        the layout of its outputs
@@ -61,40 +77,47 @@ class Detector(BoxBackend):
     """
 
     def __init__(self, recipe: OnnxRecipe, machine: Machine) -> None:
-        self.recipe = recipe
-        self.session = open_session(str(weights_path(recipe.weights)), recipe.weights.name, machine)
-        inputs = self.session.get_inputs()
-        shape = inputs[0].shape
-        if len(inputs) != 1 or len(shape) != 4:
-            raise WeightsError(f"{recipe.weights.name} takes {len(inputs)} inputs of shape {shape}, expected one image")
-        self.input_name: str = inputs[0].name
-        self.batch = machine.batch if not isinstance(shape[0], int) else shape[0]
-        self.height, self.width = recipe.input_size(shape[2:], ANY_SIZE, "frames")
-        self.kind = self._kind(shape[0] if isinstance(shape[0], int) else 1)
+        self.recipe, self.name = recipe, recipe.weights.name
+        self.session = open_session(str(weights_path(recipe.weights)), self.name, machine)
+        self.metadata: Mapping[str, str] = self.session.get_modelmeta().custom_metadata_map
+        shape = self._input_shape()
+        self.batch = shape[0] if isinstance(shape[0], int) else machine.batch
+        usual = ultralytics.export_size(self.metadata)
+        self.height, self.width = recipe.input_size(shape[2:], usual if "task" in self.metadata else ANY_SIZE, "frames")
+        blank = np.zeros((1, 3, self.height, self.width), np.float32)
+        outputs = run_padded(self.session, self.name, blank)
+        self.kind = self._layout(outputs)
+        self._extra_channels = ultralytics.extra_channels(self.metadata, outputs)
         self.normalised = self.kind in ("nanodet", "boxes") if recipe.input == "auto" else recipe.input == "normalised"
-        if self.kind in ULTRALYTICS:
-            self.height, self.width = recipe.input_size(shape[2:], ultralytics.USUAL_SIZE, "frames")
+        if self.kind in CENTRED_RGB:
+            self.height, self.width = recipe.input_size(shape[2:], usual, "frames")
 
-    def _kind(self, batch: int) -> Kind:
-        """Identify the layout of the outputs by their shapes."""
-        shapes = [output.shape for output in self.session.get_outputs()]
-        if len(shapes) == 1 and len(shapes[0]) == 3:
-            if not all(isinstance(length, int) for length in shapes[0][1:]):
-                blank = {self.input_name: np.zeros((batch, 3, self.height, self.width), np.float32)}
-                shapes = [list(run_session(self.session, self.recipe.weights.name, blank)[0].shape)]
-            if kind := single_output_kind(shapes[0][1], shapes[0][2], self.height, self.width):
-                return kind
-        levels = {*nanodet_cells(self.height, self.width).values()}
-        if len(shapes) > 2 and {shape[1] for shape in shapes if len(shape) == 3} <= levels:
-            return "nanodet"
-        # mmdeploy's exports may name the last axis instead of giving its length.
-        if [len(shape) for shape in shapes] == [3, 2] and (shapes[0][2] == 5 or isinstance(shapes[0][2], str)):
-            return "boxes"
-        raise WeightsError(
-            f"{self.recipe.weights.name} gives outputs {shapes} for {self.height} x {self.width} pixels: neither raw "
-            "YOLOX (1, cells, 5 + classes), nor NanoDet's, nor Ultralytics' (1, 4 + classes, cells) or (1, n, 6), nor "
-            "boxes and labels (batch, n, 5), (batch, n); use a detector with one of these layouts"
+    def _input_shape(self) -> list[Any]:
+        inputs = self.session.get_inputs()
+        shape: list[Any] = inputs[0].shape if len(inputs) == 1 else []
+        if len(shape) != 4 or inputs[0].type not in FLOAT_INPUTS or (isinstance(shape[1], int) and shape[1] != 3):
+            found = ", ".join(f"{entry.type} {entry.shape}" for entry in inputs)
+            raise WeightsError(f"{self.name} takes {found}, expected one image of floats (batch, 3, height, width)")
+        return shape
+
+    def _layout(self, outputs: Sequence[np.ndarray]) -> Layout:
+        if (task := self.metadata.get("task", "detect")) not in TASKS:
+            raise WeightsError(f"{self.name} is a model for the task {task!r}; export one for {', '.join(TASKS)}")
+        shapes = [output.shape for output in outputs]
+        compatible = compatible_layouts(shapes, self.height, self.width)
+        gives = f"{self.name} gives outputs {shapes} for {self.height} x {self.width} pixels"
+        advice = (
+            f"if you know its layout, set the detector's option layout: {' or '.join(compatible)}"
+            if compatible
+            else "export a detector in one of the layouts of docs/boxes.md"
         )
+        if self.recipe.layout != "auto":
+            if self.recipe.layout not in compatible:
+                raise WeightsError(f"{gives}, which do not fit layout: {self.recipe.layout}; {advice}")
+            return self.recipe.layout
+        if layout := identify_layout(outputs, self.height, self.width, self.metadata):
+            return layout
+        raise WeightsError(f"{gives}: neither raw YOLOX nor another known layout; {advice}")
 
     def boxes(self, block: Block, found: Sequence[np.ndarray]) -> list[np.ndarray]:
         """One table for each frame, best score first."""
@@ -105,9 +128,9 @@ class Detector(BoxBackend):
         found: list[np.ndarray] = []
         for start in range(0, len(frames), self.batch):
             some = [self._letterbox(frame) for frame in frames[start : start + self.batch]]
-            images = self._input(np.stack([canvas for canvas, _, _ in some]))
-            with NETWORKS.running():
-                outputs = self.session.run(None, {self.input_name: images})
+            outputs = run_padded(self.session, self.name, self._input(np.stack([canvas for canvas, _, _ in some])))
+            if np.isnan(outputs[0]).any():  # NaN is above no threshold, so it would look like an empty frame
+                raise WeightsError(f"{self.name} gives NaN; export it again, in float32")
             for row, (_, ratio, offset) in enumerate(some):
                 with np.errstate(over="ignore", invalid="ignore"):  # reported below
                     table = self._boxes([output[row] for output in outputs])
@@ -117,51 +140,51 @@ class Detector(BoxBackend):
         return found
 
     def _letterbox(self, frame: np.ndarray) -> tuple[np.ndarray, float, np.ndarray]:
-        if self.kind in ULTRALYTICS:
+        if self.kind in CENTRED_RGB:
             return ultralytics.centred_letterbox(frame, self.height, self.width)
         return *letterbox(frame, self.height, self.width), np.zeros(4, np.float32)
 
     def _input(self, canvases: np.ndarray) -> np.ndarray:
-        if self.kind in ULTRALYTICS and self.recipe.input == "auto":
+        if self.recipe.input == "unit" or (self.recipe.input == "auto" and self.kind in CENTRED_RGB):
             return ultralytics.unit_rgb_input(canvases)
         mean, std = (np.array(RTMDET_MEAN), np.array(RTMDET_STD)) if self.normalised else (None, None)
         return network_input(canvases, mean, std)
 
     def _boxes(self, outputs: Sequence[np.ndarray]) -> np.ndarray:
         recipe = self.recipe
-        if self.kind == "yolox":
-            return suppressed(decode_raw(outputs[0], self.height, self.width, recipe.floor), recipe.nms, recipe.limit)
-        if self.kind == "nanodet":
-            return suppressed(decode_nanodet(outputs, self.height, self.width, recipe.floor), recipe.nms, recipe.limit)
-        if self.kind == "ultralytics":
-            return suppressed(ultralytics.decode_ultralytics(outputs[0], recipe.floor), recipe.nms, recipe.limit)
-        labels = [outputs[1][:, None]] if self.kind == "boxes" else []
-        table = np.concatenate([outputs[0], *labels], axis=1, dtype=np.float32)
+        if self.kind not in ("boxes", "end-to-end"):
+            return suppressed(self._candidates(outputs), recipe.nms, recipe.limit)
+        columns = [outputs[0], outputs[1][:, None]] if self.kind == "boxes" else [outputs[0][:, :6]]
+        table = np.concatenate(columns, axis=1, dtype=np.float32)
         # A batch's tables are padded with zero rows to the longest; the floor takes them out.
         table = table[table[:, 4] > recipe.floor]
         return table[np.argsort(-table[:, 4], kind="stable")[: recipe.limit]]
 
+    def _candidates(self, outputs: Sequence[np.ndarray]) -> np.ndarray:
+        """float32 (k, 6): the boxes on the canvas before non-maximum suppression."""
+        output, floor = outputs[0], self.recipe.floor
+        if self.kind == "yolox":
+            return decode_raw(output, self.height, self.width, floor)
+        if self.kind == "yolox-decoded":
+            return decode_yolox(output, floor)
+        if self.kind == "nanodet":
+            return decode_nanodet(outputs, self.height, self.width, floor)
+        if self.kind == "yolov5":
+            return ultralytics.decode_with_objectness(output, floor)
+        channels = output if self._channels_first(*output.shape) else output.T
+        return ultralytics.decode_ultralytics(channels[: len(channels) - self._extra_channels], floor)
+
+    def _channels_first(self, rows: int, columns: int) -> bool:
+        counts = cell_counts(self.height, self.width)
+        return columns in counts or (rows not in counts and rows < columns)
+
     def _require_valid(self, table: np.ndarray) -> None:
         """Raise WeightsError for values that show a misread output: networks of other kinds have the same shapes."""
         plausible = np.abs(table[:, :4]) < MAX_EXTENT * max(self.height, self.width)
-        if not plausible.all() or (table[:, 4] > 1.001).any() or (table[:, 5] % 1 != 0).any():
+        # Some exports, such as RT-DETR's, give fractions of the canvas where YOLO gives pixels.
+        fractions = (table[:, 4] > CONFIDENT).any() and np.abs(table[:, :4]).max() < 2
+        if not plausible.all() or fractions or (table[:, 4] > 1.001).any() or (table[:, 5] % 1 != 0).any():
             raise WeightsError(
-                f"{self.recipe.weights.name} has the output shape of the layout {self.kind!r}, but its values are not "
-                "boxes with scores from 0 to 1; export a detection model with its default options"
+                f"{self.name} has the output shape of the layout {self.kind!r}, but its values are not boxes with "
+                "scores from 0 to 1; set the detector's option layout or input, or export it with default options"
             )
-
-
-def single_output_kind(rows: int, columns: int, height: int, width: int) -> Kind | None:
-    """The layout of a lone output (batch, rows, columns) for an input of this size; None if it fits none.
-
-    >>> [single_output_kind(*shape, 640, 640) for shape in ((8400, 85), (84, 8400), (300, 6), (25200, 85), (25200, 6))]
-    ['yolox', 'ultralytics', 'end-to-end', None, None]
-    """
-    count = len(cells(height, width)[0])
-    if columns > 5 and rows == sum(nanodet_cells(height, width).values()):
-        return "nanodet"
-    if columns > 5 and rows == count:
-        return "yolox"
-    if rows > 4 and columns == count:
-        return "ultralytics"
-    return "end-to-end" if columns == 6 and rows < count else None

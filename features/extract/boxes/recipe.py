@@ -16,9 +16,11 @@ from features.extract.boxes.backend import (
     Block,
     BoxBackendRecipe,
     blocks_with_neighbours,
+    box_invariants,
 )
 from features.extract.boxes.detectors import DETECTORS
 from features.extract.boxes.select import Keep
+from features.extract.export_advice import reject_checkpoint_entry
 from features.extract.feature import Extractor, Machine, Progress, VideoInput, block_rows
 from features.extract.frames.recipe import OnFrames, pixels_of
 from features.extract.parameters import checked, entry_of
@@ -26,6 +28,7 @@ from features.recipe import Context
 from features.refusals import only_known
 from features.registry import find, names
 from features.store.artifact import ArtifactWriter
+from features.store.invariants import Invariant
 from features.store.table import TableWriter
 
 # The presets of `boxes`: the published numbers of each data set, and what stands in for them elsewhere.
@@ -193,6 +196,11 @@ class BoxesRecipe(OnFrames):
         """The recipes of its backends, the detector's first."""
         return tuple(part for part in (self.detector, self.motion) if part is not None)
 
+    @property
+    def invariants(self) -> tuple[Invariant, ...]:
+        """Corners near the frame, scores from 0 to 1, and known labels."""
+        return box_invariants("boxes", self.detector)
+
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """About a dozen rows of seven float32 for each frame, and the offsets."""
         return frames * (USUAL_BOXES * len(COLUMNS) * 4 + 8)
@@ -206,11 +214,7 @@ def _entry(choice: str | Mapping[str, Any]) -> dict[str, Any]:
     """The choice as a mapping. A single backend becomes the value of its role."""
     if isinstance(choice, str) and choice.endswith(".onnx"):
         return {"detector": choice}
-    if isinstance(choice, str) and choice.endswith(".pt"):
-        raise ConfigError(
-            f"boxes: {choice} is a PyTorch checkpoint; export it to ONNX (Ultralytics: yolo export model={choice} "
-            f"format=onnx) and set boxes: {choice.removesuffix('.pt')}.onnx"
-        )
+    reject_checkpoint_entry("boxes", choice)
     entry = entry_of("boxes", choice, PRESETS)
     if "backend" not in entry:
         return _nest_detector_parameters(entry)

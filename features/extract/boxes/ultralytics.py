@@ -1,8 +1,12 @@
-"""Input and output conventions of Ultralytics' ONNX exports (YOLOv8, YOLO11, YOLO26). Functions of arrays."""
+"""Inputs, outputs and metadata of Ultralytics' ONNX exports (YOLOv5, YOLOv8, YOLO11, YOLO26)."""
+
+import math
+from collections.abc import Mapping, Sequence
 
 import numpy as np
 
 from features.extract.boxes.decode import letterbox
+from features.extract.onnx_header import metadata_value
 
 USUAL_SIZE = (640, 640)
 
@@ -28,3 +32,45 @@ def decode_ultralytics(output: np.ndarray, floor: float) -> np.ndarray:
     cells = output.T[output[4:].max(axis=0) > floor]
     centre, half, scores = cells[:, :2], cells[:, 2:4] / 2, cells[:, 4:]
     return np.column_stack([centre - half, centre + half, scores.max(axis=1), scores.argmax(axis=1)]).astype(np.float32)
+
+
+def decode_with_objectness(output: np.ndarray, floor: float) -> np.ndarray:
+    """float32 (k, 6), as of `decode_ultralytics`, from YOLOv5's output (rows, 5 + classes); column 4 is objectness."""
+    rows = output[output[:, 4] > floor]
+    return decode_ultralytics(np.column_stack([rows[:, :4], rows[:, 4:5] * rows[:, 5:]]).T, floor)
+
+
+def class_names(metadata: Mapping[str, str]) -> tuple[str, ...]:
+    """The class names in an ONNX file's metadata, by label; () if it has none.
+
+    >>> class_names({"names": "{1: 'person', 0: 'head'}"}), class_names({"names": '["cat"]'})
+    (('head', 'person'), ('cat',))
+    """
+    names = metadata_value(metadata, "names")
+    if isinstance(names, dict):
+        by_label = {str(label): name for label, name in names.items()}
+        names = [by_label.get(str(label), label) for label in range(len(names))]
+    return tuple(map(str, names)) if isinstance(names, list | tuple) else ()
+
+
+def export_size(metadata: Mapping[str, str]) -> tuple[int, int]:
+    """Height and width for a file with dynamic shapes: those of its export, else 640 x 640."""
+    return _positive_pair(metadata, "imgsz") or USUAL_SIZE
+
+
+def keypoint_shape(metadata: Mapping[str, str]) -> tuple[int, int] | None:
+    """The number of keypoints of a pose model and of values for each; None for other models."""
+    return _positive_pair(metadata, "kpt_shape")
+
+
+def extra_channels(metadata: Mapping[str, str], outputs: Sequence[np.ndarray]) -> int:
+    """The number of keypoint values or mask coefficients that follow the class scores of each detection."""
+    if metadata.get("task") == "segment" and len(outputs) == 2 and outputs[1].ndim == 4:
+        return int(outputs[1].shape[1])
+    return math.prod(keypoint_shape(metadata) or (0,))
+
+
+def _positive_pair(metadata: Mapping[str, str], key: str) -> tuple[int, int] | None:
+    value = metadata_value(metadata, key)
+    valid = isinstance(value, list | tuple) and len(value) == 2 and all(type(n) is int and n > 0 for n in value)
+    return (value[0], value[1]) if valid else None

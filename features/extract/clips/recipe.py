@@ -9,12 +9,14 @@ from pydantic import SerializeAsAny
 from features.errors import ConfigError
 from features.extract.clips.backend import ClipBackendRecipe
 from features.extract.clips.presets import ALL_PRESETS
+from features.extract.clips.table import FEATURES
 from features.extract.feature import Machine
 from features.extract.frames.recipe import OnFrames, pixels_of
 from features.extract.parameters import entry_of
 from features.recipe import Context
 from features.refusals import only_known
 from features.registry import find
+from features.store.invariants import NO_INFINITY, Invariant
 from features.video.rate import rounding_matters
 
 LOGGER = logging.getLogger(__name__)
@@ -54,6 +56,11 @@ class ClipsRecipe(OnFrames):
         """As of its frames, or of those that the network sees."""
         view = getattr(self.source, "view", None)
         return super().mistimed(rate) or bool(view and view.fps and rounding_matters(rate, view.fps))
+
+    @property
+    def invariants(self) -> tuple[Invariant, ...]:
+        """Embeddings are finite; imported ones may have NaN."""
+        return (NO_INFINITY,) if self.roles else (Invariant(FEATURES),)
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """float32 for every clip, crop and channel, and three numbers for a clip's place in time."""

@@ -15,6 +15,7 @@ from features.recipe import Context, Weights
 from features.registry import find
 from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
+from features.store.invariants import Invariant
 
 Channels = tuple[float, float, float]
 # Maps (n, channels, height / stride, width / stride) of pictures (n, 3, height, width), both float32.
@@ -62,6 +63,11 @@ class MapsRecipe(OnFrames):
     def untrained(self) -> bool:
         """True if the weights are random."""
         return self.weights is None
+
+    @property
+    def invariants(self) -> tuple[Invariant, ...]:
+        """Activations are finite."""
+        return (Invariant("peaks"),)
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """A byte for each number, less what compression saves: a third."""

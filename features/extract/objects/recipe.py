@@ -28,6 +28,7 @@ from features.recipe import Context
 from features.refusals import only_known
 from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
+from features.store.invariants import NO_INFINITY, Invariant
 from features.store.table import TableWriter
 from features.video.rate import equal_steps
 from features.video.sampling import TICK_TOLERANCE, exact_seconds
@@ -123,6 +124,11 @@ class ObjectsRecipe(OnFrames):
     def paced(self) -> bool:
         """Whether velocities follow the true times of frames. AI-VAD's do not."""
         return "velocity" in self.attributes and self.rules == "corrected"
+
+    @property
+    def invariants(self) -> tuple[Invariant, ...]:
+        """Embeddings are finite. Postures and velocities have NaN where they are unknown."""
+        return (NO_INFINITY, Invariant(LOOK))
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """A dozen objects in a frame, with a vector of some hundred numbers each."""

@@ -75,6 +75,7 @@ class AlphaPoseRecipe(PoseBackendRecipe):
 
     backend: ClassVar[str] = "alphapose"
     uses_gpu: ClassVar[bool] = True
+    third_party: ClassVar[bool] = True
     worker: ClassVar[str] = "features.extract.poses.alphapose:AlphaPose"
 
     cfg: Weights

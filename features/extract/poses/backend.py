@@ -21,11 +21,13 @@ SCORES = {"box_score": BOX.index("box_score"), "score": len(BOX)}
 class PoseBackendRecipe(BackendRecipe):
     """The recipe of one way to get poses.
 
-    dtype  of the table; float64 for published files, so that their numbers do not change
+    dtype        of the table; float64 for published files, so that their numbers do not change
+    third_party  the poses come from another program, so their scores may have any range
     """
 
     kind: ClassVar[str] = "poses"
     dtype: ClassVar[str] = "float32"
+    third_party: ClassVar[bool] = False
 
     @property
     def identified(self) -> bool:

@@ -55,6 +55,7 @@ class ImportRecipe(PoseBackendRecipe):
     roles: ClassVar[tuple[str, ...]] = ("poses",)
     decodes: ClassVar[bool] = False
     dtype: ClassVar[str] = "float64"
+    third_party: ClassVar[bool] = True
     identified: ClassVar[bool] = True
     worker: ClassVar[str] = "features.extract.poses.imported:Imported"
 

@@ -7,7 +7,7 @@ from pydantic import field_validator
 
 from features.errors import WeightsError
 from features.extract.feature import Machine
-from features.extract.onnx_session import OnnxFileRecipe, Size, open_session, run_session
+from features.extract.onnx_session import FLOAT_INPUTS, OnnxFileRecipe, Size, open_session, run_padded
 from features.extract.poses.backend import PoseBackendRecipe
 from features.extract.weights import weights_path
 
@@ -34,7 +34,7 @@ class NetworkRecipe(OnnxFileRecipe, PoseBackendRecipe):
 
 
 class Network:
-    """A network with one image input: float32 (batch, 3, height, width), or MoveNet's int32 (batch, height, width, 3).
+    """A network with one image input: floats (batch, 3, height, width), or MoveNet's int32 (batch, height, width, 3).
 
     MoveNet sees RGB from 0 to 255, whatever the recipe says of colours.
 
@@ -48,11 +48,10 @@ class Network:
         shape = inputs[0].shape
         self._plain = inputs[0].type == "tensor(int32)"
         channels = shape[3 if self._plain else 1] if len(shape) == 4 else 0
-        typed = self._plain or inputs[0].type == "tensor(float)"
+        typed = self._plain or inputs[0].type in FLOAT_INPUTS
         if len(inputs) != 1 or not typed or (isinstance(channels, int) and channels != 3):
             found = ", ".join(f"{entry.type} {entry.shape}" for entry in inputs)
             raise WeightsError(f"{self.name} takes {found}, expected one float32 image (batch, 3, height, width)")
-        self._input: str = inputs[0].name
         self._fixed: int | None = shape[0] if isinstance(shape[0], int) else None
         stated = shape[1:3] if self._plain else shape[2:]
         self.height, self.width = recipe.input_size(stated, usual, "images")
@@ -68,17 +67,10 @@ class Network:
 
         Raises WeightsError if an output has other rows, or numbers that are not finite.
         """
-        count = len(images)
-        given = self._given(images)
-        if self._fixed and count < self._fixed:
-            given = np.concatenate([given, np.zeros((self._fixed - count, *given.shape[1:]), given.dtype)])
-        outputs = run_session(self.session, self.name, {self._input: given})
-        for output in outputs:
-            if output.shape[:1] != given.shape[:1]:
-                raise WeightsError(f"{self.name} gives {output.shape} for {len(given)} images, expected a row for each")
-            if not np.isfinite(output).all():
-                raise WeightsError(f"{self.name} gives numbers that are not finite; export it again, in float32")
-        return [output[:count] for output in outputs]
+        outputs = run_padded(self.session, self.name, self._given(images))
+        if not all(np.isfinite(output).all() for output in outputs):
+            raise WeightsError(f"{self.name} gives numbers that are not finite; export it again, in float32")
+        return outputs
 
     def _given(self, images: np.ndarray) -> np.ndarray:
         if self._plain:

@@ -17,8 +17,12 @@ from features.errors import ConfigError, WeightsError
 from features.extract.boxes.backend import COLUMNS, DETECTOR, IMPORTED, MOTION
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.feature import Machine, VideoInput, block_rows
+from features.extract.onnx_session import header_of
 from features.extract.poses.backend import FramePoses, PoseBackend, estimated_rows
 from features.extract.poses.network import Channels, Network, NetworkRecipe
+from features.extract.poses.yolo import DEFAULTS as YOLO_DEFAULTS
+from features.extract.poses.yolo import YoloPose, is_yolo_pose
+from features.extract.weights import is_placeholder
 from features.recipe import Context
 
 # From the output of a network to joints in pixels of its input. Functions of arrays.
@@ -141,7 +145,7 @@ Persons = Callable[[np.ndarray, Sequence[np.ndarray]], list[np.ndarray]]
 
 
 class OnnxRecipe(NetworkRecipe):
-    """A network for one person at a time, and the boxes it is shown.
+    """A network for one person at a time with the boxes it is shown, or a YOLO pose model for whole frames.
 
     By default, mean and std are ImageNet's, as mmpose and GluonCV train with.
 
@@ -152,16 +156,15 @@ class OnnxRecipe(NetworkRecipe):
                exact
     blur       cells of the kernel of `dark`, odd: 11 for maps trained with a sigma of 2, 17 for 3
     simcc      score of a SimCC joint: `min`, the smaller of both maxima, as in mmpose; `mean` as in rtmlib
+    nms        of persons that a YOLO pose model finds and that overlap by more, the best is kept
 
     Networks with heat maps ignore `simcc`, those with SimCC the other two. MoveNet ignores all three, and the colours.
     """
 
     backend: ClassVar[str] = "onnx"
     example: ClassVar[str] = "movenet-lightning.onnx"
-    reads: ClassVar[tuple[str, ...]] = ("boxes",)
-    worker: ClassVar[str] = "features.extract.poses.onnx:TopDown"
 
-    boxes: BoxesRecipe
+    boxes: BoxesRecipe | None
     origins: Origins = ("detector",)
     min_score: float = Field(0.3, ge=0, le=1)
     padding: float = Field(1.25, ge=1)
@@ -171,6 +174,7 @@ class OnnxRecipe(NetworkRecipe):
     heatmap: Literal["shift", "dark"] = "shift"
     blur: int = Field(11, ge=3)
     simcc: Literal["min", "mean"] = "min"
+    nms: float = Field(0.7, gt=0, le=1, exclude_if=lambda nms: nms == 0.7)
 
     @field_validator("blur")
     @classmethod
@@ -182,9 +186,23 @@ class OnnxRecipe(NetworkRecipe):
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
         """The recipe for `weights` (a file's name) and what else `parameters` say, with the config's boxes."""
-        recipe = super().configured({**parameters, "boxes": boxes_of(context)}, context)
-        require_origins(recipe.origins, recipe.boxes, cls.backend)
-        return recipe
+        recipe = super().configured({**parameters, "boxes": None}, context)
+        if is_yolo_pose(header_of(recipe.weights)):
+            return super().configured({**YOLO_DEFAULTS, **parameters, "boxes": None}, context)
+        if is_placeholder(recipe.weights) and "yolo" in recipe.weights.name.lower():
+            return recipe  # so that the run reports the missing file, not missing boxes
+        boxes = boxes_of(context)
+        require_origins(recipe.origins, boxes, cls.backend)
+        return recipe.model_copy(update={"boxes": boxes})
+
+    @property
+    def reads(self) -> tuple[str, ...]:
+        """Boxes, for a top-down network."""
+        return () if self.boxes is None else ("boxes",)
+
+    def load(self, machine: Machine) -> PoseBackend:
+        """The network with its weights."""
+        return YoloPose(self, machine) if self.boxes is None else TopDown(self, machine)
 
 
 class TopDown(PoseBackend):
@@ -293,7 +311,10 @@ def require_origins(origins: Origins, boxes: BoxesRecipe, backend: str) -> None:
             f"poses backend {backend!r}: origins: no box comes from {', '.join(missing)}; boxes are {', '.join(there)}"
         )
     if "detector" in origins and boxes.detector and boxes.detector.person is None:
-        raise ConfigError(f"poses backend {backend!r}: the detector of boxes knows no persons; name one that does")
+        raise ConfigError(
+            f"poses backend {backend!r}: the detector of boxes knows no persons; name one that does, or give one of "
+            "its classes the name 'person'"
+        )
 
 
 def shown(boxes: np.ndarray, origins: Origins, min_score: float, label: int | None = PERSON) -> np.ndarray:

@@ -6,15 +6,17 @@ from typing import Any, ClassVar
 import numpy as np
 
 from features.errors import ConfigError
+from features.extract.export_advice import reject_checkpoint_entry
 from features.extract.feature import Machine
 from features.extract.frames.recipe import OnFrames, pixels_of
 from features.extract.parameters import entry_of
 from features.extract.poses.backend import PoseBackendRecipe
 from features.extract.poses.presets import PRESETS
-from features.extract.poses.table import COLUMNS
+from features.extract.poses.table import BOX, COLUMNS, POSES
 from features.recipe import Context
 from features.refusals import only_known
 from features.registry import find, names
+from features.store.invariants import NO_INFINITY, Invariant, probability
 
 USUAL_PERSONS = 6
 
@@ -33,6 +35,7 @@ class PosesRecipe(OnFrames):
         """The recipe for a config entry: a preset, a backend, an ONNX file, or a mapping with a preset or backend."""
         if isinstance(choice, str) and choice.endswith(".onnx"):
             choice = {"backend": "onnx", "weights": choice}
+        reject_checkpoint_entry("poses", choice)
         parameters = _apply_preset(entry_of("poses", choice, PRESETS))
         if "backend" not in parameters:
             raise ConfigError(
@@ -40,6 +43,18 @@ class PosesRecipe(OnFrames):
             )
         backend: type[PoseBackendRecipe] = find("poses", str(parameters.pop("backend")))
         return cls(frames=pixels_of(context), estimator=backend.configured(parameters, context))
+
+    @property
+    def invariants(self) -> tuple[Invariant, ...]:
+        """Estimated boxes are near the frame, with scores from 0 to 1.
+
+        Heat maps and SimCC give joint scores above 1. Other programs have their own ranges.
+        """
+        if self.estimator.third_party:
+            return (NO_INFINITY,)
+        near_frame = not self.untrained and "imported" not in getattr(self.estimator, "origins", ())
+        corners = Invariant(POSES, BOX[:4], allow_nan=True, near_frame=near_frame)
+        return NO_INFINITY, corners, probability(POSES, "box_score")
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """About half a dozen rows of 57 numbers for each frame, and the offsets."""

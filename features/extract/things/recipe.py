@@ -21,6 +21,7 @@ from features.extract.boxes.backend import (
     BoxBackend,
     BoxBackendRecipe,
     blocks_with_neighbours,
+    box_invariants,
 )
 from features.extract.boxes.decode import overlaps, suppressed
 from features.extract.boxes.recipe import OFF, BoxesRecipe
@@ -37,6 +38,7 @@ from features.recipe import Context
 from features.refusals import only_known
 from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
+from features.store.invariants import Invariant
 from features.store.table import TableWriter
 from features.video.sampling import Sampling
 
@@ -98,6 +100,11 @@ class ThingsRecipe(OnFrames):
         """The classes that are kept: the detector's number -> name. All, if it knows none of ours."""
         named = dict(self.detector.classes)
         return {number: name for number, name in named.items() if name in KINDS} or named
+
+    @property
+    def invariants(self) -> tuple[Invariant, ...]:
+        """Those of boxes, and finite embeddings."""
+        return (*box_invariants(THINGS, self.detector), Invariant(LOOK))
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """For a dozen objects a second, a vector of some hundred numbers and a small picture of 4 kB each."""

@@ -1,4 +1,4 @@
-"""What limits the meaning of a run's results: random weights, ground-truth inputs and poses without a track."""
+"""What limits the meaning of a run's results: random weights, ground-truth inputs, no detections, untracked poses."""
 
 from collections.abc import Iterable
 
@@ -6,10 +6,17 @@ import numpy as np
 
 from features.evaluate.baselines import BASELINES
 from features.evaluate.evaluation import Evaluation
+from features.extract.boxes.backend import DETECTOR
+from features.extract.boxes.onnx import OnnxRecipe
+from features.extract.boxes.recipe import BoxesRecipe
+from features.extract.feature import BackendRecipe, FeatureRecipe
+from features.extract.poses.recipe import PosesRecipe
 from features.extract.poses.table import IDS, POSES
+from features.extract.things.recipe import ThingsRecipe
 from features.extract.tracks.recipe import TracksRecipe
 from features.pipeline.run import Run
 from features.report.data import ModelInfo
+from features.text import count
 
 MANY_UNTRACKED = 0.2  # fraction of poses
 SAMPLED_VIDEOS = 100  # whose tracks are counted
@@ -45,7 +52,12 @@ def baseline_infos(run: Run, evaluation: Evaluation) -> list[ModelInfo]:
 
 def caveats(run: Run) -> list[str]:
     """One sentence for each thing that a reader must know before trusting a result."""
-    return [*_untrained_caveats(run), *_ground_truth_caveats(run), *_untracked_caveats(run)]
+    return [
+        *_untrained_caveats(run),
+        *_ground_truth_caveats(run),
+        *_no_detection_caveats(run),
+        *_untracked_caveats(run),
+    ]
 
 
 def _untrained_caveats(run: Run) -> list[str]:
@@ -64,6 +76,46 @@ def _ground_truth_caveats(run: Run) -> list[str]:
     models = [stage.label for stage in run.stages.models if ground_truth_inputs(run, stage.reads.values())]
     effect = f" The AUC of {' and '.join(models)} rests on them; expect less on real videos." if models else ""
     return [f"Ground truth: the {' and '.join(names)} are the renderer's own, not estimated from the frames.{effect}"]
+
+
+def _no_detection_caveats(run: Run) -> list[str]:
+    found = []
+    for name, recipe in run.stages.features.items():
+        network = _detecting_network(recipe)
+        stored = np.flatnonzero(run.present[name]).tolist() if network else []
+        if network and stored and not any(_has_detections(run, name, row) for row in stored):
+            weights = getattr(network, "weights", None)
+            found.append(
+                f"No detections: {weights.name if weights else network.backend} found nothing for {name} in "
+                f"{count(len(stored), 'video')}. {_no_detection_advice(network)}"
+            )
+    return found
+
+
+def _detecting_network(recipe: FeatureRecipe) -> BackendRecipe | None:
+    """The trained backend of a feature that searches whole frames for objects or persons."""
+    if isinstance(recipe, BoxesRecipe | ThingsRecipe):
+        detector = recipe.detector
+        return detector if detector and detector.origin == DETECTOR and not detector.untrained else None
+    if isinstance(recipe, PosesRecipe) and not (recipe.reads or recipe.roles or recipe.untrained):
+        return recipe.estimator
+    return None
+
+
+def _has_detections(run: Run, name: str, row: int) -> bool:
+    """Reads metadata only. Boxes of motion do not count."""
+    with run.store.open(run.stages.features[name].kind, run.keys[name][row]) as artifact:
+        notes = artifact.meta["statistics"]
+    return bool(notes["boxes"]["detector"] if "boxes" in notes else notes.get("persons", notes.get("things", True)))
+
+
+def _no_detection_advice(network: BackendRecipe) -> str:
+    if isinstance(network, OnnxRecipe) and network.input == "auto":
+        return (
+            "If objects are visible, it may expect other pixel values: set the detector's input: plain (mmdeploy's "
+            "YOLOX), normalised or unit. Or lower score."
+        )
+    return "If objects are visible, check its weights and input options, or lower its score threshold."
 
 
 def _untracked_caveats(run: Run) -> list[str]:

@@ -9,6 +9,7 @@ from typing import TypeVar
 from features.datasets.base import Video, files_of
 from features.datasets.shared_files import own_files
 from features.errors import Damaged, StoreError
+from features.extract.checked_writer import CheckedWriter
 from features.extract.devices import machine_for
 from features.extract.feature import Extractor, VideoInput
 from features.pipeline.config import Config, open_store
@@ -68,7 +69,8 @@ class Extraction:
         `progress` gets the number of source frames that are done.
 
         Raises SourceError if the video cannot be used. Raises Transient, and writes nothing, if the video's files
-        differ from the index or change during the work: the key would name other content.
+        differ from the index or change during the work: the key would name other content. The same holds for values
+        that break the feature's invariants.
         """
         watch = FileWatch([video.path, *(path for role in self.recipe.roles for path in files_of(video.files, role))])
         if not is_content_of(self.scans, video, index.digest):
@@ -96,7 +98,9 @@ class Extraction:
                     threads=self.threads,
                 )
             )
-            extractor.extract(seen, out, lambda done: progress(done * index.frames // seen.frames))
+            frame_side = max(index.height, index.width, seen.height, seen.width)
+            checked = CheckedWriter(out, self.recipe.invariants, frame_side)
+            extractor.extract(seen, checked, lambda done: progress(done * index.frames // seen.frames))
             watch.require_unchanged()
         with self._lock:
             self.storing += out.spent

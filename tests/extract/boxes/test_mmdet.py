@@ -157,3 +157,27 @@ def test_the_stand_in_suppresses_as_the_other_detectors_do(threshold):
     kept = suppress(torch.from_numpy(boxes[:, :4]), torch.from_numpy(boxes[:, 4]), threshold, 0)
     np.testing.assert_array_equal(boxes[kept.numpy()], suppressed(boxes, threshold, 400))
     assert suppress(torch.empty(0, 4), torch.empty(0), threshold, 0).shape == (0,)
+
+
+def test_a_deeper_checkpoint_is_rejected_and_moving_averages_are_not(folder):
+    from features.extract.openmmlab_network import _fill
+    from features.extract.weights import find_weights
+
+    network = torch.nn.Sequential(torch.nn.Linear(1, 1))
+    torch.save(network.state_dict() | {"ema_0_weight": torch.ones(1), "1.weight": torch.ones(1)}, folder / "deep.pth")
+    with pytest.raises(WeightsError, match=r"deep\.pth is not of the network small: 1 unused, e\.g\. 1\.weight"):
+        _fill(network, find_weights("deep.pth", [folder]), "small")
+
+
+@pytest.mark.parametrize(
+    "metainfo",
+    [
+        "metainfo = dict(classes=('head', 'person'))",
+        "names = ['head', 'person']\ntest_dataloader = dict(dataset=dict(metainfo={'classes': names}))",
+    ],
+)
+def test_classes_come_from_the_metainfo_of_the_config(folder, metainfo):
+    (folder / "own.py").write_text(f"_base_ = 'rtmdet_nano.py'\n{metainfo}")
+    (folder / "child.py").write_text("_base_ = 'own.py'")
+    assert recipe(folder, config="child.py", weights="random").classes == {0: "head", 1: "person"}
+    assert "names" not in recipe(folder, config="rtmdet_nano.py", weights="random").content()["parameters"]

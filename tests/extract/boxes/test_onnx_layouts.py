@@ -58,7 +58,7 @@ def test_end_to_end_rows_are_taken_as_they_are(tmp_path: Path) -> None:
     np.testing.assert_allclose(table, [[30, 8, 50, 48, 0.9, 2], [32, 8, 52, 48, 0.6, 2]], atol=1e-3)
 
 
-@pytest.mark.parametrize("shape", [(3 * CELLS, 85), (3 * CELLS, 6), (30, 57), (CELLS + 2, 85)])
+@pytest.mark.parametrize("shape", [(2 * CELLS, 85), (2 * CELLS, 6), (30, 57), (CELLS + 2, 85)])
 def test_cells_that_do_not_fit_the_input_are_rejected(tmp_path: Path, shape: tuple[int, int]) -> None:
     with pytest.raises(WeightsError, match="neither raw YOLOX"):
         detector(tmp_path, np.zeros(shape))

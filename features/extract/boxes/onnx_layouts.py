@@ -1,0 +1,86 @@
+"""Identifies the output layout of an ONNX detector by its signature: shapes, metadata, and values on a blank image."""
+
+from collections.abc import Mapping, Sequence
+from typing import Literal
+
+import numpy as np
+
+from features.extract.boxes import ultralytics
+from features.extract.boxes.decode import NANODET_STRIDES, PLUS_BINS, STRIDES, cells, nanodet_cells
+
+Layout = Literal["yolox", "yolox-decoded", "nanodet", "boxes", "yolov5", "ultralytics", "end-to-end"]
+# These take RGB from 0 to 1, with the frame in the centre of the canvas.
+CENTRED_RGB: tuple[Layout, ...] = ("yolov5", "ultralytics", "end-to-end")
+# Strides of YOLO heads: the usual one, P6, P2, and the tiny networks of YOLOv3.
+PYRAMIDS = (STRIDES, NANODET_STRIDES, (4, *STRIDES), (16, 32))
+ANCHORS = 3  # per cell of YOLOv5 and YOLOv7
+TRANSPOSED_COCO = 4 + 80  # columns of a transposed YOLOv8 output; also of a decoded YOLOX with 79 classes
+
+
+def cell_counts(height: int, width: int) -> set[int]:
+    """The numbers of grid cells that a YOLO head can have for an input of this size."""
+    return {sum(-(-height // stride) * -(-width // stride) for stride in strides) for strides in PYRAMIDS}
+
+
+def compatible_layouts(shapes: Sequence[tuple[int, ...]], height: int, width: int) -> list[Layout]:
+    """The layouts that can decode outputs of these shapes, which include the batch axis."""
+    if [len(shape) for shape in shapes] == [3, 2]:
+        return ["boxes"] if shapes[0][2] == 5 else []
+    levels = nanodet_cells(height, width).values()
+    if len(shapes) > 2 and all(len(shape) == 3 and shape[1] in levels for shape in shapes):
+        return ["nanodet"]
+    # Further outputs of a YOLO export are feature maps or mask prototypes.
+    if len(shapes[0]) != 3 or any(len(shape) < 4 for shape in shapes[1:]):
+        return []
+    rows, columns = shapes[0][1:]
+    fits: dict[Layout, bool] = {
+        "nanodet": len(shapes) == 1 and rows == sum(levels) and columns > PLUS_BINS,
+        "yolox": rows == len(cells(height, width)[0]) and columns > 5,
+        "yolox-decoded": columns > 5,
+        "yolov5": columns > 5,
+        "ultralytics": min(rows, columns) > 4,
+        "end-to-end": columns > 5,
+    }
+    return [layout for layout, fit in fits.items() if fit]
+
+
+def identify_layout(
+    outputs: Sequence[np.ndarray], height: int, width: int, metadata: Mapping[str, str]
+) -> Layout | None:
+    """The layout of a network, from its outputs for a blank image. None if no signature matches in full."""
+    compatible = compatible_layouts([output.shape for output in outputs], height, width)
+    if compatible in ([], ["boxes"], ["nanodet"]):
+        return next(iter(compatible), None)
+    if len(outputs) > 1 and outputs[1].ndim == 4 and "task" not in metadata:
+        return None  # mask coefficients would be read as class scores
+    return _by_grid(outputs, height, width, metadata)
+
+
+def _by_grid(outputs: Sequence[np.ndarray], height: int, width: int, metadata: Mapping[str, str]) -> Layout | None:
+    output = outputs[0][0]
+    (rows, columns), counts = output.shape, cell_counts(height, width)
+    classes, extra = len(ultralytics.class_names(metadata)), ultralytics.extra_channels(metadata, outputs)
+    if metadata.get("end2end") == "True" and columns == 6 + extra:
+        return "end-to-end"
+    channels_first = rows == 4 + classes + extra if classes else 4 < rows < columns and rows not in counts
+    if columns in counts and channels_first:
+        return "ultralytics"
+    if rows in counts and classes and columns == 4 + classes + extra:
+        return "ultralytics"  # transposed
+    with_objectness = columns > 5 and (not classes or columns == 5 + classes)
+    if rows in {ANCHORS * count for count in counts}:
+        return "yolov5" if with_objectness else None
+    if rows in counts and _has_pixel_centres(output, height, width):
+        if not with_objectness or (columns == TRANSPOSED_COCO and not classes):
+            return None
+        return "yolov5" if (output[:, 4] == 1).all() else "yolox-decoded"  # YOLOv6 fills the objectness with ones
+    if rows == sum(nanodet_cells(height, width).values()):
+        return "nanodet" if columns > PLUS_BINS else None
+    if rows == len(cells(height, width)[0]):
+        return "yolox" if with_objectness else None
+    return "end-to-end" if columns == 6 + extra and rows < len(cells(height, width)[0]) else None
+
+
+def _has_pixel_centres(output: np.ndarray, height: int, width: int) -> bool:
+    """Whether the first columns cover the canvas. Raw YOLOX has offsets of about one cell there, NanoDet scores."""
+    return bool(np.median(np.abs(output[:, :2])) > min(height, width) / 8)

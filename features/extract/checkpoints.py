@@ -1,0 +1,82 @@
+"""Finds a network's parameters in a training checkpoint, and tells which of them do not belong to a network."""
+
+import re
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any
+
+# Where training scripts put the parameters, in the order of preference.
+STATE_KEYS = ("state_dict", "model_state_dict", "model_state", "model", "module", "net", "network", "weights", "params")
+# Entries of a checkpoint that may hold tensors, but never a network.
+TRAINING_STATE = re.compile(r"optim|sched|scaler|rng|loss|criterion|metric|callback|hyper_param|^meta$|^loops$")
+# Attributes under which DataParallel, Lightning modules and training scripts hold a network.
+WRAPPERS = ("module.", "model.", "net.", "network.")
+COMPILED = re.compile(r"(?<![^.])_orig_mod\.")  # torch.compile inserts it, also for a single submodule
+# Tensors that only training uses: moving averages, loss weights, a teacher, input statistics, an unused class token.
+TRAINING_ONLY = re.compile(
+    r"^(ema_|ema\.|teacher\.|data_preprocessor\.)|(^|\.)(loss|criterion)\w*\.|(num_batches_tracked|cls_token)$"
+)
+MAX_DEPTH = 3
+
+
+def find_state_dicts(content: Any, depth: int = MAX_DEPTH) -> dict[str, Mapping[Any, Any]]:
+    """The mappings of tensors that may be the network, by their path in the checkpoint. A usual key wins alone."""
+    import torch
+
+    if not isinstance(content, Mapping):
+        return {}
+    if content and all(isinstance(value, torch.Tensor) for value in content.values()):
+        return {"": content}
+    found: dict[str, Mapping[Any, Any]] = {}
+    usual = [key for key in STATE_KEYS if key in content]
+    others = [key for key in content if key not in usual and not TRAINING_STATE.search(str(key))]
+    for key in [*usual, *others] if depth else []:
+        nested = find_state_dicts(content[key], depth - 1)
+        below = {f"{key}/{path}".rstrip("/"): state for path, state in nested.items()}
+        if below and key in usual:
+            return below
+        found |= below
+    return found
+
+
+def strip_wrappers(state: Mapping[Any, Any]) -> dict[str, Any]:
+    """The parameters under the network's own names, without the prefixes of wrapping modules.
+
+    >>> strip_wrappers({"module._orig_mod.model.conv.weight": 1, "module._orig_mod.loss_fn.weight": 2})
+    {'conv.weight': 1}
+    """
+    named = {COMPILED.sub("", str(name)).removeprefix("module."): value for name, value in state.items()}
+    while needed := [name for name in named if not TRAINING_ONLY.search(name)]:
+        prefix = next((each for each in WRAPPERS if all(_is_below(name, each) for name in needed)), None)
+        if prefix is None:
+            break
+        named = {name.removeprefix(prefix): value for name, value in named.items() if name.startswith(prefix)}
+    return named
+
+
+def surplus_parameters(unexpected: Iterable[str]) -> list[str]:
+    """Those of a checkpoint's unused tensors that show that it was trained with another architecture."""
+    return [name for name in unexpected if not TRAINING_ONLY.search(name)]
+
+
+def surplus_blocks(unexpected: Iterable[str], own: Iterable[str]) -> Iterator[str]:
+    """Unused tensors that are further blocks of a network with these parameters. Other tasks' heads are not.
+
+    >>> list(surplus_blocks(["vit.layer.2.weight", "classifier.weight", "decoder.layer.0.weight"], ["layer.1.weight"]))
+    ['vit.layer.2.weight']
+    """
+    known = set(own)
+    patterns = {_without_indices(name) for name in known}
+    for name in unexpected:
+        prefix, _, below = name.partition(".")  # a task's model has the base model below one attribute
+        spellings = [name] if prefix == "decoder" else [name, below]
+        if any(each not in known and _without_indices(each) in patterns for each in spellings):
+            yield name
+
+
+def _is_below(name: str, prefix: str) -> bool:
+    """Whether a tensor is in a submodule of a wrapper, as opposed to a layer that is called like one."""
+    return name.startswith(prefix) and "." in name.removeprefix(prefix)
+
+
+def _without_indices(name: str) -> str:
+    return re.sub(r"\.\d+\.", ".*.", name)

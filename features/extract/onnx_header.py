@@ -1,0 +1,185 @@
+"""Reads the structure of an ONNX file without its tensor data: metadata, shapes, nodes and external data files.
+
+Planning needs these for keys. The `onnx` package would load all weights into memory, so this walks the protobuf wire
+format and skips them. Field numbers are those of onnx/onnx.proto.
+"""
+
+import ast
+import mmap
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from functools import lru_cache
+from pathlib import Path
+from typing import Any, NamedTuple
+
+Shape = tuple[int | None, ...]  # None: a dynamic axis
+
+_VARINT, _LENGTH_DELIMITED = 0, 2
+_FIXED_BYTES = {1: 8, 5: 4}
+_EXTERNAL = 1  # TensorProto.DataLocation
+# Message type -> field number -> type of the nested message, for every field that can lead to a tensor.
+_NESTED = {
+    "model": {7: "graph", 25: "function"},
+    "graph": {1: "node", 5: "tensor", 15: "sparse tensor"},
+    "function": {7: "node", 11: "attribute"},
+    "node": {5: "attribute"},
+    "attribute": {5: "tensor", 6: "graph", 10: "tensor", 11: "graph", 22: "sparse tensor", 23: "sparse tensor"},
+    "sparse tensor": {1: "tensor", 2: "tensor"},
+}
+
+
+class Node(NamedTuple):
+    """One operator of the main graph."""
+
+    operator: str
+    inputs: tuple[str, ...]
+    outputs: tuple[str, ...]
+
+
+@dataclass(frozen=True)
+class OnnxHeader:
+    """The structure of an ONNX file.
+
+    metadata      the exporter's key-value pairs
+    input_shape   declared shape of the first input
+    outputs       name -> declared shape of each output
+    nodes         the operators of the main graph, in topological order
+    initializers  name -> shape of each parameter
+    """
+
+    metadata: Mapping[str, str] = field(default_factory=dict)
+    input_shape: Shape = ()
+    outputs: Mapping[str, Shape] = field(default_factory=dict)
+    nodes: tuple[Node, ...] = ()
+    initializers: Mapping[str, Shape] = field(default_factory=dict)
+
+
+def read_onnx_header(path: Path) -> OnnxHeader:
+    """The structure of a file. It is empty if the file is not ONNX: onnxruntime reports that when a job loads it."""
+    stat = path.stat()
+    return _read_header(path, stat.st_size, stat.st_mtime_ns, stat.st_ino)
+
+
+def external_data_files(path: Path) -> tuple[str, ...]:
+    """The files that hold an ONNX file's tensor data, relative to its folder; () for any other file."""
+    stat = path.stat()
+    return _external_data_files(path, stat.st_size, stat.st_mtime_ns, stat.st_ino)
+
+
+def metadata_value(metadata: Mapping[str, str], key: str) -> Any:
+    """A metadata value that the exporter wrote as a Python literal or as JSON; None if it is absent or neither.
+
+    >>> metadata_value({"imgsz": "[640, 480]"}, "imgsz"), metadata_value({}, "imgsz")
+    ([640, 480], None)
+    """
+    try:
+        return ast.literal_eval(metadata.get(key, ""))
+    except (ValueError, SyntaxError, TypeError, RecursionError, MemoryError):
+        return None
+
+
+@lru_cache(maxsize=16)
+def _read_header(path: Path, size: int, mtime_ns: int, inode: int) -> OnnxHeader:
+    try:
+        with path.open("rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as data:
+            return _parse_model(_Message(data, 0, size))
+    except (ValueError, IndexError, RecursionError):
+        return OnnxHeader()
+
+
+@lru_cache(maxsize=256)
+def _external_data_files(path: Path, size: int, mtime_ns: int, inode: int) -> tuple[str, ...]:
+    try:
+        with path.open("rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as data:
+            if data.find(b"location") < 0:  # far quicker than visiting every node
+                return ()
+            return tuple(sorted(set(_external_files(_Message(data, 0, size), "model"))))
+    except (ValueError, IndexError, RecursionError):
+        return ()
+
+
+@dataclass(frozen=True)
+class _Message:
+    """A protobuf message, or any other length-delimited value, as a range of the file."""
+
+    data: mmap.mmap
+    start: int
+    stop: int
+
+    def fields(self) -> Iterator[tuple[int, "int | _Message"]]:
+        position = self.start
+        while position < self.stop:
+            tag, position = self._varint(position)
+            number, wire_type = divmod(tag, 8)
+            if number == 0 or wire_type not in (_VARINT, _LENGTH_DELIMITED, *_FIXED_BYTES):
+                raise ValueError("not a protobuf message")
+            if wire_type in _FIXED_BYTES:
+                position += _FIXED_BYTES[wire_type]
+                continue
+            value, position = self._varint(position)
+            if wire_type == _VARINT:
+                yield number, value
+                continue
+            if position + value > self.stop:
+                raise ValueError("truncated protobuf message")
+            yield number, _Message(self.data, position, position + value)
+            position += value
+
+    def messages(self, *numbers: int) -> list["_Message"]:
+        """The values of a field. Further numbers descend into them."""
+        values = [value for number, value in self.fields() if number == numbers[0] and isinstance(value, _Message)]
+        return [inner for value in values for inner in value.messages(*numbers[1:])] if numbers[1:] else values
+
+    def integers(self, wanted: int) -> list[int]:
+        """The values of an integer field, packed or not."""
+        values = [value for number, value in self.fields() if number == wanted]
+        return [each for value in values for each in ([value] if isinstance(value, int) else value._packed())]
+
+    def strings(self, number: int) -> tuple[str, ...]:
+        return tuple(self.data[value.start : value.stop].decode(errors="replace") for value in self.messages(number))
+
+    def string(self, number: int) -> str:
+        return "".join(self.strings(number)[-1:])
+
+    def pairs(self, number: int) -> dict[str, str]:
+        return {entry.string(1): entry.string(2) for entry in self.messages(number)}
+
+    def _packed(self) -> Iterator[int]:
+        position = self.start
+        while position < self.stop:
+            value, position = self._varint(position)
+            yield value
+
+    def _varint(self, position: int) -> tuple[int, int]:
+        value = 0
+        for shift in range(0, 70, 7):
+            byte = self.data[position]
+            value, position = value | (byte & 0x7F) << shift, position + 1
+            if byte < 0x80:
+                return value, position
+        raise ValueError("overlong varint")
+
+
+def _parse_model(model: _Message) -> OnnxHeader:
+    return OnnxHeader(
+        metadata=model.pairs(14),
+        input_shape=next(map(_declared_shape, model.messages(7, 11)), ()),
+        outputs={output.string(1): _declared_shape(output) for output in model.messages(7, 12)},
+        nodes=tuple(Node(node.string(4), node.strings(1), node.strings(2)) for node in model.messages(7, 1)),
+        initializers={tensor.string(8): tuple(tensor.integers(1)) for tensor in model.messages(7, 5)},
+    )
+
+
+def _declared_shape(value_info: _Message) -> Shape:
+    lengths = [next(iter(axis.integers(1)), 0) for axis in value_info.messages(2, 1, 2, 1)]
+    return tuple(length if 0 < length < 2**63 else None for length in lengths)  # some exporters write -1
+
+
+def _external_files(message: _Message, message_type: str) -> Iterator[str]:
+    if message_type == "tensor":
+        if _EXTERNAL in message.integers(14):
+            yield message.pairs(13).get("location", "")
+        return
+    for number, value in message.fields():
+        if isinstance(value, _Message) and number in _NESTED[message_type]:
+            yield from _external_files(value, _NESTED[message_type][number])

@@ -1,0 +1,93 @@
+"""One-stage poses from Ultralytics' ONNX exports: YOLOv8-pose, YOLO11-pose and the end-to-end YOLO26-pose."""
+
+from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING
+
+import numpy as np
+
+from features.datasets.people import COCO17
+from features.errors import WeightsError
+from features.extract.boxes import ultralytics
+from features.extract.boxes.decode import suppressed
+from features.extract.boxes.onnx_layouts import cell_counts
+from features.extract.feature import Machine, VideoInput, block_rows
+from features.extract.onnx_header import OnnxHeader
+from features.extract.onnx_session import header_of
+from features.extract.poses.backend import FramePoses, PoseBackend, estimated_rows
+from features.extract.poses.network import Network
+
+if TYPE_CHECKING:
+    from features.extract.poses.onnx import OnnxRecipe
+
+JOINTS = len(COCO17)
+BOX = 6  # corners, score, label
+# Ultralytics' defaults, in place of those of top-down networks.
+DEFAULTS = {"mean": (0.0, 0.0, 0.0), "std": (255.0, 255.0, 255.0), "min_score": 0.25}
+MAX_PERSONS = 300
+
+
+def is_yolo_pose(header: OnnxHeader) -> bool:
+    """Whether a file is a YOLO pose export, by its metadata or else by the shape of its output."""
+    shapes = [shape for shape in header.outputs.values() if len(header.outputs) == 1 and len(shape) == 3]
+    by_shape = any(shape[1] == 5 + 3 * JOINTS or shape[2] == BOX + 3 * JOINTS for shape in shapes)
+    return header.metadata["task"] == "pose" if "task" in header.metadata else by_shape
+
+
+class YoloPose(PoseBackend):
+    """Poses of a YOLO pose model. It needs no boxes."""
+
+    recipe: "OnnxRecipe"
+
+    def __init__(self, recipe: "OnnxRecipe", machine: Machine) -> None:
+        super().__init__(recipe, machine)
+        metadata = header_of(recipe.weights).metadata
+        self.network = Network(recipe, machine, ultralytics.export_size(metadata))
+        self.batch = self.network.batch(machine.batch)
+        joints, self._values_per_joint = ultralytics.keypoint_shape(metadata) or (JOINTS, 3)
+        if joints != JOINTS or self._values_per_joint not in (2, 3) or metadata.get("task", "pose") != "pose":
+            raise WeightsError(f"{self.network.name} is not a pose model for COCO's {JOINTS} keypoints; export one")
+        names = [name.lower() for name in ultralytics.class_names(metadata)]
+        if len(names) > 1 and "person" not in names:
+            raise WeightsError(f"{self.network.name} has no class 'person'; export a pose model that has one")
+        self._classes, self._person = max(1, len(names)), names.index("person") if len(names) > 1 else 0
+        self.persons([np.zeros((self.network.height, self.network.width, 3), np.uint8)])
+
+    def poses(self, video: VideoInput) -> Iterator[FramePoses]:
+        """Persons by descending box score. One block of frames is in memory."""
+        for frames in video.blocks(block_rows(video.height, video.width, self.machine.batch)):
+            for start in range(0, len(frames), self.batch):
+                for boxes, joints in self.persons(list(frames[start : start + self.batch])):
+                    yield estimated_rows(boxes, joints), None
+
+    def persons(self, frames: Sequence[np.ndarray]) -> list[tuple[np.ndarray, np.ndarray]]:
+        """Boxes (k, 5) and joints (k, 17, 3) in pixels of each frame (h, w, 3) RGB; at most `batch` frames.
+
+        Raises WeightsError if the network's output has another layout.
+        """
+        boxed = [ultralytics.centred_letterbox(frame, self.network.height, self.network.width) for frame in frames]
+        outputs = self.network.run(np.stack([canvas for canvas, _, _ in boxed]))[0]
+        pairs = zip(outputs, boxed, strict=True)
+        return [self._in_frame(self._decode(output), ratio, offset) for output, (_, ratio, offset) in pairs]
+
+    def _decode(self, output: np.ndarray) -> np.ndarray:
+        """(k, 6 + keypoint values): the persons on the canvas, best score first."""
+        recipe, values = self.recipe, JOINTS * self._values_per_joint
+        channels = 4 + self._classes + values
+        counts = cell_counts(self.network.height, self.network.width)
+        if output.shape in {(channels, count) for count in counts}:
+            cells = output.T[output[4:-values].max(axis=0) > recipe.min_score]
+            rows = np.column_stack([ultralytics.decode_ultralytics(cells.T[:-values], -1), cells[:, -values:]])
+            return suppressed(rows[rows[:, 5] == self._person], recipe.nms, MAX_PERSONS)
+        if output.shape[1:] == (BOX + values,) and len(output) not in {3 * count for count in counts}:
+            rows = output[(output[:, 4] > recipe.min_score) & (output[:, 5] == self._person)]
+            return np.asarray(rows[np.argsort(-rows[:, 4], kind="stable")[:MAX_PERSONS]])
+        raise WeightsError(
+            f"{self.network.name} gives {output.shape} per frame, expected ({channels}, cells) or (n, {BOX + values}); "
+            "export the pose model with its default options"
+        )
+
+    def _in_frame(self, rows: np.ndarray, ratio: float, offset: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+        joints = np.ones((len(rows), JOINTS, 3), np.float32)  # models without visibility give no scores
+        joints[:, :, : self._values_per_joint] = rows[:, BOX:].reshape(len(rows), JOINTS, self._values_per_joint)
+        joints[:, :, :2] = (joints[:, :, :2] - offset[:2]) / ratio
+        return np.column_stack([(rows[:, :4] - offset) / ratio, rows[:, 4]]), joints

@@ -1,0 +1,124 @@
+"""Invariants of stored values. The same check runs on rows before they are committed, and in `features verify`."""
+
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+import numpy as np
+
+from features.store.arrays import Array, ArraySpec, as_physical
+from features.store.artifact import Artifact
+
+EVERY_ARRAY = "*"
+FRAME_SIDE = "frame_side"  # the statistic that records the longer side of the frames, in pixels
+UNKNOWN_SIDE = 16_384  # assumed for an artifact that does not record it
+FRAME_MARGIN = 4  # coordinates may be this many frame sides outside the frame
+SCORE_TOLERANCE = 1e-3  # of half-precision networks
+
+
+@dataclass(frozen=True)
+class Invariant:
+    """A condition on the physical values of an array. No value may be infinite.
+
+    array       its name, or `*` for all. An artifact need not have it
+    columns     the columns of a table that the condition is about; (): all values
+    low, high   the range of the values
+    allow_nan   NaN may mark missing values
+    integer     values are whole numbers, such as class labels
+    near_frame  values are pixel coordinates in or near the frame; replaces `low` and `high`
+    """
+
+    array: str
+    columns: tuple[str, ...] = ()
+    low: float = -math.inf
+    high: float = math.inf
+    allow_nan: bool = False
+    integer: bool = False
+    near_frame: bool = False
+
+    def bounds(self, frame_side: int) -> tuple[float, float]:
+        """The least and the greatest valid value, for frames whose longer side has this many pixels."""
+        if self.near_frame:
+            return -FRAME_MARGIN * frame_side, (1 + FRAME_MARGIN) * frame_side
+        return self.low, self.high
+
+
+NO_INFINITY = Invariant(EVERY_ARRAY, allow_nan=True)
+
+
+def probability(array: str, *columns: str) -> Invariant:
+    """Scores from 0 to 1, or NaN where there is none."""
+    return Invariant(array, columns, 0, 1 + SCORE_TOLERANCE, allow_nan=True)
+
+
+def find_violation(invariants: Sequence[Invariant], spec: ArraySpec, rows: Array, frame_side: int) -> str:
+    """Describe the first value of some rows that breaks an invariant; "" if there is none.
+
+    The rows are in physical units, or of the stored type.
+    """
+    for invariant in _applicable(invariants, spec):
+        if missing := [name for name in invariant.columns if name not in spec.columns]:
+            return f"it has no column {missing[0]!r}"
+        values = _physical(spec, rows)
+        if invariant.columns:
+            values = values[..., [spec.columns.index(name) for name in invariant.columns]]
+        low, high = invariant.bounds(frame_side)
+        valid = np.isfinite(values) & (values >= low) & (values <= high)
+        if invariant.integer:
+            valid &= values == np.round(values)
+        if invariant.allow_nan:
+            valid |= np.isnan(values)
+        if not valid.all():
+            index = np.unravel_index(np.argmin(valid), valid.shape)
+            name = columns[index[-1]] if (columns := invariant.columns or spec.columns) else "a value"
+            return f"{name} is {values[index]:g}, expected {_expectation(invariant, low, high)}"
+    return ""
+
+
+def stored_violations(artifact: Artifact, invariants: Sequence[Invariant]) -> Iterator[tuple[str, str]]:
+    """(array, description) of the first violation in each array. One chunk is in memory at a time.
+
+    An array is not read if its statistics already prove the invariants.
+    """
+    statistics = artifact.meta["statistics"]
+    side = statistics.get(FRAME_SIDE, UNKNOWN_SIDE)
+    for name in artifact.names:
+        array = artifact.raw(name)
+        summary = statistics.get("arrays", {}).get(name, {})
+        unproven = [each for each in _applicable(invariants, array.spec) if not _is_proven(each, summary, side)]
+        step = array.spec.chunk_rows
+        for start in range(0, len(array) if unproven else 0, step):
+            if violation := find_violation(unproven, array.spec, array[start : start + step], side):
+                yield name, violation
+                break
+
+
+def _applicable(invariants: Sequence[Invariant], spec: ArraySpec) -> Iterator[Invariant]:
+    """The invariants that an array of this type could break. Frames and flow, the bulk of a store, have none."""
+    for invariant in invariants:
+        bounded = invariant.near_frame or math.isfinite(invariant.low) or math.isfinite(invariant.high)
+        scaled = spec.scale_factor is not None and (invariant.integer or not invariant.allow_nan)
+        if invariant.array in (EVERY_ARRAY, spec.name) and (bounded or scaled or spec.dtype.startswith("float")):
+            yield invariant
+
+
+def _physical(spec: ArraySpec, rows: Array) -> Array:
+    if rows.dtype == spec.dtype:
+        return as_physical(spec, rows)
+    with np.errstate(over="ignore"):  # what overflows the stored type is stored as infinite
+        return rows.astype(spec.dtype) if spec.dtype.startswith("float") and rows.dtype.kind == "f" else rows
+
+
+def _is_proven(invariant: Invariant, summary: Mapping[str, Any], frame_side: int) -> bool:
+    low, high = invariant.bounds(frame_side)
+    if invariant.integer or summary.get("non_finite") != 0 or summary.get("min") is None:
+        return False
+    return bool(low <= summary["min"] and summary["max"] <= high)
+
+
+def _expectation(invariant: Invariant, low: float, high: float) -> str:
+    if invariant.near_frame:
+        return "a coordinate in or near the frame"
+    limits = [f"{word} {round(end, 2):g}" for word, end in (("from", low), ("up to", high)) if math.isfinite(end)]
+    return " ".join(["a whole number" if invariant.integer else "a finite number", *limits])

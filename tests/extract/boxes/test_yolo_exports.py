@@ -1,0 +1,207 @@
+"""YOLO exports as users make them give the right box, label and key."""
+
+import subprocess
+import sys
+
+import numpy as np
+import pytest
+
+from features.errors import ConfigError, WeightsError
+from features.extract import onnx_session
+from features.extract.boxes.onnx import MMDEPLOY_YOLOX
+from features.extract.boxes.recipe import BoxesRecipe
+from features.extract.feature import Machine
+from features.extract.frames.recipe import FramesRecipe
+from features.extract.known_weights import KnownWeights
+from features.extract.poses.recipe import PosesRecipe
+from features.extract.weights import allow_missing_weights, find_weights
+from features.recipe import Context
+from tests.extract.onnx_models import CELLS, FRAME, PLAIN_BGR, SIDE, one_row, save_mmdeploy, save_network
+
+BOX = [30, 8, 50, 48, 0.9, 1]  # in the frame
+CENTRED, TOP_LEFT, CORNERS = [20, 30, 10, 20], [20, 14, 10, 20], [15, 20, 25, 40]  # the same on the canvas
+V8 = one_row(CELLS, [*CENTRED, 0.1, 0.9]).T
+RAW_YOLOX = one_row(CELLS, [20 / 8, 14 / 8, np.log(10 / 8), np.log(20 / 8), 1, 0, 0.9])
+DETECT = {"task": "detect", "names": {0: "head", 1: "person"}, "imgsz": [SIDE, SIDE]}
+POSE = {"task": "pose", "names": {0: "person"}, "kpt_shape": [17, 3]}
+JOINTS = [value for joint in range(17) for value in (20, 20 + joint, 0.7)]
+RELEASED_OPTIONS = {"weights", "size", "input", "floor", "nms", "limit"}
+
+
+def grid(rows: int, columns: int, objectness: float = 0) -> np.ndarray:
+    """What a decoding network gives where there is nothing: centres in pixels. The first row is left to the test."""
+    background = np.tile([32.0, 32, 8, 8, objectness, *[0] * (columns - 5)], (rows, 1))
+    background[0, :4] = 0
+    return background
+
+
+EXPORTS = {
+    "v8": {"output": V8, "metadata": DETECT},
+    "v8 without metadata": {"output": V8},
+    "v8 dynamic": {"output": V8, "metadata": DETECT, "shape": ("batch", 3, "height", "width")},
+    "v8 P6": {"output": one_row(CELLS + 1, [*CENTRED, 0.1, 0.9]).T, "metadata": DETECT},
+    "v8 transposed": {"output": V8.T, "metadata": DETECT},
+    "v8 float16": {"output": V8, "half": True},
+    "v8 batch of 4": {"output": V8, "shape": (4, 3, SIDE, SIDE)},
+    "v8 pose": {"output": one_row(CELLS, [*CENTRED, 0, 0.9, *JOINTS]).T, "metadata": POSE | {"names": DETECT["names"]}},
+    "v8 segment": {
+        "output": one_row(CELLS, [*CENTRED, 0, 0.9, 7, 7]).T,
+        "metadata": DETECT | {"task": "segment"},
+        "mask_prototypes": 2,
+    },
+    "v26": {"output": one_row(300, [*CORNERS, 0.9, 1]), "metadata": DETECT | {"end2end": True}},
+    "v5": {"output": one_row(3 * CELLS, [*CENTRED, 0.95, 0.1, 0.9 / 0.95])},
+    "v6": {"output": one_row(CELLS, [*CENTRED, 0, 0, 0.9]), "background": grid(CELLS, 7, objectness=1)},
+    "decoded YOLOX": {
+        "output": one_row(CELLS, [*TOP_LEFT, 1, 0, 0.9]),
+        "expects": PLAIN_BGR,
+        "background": grid(CELLS, 7),
+    },
+    "raw YOLOX": {"output": RAW_YOLOX, "expects": PLAIN_BGR},
+    "raw YOLOX float16": {"output": RAW_YOLOX, "expects": PLAIN_BGR, "half": True},
+    "raw YOLOX batch of 4": {"output": RAW_YOLOX, "expects": PLAIN_BGR, "shape": (4, 3, SIDE, SIDE)},
+}
+
+
+def context(folder, **recipes):
+    return Context("folder", (folder,), {"frames": FramesRecipe(), **recipes})
+
+
+def detector(folder, name="net.onnx", **options):
+    return BoxesRecipe.resolve({"backend": "onnx", "weights": name, **options}, context(folder)).detector
+
+
+@pytest.mark.parametrize("export", EXPORTS)
+def test_each_export_gives_the_box(tmp_path, export):
+    save_network(tmp_path / "net.onnx", **EXPORTS[export])
+    tables = detector(tmp_path).load(Machine(batch=2)).detect([FRAME] * 5)
+    np.testing.assert_allclose(tables, [[BOX]] * 5, atol=0.05)
+
+
+@pytest.mark.parametrize("export", EXPORTS)
+def test_only_raw_yolox_keeps_its_released_key(tmp_path, export):
+    save_network(tmp_path / "net.onnx", **EXPORTS[export])
+    assert (detector(tmp_path).content()["parameters"].keys() == RELEASED_OPTIONS) == export.startswith("raw")
+
+
+@pytest.mark.shared
+@pytest.mark.parametrize("name", ["yolox_nano.onnx", "rtmdet_nano.onnx", "nanodet.onnx"])
+def test_real_detectors_keep_their_keys_without_the_catalogue(shared, monkeypatch, name):
+    monkeypatch.setattr(onnx_session, "known_weights", dict)
+    parameters = detector(shared / "weights", name).content()["parameters"]
+    assert (parameters.keys(), parameters["input"]) == (RELEASED_OPTIONS, "auto")
+
+
+@pytest.mark.parametrize(("stem_channels", "expected"), [(12, "plain"), (3, "auto")])
+def test_mmdeploy_yolox_is_recognised_by_its_stem(tmp_path, stem_channels, expected):
+    save_mmdeploy(tmp_path / "net.onnx", stem_channels)
+    assert detector(tmp_path).input == expected
+    assert detector(tmp_path).load(Machine()).normalised == (expected == "auto")
+    assert detector(tmp_path, input="normalised").input == "normalised"
+
+
+def test_a_catalogue_file_has_one_digest_with_and_without_the_file(tmp_path, monkeypatch):
+    path = save_network(tmp_path / "net.onnx", V8, metadata=DETECT)
+    entry = KnownWeights(sha256=find_weights("net.onnx", [tmp_path]).sha256)
+    for module in ("onnx_session", "weights"):
+        monkeypatch.setattr(f"features.extract.{module}.known_weights", lambda: {"net.onnx": entry})
+    present = detector(tmp_path).digest
+    path.unlink()
+    with allow_missing_weights():
+        assert detector(tmp_path).digest == present
+
+
+def test_the_catalogues_mmdeploy_yolox_is_planned_with_plain_input(tmp_path):
+    with allow_missing_weights():
+        assert {detector(tmp_path, name).input for name in MMDEPLOY_YOLOX} == {"plain"}
+
+
+def test_class_names_come_from_the_metadata_or_the_config(tmp_path):
+    save_network(tmp_path / "net.onnx", V8, metadata=DETECT)
+    assert (detector(tmp_path).classes, detector(tmp_path).person) == ({0: "head", 1: "person"}, 1)
+    assert detector(tmp_path, names=["Person", "dog"]).person == 0
+
+
+def test_an_ambiguous_layout_names_the_option_that_reads_it(tmp_path):
+    """84 columns of pixels are a transposed YOLOv8 for COCO, or a decoded YOLOX with 79 classes."""
+    save_network(
+        tmp_path / "net.onnx", one_row(CELLS + 1, [*CENTRED, 0, 0.9, *[0] * 78]), background=grid(CELLS + 1, 84)
+    )
+    with pytest.raises(WeightsError, match=r"net\.onnx gives outputs .* option layout: .*ultralytics"):
+        detector(tmp_path).load(Machine())
+    with pytest.raises(WeightsError, match="do not fit layout: boxes"):
+        detector(tmp_path, layout="boxes").load(Machine())
+    save_network(tmp_path / "net.onnx", one_row(50, [*CENTRED, 0, 0.9]).T)
+    np.testing.assert_allclose(detector(tmp_path, layout="ultralytics").load(Machine()).detect([FRAME]), [[BOX]])
+
+
+@pytest.mark.parametrize(
+    ("output", "metadata", "message"),
+    [
+        (one_row(CELLS, [*CENTRED, 0, 0.9, 0.3]).T, DETECT | {"task": "obb"}, "for the task 'obb'"),
+        (one_row(CELLS, [*CENTRED, 0, 0.9, 0.3]).T, DETECT, "nor another known layout"),
+        (one_row(30, [0.3, 0.5, 0.1, 0.3, 0.9, 1]), DETECT, "its values are not boxes"),
+        (V8 * np.nan, DETECT, "gives NaN"),
+    ],
+    ids=["oriented boxes", "more channels than names", "fractions of the canvas", "NaN"],
+)
+def test_what_would_be_misread_is_rejected(tmp_path, output, metadata, message):
+    save_network(tmp_path / "net.onnx", output, metadata=metadata)
+    with pytest.raises(WeightsError, match=message):
+        detector(tmp_path).load(Machine()).detect([FRAME])
+
+
+@pytest.mark.parametrize(
+    "export",
+    [
+        {"output": one_row(CELLS, [*CENTRED, 0.9, *JOINTS]).T, "metadata": POSE},
+        {"output": one_row(CELLS, [*CENTRED, 0.9, *JOINTS]).T, "half": True, "shape": (4, 3, SIDE, SIDE)},
+        {"output": one_row(300, [*CORNERS, 0.9, 0, *JOINTS]), "metadata": POSE | {"end2end": True}},
+    ],
+    ids=["v11", "float16 batch without metadata", "v26"],
+)
+def test_pose_exports_need_no_boxes(tmp_path, export):
+    save_network(tmp_path / "pose.onnx", **export)
+    recipe = PosesRecipe.resolve("pose.onnx", context(tmp_path))
+    ((boxes, joints),) = recipe.load(Machine()).persons([FRAME])
+    assert recipe.reads == ()
+    np.testing.assert_allclose(boxes, [BOX[:5]], atol=0.01)
+    np.testing.assert_allclose(joints, [[[40, 8 + 2 * joint, 0.7] for joint in range(17)]], atol=0.01)
+
+
+def test_a_pose_export_with_other_keypoints_is_rejected(tmp_path):
+    save_network(tmp_path / "hand.onnx", np.zeros((68, CELLS)), metadata=POSE | {"kpt_shape": [21, 3]})
+    with pytest.raises(WeightsError, match="not a pose model for COCO's 17 keypoints"):
+        PosesRecipe.resolve("hand.onnx", context(tmp_path)).load(Machine())
+
+
+@pytest.mark.parametrize(
+    ("feature", "entry"),
+    [
+        (BoxesRecipe, "best.pt"),
+        (BoxesRecipe, {"detector": "best.pt", "motion": "off"}),
+        (BoxesRecipe, {"preset": "lbrspr", "detector": "best.pt"}),
+        (BoxesRecipe, {"preset": "yolo", "weights": "best.pt"}),
+        (BoxesRecipe, {"weights": "best.pt"}),
+        (BoxesRecipe, {"backend": "onnx", "weights": "best.pt"}),
+        (BoxesRecipe, {"detector": {"backend": "ultralytics", "model": "best.pt"}}),
+        (BoxesRecipe, {"preset": "lbrspr", "detector": {"backend": "yolo", "weights": "best.pt"}}),
+        (PosesRecipe, "best.pt"),
+        (PosesRecipe, {"backend": "rtmo", "weights": "best.pt"}),
+    ],
+)
+def test_an_ultralytics_checkpoint_gets_the_export_command(tmp_path, feature, entry):
+    with pytest.raises(ConfigError, match=r"yolo export model=best\.pt format=onnx"):
+        feature.resolve(entry, context(tmp_path))
+
+
+def test_planning_reads_the_header_without_a_runtime(tmp_path):
+    save_network(tmp_path / "net.onnx", V8, metadata=DETECT, external=True)
+    code = """if True:
+        import sys, pathlib
+        from features.extract.boxes.onnx import OnnxRecipe
+        from features.recipe import Context
+        context = Context("folder", (pathlib.Path(sys.argv[1]),), {})
+        assert OnnxRecipe.configured({"weights": "net.onnx"}, context).person == 1
+        assert not {"onnx", "onnxruntime", "torch"} & sys.modules.keys()"""
+    assert subprocess.run([sys.executable, "-c", code, tmp_path], check=False).returncode == 0
