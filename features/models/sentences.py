@@ -18,6 +18,8 @@ from features.extract.clips.network import NetworkRecipe
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.clips.segments import unit_length
 from features.extract.clips.table import Clips
+from features.extract.clips.transformers import TransformersRecipe
+from features.extract.hub_models import tokenizer_digest
 from features.extract.parameters import checked
 from features.extract.weights import RANDOM, find_weights
 from features.models.base import Features, Model, ModelRecipe, Say, parameters_of
@@ -66,6 +68,7 @@ class SentencesRecipe(ModelRecipe):
                       it
     weights           its file; only for imported clips
     source            the network that made the clips, if it is none of open_clip's. The config names it below `clips`
+    tokenizer         digest of the tokenizer files of a hub model; it is not set in the config
     abnormal, normal  sentences that describe both; the mean of each group counts. By default 48 and 11 of many kinds
     scale             how steep scores are: 1 / (1 + exp(-scale * difference of the cosines)). It does not change the
                       AUC
@@ -80,6 +83,7 @@ class SentencesRecipe(ModelRecipe):
     network: Network | None = Field(None, exclude_if=lambda network: network is None)
     weights: Weights | None = None
     source: SerializeAsAny[NetworkRecipe] | None = Field(None, exclude_if=lambda source: source is None)
+    tokenizer: str = Field("", exclude_if=lambda digest: not digest)
     abnormal: tuple[Sentence, ...] = Field(ABNORMAL, min_length=1)
     normal: tuple[Sentence, ...] = Field(NORMAL, min_length=1)
     scale: float = Field(100.0, gt=0)
@@ -93,7 +97,7 @@ class SentencesRecipe(ModelRecipe):
         file is missing.
         """
         entry = parameters_of(choice)
-        only_known("model sentences", entry, [name for name in cls.model_fields if name != "source"])
+        only_known("model sentences", entry, [name for name in cls.model_fields if name not in ("source", "tokenizer")])
         clips = context.recipes.get("clips")
         source = clips.source if isinstance(clips, ClipsRecipe) else None
         if isinstance(source, ImportRecipe):
@@ -105,6 +109,8 @@ class SentencesRecipe(ModelRecipe):
                 entry |= {"network": source.model, "weights": source.weights}
             else:
                 entry |= {"source": source}
+                if isinstance(source, TransformersRecipe):
+                    entry |= {"tokenizer": tokenizer_digest(source.model)}
         elif source is not None:
             raise ConfigError(
                 f"model sentences needs a network that reads text, and the clips are by {source.backend!r}; set clips: "

@@ -22,7 +22,7 @@ import torch.nn.functional as F  # noqa: N812
 from torch import Tensor, nn
 
 from features.errors import WeightsError
-from features.extract.weights import torch_content, weights_path
+from features.extract.weights import state_dict_of, torch_content, weights_path
 from features.foreign import reading
 from features.models.stgnf.recipe import StgnfRecipe
 
@@ -269,11 +269,7 @@ def read_checkpoint(path: Path) -> Checkpoint:
 
 
 def _torch_file(path: Path) -> dict[str, Tensor]:
-    content = torch_content(path)
-    state = content.get("state_dict", content) if isinstance(content, dict) else content
-    if not isinstance(state, dict) or not all(isinstance(value, Tensor) for value in state.values()):
-        raise WeightsError(f"{path} does not hold tensors by name; export the network's state_dict")
-    return {str(name): value for name, value in state.items()}
+    return state_dict_of(torch_content(path), path)
 
 
 def _arrays(path: Path) -> dict[str, Tensor]:
