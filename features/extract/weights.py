@@ -22,6 +22,7 @@ from features.extract.torch_check import STAND_INS, check_torch_file, pickled_gl
 from features.foreign import reading, refuse_pointer
 from features.recipe import Weights
 from features.store.digest import digest, file_digest
+from features.system import memory_advice, reports_out_of_memory
 from features.video.subprocess_reader import read_in_subprocess
 
 # What a config says in place of a file's name for a network whose weights are drawn by chance.
@@ -216,7 +217,9 @@ def torch_content(path: Path) -> Any:
         with torch.serialization.safe_globals([(STAND_INS[use], name) for name, use in named.items()]):
             return torch.load(path, map_location="cpu", weights_only=True)
     except Exception as error:  # damaged bytes make the unpickler stumble over anything: struct.error, IndexError, ...
-        if isinstance(error, pickle.UnpicklingError) and zipfile.is_zipfile(path):
+        if isinstance(error, MemoryError) or reports_out_of_memory(str(error)):
+            reason = f"does not fit into memory; {memory_advice()}"
+        elif isinstance(error, pickle.UnpicklingError) and zipfile.is_zipfile(path):
             reason = "holds more than tensors and settings, and was not opened; export its state_dict"
         else:
             reason = (
