@@ -7,8 +7,8 @@ FeaturesError
 ├── SourceError        a video cannot be used; this is recorded, and other videos go on
 │   └── Transient       a video could not be used this time, but its bytes are not to blame; it is tried again
 ├── WeightsError       a weights file is missing, damaged, or of another network
-│   ├── MissingWeights a weights file is in none of the folders
-│   └── WeightsUnavailable  several files are missing; the message lists them, on several lines
+│   └── MissingWeights a weights file is in none of the folders
+│       └── WeightsUnavailable  several files are missing; the message lists them, on several lines
 ├── PackageMissing     an optional package is needed and not installed
 ├── Unwritable         a file cannot be written
 └── StoreError         the store cannot do what was asked
@@ -81,8 +81,11 @@ class MissingWeights(WeightsError):
         self.name = name
 
 
-class WeightsUnavailable(WeightsError):
+class WeightsUnavailable(MissingWeights):
     """Weights are missing and were not downloaded. The message is a list, so it keeps its lines and its length."""
+
+    def __init__(self, message: str, name: str = "") -> None:
+        super().__init__(message, name)
 
     def __str__(self) -> str:
         return Exception.__str__(self)

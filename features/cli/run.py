@@ -102,7 +102,6 @@ def run_config(file: Path, values: Mapping[str, Any] | None, cores: int, get_wei
 
     Returns 0, or 1 if a video or a model has failed.
     """
-    from features.cli.get_weights import get_missing_weights
     from features.cli.plan import plan_text
     from features.pipeline.config import config_keys
     from features.pipeline.config_check import check_config
@@ -113,6 +112,7 @@ def run_config(file: Path, values: Mapping[str, Any] | None, cores: int, get_wei
     from features.pipeline.reuse_summary import update_summary
     from features.pipeline.running import run_workflow
     from features.pipeline.speed import measure_if_worthwhile
+    from features.pipeline.weights_prompt import get_missing_weights
 
     config = check_config(config_keys(file)) if values is None else check_config(values, typed=False)
     asked = inspect_run(config)

@@ -70,4 +70,4 @@ def describe(missing: Sequence[Weights], config: Config) -> str:
 def require_weights(run: Run) -> None:
     """Raise WeightsUnavailable if the run needs weight files that are missing. Jobs never download."""
     if missing := required_weights(run):
-        raise WeightsUnavailable(describe(missing, run.config))
+        raise WeightsUnavailable(describe(missing, run.config), missing[0].name)

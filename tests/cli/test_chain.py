@@ -10,10 +10,9 @@ import pytest
 import yaml
 
 import features as package
-from features.cli import get_weights
 from features.errors import FeaturesError, WeightsUnavailable
 from features.extract.known_weights import known_weights
-from features.pipeline import own_videos, running
+from features.pipeline import own_videos, running, weights_prompt
 from features.pipeline.config import load_config
 from features.pipeline.job import Job
 from features.pipeline.plan import new_folder
@@ -59,7 +58,7 @@ def test_weights_are_downloaded_after_one_prompt_or_with_the_flag(features: Run,
         asked.extend(missing)
         raise FeaturesError(f"into {folders[0].name}")
 
-    monkeypatch.setattr(get_weights, "download_all", download_all)
+    monkeypatch.setattr(weights_prompt, "download_all", download_all)
     monkeypatch.setattr(sys, "stdin", io.StringIO(typed))
     for stream in (sys.stdin, sys.stderr):
         monkeypatch.setattr(stream, "isatty", lambda: not flags, raising=False)

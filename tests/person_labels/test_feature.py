@@ -68,7 +68,7 @@ def count(tmp_path: Path) -> Iterator[Count]:
             names=("train/abnormal_scene_1_scenario_3",),
             upstream={"poses": opened[-1]},
             files=files,
-            index=SimpleNamespace(frames=frames, height=HEIGHT, width=WIDTH),
+            index=SimpleNamespace(frames=frames, unstretched_size=(HEIGHT, WIDTH)),
             frames=frames,
             numbers=np.arange(frames) if numbers is None else numbers,
             height=round(HEIGHT * scale),

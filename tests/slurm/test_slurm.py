@@ -232,7 +232,7 @@ def test_chain_small_runs_on_both_nodes(shared: Path) -> None:
     run = Run(shared, "chain")
     (run.folder / "features.py").write_text("raise SystemExit('a user module, not the package')", encoding="utf-8")
     for name, clip, first, label in CUTS:
-        cut(SHARED / "data" / "shanghaitech_clip" / f"{clip}.mp4", run.folder / "videos" / f"{name}.mp4", first)
+        cut(SHARED / "data" / clip, run.folder / "videos" / f"{name}.mp4", first)
         (run.folder / "videos" / "labels" / name).parent.mkdir(parents=True, exist_ok=True)
         np.save(run.folder / "videos" / "labels" / f"{name}.npy", np.arange(48) >= label)
     config = yaml.safe_load((ROOT / "config" / "chain-small.yaml").read_text(encoding="utf-8"))
@@ -251,8 +251,12 @@ def test_chain_small_runs_on_both_nodes(shared: Path) -> None:
     assert (run.folder / "work" / "report.html").is_file()
 
 
-# Video, clip of ShanghaiTech, first frame, and the first abnormal frame of the cut.
-CUTS = (("train/normal", "01_0014", 40, 48), ("train/scooter", "01_0016", 218, 0), ("test/bike", "01_0014", 138, 16))
+# Video, its source in ShanghaiTech, its first frame there, and the first abnormal frame of the cut.
+CUTS = (
+    ("train/normal", "shanghaitech_video_01_002/01_002.avi", 100, 48),
+    ("train/scooter", "shanghaitech_clip/01_0016.mp4", 218, 0),
+    ("test/bike", "shanghaitech_clip/01_0014.mp4", 138, 16),
+)
 
 
 def cut(source: Path, target: Path, first: int) -> None:

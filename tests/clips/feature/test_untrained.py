@@ -70,9 +70,7 @@ class TestAsking:
     def test_a_run_is_refused_when_it_is_planned(self, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.chdir(tmp_path)
         config = read_config({"dataset": "plaza", "features": {"clips": "video_features"}})
-        with pytest.raises(
-            WeightsError, match=r"'i3d_rgb\.pt' \(.*\) are in none of weights; run features weights get i3d_rgb\.pt;"
-        ):
+        with pytest.raises(WeightsError, match=r"(?s)i3d_rgb\.pt +51 MB +MIT .*features weights get i3d_rgb\.pt\n"):
             make_plan(config, cores=1)
         assert not (tmp_path / "work").exists()
 
