@@ -156,6 +156,6 @@ def test_what_is_no_number_of_a_process_names_none(number: str) -> None:
 def test_no_other_module_gives_a_finished_file_its_name(project: Path) -> None:
     """One place knows how a file is written whole. `x.replace(y)` with one argument is the renaming of a file."""
     package = project / "features"
-    renaming = re.compile(r"\.replace\([^,()]+\)|\bmkstemp\b")
+    renaming = re.compile(r"\.replace\([^,()=]+\)|\bmkstemp\b")
     found = {path for path in package.rglob("*.py") if renaming.search(path.read_text(encoding="utf-8"))}
     assert {path.relative_to(package).as_posix() for path in found} == OTHERS

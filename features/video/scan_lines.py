@@ -5,13 +5,13 @@
 it, and write lines without it.
 """
 
-import os
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
 from features.errors import FeaturesError, SourceError, Transient
+from features.system import usable_cores
 from features.video.decoder import Limits, borrowed
 from features.video.display import Display
 from features.video.index import Index
@@ -39,7 +39,7 @@ def is_outdated(line: Mapping[str, Any]) -> bool:
 
 def need_no_display(paths: Sequence[Path]) -> list[bool]:
     """Return for each source whether its headers show that its stored frames are right. No video is decoded."""
-    processes = min(1 + len(paths) // PATHS_PER_PROCESS, MAX_PROCESSES, os.cpu_count() or 1)
+    processes = min(1 + len(paths) // PATHS_PER_PROCESS, MAX_PROCESSES, usable_cores())
     if processes == 1:
         return list(map(_needs_no_display, paths))
     with ThreadPoolExecutor(processes) as pool:

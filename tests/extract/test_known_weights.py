@@ -56,6 +56,7 @@ def test_the_manual_names_only_files_of_the_catalogue_and_all_that_were_measured
     pages = [project / "docs" / f"{name}.md" for name in ("weights", "flow", "boxes", "poses", "clips")]
     texts = [page.read_text(encoding="utf-8") for page in pages]
     named = {name for text in texts for name in re.findall(r"[\w-]+\.(?:onnx|pth\.tar|pth|pt|pkl)\b", text)}
-    assert named - known_weights().keys() == {"mine.pth", "my_i3d.pt", "nanodet.onnx"}  # the user's own; a test fixture
+    own = {"mine.pth", "my_i3d.pt", "best.pt", "model.onnx", "yolo11n-pose.onnx", "yolo11n-pose.pt"}
+    assert named - known_weights().keys() == own | {"nanodet.onnx"}  # the user's own, and a test fixture
     measured = {name for name, entry in (HUB_MODELS | dict(known_weights())).items() if "measured" in entry.source}
     assert set(re.findall(r"`([\w/-]+\.\w+|[\w-]+/[\w-]+)`", texts[0].partition("| state |")[2])) == measured

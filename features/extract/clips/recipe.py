@@ -8,7 +8,7 @@ from pydantic import SerializeAsAny
 
 from features.errors import ConfigError
 from features.extract.clips.backend import ClipBackendRecipe
-from features.extract.clips.presets import ALL_PRESETS
+from features.extract.clips.presets import NETWORK_PRESETS, PRESETS
 from features.extract.clips.table import FEATURES
 from features.extract.feature import Machine
 from features.extract.frames.recipe import OnFrames, pixels_of
@@ -42,12 +42,12 @@ class ClipsRecipe(OnFrames):
         Other parameters of the entry change the preset. Another backend than the preset's gets the same view, but takes
         nothing else from the preset.
         """
-        entry = entry_of("clips", choice, ALL_PRESETS)
+        entry = entry_of("clips", choice, NETWORK_PRESETS | PRESETS)
         preset = entry.pop("preset", None)
         parameters = merged(_published(preset, entry), entry) if preset is not None else entry
         if "backend" not in parameters:
             raise ConfigError(
-                f"clips names no preset; there are: {', '.join(sorted(ALL_PRESETS))}, and backend: import"
+                f"clips names no preset; there are: {', '.join(sorted(NETWORK_PRESETS | PRESETS))}, and backend: import"
             )
         backend: type[ClipBackendRecipe] = find("clips", str(parameters.pop("backend")))
         return cls(frames=pixels_of(context), source=backend.configured(parameters, context))
@@ -86,8 +86,8 @@ def merged(published: Mapping[str, Any], entry: Mapping[str, Any]) -> dict[str, 
 
 def _published(name: str, entry: Mapping[str, Any]) -> dict[str, Any]:
     """The parameters of a preset, without those of flow or of its network if they are not used."""
-    only_known("clips", [name], sorted(ALL_PRESETS), "preset")
-    preset = ALL_PRESETS[name]
+    only_known("clips", [name], sorted(NETWORK_PRESETS | PRESETS), "preset")
+    preset = (NETWORK_PRESETS | PRESETS)[name]
     if preset.missing:
         raise ConfigError(f"clips: preset {name!r} {preset.missing}")
     other = entry.get("backend", preset.backend) != preset.backend
