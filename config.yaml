@@ -21,7 +21,7 @@ only:
       cubes: lbrspr
       objects: {look: off}  # velocity and pose of each box
       # UNTRAINED: I3D with random weights, on small frames. It shows the stage; no model or baseline reads it.
-      clips: {preset: mist, weights: random, resize: {size: [96, 128]}}
+      clips: {preset: mist, weights: random, resize: {size: [64, 96]}}
     models:
       # Short windows and a high learning rate for 26 seconds of training video; chosen on plaza's seeds 1 and 2.
       - {name: stgnf, seg_len: 8, seg_stride: 2, epochs: 3, batch_size: 64, learning_rate: 0.005}

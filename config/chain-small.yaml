@@ -14,7 +14,7 @@ features:
   clips: i3d
 
 models:
-  - {name: lbrspr, epochs: 2, warmup: 1, batch: 64}
+  - {name: lbrspr, epochs: 1, warmup: 0, batch: 64}
   - stgnf
   - arnet
   - {name: lad, max_epoch: 10}

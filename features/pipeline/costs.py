@@ -5,6 +5,7 @@ factor of two: a job asks for three times its estimate, and a measured rate repl
 backend that is not listed gets a default.
 """
 
+import math
 from collections.abc import Callable
 from typing import Any
 
@@ -66,7 +67,8 @@ def _clips(recipe: Any, height: int, width: int) -> float:
     if view is None:
         return CLIP / 16
     frames = len(view.shown) if view.shown else view.length or recipe.source.step
-    pixels = (view.side**2 if view.side else height * width) / 224**2
+    resized = math.prod(view.resize.size) if isinstance(view.resize.size, tuple) else height * width
+    pixels = (view.side**2 if view.crops != "whole" and view.side else resized) / 224**2
     clips = recipe.source.usual_clips(10_000) / 10_000
     return float(CLIP * frames / 16 * pixels * clips * (recipe.source.crops or 1) * (2 if view.stream == "both" else 1))
 
