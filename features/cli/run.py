@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from features.cli import common
-from features.errors import ConfigError
+from features.errors import ConfigError, FeaturesError
 from features.installation import snakemake
 from features.paths import path_to_type
 from features.quoting import in_shell
@@ -129,6 +129,11 @@ def run_config(file: Path, values: Mapping[str, Any] | None, cores: int, get_wei
         show(run_workflow(file, folder, cores))
     except KeyboardInterrupt:
         print("interrupted; what is finished is kept, and the same command goes on from there", file=sys.stderr)
+        raise
+    except FeaturesError:
+        # Only the index shows that a video is not a copy of one in the stores. The survey then stops for its weights.
+        if get_missing_weights(inspect_run(config), get_weights):
+            return run_config(file, values, cores, get_weights)
         raise
     if not receipt_path(folder, "report", "report").exists():
         update_summary(asked)

@@ -27,6 +27,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--model", metavar="NAME", help="what it has learned from; needed if there are several")
     parser.add_argument("--name", help="what to call the new videos (default: the file's or the folder's name)")
     parser.add_argument("--cores", type=common.positive, default=usable_cores(), help="default: all")
+    parser.add_argument("--get-weights", action="store_true", help="download missing weight files without asking")
     common.add_store(parser)
 
 
@@ -38,9 +39,11 @@ def run(args: argparse.Namespace) -> int:
     values = places(args, args.videos, args.name)
     library = Library(common.store(args))
     model = learned_model(library, args.model)
-    former = with_paths(common.config_values(Path("work", model, "config.yaml")))
+    former = with_paths(
+        common.config_values(Path(model) if Path(model).is_file() else Path("work", model, "config.yaml"))
+    )
     values |= {"learned": model, **names_as_in(former)}
-    status = run_config(Path(values["work"], "config.yaml"), values, args.cores)
+    status = run_config(Path(values["work"], "config.yaml"), values, args.cores, args.get_weights)
     print(f"judged by what was learned from {model}")
     if not args.videos.is_dir():
         print(f"open {_clip(Library(library.store), args.videos, values)}")  # a new one: it knows the new scores
@@ -58,14 +61,14 @@ def _clip(library: Library, file: Path, values: Mapping[str, Any]) -> Path:
 
 
 def learned_model(library: Library, named: str | None) -> str:
-    """The data set that models have learned from: the one that is named, or the only one.
+    """The data set that models have learned from: the one that is named, or the only one. Or a config file.
 
     Raises ConfigError, with the names that there are, if that is none.
     """
     from features.pipeline.stages import learned_datasets
 
     learned = learned_datasets(library)
-    if named in learned:
+    if named in learned or (named and any(root.config == named for root in library.roots)):
         return str(named)
     if named is not None or len(learned) != 1:
         known = f"there are: {', '.join(learned)}" if learned else "there is none yet; say features run VIDEOS first"

@@ -24,7 +24,7 @@ from features.pipeline.opening import asked, list_videos, open_dataset
 from features.pipeline.required_weights import describe, own_missing_weights
 from features.pipeline.resolving import resolve
 from features.pipeline.run import Run
-from features.pipeline.sources import file_digests, index_of, make_index_of
+from features.pipeline.sources import file_digests, index_of, make_index_of, scans_for
 from features.pipeline.stages import Stages
 from features.pipeline.steps.extraction import Extraction, with_repairs
 from features.pipeline.videos import Videos
@@ -35,7 +35,6 @@ from features.store.artifact import Artifact
 from features.store.linked import with_linked_stores
 from features.system import usable_cores
 from features.video.index import Index, interruptions, shortfall
-from features.video.scan import scan_cache
 
 # The config keys that affect features. The others concern models, reports or scheduling.
 SETTINGS = ("store", "weights", "device", "format", "reader", "dataset", "published", "retry", "work", "features")
@@ -98,7 +97,7 @@ def _open_run(config: Config, stages: Stages, path: Path) -> Run:
     if not store.others:
         store = with_linked_stores(store)
         config = config.model_copy(update={"store": (store.path, *(other.path for other in store.others))})
-    scans, video = scan_cache(store), listed[0]
+    scans, video = scans_for(config, store), listed[0]
     index = index_of(scans, video) or make_index_of(scans, video)
     for remark in filter(None, (shortfall(index), interruptions(index))):
         LOGGER.warning("%s: %s", path, remark)

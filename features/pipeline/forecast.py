@@ -1,6 +1,7 @@
 """One estimate of a run's time, size and memory, for the plan's table and for the limits of its jobs."""
 
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 from functools import cached_property
 
 import numpy as np
@@ -18,11 +19,12 @@ class Forecast:
 
     run: Run
     rates: Rates
+    devices: Mapping[str, str] = field(default_factory=dict)  # of rules that do not use the config's
 
-    @cached_property
-    def gpu(self) -> bool:
-        """Whether the features with a network run on a GPU."""
-        return resolves_to_gpu(self.run.config.device)
+    def on_gpu(self, name: str) -> bool:
+        """Whether a feature runs on a GPU."""
+        device = self.devices.get(name, self.run.config.device)
+        return self.run.stages.feature(name).uses_gpu and resolves_to_gpu(device)
 
     @cached_property
     def wanted(self) -> dict[str, np.ndarray]:
@@ -48,7 +50,7 @@ class Forecast:
         if rule == "index":
             return np.asarray(decoding)
         recipe, (sizes, which) = stages.feature(rule), self._sizes
-        on_gpu = self.gpu and recipe.uses_gpu
+        on_gpu = self.on_gpu(rule)
         per_frame = np.array([costs.computing_seconds(recipe, h, w, on_gpu) for h, w in sizes.tolist()])[which]
         if not recipe.decodes:
             decoding = 0.0
@@ -71,7 +73,7 @@ class Forecast:
         if rule == "index":
             return rule, "cpu"
         recipe = self.run.stages.feature(rule)
-        return recipe.digest, "cuda" if self.gpu and recipe.uses_gpu else "cpu"
+        return recipe.digest, "cuda" if self.on_gpu(rule) else "cpu"
 
     def stored_bytes(self, name: str) -> int:
         """The size of the missing artifacts of a feature."""

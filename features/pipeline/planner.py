@@ -13,6 +13,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
+from types import MappingProxyType
 
 import numpy as np
 
@@ -27,8 +28,8 @@ from features.pipeline.plan import Batch, Plan, batch_id, create_folder, folder_
 from features.pipeline.required_weights import require_weights
 from features.pipeline.roots import former_root, refuse_taken_name, root_of, same_content
 from features.pipeline.run import Run
+from features.pipeline.stages import ModelStage
 from features.pipeline.videos import write_known
-from features.recipe import Recipe
 
 JOB_SECONDS = 600.0
 MOST_GROUPS = 500
@@ -39,6 +40,9 @@ KEPT_SECONDS = 14 * 86_400.0
 KEPT_DRY_SECONDS = 86_400.0
 
 Members = dict[tuple[str, str], np.ndarray]
+# Rule -> its device, for rules that do not use the config's.
+Devices = Mapping[str, str]
+SAME_DEVICE: Devices = MappingProxyType({})
 
 
 @contextmanager
@@ -73,18 +77,20 @@ def make_plan(config: Config, cores: int, named: str = "", folder: Path | None =
 
 @without_collector()
 @allow_missing_weights()
-def draft_plan(config: Config, cores: int, named: str = "", folder: Path | None = None) -> Draft:
+def draft_plan(
+    config: Config, cores: int, named: str = "", folder: Path | None = None, devices: Devices = SAME_DEVICE
+) -> Draft:
     """Plan a run without writing to the store or the work folder, and without needing weight files.
 
     Raises ConfigError, DatasetError, or NoSpace if the results do not fit on the disk.
     """
     run, rates = inspect_run(config, named), measured_rates(config.work, update_cache=False)
     refuse_if_full(run)
-    batches, members = feature_batches(run, rates, cores)
+    batches, members = feature_batches(run, rates, cores, devices)
     settled = bool(run.videos.known.all())
     pending, failures = any(batches.values()), any(run.failed.values())
     groups = _groups_by_split(run, batches, members)
-    for rule, steps in step_batches(run, rates, settled, pending).items():
+    for rule, steps in step_batches(run, rates, settled, pending, devices).items():
         batches[rule] = [_with_input_groups(run, rule, step, groups) for step in steps]
     plan = Plan(
         folder=folder or folder_path(config.work),
@@ -97,6 +103,7 @@ def draft_plan(config: Config, cores: int, named: str = "", folder: Path | None 
         # A page that names failures is always written again, so that the run ends with their number.
         report="" if pending or not settled or failures else report_digest(run),
         named=named,
+        devices=devices,
     )
     return Draft(plan, run, members)
 
@@ -138,9 +145,11 @@ def _with_input_groups(run: Run, rule: str, step: Batch, groups: Mapping[str, se
     return replace(step, input_groups=sorted({group for split in splits for group in groups.get(split, ())}))
 
 
-def feature_batches(run: Run, rates: Rates, cores: int) -> tuple[dict[str, list[Batch]], Members]:
+def feature_batches(
+    run: Run, rates: Rates, cores: int, devices: Devices = SAME_DEVICE
+) -> tuple[dict[str, list[Batch]], Members]:
     """The batches of the index and of every feature, and the rows of their videos."""
-    forecast = Forecast(run, rates)
+    forecast = Forecast(run, rates, devices)
     wanted = forecast.wanted
     batches: dict[str, list[Batch]] = {rule: [] for rule in wanted}
     members: Members = {}
@@ -200,7 +209,9 @@ def cut_groups(rows: np.ndarray, seconds: np.ndarray, size: int | None, cores: i
     return [part for part in np.split(rows, edges) if len(part)]
 
 
-def step_batches(run: Run, rates: Rates, settled: bool, computing: bool) -> dict[str, list[Batch]]:
+def step_batches(
+    run: Run, rates: Rates, settled: bool, computing: bool, devices: Devices = SAME_DEVICE
+) -> dict[str, list[Batch]]:
     """The steps over all videos: prepare, survey, train, score, evaluate.
 
     `settled`: every video was read, so all keys are known (unless a video fails for the first time).
@@ -211,13 +222,12 @@ def step_batches(run: Run, rates: Rates, settled: bool, computing: bool) -> dict
     if everything or not run.dataset.ready():
         steps["prepare"] = [_step("prepare", run.dataset.name)]
     for stage in run.stages.models:
-        gpu = stage.recipe.uses_gpu
         scored = settled and run.store.has("scores", run.scores_key(stage))
         trained = settled and run.store.has("model", run.model_key(stage))  # the report reads it, too
         if not stage.learned and (everything or not trained):
-            steps["train"].append(_step("train", stage.label, _seconds(run, rates, "train", stage.recipe, gpu)))
+            steps["train"].append(_step("train", stage.label, _seconds(run, rates, "train", stage, devices)))
         if everything or not scored:
-            steps["score"].append(_step("score", stage.label, _seconds(run, rates, "score", stage.scores, gpu)))
+            steps["score"].append(_step("score", stage.label, _seconds(run, rates, "score", stage, devices)))
     evaluation = evaluation_key(run) if settled and not steps["score"] else ""
     if everything or not (evaluation and run.store.has("evaluation", evaluation)):
         steps["evaluate"] = [_step("evaluate", run.dataset.name)]
@@ -248,9 +258,10 @@ def _step(rule: str, name: str, seconds: float = 0.0) -> Batch:
     return Batch(batch_id(rule, [name]), name, 0, 0, 0, seconds)
 
 
-def _seconds(run: Run, rates: Rates, rule: str, recipe: Recipe, gpu: bool) -> float:
+def _seconds(run: Run, rates: Rates, rule: str, stage: ModelStage, devices: Devices) -> float:
     """Estimated seconds of a step over all videos; 0 if no earlier run has measured this recipe on this device."""
-    device = "cuda" if gpu and resolves_to_gpu(run.config.device) else "cpu"
+    recipe = stage.recipe if rule == "train" else stage.scores
+    device = "cuda" if stage.recipe.uses_gpu and resolves_to_gpu(devices.get(rule, run.config.device)) else "cpu"
     if not rates.measured(rule, recipe.digest, device):
         return 0.0
     frames = expected_frames(as_stated(run.videos), run.stages.sampling)

@@ -262,7 +262,12 @@ def learned_stages(library: Library, learned: str, weights: Sequence[Path] = (Pa
 def learned_root(library: Library, learned: str) -> Root:
     """The root of the last run that has learned. `learned` and errors are those of `learned_stages`."""
     roots = [root for root in library.roots if root.config == learned] or library.roots_of(learned)
-    for root in sorted(roots, key=lambda root: bool(root.frozen.get("learned"))):  # those that learned themselves first
+
+    def rank(root: Root) -> tuple[bool, bool]:
+        """Roots that trained come first. `run VIDEOS --config-file` does not displace the default detector."""
+        return bool(root.frozen.get("learned")), str(root.config).startswith(f"work/{learned}-")
+
+    for root in sorted(roots, key=rank):
         keys = root.named.get("model", {})
         if root.frozen and keys and all(library.store.has("model", key) for key in keys.values()):
             return root

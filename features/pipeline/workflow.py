@@ -6,7 +6,6 @@ import re
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import replace
 from datetime import date
 from pathlib import Path
 from types import MappingProxyType
@@ -136,7 +135,7 @@ class Workflow:
         forced = {*settings.forcerun, *(settings.targets or {"all"} if settings.forcetargets else ())}
         if (settings.forceall and not self._unsaved) or forced - {"report", self.report}:
             sys.exit(FORCED)
-        if draft and (problem := self._preflight()):
+        if draft and self._run.execution_settings is not None and (problem := self._preflight()):  # not for a graph
             sys.exit(f"features: {problem}")
         try:
             if draft and self._unsaved:
@@ -151,8 +150,8 @@ class Workflow:
     def _inspect(self, draft: Draft, everything: bool) -> None:
         if everything:
             config = self.plan.config.model_copy(update={"plan": "all"})
-            whole = draft_plan(config, self.resources.groups, self.plan.named, self.plan.folder).plan
-            self.plan = replace(whole, devices=self.plan.devices)
+            plan = self.plan
+            self.plan = draft_plan(config, self.resources.groups, plan.named, plan.folder, plan.devices).plan
             self._dependencies = Dependencies(self.plan)
         if missing := required_weights(draft.run):
             print(f"features: before a real run, {describe(missing, self.plan.config)}", file=sys.stderr)
@@ -393,9 +392,8 @@ def workflow_of(
         # A named folder without a plan waits for this one. A plan that somebody named is not for this run.
         place = planned if planned and planned.is_dir() and not (planned / "plan.zip").exists() else None
         asked = asked.model_copy(update={"device": resources.device})
-        draft, untrainable = _draft(asked, resources.groups, config_name(files, changes), place)
         devices = {rule: each.device for rule, each in by_rule.items()}
-        draft = replace(draft, plan=replace(draft.plan, devices=devices))
+        draft, untrainable = _draft(asked, resources.groups, config_name(files, changes), place, devices)
     except FeaturesError as error:
         sys.exit(f"features: {error}")
     for label, reason in draft.run.stages.skipped.items():
@@ -411,12 +409,14 @@ def workflow_of(
     return workflow
 
 
-def _draft(config: Config, cores: int, named: str, folder: Path | None) -> tuple[Draft, str]:
+def _draft(
+    config: Config, cores: int, named: str, folder: Path | None, devices: Mapping[str, str]
+) -> tuple[Draft, str]:
     """The draft, and why it has no models if they cannot be trained: the targets are not known yet."""
     try:
-        return draft_plan(config, cores, named, folder), ""
+        return draft_plan(config, cores, named, folder, devices), ""
     except UntrainableModels as error:
-        return draft_plan(config.model_copy(update={"models": ()}), cores, named, folder), str(error)
+        return draft_plan(config.model_copy(update={"models": ()}), cores, named, folder, devices), str(error)
 
 
 def as_typed(config: Mapping[str, Any], files: Sequence[str | Path], words: Any) -> dict[str, Any]:

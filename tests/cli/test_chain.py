@@ -85,6 +85,20 @@ def test_a_second_project_needs_no_weights_for_what_it_reuses(features: Run, sha
     write_receipt(plan, do(plan, "index", plan.batches["index"][0].id))
     with pytest.raises(WeightsUnavailable, match=file.name):  # before any job of a feature
         survey(Job(plan, "survey", plan.batches["survey"][0].id, 1))
+    write_video(Path("copies/newer.mp4"), seed=6)
+    Path("copies/new.mp4").unlink()
+    status, _, errors = features("run", "copies", "--config-file", "../boxes.yaml", *stores)
+    assert status == 2 and file.name in errors and "Or add --get-weights" in errors
+
+
+def test_a_config_run_does_not_replace_the_model_that_scores_new_videos(features: Run) -> None:
+    Path("other.yaml").write_text("{features: {motion: dis}, models: [{name: unusual, label: other}]}")
+    assert features("run", "vids", "--cores", 1)[0] == features("run", "vids", "--config-file", "other.yaml")[0] == 0
+    write_video(Path("new.mp4"), frames=30, seed=3)
+    for model, label in (("vids", "unusual"), ("work/vids-other/config.yaml", "other")):
+        status, _, errors = features("score", "new.mp4", "--model", model, "--name", label, "--cores", 1)
+        assert status == 0, errors
+        assert package.open("store").named_key(f"{label}/{label}", "scores")
 
 
 def test_all_errors_of_a_config_come_in_one_pass(features: Run) -> None:

@@ -59,7 +59,7 @@ def test_forceall_shows_the_whole_graph_after_a_run_and_writes_nothing(finished:
         return {path: path.stat().st_mtime_ns for folder in folders for path in folder.rglob("*")}
 
     before = files()
-    answer = snakemake(finished, "--dag", "--forceall", "--cores", "1")
+    answer = snakemake(finished, "--dag", "--forceall", "--cores", "1", device="cuda")
     assert answer.returncode == 0, answer.stderr
     labels = set(re.findall(r'label = "([^"]*)"', answer.stdout))
     assert {"flow dis, 4 videos", "cubes, 4 videos", "train lbrspr", "score lbrspr", "report"} <= labels

@@ -121,3 +121,12 @@ def test_reference_presets_see_stored_pixels(tmp_path: Path, preset: str, stored
     view = View.model_validate({**ALL_PRESETS[preset].view, "flow": None})
     video = input_for(view, VideoInput(Video("clip", path, "test"), index, Sampling(), {}, None))
     np.testing.assert_array_equal(next(video.blocks(4)), frames_of(path, index.as_stored() if stored else index))
+
+
+@pytest.mark.parametrize(("display", "width"), [({}, 64), ({"display": "stored"}, 32)])
+def test_compute_reads_the_frames_that_a_run_reads(empty: Lab, display: dict[str, str], width: int) -> None:
+    anamorphic(empty.videos / "clip.mp4")
+    dataset = {"name": "folder", **display}
+    with features.compute(empty.videos / "clip.mp4", flow="dis", dataset=dataset, store="store")["flow"] as flow:
+        assert flow["flow"].shape[2:] == (48, width)
+    assert "flow" not in planned(empty.plan(dataset=dataset, features={"flow": "dis"}, models=[]))

@@ -64,6 +64,12 @@ def test_short_videos_share_a_job_if_networks_take_longer_to_load_than_to_run(pl
     assert [len(draft_plan(each, cores=8).plan.batches["flow"]) for each in (config, heavy, small)] == [3, 3, 1]
 
 
+def test_a_step_in_a_cpu_partition_is_estimated_for_a_cpu(plan_for) -> None:
+    config = plan_for([Header(250, 480, 856, 25.0, "h264")], features={"flow": "raft"}, device="cuda").plan.config
+    on_gpu, on_cpu = (draft_plan(config, 1, devices=own).plan.batches["flow"][0] for own in ({}, {"flow": "cpu"}))
+    assert on_cpu.seconds > 10 * on_gpu.seconds
+
+
 def test_sizes_are_those_of_the_sampled_frames(plan_for) -> None:
     features = {"frames": {"codec": "lossless", "fps": 5, "max_side": 640}}
     (row,) = table_rows(plan_for([Header(500, 2160, 3840, 50.0, "h264")], features=features).run)
