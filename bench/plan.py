@@ -36,6 +36,12 @@ features: {flow: dis, boxes: motion, cubes: lbrspr}
 models: [{name: lbrspr}]
 """
 TRIVIAL = "rule all:\n    output: touch('done')\n"
+SAVE_PLAN = """
+from pathlib import Path
+from features.pipeline.config import load_config
+from features.pipeline.planner import make_plan
+make_plan(load_config(Path("config.yaml")), cores=1)
+"""
 
 
 def main(sizes: list[int]) -> None:
@@ -87,7 +93,7 @@ def make_lab(lab: Path, size: int) -> None:
         assert signature is not None
         index = {"frames": 250, "height": 360, "width": 640}
         facts = {"signature": signature.value.hex(), "digest": digest("bench", number)}
-        lines.append(json.dumps({**facts, "time": time.time(), "settled": True, "index": index}))
+        lines.append(json.dumps({**facts, "time": time.time(), "settled": True, "index": index, "display": {}}))
     Store(lab / "store", create=True)
     (sources / "bench.jsonl").write_text("".join(f"{line}\n" for line in lines))
     ScanCache(sources).lookup([])
@@ -100,6 +106,7 @@ def dry_run(folder: Path, snakefile: Path) -> dict[str, float]:
 
 def sub_job(lab: Path) -> dict[str, float]:
     """Seconds and megabytes of what a cluster job starts, up to its script: one batch of flow, as a dry run."""
+    subprocess.run([sys.executable, "-c", SAVE_PLAN], cwd=lab, check=True)  # a dry run saves none
     folder = max((lab / "work" / "plans").iterdir())
     plan = load(folder)
     batch = plan.batches["flow"][0].id
