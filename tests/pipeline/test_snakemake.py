@@ -74,12 +74,18 @@ def test_a_dry_run_is_right_before_anything_was_scanned_and_writes_no_artifact(l
     assert {path.name for path in lab.folder.iterdir()} == {"videos", "config.yaml", ".snakemake"}
 
 
+def mock_cluster_without_gpus(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Where the SLURM plugin finds `sinfo`, it also requires `squeue`."""
+    monkeypatch.setenv("PATH", str(lab.folder), prepend=":")
+    for program, script in (("sinfo", "echo 'main*|12:00:00|64|500000|(null)'"), ("squeue", "true")):
+        (lab.folder / program).write_text(f"#!/bin/sh\n{script}\n", encoding="utf-8")
+        (lab.folder / program).chmod(0o755)
+
+
 def test_a_partition_that_the_cluster_does_not_have_is_refused_by_a_dry_run(
     lab: Lab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv("PATH", str(lab.folder), prepend=":")
-    (lab.folder / "sinfo").write_text("#!/bin/sh\necho 'main*|12:00:00|64|500000|(null)'\n", encoding="utf-8")
-    (lab.folder / "sinfo").chmod(0o755)
+    mock_cluster_without_gpus(lab, monkeypatch)
     documented = Path(__file__).parents[2] / "profiles" / "slurm" / "config.yaml"
     profile = documented.read_text(encoding="utf-8").replace("# slurm_partition: gpu", "slurm_partition: gpu")
     (lab.folder / "site").mkdir()
@@ -94,9 +100,7 @@ def test_a_partition_that_the_cluster_does_not_have_is_refused_by_a_dry_run(
 def test_a_gpu_that_the_cluster_does_not_have_is_refused_by_a_dry_run(
     lab: Lab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv("PATH", str(lab.folder), prepend=":")
-    (lab.folder / "sinfo").write_text("#!/bin/sh\necho 'main*|12:00:00|64|500000|(null)'\n", encoding="utf-8")
-    (lab.folder / "sinfo").chmod(0o755)
+    mock_cluster_without_gpus(lab, monkeypatch)
     profile = str(Path(__file__).parents[2] / "profiles" / "slurm")
     answer = snakemake(lab, "--profile", profile, "--dry-run", device="cuda")
     assert answer.returncode == 1
