@@ -51,3 +51,9 @@ def test_the_first_images_of_a_folder_are_taken(there: int, taken: int, tmp_path
     clip = first_seconds(folder, tmp_path)
 
     assert sorted(image.name for image in clip.iterdir()) == [f"{number:03}.png" for number in range(taken)]
+
+
+def test_the_waiting_process_takes_no_device(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A GPU stays locked until its process ends, so the jobs would find none free."""
+    monkeypatch.setattr("features.pipeline.steps.extraction.machine_for", lambda *_: pytest.fail("took a device"))
+    assert measure(open_run(lab.config(features={"flow": "dis"}, models=[])))
