@@ -61,7 +61,7 @@ def _clip(library: Library, file: Path, values: Mapping[str, Any]) -> Path:
 
 
 def learned_model(library: Library, named: str | None) -> str:
-    """The data set that models have learned from: the one that is named, or the only one. Or a config file.
+    """The dataset or config file whose models to use: the one that is named, or else the only trained dataset.
 
     Raises ConfigError, with the names that there are, if that is none.
     """

@@ -141,7 +141,7 @@ def _lengths(intervals: _Intervals) -> dict[str, int]:
 
 
 def _includes_end(intervals: _Intervals, end_name: str) -> bool:
-    """Whether the frame `end` belongs to its interval, judged by how rows adjoin and by the column's name."""
+    """Whether the frame `end` belongs to its interval, inferred from how rows adjoin and by the column's name."""
     if "last" in end_name.lower():
         return True
     spacings, lengths = intervals.spacings(), _lengths(intervals)
