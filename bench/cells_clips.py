@@ -19,10 +19,10 @@ import numpy as np
 
 from bench.machine import save, shared
 from bench.unusual import run
+from features.config.defaults import write_config
 from features.evaluate.metrics import Frames, auc, average_precision, pooled
 from features.models.base import Truth
 from features.models.cells import HIGHEST, CellsModelRecipe, abnormal_cells, boosted, probabilities, stretches
-from features.pipeline.own_videos import write_config
 from features.store.library import Library
 
 FOLDS = 4

@@ -22,10 +22,10 @@ from features.extract.clips.inception import Inception
 from features.extract.clips.network import NetworkBackend, NetworkRecipe
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.clips.resnet3d import ResNet3d
-from features.extract.devices import BATCH
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
-from features.extract.networks import drawn
+from features.extract.runtime.devices import BATCH
+from features.extract.runtime.networks import drawn
 from features.recipe import Context
 
 SEED = 0

@@ -18,11 +18,11 @@ import numpy as np
 
 from bench.machine import save
 from features.datasets.base import Video
-from features.extract.devices import inference
 from features.extract.feature import Machine, VideoInput
 from features.extract.flow.backend import PairBackend
 from features.extract.flow.dis import DisRecipe
 from features.extract.frames.recipe import FramesRecipe
+from features.extract.runtime.devices import inference
 from features.pipeline.steps.extract import Workers
 from features.recipe import Context
 from features.store.store import Store

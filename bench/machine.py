@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from features.pipeline.workflow import LARGE_PAGES
-from features.system import usable_cores
+from features.utils.system import usable_cores
 
 RESULTS = Path(__file__).resolve().parent / "results"
 _PACKAGES = (

@@ -38,7 +38,7 @@ models: [{name: lbrspr}]
 TRIVIAL = "rule all:\n    output: touch('done')\n"
 SAVE_PLAN = """
 from pathlib import Path
-from features.pipeline.config import load_config
+from features.config.schema import load_config
 from features.pipeline.planner import make_plan
 make_plan(load_config(Path("config.yaml")), cores=1)
 """

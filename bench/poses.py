@@ -26,7 +26,7 @@ from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.poses.onnx import CROPS_PER_FRAME, OnnxRecipe, TopDown, cut, put_back, regions, shifted
-from features.extract.weights import find_weights
+from features.extract.pretrained.weights import find_weights
 
 WEIGHTS = "ultralight_simplepose_256x192.onnx"
 BLOCK = 16

@@ -20,7 +20,7 @@ from bench.commands import PROJECT, encoded, processor_seconds, snakemake, video
 from bench.machine import save, shared
 from features.extract.clips.r2plus1d import R2Plus1dRecipe
 from features.extract.clips.r2plus1d_network import R2Plus1d
-from features.extract.networks import drawn
+from features.extract.runtime.networks import drawn
 
 CONFIG = "dataset: folder\nroot: videos\nweights: {}\nfeatures: {{clips: r2plus1d}}\nmodels: []\n"
 PUBLISHED = """
@@ -29,7 +29,7 @@ import av
 import numpy as np
 import torch
 from torch.nn import functional
-from features.extract.torchvision_shim import torchvision
+from features.extract.runtime.torchvision_shim import torchvision
 torch.set_num_threads(1)
 network = torchvision("torchvision.models.video").r2plus1d_18().eval()
 network.load_state_dict(torch.load(sys.argv[1]))

@@ -23,9 +23,9 @@ from typing import Any
 
 from bench import unusual_videos
 from bench.machine import save, shared
+from features.config.defaults import own_features, write_config
 from features.evaluate.baselines import BASELINES
 from features.evaluate.evaluation import Evaluation, Row
-from features.pipeline.own_videos import own_features, write_config
 from features.store.library import Library
 
 PROJECT = Path(__file__).resolve().parent.parent

@@ -33,7 +33,7 @@ from features.models.networks import Precision
 from features.models.rtfm import model as rtfm
 from features.models.rtfm.model import drawn as drawn_rtfm
 from features.models.rtfm.recipe import RtfmRecipe
-from features.models.steps import Schedule, State, train_steps
+from features.models.training import Schedule, State, train_steps
 
 VIDEOS, SEGMENTS, CHANNELS = 80, 32, 2048
 Step = Callable[[int], Tensor]

@@ -19,7 +19,7 @@ from pydantic.fields import FieldInfo
 from docs import presets
 from docs.options import PARTS, explained, named, table
 from features.cli import COMMANDS
-from features.pipeline.config import Config
+from features.config.schema import Config
 from features.registry import BUILTIN
 
 PROJECT = Path(__file__).parent.parent

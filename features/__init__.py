@@ -2,6 +2,8 @@
 
 from typing import TYPE_CHECKING, Any
 
+from features._compat import install as _install_aliases
+
 if TYPE_CHECKING:
     from os import PathLike
 
@@ -9,6 +11,8 @@ if TYPE_CHECKING:
     from features.store.library import Library
 
 __all__ = ["__version__", "compute", "open"]
+
+_install_aliases()
 
 
 def __getattr__(name: str) -> Any:

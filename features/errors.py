@@ -21,7 +21,7 @@ FeaturesError
 Each message is one line: what is wrong, where, and what to do next.
 """
 
-from features.urls import redact
+from features.utils.urls import redact
 
 # The longest message, in characters. Messages can quote files, which may hold texts of any length.
 LONGEST = 480

@@ -14,7 +14,7 @@ from pathlib import Path
 
 HERE = Path(__file__).parent
 PIP = [sys.executable, "-m", "pip", "--disable-pip-version-check"]
-# As in features/extract/devices.py, which cannot be imported yet.
+# As in features/extract/runtime/devices.py, which cannot be imported yet.
 DRIVERS = ("/dev/nvidiactl", "/dev/dxg")
 BUILDS = ("auto", "cpu", "cuda", "cuda12", "cuda13")
 # PyPI has torch for CUDA 13 on Linux, and for the CPU on macOS. The other builds come from here.

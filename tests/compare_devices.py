@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from features.errors import ConfigError
-from features.extract.devices import gpu_count, machine_for
-from features.extract.gpu_check import check_device, cuda_problem
-from features.system import usable_cores
+from features.extract.runtime.devices import gpu_count, machine_for
+from features.extract.runtime.gpu_check import check_device, cuda_problem
+from features.utils.system import usable_cores
 
 DEVICE_VARIABLE = "FEATURES_TEST_DEVICE"
 TESTS = Path(__file__).parent

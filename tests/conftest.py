@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from hypothesis import HealthCheck, settings
 
-from features.telemetry import disable_telemetry
+from features.utils.telemetry import disable_telemetry
 
 # A law is a law on a busy machine, too: no test is timed.
 settings.register_profile("untimed", deadline=None, suppress_health_check=[HealthCheck.too_slow])

@@ -14,7 +14,7 @@ from urllib.parse import unquote
 import pytest
 import yaml
 
-from features.exchange.card import OF_THE_HUB
+from features.exchange.publish.card import OF_THE_HUB
 
 # What the hub takes in the header of a card; from its documentation and its messages.
 SIZES = {"n<1K", "1K<n<10K", "10K<n<100K", "100K<n<1M", "1M<n<10M", "10M<n<100M", "100M<n<1B", "n>1T"}

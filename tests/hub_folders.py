@@ -9,7 +9,7 @@ from tokenizers import Tokenizer
 from tokenizers.models import WordLevel
 from tokenizers.pre_tokenizers import Whitespace
 
-from features.extract import hub_models
+from features.extract.adapters import huggingface as hub_models
 
 SMALL = {"hidden_size": 16, "num_hidden_layers": 1, "num_attention_heads": 2, "intermediate_size": 16}
 PARTS = {"layers": 1, "attention_heads": 2, "ffn_dim": 16}

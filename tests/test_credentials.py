@@ -12,11 +12,11 @@ import pytest
 
 import features
 from features.cli import main
-from features.credentials import expand_camera_url, expand_login
 from features.errors import ConfigError, SourceError, StoreError
-from features.store import servers
-from features.video.live import live_frames
+from features.store import retry as servers
+from features.utils.credentials import expand_camera_url, expand_login
 from features.video.sampling import Sampling
+from features.video.stream import live_frames
 from tests.pipeline.conftest import write_video
 from tests.store.engine.test_servers import published
 from tests.web import Handler, Web, serving

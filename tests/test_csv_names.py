@@ -8,8 +8,8 @@ import pytest
 
 from features.cli import find, main
 from features.exchange.search import Found
-from features.quoting import csv_table, escape_name, unescape_name
-from features.sheets import VIDEO, read_sheet
+from features.utils.quoting import csv_table, escape_name, unescape_name
+from features.utils.tables import VIDEO, read_sheet
 from tests.pipeline.conftest import Lab, write_video
 
 ESCAPED = [

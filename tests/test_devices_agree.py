@@ -16,12 +16,12 @@ import torch
 from torch.nn.modules.module import register_module_forward_hook
 from torch.utils._pytree import tree_leaves
 
-from features.extract.devices import machine_for
 from features.extract.feature import Machine
+from features.extract.runtime.devices import machine_for
 from features.recipe import Context
 from features.registry import find
 from features.store.store import Store
-from features.system import usable_cores
+from features.utils.system import usable_cores
 from tests import compare_devices
 from tests.extract.boxes.boxes_conformance import ArrayVideo, FlowOf
 from tests.extract.test_networks_on_a_gpu import ENTRIES, USUAL, context, on_gpus, weights  # noqa: F401

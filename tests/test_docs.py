@@ -10,7 +10,7 @@ import yaml
 
 from docs.options import PARTS, descriptions, named, options
 from docs.reference import generated
-from features.pipeline.config import Config
+from features.config.schema import Config
 from features.registry import BUILTIN
 
 PROJECT = Path(__file__).parent.parent

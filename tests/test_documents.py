@@ -2,7 +2,7 @@
 
 import pytest
 
-from features.documents import decoded, parse_json
+from features.utils.text_files import decoded, parse_json
 
 TEXT = "Überfall,1\nclip 2,0\n"
 

@@ -15,7 +15,7 @@ import pytest
 
 from features.datasets.files import remembered
 from features.errors import ConfigError, Unwritable
-from features.files import abandoned, is_alive, locked, temporary_name, write_text, written, written_folder
+from features.utils.atomic import abandoned, is_alive, locked, temporary_name, write_text, written, written_folder
 
 DEAD = "999999999"  # no process has this number
 # Leases are moved away, downloads go on where they ended, and exports get their places when all are made.

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from features.errors import LONGEST, ConfigError, DatasetError, FeaturesError, SourceError, Transient
-from features.foreign import reading
 from features.forensics.audit_files import read_list
+from features.utils.safe_read import reading
 
 
 def test_a_long_message_keeps_its_beginning_and_its_end() -> None:

@@ -8,7 +8,7 @@ import torch
 from torch import Tensor, nn
 from torch.nn import functional
 
-from features.extract.networks import Running
+from features.extract.runtime.networks import Running
 from tests.gpu import gpu
 
 

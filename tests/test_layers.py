@@ -9,11 +9,9 @@ from pathlib import Path
 import pytest
 
 LAYERS = (
-    "cli", "exchange", "pipeline", "forensics", "report", "evaluate", "models", "extract", "plaza",
-    "datasets", "video", "store",
+    "cli", "exchange", "live", "pipeline", "cluster", "config", "forensics", "report", "evaluate", "models", "extract",
+    "plaza", "datasets", "video", "store", "utils", "_compat",
 )  # fmt: skip
-# Former places of what lies above them now. They are for programs of users alone.
-FORMER = ("datasets/plaza.py", "evaluate/audit.py", "evaluate/compare/clips.py")
 HEAVY = ("torch", "torchvision", "snakemake", "cv2", "pydantic", "rfc8785", "sklearn", "matplotlib", "av", "decord")
 
 
@@ -31,17 +29,11 @@ def test_a_folder_imports_only_from_those_below_it(project: Path, layer: str) ->
     above = LAYERS[: LAYERS.index(layer)]
     upward = [
         f"{path.relative_to(project)} imports {module}"
-        for path in set((project / "features" / layer).rglob("*.py")) - {project / "features" / name for name in FORMER}
+        for path in (project / "features" / layer).rglob("*.py")
         for module in imported_modules(path)
         if module.startswith(tuple(f"features.{name}" for name in above))
     ]
     assert upward == []
-
-
-def test_nobody_here_uses_a_former_place(project: Path) -> None:
-    modules = {f"features.{name.removesuffix('.py').replace('/', '.')}" for name in FORMER}
-    used = {module for path in (project / "features").rglob("*.py") for module in imported_modules(path)}
-    assert modules.isdisjoint(used)
 
 
 def test_every_folder_of_the_package_is_a_layer(project: Path) -> None:

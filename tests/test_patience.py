@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from features import patience
-from features.patience import Patience
+from features.utils import timeout as patience
+from features.utils.timeout import Patience
 
 
 def test_time_without_a_processor_does_not_count(monkeypatch: pytest.MonkeyPatch) -> None:

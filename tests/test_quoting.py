@@ -13,12 +13,12 @@ import pandas as pd
 import pytest
 import yaml
 
+from features.config.defaults import write_config
 from features.datasets.base import Annotation
 from features.datasets.clip_formats.lists import ClipVideo, Export, _write_classes
-from features.exchange.card import Description, Kind, card
-from features.exchange.export_files import write_table
-from features.pipeline.own_videos import write_config
-from features.quoting import command, fenced, in_markdown, in_python, in_shell, in_spreadsheet
+from features.exchange.export.output import write_table
+from features.exchange.publish.card import Description, Kind, card
+from features.utils.quoting import command, fenced, in_markdown, in_python, in_shell, in_spreadsheet
 
 NAMES = [
     "My Videos",

@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from features.errors import DatasetError
-from features.sheets import FRAME, FRAMES, LABEL, SCORE, SPLIT, VIDEO, Column, Sheet, read_sheet
+from features.utils.tables import FRAME, FRAMES, LABEL, SCORE, SPLIT, VIDEO, Column, Sheet, read_sheet
 
 ROWS = [("é 1", 0, 0.25), ("é 1", 1, 0.5), ("b", 0, 1e-05)]
 PLAIN = "video,frame,score\né 1,0,0.25\né 1,1,0.5\nb,0,1e-05\n"

@@ -8,12 +8,13 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from features import sheets, workbooks
+from features.config.schema import read_config
+from features.config.yaml_loader import MAX_DEPTH, read_words, read_yaml
 from features.errors import ConfigError, DatasetError
 from features.forensics import audit_files
-from features.pipeline.config import read_config
-from features.pipeline.yaml_text import MAX_DEPTH, read_words, read_yaml
-from features.sheets import FRAME, LABEL, read_sheet
+from features.utils import tables as sheets
+from features.utils import workbooks
+from features.utils.tables import FRAME, LABEL, read_sheet
 
 SCHEMAS = "http://schemas.openxmlformats.org"
 MAIN, LINKS = f"{SCHEMAS}/spreadsheetml/2006/main", f"{SCHEMAS}/officeDocument/2006/relationships"

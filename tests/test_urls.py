@@ -3,7 +3,7 @@
 import pytest
 
 from features.errors import LONGEST, SourceError
-from features.urls import redact
+from features.utils.urls import redact
 
 REDACTED = {
     "rtsp://admin:SECRET@camera/live": "rtsp://***@camera/live",

@@ -13,10 +13,10 @@ from collections.abc import Sequence
 from functools import cached_property
 from typing import Any
 
+from features.datasets.annotations.labels import FrameLabels, IntervalLabels
 from features.datasets.base import Dataset, Video
-from features.datasets.labels import FrameLabels, IntervalLabels
 from features.errors import DatasetError
-from features.foreign import reading
+from features.utils.safe_read import reading
 
 COLUMNS = {"path", "split", "frames", "first", "last"}
 

@@ -9,9 +9,9 @@ from pydantic import Field
 from features.extract.feature import Extractor, FeatureRecipe, PlainRecipe, Progress, VideoInput
 from features.extract.parameters import checked
 from features.recipe import Context
-from features.refusals import only_known
 from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
+from features.validation import only_known
 
 
 class SpeedRecipe(PlainRecipe, FeatureRecipe, Extractor):

@@ -21,9 +21,9 @@ from typing import NoReturn
 
 from features.errors import FeaturesError, PackageMissing
 from features.installation import install_pipeline
-from features.paths import typed_option
-from features.telemetry import disable_telemetry
-from features.urls import redact
+from features.utils.paths import typed_option
+from features.utils.telemetry import disable_telemetry
+from features.utils.urls import redact
 
 # Command -> what it does. If the name is a keyword of Python, its file ends with `_`: `import_.py`.
 COMMANDS = {
@@ -143,7 +143,7 @@ class Parser(argparse.ArgumentParser):
 
 
 def _fail(name: str, error: Exception) -> int:
-    from features.text import printable
+    from features.utils.formatting import printable
 
     message = str(error)
     if isinstance(error, OSError) and error.filename:

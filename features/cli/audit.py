@@ -13,8 +13,8 @@ from features.cli import common
 from features.installation import config_file
 
 if TYPE_CHECKING:
+    from features.config.schema import Config
     from features.forensics.audit import Audit, Scorer
-    from features.pipeline.config import Config
 
 EXAMPLE = """
 features audit scores.npz --dataset ucf_crime --root /data/UCF-Crime --html audit.html
@@ -87,7 +87,7 @@ def _audit(args: argparse.Namespace) -> "Audit":
     if args.ground_truth:
         truth = truth_in_file(args.ground_truth, scores, listed)
     else:
-        from features.pipeline.opening import open_dataset
+        from features.pipeline.run_loader import open_dataset
 
         config = _config(args)
         dataset = open_dataset(config)
@@ -106,7 +106,7 @@ def _audit(args: argparse.Namespace) -> "Audit":
 
 
 def _config(args: argparse.Namespace) -> "Config":
-    from features.pipeline.config import load_config, read_config
+    from features.config.schema import load_config, read_config
 
     if args.config_file:
         return load_config(args.config_file, **({"root": args.root} if args.root else {}))

@@ -10,20 +10,20 @@ from typing import TYPE_CHECKING, Any
 
 from features.errors import ConfigError, NotStored, PackageMissing
 from features.installation import CONFIG, config_file, default_config
-from features.paths import typed_path
-from features.quoting import command, in_shell
 from features.store.library import Library
 from features.store.linked import with_linked_stores
 from features.store.naming import RESULT_KEYS, config_name
 from features.store.ranges import is_remote
 from features.store.remote import RemoteStore
 from features.store.store import Store
-from features.text import printable
+from features.utils.formatting import printable
+from features.utils.paths import typed_path
+from features.utils.quoting import command, in_shell
 
 if TYPE_CHECKING:
+    from features.config.schema import Config
     from features.datasets.base import Video
     from features.forensics.compare.finding import Finding
-    from features.pipeline.config import Config
 
 DEFAULT_CONFIG = CONFIG
 
@@ -105,7 +105,7 @@ def config_of(args: argparse.Namespace, **changes: Any) -> "Config":
 
     Raises ConfigError.
     """
-    from features.pipeline.config import read_config
+    from features.config.schema import read_config
 
     return read_config({**file_keys(args), **changed_keys(args.config), **changes})
 
@@ -115,7 +115,7 @@ def file_keys(args: argparse.Namespace) -> dict[str, Any]:
 
     Raises ConfigError.
     """
-    from features.pipeline.config import config_keys
+    from features.config.schema import config_keys
 
     alone = args.config and args.config_file == DEFAULT_CONFIG and not DEFAULT_CONFIG.exists()
     return {} if alone else config_keys(args.config_file)
@@ -125,7 +125,7 @@ def changed_keys(words: Sequence[str]) -> dict[str, Any]:
     """The keys of --config KEY=VALUE. Values are YAML."""
     if not words:  # reading a store needs no PyYAML
         return {}
-    from features.pipeline.yaml_text import read_words
+    from features.config.yaml_loader import read_words
 
     return read_words(words)
 
@@ -153,7 +153,7 @@ def config_values(config: Path) -> dict[str, Any]:
     if not config.exists():
         return {}
     try:
-        from features.pipeline.yaml_text import read_yaml
+        from features.config.yaml_loader import read_yaml
     except ImportError:
         raise PackageMissing(f"reading {config} needs PyYAML; pip install pyyaml, or say --store DIR") from None
     values = read_yaml(config)
@@ -211,9 +211,9 @@ def videos_below(library: Library, name: str) -> list[tuple[str, str]]:
 
 def video_file(args: argparse.Namespace, dataset: str, video: str) -> "Video":
     """The video file: --source, or as the config's data set lists it. Raises ConfigError if it is in neither."""
+    from features.config.schema import load_config
     from features.datasets.base import Video
-    from features.exchange.videos import listed_video
-    from features.pipeline.config import load_config
+    from features.exchange.view.videos import listed_video
 
     if args.source:
         return Video(video, args.source, "test")

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 from features.cli import common
 from features.errors import ConfigError, StoreError
-from features.text import count, printable
+from features.utils.formatting import count, printable
 
 if TYPE_CHECKING:
     from features.forensics.compare.finding import Difference

@@ -20,8 +20,8 @@ from pathlib import Path
 from features.cli import common
 from features.errors import ConfigError, FeaturesError
 from features.installation import workflow_folder
-from features.system import usable_cores
-from features.text import count, size
+from features.utils.formatting import count, size
+from features.utils.system import usable_cores
 
 EXAMPLE = """
 features doctor
@@ -100,8 +100,8 @@ def workflow() -> Check:
 def networks() -> Iterator[Check]:
     """What is found in videos only with networks, and whether these are there. Nothing is said without the pipeline."""
     try:
-        from features.pipeline.names import TO_GET, own_names
-        from features.pipeline.own_videos import NEEDS, not_looked_for
+        from features.config.defaults import NEEDS, not_looked_for
+        from features.config.event_labeler import TO_GET, own_names
     except ImportError:
         return
     lacking = not_looked_for([Path("weights")])
@@ -116,7 +116,7 @@ def networks() -> Iterator[Check]:
 
 def cluster() -> Iterator[Check]:
     """What SLURM grants, partition by partition. Nothing is said where there is no SLURM."""
-    from features.pipeline.cluster import accounting, partitions
+    from features.cluster.partitions import accounting, partitions
 
     preempted = {"REQUEUE": "; preempted jobs start again", "CANCEL": "; preempted jobs are cancelled, and sent again"}
     found = partitions()
@@ -178,7 +178,7 @@ def guarded(name: str, look: Callable[[], Check]) -> Check:
 
 def devices() -> Check:
     """Whether each GPU computes a matrix product and a convolution, or why torch cannot use the GPUs."""
-    from features.extract.gpu_check import check_device, cuda_problem
+    from features.extract.runtime.gpu_check import check_device, cuda_problem
 
     torch = importlib.import_module("torch")
     if not torch.cuda.is_available():
@@ -201,9 +201,9 @@ def onnx_network() -> Check:
     """Whether onnxruntime runs a network: on each GPU that torch sees, or else on the CPU."""
     import numpy as np
 
-    from features.extract.devices import gpu_count
     from features.extract.feature import Machine
-    from features.extract.onnx_session import open_session, run_session
+    from features.extract.runtime.devices import gpu_count
+    from features.extract.runtime.onnx_session import open_session, run_session
 
     example, name = importlib.import_module("onnxruntime.datasets").get_example("mul_1.onnx"), "ONNX networks"
     gpus = gpu_count() if importlib.util.find_spec("torch") else 0
@@ -218,7 +218,7 @@ def onnx_network() -> Check:
 
 def torchvision_operators() -> Check:
     """Whether torchvision and its compiled operators work. Those of a wheel for another torch build do not load."""
-    from features.extract.torchvision_shim import extension_loads, torchvision
+    from features.extract.runtime.torchvision_shim import extension_loads, torchvision
 
     module = torchvision()
     if extension_loads(Path(str(module.__file__)).parent):

@@ -9,9 +9,9 @@ from dataclasses import asdict
 from typing import Any
 
 from features.cli import common
-from features.quoting import in_shell
 from features.store.usage import other_bytes, usage
-from features.text import size
+from features.utils.formatting import size
+from features.utils.quoting import in_shell
 
 EXAMPLE = """
 features du

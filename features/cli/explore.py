@@ -34,9 +34,9 @@ def run(args: argparse.Namespace) -> int:
         raise ConfigError("there is no screen here; say --save FILE.rrd, and open the file where there is one")
     if args.save and not args.save.parent.is_dir():
         raise ConfigError(f"no folder {args.save.parent} for {args.save.name}; make it, or say another --save")
-    from features.exchange.explore import explore
-    from features.exchange.pictures import frame_range
-    from features.exchange.videos import open_video, scorer, scorers
+    from features.exchange.view.overlays import frame_range
+    from features.exchange.view.rerun_viewer import explore
+    from features.exchange.view.videos import open_video, scorer, scorers
 
     library = common.library(args)
     dataset, video = common.dataset_and_video(library, args.video)

@@ -10,10 +10,10 @@ from pathlib import Path
 
 from features.cli import common
 from features.errors import ConfigError
-from features.refusals import only_known
 from features.registry import names
 from features.store.layout import kind_of
-from features.text import printable
+from features.utils.formatting import printable
+from features.validation import only_known
 
 EXAMPLE = """
 features export flow plaza/test --out flow
@@ -75,10 +75,10 @@ def run(args: argparse.Namespace) -> int:
 
 def _whole(args: argparse.Namespace) -> tuple[list[str], list[str]]:
     """Lines about what was written of the config's data set, and a line for each video that was not."""
-    from features.exchange.cube_files import TRAINERS
-    from features.exchange.exporting import export_for_stgnf, export_labels
-    from features.exchange.exporting_clips import export_for_trainer
-    from features.exchange.exporting_cubes import export_for_cubes
+    from features.exchange.export.clips import export_for_trainer
+    from features.exchange.export.cube_files import TRAINERS
+    from features.exchange.export.cubes import export_for_cubes
+    from features.exchange.export.poses import export_for_stgnf, export_labels
 
     if kind_of(args.what) != args.what:
         raise ConfigError(f"trainers get the first variant of a feature; put that of {args.what} first in the config")
@@ -95,10 +95,10 @@ def _whole(args: argparse.Namespace) -> tuple[list[str], list[str]]:
 
 def _of_videos(args: argparse.Namespace) -> tuple[list[str], list[str]]:
     """The same of the videos that are named."""
-    from features.exchange.export_files import ENDINGS
-    from features.exchange.exporting import export_poses
-    from features.exchange.exporting_artifacts import export_artifacts
-    from features.exchange.exporting_clips import export_clips
+    from features.exchange.export.artifacts import export_artifacts
+    from features.exchange.export.clips import export_clips
+    from features.exchange.export.output import ENDINGS
+    from features.exchange.export.poses import export_poses
 
     library = common.library(args)
     videos = [found for name in args.videos for found in common.videos_below(library, name)]

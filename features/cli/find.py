@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from features.cli import common
-from features.text import printable
+from features.utils.formatting import printable
 
 if TYPE_CHECKING:
     from features.exchange.search import Found, Moment
@@ -55,7 +55,7 @@ def run(args: argparse.Namespace) -> int:
     shown = {(moment.dataset, moment.video) for moment in found.moments}
     sources = {pair: SourceFrames.from_store(library, pair[1], library.source(*pair)) for pair in shown}
     if args.html:
-        from features.files import write_text
+        from features.utils.atomic import write_text
 
         write_text(args.html, _page(args.sentence, found, sources))
     common.emit(args, _json(found, sources), lambda: _text(found, sources, args.html))

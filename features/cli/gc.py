@@ -11,7 +11,7 @@ from typing import Any
 from features.cli import common
 from features.store.commit import DAY
 from features.store.usage import GRACE, Unused, find_unused
-from features.text import count, size
+from features.utils.formatting import count, size
 
 EXAMPLE = """
 features gc

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 from features.cli import common
 from features.errors import ConfigError
 from features.store.naming import config_name
-from features.text import printable
+from features.utils.formatting import printable
 
 if TYPE_CHECKING:
     from features.exchange.importing import Imported

@@ -11,7 +11,7 @@ import numpy as np
 from features.cli import common
 from features.errors import StoreError
 from features.store.library import Library
-from features.store.roots import Root
+from features.store.manifest import Root
 from features.store.store import Store
 
 EXAMPLE = """

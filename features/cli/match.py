@@ -18,9 +18,9 @@ from features.cli.provenance import in_one_line
 from features.errors import ConfigError, FeaturesError
 from features.forensics.match_set import Made, is_set, made
 from features.store.library import Library
-from features.store.why import Difference, differences, shown, weights
-from features.text import count, printable
-from features.urls import redact
+from features.store.recipe_diff import Difference, differences, shown, weights
+from features.utils.formatting import count, printable
+from features.utils.urls import redact
 
 if TYPE_CHECKING:
     from features.forensics.match import Match, Ranked
@@ -79,8 +79,8 @@ def _run_on_set(args: argparse.Namespace) -> int:
 
 def _own_recipes(args: argparse.Namespace) -> tuple[Mapping[str, Any], str]:
     """Kind -> recipe of the user's config; none if there is no config, or if it cannot be used: then also why."""
-    from features.pipeline.opening import open_dataset
-    from features.pipeline.resolving import resolve
+    from features.config.resolve import resolve
+    from features.pipeline.run_loader import open_dataset
 
     if args.config_file is common.DEFAULT_CONFIG and not args.config_file.exists():
         return {}, ""
@@ -113,7 +113,7 @@ def _set_lines(made: Made, compared: tuple[Difference, ...] | None, config: str)
 
 def _run_on_files(args: argparse.Namespace, path: Path) -> int:
     """Describe the files, compute their videos again if these are given, and print both."""
-    from features.extract.devices import machine_for
+    from features.extract.runtime.devices import machine_for
     from features.forensics.clip_files import with_videos, without_videos
     from features.forensics.match import match
     from features.forensics.match_files import describe

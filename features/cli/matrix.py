@@ -17,8 +17,8 @@ from features.cli.run import show
 from features.errors import ConfigError
 from features.installation import config_file
 from features.store.naming import config_name
-from features.system import usable_cores
-from features.text import percent
+from features.utils.formatting import percent
+from features.utils.system import usable_cores
 
 if TYPE_CHECKING:
     from features.report.runs import Matrix
@@ -41,7 +41,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Run what is missing, and print the matrix."""
-    from features.pipeline.config import load_config, open_store
+    from features.config.schema import load_config, open_store
     from features.report.columns import find_metric
     from features.report.runs import matrix
     from features.store.library import Library
@@ -67,8 +67,8 @@ def data_sets(files: Sequence[Path]) -> Iterator[str]:
 
     Raises ConfigError if a config has no model, writes to another store, or has a data set of the same name.
     """
-    from features.pipeline.config import load_config
-    from features.pipeline.opening import open_dataset
+    from features.config.schema import load_config
+    from features.pipeline.run_loader import open_dataset
 
     seen: dict[str, Path] = {}
     store = load_config(files[0]).store[0].absolute()
@@ -90,10 +90,10 @@ def crossed(file: Path, learned: Path, name: str) -> Path:
 
     `name` is what it calls the data set, so that `features ls` and others tell these scores from its own.
     """
-    from features.pipeline.config import load_config, with_paths
-    from features.pipeline.opening import open_dataset
-    from features.pipeline.own_videos import write_config
-    from features.pipeline.resolving import resolve
+    from features.config.defaults import write_config
+    from features.config.resolve import resolve
+    from features.config.schema import load_config, with_paths
+    from features.pipeline.run_loader import open_dataset
 
     config = load_config(learned)
     roles = resolve(config, open_dataset(config).name).roles
@@ -109,10 +109,10 @@ def crossed(file: Path, learned: Path, name: str) -> Path:
 
 def _run(file: Path, cores: int, title: str) -> bool:
     """Run a config. Returns whether a video has failed."""
-    from features.pipeline.config import load_config
+    from features.config.schema import load_config
+    from features.pipeline.launcher import run_workflow
     from features.pipeline.plan import new_folder
     from features.pipeline.receipts import left_out
-    from features.pipeline.running import run_workflow
 
     print(title, file=sys.stderr, flush=True)
     folder = new_folder(load_config(file).work)

@@ -15,11 +15,11 @@ from features.cli import common
 from features.cli.score import learned_model
 from features.errors import ConfigError
 from features.store.library import Library
-from features.text import printable
+from features.utils.formatting import printable
 
 if TYPE_CHECKING:
     from features.models.unusual.marks import Mark
-    from features.pipeline.telling import Learned
+    from features.pipeline.feedback import Learned
 
 EXAMPLE = """
 features normal Test003 0:14
@@ -57,7 +57,7 @@ def run(args: argparse.Namespace) -> int:
 
 def _say(args: argparse.Namespace, library: Library) -> None:
     from features.models.unusual.marks import words
-    from features.pipeline.telling import describe_mark, mark_of_alarm, mark_of_video
+    from features.pipeline.feedback import describe_mark, mark_of_alarm, mark_of_video
 
     file = _alarm_file(args.moment)
     learned, mark = (
@@ -72,7 +72,7 @@ def _say(args: argparse.Namespace, library: Library) -> None:
 
 def _undo(args: argparse.Namespace, library: Library) -> None:
     """Take back what was said of a moment, or else what was said last."""
-    from features.pipeline.telling import describe_mark, told
+    from features.pipeline.feedback import describe_mark, told
 
     said = [(learned, mark) for learned in told(library, args.model) for mark in learned.recipe.normal]
     if file := _alarm_file(args.moment):
@@ -94,7 +94,7 @@ def _undo(args: argparse.Namespace, library: Library) -> None:
 
 def _list(args: argparse.Namespace, library: Library) -> None:
     from features.models.unusual.marks import words
-    from features.pipeline.telling import describe_mark, told
+    from features.pipeline.feedback import describe_mark, told
 
     rows = [
         (learned.name, describe_mark(library, learned, mark), words(mark))
@@ -106,7 +106,7 @@ def _list(args: argparse.Namespace, library: Library) -> None:
 
 
 def _tell(args: argparse.Namespace, learned: "Learned", marks: Sequence["Mark"]) -> None:
-    from features.pipeline.telling import tell
+    from features.pipeline.feedback import tell
 
     if not tell(common.store(args), learned, marks):
         normal = json.dumps([mark.data() for mark in marks])
@@ -121,7 +121,7 @@ def _alarm_file(moment: Sequence[str]) -> Path | None:
 
 def _video_and_seconds(args: argparse.Namespace, library: Library) -> tuple[str, float]:
     """The video's name and the time in it, from a time or the number of a source frame."""
-    from features.pipeline.telling import judged_video, source_frames
+    from features.pipeline.feedback import judged_video, source_frames
 
     match = _FRAME.fullmatch(" ".join(args.moment))
     if not match:

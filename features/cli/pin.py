@@ -10,7 +10,7 @@ from features.cli import common
 from features.errors import NotStored
 from features.store.commit import delete
 from features.store.library import Library
-from features.store.roots import Root, root_path
+from features.store.manifest import Root, root_path
 from features.store.store import Store
 
 EXAMPLE = """

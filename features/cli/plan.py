@@ -7,13 +7,13 @@ from typing import Any
 import numpy as np
 
 from features.cli import common
-from features.pipeline.config_check import check_config
-from features.pipeline.estimate import free_bytes, measured_rates
-from features.pipeline.forecast import Forecast
+from features.pipeline.checks.config_errors import check_config
+from features.pipeline.checks.required_weights import describe, required_weights
+from features.pipeline.estimates.forecast import Forecast
+from features.pipeline.estimates.measurements import free_bytes, measured_rates
 from features.pipeline.inspection import inspect_run
-from features.pipeline.required_weights import describe, required_weights
 from features.pipeline.run import Run
-from features.text import count, duration, size
+from features.utils.formatting import count, duration, size
 
 EXAMPLE = """
 features plan

@@ -9,8 +9,8 @@ from textwrap import shorten
 from typing import Any
 
 from features.cli import common
-from features.store.why import chain, digests, shown, weights
-from features.text import printable
+from features.store.recipe_diff import chain, digests, shown, weights
+from features.utils.formatting import printable
 
 EXAMPLE = """
 features provenance plaza/test/1/flow

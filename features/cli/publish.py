@@ -14,11 +14,11 @@ from dataclasses import asdict
 
 from features.cli import common
 from features.cli.pull import add_selection, progress
-from features.exchange.card import Description
-from features.exchange.publishing import publish
+from features.exchange.publish.card import Description
+from features.exchange.publish.publisher import publish
 from features.store.copying import Copied
-from features.text import count, printable, size
-from features.urls import redact
+from features.utils.formatting import count, printable, size
+from features.utils.urls import redact
 
 EXAMPLE = """
 features publish /tmp/ped2-flow ucsdped2/flow --title "DIS flow of UCSD Ped2" --licence CC-BY-4.0

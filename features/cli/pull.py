@@ -9,12 +9,12 @@ import sys
 from dataclasses import asdict
 
 from features.cli import common
-from features.quoting import in_shell
 from features.store.copying import Copied, copy_named
 from features.store.library import Library, opened
 from features.store.remote import RemoteStore
 from features.store.store import Store
-from features.text import count, printable, size
+from features.utils.formatting import count, printable, size
+from features.utils.quoting import in_shell
 
 EXAMPLE = """
 features pull /lab/store ucsdped2

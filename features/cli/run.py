@@ -17,12 +17,12 @@ from typing import TYPE_CHECKING, Any
 from features.cli import common
 from features.errors import ConfigError, FeaturesError
 from features.installation import snakemake
-from features.paths import path_to_type
-from features.quoting import in_shell
-from features.system import usable_cores
+from features.utils.paths import path_to_type
+from features.utils.quoting import in_shell
+from features.utils.system import usable_cores
 
 if TYPE_CHECKING:
-    from features.pipeline.running import Stand
+    from features.pipeline.launcher import Stand
 
 EXAMPLE = """
 features run /my/videos
@@ -88,7 +88,7 @@ def _uses_defaults(args: argparse.Namespace) -> bool:
 
 def _missing(weights: Sequence[Path]) -> str:
     """A line that says what is not looked for, since networks are missing, and how to get them; "" if all are there."""
-    from features.pipeline.own_videos import not_looked_for, to_get
+    from features.config.defaults import not_looked_for, to_get
 
     lacking = not_looked_for(weights)
     return f"not looked for: {', '.join(lacking)}; {to_get(lacking)}\n" if lacking else ""
@@ -103,16 +103,16 @@ def run_config(file: Path, values: Mapping[str, Any] | None, cores: int, get_wei
     Returns 0, or 1 if a video or a model has failed.
     """
     from features.cli.plan import plan_text
-    from features.pipeline.config import config_keys
-    from features.pipeline.config_check import check_config
+    from features.config.defaults import write_config
+    from features.config.schema import config_keys
+    from features.pipeline.checks.config_errors import check_config
+    from features.pipeline.checks.weights_prompt import get_missing_weights
+    from features.pipeline.estimates.calibration import measure_if_worthwhile
     from features.pipeline.inspection import inspect_run
-    from features.pipeline.own_videos import write_config
+    from features.pipeline.launcher import run_workflow
     from features.pipeline.plan import new_folder, receipt_path
     from features.pipeline.receipts import failed_models, left_out
     from features.pipeline.reuse_summary import update_summary
-    from features.pipeline.running import run_workflow
-    from features.pipeline.speed import measure_if_worthwhile
-    from features.pipeline.weights_prompt import get_missing_weights
 
     config = check_config(config_keys(file)) if values is None else check_config(values, typed=False)
     asked = inspect_run(config)
@@ -149,7 +149,7 @@ def _refuse_taken_name(file: Path, values: Mapping[str, Any]) -> None:
 
     Raises ConfigError naming them.
     """
-    from features.pipeline.config import with_paths
+    from features.config.schema import with_paths
 
     former = with_paths(common.config_values(file))
     root, same = former.get("root"), former.get("root") == values.get("root") and not values.get("learned")
@@ -162,8 +162,8 @@ def _refuse_taken_name(file: Path, values: Mapping[str, Any]) -> None:
 
 def _config(args: argparse.Namespace) -> tuple[Path, dict[str, Any] | None]:
     """The config file to run, and None; or a new file for the user's videos or for changed keys, with its values."""
-    from features.pipeline.config import config_keys, with_paths
-    from features.pipeline.own_videos import marks_in, own_model, with_marks
+    from features.config.defaults import marks_in, own_model, with_marks
+    from features.config.schema import config_keys, with_paths
 
     videos, changes = args.videos or args.test, common.changed_keys(args.config)
     if videos is None and args.normal:
@@ -194,7 +194,7 @@ def _config(args: argparse.Namespace) -> tuple[Path, dict[str, Any] | None]:
 
 def _kept_choices(values: Mapping[str, Any], former: Mapping[str, Any], features_given: bool) -> dict[str, Any]:
     """The features and models of an existing project, if today's defaults would replace them. A line says so."""
-    from features.pipeline.own_videos import project_choices
+    from features.config.defaults import project_choices
 
     kept = project_choices(values, former, features_given)
     if kept:
@@ -234,8 +234,8 @@ def _is_utf8(file: Path) -> bool:
 
 def _own_videos(args: argparse.Namespace, videos: Path) -> dict[str, Any]:
     """The config for the user's own videos. Its paths are absolute, so it can be used from any folder."""
-    from features.pipeline.names import own_names
-    from features.pipeline.own_videos import own_features, searchable
+    from features.config.defaults import own_features, searchable
+    from features.config.event_labeler import own_names
 
     normal = {"normal": os.path.normpath(args.normal.absolute())} if args.normal else {}
     return {

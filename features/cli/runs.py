@@ -14,8 +14,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from features.cli import common
-from features.refusals import only_known
-from features.text import count, percent
+from features.utils.formatting import count, percent
+from features.validation import only_known
 
 if TYPE_CHECKING:
     from features.report.columns import Metric

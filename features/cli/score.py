@@ -14,7 +14,7 @@ from features.cli.run import places, run_config
 from features.datasets.base import Video
 from features.errors import ConfigError
 from features.store.library import Library
-from features.system import usable_cores
+from features.utils.system import usable_cores
 
 EXAMPLE = """
 features score new.mp4 --model lobby
@@ -33,8 +33,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Write a config that uses the model, run it, and say where to look."""
-    from features.pipeline.config import with_paths
-    from features.pipeline.names import names_as_in
+    from features.config.event_labeler import names_as_in
+    from features.config.schema import with_paths
 
     values = places(args, args.videos, args.name)
     library = Library(common.store(args))
@@ -52,7 +52,7 @@ def run(args: argparse.Namespace) -> int:
 
 def _clip(library: Library, file: Path, values: Mapping[str, Any]) -> Path:
     """Draw what the model says of a video into its frames, beside the page."""
-    from features.exchange.pictures import ALARMS, Drawing
+    from features.exchange.view.overlays import ALARMS, Drawing
 
     dataset, clip = values["dataset"]["as"], Path(values["work"], "clip.mp4")
     (video,) = library.videos(dataset)
@@ -65,7 +65,7 @@ def learned_model(library: Library, named: str | None) -> str:
 
     Raises ConfigError, with the names that there are, if that is none.
     """
-    from features.pipeline.stages import learned_datasets
+    from features.config.stages import learned_datasets
 
     learned = learned_datasets(library)
     if named in learned or (named and any(root.config == named for root in library.roots)):

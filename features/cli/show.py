@@ -5,7 +5,7 @@ from typing import Any
 
 from features.cli import common
 from features.store.artifact import Artifact
-from features.text import size
+from features.utils.formatting import size
 
 EXAMPLE = """
 features show plaza/test/1/flow

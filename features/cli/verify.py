@@ -12,14 +12,14 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
-from features import text
 from features.cli import common
 from features.errors import ConfigError, FeaturesError
-from features.quoting import in_shell
 from features.store.invariants import Invariant
 from features.store.layout import Stored, unknown_files
 from features.store.store import Store
 from features.store.verify import DEPTHS, Depth, Problem, broken_records, check, implausible_values
+from features.utils import formatting as text
+from features.utils.quoting import in_shell
 
 EXAMPLE = """
 features verify
@@ -101,7 +101,7 @@ class RecordedInvariants:
 
 def _invariants_of(content: Any) -> Sequence[Invariant] | None:
     try:
-        from features.pipeline.stages import unfrozen
+        from features.config.stages import unfrozen
 
         return getattr(unfrozen(content), "invariants", None)
     except (ImportError, FeaturesError):  # an installation for reading only, or a recipe of another version

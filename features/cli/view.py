@@ -60,7 +60,7 @@ def run(args: argparse.Namespace) -> int:
                 image = clips_overview(artifact)
             write_picture(out, marked_untrained(image) if artifact.untrained else image)
     else:
-        from features.exchange.pictures import Drawing
+        from features.exchange.view.overlays import Drawing
 
         drawing = Drawing(library, dataset, video, kind, args.frames, args.joints, args.model)
         drawing.write(out, lambda: common.video_file(args, dataset, video))
@@ -83,6 +83,6 @@ def _source_numbers(library: "Library", dataset: str, video: str) -> list[int] |
 
 
 def _default_kind(library: "Library", dataset: str, video: str, model: str | None) -> str:
-    from features.exchange.videos import scorers
+    from features.exchange.view.videos import scorers
 
     return ALARMS if model or scorers(library, dataset, video) else ALL

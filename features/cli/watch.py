@@ -23,19 +23,19 @@ import numpy as np
 
 from features.cli import common
 from features.cli.score import learned_model
-from features.credentials import variable_names
 from features.errors import ConfigError, SourceError
 from features.evaluate.alarms import Alarms
-from features.models.moments import Moment
+from features.live.alarm_archive import AlarmFolder, Recorder
+from features.live.alarm_hook import AlarmCommand, Call
+from features.live.chunks import Piece, pieces
+from features.live.history import Recent, Sight
+from features.live.scorer import Judged
+from features.models.events import Moment
 from features.models.unusual.marks import Mark, joined
-from features.pipeline.alarm_command import AlarmCommand, Call
-from features.pipeline.alarm_folder import AlarmFolder, Recorder
-from features.pipeline.pieces import Piece, pieces
-from features.pipeline.recent import Recent, Sight
-from features.pipeline.watching import Judged
-from features.text import count, duration, printable
-from features.video.ignored import ignored_pixels, marked, painted, region
-from features.video.live import Break
+from features.utils.credentials import variable_names
+from features.utils.formatting import count, duration, printable
+from features.video.ignore_regions import ignored_pixels, marked, painted, region
+from features.video.stream import Break
 
 EXAMPLE = """
 features watch rtsp://camera.local/stream --model lobby
@@ -95,9 +95,9 @@ def room(word: str) -> float:
 
 def run(args: argparse.Namespace) -> int:
     """Judge the source piece by piece until it ends. Models see no ignored pixels, people do."""
-    from features.extract.devices import machine_for
-    from features.pipeline.stages import learned_stages
-    from features.pipeline.watching import Watcher
+    from features.config.stages import learned_stages
+    from features.extract.runtime.devices import machine_for
+    from features.live.scorer import Watcher
     from features.store.library import Library
 
     regions = [region(text) for text in args.ignore]
@@ -132,7 +132,7 @@ def run(args: argparse.Namespace) -> int:
 
 def source_began(source: str, last: Piece) -> str:
     """When a source began: a file says it, and the `last` piece of a camera was seen just now."""
-    from features.datasets.began import began
+    from features.datasets.discovery.start_time import began
 
     if Path(source).is_file():
         return began(Path(source))

@@ -16,8 +16,8 @@ from features.errors import ConfigError
 from features.installation import WEIGHTS, config_file
 
 if TYPE_CHECKING:
+    from features.config.schema import Config
     from features.extract.clips.references import Verdict
-    from features.pipeline.config import Config
 
 EXAMPLE = """
 features weights ls yolox
@@ -66,7 +66,7 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _list(args: argparse.Namespace) -> int:
-    from features.extract.known_weights import known_weights
+    from features.extract.pretrained.catalog import known_weights
 
     found = {name: known for name, known in known_weights().items() if args.part.lower() in name.lower()}
     rows = [(name, known.size or "?", known.licence or "not stated", known.place) for name, known in found.items()]
@@ -81,7 +81,7 @@ def _list(args: argparse.Namespace) -> int:
 def _get(args: argparse.Namespace) -> int:
     folder = WEIGHTS if args.everywhere else args.weights
     if args.config_file:
-        from features.pipeline.config import load_config
+        from features.config.schema import load_config
 
         paths = get_for(load_config(args.config_file), folder)
     elif args.names:
@@ -93,9 +93,9 @@ def _get(args: argparse.Namespace) -> int:
 
 
 def _get_named(names: list[str], folder: Path) -> list[Path]:
-    from features.extract.known_weights import suggest
-    from features.extract.missing_weights import can_download, download_all
-    from features.extract.weights import placeholder
+    from features.extract.pretrained.catalog import suggest
+    from features.extract.pretrained.missing import can_download, download_all
+    from features.extract.pretrained.weights import placeholder
 
     wanted = [placeholder(name) for name in names]
     if unknown := [f"{weights.name!r}{suggest(weights.name)}" for weights in wanted if not can_download(weights)]:
@@ -108,11 +108,11 @@ def get_for(config: "Config", folder: Path | None = None) -> list[Path]:
 
     Raises WeightsError, after trying all files, if one is unknown or could not be downloaded.
     """
-    from features.extract.missing_weights import download_all, missing_weights, weights_table
-    from features.extract.weights import allow_missing_weights
-    from features.pipeline.names import namer
-    from features.pipeline.opening import open_dataset
-    from features.pipeline.resolving import resolve
+    from features.config.event_labeler import namer
+    from features.config.resolve import resolve
+    from features.extract.pretrained.missing import download_all, missing_weights, weights_table
+    from features.extract.pretrained.weights import allow_missing_weights
+    from features.pipeline.run_loader import open_dataset
 
     with allow_missing_weights():
         stages = resolve(config, open_dataset(config).name)
@@ -123,16 +123,16 @@ def get_for(config: "Config", folder: Path | None = None) -> list[Path]:
 
 
 def get_shown(name: str, folder: Path) -> Path:
-    """Download one file or hub model, see `features.extract.downloads.download`."""
-    from features.extract.downloads import download
+    """Download one file or hub model, see `features.extract.pretrained.downloads.download`."""
+    from features.extract.pretrained.downloads import download
 
     return download(name, folder)
 
 
 def _check(args: argparse.Namespace) -> int:
-    from features.extract.downloads import check
-    from features.extract.integrity import Integrity
-    from features.foreign import error_text
+    from features.extract.pretrained.downloads import check
+    from features.extract.pretrained.integrity import Integrity
+    from features.utils.safe_read import error_text
 
     folder = args.weights or DEFAULT
     if not folder.is_dir():
@@ -167,7 +167,7 @@ def _weights_files(folder: Path, ancestors: tuple[Path, ...] = ()) -> Iterator[P
 
 def _verify(args: argparse.Namespace) -> int:
     from features.extract.clips.references import verify
-    from features.extract.devices import machine_for
+    from features.extract.runtime.devices import machine_for
 
     verdict = verify(args.name, args.weights, args.reference, machine_for(args.device, args.threads))
     common.emit(args, {**asdict(verdict), "same": verdict.same}, lambda: _text(verdict))

@@ -7,7 +7,7 @@ import argparse
 from dataclasses import asdict
 
 from features.cli import common
-from features.store.why import Comparison, why
+from features.store.recipe_diff import Comparison, why
 
 EXAMPLE = """
 features why plaza/test/1/flow

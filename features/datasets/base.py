@@ -11,12 +11,12 @@ from typing import Annotated, Any, ClassVar, Literal, TypeVar
 import numpy as np
 from pydantic import BaseModel, BeforeValidator, ConfigDict, ValidationError
 
+from features.datasets.annotations.labels import FrameLabels, IntervalLabels
 from features.datasets.files import remembered
-from features.datasets.labels import FrameLabels, IntervalLabels
 from features.errors import ConfigError, DatasetError
-from features.refusals import only_known, refusal, refuse_switches
 from features.registry import nearest
 from features.store.digest import file_digest
+from features.validation import only_known, refusal, refuse_switches
 
 Split = Literal["train", "test"]
 NORMAL = "normal"
@@ -76,7 +76,7 @@ class Video:
     annotation  what happens in it; None where nothing is published
     truth       digest of its labels and masks, if a model learns from pixels
     before      role -> number of frames of other videos that stand before its own in a file of many videos; it is known
-                when all lengths are (`features.datasets.shared_files`)
+                when all lengths are (`features.datasets.precomputed.boxes`)
     camera      the camera that made it; "" where the data set does not say
     began       the local time at which it began, such as `2026-12-24T08:53:00`, if a model asks for it; "" if not known
     """

@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 
 from features.errors import SourceError
-from features.files import written
+from features.utils.atomic import written
 
 
 def write_array(path: Path, array: np.ndarray) -> None:

@@ -26,9 +26,21 @@ from typing import Any, Literal
 import numpy as np
 from pydantic import Field
 
+from features.datasets.annotations.folder_annotations import (
+    annotation_from,
+    implicitly_normal,
+    label_summary,
+    left_out_note,
+    some,
+)
+from features.datasets.annotations.folder_labels import INTERVALS, label_files, open_labels, read_intervals
+from features.datasets.annotations.folder_labels import LabelFile as LabelFile
+from features.datasets.annotations.labels import FrameLabels
+from features.datasets.annotations.video_labels import SPLIT_FOLDERS as SPLIT_FOLDERS
+from features.datasets.annotations.video_labels import VideoLabel, labels_from_folders, labels_from_table, merge_labels
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, Dataset, Options, Split, Video
-from features.datasets.began import began
-from features.datasets.finding import (
+from features.datasets.discovery.start_time import began
+from features.datasets.discovery.videos import (
     LABELS,
     composed,
     is_image_folder,
@@ -36,16 +48,10 @@ from features.datasets.finding import (
     listing,
     videos_by_id,
 )
-from features.datasets.folder_annotations import annotation_from, implicitly_normal, label_summary, left_out_note, some
-from features.datasets.folder_labels import INTERVALS, label_files, open_labels, read_intervals
-from features.datasets.folder_labels import LabelFile as LabelFile
-from features.datasets.labels import FrameLabels
-from features.datasets.video_labels import SPLIT_FOLDERS as SPLIT_FOLDERS
-from features.datasets.video_labels import VideoLabel, labels_from_folders, labels_from_table, merge_labels
 from features.errors import DatasetError
-from features.sheets import SPLIT, TABLES, VIDEO, WORKBOOKS, Sheet, normalize_spaces, read_sheet
 from features.store.digest import digest
-from features.text import count
+from features.utils.formatting import count
+from features.utils.tables import SPLIT, TABLES, VIDEO, WORKBOOKS, Sheet, normalize_spaces, read_sheet
 from features.video.frame_names import in_natural_order
 
 SPLITS: tuple[Split, ...] = ("train", "test")

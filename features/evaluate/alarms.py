@@ -6,9 +6,9 @@ from functools import cached_property
 
 import numpy as np
 
-from features.datasets.expand import runs_of
+from features.datasets.annotations.clip_labels import runs_of
 from features.evaluate.metrics import Figure
-from features.models.moments import (
+from features.models.events import (
     APART_SECONDS,
     LONGEST_SECONDS,
     STEADY_SECONDS,

@@ -8,8 +8,8 @@ from itertools import islice
 import numpy as np
 
 from features.evaluate.scores import Measures, Scores
-from features.models.moments import Moment, moments, steady
-from features.text import roughly
+from features.models.events import Moment, moments, steady
+from features.utils.formatting import roughly
 
 MOST = 10  # moments of one video
 AROUND_SECONDS = 0.25  # on each side of the peak: objects in these frames give the reason

@@ -9,7 +9,6 @@ import numpy as np
 from features.datasets.people import People
 from features.errors import Damaged, NotStored
 from features.evaluate.cells import Maps
-from features.foreign import from_record
 from features.models.scores import (
     CELL_ATTENTION,
     CELL_GRIDS,
@@ -24,7 +23,8 @@ from features.models.scores import (
     VIDEO_OFFSETS,
 )
 from features.store.artifact import Artifact
-from features.text import duration, roughly
+from features.utils.formatting import duration, roughly
+from features.utils.safe_read import from_record
 
 
 @dataclass(frozen=True)

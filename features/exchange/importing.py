@@ -8,20 +8,20 @@ from itertools import compress, starmap
 from pathlib import Path
 from typing import Any
 
-from features.pipeline.config import Config, read_config
+from features.config.resolve import resolve
+from features.config.schema import Config, read_config
+from features.pipeline.ground_truth import facts_of
 from features.pipeline.job import Job
-from features.pipeline.opening import open_dataset, open_run, run_of
+from features.pipeline.manifest import former_root, replace_root, root_of
 from features.pipeline.plan import Plan
 from features.pipeline.planner import make_plan
 from features.pipeline.receipts import Receipt, write_receipt
-from features.pipeline.resolving import resolve
-from features.pipeline.roots import former_root, replace_root, root_of
 from features.pipeline.run import Run
+from features.pipeline.run_loader import open_dataset, open_run, run_of
 from features.pipeline.steps.extract import extract_batch, index_batch
 from features.pipeline.steps.prepare import look_over, prepare
-from features.pipeline.truth import facts_of
 from features.store.commit import delete
-from features.store.roots import Root, is_earlier, is_pin, project_of, read_all, root_path
+from features.store.manifest import Root, is_earlier, is_pin, project_of, read_all, root_path
 from features.store.store import Store
 
 

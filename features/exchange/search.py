@@ -7,11 +7,11 @@ from typing import Any
 
 import numpy as np
 
+from features.config.stages import unfrozen, with_weights
 from features.errors import ConfigError, NotStored
 from features.extract.clips.network import NetworkRecipe
 from features.extract.clips.segments import unit_length
 from features.extract.things.recipe import LOOK, PICTURE, THINGS
-from features.pipeline.stages import unfrozen, with_weights
 from features.recipe import recipe_digest
 from features.store.facts import VideoFacts
 from features.store.library import Library

@@ -6,8 +6,8 @@ from typing import Any, TypeVar
 from pydantic import BaseModel, ConfigDict, ValidationError
 
 from features.errors import ConfigError, ConfigErrors
-from features.refusals import only_known, refusals, refuse_switches
 from features.registry import names
+from features.validation import only_known, refusals, refuse_switches
 
 Checked = TypeVar("Checked", bound=BaseModel)
 

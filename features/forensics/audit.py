@@ -23,7 +23,7 @@ from features.evaluate.metrics import (
 from features.forensics import audit_checks as checks
 from features.forensics.audit_checks import Check
 from features.forensics.audit_fit import Fit, fit_videos
-from features.text import count, duration, percent
+from features.utils.formatting import count, duration, percent
 
 ASSUMED_FPS = 25.0
 FRAMES = 1000  # false alarms are given for so many frames if nobody knows how long a frame lasts

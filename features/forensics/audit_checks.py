@@ -8,7 +8,7 @@ import numpy as np
 
 from features.evaluate.metrics import Frames, auc
 from features.forensics.audit_fit import Fit
-from features.text import percent
+from features.utils.formatting import percent
 
 State = Literal["pass", "note", "fail"]
 # Ties may change the AUC by so much: papers differ by less than one point of a hundred.

@@ -14,21 +14,20 @@ from typing import Any
 
 import numpy as np
 
+from features.datasets.annotations.clip_labels import CLIP_FRAMES
+from features.datasets.annotations.folder_labels import INTERVALS, label_files, read_intervals, without_white
+from features.datasets.annotations.frame_columns import NORMAL
+from features.datasets.annotations.frame_tables import ByVideo, Numbered, frame_values
+from features.datasets.annotations.video_lists import ListedVideo, read_listed
 from features.datasets.base import Dataset
-from features.datasets.expand import CLIP_FRAMES
-from features.datasets.finding import VIDEO_SUFFIXES, composed
+from features.datasets.benchmarks.base_weak import WeakVideos
+from features.datasets.discovery.videos import VIDEO_SUFFIXES, composed
 from features.datasets.folder import SPLIT_FOLDERS
-from features.datasets.folder_labels import INTERVALS, label_files, read_intervals, without_white
-from features.datasets.frame_columns import NORMAL
-from features.datasets.frame_tables import ByVideo, Numbered, frame_values
-from features.datasets.video_lists import ListedVideo, read_listed
-from features.datasets.weak import WeakVideos
-from features.documents import read_json
 from features.errors import ConfigError, DatasetError, PackageMissing
-from features.foreign import reading
 from features.forensics.audit import PUBLISHED, Published
 from features.forensics.audit_fit import fit_row, placed
-from features.sheets import (
+from features.utils.safe_read import reading
+from features.utils.tables import (
     FRAME,
     LABEL,
     MAX_BYTES,
@@ -42,6 +41,7 @@ from features.sheets import (
     normalize_spaces,
     read_sheet,
 )
+from features.utils.text_files import read_json
 
 LOGGER = logging.getLogger("features")
 FORMS = (

@@ -6,10 +6,10 @@ from pathlib import PurePosixPath
 
 import numpy as np
 
-from features.datasets.expand import CLIP_FRAMES, RULES, expanded
-from features.datasets.ucf_crime import DEEPMIL_WHOLE
+from features.datasets.annotations.clip_labels import CLIP_FRAMES, RULES, expanded
+from features.datasets.benchmarks.ucf_crime import DEEPMIL_WHOLE
 from features.errors import DatasetError
-from features.text import count
+from features.utils.formatting import count
 from features.video.windows import Tail, clip_count
 
 

@@ -3,11 +3,11 @@
 from collections.abc import Iterator
 from pathlib import Path
 
-from features.files import write_text
 from features.forensics.audit import Alarming, Audit, Scorer
 from features.report.columns import METRICS
 from features.report.templates import rendered
-from features.text import percent, printable
+from features.utils.atomic import write_text
+from features.utils.formatting import percent, printable
 
 SHOWN = ("micro_auc", "auc_abnormal", "macro_auc", "ap", "ap_trapezoid", "far_normal", "far")
 COLUMNS = tuple(metric for metric in METRICS if metric.key in SHOWN)

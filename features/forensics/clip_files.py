@@ -5,16 +5,16 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from features.datasets.annotations.video_lists import read_listed, whole_numbers
 from features.datasets.clip_formats import clip_format, detect
 from features.datasets.clip_formats.base import UNTRAINED, CropAxis
-from features.datasets.finding import videos_by_id
-from features.datasets.published_files import PublishedFiles, collections, plain_name
-from features.datasets.video_lists import read_listed, whole_numbers
-from features.documents import read_json
+from features.datasets.discovery.videos import videos_by_id
+from features.datasets.precomputed.matching import PublishedFiles, collections, plain_name
 from features.errors import ConfigError, SourceError
-from features.foreign import reading
 from features.forensics.compare.clips import ClipSet
 from features.registry import find, names
+from features.utils.safe_read import reading
+from features.utils.text_files import read_json
 from features.video.frame_names import natural_id
 from features.video.index import Index
 from features.video.reading import make_index

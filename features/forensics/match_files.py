@@ -13,7 +13,7 @@ from features.forensics.compare.crops import ORDERS, CropOrder, crop_order
 from features.forensics.compare.finding import Finding, number
 from features.forensics.compare.timing import COUNTS
 from features.forensics.compare.vectors import unit_blocks, unit_rows
-from features.text import count
+from features.utils.formatting import count
 from features.video.windows import Tail, clip_count
 
 # Number of channels -> the networks that give so many.

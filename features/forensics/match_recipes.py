@@ -15,12 +15,12 @@ from features.extract.clips.recipe import ClipsRecipe, merged
 from features.extract.clips.view import CROPS
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FramesRecipe
-from features.extract.weights import RANDOM, find_weights, load_torch
+from features.extract.pretrained.weights import RANDOM, find_weights, load_torch
 from features.forensics.compare.vectors import Half, halves
 from features.forensics.match_files import ClipRule
 from features.recipe import Context
 from features.registry import find
-from features.text import count
+from features.utils.formatting import count
 
 # Changes for networks that see single pictures (CLIP): how often, which frame, which part of it. The number of rows is
 # looked at first, before any network runs: it settles the length of clips.

@@ -13,10 +13,10 @@ from features.store.digest import artifact_key
 from features.store.layout import kind_of
 from features.store.library import Library
 from features.store.ranges import is_remote
+from features.store.recipe_diff import digests
 from features.store.remote import RemoteStore
 from features.store.store import Store
 from features.store.verify import differences
-from features.store.why import digests
 
 # So many artifacts of each kind are checked, and this share of their rows, at least one block of each array.
 SAMPLE, SHARE = 2, 0.01

@@ -14,8 +14,8 @@ from features.datasets.base import Annotation
 from features.extract.feature import Machine
 from features.extract.parameters import checked
 from features.recipe import Context, Recipe
-from features.refusals import only_known
 from features.store.artifact import Artifact, ArtifactWriter
+from features.validation import only_known
 from features.video.rate import STEADY
 
 if TYPE_CHECKING:

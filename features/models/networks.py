@@ -10,7 +10,7 @@ from torch import Tensor, nn
 
 from features.models.bags import Bags
 from features.models.base import ClipModelRecipe, Say
-from features.models.steps import AnyNetwork, LossesOf, Schedule, State, read_state, train_steps
+from features.models.training import AnyNetwork, LossesOf, Schedule, State, read_state, train_steps
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 

@@ -12,6 +12,7 @@ import numpy as np
 from pydantic import Field, SerializeAsAny
 
 from features.errors import ConfigError, SourceError
+from features.extract.adapters.huggingface import tokenizer_digest
 from features.extract.clips.image_text import OPENAI, ImageTextRecipe, Network, published_weights, text_vectors
 from features.extract.clips.imported import PUBLISHED, ImportRecipe
 from features.extract.clips.network import NetworkRecipe
@@ -19,15 +20,14 @@ from features.extract.clips.recipe import ClipsRecipe
 from features.extract.clips.segments import unit_length
 from features.extract.clips.table import Clips
 from features.extract.clips.transformers import TransformersRecipe
-from features.extract.hub_models import tokenizer_digest
 from features.extract.parameters import checked
-from features.extract.weights import RANDOM, find_weights
+from features.extract.pretrained.weights import RANDOM, find_weights
 from features.models.base import Features, Model, ModelRecipe, Say, parameters_of
 from features.models.scores import score_videos, spread
 from features.recipe import Context, Weights
-from features.refusals import only_known
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
+from features.validation import only_known
 
 Sentence = Annotated[str, Field(min_length=1, max_length=300)]
 # Actions that one picture can show, four of each kind. No sentence in `NORMAL` may resemble one of them.

@@ -10,30 +10,30 @@ from typing import Any
 
 import numpy as np
 
+from features.config.resolve import resolve
+from features.config.schema import Config, config_keys, open_store, read_config
+from features.config.stages import Stages
 from features.datasets.base import Video
-from features.datasets.finding import is_video
+from features.datasets.discovery.videos import is_video
 from features.datasets.folder import Folder
-from features.datasets.shared_files import placed
+from features.datasets.precomputed.boxes import placed
 from features.errors import ConfigError, SourceError, StoreError, Transient, WeightsUnavailable
-from features.extract.weights import allow_missing_weights
+from features.extract.pretrained.weights import allow_missing_weights
 from features.installation import config_file
+from features.pipeline.artifact_wait import artifact_lock
+from features.pipeline.checks.required_weights import describe, own_missing_weights
 from features.pipeline.compute_manifest import add_to_manifest
-from features.pipeline.config import Config, config_keys, open_store, read_config
 from features.pipeline.job import LOGGER
-from features.pipeline.opening import asked, list_videos, open_dataset
-from features.pipeline.required_weights import describe, own_missing_weights
-from features.pipeline.resolving import resolve
 from features.pipeline.run import Run
+from features.pipeline.run_loader import asked, list_videos, open_dataset
 from features.pipeline.sources import file_digests, index_of, make_index_of, scans_for
-from features.pipeline.stages import Stages
-from features.pipeline.steps.extraction import Extraction, with_repairs
+from features.pipeline.steps.extract_video import Extraction, with_repairs
 from features.pipeline.videos import Videos
-from features.pipeline.waiting import artifact_lock
-from features.refusals import only_known
 from features.registry import names
 from features.store.artifact import Artifact
 from features.store.linked import with_linked_stores
-from features.system import usable_cores
+from features.utils.system import usable_cores
+from features.validation import only_known
 from features.video.index import Index, interruptions, shortfall
 
 # The config keys that affect features. The others concern models, reports or scheduling.

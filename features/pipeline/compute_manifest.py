@@ -5,11 +5,11 @@ import time
 from dataclasses import replace
 from pathlib import Path
 
-from features.pipeline.roots import recipes_digest
+from features.pipeline.ground_truth import facts_of
+from features.pipeline.manifest import recipes_digest
 from features.pipeline.run import Run
-from features.pipeline.truth import facts_of
 from features.store.digest import digest
-from features.store.roots import Root, new_root
+from features.store.manifest import Root, new_root
 
 # The manifests have a project of their own. Making the caller's folder a project would hide from it the names of all
 # other projects, and those of the project around it.

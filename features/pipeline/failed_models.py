@@ -3,9 +3,9 @@
 from dataclasses import replace
 
 from features.pipeline.job import Job
-from features.pipeline.opening import run_of
 from features.pipeline.receipts import failed_models
 from features.pipeline.run import Run
+from features.pipeline.run_loader import run_of
 
 
 def run_without_failed_models(job: Job) -> Run:

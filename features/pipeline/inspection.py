@@ -7,10 +7,10 @@ from dataclasses import replace
 from functools import cache
 from pathlib import Path
 
-from features.extract.weights import allow_missing_weights
-from features.pipeline.config import Config
-from features.pipeline.opening import open_run
+from features.config.schema import Config
+from features.extract.pretrained.weights import allow_missing_weights
 from features.pipeline.run import Run
+from features.pipeline.run_loader import open_run
 from features.store.layout import may_become_store
 from features.store.store import Store
 

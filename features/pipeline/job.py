@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from features.config.schema import Config
 from features.errors import FeaturesError
-from features.pipeline.config import Config
 from features.pipeline.out_of_memory import explain, is_out_of_memory
 from features.pipeline.plan import Plan, load
 from features.pipeline.receipts import Receipt, write_receipt

@@ -9,7 +9,7 @@ from typing import Any
 from features import registry
 from features.pipeline.backend_names import backend_label, own_backends
 from features.pipeline.plan import Plan
-from features.text import count
+from features.utils.formatting import count
 
 
 def job_label(plan: Plan, rule: str, batch_id: str) -> str:

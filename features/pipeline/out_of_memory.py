@@ -2,7 +2,7 @@
 
 import re
 
-from features.system import memory_advice, reports_out_of_memory
+from features.utils.system import memory_advice, reports_out_of_memory
 
 # The setting that lowers the memory of a feature the most. For all others it is the frame size.
 SETTINGS = {

@@ -19,15 +19,15 @@ from typing import Any
 
 import numpy as np
 
+from features.cluster.resources import MAX_BATCH_CORES
+from features.config.schema import Config, read_config
+from features.config.stages import Stages
 from features.datasets.base import Annotation, Recording, Split, Video
-from features.datasets.finding import NO_MEDIA
+from features.datasets.discovery.videos import NO_MEDIA
 from features.errors import ConfigError
-from features.files import make_folder, written
-from features.pipeline.config import Config, read_config
-from features.pipeline.stages import Stages
+from features.utils.atomic import make_folder, written
 
 PART = 1000
-MAX_BATCH_CORES = 16  # one video uses no more threads; further cores stay free for other jobs
 # The environment variable that names the plan's folder to the jobs, on this machine or another.
 PLAN_VARIABLE = "FEATURES_PLAN"
 

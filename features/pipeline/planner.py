@@ -17,18 +17,18 @@ from types import MappingProxyType
 
 import numpy as np
 
-from features.extract.devices import resolves_to_gpu
-from features.extract.weights import allow_missing_weights
-from features.pipeline.config import Config, open_store
-from features.pipeline.estimate import Rates, as_stated, expected_frames, measured_rates, refuse_if_full
-from features.pipeline.evaluation import JUDGED, evaluation_key, evaluation_recipe, report_digest
-from features.pipeline.forecast import Forecast
+from features.config.schema import Config, open_store
+from features.config.stages import ModelStage
+from features.extract.pretrained.weights import allow_missing_weights
+from features.extract.runtime.devices import resolves_to_gpu
+from features.pipeline.checks.required_weights import require_weights
+from features.pipeline.estimates.forecast import Forecast
+from features.pipeline.estimates.measurements import Rates, as_stated, expected_frames, measured_rates, refuse_if_full
+from features.pipeline.evaluation_key import JUDGED, evaluation_key, evaluation_recipe, report_digest
 from features.pipeline.inspection import inspect_run
+from features.pipeline.manifest import former_root, refuse_taken_name, root_of, same_content
 from features.pipeline.plan import Batch, Plan, batch_id, create_folder, folder_path, freeze
-from features.pipeline.required_weights import require_weights
-from features.pipeline.roots import former_root, refuse_taken_name, root_of, same_content
 from features.pipeline.run import Run
-from features.pipeline.stages import ModelStage
 from features.pipeline.videos import write_known
 
 JOB_SECONDS = 600.0

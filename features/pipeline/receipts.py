@@ -6,9 +6,9 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
 from features.errors import StoreError
-from features.files import write_text
-from features.foreign import from_record, readable, reading
 from features.pipeline.plan import Plan, receipt_path
+from features.utils.atomic import write_text
+from features.utils.safe_read import from_record, readable, reading
 
 
 @dataclass

@@ -6,14 +6,14 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+from features.config.schema import Config
+from features.config.stages import Stages
 from features.datasets.base import Video
-from features.datasets.shared_files import own_files
+from features.datasets.precomputed.boxes import own_files
 from features.errors import NotStored, SourceError
-from features.pipeline.config import Config
-from features.pipeline.opening import open_run
+from features.pipeline.run_loader import open_run
 from features.pipeline.sources import file_digests, index_of
-from features.pipeline.stages import Stages
-from features.pipeline.steps.extraction import Extraction
+from features.pipeline.steps.extract_video import Extraction
 from features.store.lazy import largest_difference
 from features.store.store import Store
 

@@ -1,9 +1,9 @@
 """The summary of a run that had nothing to compute."""
 
-from features.files import write_text
-from features.pipeline.evaluation import evaluation_key
+from features.pipeline.evaluation_key import evaluation_key
 from features.pipeline.run import Run
 from features.report.summary import summary
+from features.utils.atomic import write_text
 
 
 def update_summary(run: Run) -> None:

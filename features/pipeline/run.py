@@ -7,12 +7,12 @@ from functools import cached_property
 
 import numpy as np
 
+from features.config.schema import Config
+from features.config.stages import ModelStage, Stages
+from features.datasets.annotations.folder_annotations import abnormal_runs
 from features.datasets.base import Annotation, Dataset, Video
-from features.datasets.folder_annotations import abnormal_runs
 from features.models.base import Taught
-from features.pipeline.config import Config
 from features.pipeline.sources import make_index_of, scans_for
-from features.pipeline.stages import ModelStage, Stages
 from features.pipeline.videos import Videos, complete
 from features.store.digest import artifact_key, digest
 from features.store.store import Failure, Store

@@ -6,7 +6,7 @@ import numpy as np
 
 from features.errors import ConfigError
 from features.store.library import Library
-from features.text import clock
+from features.utils.formatting import clock
 from features.video.index import Index
 from features.video.scan import scan_cache
 

@@ -8,8 +8,8 @@ from dataclasses import replace
 
 import numpy as np
 
+from features.config.schema import Config
 from features.datasets.base import Recording, Video, files_of
-from features.pipeline.config import Config
 from features.pipeline.videos import Videos
 from features.registry import find
 from features.store.digest import digest

@@ -19,8 +19,8 @@ import numpy as np
 
 from features.datasets.base import Video
 from features.errors import ConfigError, StoreError
-from features.files import write_text, written
 from features.pipeline.plan import PART, Plan
+from features.utils.atomic import write_text, written
 from features.video.index import Index
 
 # The columns of numbers.

@@ -13,28 +13,28 @@ from typing import Any
 
 import yaml
 
+from features.cluster.options import UNKNOWN, complete, sending
+from features.cluster.resources import VIDEO_MEMORY, Resources, resources_of_job, resources_of_rules, resources_of_run
+from features.config.schema import OFF, Config, has_braces
+from features.config.yaml_loader import PATHS, parse_yaml, read_yaml, restore_nulls
 from features.errors import ConfigError, FeaturesError
 from features.extract.feature import FeatureRecipe
 from features.installation import default_config
-from features.pipeline.cluster_options import UNKNOWN, complete, sending
-from features.pipeline.config import OFF, Config, has_braces
-from features.pipeline.config_check import check_config
+from features.pipeline.checks.config_errors import check_config
+from features.pipeline.checks.preflight import LARGEST_GPU, gres_problem, local_memory, memory_problem, software_problem
+from features.pipeline.checks.required_weights import describe, required_weights
+from features.pipeline.checks.trainable import UntrainableModels
 from features.pipeline.dependencies import Dependencies, JobId
 from features.pipeline.inspection import scratch_store
 from features.pipeline.job_labels import label_nodes
 from features.pipeline.partial_report import only_models_failed, record_failures, write_partial_report
 from features.pipeline.plan import PLAN_VARIABLE, Batch, Plan, load
 from features.pipeline.planner import Draft, draft_plan, save_plan
-from features.pipeline.preflight import LARGEST_GPU, gres_problem, local_memory, memory_problem, software_problem
 from features.pipeline.receipts import failed_models, left_out
-from features.pipeline.required_weights import describe, required_weights
-from features.pipeline.resources import VIDEO_MEMORY, Resources, resources_of_job, resources_of_rules, resources_of_run
-from features.pipeline.trainable import UntrainableModels
-from features.pipeline.yaml_text import PATHS, parse_yaml, read_yaml, restore_nulls
 from features.registry import names
 from features.store.layout import kind_of
 from features.store.naming import config_name
-from features.text import count
+from features.utils.formatting import count
 
 # Lets glibc's malloc ask for memory pages of 2 MB. A network on a CPU uses more memory than a processor can address
 # quickly in pages of 4 KB. Large pages are faster, and the run time varies less. A process reads this when it starts.

@@ -13,11 +13,11 @@ from pydantic import Field, field_validator
 
 from features.datasets.base import NORMAL, Annotation, Dataset, Options, Size, Split, Video
 from features.errors import ConfigError
-from features.files import sync, written_folder
 from features.plaza.camera import Camera, Window, camera_over
 from features.plaza.cast import FPS, PlazaClip
 from features.plaza.render import draw, noisy
 from features.plaza.truth import ABSENT, HIDDEN, VISIBLE, Person, Truth, people_of
+from features.utils.atomic import sync, written_folder
 
 # Raised when the same options would give other frames.
 VERSION = 1

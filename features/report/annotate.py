@@ -14,7 +14,7 @@ from features.datasets.people import NOBODY
 from features.report.colours import GREY, IDS, Colour
 from features.report.drawing import JOINT_SCORE, LABELLED, PAPER, Pen, draw_people, plate, readable_on
 from features.report.known import Curve, Known, Thing
-from features.report.marks import HIGHEST, OTHERS
+from features.report.overlays import HIGHEST, OTHERS
 
 READABLE = 480  # pixels: pictures are enlarged until their shorter side has about so many
 ENLARGED = 4 * READABLE  # pixels: the longer side of an enlarged picture has no more

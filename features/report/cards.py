@@ -6,13 +6,13 @@ from dataclasses import dataclass
 import numpy as np
 from markupsafe import Markup
 
-from features import text
 from features.evaluate.moments import Unusual
 from features.report import charts
 from features.report.charts import Curve, Look
 from features.report.colours import far_out, heat_steps
 from features.report.data import Film, ReportData, Timeline, Video
 from features.report.framecharts import score_curves, thin, ticks, timelines
+from features.utils import formatting as text
 
 STRIKING = 12  # moments of each model at the top of the page
 CARDS = 500  # videos with a picture and curves

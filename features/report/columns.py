@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 from features.evaluate.evaluation import Evaluation, Place, Row
 from features.evaluate.metrics import Figure
-from features.refusals import only_known
+from features.validation import only_known
 
 
 @dataclass(frozen=True)

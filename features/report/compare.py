@@ -10,7 +10,7 @@ from features.errors import StoreError
 from features.report.columns import HEADLINE, METRICS, Metric
 from features.report.results import Family
 from features.report.runs import Entry, Run
-from features.store.why import Difference, changes
+from features.store.recipe_diff import Difference, changes
 
 # Fields of `Recipe.frozen` that say where something is on a machine. They change no number.
 PLACES = ("path", "checkout")

@@ -8,9 +8,9 @@ from typing import Any
 import numpy as np
 from markupsafe import Markup
 
-from features import text
 from features.report.charts import PALETTE, Look, drawing, framed, inline, swatch
 from features.report.data import CameraDay, Visit
+from features.utils import formatting as text
 
 LISTED = 12  # departures of a camera, the longest ones
 NEAR = 0.8  # hours: marks that are nearer to each other share their time

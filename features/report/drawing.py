@@ -8,7 +8,7 @@ import numpy as np
 
 from features.datasets.people import BONES, NOBODY, People
 from features.report.colours import GREY, HEAT, IDS, Colour, heat
-from features.text import score as score_text
+from features.utils.formatting import score as score_text
 
 FONT = cv2.FONT_HERSHEY_SIMPLEX
 PAPER: Colour = (255, 255, 255)

@@ -10,12 +10,12 @@ from itertools import pairwise
 import numpy as np
 from markupsafe import Markup
 
-from features import text
 from features.evaluate.metrics import UNKNOWN
-from features.models.moments import Moment
+from features.models.events import Moment
 from features.report.charts import Curve, Look
 from features.report.colours import HEAT, as_hex
 from features.report.data import Video
+from features.utils import formatting as text
 from features.video.rate import without_gaps
 
 WIDE, HIGH = 1000, 100  # the chart's own units

@@ -9,9 +9,7 @@ from pathlib import Path
 import numpy as np
 from markupsafe import Markup
 
-from features import text
 from features.evaluate.evaluation import Evaluation, Place, Row
-from features.files import write_text
 from features.report import cards, charts, feature_graph, results
 from features.report.charts import Curve, Look
 from features.report.columns import HEADLINE, Metric, columns, figure_of, place_columns, value_of
@@ -20,6 +18,8 @@ from features.report.day import day_charts
 from features.report.results import Table
 from features.report.summary import total
 from features.report.templates import rendered
+from features.utils import formatting as text
+from features.utils.atomic import write_text
 
 LISTED_VIDEOS = 2000
 LISTED_FAILURES = 200

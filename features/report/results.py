@@ -11,7 +11,7 @@ from features.evaluate.evaluation import Evaluation, Place, ProtocolInfo, Row
 from features.evaluate.metrics import Figure
 from features.report.columns import HEADLINE, PLACES, Metric, better, figure_of, value_of
 from features.report.data import ModelInfo, ReportData
-from features.text import count, percent
+from features.utils.formatting import count, percent
 
 AnyRow = TypeVar("AnyRow", Row, Place)
 # Models whose curves are drawn, beside the best baseline: more would hide each other.

@@ -8,13 +8,13 @@ from typing import Any
 
 from features.errors import NotStored, StoreError
 from features.evaluate.evaluation import Evaluation, Row
-from features.foreign import readable
 from features.recipe import unseeded
 from features.report.columns import METRICS, Metric, better, value_of
 from features.report.data import ModelInfo, family_of
 from features.report.results import Family, best_baseline, by_protocol, families
 from features.store.library import Library
-from features.store.roots import Root
+from features.store.manifest import Root
+from features.utils.safe_read import readable
 
 DIGITS = 8  # of a run's key in tables
 

@@ -6,7 +6,6 @@ from pathlib import Path
 import numpy as np
 
 from features.evaluate.curves import Curves, read_curves
-from features.files import write_text
 from features.report import cards, charts
 from features.report.columns import HEADLINE, METRICS
 from features.report.compare import Comparison, Step, VideoStep
@@ -14,8 +13,9 @@ from features.report.data import ReportData, Video
 from features.report.runs import DIGITS, Entry, Run
 from features.report.templates import rendered
 from features.store.library import Library
-from features.store.why import shown
-from features.text import percent
+from features.store.recipe_diff import shown
+from features.utils.atomic import write_text
+from features.utils.formatting import percent
 
 PICTURED = 12  # videos whose curves are drawn
 BEFORE, AFTER = "before", "after"

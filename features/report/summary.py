@@ -6,7 +6,7 @@ from features.evaluate.moments import Unusual
 from features.evaluate.scores import Threshold
 from features.report.cards import striking
 from features.report.data import Failure, ReportData, Work
-from features.text import clock, count, duration, printable, size
+from features.utils.formatting import clock, count, duration, printable, size
 
 COLUMNS = ("feature", "videos", "computed", "reused", "failed", "time", "bytes")
 NAMED = 3  # videos of one remark. The page has it on the card of each

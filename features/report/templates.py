@@ -9,7 +9,7 @@ from typing import Any
 import jinja2
 from markupsafe import Markup
 
-from features import text
+from features.utils import formatting as text
 
 
 def rendered(name: str, **values: Any) -> str:

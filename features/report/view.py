@@ -10,7 +10,6 @@ import numpy as np
 
 from features.datasets.people import People
 from features.errors import ConfigError
-from features.files import written
 from features.report.drawing import (
     FONT,
     INK,
@@ -23,8 +22,9 @@ from features.report.drawing import (
     people_at,
     plate,
 )
-from features.report.verdict import class_name, classes_in
+from features.report.predictions import class_name, classes_in
 from features.store.artifact import Artifact
+from features.utils.atomic import written
 
 DETECTOR_BLUE = (0, 114, 178)
 MOTION_ORANGE = (230, 159, 0)

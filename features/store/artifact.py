@@ -25,7 +25,7 @@ from features.store.checksums import LeafHasher, artifact_digest
 from features.store.layout import SUFFIXES, parse_name
 from features.store.lazy import LazyArray
 from features.store.table import Table
-from features.urls import redact
+from features.utils.urls import redact
 
 if TYPE_CHECKING:
     from zarr import Group

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from features.errors import NoSpace, StoreError
-from features.files import abandoned, make_folder, share, temporary_name
+from features.utils.atomic import abandoned, make_folder, share, temporary_name
 
 DAY = 86_400.0
 # Errors of file systems without hard links: FUSE, exFAT, SMB, Lustre across metadata servers.

@@ -11,10 +11,10 @@ from tempfile import TemporaryDirectory
 from features.errors import Damaged, NotStored
 from features.store.layout import kind_of
 from features.store.library import Library
+from features.store.manifest import Root
 from features.store.ranges import is_remote
 from features.store.remote import HUB, HubStore, RemoteStore
 from features.store.renaming import RenamingStore
-from features.store.roots import Root
 from features.store.selection import select, with_videos
 from features.store.store import Store
 

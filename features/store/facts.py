@@ -14,8 +14,8 @@ from typing import Any
 import numpy as np
 
 from features.errors import NotStored, PackageMissing
-from features.run_lengths import unrolled
 from features.store.arrays import Array
+from features.utils.run_lengths import unrolled
 
 
 @dataclass(frozen=True)

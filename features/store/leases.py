@@ -7,8 +7,8 @@ from pathlib import Path
 
 from filelock import SoftFileLease, Timeout
 
-from features.files import EXPIRY, HEARTBEAT, is_alive, make_folder, temporary_name
 from features.store.commit import as_store_error
+from features.utils.atomic import EXPIRY, HEARTBEAT, is_alive, make_folder, temporary_name
 
 
 @contextmanager

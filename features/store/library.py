@@ -18,17 +18,17 @@ from pathlib import Path
 from typing import Any
 
 from features.errors import NotStored, StoreError
-from features.foreign import readable
 from features.registry import nearest
 from features.store import naming
 from features.store.artifact import Artifact
 from features.store.facts import DatasetFacts
 from features.store.layout import kind_of
 from features.store.linked import StorePaths, open_stores
+from features.store.manifest import Root, is_earlier, is_pin, project_id, project_of, read_all
 from features.store.ranges import is_remote
 from features.store.remote import RemoteStore
-from features.store.roots import Root, is_earlier, is_pin, project_id, project_of, read_all
 from features.store.store import Store
+from features.utils.safe_read import readable
 
 NOT_YET = "it has not been computed yet; run the pipeline, which ends with a list of what failed"
 

@@ -5,14 +5,14 @@ import os
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from features.documents import read_text
 from features.errors import FeaturesError, StoreError
-from features.paths import typed_path
 from features.store import layout
+from features.store.manifest import project_id, project_of
 from features.store.ranges import is_remote
 from features.store.remote import RemoteStore
-from features.store.roots import project_id, project_of
 from features.store.store import Store
+from features.utils.paths import typed_path
+from features.utils.text_files import read_text
 
 LOGGER = logging.getLogger(__name__)
 CONFIG = "config.yaml"

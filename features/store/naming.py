@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from features.errors import StoreError
-from features.quoting import in_shell
-from features.store.roots import Root, project_id
+from features.store.manifest import Root, project_id
+from features.utils.quoting import in_shell
 
 # Stands for all projects, where a project can be chosen.
 ALL = "all"

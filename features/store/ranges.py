@@ -9,7 +9,7 @@ from typing import Any, BinaryIO
 
 from features.errors import Damaged
 from features.store.commit import as_store_error
-from features.store.servers import answer, page, remote
+from features.store.retry import answer, page, remote
 
 # Two ranges with a smaller gap are read as one: a request costs more than the bytes between them.
 _GAP = 65_536

@@ -13,7 +13,6 @@ from pathlib import Path, PurePosixPath
 from typing import Any
 
 from features.errors import NotStored, StoreError, Unreachable
-from features.foreign import error_text
 from features.store.artifact import Artifact, read_artifact
 from features.store.checksums import require_seal
 from features.store.layout import (
@@ -27,10 +26,11 @@ from features.store.layout import (
     parse_object,
     summed,
 )
-from features.store.roots import Root, as_json, parse_root, root_path
-from features.store.servers import TRIES, Answer, answer, is_web, page, remote
+from features.store.manifest import Root, as_json, parse_root, root_path
+from features.store.retry import TRIES, Answer, answer, is_web, page, remote
 from features.store.store import Failure, Store, parse_failure
-from features.urls import redact
+from features.utils.safe_read import error_text
+from features.utils.urls import redact
 
 # Object stores have no folders. Their clients would make a bucket instead, if its name is mistyped.
 WITHOUT_FOLDERS = ("s3", "gs", "gcs", "az", "abfs")

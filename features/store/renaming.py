@@ -16,8 +16,8 @@ from features.store.artifact import Artifact, read_artifact
 from features.store.checksums import require_seal
 from features.store.commit import as_store_error
 from features.store.layout import SUFFIXES, kind_of
+from features.store.manifest import Root
 from features.store.ranges import open_ranges
-from features.store.roots import Root
 from features.store.store import Store
 from features.store.zarr_zip import GROUP
 from features.store.zipped import ZipReader, ZipWriter

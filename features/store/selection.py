@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from features.store.roots import Root
+from features.store.manifest import Root
 
 
 @dataclass

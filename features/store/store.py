@@ -15,14 +15,15 @@ import numpy as np
 
 from features import __version__
 from features.errors import NotStored, StoreError
-from features.foreign import from_record, readable
-from features.store import layout, roots
+from features.store import layout
+from features.store import manifest as roots
 from features.store.artifact import Artifact, ArtifactWriter, open_writer, read_artifact
 from features.store.checksums import require_seal
 from features.store.commit import DAY, Disk, as_store_error, new_file, replacing_file, sweep
 from features.store.layout import SUFFIXES, Stored, failure_path, object_path, refusal_path
+from features.store.manifest import Root
 from features.store.ranges import open_ranges
-from features.store.roots import Root
+from features.utils.safe_read import from_record, readable
 
 if TYPE_CHECKING:
     from features.recipe import Recipe

@@ -9,7 +9,7 @@ from pathlib import Path
 from features.errors import StoreError
 from features.store.commit import DAY, delete
 from features.store.layout import Stored, kind_of, objects
-from features.store.roots import Root, is_earlier, root_path
+from features.store.manifest import Root, is_earlier, root_path
 from features.store.store import Store
 
 UNCLAIMED = "(in no project)"

@@ -19,13 +19,13 @@ from typing import Any, Literal
 import numpy as np
 
 from features.errors import Damaged, FeaturesError, Newer
-from features.patience import Patience
 from features.store.artifact import Artifact
 from features.store.checksums import array_digest, artifact_digest, blocks, hdf5_seal_holds, leaf, zip_seal_holds
 from features.store.invariants import Invariant, stored_violations
 from features.store.layout import SUFFIXES
-from features.store.roots import parse_root
+from features.store.manifest import parse_root
 from features.store.store import parse_failure
+from features.utils.timeout import Patience
 
 Depth = Literal["structure", "share", "everything"]
 DEPTHS: tuple[Depth, ...] = ("structure", "share", "everything")

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import numpy as np
 
-from features.files import written
+from features.utils.atomic import written
 from features.video.decoder import Limits, borrowed
 from features.video.index import Index
 

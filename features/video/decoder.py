@@ -20,8 +20,8 @@ import numpy as np
 
 from features.errors import FeaturesError, PackageMissing, SourceError, Transient
 from features.installation import install_pipeline
-from features.patience import Patience
-from features.system import anonymous_file, died_of_memory, memory_advice, single_threaded_environment
+from features.utils.system import anonymous_file, died_of_memory, memory_advice, single_threaded_environment
+from features.utils.timeout import Patience
 from features.video.header import Header
 
 GIB = 1 << 30

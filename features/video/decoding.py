@@ -17,7 +17,7 @@ from av.sidedata.sidedata import Type
 from av.video.reformatter import VideoReformatter
 
 from features.errors import SourceError, Transient
-from features.system import can_allocate
+from features.utils.system import can_allocate
 from features.video.colour import deep_pixels, is_deep, rgb24
 from features.video.display import Position, pixel_aspect
 from features.video.frame_limit import MAX_FRAME_PIXELS, oversize

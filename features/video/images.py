@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 import numpy as np
 
-from features.foreign import error_text, is_transient
+from features.utils.safe_read import error_text, is_transient
 from features.video.display import EXIF_POSITIONS, Display
 from features.video.frame_limit import FRAME_LIMIT, oversize
 from features.video.levels import to_rgb

@@ -6,10 +6,10 @@ from typing import Any, Literal, NamedTuple
 
 import numpy as np
 
-from features.foreign import from_record
-from features.run_lengths import runs, unrolled
 from features.store.digest import digest
-from features.text import clock, count, duration
+from features.utils.formatting import clock, count, duration
+from features.utils.run_lengths import runs, unrolled
+from features.utils.safe_read import from_record
 from features.video.display import SQUARE, Display
 from features.video.rate import gaps_of, steady_rate, without_gaps
 

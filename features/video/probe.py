@@ -9,18 +9,18 @@ from typing import Any
 import av
 
 from features.errors import SourceError
-from features.foreign import refuse_pointer
-from features.video.clock import Shown, times_of
+from features.utils.safe_read import refuse_pointer
 from features.video.colour import is_deep
 from features.video.decoding import Decoding, all_pictures, aspect_of, opened
 from features.video.display import EXIF_POSITIONS, SQUARE, Display, stretched_size
-from features.video.former import correction
 from features.video.frame_names import Frames
 from features.video.header import IMAGES, Header
 from features.video.images import ImageHeader, are_copies, read_image_header, read_samples, some
 from features.video.index import Index, corrected, seconds_of
+from features.video.legacy import correction
 from features.video.levels import LevelMeter
 from features.video.source import frames_in, list_images, source_digest, unreadable
+from features.video.timestamps import Shown, times_of
 
 # Makes the index of a folder of images. Used only in the decoding process.
 

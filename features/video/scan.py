@@ -23,8 +23,8 @@ from features.errors import SourceError, StoreError, Transient
 from features.store.remote import RemoteStore
 from features.store.store import Store
 from features.video.decoder import Limits
-from features.video.former import doubtful
 from features.video.index import Index, corrected
+from features.video.legacy import doubtful
 from features.video.reading import LIMITS, make_index
 from features.video.scan_lines import index_fields, index_in, is_outdated, need_no_display
 from features.video.scan_log import ROW, ScanLog, ScanTable

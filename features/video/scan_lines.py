@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from features.errors import FeaturesError, SourceError, Transient
-from features.system import usable_cores
+from features.utils.system import usable_cores
 from features.video.decoder import Limits, borrowed
 from features.video.display import Display
 from features.video.index import Index

@@ -23,8 +23,8 @@ from typing import Any
 import numpy as np
 
 from features.errors import StoreError
-from features.foreign import readable
 from features.store.commit import Disk, replacing_file
+from features.utils.safe_read import readable
 from features.video.index import Index, displayed
 from features.video.scan_lines import is_outdated
 from features.video.source import halves

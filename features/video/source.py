@@ -17,7 +17,7 @@ from typing import Literal, NamedTuple
 import numpy as np
 
 from features.errors import SourceError, Transient
-from features.foreign import refuse_endless
+from features.utils.safe_read import refuse_endless
 from features.video.frame_names import Frames, frames_among, pattern_of
 from features.video.images import show_masks
 
@@ -184,7 +184,7 @@ class Signature(NamedTuple):
 
 # The signatures of earlier versions. Versions may share a store. So a version does not read the lines of later ones.
 # `device`: with the device number, which can change when a machine starts. `release`: without it; some of these sources
-# were read wrongly (`features.video.former`). `spelled`: as today's, but of the path as written, with its `..` and
+# were read wrongly (`features.video.legacy`). `spelled`: as today's, but of the path as written, with its `..` and
 # symlinks; the two are equal for a path without these.
 Edition = Literal["", "device", "release", "spelled"]
 FORMER: tuple[Edition, ...] = ("release", "device")

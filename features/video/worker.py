@@ -19,7 +19,13 @@ from typing import Any, BinaryIO
 import numpy as np
 
 from features.errors import SourceError, Transient
-from features.system import can_allocate, inherited_memory_limit, limit_memory, memory_advice, reports_out_of_memory
+from features.utils.system import (
+    can_allocate,
+    inherited_memory_limit,
+    limit_memory,
+    memory_advice,
+    reports_out_of_memory,
+)
 from features.video.decoding import MOST_THREADS, SPARE_BYTES
 from features.video.decord_reader import frame_checksum, read_decord
 from features.video.display import Display, stretch

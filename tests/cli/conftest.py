@@ -7,7 +7,7 @@ import pytest
 
 from features.recipe import Recipe
 from features.store.arrays import ArraySpec
-from features.store.roots import Root
+from features.store.manifest import Root
 from features.store.store import Store
 from tests.commands import Run, commands
 

@@ -10,10 +10,12 @@ import pytest
 import yaml
 
 import features as package
+from features.config import defaults as own_videos
+from features.config.schema import load_config
 from features.errors import FeaturesError, WeightsUnavailable
-from features.extract.known_weights import known_weights
-from features.pipeline import own_videos, running, weights_prompt
-from features.pipeline.config import load_config
+from features.extract.pretrained.catalog import known_weights
+from features.pipeline import launcher as running
+from features.pipeline.checks import weights_prompt
 from features.pipeline.job import Job
 from features.pipeline.plan import new_folder
 from features.pipeline.planner import draft_plan, make_plan

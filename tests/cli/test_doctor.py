@@ -10,8 +10,8 @@ import torch
 
 from features.cli import doctor
 from features.errors import ConfigError
-from features.extract import devices, gpu_check
-from features.extract.openmmlab import INSTALL
+from features.extract.adapters.openmmlab import INSTALL
+from features.extract.runtime import devices, gpu_check
 from features.video.decoder import Limits
 from tests.commands import Run
 

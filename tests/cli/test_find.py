@@ -8,10 +8,11 @@ import pytest
 
 import features as package
 from features import installation
+from features.config import defaults as own_videos
+from features.config.stages import learned_stages
 from features.errors import MissingWeights
 from features.exchange.search import search
-from features.pipeline import own_videos, running
-from features.pipeline.stages import learned_stages
+from features.pipeline import launcher as running
 from tests.cli.test_run import in_this_process
 from tests.commands import Run, commands
 from tests.hub_folders import saved

@@ -8,12 +8,12 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from features.config.schema import load_config
 from features.datasets.formats import pose_format
 from features.datasets.people import People, people
 from features.exchange import importing
-from features.pipeline.config import load_config
-from features.pipeline.opening import open_run
 from features.pipeline.planner import make_plan
+from features.pipeline.run_loader import open_run
 from tests.commands import Run, commands
 from tests.formats.box_files import frame_boxes, save_boxes
 from tests.formats.crowds import crowd, same

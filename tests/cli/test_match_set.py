@@ -2,7 +2,7 @@
 
 from features.recipe import Recipe
 from features.store.digest import artifact_key
-from features.store.roots import Root
+from features.store.manifest import Root
 from features.store.store import Store
 from tests.cli.conftest import Dis, put
 from tests.commands import Run

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 import yaml
 
-from features.pipeline import running
+from features.pipeline import launcher as running
 from tests.cli.test_run import in_this_process
 from tests.commands import Run, commands
 from tests.pipeline.conftest import write_video

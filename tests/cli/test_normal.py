@@ -11,8 +11,9 @@ import pytest
 
 from features.cli import main
 from features.cli.normal import video_and_time
-from features.pipeline import running, telling
-from features.pipeline.own_videos import marks_in, with_marks
+from features.config.defaults import marks_in, with_marks
+from features.pipeline import feedback as telling
+from features.pipeline import launcher as running
 from tests.cli.test_run import in_this_process
 from tests.commands import Run, commands
 

@@ -7,8 +7,8 @@ from typing import BinaryIO
 import pytest
 
 from features.store.copying import add_root, meant
+from features.store.manifest import Root, new_root
 from features.store.remote import RemoteStore
-from features.store.roots import Root, new_root
 from features.store.store import Store
 from tests.cli.conftest import FIRST, MISSING, SECOND
 from tests.cli.test_verify import flip

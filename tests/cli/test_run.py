@@ -7,9 +7,9 @@ import pytest
 import yaml
 
 from features import installation
-from features.pipeline import running
-from features.pipeline.config import load_config
-from features.pipeline.own_videos import how_to_see_more, not_looked_for, own_features, own_model
+from features.config.defaults import how_to_see_more, not_looked_for, own_features, own_model
+from features.config.schema import load_config
+from features.pipeline import launcher as running
 from features.pipeline.planner import make_plan
 from features.pipeline.receipts import Receipt, write_receipt
 from features.store.naming import config_name

@@ -20,7 +20,7 @@ from features.report.results import Family
 from features.report.runs import Run as StoredRun
 from features.report.runs_page import headline
 from features.store.digest import digest
-from features.store.roots import Root
+from features.store.manifest import Root
 from features.store.store import Store
 from tests.commands import Run, commands
 

@@ -7,7 +7,7 @@ import cv2
 import numpy as np
 import pytest
 
-from features.pipeline import running
+from features.pipeline import launcher as running
 from features.report.data import Video
 from features.report.framecharts import ticks
 from tests.cli.test_run import in_this_process

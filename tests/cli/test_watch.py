@@ -13,17 +13,17 @@ from PIL import Image
 
 import features as package
 from features.cli.watch import source_began
+from features.config.stages import learned_stages
 from features.evaluate.scores import Scores
-from features.extract.devices import machine_for
+from features.extract.runtime.devices import machine_for
+from features.live.chunks import Piece, cut, pieces
+from features.live.scorer import Watcher
 from features.models.attributes.recipe import AttributesRecipe
 from features.models.stgnf.recipe import StgnfRecipe
-from features.pipeline.pieces import Piece, cut, pieces
-from features.pipeline.stages import learned_stages
-from features.pipeline.watching import Watcher
 from features.store.library import Library
 from features.store.store import Store
-from features.video import live
-from features.video.live import Shot
+from features.video import stream as live
+from features.video.stream import Shot
 from tests.commands import Run, commands
 from tests.pipeline.conftest import Lab, write_video
 from tests.poses.nets import rtmo_net
@@ -133,7 +133,7 @@ def test_a_camera_is_watched_over_a_break_until_somebody_stops_it(
         if seconds > 0.05:  # the camera is gone for good
             raise KeyboardInterrupt
 
-    monkeypatch.setattr("features.pipeline.pieces.WAITING", 9)  # this camera sends faster than others
+    monkeypatch.setattr("features.live.chunks.WAITING", 9)  # this camera sends faster than others
     monkeypatch.setattr(live, "FIRST_PAUSE", 0.01)
     monkeypatch.setattr(live, "time", SimpleNamespace(monotonic=time.monotonic, sleep=sleep))
     write_video(Path("run.ts"), frames=100, speed=9, seed=3)

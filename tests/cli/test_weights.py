@@ -8,9 +8,9 @@ import pytest
 
 from features.cli import main
 from features.errors import MissingWeights
-from features.extract import downloads
-from features.extract.known_weights import KnownWeights
-from features.extract.weights import find_weights
+from features.extract.pretrained import downloads
+from features.extract.pretrained.catalog import KnownWeights
+from features.extract.pretrained.weights import find_weights
 
 
 @pytest.fixture

@@ -8,8 +8,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from features.datasets.aihub import Aihub, BlockLabels, EventLabels, seconds, split_of
 from features.datasets.base import Recording
+from features.datasets.benchmarks.aihub import Aihub, BlockLabels, EventLabels, seconds, split_of
 from features.errors import ConfigError, DatasetError
 from tests.datasets import layouts, posed_layouts
 

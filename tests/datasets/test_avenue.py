@@ -5,7 +5,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from features.datasets.avenue import Avenue
+from features.datasets.benchmarks.avenue import Avenue
 from features.errors import DatasetError
 from tests.datasets import layouts
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from features.datasets.began import began
+from features.datasets.discovery.start_time import began
 from features.datasets.folder import Folder
 
 CHRISTMAS_EVE = "2026-12-24T08:53:00"

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from features.datasets.finding import find_videos, images_left_out, videos_by_id
+from features.datasets.discovery.videos import find_videos, images_left_out, videos_by_id
 from features.datasets.folder import Folder
 from tests.datasets import layouts
 

@@ -5,8 +5,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from features.datasets.base import ABNORMAL, NORMAL, Annotation
-from features.datasets.expand import (
+from features.datasets.annotations.clip_labels import (
     Counting,
     Pad,
     clip_labels,
@@ -17,6 +16,7 @@ from features.datasets.expand import (
     runs_from,
     runs_of,
 )
+from features.datasets.base import ABNORMAL, NORMAL, Annotation
 from features.errors import DatasetError
 from features.video.windows import Tail
 

@@ -9,8 +9,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from features.datasets.annotations.object_masks import AbnormalObject, read_tracks
 from features.datasets.folder import Folder, LabelFile, read_intervals, read_split
-from features.datasets.object_masks import AbnormalObject, read_tracks
 from features.errors import ConfigError, DatasetError
 from features.video.frame_names import in_natural_order, natural_id
 from tests.datasets import layouts

@@ -7,10 +7,10 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from features.datasets.annotations.clip_labels import clip_labels, expanded, expanded_by, ground_truth, runs_from
 from features.datasets.base import ABNORMAL, NORMAL, Annotation
-from features.datasets.expand import clip_labels, expanded, expanded_by, ground_truth, runs_from
-from features.datasets.ucf_crime import DEEPMIL_WHOLE, Intervals, read_annotation, read_annotation_json
-from features.datasets.xd_violence import read_intervals
+from features.datasets.benchmarks.ucf_crime import DEEPMIL_WHOLE, Intervals, read_annotation, read_annotation_json
+from features.datasets.benchmarks.xd_violence import read_intervals
 from features.errors import DatasetError
 from features.video.windows import Tail, clip_count
 

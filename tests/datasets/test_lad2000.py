@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, Recording
-from features.datasets.lad2000 import CLASSES, Lad2000, Part, name_of
+from features.datasets.benchmarks.lad2000 import CLASSES, Lad2000, Part, name_of
 from features.errors import DatasetError
 from tests.datasets.weak_layouts import by_id, ids, lines, pickled
 

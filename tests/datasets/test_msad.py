@@ -8,8 +8,8 @@ import numpy as np
 import pytest
 
 from features.datasets.base import NORMAL, Annotation
+from features.datasets.benchmarks.msad import Msad, read_annotation
 from features.datasets.clip_formats.lists import ClipVideo, flat_truth
-from features.datasets.msad import Msad, read_annotation
 from features.errors import DatasetError
 from tests.datasets.weak_layouts import by_id, features, ids, lines, of_split, totals
 

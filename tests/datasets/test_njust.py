@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from features.datasets.base import Recording
-from features.datasets.njust import Njust
+from features.datasets.benchmarks.njust import Njust
 from features.errors import ConfigError, DatasetError
 from features.plaza import Plaza
 from tests.datasets import layouts, posed_layouts

@@ -5,12 +5,12 @@ from pathlib import Path
 import pytest
 
 from features.datasets.base import NORMAL, Annotation
-from features.datasets.msad import Msad
-from features.datasets.shanghaitech_weak import ShanghaiTechWeak
-from features.datasets.ucf_crime import UcfCrime
-from features.datasets.ucsd import Ucsd
-from features.datasets.weak import WeakVideos
-from features.datasets.xd_violence import XdViolence
+from features.datasets.benchmarks.base_weak import WeakVideos
+from features.datasets.benchmarks.msad import Msad
+from features.datasets.benchmarks.shanghaitech_weak import ShanghaiTechWeak
+from features.datasets.benchmarks.ucf_crime import UcfCrime
+from features.datasets.benchmarks.ucsd import Ucsd
+from features.datasets.benchmarks.xd_violence import XdViolence
 from features.errors import DatasetError
 from tests.datasets import layouts
 from tests.datasets.weak_layouts import by_id, features, ids, lines

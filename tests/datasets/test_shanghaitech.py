@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from features.datasets.base import Dataset, Recording
-from features.datasets.shanghaitech import NOT_HUMAN, ShanghaiTech, ShanghaiTechHr
+from features.datasets.benchmarks.shanghaitech import NOT_HUMAN, ShanghaiTech, ShanghaiTechHr
 from features.errors import ConfigError, DatasetError
 from tests.datasets import layouts, posed_layouts
 

@@ -9,7 +9,7 @@ import pytest
 
 from examples.segments_from_npz import shanghaitech_weak
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, Recording
-from features.datasets.shanghaitech_weak import ShanghaiTechWeak
+from features.datasets.benchmarks.shanghaitech_weak import ShanghaiTechWeak
 from features.errors import ConfigError, DatasetError
 from tests.datasets import layouts, posed_layouts
 from tests.datasets.weak_layouts import by_id, features, ids, lines, of_split, totals

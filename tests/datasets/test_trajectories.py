@@ -8,7 +8,7 @@ import pytest
 
 from examples.trajectories_from_npz import trajectories, write_tree
 from features.datasets.base import Recording
-from features.datasets.trajectories import Trajectories
+from features.datasets.benchmarks.trajectories import Trajectories
 from features.errors import ConfigError, DatasetError
 from features.pipeline.receipts import receipts
 from tests.datasets import posed_layouts

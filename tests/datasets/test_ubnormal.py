@@ -8,9 +8,9 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from features.datasets.annotations.object_masks import AbnormalObject, abnormal_at, is_frame_array, read_tracks
 from features.datasets.base import Recording
-from features.datasets.object_masks import AbnormalObject, abnormal_at, is_frame_array, read_tracks
-from features.datasets.ubnormal import NAME, UBnormal, read_lists
+from features.datasets.benchmarks.ubnormal import NAME, UBnormal, read_lists
 from features.errors import DatasetError
 from tests.datasets import layouts, posed_layouts
 

@@ -9,7 +9,7 @@ import pytest
 
 from examples.segments_from_npz import ucf_crime
 from features.datasets.base import NORMAL, Annotation, Recording
-from features.datasets.ucf_crime import CLASSES, UcfCrime, read_annotation
+from features.datasets.benchmarks.ucf_crime import CLASSES, UcfCrime, read_annotation
 from features.errors import DatasetError
 from tests.datasets import layouts
 from tests.datasets.weak_layouts import by_id, features, ids, lines, of_split, totals

@@ -5,7 +5,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from features.datasets.ucsd import Ucsd, read_matlab_script
+from features.datasets.benchmarks.ucsd import Ucsd, read_matlab_script
 from features.errors import ConfigError, DatasetError
 from tests.datasets import layouts
 

@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
+from features.datasets.annotations.video_labels import labels_from_folders
 from features.datasets.base import ABNORMAL, NORMAL, Annotation
 from features.datasets.folder import Folder
-from features.datasets.video_labels import labels_from_folders
 from features.errors import DatasetError
 from tests.datasets import layouts
 

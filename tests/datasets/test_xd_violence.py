@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from features.datasets.base import NORMAL, Annotation, Recording
-from features.datasets.xd_violence import CODES, XdViolence, category_of
+from features.datasets.benchmarks.xd_violence import CODES, XdViolence, category_of
 from features.errors import DatasetError
 from tests.datasets import layouts
 from tests.datasets.weak_layouts import by_id, features, ids, lines, of_split, totals

@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from features.evaluate.alarms import Alarms
-from features.models.moments import Moment
+from features.models.events import Moment
 
 FPS = 10.0
 

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from features.evaluate.moments import Unusual, described
-from features.models.moments import Moment
+from features.models.events import Moment
 
 MOMENT = Moment(10, 20, 15, 2.0)
 NAMES = ("too fast", "unusual posture", "unfamiliar thing")

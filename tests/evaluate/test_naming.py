@@ -4,7 +4,7 @@ import pytest
 
 from features.evaluate.moments import Unusual
 from features.evaluate.naming import Thing, name_of, rides
-from features.models.moments import Moment
+from features.models.events import Moment
 
 BICYCLE = Thing("bicycle", (100, 60, 160, 100))
 RIDER = Thing("person", (115, 20, 145, 90))

@@ -8,7 +8,7 @@ import pytest
 from features.evaluate import moments
 from features.evaluate.moments import described
 from features.evaluate.scores import Measures, Threshold
-from features.models.moments import Moment
+from features.models.events import Moment
 
 FPS = 10
 REASONS = ("too fast", "unusual posture")

@@ -10,8 +10,8 @@ from typing import Any
 
 import numpy as np
 
+from features.datasets.annotations.clip_labels import expanded, runs_from
 from features.datasets.base import Annotation
-from features.datasets.expand import expanded, runs_from
 from features.evaluate.evaluation import Evaluation, Role, System, evaluate
 from features.evaluate.protocols import Protocol
 from features.video.windows import clip_count

@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from features.pipeline.config import Config
+from features.config.schema import Config
 from features.pipeline.planner import make_plan
 from features.pipeline.receipts import write_receipt
 from tests.pipeline.conftest import Lab, do, order

@@ -1,6 +1,6 @@
 """How published trainers open their files: the rules of their loaders, written anew.
 
-Those of LBR-SPR and HF2-VAD follow their source (see `features.exchange.cube_files`), the others a description.
+Those of LBR-SPR and HF2-VAD follow their source (see `features.exchange.export.cube_files`), the others a description.
 Nothing here uses the package. Each function takes the folder that we export to, and returns what the trainer would see.
 """
 

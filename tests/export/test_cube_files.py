@@ -7,8 +7,8 @@ import numpy as np
 import pytest
 from joblib import numpy_pickle
 
-from features.exchange import cube_files
-from features.exchange.cube_files import FrameCubes, Place, hf2vad_cubes, lbrspr_cubes
+from features.exchange.export import cube_files
+from features.exchange.export.cube_files import FrameCubes, Place, hf2vad_cubes, lbrspr_cubes
 
 
 def frame(*tops: int) -> FrameCubes:

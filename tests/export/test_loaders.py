@@ -11,12 +11,12 @@ import numpy as np
 import pytest
 
 from features.cli import main
+from features.config.schema import load_config
 from features.datasets.clip_formats import clip_format
 from features.datasets.formats import pose_format
 from features.errors import ConfigError
-from features.exchange.export_files import file_names
-from features.exchange.exporting_cubes import export_for_cubes
-from features.pipeline.config import load_config
+from features.exchange.export.cubes import export_for_cubes
+from features.exchange.export.output import file_names
 from features.store.library import Library
 from tests.clips.formats.samples import clips, table
 from tests.datasets.weak_layouts import lines

@@ -10,8 +10,9 @@ import pandas as pd
 import pytest
 
 from features.errors import PackageMissing
-from features.exchange import export_files, exporting_artifacts
-from features.exchange.export_files import write_table
+from features.exchange.export import artifacts as exporting_artifacts
+from features.exchange.export import output as export_files
+from features.exchange.export.output import write_table
 from features.store.library import Library
 from tests.commands import Run, commands
 from tests.export.conftest import compute

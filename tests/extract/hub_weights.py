@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from features.errors import WeightsError
-from features.extract.downloads import get_from_hub
+from features.extract.pretrained.downloads import get_from_hub
 
 FOLDER = "FEATURES_HUB_MODELS"
 

@@ -6,12 +6,12 @@ import pytest
 import torch
 from torch import nn
 
-from features.extract.accelerate import accelerated
 from features.extract.clips.inception import Inception
 from features.extract.clips.resnet3d import ResNet3d
 from features.extract.flow.raft_network import Encoded, Raft
-from features.extract.networks import drawn
-from features.extract.torchvision_shim import torchvision
+from features.extract.runtime.accelerate import accelerated
+from features.extract.runtime.networks import drawn
+from features.extract.runtime.torchvision_shim import torchvision
 from tests.clips.networks.closed_form import clip, difference
 
 

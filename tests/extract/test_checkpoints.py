@@ -8,8 +8,8 @@ import pytest
 import torch
 
 from features.errors import WeightsError
-from features.extract.checkpoints import surplus_blocks, surplus_parameters
-from features.extract.weights import find_weights, load_torch, state_dict_of
+from features.extract.pretrained.checkpoints import surplus_blocks, surplus_parameters
+from features.extract.pretrained.weights import find_weights, load_torch, state_dict_of
 
 STATE = {"encoder.conv.weight": torch.ones(2), "head.bias": torch.zeros(1)}
 

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from features.errors import ConfigError
-from features.extract import devices
-from features.extract.devices import Usage, free_gpu, machine_for
+from features.extract.runtime import devices
+from features.extract.runtime.devices import Usage, free_gpu, machine_for
 
-TAKE = "import sys; from pathlib import Path; from features.extract.devices import free_gpu; "
+TAKE = "import sys; from pathlib import Path; from features.extract.runtime.devices import free_gpu; "
 
 
 @pytest.fixture
@@ -75,9 +75,8 @@ def test_gpus_are_counted_without_torch(
 
 
 def test_a_job_without_a_network_does_not_load_torch() -> None:
-    code = (
-        "import sys; from features.extract.devices import machine_for as m; m('cpu', 1); print('torch' in sys.modules)"
-    )
+    code = "import sys; from features.extract.runtime.devices import machine_for; machine_for('cpu', 1)\n"
+    code += "print('torch' in sys.modules)"
     answer = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     assert answer.stdout.strip() == "False"
 

@@ -16,10 +16,10 @@ import pytest
 
 from features.cli import main
 from features.errors import WeightsError
-from features.extract import downloads
-from features.extract.integrity import git_blob_id
-from features.extract.known_weights import KnownWeights, known_weights
-from features.store import servers
+from features.extract.pretrained import downloads
+from features.extract.pretrained.catalog import KnownWeights, known_weights
+from features.extract.pretrained.integrity import git_blob_id
+from features.store import retry as servers
 
 CONTENT = bytes(range(256)) * 8
 SHA256 = hashlib.sha256(CONTENT).hexdigest()

@@ -14,10 +14,10 @@ from types import MappingProxyType
 import pytest
 
 from features.errors import WeightsError
-from features.extract import downloads
-from features.extract.downloads import fault, get
-from features.extract.known_weights import KnownWeights
-from features.store import servers
+from features.extract.pretrained import downloads
+from features.extract.pretrained.catalog import KnownWeights
+from features.extract.pretrained.downloads import fault, get
+from features.store import retry as servers
 from features.store.layout import SUMS
 
 CONTENT = bytes(range(256)) * 4000

@@ -13,13 +13,13 @@ import pytest
 import torch
 
 from features.errors import ConfigError, WeightsError
-from features.extract import hub_models
+from features.extract.adapters import huggingface as hub_models
+from features.extract.adapters.openmmlab import find_config
 from features.extract.feature import Machine
 from features.extract.flow.dis import DisRecipe
 from features.extract.frames.recipe import FramesRecipe
-from features.extract.onnx_header import external_data_files, read_onnx_header
-from features.extract.openmmlab import find_config
-from features.extract.weights import find_weights, weights_path
+from features.extract.pretrained.weights import find_weights, weights_path
+from features.extract.runtime.onnx_header import external_data_files, read_onnx_header
 from features.recipe import Context
 from features.registry import find, names
 from features.store.digest import file_digest

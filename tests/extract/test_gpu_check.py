@@ -7,9 +7,9 @@ import pytest
 import torch
 
 from features.errors import ConfigError
-from features.extract import devices
-from features.extract.devices import exact, free_gpu, machine_for
-from features.extract.gpu_check import check_device, device_problem
+from features.extract.runtime import devices
+from features.extract.runtime.devices import exact, free_gpu, machine_for
+from features.extract.runtime.gpu_check import check_device, device_problem
 
 
 def fail_with(message: str):

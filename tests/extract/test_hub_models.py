@@ -12,8 +12,8 @@ from safetensors.torch import load_file, save_file
 
 from features.cli.weights import get_shown
 from features.errors import ConfigError, FeaturesError, MissingWeights, PackageMissing, WeightsError
-from features.exchange.card import networks
-from features.extract import hub_models
+from features.exchange.publish.card import networks
+from features.extract.adapters import huggingface as hub_models
 from features.extract.boxes.transformers import TransformersRecipe
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe

@@ -11,12 +11,13 @@ import pytest
 from huggingface_hub import constants, snapshot_download
 
 from features.errors import ConfigError, MissingWeights, WeightsError
-from features.extract import hub_models, timm_models
+from features.extract.adapters import huggingface as hub_models
+from features.extract.adapters import timm_models
 from features.extract.boxes.transformers import TransformersRecipe
-from features.extract.downloads import get_from_hub
-from features.extract.known_weights import HUB_MODELS, KnownWeights
-from features.extract.missing_weights import missing_weights
-from features.extract.weights import allow_missing_weights, find_weights
+from features.extract.pretrained.catalog import HUB_MODELS, KnownWeights
+from features.extract.pretrained.downloads import get_from_hub
+from features.extract.pretrained.missing import missing_weights
+from features.extract.pretrained.weights import allow_missing_weights, find_weights
 from features.recipe import Context
 from tests.model_hub import ModelHub, running_model_hub
 

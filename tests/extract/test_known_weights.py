@@ -7,10 +7,10 @@ import pytest
 import yaml
 
 from features.errors import WeightsError
-from features.extract import known_weights as module
 from features.extract.flow.raft import DEFAULT_WEIGHTS
-from features.extract.known_weights import HUB_MODELS, known_weights
-from features.extract.weights import find_weights
+from features.extract.pretrained import catalog as module
+from features.extract.pretrained.catalog import HUB_MODELS, known_weights
+from features.extract.pretrained.weights import find_weights
 
 
 def test_every_file_says_where_to_get_it() -> None:

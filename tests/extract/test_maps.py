@@ -11,7 +11,7 @@ from features.errors import ConfigError
 from features.extract.feature import Machine
 from features.extract.maps.recipe import MapsRecipe
 from features.extract.maps.stored import read_maps
-from features.extract.torchvision_shim import torchvision
+from features.extract.runtime.torchvision_shim import torchvision
 from features.recipe import Context
 from features.store.store import Store
 from tests.extract.boxes.boxes_conformance import ArrayVideo

@@ -8,11 +8,14 @@ from typing import Any
 import pytest
 
 from features import installation
+from features.config.resolve import resolve
+from features.config.schema import Config
+from features.config.stages import Stages
 from features.errors import MissingWeights, WeightsError, WeightsUnavailable
-from features.extract import downloads
-from features.extract.hub_models import find_again
-from features.extract.known_weights import KnownWeights, known_weights
-from features.extract.missing_weights import (
+from features.extract.adapters.huggingface import find_again
+from features.extract.pretrained import downloads
+from features.extract.pretrained.catalog import KnownWeights, known_weights
+from features.extract.pretrained.missing import (
     can_download,
     download_all,
     download_command,
@@ -20,10 +23,13 @@ from features.extract.missing_weights import (
     offline_instructions,
     weights_table,
 )
-from features.extract.weights import allow_missing_weights, find_weights, is_placeholder, placeholder, weights_path
-from features.pipeline.config import Config
-from features.pipeline.resolving import resolve
-from features.pipeline.stages import Stages
+from features.extract.pretrained.weights import (
+    allow_missing_weights,
+    find_weights,
+    is_placeholder,
+    placeholder,
+    weights_path,
+)
 
 HUB = {"backend": "transformers", "model": "owner/model"}
 

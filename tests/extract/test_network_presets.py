@@ -7,14 +7,14 @@ from typing import Any
 import pytest
 import yaml
 
+from features.config.resolve import resolve
+from features.config.schema import Config
 from features.errors import ConfigError
 from features.extract.boxes.detectors import DETECTORS
-from features.extract.known_weights import known_weights
-from features.extract.missing_weights import can_download, missing_weights
 from features.extract.poses.presets import PRESETS as POSE_PRESETS
-from features.extract.weights import allow_missing_weights, is_placeholder
-from features.pipeline.config import Config
-from features.pipeline.resolving import resolve
+from features.extract.pretrained.catalog import known_weights
+from features.extract.pretrained.missing import can_download, missing_weights
+from features.extract.pretrained.weights import allow_missing_weights, is_placeholder
 
 RTMPOSE = "rtmpose-s_simcc-body7_pt-body7_420e-256x192-acd4a1ef_20230504.onnx"
 OPENMMLAB = {name: entry for name, entry in (DETECTORS | POSE_PRESETS).items() if "config" in entry}

@@ -6,7 +6,7 @@ import pytest
 
 from features.errors import ConfigError, WeightsError
 from features.extract.feature import Machine
-from features.extract.onnx_session import open_session, run_session
+from features.extract.runtime.onnx_session import open_session, run_session
 from tests.poses.nets import heatmap_net
 
 CUDA, CPU = "CUDAExecutionProvider", "CPUExecutionProvider"

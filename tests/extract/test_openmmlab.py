@@ -7,9 +7,9 @@ import pytest
 import torch
 
 from features.errors import WeightsError
+from features.extract.adapters.openmmlab_network import packages
 from features.extract.boxes.mmdet import MmdetRecipe
 from features.extract.feature import Machine
-from features.extract.openmmlab_network import packages
 from features.extract.poses.mmpose import MmposeRecipe
 from features.recipe import Context
 from tests.poses.test_onnx import DETECTED, FRAMES

@@ -8,7 +8,7 @@ import torch
 from torch import Tensor, nn
 
 from features.errors import WeightsError
-from features.extract.weights import find_weights, load_torch
+from features.extract.pretrained.weights import find_weights, load_torch
 
 
 class Part(nn.Module):

@@ -6,8 +6,8 @@ import sys
 import pytest
 
 from features.errors import PackageMissing
-from features.extract import torchvision_shim
-from features.extract.torchvision_shim import extension_loads, torchvision
+from features.extract.runtime import torchvision_shim
+from features.extract.runtime.torchvision_shim import extension_loads, torchvision
 
 
 def test_networks_can_be_built():
@@ -15,7 +15,7 @@ def test_networks_can_be_built():
 
 
 def test_it_works_in_a_fresh_process_with_warnings_as_errors():
-    code = "from features.extract.torchvision_shim import torchvision; print(torchvision().__name__)"
+    code = "from features.extract.runtime.torchvision_shim import torchvision; print(torchvision().__name__)"
     answer = subprocess.run([sys.executable, "-W", "error", "-c", code], capture_output=True, text=True)
     assert answer.stdout.strip() == "torchvision", answer.stderr
 

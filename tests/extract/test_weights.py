@@ -11,9 +11,9 @@ import torch
 
 from features import installation
 from features.errors import ConfigError, MissingWeights, WeightsError
-from features.extract.devices import inference, machine_for
-from features.extract.networks import Running
-from features.extract.weights import find_weights, load_torch, weights_path
+from features.extract.pretrained.weights import find_weights, load_torch, weights_path
+from features.extract.runtime.devices import inference, machine_for
+from features.extract.runtime.networks import Running
 from tests.formats.test_unpickle import nested, opcodes
 
 

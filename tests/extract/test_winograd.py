@@ -5,7 +5,7 @@ import pytest
 import torch
 from torch.nn import functional
 
-from features.extract.winograd import Winograd, WinogradInTime, matrices
+from features.extract.runtime.winograd import Winograd, WinogradInTime, matrices
 from tests.clips.networks.closed_form import difference
 
 

@@ -12,7 +12,7 @@ from features.errors import WeightsError
 from features.extract.clips import presets
 from features.extract.clips.network import ROLES, Embed, NetworkRecipe
 from features.extract.clips.presets import Preset
-from features.extract.weights import load_torch
+from features.extract.pretrained.weights import load_torch
 from features.recipe import Weights
 from tests.forensics.made import CHANNELS, Network, Way, film
 

@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from features.extract.clips.table import ClipRows, ClipsWriter
-from features.store.roots import Root
+from features.store.manifest import Root
 from features.store.store import Store
 from tests.cli.conftest import Dis
 from tests.commands import Run

@@ -6,8 +6,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from features.datasets.annotations.folder_labels import LabelFile, read_intervals
 from features.datasets.folder import Folder
-from features.datasets.folder_labels import LabelFile, read_intervals
 from features.errors import DatasetError
 from features.forensics.audit_files import read_values, renamed
 from tests.forensics.test_audit_tables import auc

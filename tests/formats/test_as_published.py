@@ -10,7 +10,7 @@ import pytest
 
 from features.datasets.base import Video
 from features.datasets.people import NOBODY
-from features.datasets.published_files import with_published
+from features.datasets.precomputed.matching import with_published
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.poses.recipe import PosesRecipe

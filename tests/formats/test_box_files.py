@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 import pytest
 
-from features.datasets.shared_files import read_frames
+from features.datasets.precomputed.boxes import read_frames
 from features.errors import SourceError
 from tests.formats.box_files import AUTHORS, frame_boxes, save_boxes
 

@@ -11,7 +11,7 @@ from features.datasets.base import Video
 from features.datasets.formats import detect
 from features.datasets.formats.base import PoseFile
 from features.datasets.people import COCO17
-from features.datasets.shared_files import own_digests, own_files
+from features.datasets.precomputed.boxes import own_digests, own_files
 from features.errors import SourceError
 
 X = list(range(10, 27))  # COCO's joint j has x = 10 + j

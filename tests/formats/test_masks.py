@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from features.errors import ConfigError
-from features.exchange.exporting import LAYOUTS, write_labels
+from features.exchange.export.poses import LAYOUTS, write_labels
 
 LABELS = np.array([0, 0, 1, 1, 0], np.int8)
 

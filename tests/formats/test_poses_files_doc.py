@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from features.datasets.formats import pose_format
-from features.exchange.exporting import LAYOUTS
+from features.exchange.export.poses import LAYOUTS
 from features.extract.poses.imported import PROVENANCE, ImportRecipe
 from features.registry import names
 

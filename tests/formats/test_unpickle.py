@@ -13,7 +13,7 @@ import pytest
 
 from features.datasets.formats.unpickle import read_plain
 from features.errors import SourceError
-from features.video import subprocess_reader
+from features.utils import subprocess_reader
 
 PLAIN: list[Any] = [
     {1: {2: [np.arange(4.0), np.ones((17, 3), np.float32)]}},

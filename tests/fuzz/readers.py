@@ -17,24 +17,24 @@ import numpy as np
 import torch
 import yaml
 
-from features.datasets.began import began
+from features.config.schema import load_config
 from features.datasets.clip_formats import clip_format
 from features.datasets.clip_formats import detect as detect_clips
+from features.datasets.discovery.start_time import began
 from features.datasets.formats import detect, pose_format
-from features.datasets.shared_files import read_frames as read_boxes
+from features.datasets.precomputed.boxes import read_frames as read_boxes
+from features.extract.adapters.huggingface import classes
 from features.extract.boxes.imported import read_clips
 from features.extract.boxes.onnx_graph import was_misread
 from features.extract.clips.resnet3d import read_parameters
 from features.extract.feature import Machine
 from features.extract.flow.imported import Imported, ImportRecipe
 from features.extract.frames.recipe import FramesRecipe
-from features.extract.hub_models import classes
-from features.extract.onnx_session import header_of, open_session
-from features.extract.weights import find_weights, load_torch, weights_path
+from features.extract.pretrained.weights import find_weights, load_torch, weights_path
+from features.extract.runtime.onnx_session import header_of, open_session
 from features.forensics.audit_files import read_list, read_values
 from features.forensics.clip_files import read_frames
 from features.models.stgnf.network import read_checkpoint
-from features.pipeline.config import load_config
 from features.recipe import Context, Weights
 from features.registry import find, names
 from features.video.reading import make_index

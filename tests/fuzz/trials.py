@@ -20,7 +20,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
 
-from features.patience import Patience
+from features.utils.timeout import Patience
 
 SILENCE, START = 60.0, 300.0
 MOST_SECONDS, MOST_MEMORY = 10, 2 << 30

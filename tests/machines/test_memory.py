@@ -12,11 +12,11 @@ import numpy as np
 import pytest
 
 from features.errors import SourceError, Transient
-from features.extract import torch_check
+from features.extract.pretrained import torch_check
+from features.utils.subprocess_reader import read_in_subprocess
 from features.video.decoder import Limits, end_decoders
 from features.video.reading import make_index, read_blocks
 from features.video.sampling import Sampling
-from features.video.subprocess_reader import read_in_subprocess
 from tests.video.numbered import write_video
 
 

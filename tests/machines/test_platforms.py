@@ -13,11 +13,11 @@ from pathlib import Path
 
 import pytest
 
-from features import system
-from features.extract.onnx_session import threads
-from features.pipeline.config import read_config
-from features.pipeline.resolving import resolve
-from features.pipeline.steps import extraction
+from features.config.resolve import resolve
+from features.config.schema import read_config
+from features.extract.runtime.onnx_session import threads
+from features.pipeline.steps import extract_video as extraction
+from features.utils import system
 from features.video.decoder import _is_readable
 from tests.video.numbered import write_video
 
@@ -25,12 +25,12 @@ HERE = Path(__file__).parent
 READ = """
 import subprocess, sys
 from pathlib import Path
-from features.extract.torch_check import check_torch_file
-from features.system import killed_with_parent
+from features.extract.pretrained.torch_check import check_torch_file
+from features.utils.system import killed_with_parent
 from features.video.decoder import Limits
 from features.video.reading import make_index, read_blocks
 from features.video.sampling import Sampling
-from features.video.subprocess_reader import read_in_subprocess
+from features.utils.subprocess_reader import read_in_subprocess
 
 video, limits = Path(sys.argv[1]), Limits(threads=256)
 print(next(read_blocks(video, make_index(video, limits), Sampling(max_side=160), 8, limits=limits)).shape)

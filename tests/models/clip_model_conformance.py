@@ -11,7 +11,7 @@ import torch
 from features.errors import DatasetError, FeaturesError, SourceError
 from features.evaluate.scores import Scores
 from features.extract.feature import Machine
-from features.models import steps
+from features.models import training as steps
 from features.models.base import Features, ModelRecipe
 from features.models.scores import SNAPSHOT_SCORES
 from features.store.artifact import Artifact

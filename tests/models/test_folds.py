@@ -8,6 +8,8 @@ from typing import Any, ClassVar
 import numpy as np
 import pytest
 
+from features.config.resolve import resolve
+from features.config.schema import Config
 from features.errors import ConfigError, DatasetError
 from features.evaluate.scores import Scores
 from features.extract.feature import Machine
@@ -15,8 +17,6 @@ from features.models.base import Features, Model, ModelRecipe, Say, Taught
 from features.models.folds import FoldsRecipe, folds_of
 from features.models.scores import ScoresWriter
 from features.models.stgnf.recipe import StgnfRecipe
-from features.pipeline.config import Config
-from features.pipeline.resolving import resolve
 from features.registry import find
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter

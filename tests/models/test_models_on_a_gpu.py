@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
-from features.models import steps
+from features.config.resolve import resolve
+from features.config.schema import Config
+from features.models import training as steps
 from features.models.base import Features, ModelRecipe
-from features.pipeline.config import Config
-from features.pipeline.resolving import resolve
 from features.registry import find, names
 from features.store.store import Store
 from tests.gpu import GPU, gpu

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from features.models.moments import Moment, alarm_threshold, moments, steady
+from features.models.events import Moment, alarm_threshold, moments, steady
 
 FPS = 10.0
 

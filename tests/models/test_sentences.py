@@ -8,14 +8,14 @@ import numpy as np
 import pytest
 import torch
 
+from features.config.stages import unfrozen
 from features.errors import ConfigError, MissingWeights, SourceError
 from features.extract.clips import image_text
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.frames.recipe import FramesRecipe
-from features.extract.weights import find_weights
+from features.extract.pretrained.weights import find_weights
 from features.models.base import Features
 from features.models.sentences import DIRECTIONS, SentencesRecipe, directions, smoothed
-from features.pipeline.stages import unfrozen
 from features.recipe import Context
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact

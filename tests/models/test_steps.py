@@ -9,7 +9,7 @@ import torch
 from torch import Tensor, nn
 
 from features.errors import ConfigError, FeaturesError
-from features.models.steps import Schedule, State, repeatable, seeded, train_steps
+from features.models.training import Schedule, State, repeatable, seeded, train_steps
 
 
 def schedule(steps: int, snapshots: int = 0) -> Schedule:

@@ -13,8 +13,8 @@ from PIL import Image
 
 import features
 from features.cli import main
-from features.extract.known_weights import known_weights
-from features.pipeline.config import load_config
+from features.config.schema import load_config
+from features.extract.pretrained.catalog import known_weights
 from features.pipeline.planner import make_plan
 from tests.datasets import (
     layouts,

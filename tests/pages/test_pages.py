@@ -21,12 +21,12 @@ from snakemake import cli as snakemake
 
 import features
 from features.cli import main
+from features.config.schema import read_config
 from features.errors import FeaturesError
 from features.evaluate.scores import Scores
-from features.extract.known_weights import known_weights
-from features.pipeline import running
-from features.pipeline.config import read_config
-from features.pipeline.opening import open_run
+from features.extract.pretrained.catalog import known_weights
+from features.pipeline import launcher as running
+from features.pipeline.run_loader import open_run
 from tests.cli.test_run import in_this_process
 from tests.pages.documented import PROJECT, Example, commands, fenced
 from tests.pages.places import make_project

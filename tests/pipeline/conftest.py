@@ -11,8 +11,8 @@ import av
 import numpy as np
 import pytest
 
+from features.config.schema import Config, read_config
 from features.models.lbrspr import network
-from features.pipeline.config import Config, read_config
 from features.pipeline.job import Job
 from features.pipeline.plan import Plan
 from features.pipeline.planner import make_plan

@@ -80,7 +80,7 @@ def test_what_index_found_reaches_later_jobs_without_the_scan_cache(lab: Lab) ->
 
 
 def test_a_video_whose_artifact_is_lost_stops_the_step_and_is_named(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("features.pipeline.waiting.LATE_SECONDS", 0)
+    monkeypatch.setattr("features.pipeline.artifact_wait.LATE_SECONDS", 0)
     with pytest.raises(StoreError, match=r"(walk|läufer|fußgänger).* has no cubes.*start snakemake again"):
         receipts_of(lab, {"train": lambda: [path.unlink() for path in kept(lab, "cubes")]})
 
@@ -93,7 +93,9 @@ def test_an_artifact_that_a_network_file_system_shows_late_is_waited_for(
     def hide() -> None:
         path = kept(lab, "cubes")[0]
         path.rename(hidden)
-        monkeypatch.setattr("features.pipeline.waiting.sleep", lambda seconds: hidden.exists() and hidden.rename(path))
+        monkeypatch.setattr(
+            "features.pipeline.artifact_wait.sleep", lambda seconds: hidden.exists() and hidden.rename(path)
+        )
 
     done = receipts_of(lab, {"train": hide})
     assert all_failed(done["train"]) == all_failed(done["evaluate"]) == {}

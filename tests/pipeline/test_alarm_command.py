@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from features.pipeline import alarm_command
-from features.pipeline.alarm_command import AlarmCommand, Call
+from features.live import alarm_hook as alarm_command
+from features.live.alarm_hook import AlarmCommand, Call
 
 
 def test_it_gets_the_alarm_and_its_picture_one_after_the_other(tmp_path: Path) -> None:

@@ -6,8 +6,8 @@ import av
 import numpy as np
 import pytest
 
-from features.models.moments import Moment
-from features.pipeline.alarm_folder import AlarmFolder, Recorder
+from features.live.alarm_archive import AlarmFolder, Recorder
+from features.models.events import Moment
 
 FPS = 10.0
 

@@ -9,8 +9,8 @@ import pytest
 
 import features
 from features.errors import ConfigError, SourceError, WeightsUnavailable
-from features.pipeline.opening import open_run
-from features.pipeline.steps.extraction import Extraction
+from features.pipeline.run_loader import open_run
+from features.pipeline.steps.extract_video import Extraction
 from features.store.store import Store
 from features.store.usage import find_unused
 from tests.pipeline.conftest import Lab, planned, write_video

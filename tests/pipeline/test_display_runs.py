@@ -12,12 +12,12 @@ from PIL import Image
 import features
 from features.datasets.base import Video
 from features.datasets.folder import Folder
-from features.exchange.exporting import _people
+from features.exchange.export.poses import _people
 from features.extract.clips.presets import ALL_PRESETS
 from features.extract.clips.reference_pixels import input_for
 from features.extract.clips.view import View
 from features.extract.feature import VideoInput
-from features.pipeline.truth import masks_of
+from features.pipeline.ground_truth import masks_of
 from features.video.reading import make_index
 from features.video.sampling import Sampling
 from features.video.source import source_digest

@@ -7,10 +7,10 @@ import pytest
 
 from features.cli import main
 from features.errors import DatasetError, NoSpace
-from features.pipeline.opening import open_run
 from features.pipeline.plan import Plan
 from features.pipeline.planner import make_plan
 from features.pipeline.receipts import receipts
+from features.pipeline.run_loader import open_run
 from tests.pipeline.conftest import Lab, a_narrow_network, computed, planned, write_video
 
 
@@ -95,7 +95,7 @@ def test_labels_for_another_number_of_frames_stop_the_run_before_the_first_featu
 
 def test_a_plan_that_cannot_fit_on_the_disk_is_refused(finished: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     usage = type("Usage", (), {"total": 10, "used": 9, "free": 1})
-    monkeypatch.setattr("features.pipeline.estimate.shutil.disk_usage", lambda path: usage)
+    monkeypatch.setattr("features.pipeline.estimates.measurements.shutil.disk_usage", lambda path: usage)
     flow = next((finished.folder / "store" / "objects").glob("*/*.flow.zarr.zip"))
     flow.unlink()
     with pytest.raises(NoSpace, match="say --config force=true"):

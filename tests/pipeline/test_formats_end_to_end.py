@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from features.pipeline.opening import open_run
+from features.pipeline.run_loader import open_run
 from features.store.verify import check
 from tests.pipeline.conftest import Lab, computed, planned, write_video
 

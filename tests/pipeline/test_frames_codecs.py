@@ -5,8 +5,8 @@ from typing import Any
 
 import pytest
 
-from features.pipeline.opening import open_run
 from features.pipeline.plan import Plan
+from features.pipeline.run_loader import open_run
 from features.store.artifact import Artifact
 from tests.pipeline.conftest import Lab, computed, planned
 

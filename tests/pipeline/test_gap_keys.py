@@ -7,7 +7,7 @@ import cv2
 import numpy as np
 import pytest
 
-from features.pipeline.opening import open_run
+from features.pipeline.run_loader import open_run
 from tests.pipeline.conftest import Lab
 
 ASKED: dict[str, Any] = {"features": {"boxes": "motion", "tracks": {"of": "boxes"}}, "models": []}

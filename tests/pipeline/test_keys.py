@@ -14,11 +14,11 @@ import cv2
 import numpy as np
 import pytest
 
+from features.config.resolve import resolve
+from features.config.schema import Config, read_config
 from features.extract.clips.presets import PRESETS as CLIPS
-from features.pipeline.config import Config, read_config
-from features.pipeline.evaluation import evaluation_key
-from features.pipeline.opening import asked, list_videos, open_dataset, open_run
-from features.pipeline.resolving import resolve
+from features.pipeline.evaluation_key import evaluation_key
+from features.pipeline.run_loader import asked, list_videos, open_dataset, open_run
 from features.pipeline.sources import NO_FILE
 from features.pipeline.videos import Videos
 from features.store.store import Store

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from features.cli import main
+from features.config.schema import read_config
 from features.errors import ConfigError, StoreError
-from features.pipeline.config import read_config
 from tests.pipeline.conftest import Lab, computed, planned
 
 

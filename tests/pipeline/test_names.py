@@ -10,7 +10,7 @@ import pytest
 import features
 from features.errors import ConfigError, StoreError
 from features.pipeline.job import Job
-from features.pipeline.opening import open_run
+from features.pipeline.run_loader import open_run
 from features.pipeline.steps.report import write_report
 from tests.commands import commands
 from tests.pipeline.conftest import Lab, write_video

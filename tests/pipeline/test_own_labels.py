@@ -6,11 +6,11 @@ from typing import Any
 import pytest
 
 from features import registry
+from features.config.resolve import resolve
 from features.datasets.base import ABNORMAL, Annotation
 from features.errors import ConfigError
-from features.pipeline.opening import open_run
-from features.pipeline.resolving import resolve
 from features.pipeline.run import Run
+from features.pipeline.run_loader import open_run
 from tests.clips.feature.tiny import VIEW
 from tests.datasets import layouts
 from tests.pipeline.conftest import Lab, computed, planned, write_video

@@ -16,11 +16,11 @@ import yaml
 
 import features
 from features.cli import main
+from features.config.resolve import resolve
+from features.config.schema import read_config
 from features.errors import NotStored
-from features.exchange.card import Description
-from features.exchange.publishing import publish
-from features.pipeline.config import read_config
-from features.pipeline.resolving import resolve
+from features.exchange.publish.card import Description
+from features.exchange.publish.publisher import publish
 from features.store.digest import file_digest
 from features.store.store import Store
 from tests.cli.test_verify import flip

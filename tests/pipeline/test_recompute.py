@@ -10,9 +10,9 @@ import yaml
 
 from features.cli import main
 from features.errors import NotStored
-from features.pipeline.opening import open_run
 from features.pipeline.recompute import Difference, recompute
 from features.pipeline.run import Run
+from features.pipeline.run_loader import open_run
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact
 from features.store.lazy import largest_difference

@@ -7,9 +7,9 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from features.pipeline.estimate import measured_rates
-from features.pipeline.opening import open_run
-from features.pipeline.speed import IMAGES, first_seconds, measure
+from features.pipeline.estimates.calibration import IMAGES, first_seconds, measure
+from features.pipeline.estimates.measurements import measured_rates
+from features.pipeline.run_loader import open_run
 from tests.pipeline.conftest import Lab, write_video
 
 
@@ -55,5 +55,5 @@ def test_the_first_images_of_a_folder_are_taken(there: int, taken: int, tmp_path
 
 def test_the_waiting_process_takes_no_device(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     """A GPU stays locked until its process ends, so the jobs would find none free."""
-    monkeypatch.setattr("features.pipeline.steps.extraction.machine_for", lambda *_: pytest.fail("took a device"))
+    monkeypatch.setattr("features.pipeline.steps.extract_video.machine_for", lambda *_: pytest.fail("took a device"))
     assert measure(open_run(lab.config(features={"flow": "dis"}, models=[])))

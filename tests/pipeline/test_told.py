@@ -9,12 +9,12 @@ import numpy as np
 import pytest
 
 from features import registry
+from features.config.stages import learned_stages
 from features.evaluate.scores import Scores
 from features.extract.feature import Machine
+from features.live.scorer import Piece, Watcher
 from features.models.base import Features, Model, ModelRecipe, Say
 from features.models.scores import ScoresWriter
-from features.pipeline.stages import learned_stages
-from features.pipeline.watching import Piece, Watcher
 from features.store.artifact import Artifact, ArtifactWriter
 from features.store.library import Library
 from tests.datasets import posed_layouts

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from features.pipeline.opening import open_run
-from features.pipeline.steps.extraction import Extraction
+from features.pipeline.run_loader import open_run
+from features.pipeline.steps.extract_video import Extraction
 from features.store.verify import check
 from tests.pipeline.conftest import Lab, computed, do, planned, write_video
 
@@ -123,7 +123,7 @@ def test_a_video_that_another_job_is_at_is_waited_for(lab: Lab, monkeypatch: pyt
             work.write(video, work.scans.index(video.path), asked.store, lambda done: None)
         other.close()
 
-    monkeypatch.setattr("features.pipeline.waiting.sleep", other_ends)
+    monkeypatch.setattr("features.pipeline.artifact_wait.sleep", other_ends)
     with other:
         assert other.enter_context(asked.store.lease("flow", key))
         do(plan, "survey", plan.batches["survey"][0].id)

@@ -5,8 +5,8 @@ from typing import Any
 
 import numpy as np
 
+from features.config.schema import read_config
 from features.datasets.base import Video
-from features.pipeline.config import read_config
 from features.pipeline.run import Run
 from features.pipeline.videos import Videos
 

@@ -4,11 +4,11 @@ from typing import ClassVar
 
 import pytest
 
+from features.config.stages import ModelStage
 from features.datasets.base import Video
-from features.datasets.shanghaitech import camera_of
+from features.datasets.benchmarks.shanghaitech import camera_of
 from features.models.folds import FoldsRecipe
 from features.pipeline.run import Run
-from features.pipeline.stages import ModelStage
 from tests.plan.test_taught import AnyModel, video, with_clips
 
 

@@ -2,12 +2,12 @@ from pathlib import Path
 
 import pytest
 
+from features.config.resolve import resolve
+from features.config.schema import load_config, read_config
 from features.errors import ConfigError
-from features.extract.missing_weights import can_download, missing_weights
-from features.extract.weights import allow_missing_weights
-from features.pipeline.config import load_config, read_config
-from features.pipeline.opening import open_dataset
-from features.pipeline.resolving import resolve
+from features.extract.pretrained.missing import can_download, missing_weights
+from features.extract.pretrained.weights import allow_missing_weights
+from features.pipeline.run_loader import open_dataset
 
 
 @pytest.mark.parametrize(

@@ -6,11 +6,14 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from features.config.resolve import resolve
+from features.config.schema import read_config
+from features.config.stages import Stages
 from features.datasets.base import Video
 from features.errors import NoSpace, SourceError
-from features.pipeline import estimate, footage
-from features.pipeline.config import read_config
-from features.pipeline.estimate import (
+from features.pipeline.estimates import footage
+from features.pipeline.estimates import measurements as estimate
+from features.pipeline.estimates.measurements import (
     GUESSED_FRAMES,
     GUESSED_RATE,
     READING_RATE,
@@ -24,9 +27,7 @@ from features.pipeline.estimate import (
 )
 from features.pipeline.plan import Plan, new_folder
 from features.pipeline.receipts import Receipt, receipts, write_receipt
-from features.pipeline.resolving import resolve
 from features.pipeline.run import Run
-from features.pipeline.stages import Stages
 from features.pipeline.videos import Videos
 from features.store.store import Store
 from features.video.header import Header

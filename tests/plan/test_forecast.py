@@ -9,13 +9,15 @@ import pytest
 from snakemake.settings.types import ResourceSettings
 
 from features.cli.plan import table_rows
-from features.pipeline import footage, preflight, resources
-from features.pipeline.cluster_options import Sending, sending
-from features.pipeline.config import read_config
-from features.pipeline.estimate import Rates
+from features.cluster import resources
+from features.cluster.options import Sending, sending
+from features.cluster.resources import Resources, resources_of_run
+from features.config.schema import read_config
+from features.pipeline.checks import preflight
+from features.pipeline.estimates import footage
+from features.pipeline.estimates.measurements import Rates
 from features.pipeline.planner import Draft, draft_plan
 from features.pipeline.receipts import Receipt
-from features.pipeline.resources import Resources, resources_of_run
 from features.pipeline.workflow import Workflow
 from features.video.header import Header
 from tests.plan.test_resources import ON_CLUSTER, cluster  # noqa: F401

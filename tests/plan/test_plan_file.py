@@ -12,16 +12,16 @@ from hypothesis import given
 from hypothesis import strategies as st
 from snakemake.settings.types import DAGSettings
 
+from features.cluster.resources import Resources
+from features.config.resolve import resolve
+from features.config.schema import Config, read_config
+from features.config.stages import Stages
 from features.datasets.base import Annotation, Recording, Video
 from features.errors import ConfigError, WeightsError
 from features.extract.feature import Machine
 from features.extract.flow.dis import DisRecipe
-from features.pipeline.config import Config, read_config
 from features.pipeline.plan import PART, Batch, Plan, batch_id, freeze, load, new_folder
 from features.pipeline.planner import forget_old_plans
-from features.pipeline.resolving import resolve
-from features.pipeline.resources import Resources
-from features.pipeline.stages import Stages
 from features.pipeline.workflow import LARGE_PAGES, PLAN_VARIABLE, Workflow, workflow_of
 
 # Names as POSIX has them: any bytes, of which Python makes text with lone surrogates.

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from features.datasets.base import Video
-from features.datasets.published_files import with_published
+from features.datasets.precomputed.matching import with_published
 from features.errors import ConfigError
 
 

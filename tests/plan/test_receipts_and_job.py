@@ -10,9 +10,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from features.config.schema import read_config
 from features.errors import SourceError
 from features.pipeline import job as jobs
-from features.pipeline.config import read_config
 from features.pipeline.job import LOGGER, Job, Progress, logging_to, run
 from features.pipeline.plan import Batch, Plan, freeze
 from features.pipeline.receipts import Receipt, receipts, write_receipt

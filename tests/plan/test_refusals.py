@@ -7,7 +7,7 @@ import pytest
 from pydantic import BaseModel, ConfigDict, Field, ValidationError, model_validator
 
 from features.errors import ConfigError
-from features.refusals import Refusal, only_known, refusal
+from features.validation import Refusal, only_known, refusal
 
 
 class Size(BaseModel):

@@ -10,13 +10,13 @@ import numpy as np
 import pytest
 
 from features import registry
+from features.config.resolve import resolve
+from features.config.schema import read_config
 from features.errors import ConfigError
 from features.extract.feature import Machine
 from features.extract.flow.backend import PairBackend
 from features.extract.flow.dis import DisRecipe
 from features.extract.flow.recipe import FlowRecipe
-from features.pipeline.config import read_config
-from features.pipeline.resolving import resolve
 from features.registry import BUILTIN, find, require_name
 
 

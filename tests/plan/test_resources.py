@@ -11,13 +11,13 @@ import yaml
 from snakemake.cli import parse_args
 from snakemake.settings.types import ResourceSettings
 
+from features.cluster import resources
+from features.cluster.options import Sending, with_gpus
+from features.cluster.partitions import Partition, granted, named_partitions, partitions
+from features.cluster.resources import Resources, resources_of_job, resources_of_rules, resources_of_run
+from features.config.resolve import resolve
+from features.config.schema import read_config
 from features.errors import ConfigError
-from features.pipeline import resources
-from features.pipeline.cluster import Partition, granted, named_partitions, partitions
-from features.pipeline.cluster_options import Sending, with_gpus
-from features.pipeline.config import read_config
-from features.pipeline.resolving import resolve
-from features.pipeline.resources import Resources, resources_of_job, resources_of_rules, resources_of_run
 from features.pipeline.workflow import Workflow
 from tests.plan.test_plan_file import batch, plan_in
 

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from features.datasets.base import Split, Video
-from features.datasets.published_files import with_published
-from features.datasets.shared_files import files_by_split, own_digests, placed, require_places
+from features.datasets.precomputed.boxes import files_by_split, own_digests, placed, require_places
+from features.datasets.precomputed.matching import with_published
 from features.errors import ConfigError, DatasetError, SourceError
 from features.pipeline.sources import NO_FILE, scan_of
 from features.video.index import Index

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from features.pipeline.resources import Resources
+from features.cluster.resources import Resources
 from features.pipeline.workflow import Workflow
 from features.registry import names
 from tests.plan.test_resources import plan_in

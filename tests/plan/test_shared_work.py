@@ -10,13 +10,13 @@ from pathlib import Path
 import pytest
 from filelock import SoftFileLease  # noqa: F401  (other users may not read the packages that a test would still import)
 
-from features.extract.downloads import _note
-from features.files import write_text
-from features.pipeline.config import read_config
-from features.pipeline.estimate import measured_rates
+from features.config.schema import read_config
+from features.extract.pretrained.downloads import _note
+from features.pipeline.estimates.measurements import measured_rates
 from features.pipeline.plan import Plan, freeze, new_folder
 from features.pipeline.receipts import Receipt, write_receipt
 from features.store.layout import SUMS
+from features.utils.atomic import write_text
 
 ANN, BOB, GROUP = 4001, 4002, 4000
 CONFIG = read_config({})

@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
+from features.config.resolve import resolve
+from features.config.schema import read_config
+from features.config.stages import Stages, with_weights
 from features.errors import ConfigError, MissingWeights
-from features.pipeline.config import read_config
-from features.pipeline.evaluation import evaluation_recipe
-from features.pipeline.resolving import resolve
-from features.pipeline.stages import Stages, with_weights
+from features.pipeline.evaluation_key import evaluation_recipe
 from features.recipe import Recipe
 from features.store.digest import artifact_key
 

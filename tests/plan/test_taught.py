@@ -5,11 +5,11 @@ from typing import Any
 
 import pytest
 
+from features.config.stages import ModelStage
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, Video
 from features.extract.feature import Machine
 from features.models.base import Model, ModelRecipe, Taught
 from features.pipeline.run import Run
-from features.pipeline.stages import ModelStage
 from tests.plan.runs import run_of, videos_of
 
 

@@ -11,14 +11,14 @@ import pytest
 
 from features.cli import main
 from features.cli.common import changed_keys, config_values, store_paths
+from features.config import yaml_loader as yaml_text
+from features.config.defaults import write_config
+from features.config.resolve import resolve
+from features.config.schema import load_config, read_config
 from features.errors import ConfigError
-from features.paths import typed_option, typed_path
-from features.pipeline import yaml_text
-from features.pipeline.config import load_config, read_config
-from features.pipeline.opening import open_dataset
-from features.pipeline.own_videos import write_config
-from features.pipeline.resolving import resolve
+from features.pipeline.run_loader import open_dataset
 from features.pipeline.workflow import LARGE_PAGES, PINS_ALONE, PLAN_VARIABLE, as_typed, default_file, workflow_of
+from features.utils.paths import typed_option, typed_path
 from tests.commands import commands
 from tests.pipeline.conftest import write_video
 
@@ -157,7 +157,7 @@ class TestPaths:
         self, words: list[str], root: str, work: str, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
     ) -> None:
         monkeypatch.setenv("SCRATCH", str(tmp_path / "scratch"))
-        monkeypatch.setattr("features.pipeline.running.run_workflow", lambda file, folder, cores: iter(()))
+        monkeypatch.setattr("features.pipeline.launcher.run_workflow", lambda file, folder, cores: iter(()))
         write_video(Path("my $HOME videos/test/a.mp4"))
         Path("utf16.yaml").write_text("root: my $HOME videos\nfeatures: {flow: dis}\n", encoding="utf-16")
         main(["run", *words, "--cores", "1"])  # nothing was done, so it ends without a summary

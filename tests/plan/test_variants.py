@@ -5,10 +5,10 @@ from typing import Any
 
 import pytest
 
+from features.config.resolve import resolve
+from features.config.schema import read_config
+from features.config.stages import Stages
 from features.errors import ConfigError
-from features.pipeline.config import read_config
-from features.pipeline.resolving import resolve
-from features.pipeline.stages import Stages
 from features.pipeline.workflow import Workflow
 from tests.plan.test_plan_file import ROOM, plan_in
 

@@ -10,7 +10,7 @@ import torch
 
 from features.datasets.people import COCO17
 from features.errors import ConfigError, WeightsError
-from features.extract import hub_models
+from features.extract.adapters import huggingface as hub_models
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.feature import Machine
 from features.extract.poses.backend import PoseBackend

@@ -7,7 +7,7 @@ from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.poses.onnx import OnnxRecipe
-from features.extract.weights import find_weights
+from features.extract.pretrained.weights import find_weights
 from features.forensics.compare.tables import oks, pck
 from features.plaza import Plaza
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from features.store.roots import project_id
+from features.store.manifest import project_id
 from tests.commands import Run, commands
 from tests.pipeline.conftest import a_narrow_network
 

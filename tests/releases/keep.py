@@ -33,8 +33,8 @@ from typing import Any
 
 import features
 from features.cli import COMMANDS, main
+from features.config.schema import Config
 from features.evaluate.protocols import PROTOCOLS
-from features.pipeline.config import Config
 from features.recipe import Recipe
 from features.registry import BUILTIN, find, names
 from tests.pipeline.conftest import Lab, a_narrow_network, write_video

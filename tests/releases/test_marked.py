@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 import features as package
-from features.pipeline import running
+from features.pipeline import launcher as running
 from features.store.store import Store
 from features.store.verify import check
 from tests.cli.test_run import in_this_process

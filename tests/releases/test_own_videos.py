@@ -7,10 +7,11 @@ import pytest
 import yaml
 
 import features as package
+from features.config import defaults as own_videos
 from features.models.attributes.recipe import AttributesRecipe
-from features.pipeline import own_videos, running
+from features.pipeline import launcher as running
 from features.pipeline.receipts import receipts
-from features.video import live
+from features.video import stream as live
 from tests.cli.test_run import in_this_process
 from tests.commands import Run
 from tests.pipeline.conftest import write_video

@@ -19,13 +19,13 @@ import pytest
 import features as package
 from features import registry
 from features.cli import main
-from features.datasets.shanghaitech_weak import ShanghaiTechWeak
-from features.datasets.trajectories import Trajectories
+from features.config.defaults import SEARCHING
+from features.config.resolve import resolve
+from features.config.schema import load_config
+from features.datasets.benchmarks.shanghaitech_weak import ShanghaiTechWeak
+from features.datasets.benchmarks.trajectories import Trajectories
 from features.errors import MissingWeights, NotStored
-from features.pipeline.config import load_config
-from features.pipeline.own_videos import SEARCHING
 from features.pipeline.receipts import write_receipt
-from features.pipeline.resolving import resolve
 from tests.datasets.test_shanghaitech_weak import TEST, TRAIN
 from tests.hub_folders import saved
 from tests.newcomers import install

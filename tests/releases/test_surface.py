@@ -105,9 +105,9 @@ def test_a_signature_may_only_grow(new: str, compatible: bool) -> None:
 
 
 def test_a_lost_name_is_found() -> None:
-    recorded = {"features.text": {"count": ["renamed"], "gone": None}, "features.gone": {}}
+    recorded = {"features.utils.formatting": {"count": ["renamed"], "gone": None}, "features.gone": {}}
     assert [line.split()[0] for line in broken_names(recorded)] == [
-        "features.text:count",
-        "features.text:gone",
+        "features.utils.formatting:count",
+        "features.utils.formatting:gone",
         "features.gone:",
     ]

@@ -18,7 +18,7 @@ from features.evaluate.evaluation import Alarms, Evaluation, Place, ProtocolInfo
 from features.evaluate.metrics import Figure
 from features.evaluate.moments import Unusual
 from features.evaluate.scores import Threshold
-from features.models.moments import moments, steady
+from features.models.events import moments, steady
 from features.report.data import Failure, Film, ModelInfo, Provenance, ReportData, Timeline, Video, Work
 from features.report.view import write_clip
 

@@ -11,7 +11,7 @@ from features.models.scores import ScoresWriter
 from features.recipe import Context
 from features.report.view import write_clip
 from features.store.arrays import ArraySpec
-from features.store.roots import new_root
+from features.store.manifest import new_root
 from features.store.store import Store
 from features.store.table import TableWriter
 from features.video.reading import make_index

@@ -5,7 +5,7 @@ import numpy as np
 import pytest
 
 from features.cli import main
-from features.report.marks import HIGHEST
+from features.report.overlays import HIGHEST
 from tests.report.scored import HEIGHT, WIDTH, make_scored
 
 

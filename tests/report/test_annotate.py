@@ -6,7 +6,7 @@ import pytest
 from features.report.annotate import PANEL, READABLE, annotated, colour_of, columns, label
 from features.report.drawing import Pen
 from features.report.known import Curve, Known, Thing
-from features.report.marks import HIGHEST, OTHERS
+from features.report.overlays import HIGHEST, OTHERS
 from tests.report.sample import walkers
 
 FRAME = np.full((480, 640, 3), 90, np.uint8)

@@ -7,7 +7,7 @@ import pytest
 
 from features.evaluate.moments import Unusual
 from features.evaluate.scores import Threshold
-from features.models.moments import Moment
+from features.models.events import Moment
 from features.report.cards import CARDS, PERSONS, STRIKING, Videos, most_suspect, pictured, striking
 from features.report.charts import looks
 from features.report.data import ReportData, Timeline, Video

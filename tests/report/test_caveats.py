@@ -5,10 +5,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from features.pipeline.config import read_config
+from features.config.resolve import resolve
+from features.config.schema import read_config
 from features.pipeline.job import Job
 from features.pipeline.receipts import Receipt, write_receipt
-from features.pipeline.resolving import resolve
 from features.pipeline.steps import caveats
 from features.pipeline.steps.report import write_report
 from features.pipeline.workflow import page_digest

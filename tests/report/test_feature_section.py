@@ -10,19 +10,19 @@ import pytest
 import yaml
 
 from features.cli import main
+from features.config.resolve import resolve
+from features.config.schema import read_config
 from features.errors import SourceError
-from features.exchange.videos import scorers
+from features.exchange.view.videos import scorers
 from features.extract.flow.dis import Dis
-from features.pipeline.config import read_config
 from features.pipeline.job import Job
-from features.pipeline.opening import open_run
-from features.pipeline.resolving import resolve
+from features.pipeline.run_loader import open_run
 from features.pipeline.steps import feature_section, feature_tiles
 from features.pipeline.steps.feature_tiles import representative_frame
 from features.pipeline.steps.report import write_report
 from features.report import feature_graph, feature_images
 from features.report.feature_data import Node
-from features.report.films import Footage
+from features.report.previews import Footage
 from features.store.library import Library
 from tests.pipeline.conftest import Lab, write_video
 from tests.report.test_report_page import Page

@@ -10,10 +10,10 @@ import numpy as np
 import pytest
 
 from features.errors import SourceError
-from features.files import LEFT_SECONDS
-from features.report import films
-from features.report.films import Footage, Take, embedded, remove_others, shoot
-from features.report.marks import boxes
+from features.report import previews as films
+from features.report.overlays import boxes
+from features.report.previews import Footage, Take, embedded, remove_others, shoot
+from features.utils.atomic import LEFT_SECONDS
 from features.video.reading import make_index
 from features.video.sampling import Sampling
 from tests.pipeline.conftest import write_video

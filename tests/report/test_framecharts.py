@@ -5,7 +5,7 @@ import re
 import numpy as np
 import pytest
 
-from features.models.moments import Moment
+from features.models.events import Moment
 from features.report.charts import Curve, Look
 from features.report.colours import HEAT, as_hex
 from features.report.data import Video

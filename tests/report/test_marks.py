@@ -4,8 +4,8 @@ import numpy as np
 import pytest
 
 from features.evaluate.moments import Unusual
-from features.models.moments import Moment
-from features.report.marks import GAP, HIGHEST, OTHERS, boxes, followed, unusual
+from features.models.events import Moment
+from features.report.overlays import GAP, HIGHEST, OTHERS, boxes, followed, unusual
 
 GREY = np.full((180, 320, 3), 128, np.uint8)
 

@@ -8,12 +8,12 @@ import numpy as np
 import pytest
 
 from features import installation, registry
+from features.config.event_labeler import NAMER, namer, names_as_in, own_names
+from features.config.schema import read_config
 from features.errors import ConfigError, MissingWeights, SourceError, WeightsError
 from features.extract.boxes.backend import DETECTOR, BoxBackendRecipe
 from features.extract.feature import Machine
-from features.pipeline.config import read_config
-from features.pipeline.names import NAMER, namer, names_as_in, own_names
-from features.report.films import Footage
+from features.report.previews import Footage
 from tests.pipeline.conftest import Lab, write_video
 
 PERSON, BICYCLE = 0, 1  # in COCO's classes

@@ -7,7 +7,7 @@ import pytest
 from features.cli import common, main
 from features.datasets.base import Recording, Video
 from features.errors import ConfigError
-from features.exchange.pictures import frame_range
+from features.exchange.view.overlays import frame_range
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.cubes.recipe import CubesRecipe
 from features.extract.flow.dis import DisRecipe
@@ -17,10 +17,10 @@ from features.extract.poses.table import PosesWriter, rows_of
 from features.pipeline.sources import recorded_index
 from features.recipe import Context
 from features.report.colours import IDS, score_scale
-from features.report.films import PLAIN
+from features.report.previews import PLAIN
 from features.report.view import box_label, clip_limit, cubes_picture, flow_layer, overlays, write_clip
 from features.store.arrays import ArraySpec
-from features.store.roots import new_root
+from features.store.manifest import new_root
 from features.store.store import Store
 from features.store.table import TableWriter
 from features.video.reading import make_index

@@ -15,13 +15,13 @@ import pytest
 from features.evaluate.evaluation import Evaluation, Row
 from features.evaluate.metrics import Figure
 from features.evaluate.moments import Unusual
-from features.models.moments import Moment
+from features.models.events import Moment
 from features.report.data import ReportData, Video
 from features.report.page import render, write
 from features.report.results import Family
 from features.report.runs import Run, entries
 from features.report.runs_page import table_page
-from features.store.roots import Root
+from features.store.manifest import Root
 from tests.report.sample import sample, with_persons
 
 FLAGS = [

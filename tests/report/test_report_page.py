@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 from features.evaluate.evaluation import Evaluation
 from features.evaluate.metrics import Figure
 from features.evaluate.moments import Unusual
-from features.models.moments import Moment
+from features.models.events import Moment
 from features.report.cards import CARDS
 from features.report.data import Failure, Film, Provenance, ReportData, Timeline, Video
 from features.report.page import render, write

@@ -15,7 +15,7 @@ from features import registry
 from features.cli import main
 from features.evaluate.evaluation import Evaluation
 from features.pipeline.job import Job
-from features.pipeline.opening import run_of
+from features.pipeline.run_loader import run_of
 from features.pipeline.steps.report import evaluation_key, report_data
 from features.plaza.dataset import Plaza
 from features.report.data import ReportData

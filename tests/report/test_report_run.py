@@ -13,12 +13,12 @@ from features.errors import SourceError
 from features.evaluate.moments import Unusual
 from features.evaluate.scores import Threshold
 from features.extract.flow.dis import Dis
-from features.models.moments import Moment
+from features.models.events import Moment
 from features.pipeline.job import Job
-from features.pipeline.steps import films
-from features.pipeline.steps.films import FPS, MOST, around, overview
+from features.pipeline.steps import previews as films
+from features.pipeline.steps.previews import FPS, MOST, around, overview
 from features.pipeline.steps.report import write_report
-from features.report.films import Footage
+from features.report.previews import Footage
 from tests.pipeline.conftest import Lab, a_narrow_network
 from tests.pipeline.test_accounting import image_folder
 

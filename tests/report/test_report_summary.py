@@ -6,12 +6,12 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from features import text
 from features.evaluate.moments import Unusual
 from features.evaluate.scores import Threshold
-from features.models.moments import Moment
+from features.models.events import Moment
 from features.report import summary
 from features.report.data import Failure, ReportData, Video, Work
+from features.utils import formatting as text
 from tests.report.sample import WORK
 
 EXPECTED = """\

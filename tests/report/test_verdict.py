@@ -6,7 +6,7 @@ import pytest
 from features.datasets.people import people
 from features.evaluate.scores import Measures
 from features.report.known import Thing
-from features.report.verdict import Facts, Verdict, joined
+from features.report.predictions import Facts, Verdict, joined
 from features.store.table import Table
 
 FRAMES = 100

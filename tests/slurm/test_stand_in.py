@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from features.pipeline.slurm_jobs import FAILED, Status, main, statuses
+from features.cluster.slurm_jobs import FAILED, Status, main, statuses
 
 ROOT = Path(__file__).parents[2]
 GOES_ON = (
@@ -108,7 +108,7 @@ def test_accounting_is_asked_for_jobs_that_the_controller_has_forgotten(
     program(programs / "squeue", squeue)
     program(programs / "sacct", sacct)
     done = subprocess.run(
-        [sys.executable, "-m", "features.pipeline.slurm_jobs", "15"],
+        [sys.executable, "-m", "features.cluster.slurm_jobs", "15"],
         capture_output=True, text=True, check=True, env={**os.environ, "PYTHONPATH": str(ROOT)},
     )  # fmt: skip
     assert done.stdout == f"{word}\n"

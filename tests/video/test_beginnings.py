@@ -6,7 +6,7 @@ import av
 import numpy as np
 import pytest
 
-from features.datasets.finding import begins_like_a_video, is_beginning
+from features.datasets.discovery.videos import begins_like_a_video, is_beginning
 from tests.video.numbered import numbered
 
 # Each format that docs/video.md names, with a codec that it holds.

@@ -16,11 +16,11 @@ from features.extract.objects.motion import Steps
 from features.extract.objects.recipe import steps_of
 from features.extract.poses.imported import Imported, ImportRecipe
 from features.video.index import Index, corrected, interruptions, shortfall
-from features.video.live import live_frames
 from features.video.rate import steady_rate
 from features.video.reading import make_index, read_blocks
 from features.video.sampling import Sampling, exact_seconds, sampled_frames
 from features.video.source import source_digest
+from features.video.stream import live_frames
 from tests.video.numbered import number_of, write_video
 
 NATIVE, TEN = Sampling(), Sampling("fps", fps=10)
@@ -158,7 +158,7 @@ def test_poses_that_count_pictures_lie_on_their_persons(cases: Path, caplog: pyt
     ["bframes.avi", "plain.mp4", "mirror.mp4", "preview_first.mkv", "clock_jump.mkv", "first_gap.mkv", "drop_b.avi"],
 )
 def test_a_file_that_is_watched_gives_the_same(cases: Path, name: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("features.video.live.WAIT_SECONDS", 1.0)
+    monkeypatch.setattr("features.video.stream.WAIT_SECONDS", 1.0)
     index = make_index(cases / name)
     found = list(live_frames(str(cases / name), TEN))
     expected = next(read_blocks(cases / name, index, TEN, 100))

@@ -12,16 +12,16 @@ import av
 import numpy as np
 import pytest
 
-from features.datasets.finding import is_video
+from features.datasets.discovery.videos import is_video
 from features.errors import SourceError
 from features.video import scan_lines, scan_log
 from features.video.images import show_masks
 from features.video.index import Index
-from features.video.live import live_frames
 from features.video.reading import make_index, read_blocks, read_chosen, read_header
 from features.video.sampling import Sampling
 from features.video.scan import ScanCache
 from features.video.source import source_digest
+from features.video.stream import live_frames
 from tests.video.cameras import anamorphic, deep_images, encode, error, frames_of, oriented, scene, thermal
 
 LATER = 10_000_000_000
@@ -122,7 +122,7 @@ def test_sources_that_were_right_keep_their_digest(tmp_path: Path) -> None:
 def test_previews_watch_and_decord_show_the_same_frames(
     tmp_path: Path, kind: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("features.video.live.WAIT_SECONDS", 0.3)
+    monkeypatch.setattr("features.video.stream.WAIT_SECONDS", 0.3)
     if kind == "thermal":
         path = encode(tmp_path / "clip.mkv", [thermal(), thermal(8000)], "gray16le", "gray16le", "ffv1")
     else:

@@ -7,7 +7,7 @@ import pytest
 from PIL import Image
 
 from features.errors import ConfigError
-from features.video.ignored import STILL, fitted, ignored_pixels, marked, painted, region
+from features.video.ignore_regions import STILL, fitted, ignored_pixels, marked, painted, region
 
 
 @pytest.mark.parametrize("text", ["0,0 50,0 50,40 0,40", "0%,0% 50%,0 50%,100% 0%,100%", "0,0  50%,0 50.0,40 0,100%"])

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from features.errors import SourceError, WeightsError
-from features.extract.weights import find_weights
-from features.foreign import reading, refuse_pointer
+from features.extract.pretrained.weights import find_weights
+from features.utils.safe_read import reading, refuse_pointer
 from features.video.scan import ScanCache
 from tests.video.test_image_folders import write_images
 

@@ -11,10 +11,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from features.errors import SourceError
-from features.video import live
+from features.video import stream as live
 from features.video.index import Index
-from features.video.live import kept, live_frames
 from features.video.sampling import Sampling, sampled_frames
+from features.video.stream import kept, live_frames
 from tests.pipeline.conftest import write_video
 
 

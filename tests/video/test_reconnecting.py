@@ -12,9 +12,9 @@ import numpy as np
 import pytest
 
 from features.errors import SourceError, Transient
-from features.video import live
-from features.video.live import Break, Shot, lasting_frames
+from features.video import stream as live
 from features.video.sampling import Sampling
+from features.video.stream import Break, Shot, lasting_frames
 from tests.pipeline.conftest import write_video
 
 TEN = Sampling("fps", fps=10)

@@ -8,8 +8,8 @@ import psutil
 import pytest
 
 from features.errors import SourceError, Transient
-from features.video import subprocess_reader
-from features.video.subprocess_reader import read_in_subprocess
+from features.utils import subprocess_reader
+from features.utils.subprocess_reader import read_in_subprocess
 
 
 def honest(path: Path, times: int) -> str:

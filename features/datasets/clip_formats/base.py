@@ -8,10 +8,10 @@ from typing import ClassVar, Literal
 
 import numpy as np
 
-from features.datasets.video_lists import MOST_FRAMES
+from features.datasets.annotations.video_lists import MOST_FRAMES
 from features.errors import ConfigError, SourceError
-from features.foreign import reading
 from features.store.lazy import LazyArray
+from features.utils.safe_read import reading
 
 CropAxis = Literal["auto", "first", "second"]
 # Ending of a video's name in file names where a network with random weights made the features.

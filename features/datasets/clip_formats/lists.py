@@ -9,12 +9,12 @@ from typing import Any
 
 import numpy as np
 
+from features.datasets.annotations.clip_labels import expanded_by, rules_for
 from features.datasets.base import Annotation, Split
-from features.datasets.expand import expanded_by, rules_for
 from features.datasets.files import write_array
 from features.errors import ConfigError, DatasetError
-from features.files import written
-from features.quoting import csv_line, in_shell
+from features.utils.atomic import written
+from features.utils.quoting import csv_line, in_shell
 from features.video.windows import Tail
 
 # Which of a video's files, one for each crop, stand in a list.

@@ -8,10 +8,10 @@ import numpy as np
 
 from features.datasets.clip_formats.base import ClipFile, ClipFormat, CropAxis
 from features.errors import SourceError
-from features.files import written
-from features.foreign import reading
 from features.store.hdf5 import opened
-from features.video.subprocess_reader import read_in_subprocess
+from features.utils.atomic import written
+from features.utils.safe_read import reading
+from features.utils.subprocess_reader import read_in_subprocess
 
 if TYPE_CHECKING:
     import h5py

@@ -10,7 +10,7 @@ import numpy as np
 from features.datasets.clip_formats.base import ClipFile, CropAxis, FilesPerVideo, of_array
 from features.datasets.files import write_blocks
 from features.errors import ConfigError, SourceError
-from features.foreign import reading
+from features.utils.safe_read import reading
 
 # Numbers of crops in published files: one view; four corners and the centre; these and their mirror images.
 CROPS = (1, 5, 10)

@@ -6,8 +6,8 @@ from pathlib import Path
 import numpy as np
 
 from features.datasets.clip_formats.base import ClipFile, CropAxis, FilesPerVideo, of_array
-from features.files import written
-from features.foreign import reading
+from features.utils.atomic import written
+from features.utils.safe_read import reading
 
 
 class Sultani(FilesPerVideo):

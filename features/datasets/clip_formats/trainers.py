@@ -8,6 +8,7 @@ from typing import Any
 
 import numpy as np
 
+from features.datasets.annotations.clip_labels import CLIP_FRAMES
 from features.datasets.base import Split
 from features.datasets.clip_formats import lists
 from features.datasets.clip_formats.base import ClipFormat
@@ -15,12 +16,11 @@ from features.datasets.clip_formats.lists import ClipVideo, Export, pickled, wri
 from features.datasets.clip_formats.mist import Mist
 from features.datasets.clip_formats.npy import ArNet, CropFiles, OneView, Rtfm
 from features.datasets.clip_formats.sultani import Sultani
-from features.datasets.expand import CLIP_FRAMES
 from features.datasets.files import write_array
 from features.errors import ConfigError
-from features.files import written
-from features.quoting import csv_line
 from features.registry import nearest
+from features.utils.atomic import written
+from features.utils.quoting import csv_line
 
 
 def arnet(export: Export) -> list[str]:

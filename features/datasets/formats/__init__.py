@@ -5,8 +5,8 @@ from pathlib import Path
 from features.datasets.formats.base import PoseFormat
 from features.datasets.formats.json_files import head
 from features.errors import SourceError
-from features.foreign import reading
 from features.registry import find, names
+from features.utils.safe_read import reading
 
 
 def pose_format(name: str) -> PoseFormat:

@@ -11,7 +11,7 @@ import numpy as np
 from features.datasets.formats.skeletons import EXTENDED_SKELETONS
 from features.datasets.people import COCO17, NOBODY, People, box_around, people, spot
 from features.errors import SourceError
-from features.foreign import reading
+from features.utils.safe_read import reading
 
 KEYPOINTS = 3 * len(COCO17)
 # A larger number of an image or a person is damage.

@@ -25,8 +25,8 @@ from features.datasets.formats.json_files import by_number
 from features.datasets.formats.unpickle import read_plain
 from features.datasets.people import People
 from features.errors import SourceError
-from features.files import written
-from features.video.subprocess_reader import read_in_subprocess
+from features.utils.atomic import written
+from features.utils.subprocess_reader import read_in_subprocess
 
 # Read by every Python and NumPy in use; the arrays in it are plain float64.
 PROTOCOL = 4

@@ -8,9 +8,9 @@ from typing import Any
 
 from features.datasets.formats.base import LARGEST, boxed, kind_of, person_scores, whole, without_box_scores, xywh
 from features.datasets.people import NOBODY, People
-from features.documents import parse_json
 from features.errors import SourceError
-from features.files import written
+from features.utils.atomic import written
+from features.utils.text_files import parse_json
 
 # The first person of any known format lies within it.
 HEAD = 65_536

@@ -14,8 +14,8 @@ import numpy as np
 from features.datasets.formats.base import LONGEST, PoseFile, PoseFormat, refuse_far, without_boxes
 from features.datasets.people import People, people, spot
 from features.errors import ConfigError, SourceError
-from features.files import written
-from features.foreign import reading
+from features.utils.atomic import written
+from features.utils.safe_read import reading
 
 COLUMNS = 35
 JOINTS = 17

@@ -20,8 +20,8 @@ from typing import Any, NoReturn
 import numpy as np
 
 from features.errors import SourceError
-from features.foreign import reading
-from features.video.subprocess_reader import read_in_subprocess
+from features.utils.safe_read import reading
+from features.utils.subprocess_reader import read_in_subprocess
 
 # Numbers and text of fixed length; arrays of objects, of records and of dates are refused.
 _DTYPE = re.compile("[biufUS][0-9]{1,6}")

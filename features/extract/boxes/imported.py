@@ -8,14 +8,14 @@ from typing import Any, ClassVar, Self
 import numpy as np
 from pydantic import Field
 
-from features.datasets.shared_files import ROLE, read_frames
+from features.datasets.precomputed.boxes import ROLE, read_frames
 from features.errors import ConfigError, SourceError, WeightsError
 from features.extract.boxes.backend import IMPORTED, Block, BoxBackend, BoxBackendRecipe, plain_rows
 from features.extract.feature import Machine, VideoInput
 from features.extract.frames.alignment import Coordinates, position_to_apply, upright_boxes
-from features.extract.weights import find_weights, weights_path
-from features.foreign import reading
+from features.extract.pretrained.weights import find_weights, weights_path
 from features.recipe import Context, Weights
+from features.utils.safe_read import reading
 from features.video.display import Position
 
 

@@ -6,10 +6,10 @@ from typing import Any, ClassVar, Self
 import numpy as np
 from pydantic import Field
 
+from features.extract.adapters.openmmlab import OpenMMLabRecipe, config_path
+from features.extract.adapters.openmmlab_config import declared_classes
 from features.extract.boxes.backend import DETECTOR, Block, BoxBackend, NamedClassesRecipe, differs_from_coco
 from features.extract.feature import Machine
-from features.extract.openmmlab import OpenMMLabRecipe, config_path
-from features.extract.openmmlab_config import declared_classes
 from features.recipe import Context
 
 
@@ -37,7 +37,7 @@ class Mmdet(BoxBackend):
     """Detections of an mmdet network. A first pass finds out whether it can run here."""
 
     def __init__(self, recipe: MmdetRecipe, machine: Machine) -> None:
-        from features.extract.openmmlab_network import OpenMMLabNetwork
+        from features.extract.adapters.openmmlab_network import OpenMMLabNetwork
 
         self.floor, self.batch = recipe.floor, machine.batch
         self.network = OpenMMLabNetwork("mmdet", recipe.config, recipe.weights, recipe.seed, machine.device)

@@ -13,9 +13,9 @@ from features.extract.boxes.decode import decode_nanodet, decode_raw, decode_yol
 from features.extract.boxes.onnx_graph import is_mmdeploy_yolox, was_misread
 from features.extract.boxes.onnx_layouts import CENTRED_RGB, Layout, cell_counts, compatible_layouts, identify_layout
 from features.extract.feature import Machine
-from features.extract.known_weights import known_weights
-from features.extract.onnx_session import FLOAT_INPUTS, OnnxFileRecipe, header_of, open_session, run_padded
-from features.extract.weights import weights_path
+from features.extract.pretrained.catalog import known_weights
+from features.extract.pretrained.weights import weights_path
+from features.extract.runtime.onnx_session import FLOAT_INPUTS, OnnxFileRecipe, header_of, open_session, run_padded
 from features.recipe import Context
 
 MAX_EXTENT = 1000  # no detection reaches this many input sizes beyond the frame

@@ -1,7 +1,7 @@
 """What the graph of an ONNX detector reveals at planning time, without running it."""
 
 from features.extract.boxes.decode import cells, nanodet_cells
-from features.extract.onnx_header import OnnxHeader, Shape
+from features.extract.runtime.onnx_header import OnnxHeader, Shape
 
 FOCUS_CHANNELS = 12  # YOLOX's stem stacks 2 x 2 pixels of three channels
 # Operators that rearrange or scale the values of a head.

@@ -20,16 +20,16 @@ from features.extract.boxes.backend import (
 )
 from features.extract.boxes.detectors import DETECTORS
 from features.extract.boxes.select import Keep
-from features.extract.export_advice import reject_checkpoint_entry
 from features.extract.feature import Extractor, Machine, Progress, VideoInput, block_rows
 from features.extract.frames.recipe import OnFrames, pixels_of
 from features.extract.parameters import checked, entry_of
+from features.extract.pretrained.export_advice import reject_checkpoint_entry
 from features.recipe import Context
-from features.refusals import only_known
 from features.registry import find, names
 from features.store.artifact import ArtifactWriter
 from features.store.invariants import Invariant
 from features.store.table import TableWriter
+from features.validation import only_known
 
 # The presets of `boxes`: the published numbers of each data set, and what stands in for them elsewhere.
 #

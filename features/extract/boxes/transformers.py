@@ -8,13 +8,13 @@ import numpy as np
 from pydantic import Field
 
 from features.errors import ConfigError
-from features.extract import hub_models
+from features.extract.adapters import huggingface as hub_models
 from features.extract.boxes.backend import DETECTOR, Block, BoxBackend, BoxBackendRecipe
-from features.extract.devices import inference
 from features.extract.feature import Machine
-from features.extract.weights import is_placeholder
+from features.extract.pretrained.weights import is_placeholder
+from features.extract.runtime.devices import inference
 from features.recipe import Context
-from features.refusals import only_known
+from features.validation import only_known
 
 # The usual detector where classes matter. With this side it finds the same vehicles as with its own, in a third of the
 # time.

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 import numpy as np
 
 from features.extract.boxes.decode import letterbox
-from features.extract.onnx_header import metadata_value
+from features.extract.runtime.onnx_header import metadata_value
 
 USUAL_SIZE = (640, 640)
 

@@ -15,9 +15,9 @@ from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import OnFrames, pixels_of
 from features.extract.parameters import checked
 from features.recipe import Context
-from features.refusals import only_known
 from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
+from features.validation import only_known
 
 DIRECTIONS = 8
 COLUMNS = ("still", *(f"to_{45 * number}" for number in range(DIRECTIONS)), "foreground", "speed")

@@ -10,7 +10,7 @@ from pydantic import Field
 
 from features.errors import PackageMissing, WeightsError
 from features.extract.clips.network import Embed, NetworkRecipe
-from features.extract.devices import Precision, inference
+from features.extract.runtime.devices import Precision, inference
 from features.recipe import Weights
 
 Network = Literal[
@@ -55,7 +55,7 @@ class ImageTextRecipe(NetworkRecipe):
 
     def networks(self, device: str) -> Mapping[str, Embed]:
         """The image encoder."""
-        from features.extract.networks import Running, loaded, over_pictures
+        from features.extract.runtime.networks import Running, loaded, over_pictures
 
         what = f"CLIP's {self.model}"
         encoder = loaded(lambda: clip_network(self.model).visual, self.weights, self.seed, what, _visual).to(device)
@@ -78,7 +78,7 @@ def text_vectors(sentences: Sequence[str], model: str, weights: Weights | None, 
     """
     import torch
 
-    from features.extract.networks import loaded, read_back
+    from features.extract.runtime.networks import loaded, read_back
 
     def text_part() -> Any:
         network = clip_network(model)
@@ -102,7 +102,7 @@ def open_clip() -> Any:
     """The package. Raises PackageMissing if it is not installed."""
     if find_spec("open_clip") is None:
         raise PackageMissing("open_clip is not installed; install it: pip install open-clip-torch")
-    from features.extract.torchvision_shim import torchvision
+    from features.extract.runtime.torchvision_shim import torchvision
 
     torchvision()  # open_clip imports it, which by itself fails where its extension does not load
     return import_module("open_clip")
@@ -110,7 +110,7 @@ def open_clip() -> Any:
 
 def _visual(weights: Weights) -> dict[str, Any]:
     """The image encoder's parameters among those of OpenAI's or open_clip's whole network."""
-    from features.extract.weights import load_torch
+    from features.extract.pretrained.weights import load_torch
 
     prefix = "visual."
     visual = {
@@ -123,7 +123,7 @@ def _visual(weights: Weights) -> dict[str, Any]:
 
 def _textual(weights: Weights) -> dict[str, Any]:
     """The text encoder's parameters among those of the whole network."""
-    from features.extract.weights import load_torch
+    from features.extract.pretrained.weights import load_torch
 
     return {
         name: value.float()

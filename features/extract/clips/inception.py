@@ -15,10 +15,10 @@ from torch import Tensor, nn
 from torch.nn import functional
 
 from features.errors import WeightsError
-from features.extract.accelerate import accelerated
 from features.extract.clips.i3d import CLASSES, FEATURES, I3dRecipe, Pooling, Variant
-from features.extract.networks import Entry, Running, drawn, filled, renamed
-from features.extract.weights import load_torch
+from features.extract.pretrained.weights import load_torch
+from features.extract.runtime.accelerate import accelerated
+from features.extract.runtime.networks import Entry, Running, drawn, filled, renamed
 from features.recipe import Weights
 
 Size3 = tuple[int, int, int]

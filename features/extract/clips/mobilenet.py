@@ -18,8 +18,8 @@ class MobileNetRecipe(NetworkRecipe):
 
     def networks(self, device: str) -> Mapping[str, Embed]:
         """The network up to the mean over its last maps."""
-        from features.extract.accelerate import accelerated
-        from features.extract.networks import Running, loaded, over_pictures
+        from features.extract.runtime.accelerate import accelerated
+        from features.extract.runtime.networks import Running, loaded, over_pictures
 
         network = loaded(mobilenet, self.weights, self.seed, "torchvision's mobilenet_v2", parameters_of_file)
         return {"rgb": Running(over_pictures(accelerated(network.to(device))), device)}
@@ -29,7 +29,7 @@ def mobilenet() -> Any:
     """torchvision's network, with random parameters, without its classifier."""
     from torch import nn
 
-    from features.extract.torchvision_shim import torchvision
+    from features.extract.runtime.torchvision_shim import torchvision
 
     network = torchvision("torchvision.models").mobilenet_v2()
     network.classifier = nn.Identity()
@@ -41,7 +41,7 @@ def parameters_of_file(weights: Weights) -> dict[str, Any]:
 
     Older files have the same parameters in the same order, but number the layers of a block one by one.
     """
-    from features.extract.weights import load_torch
+    from features.extract.pretrained.weights import load_torch
 
     found = {name: value for name, value in load_torch(weights).items() if not name.startswith("classifier.")}
     old = "features.1.conv.0.weight" in found

@@ -16,9 +16,9 @@ from features.extract.clips.table import ClipRows
 from features.extract.clips.view import CROPS, View, streams_of, view_of
 from features.extract.feature import Machine, Progress, VideoInput
 from features.extract.parameters import checked
-from features.extract.weights import RANDOM, find_weights
+from features.extract.pretrained.weights import RANDOM, find_weights
 from features.recipe import Context, Weights
-from features.refusals import only_known
+from features.validation import only_known
 from features.video.windows import clip_count
 
 # Features of clips: float32 (n, width) for float32 (n, 3 or 2, length, height, width), which are already normalised.

@@ -15,9 +15,9 @@ class R2Plus1dRecipe(NetworkRecipe):
 
     def networks(self, device: str) -> Mapping[str, Embed]:
         """The network without its classifier."""
-        from features.extract.accelerate import accelerated
         from features.extract.clips.r2plus1d_network import R2Plus1d
-        from features.extract.networks import Running, loaded
+        from features.extract.runtime.accelerate import accelerated
+        from features.extract.runtime.networks import Running, loaded
 
         network = loaded(R2Plus1d, self.weights, self.seed, "torchvision's r2plus1d_18")
         maps = accelerated(network.layers().to(device))

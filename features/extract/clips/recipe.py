@@ -14,9 +14,9 @@ from features.extract.feature import Machine
 from features.extract.frames.recipe import OnFrames, pixels_of
 from features.extract.parameters import entry_of
 from features.recipe import Context
-from features.refusals import only_known
 from features.registry import find
 from features.store.invariants import NO_INFINITY, Invariant
+from features.validation import only_known
 from features.video.rate import rounding_matters
 
 LOGGER = logging.getLogger(__name__)

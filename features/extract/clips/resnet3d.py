@@ -15,10 +15,10 @@ from torch.nn import functional
 
 from features.datasets.formats.unpickle import read_plain
 from features.errors import WeightsError
-from features.extract.networks import Entry
-from features.extract.weights import load_torch, weights_path
-from features.foreign import reading
+from features.extract.pretrained.weights import load_torch, weights_path
+from features.extract.runtime.networks import Entry
 from features.recipe import Weights
+from features.utils.safe_read import reading
 
 FEATURES = 2048
 # For each layer: the width of its blocks, and how many steps of time each block's first convolution reads on each side.

@@ -25,9 +25,9 @@ class ResNet50Recipe(NetworkRecipe):
 
     def networks(self, device: str) -> Mapping[str, Embed]:
         """The network without its classifier."""
-        from features.extract.accelerate import accelerated
         from features.extract.clips.resnet3d import ResNet3d, read_parameters
-        from features.extract.networks import Running, loaded
+        from features.extract.runtime.accelerate import accelerated
+        from features.extract.runtime.networks import Running, loaded
 
         what = f"a ResNet-50 I3D network {'with' if self.non_local else 'without'} non-local blocks"
         network = loaded(lambda: ResNet3d(self.non_local), self.weights, self.seed, what, read_parameters)

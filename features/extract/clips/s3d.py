@@ -18,10 +18,10 @@ class S3dRecipe(NetworkRecipe):
 
     def networks(self, device: str) -> Mapping[str, Embed]:
         """The network. It raises SourceError for too short clips, and for pictures of a size that it refuses."""
-        from features.extract.accelerate import accelerated
         from features.extract.clips.inception import pooled
-        from features.extract.networks import Running, loaded
-        from features.extract.torchvision_shim import torchvision
+        from features.extract.runtime.accelerate import accelerated
+        from features.extract.runtime.networks import Running, loaded
+        from features.extract.runtime.torchvision_shim import torchvision
 
         make = torchvision("torchvision.models.video").s3d
         network = loaded(make, self.weights, self.seed, "torchvision's s3d")

@@ -7,11 +7,11 @@ from typing import Any, ClassVar, Self
 from pydantic import Field
 
 from features.errors import ConfigError
-from features.extract import timm_models
+from features.extract.adapters import timm_models
 from features.extract.clips.network import Embed, NetworkRecipe
 from features.extract.clips.view import View
 from features.recipe import Context
-from features.refusals import only_known
+from features.validation import only_known
 
 WHAT = "clips backend 'timm'"
 FILTERS = {"bicubic": "pil-bicubic", "bilinear": "pil-bilinear", "lanczos": "pil-lanczos"}
@@ -44,7 +44,7 @@ class TimmRecipe(NetworkRecipe):
 
     def networks(self, device: str) -> Mapping[str, Embed]:
         """The network."""
-        from features.extract.networks import Running, over_pictures
+        from features.extract.runtime.networks import Running, over_pictures
 
         network = timm_models.built(self.model, self.arguments, self.weights, self.seed, self.release)
         if not self.head:

@@ -11,18 +11,18 @@ from typing import Any, ClassVar, Self
 import numpy as np
 
 from features.errors import ConfigError, WeightsError
-from features.extract import hub_models
+from features.extract.adapters import huggingface as hub_models
 from features.extract.clips.hub_view import VIDEO, WHAT, classifies, clip_view, picture_view, require_fitting
 from features.extract.clips.network import Embed, NetworkBackend, NetworkRecipe, advised
 from features.extract.clips.pictures import target
 from features.extract.clips.view import View
-from features.extract.devices import inference
 from features.extract.feature import Progress, VideoInput
-from features.extract.weights import RANDOM, is_placeholder
-from features.foreign import reading
+from features.extract.pretrained.weights import RANDOM, is_placeholder
+from features.extract.runtime.devices import inference
 from features.recipe import Context, Weights
-from features.refusals import only_known
 from features.store.artifact import ArtifactWriter
+from features.utils.safe_read import reading
+from features.validation import only_known
 
 LOGGER = logging.getLogger(__name__)
 
@@ -64,7 +64,7 @@ class TransformersRecipe(NetworkRecipe):
 
     def networks(self, device: str) -> Mapping[str, Embed]:
         """The part of the network that sees."""
-        from features.extract.networks import Running, over_pictures
+        from features.extract.runtime.networks import Running, over_pictures
 
         stated = hub_models.stated(self.model)
         if stated.get("model_type") in VIDEO:
@@ -79,7 +79,7 @@ class TransformersRecipe(NetworkRecipe):
 
     def sentence_vectors(self, sentences: Sequence[str], device: str) -> np.ndarray:
         """float32 (sentences, channels), not normalised: comparable with the vectors of pictures."""
-        from features.extract.networks import read_back
+        from features.extract.runtime.networks import read_back
 
         if not self.reads_text:
             raise ConfigError(

@@ -17,10 +17,10 @@ from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import OnFrames, pixels_of
 from features.extract.parameters import checked
 from features.recipe import Context
-from features.refusals import only_known
 from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
 from features.store.table import TableWriter
+from features.validation import only_known
 
 PRESETS: dict[str, dict[str, Any]] = {
     "lbrspr": {"context": 2, "border": "hard", "patch": 32},

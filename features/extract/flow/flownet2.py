@@ -3,9 +3,9 @@
 from collections.abc import Mapping
 from typing import Any, ClassVar, Literal, Self
 
-from features.extract.devices import Precision
 from features.extract.flow.recipe import FlowRecipe
-from features.extract.weights import RANDOM, find_weights
+from features.extract.pretrained.weights import RANDOM, find_weights
+from features.extract.runtime.devices import Precision
 from features.recipe import Context, Weights
 
 PUBLISHED = "FlowNet2_checkpoint.pth.tar"

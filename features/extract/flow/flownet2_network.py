@@ -13,12 +13,12 @@ import torch
 from torch import Tensor, nn
 from torch.nn import functional
 
-from features.extract.accelerate import accelerated
-from features.extract.devices import inference
 from features.extract.feature import Machine
 from features.extract.flow.backend import PairBackend
 from features.extract.flow.flownet2 import FlowNet2Recipe
-from features.extract.networks import grid, loaded, read_back
+from features.extract.runtime.accelerate import accelerated
+from features.extract.runtime.devices import inference
+from features.extract.runtime.networks import grid, loaded, read_back
 
 MULTIPLE = 64  # the sides of a frame must be multiples of this
 FLOW_SCALE = 20.0  # the networks give flow in twentieths of a pixel at a quarter of the resolution

@@ -13,8 +13,8 @@ from features.extract.feature import VideoInput
 from features.extract.flow.backend import FlowBackend
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.alignment import position_of_image
-from features.foreign import reading
 from features.recipe import Context
+from features.utils.safe_read import reading
 from features.video.images import read_image
 from features.video.sampling import frame_size
 from features.video.source import FLOW_PICTURE, image_files

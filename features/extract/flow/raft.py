@@ -6,7 +6,7 @@ from typing import Any, ClassVar, Literal, Self
 from pydantic import Field
 
 from features.extract.flow.recipe import FlowRecipe
-from features.extract.weights import find_weights
+from features.extract.pretrained.weights import find_weights
 from features.recipe import Context, Weights
 
 # The files that are used if the config names none: the authors' small network, torchvision's large one.

@@ -21,14 +21,14 @@ import torch
 from torch import Tensor, nn
 from torch.nn import functional
 
-from features.extract.accelerate import accelerated
-from features.extract.devices import inference
 from features.extract.feature import Machine
 from features.extract.flow.backend import PairBackend
 from features.extract.flow.raft import RaftRecipe
-from features.extract.networks import Entry, filled, grid, read_back, renamed
-from features.extract.torchvision_shim import torchvision
-from features.extract.weights import load_torch
+from features.extract.pretrained.weights import load_torch
+from features.extract.runtime.accelerate import accelerated
+from features.extract.runtime.devices import inference
+from features.extract.runtime.networks import Entry, filled, grid, read_back, renamed
+from features.extract.runtime.torchvision_shim import torchvision
 from features.recipe import Weights
 
 STRIDE = 8  # a cell of the feature maps is 8 x 8 pixels of the input

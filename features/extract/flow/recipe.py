@@ -10,8 +10,8 @@ from features.errors import ConfigError
 from features.extract.frames.recipe import OnFrames, pixels_of
 from features.extract.parameters import entry_of
 from features.recipe import Context
-from features.refusals import only_known
 from features.registry import find, names
+from features.validation import only_known
 
 Pairing = Literal["forward", "lbrspr", "hf2vad"]
 

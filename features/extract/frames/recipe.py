@@ -10,9 +10,9 @@ from features.extract.feature import Extractor, FeatureRecipe, PlainRecipe, Prog
 from features.extract.frames.stored import encode_jpeg
 from features.extract.parameters import checked
 from features.recipe import Context
-from features.refusals import only_known
 from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
+from features.validation import only_known
 from features.video.rate import rounding_matters
 from features.video.sampling import Sampling, sampled_frames
 

@@ -23,8 +23,8 @@ class MobileNetMapsRecipe(MapsRecipe):
 
     def network(self, device: str) -> Look:
         """The first blocks of the network."""
-        from features.extract.accelerate import accelerated
-        from features.extract.networks import Running, loaded
+        from features.extract.runtime.accelerate import accelerated
+        from features.extract.runtime.networks import Running, loaded
 
         network = loaded(mobilenet, self.weights, self.seed, "torchvision's mobilenet_v2", parameters_of_file)
         return Running(accelerated(network.features[: BLOCKS[self.stride]].to(device)), device)

@@ -10,7 +10,7 @@ from features.extract.feature import Extractor, Machine, Progress, VideoInput
 from features.extract.frames.recipe import OnFrames, pixels_of
 from features.extract.maps.stored import LEVELS
 from features.extract.parameters import checked, entry_of
-from features.extract.weights import RANDOM, find_weights
+from features.extract.pretrained.weights import RANDOM, find_weights
 from features.recipe import Context, Weights
 from features.registry import find
 from features.store.arrays import ArraySpec

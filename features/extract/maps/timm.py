@@ -6,7 +6,7 @@ from typing import Any, ClassVar, Self
 from pydantic import Field
 
 from features.errors import ConfigError
-from features.extract import timm_models
+from features.extract.adapters import timm_models
 from features.extract.maps.recipe import Look, MapsRecipe
 from features.recipe import Context
 
@@ -38,7 +38,7 @@ class TimmMapsRecipe(MapsRecipe):
 
     def network(self, device: str) -> Look:
         """The network up to the last of its published layers that has this stride."""
-        from features.extract.networks import Running
+        from features.extract.runtime.networks import Running
 
         network = timm_models.built(self.model, self.arguments, self.weights, self.seed, self.release)
         strides = [layer["reduction"] for layer in getattr(network, "feature_info", ())]

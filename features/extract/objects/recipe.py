@@ -25,11 +25,11 @@ from features.extract.poses.recipe import PosesRecipe
 from features.extract.poses.table import boxes_of, read_people
 from features.extract.tracks.recipe import TracksRecipe
 from features.recipe import Context
-from features.refusals import only_known
 from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
 from features.store.invariants import NO_INFINITY, Invariant
 from features.store.table import TableWriter
+from features.validation import only_known
 from features.video.rate import equal_steps
 from features.video.sampling import TICK_TOLERANCE, exact_seconds
 

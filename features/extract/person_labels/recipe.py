@@ -6,7 +6,13 @@ from typing import Any, ClassVar, Literal
 
 import numpy as np
 
-from features.datasets.object_masks import abnormal_at, instance_masks, picture_size, read_instances, read_tracks
+from features.datasets.annotations.object_masks import (
+    abnormal_at,
+    instance_masks,
+    picture_size,
+    read_instances,
+    read_tracks,
+)
 from features.datasets.people import openpose18
 from features.errors import ConfigError, DatasetError, SourceError
 from features.extract.feature import Extractor, FeatureRecipe, PlainRecipe, Progress, VideoInput
@@ -14,10 +20,10 @@ from features.extract.parameters import checked
 from features.extract.poses.recipe import PosesRecipe
 from features.extract.poses.table import JOINTS, POSES
 from features.recipe import Context
-from features.refusals import only_known
 from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
 from features.store.table import Table
+from features.validation import only_known
 
 ABNORMAL_JOINTS = "abnormal_joints"
 _ROWS = 65_536

@@ -22,13 +22,13 @@ from pydantic import Field
 from features.datasets.formats.alphapose import AlphaPoseResults
 from features.datasets.people import NOBODY, People
 from features.errors import ConfigError, SourceError, WeightsError
-from features.extract.devices import cannot_use
 from features.extract.feature import Machine, VideoInput
 from features.extract.parameters import Part
 from features.extract.poses.backend import FramePoses, PoseBackend, PoseBackendRecipe, sampled_people
-from features.extract.weights import find_weights, placeholder, weights_path
+from features.extract.pretrained.weights import find_weights, placeholder, weights_path
+from features.extract.runtime.devices import cannot_use
 from features.recipe import Context, Weights
-from features.system import EXEC_WITH_PARENT, killed_with_parent
+from features.utils.system import EXEC_WITH_PARENT, killed_with_parent
 from features.video.source import list_images
 
 WHAT = "poses backend 'alphapose'"

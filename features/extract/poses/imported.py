@@ -17,7 +17,7 @@ from features.extract.frames.alignment import Coordinates, position_to_apply, up
 from features.extract.poses.backend import FramePoses, PoseBackend, PoseBackendRecipe, sampled_people
 from features.recipe import Context
 from features.registry import require_name
-from features.text import count
+from features.utils.formatting import count
 from features.video.rate import at_constant_rate
 from features.video.source import list_images
 

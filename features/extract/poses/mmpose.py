@@ -8,9 +8,9 @@ from pydantic import Field
 
 from features.datasets.people import COCO17
 from features.errors import ConfigError, WeightsError
+from features.extract.adapters.openmmlab import OpenMMLabRecipe, config_path, model_type
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.feature import Machine, VideoInput, block_rows
-from features.extract.openmmlab import OpenMMLabRecipe, config_path, model_type
 from features.extract.poses.backend import FramePoses, PoseBackend, PoseBackendRecipe, estimated_rows
 from features.extract.poses.onnx import CROPS_PER_FRAME, Origins, boxes_of, in_boxes, require_origins
 from features.recipe import Context
@@ -62,7 +62,7 @@ class _Mmpose(PoseBackend):
     recipe: MmposeRecipe
 
     def __init__(self, recipe: MmposeRecipe, machine: Machine) -> None:
-        from features.extract.openmmlab_network import OpenMMLabNetwork
+        from features.extract.adapters.openmmlab_network import OpenMMLabNetwork
 
         super().__init__(recipe, machine)
         self.network = OpenMMLabNetwork("mmpose", recipe.config, recipe.weights, recipe.seed, machine.device)

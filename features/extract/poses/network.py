@@ -7,9 +7,9 @@ from pydantic import field_validator
 
 from features.errors import WeightsError
 from features.extract.feature import Machine
-from features.extract.onnx_session import FLOAT_INPUTS, OnnxFileRecipe, Size, open_session, run_padded
 from features.extract.poses.backend import PoseBackendRecipe
-from features.extract.weights import weights_path
+from features.extract.pretrained.weights import weights_path
+from features.extract.runtime.onnx_session import FLOAT_INPUTS, OnnxFileRecipe, Size, open_session, run_padded
 
 Channels = tuple[float, float, float]
 

@@ -17,12 +17,12 @@ from features.errors import ConfigError, WeightsError
 from features.extract.boxes.backend import COLUMNS, DETECTOR, IMPORTED, MOTION
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.feature import Machine, VideoInput, block_rows
-from features.extract.onnx_session import header_of
 from features.extract.poses.backend import FramePoses, PoseBackend, estimated_rows
 from features.extract.poses.network import Channels, Network, NetworkRecipe
 from features.extract.poses.yolo import DEFAULTS as YOLO_DEFAULTS
 from features.extract.poses.yolo import YoloPose, is_yolo_pose
-from features.extract.weights import is_placeholder
+from features.extract.pretrained.weights import is_placeholder
+from features.extract.runtime.onnx_session import header_of
 from features.recipe import Context
 
 # From the output of a network to joints in pixels of its input. Functions of arrays.

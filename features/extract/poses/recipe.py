@@ -6,17 +6,17 @@ from typing import Any, ClassVar
 import numpy as np
 
 from features.errors import ConfigError
-from features.extract.export_advice import reject_checkpoint_entry
 from features.extract.feature import Machine
 from features.extract.frames.recipe import OnFrames, pixels_of
 from features.extract.parameters import entry_of
 from features.extract.poses.backend import PoseBackendRecipe
 from features.extract.poses.presets import PRESETS
 from features.extract.poses.table import BOX, COLUMNS, POSES
+from features.extract.pretrained.export_advice import reject_checkpoint_entry
 from features.recipe import Context
-from features.refusals import only_known
 from features.registry import find, names
 from features.store.invariants import NO_INFINITY, Invariant, probability
+from features.validation import only_known
 
 USUAL_PERSONS = 6
 

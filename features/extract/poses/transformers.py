@@ -8,12 +8,12 @@ from pydantic import Field
 
 from features.datasets.people import COCO17
 from features.errors import WeightsError
-from features.extract import hub_models
+from features.extract.adapters import huggingface as hub_models
 from features.extract.boxes.recipe import BoxesRecipe
-from features.extract.devices import inference
 from features.extract.feature import Machine, VideoInput
 from features.extract.poses.backend import FramePoses, PoseBackend, PoseBackendRecipe
 from features.extract.poses.onnx import CROPS_PER_FRAME, Origins, boxes_of, in_boxes, require_origins
+from features.extract.runtime.devices import inference
 from features.recipe import Context, Weights
 
 SIDES = {"l": "left", "r": "right"}

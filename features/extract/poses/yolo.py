@@ -11,10 +11,10 @@ from features.extract.boxes import ultralytics
 from features.extract.boxes.decode import suppressed
 from features.extract.boxes.onnx_layouts import cell_counts
 from features.extract.feature import Machine, VideoInput, block_rows
-from features.extract.onnx_header import OnnxHeader
-from features.extract.onnx_session import header_of
 from features.extract.poses.backend import FramePoses, PoseBackend, estimated_rows
 from features.extract.poses.network import Network
+from features.extract.runtime.onnx_header import OnnxHeader
+from features.extract.runtime.onnx_session import header_of
 
 if TYPE_CHECKING:
     from features.extract.poses.onnx import OnnxRecipe

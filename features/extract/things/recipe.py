@@ -35,11 +35,11 @@ from features.extract.frames.stored import encode_jpeg
 from features.extract.objects.recipe import look_of, shown
 from features.extract.parameters import checked
 from features.recipe import Context
-from features.refusals import only_known
 from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
 from features.store.invariants import Invariant
 from features.store.table import TableWriter
+from features.validation import only_known
 from features.video.sampling import Sampling
 
 THINGS, LOOK, PICTURE = "things", "look", "picture"

@@ -10,7 +10,7 @@ from features.forensics.compare.finding import Difference, Figures, Finding, Sli
 from features.forensics.compare.timing import COUNTS, SAME_VIDEO, TimeMap, Timing, timing
 from features.forensics.compare.vectors import same_channels, side_by_side
 from features.forensics.compare.verdict import Comparison, verdict
-from features.text import count
+from features.utils.formatting import count
 
 # Only so many clips of a video are compared in detail: about five minutes, 40 MB with ten crops.
 CLIPS = 512

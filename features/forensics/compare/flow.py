@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 import numpy as np
 
 from features.forensics.compare.finding import Difference, Figures, Finding, SlicedArray, number
-from features.text import count
+from features.utils.formatting import count
 
 # Frames by which one flow may be late or early.
 SHIFTS = (0, -1, 1)

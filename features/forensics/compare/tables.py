@@ -11,7 +11,7 @@ from features.evaluate.tracking import overlaps
 from features.extract.poses.table import JOINTS
 from features.forensics.compare.finding import Difference, Figures, Finding, number
 from features.store.table import Table
-from features.text import count
+from features.utils.formatting import count
 
 # Overlap from which two boxes are of one object.
 LEAST = 0.5

@@ -12,13 +12,13 @@ from torch import Tensor, nn
 from torch.nn import functional
 
 from features.extract.clips.table import Clips
-from features.extract.devices import exact
+from features.extract.runtime.devices import exact
 from features.models.arnet.recipe import ArNetRecipe
 from features.models.bags import Bags, fit_sample_size, gather, groups, one_view
 from features.models.base import Features, Model, Say
 from features.models.networks import products, read_networks, train_on, xavier
 from features.models.scores import score_videos, spread
-from features.models.steps import seeded
+from features.models.training import seeded
 from features.store.artifact import Artifact, ArtifactWriter
 
 # AR-Net's networks: wanboyang/Anomaly_AR_Net_ICME_2020 @82e18e1, model.py. Parameters have their published names.

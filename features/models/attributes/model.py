@@ -7,14 +7,14 @@ from typing import Any
 import numpy as np
 
 from features.errors import DatasetError
-from features.models.attributes.judge import Groups, Judge, Known, Mixture, Objects, Scale, drawn, highest, read
 from features.models.attributes.recipe import AttributesRecipe
+from features.models.attributes.scorer import Groups, Judge, Known, Mixture, Objects, Scale, drawn, highest, read
 from features.models.base import Features, Model
-from features.models.moments import alarm_threshold, steady
+from features.models.events import alarm_threshold, steady
 from features.models.scores import ScoresWriter
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
-from features.text import count as count_of
+from features.utils.formatting import count as count_of
 
 Say = Callable[[str], None]
 

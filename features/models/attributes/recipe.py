@@ -10,7 +10,7 @@ from features.extract.objects.recipe import ObjectsRecipe
 from features.extract.parameters import checked
 from features.models.base import ModelRecipe, parameters_of
 from features.recipe import Context
-from features.refusals import only_known
+from features.validation import only_known
 
 # talreiss/Accurate-Interpretable-VAD @88ebc02, by the beginning of the data set's name; "" is any other.
 PUBLISHED: dict[str, Any] = {

@@ -12,14 +12,14 @@ from torch import Tensor, nn
 from torch.nn.functional import binary_cross_entropy_with_logits, dropout2d
 
 from features.errors import DatasetError
-from features.extract.devices import exact
 from features.extract.maps.stored import read_maps
+from features.extract.runtime.devices import exact
 from features.models.base import Features, Model, Say
 from features.models.cells import abnormal_cells, regions
 from features.models.gru.recipe import GruRecipe
 from features.models.networks import read_networks, write_parameters
 from features.models.scores import CELL_ATTENTION, CELL_SCORES, ScoresWriter
-from features.models.steps import Schedule, State, seeded, train_steps
+from features.models.training import Schedule, State, seeded, train_steps
 from features.store.artifact import Artifact, ArtifactWriter
 from features.store.digest import digest
 

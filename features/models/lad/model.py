@@ -14,13 +14,13 @@ from torch.nn import functional
 from features.datasets.base import NORMAL, Annotation
 from features.errors import DatasetError
 from features.extract.clips.table import Clips, read_clips
-from features.extract.devices import exact
+from features.extract.runtime.devices import exact
 from features.models.bags import Bags, annotation_of, fit_sample_size, gather, groups, in_order, one_view
 from features.models.base import Features, Model, Say
 from features.models.lad.recipe import LadRecipe
 from features.models.networks import Precision, products, read_networks, train_on
 from features.models.scores import score_videos, spread
-from features.models.steps import seeded
+from features.models.training import seeded
 from features.store.artifact import Artifact, ArtifactWriter
 
 # Windows of clips: those of a training step, drawn from some videos of each kind, and all of a scored video.

@@ -17,7 +17,7 @@ import torch
 from torch import Tensor, nn
 
 from features.errors import SourceError
-from features.extract.devices import exact
+from features.extract.runtime.devices import exact
 from features.models.base import Features
 from features.models.lbrspr.recipe import LbrsprRecipe
 from features.models.networks import Precision, products

@@ -13,7 +13,7 @@ from features.errors import FeaturesError
 from features.models.base import Say
 from features.models.lbrspr.network import FLOW_CHANNELS, PATCH, RGB_CHANNELS, AutoEncoders, Engine, Errors, Samples
 from features.models.lbrspr.recipe import LbrsprRecipe
-from features.models.steps import moments, repeatable, restore_moments, save_training, saved_training, seeded
+from features.models.training import moments, repeatable, restore_moments, save_training, saved_training, seeded
 
 # Self-paced weights: cubes that are rebuilt badly count less, and the more so the longer training lasts.
 #

@@ -13,13 +13,13 @@ from torch.nn import functional
 from features.errors import DatasetError
 from features.extract.clips.segments import average_segments
 from features.extract.clips.table import Clips
-from features.extract.devices import exact
+from features.extract.runtime.devices import exact
 from features.models.bags import Bags, fit_sample_size, gather, groups
 from features.models.base import Features, Model, Say
 from features.models.networks import products, read_networks, train_on, xavier
 from features.models.rtfm.recipe import RtfmRecipe
 from features.models.scores import score_videos, spread
-from features.models.steps import seeded
+from features.models.training import seeded
 from features.store.artifact import Artifact, ArtifactWriter
 
 # RTFM's network: tianyu0207/RTFM @cf938f4, model.py. Parameters have their published names.

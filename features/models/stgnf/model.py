@@ -9,7 +9,7 @@ import numpy as np
 import torch
 
 from features.errors import DatasetError, SourceError
-from features.extract.devices import exact
+from features.extract.runtime.devices import exact
 from features.models.bags import in_order
 from features.models.base import Features, Model, Say
 from features.models.networks import read_parameters, write_parameters

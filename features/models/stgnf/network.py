@@ -22,9 +22,9 @@ import torch.nn.functional as F  # noqa: N812
 from torch import Tensor, nn
 
 from features.errors import WeightsError
-from features.extract.weights import state_dict_of, torch_content, weights_path
-from features.foreign import reading
+from features.extract.pretrained.weights import state_dict_of, torch_content, weights_path
 from features.models.stgnf.recipe import StgnfRecipe
+from features.utils.safe_read import reading
 
 JOINTS = 18
 EPSILON = 1e-6

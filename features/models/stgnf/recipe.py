@@ -7,8 +7,8 @@ from pydantic import Field, model_validator
 
 from features.errors import ConfigError
 from features.extract.parameters import checked
+from features.extract.pretrained.weights import find_weights
 from features.extract.tracks.recipe import TracksRecipe
-from features.extract.weights import find_weights
 from features.models.base import ModelRecipe, parameters_of, published_settings
 from features.models.stgnf.windows import TRANSFORMS
 from features.recipe import Context, Weights

@@ -13,10 +13,10 @@ from torch import Tensor, nn
 from features.errors import DatasetError, FeaturesError, SourceError
 from features.extract.poses.table import read_people
 from features.models.base import Features, Say
-from features.models.steps import repeatable, save_training, saved_training, seeded
 from features.models.stgnf.network import NormalisingFlow, bits
 from features.models.stgnf.recipe import StgnfRecipe
 from features.models.stgnf.windows import Person, PublishedRule, Rule, SoundRule, Windows, no_windows, persons
+from features.models.training import repeatable, save_training, saved_training, seeded
 
 # The training windows of many videos, cut and normalised once.
 

@@ -7,7 +7,7 @@ from datetime import datetime, timedelta
 import numpy as np
 
 from features.models.base import Features
-from features.models.moments import steady
+from features.models.events import steady
 from features.models.unusual.movers import region, stretches
 from features.models.unusual.persons import REASONS
 from features.models.unusual.rarity import Seen, smooth

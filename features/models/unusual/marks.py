@@ -12,7 +12,7 @@ import numpy as np
 from pydantic import Field
 
 from features.extract.parameters import Part
-from features.text import clock
+from features.utils.formatting import clock
 
 GRID = 20  # places in a row and in a column
 MORE = 1.1  # nothing passes twice at exactly the same speed

@@ -18,7 +18,7 @@ from features.models.unusual.rarity import Rarity, Seen, by_second, rarest, thre
 from features.models.unusual.recipe import Look, UnusualRecipe
 from features.models.unusual.speeds import Passages, own_pace, usual_speeds, window_speeds
 from features.store.artifact import Artifact, ArtifactWriter
-from features.text import count
+from features.utils.formatting import count
 
 # Learns what is usual before each camera, from one video after the other.
 

@@ -16,7 +16,7 @@ from features.extract.things.recipe import ThingsRecipe
 from features.extract.tracks.recipe import TracksRecipe
 from features.pipeline.run import Run
 from features.report.data import ModelInfo
-from features.text import count
+from features.utils.formatting import count
 
 MANY_UNTRACKED = 0.2  # fraction of poses
 SAMPLED_VIDEOS = 100  # whose tracks are counted

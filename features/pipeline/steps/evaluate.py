@@ -16,7 +16,8 @@ from features.evaluate.localisation import HOW, MaskedVideo, judge_places
 from features.evaluate.metrics import UNKNOWN
 from features.evaluate.protocols import EvaluationRecipe, find_protocols
 from features.evaluate.scores import Scores
-from features.pipeline.evaluation import (
+from features.pipeline.artifact_wait import artifact_lock, require
+from features.pipeline.evaluation_key import (
     annotated,
     cameras,
     classes,
@@ -26,13 +27,12 @@ from features.pipeline.evaluation import (
     judged_videos,
 )
 from features.pipeline.failed_models import run_without_failed_models
+from features.pipeline.ground_truth import labels_of, masks_of
 from features.pipeline.job import LOGGER, Job
-from features.pipeline.opening import open_dataset
 from features.pipeline.receipts import Receipt
 from features.pipeline.run import Run, Selection
-from features.pipeline.steps.extraction import repairing
-from features.pipeline.truth import labels_of, masks_of
-from features.pipeline.waiting import artifact_lock, require
+from features.pipeline.run_loader import open_dataset
+from features.pipeline.steps.extract_video import repairing
 from features.store.artifact import Artifact, ArtifactWriter
 from features.store.digest import artifact_key
 

@@ -3,7 +3,7 @@
 A GPU gets work from several videos at once: while one is decoded or compressed, the network computes another. After a
 transient failure a video is tried once more.
 
-Locks, failures and progress are here. `features.pipeline.steps.extraction` computes one video.
+Locks, failures and progress are here. `features.pipeline.steps.extract_video` computes one video.
 """
 
 import time
@@ -13,19 +13,19 @@ from dataclasses import replace
 from functools import partial
 from threading import Lock
 
+from features.config.schema import open_store
 from features.datasets.base import Video
 from features.errors import Damaged, FeaturesError, NotStored, SourceError, Transient
-from features.extract.devices import NETWORKS, Usage
-from features.pipeline.config import open_store
+from features.extract.runtime.devices import NETWORKS, Usage
+from features.pipeline.artifact_wait import artifact_lock, await_late
 from features.pipeline.job import LOGGER, Job, Progress, look_up, stopped
-from features.pipeline.opening import batch_run_of
 from features.pipeline.out_of_memory import explain, is_out_of_memory, on_gpu
 from features.pipeline.receipts import Receipt
+from features.pipeline.run_loader import batch_run_of
 from features.pipeline.sources import file_digests, index_of, make_index_of, scans_for
-from features.pipeline.steps.extraction import Extraction, with_repairs
+from features.pipeline.steps.extract_video import Extraction, with_repairs
 from features.pipeline.videos import Found, write_found
-from features.pipeline.waiting import artifact_lock, await_late
-from features.text import count
+from features.utils.formatting import count
 from features.video.index import interruptions, shortfall
 
 # Works on one video, by its row. False if the video has to wait for another job. The last attempt waits itself.

@@ -4,11 +4,11 @@ import json
 from collections.abc import Sequence
 from pathlib import Path
 
+from features.config.stages import ModelStage
 from features.extract.frames.recipe import FramesRecipe
 from features.pipeline.backend_names import backend_label, own_backends, weight_files
 from features.pipeline.receipts import Receipt
 from features.pipeline.run import Run
-from features.pipeline.stages import ModelStage
 from features.pipeline.steps.caveats import is_ground_truth, untrained_features
 from features.pipeline.steps.feature_tiles import instant_of
 from features.report.data import Work

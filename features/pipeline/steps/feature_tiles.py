@@ -20,19 +20,19 @@ from features.extract.clips.table import FEATURES, START
 from features.extract.frames.stored import StoredFrames
 from features.extract.poses.table import IDS, JOINTS, POSES
 from features.extract.tracks.recipe import TracksRecipe
-from features.files import written
 from features.pipeline.job import LOGGER
 from features.pipeline.run import Run
 from features.pipeline.steps.caveats import MANY_UNTRACKED
 from features.report import feature_images as images
 from features.report.feature_data import ArtifactFacts, Instant, Node, Tile
-from features.report.films import Footage
-from features.report.verdict import classes_in
+from features.report.predictions import classes_in
+from features.report.previews import Footage
 from features.report.view import box_label
 from features.store.artifact import Artifact
 from features.store.digest import digest
 from features.store.table import OFFSETS
-from features.text import count
+from features.utils.atomic import written
+from features.utils.formatting import count
 
 VERSION = 1  # of the images; raise it if they are drawn differently
 JPEG_QUALITY = 82

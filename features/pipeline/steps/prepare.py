@@ -1,19 +1,19 @@
 """The steps before the first feature: create the data set's videos if necessary, and compare them with the labels."""
 
-from features.datasets.shared_files import check_boxes
+from features.datasets.precomputed.boxes import check_boxes
 from features.errors import SourceError
-from features.pipeline.estimate import refuse_if_full
+from features.pipeline.checks.required_weights import require_weights
+from features.pipeline.estimates.measurements import refuse_if_full
+from features.pipeline.ground_truth import facts_of
 from features.pipeline.job import LOGGER, Job
-from features.pipeline.opening import open_dataset, run_of
+from features.pipeline.manifest import write_root
 from features.pipeline.receipts import Receipt
-from features.pipeline.required_weights import require_weights
-from features.pipeline.roots import write_root
 from features.pipeline.run import Run
-from features.pipeline.truth import facts_of
+from features.pipeline.run_loader import open_dataset, run_of
 from features.pipeline.videos import Videos, gather
 from features.store.commit import DAY
 from features.store.store import Store
-from features.text import count
+from features.utils.formatting import count
 
 
 def prepare(job: Job) -> Receipt:

@@ -8,34 +8,34 @@ from pathlib import Path
 
 import numpy as np
 
-from features.datasets.finding import images_left_out
+from features.config.stages import ModelStage
+from features.datasets.discovery.videos import images_left_out
 from features.errors import StoreError
 from features.evaluate.curves import read_curves
 from features.evaluate.evaluation import Evaluation
 from features.evaluate.metrics import Figure
-from features.files import write_text
-from features.pipeline.evaluation import evaluation_key, evaluation_recipe, judged_videos, report_digest
+from features.pipeline.evaluation_key import evaluation_key, evaluation_recipe, judged_videos, report_digest
 from features.pipeline.failed_models import run_without_failed_models
 from features.pipeline.job import LOGGER, Job
+from features.pipeline.manifest import write_root
 from features.pipeline.receipts import Receipt, receipts
-from features.pipeline.roots import write_root
 from features.pipeline.run import Run, Selection
-from features.pipeline.stages import ModelStage
 from features.pipeline.steps.caveats import baseline_infos, caveats, ground_truth_inputs, untrained_features
-from features.pipeline.steps.extraction import repairing
+from features.pipeline.steps.event_labels import named
+from features.pipeline.steps.extract_video import repairing
 from features.pipeline.steps.feature_section import feature_section
-from features.pipeline.steps.films import filmed, open_scorers, with_moments
-from features.pipeline.steps.names import named
+from features.pipeline.steps.previews import filmed, open_scorers, with_moments
 from features.pipeline.steps.start_times import start_time_notes
 from features.report.data import Failure, ModelInfo, Provenance, ReportData, Video, Work, family_of
 from features.report.day import camera_day
-from features.report.films import embedded, remove_others
 from features.report.page import LISTED_VIDEOS, film_paths, media_paths, write
+from features.report.previews import embedded, remove_others
 from features.report.results import curves_to_show, figure_in_words
 from features.report.summary import moments_in_words, remarks_in_words, summary
 from features.store.artifact import Artifact
 from features.store.store import software
-from features.system import usable_cores
+from features.utils.atomic import write_text
+from features.utils.system import usable_cores
 from features.video.index import Index, interruptions, shortfall
 
 FILMS = "films"  # the folder of films beside the page

@@ -2,7 +2,7 @@
 
 import re
 
-from features.datasets.folder_annotations import some
+from features.datasets.annotations.folder_annotations import some
 from features.models.unusual.day import HOURS, LEAST_SECONDS
 from features.pipeline.run import Run
 from features.video.rate import STEADY

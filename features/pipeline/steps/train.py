@@ -7,20 +7,20 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
+from features.config.stages import ModelStage
 from features.errors import StoreError
-from features.extract.devices import machine_for
-from features.files import make_folder
+from features.extract.runtime.devices import machine_for
 from features.models.base import Features, Model
+from features.pipeline.artifact_wait import artifact_lock, require
+from features.pipeline.ground_truth import truth_of
 from features.pipeline.job import LOGGER, Job
-from features.pipeline.opening import run_of
 from features.pipeline.receipts import Receipt
 from features.pipeline.run import Run, Selection
-from features.pipeline.stages import ModelStage
-from features.pipeline.steps.extraction import repairing
-from features.pipeline.truth import truth_of
-from features.pipeline.waiting import artifact_lock, require
+from features.pipeline.run_loader import run_of
+from features.pipeline.steps.extract_video import repairing
 from features.recipe import Recipe
 from features.store.artifact import ArtifactWriter
+from features.utils.atomic import make_folder
 
 Work = Callable[[Model[Any], Sequence[Features], ArtifactWriter], None]
 

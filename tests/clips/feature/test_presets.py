@@ -7,6 +7,7 @@ from typing import Any
 import numpy as np
 import pytest
 
+from features.config.stages import unfrozen
 from features.datasets.base import Video
 from features.errors import ConfigError
 from features.extract.clips.cuts import cuts_of
@@ -17,7 +18,6 @@ from features.extract.feature import VideoInput
 from features.extract.flow.dis import DisRecipe
 from features.extract.flow.tvl1 import Tvl1Recipe
 from features.extract.frames.recipe import FramesRecipe
-from features.pipeline.stages import unfrozen
 from features.recipe import Context
 from features.video.reading import make_index
 

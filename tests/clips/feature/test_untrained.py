@@ -6,13 +6,13 @@ from pathlib import Path
 import pytest
 
 from features import installation
+from features.config.resolve import resolve
+from features.config.schema import read_config
 from features.errors import WeightsError
 from features.extract.clips.presets import PRESETS
 from features.extract.clips.recipe import ClipsRecipe
-from features.extract.known_weights import known_weights
-from features.pipeline.config import read_config
+from features.extract.pretrained.catalog import known_weights
 from features.pipeline.planner import make_plan
-from features.pipeline.resolving import resolve
 from features.recipe import Context
 from tests.clips.feature.tiny import VIEW
 from tests.commands import Run, commands

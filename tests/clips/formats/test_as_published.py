@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from features.datasets.base import Video
-from features.datasets.published_files import with_published
+from features.datasets.precomputed.matching import with_published
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.clips.table import read_clips
 from features.extract.feature import Machine

@@ -6,11 +6,11 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from features.config.schema import load_config
 from features.datasets.clip_formats import clip_format
 from features.extract.clips.segments import sultani_segments, unit_length
-from features.pipeline.config import load_config
-from features.pipeline.opening import open_run
 from features.pipeline.planner import make_plan
+from features.pipeline.run_loader import open_run
 from tests.clips.formats.samples import clips, table
 from tests.commands import Run, commands
 from tests.pipeline.conftest import write_video

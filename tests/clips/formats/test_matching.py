@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 from features.datasets.base import Video, files_of, numbered_files
-from features.datasets.published_files import with_published
+from features.datasets.precomputed.matching import with_published
 from features.errors import ConfigError, SourceError
 from features.pipeline.sources import NO_FILE, file_digests, only, scan_of
 from features.video.scan import ScanCache

@@ -7,9 +7,9 @@ import numpy as np
 import pytest
 
 from features.datasets.base import Dataset
+from features.datasets.benchmarks.ucf_crime import UcfCrime
+from features.datasets.benchmarks.xd_violence import XdViolence
 from features.datasets.clip_formats.lists import ClipVideo, Export, flat_truth, segments_of
-from features.datasets.ucf_crime import UcfCrime
-from features.datasets.xd_violence import XdViolence
 from features.errors import ConfigError
 from features.extract.clips.presets import PRESETS
 from features.video.windows import clip_count

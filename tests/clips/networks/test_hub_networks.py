@@ -11,7 +11,7 @@ import torch
 from PIL import Image
 
 from features.errors import ConfigError, SourceError
-from features.extract import hub_models
+from features.extract.adapters import huggingface as hub_models
 from features.extract.clips.hub_view import READERS, picture_view
 from features.extract.clips.pictures import crops_of, resized
 from features.extract.clips.recipe import ClipsRecipe

@@ -13,14 +13,14 @@ import torch
 from PIL import Image
 
 from features.cli.weights import get_shown
+from features.config.stages import unfrozen
 from features.errors import ConfigError, MissingWeights, WeightsError
-from features.extract import timm_models
+from features.extract.adapters import timm_models
 from features.extract.clips import timm as backend
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.clips.table import ClipRows, joined
 from features.extract.feature import Machine
-from features.extract.torchvision_shim import torchvision
-from features.pipeline.stages import unfrozen
+from features.extract.runtime.torchvision_shim import torchvision
 from tests.clips.feature.conftest import Film
 from tests.clips.networks.closed_form import difference
 from tests.clips.networks.test_network_backends import recipe, shown

@@ -11,9 +11,9 @@ import pytest
 import torch
 from torch import nn
 
-from features.extract.accelerate import accelerated
 from features.extract.clips.inception import FORMS, Inception, Variant, pooled, slash_names
-from features.extract.networks import filled
+from features.extract.runtime.accelerate import accelerated
+from features.extract.runtime.networks import filled
 from tests.clips.networks.closed_form import clip, difference, parameters, sampled
 
 GOLDEN = Path(__file__).parents[2] / "golden" / "clip_networks"

@@ -2,10 +2,10 @@
 
 import torch
 
-from features.extract.accelerate import accelerated
 from features.extract.clips.r2plus1d_network import R2Plus1d
-from features.extract.networks import drawn
-from features.extract.torchvision_shim import torchvision
+from features.extract.runtime.accelerate import accelerated
+from features.extract.runtime.networks import drawn
+from features.extract.runtime.torchvision_shim import torchvision
 from tests.clips.networks.closed_form import clip, difference
 
 

@@ -9,10 +9,10 @@ import pytest
 import torch
 
 from features.errors import WeightsError
-from features.extract.accelerate import accelerated
 from features.extract.clips.resnet3d import ResNet3d, read_parameters, torch_names
-from features.extract.networks import drawn, filled
-from features.extract.weights import find_weights
+from features.extract.pretrained.weights import find_weights
+from features.extract.runtime.accelerate import accelerated
+from features.extract.runtime.networks import drawn, filled
 from tests.clips.networks.closed_form import clip, difference, parameters, sampled
 
 GOLDEN = Path(__file__).parents[2] / "golden" / "clip_networks"

@@ -12,10 +12,10 @@ from features.extract.boxes.onnx import OnnxRecipe
 from features.extract.feature import Machine
 from features.extract.flow.dis import DisRecipe
 from features.extract.frames.recipe import FramesRecipe
-from features.extract.onnx_session import threads
-from features.extract.weights import find_weights
+from features.extract.pretrained.weights import find_weights
+from features.extract.runtime.onnx_session import threads
 from features.recipe import Context
-from features.system import usable_cores
+from features.utils.system import usable_cores
 from tests.extract.boxes.boxes_conformance import ArrayVideo, BoxesConformance, FlowOf, walkers
 from tests.extract.registered import backends, by_default
 

@@ -11,7 +11,7 @@ from features.extract.boxes.select import Keep
 from features.extract.feature import Machine, block_rows
 from features.extract.frames.recipe import FramesRecipe
 from features.recipe import Context
-from features.report.verdict import classes_in
+from features.report.predictions import classes_in
 from features.store.digest import artifact_key
 from features.store.store import Store
 from tests.extract.boxes.boxes_conformance import ArrayVideo, walkers

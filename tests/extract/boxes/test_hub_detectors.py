@@ -9,7 +9,7 @@ import pytest
 import torch
 
 from features.errors import ConfigError
-from features.extract import hub_models
+from features.extract.adapters import huggingface as hub_models
 from features.extract.boxes.backend import BoxBackend
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.boxes.transformers import Transformers, TransformersRecipe, seen_size

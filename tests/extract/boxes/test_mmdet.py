@@ -97,7 +97,7 @@ def test_the_published_yolov3_loads_and_runs():
 
 
 def test_two_stages_need_compiled_operators_and_say_so(folder):
-    from features.extract.openmmlab_network import packages
+    from features.extract.adapters.openmmlab_network import packages
 
     packages("mmdet")
     if hasattr(sys.modules["mmcv._ext"], "__file__"):
@@ -148,7 +148,7 @@ def test_a_change_below_the_config_changes_the_recipe_and_another_place_does_not
 
 @pytest.mark.parametrize("threshold", [0.3, 0.65])
 def test_the_stand_in_suppresses_as_the_other_detectors_do(threshold):
-    from features.extract.openmmlab_network import suppress
+    from features.extract.adapters.openmmlab_network import suppress
 
     rng = np.random.default_rng(0)
     corners = rng.uniform(0, 60, (400, 2))
@@ -160,8 +160,8 @@ def test_the_stand_in_suppresses_as_the_other_detectors_do(threshold):
 
 
 def test_a_deeper_checkpoint_is_rejected_and_moving_averages_are_not(folder):
-    from features.extract.openmmlab_network import _fill
-    from features.extract.weights import find_weights
+    from features.extract.adapters.openmmlab_network import _fill
+    from features.extract.pretrained.weights import find_weights
 
     network = torch.nn.Sequential(torch.nn.Linear(1, 1))
     torch.save(network.state_dict() | {"ema_0_weight": torch.ones(1), "1.weight": torch.ones(1)}, folder / "deep.pth")

@@ -11,7 +11,7 @@ from onnx import helper, numpy_helper
 from features.errors import WeightsError
 from features.extract.boxes.onnx import Detector, OnnxRecipe
 from features.extract.feature import Machine
-from features.extract.weights import find_weights
+from features.extract.pretrained.weights import find_weights
 
 SIDE, CELLS = 64, 84
 # A red frame of 128 x 64 pixels is halved, and lies in rows 16 to 47 of the input.

@@ -7,14 +7,14 @@ import numpy as np
 import pytest
 
 from features.errors import ConfigError, WeightsError
-from features.extract import onnx_session
 from features.extract.boxes.onnx import MMDEPLOY_YOLOX
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
-from features.extract.known_weights import KnownWeights
 from features.extract.poses.recipe import PosesRecipe
-from features.extract.weights import allow_missing_weights, find_weights
+from features.extract.pretrained.catalog import KnownWeights
+from features.extract.pretrained.weights import allow_missing_weights, find_weights
+from features.extract.runtime import onnx_session
 from features.recipe import Context
 from tests.extract.onnx_models import CELLS, FRAME, PLAIN_BGR, SIDE, one_row, save_mmdeploy, save_network
 

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from features.datasets.published_files import PublishedFiles
+from features.datasets.precomputed.matching import PublishedFiles
 from features.errors import ConfigError, SourceError
 from features.extract.clips.batches import levels
 from features.extract.clips.view import FlowView

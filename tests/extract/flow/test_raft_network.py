@@ -6,13 +6,13 @@ import numpy as np
 import pytest
 import torch
 
-from features.extract.accelerate import accelerated
 from features.extract.feature import Machine
 from features.extract.flow.backend import working
 from features.extract.flow.raft_network import Encoded, Raft, torchvision_names
 from features.extract.flow.raft_network import RaftBackend as Backend
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FramesRecipe
+from features.extract.runtime.accelerate import accelerated
 from features.recipe import Context
 from tests.extract.conformance import panned
 

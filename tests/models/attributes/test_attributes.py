@@ -12,8 +12,8 @@ from features.errors import ConfigError, DatasetError
 from features.evaluate.scores import Scores
 from features.extract.boxes.backend import COLUMNS
 from features.extract.objects.recipe import as_rows
-from features.models.attributes.judge import Mixture
 from features.models.attributes.recipe import AttributesRecipe
+from features.models.attributes.scorer import Mixture
 from features.models.base import Features
 from features.recipe import Context
 from features.store.arrays import ArraySpec

@@ -16,9 +16,9 @@ from features.extract.clips.presets import PRESETS
 from features.extract.clips.view import Resize, View
 from features.extract.objects.motion import flow_velocities
 from features.extract.objects.recipe import as_rows, shown
-from features.models.attributes.judge import Judge, Known, own_scores, speeds
 from features.models.attributes.model import frame_scores
 from features.models.attributes.recipe import AttributesRecipe, published
+from features.models.attributes.scorer import Judge, Known, own_scores, speeds
 
 pytestmark = pytest.mark.shared
 

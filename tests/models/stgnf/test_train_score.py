@@ -13,7 +13,7 @@ from features.errors import DatasetError, FeaturesError, SourceError
 from features.evaluate.scores import Scores
 from features.extract.feature import Machine
 from features.extract.poses.table import JOINTS, PosesWriter, write_tracks
-from features.extract.weights import find_weights
+from features.extract.pretrained.weights import find_weights
 from features.models.base import Features
 from features.models.stgnf.model import with_nobody
 from features.models.stgnf.recipe import StgnfRecipe

@@ -10,7 +10,7 @@ import pytest
 import torch
 
 from features.errors import WeightsError
-from features.extract.weights import find_weights
+from features.extract.pretrained.weights import find_weights
 from features.models.stgnf.network import NormalisingFlow, load_weights, read_checkpoint
 from features.models.stgnf.recipe import StgnfRecipe
 from tests.models.stgnf.closed_form import fill

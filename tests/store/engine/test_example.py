@@ -4,7 +4,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from features.store.roots import Root
+from features.store.manifest import Root
 from features.store.store import Store
 from tests.store.engine.stand_ins import key_of, put
 

@@ -10,7 +10,7 @@ import pytest
 import features
 from features.errors import NotStored, StoreError
 from features.store.library import Library
-from features.store.roots import Root
+from features.store.manifest import Root
 from features.store.store import Store
 from tests.store.engine.stand_ins import FORMATS, key_of, put, rows_of
 

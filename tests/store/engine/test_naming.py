@@ -11,8 +11,8 @@ import features
 from features.errors import NotStored, StoreError
 from features.store import naming
 from features.store.library import Library
+from features.store.manifest import Root, new_root
 from features.store.naming import config_name
-from features.store.roots import Root, new_root
 from features.store.store import Store
 from tests.store.engine.stand_ins import Smooth, key_of, put
 

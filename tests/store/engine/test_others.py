@@ -7,9 +7,9 @@ import pytest
 
 from features.errors import NotStored, StoreError
 from features.store.library import Library
-from features.store.roots import Root
+from features.store.manifest import Root
+from features.store.recipe_diff import why
 from features.store.store import Store
-from features.store.why import why
 from tests.store.engine.stand_ins import Smooth, holds, key_of, put
 
 MINE, THEIRS, NOWHERE = key_of("mine"), key_of("theirs"), key_of("nowhere")

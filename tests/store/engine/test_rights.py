@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from features.store.commit import share
-from features.store.roots import Root
+from features.store.manifest import Root
 from features.store.store import Store
 from features.video.scan_log import ScanLog
 from tests.store.engine.stand_ins import holds, key_of, put

@@ -16,9 +16,10 @@ import pytest
 import features
 from features.cli import main
 from features.errors import NoSpace, NotStored, StoreError, Unreachable
-from features.store import ranges, servers
-from features.store.roots import Root
-from features.store.servers import retry_after
+from features.store import ranges
+from features.store import retry as servers
+from features.store.manifest import Root
+from features.store.retry import retry_after
 from features.store.store import Store
 from tests.store.engine.stand_ins import FORMATS, key_of, put, rows_of
 from tests.web import Web, serving

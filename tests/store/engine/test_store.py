@@ -12,7 +12,7 @@ import pytest
 
 from features.errors import NotStored, StoreError
 from features.store.layout import failure_path
-from features.store.roots import Root, as_json, new_root, project_id
+from features.store.manifest import Root, as_json, new_root, project_id
 from features.store.store import Store
 from features.store.usage import find_unused
 from features.store.verify import broken_records

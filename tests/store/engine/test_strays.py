@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from features.files import temporary_name
 from features.pipeline.steps.prepare import tidy
 from features.store.leases import lease
 from features.store.store import Store
+from features.utils.atomic import temporary_name
 
 
 def old(path: Path) -> Path:

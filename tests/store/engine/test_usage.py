@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from features.store.roots import Root
+from features.store.manifest import Root
 from features.store.store import Store
 from features.store.usage import UNCLAIMED, other_bytes, usage
 from tests.store.engine.stand_ins import key_of, put

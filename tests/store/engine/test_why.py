@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 
 from features.recipe import Recipe, Weights
+from features.store.recipe_diff import Comparison, differences, why
 from features.store.store import Store
-from features.store.why import Comparison, differences, why
 from tests.store.engine.stand_ins import Smooth, key_of, put
 
 

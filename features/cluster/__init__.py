@@ -1,0 +1,1 @@
+"""SLURM support: partitions, job resources and the executor."""

@@ -1,0 +1,1 @@
+"""The config: its schema, its YAML loader, and its resolution into recipes."""

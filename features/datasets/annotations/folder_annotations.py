@@ -1,0 +1,75 @@
+"""Annotations of a `folder` dataset: video-level labels and frame labels, combined for training."""
+
+from collections import Counter
+from collections.abc import Collection, Mapping, Sequence
+
+import numpy as np
+
+from features.datasets.annotations.video_labels import VideoLabel, merge_labels
+from features.datasets.base import ABNORMAL, NORMAL, Annotation, Video
+from features.utils.formatting import count
+
+MAX_LISTED = 5
+
+
+def annotation_from(video: str, label: VideoLabel | None, frames: np.ndarray | None) -> Annotation | None:
+    """The annotation of a video from its video-level label and its frame labels; None if neither decides.
+
+    The abnormal frames count as known only if every frame is labelled. Raises DatasetError if the two contradict.
+    """
+    complete = frames is not None and len(frames) > 0 and bool((frames >= 0).all())
+    abnormal = frames is not None and bool((frames == 1).any())
+    if complete or abnormal:
+        label = merge_labels(video, label, VideoLabel(ABNORMAL if abnormal else NORMAL, "its frame labels"))
+    if label is None:
+        return None
+    return Annotation(label.category, abnormal_runs(frames) if frames is not None and complete and abnormal else None)
+
+
+def abnormal_runs(labels: np.ndarray) -> tuple[tuple[int, int], ...]:
+    """The intervals (first, one after the last) in which labels (frames,) are 1.
+
+    >>> abnormal_runs(np.array([1, 0, 0, 1, 1]))
+    ((0, 1), (3, 5))
+    """
+    edges = np.flatnonzero(np.diff(labels == 1, prepend=False, append=False)).tolist()
+    return tuple(zip(edges[::2], edges[1::2], strict=True))
+
+
+def implicitly_normal(training: Sequence[Video], labelled: Collection[str]) -> list[Video]:
+    """The training videos without any label, if the user has labelled only the anomalies.
+
+    If some are labelled normal, a missing label says nothing. `labelled` has the IDs of videos with any kind of label.
+    """
+    known = [video.annotation for video in training if video.annotation]
+    if not known or not all(annotation.abnormal for annotation in known):
+        return []
+    return [video for video in training if video.id not in labelled]
+
+
+def label_summary(labels: Mapping[str, VideoLabel]) -> list[str]:
+    """Notes on the video-level labels: their counts, and which folders were taken for categories."""
+    if not labels:
+        return []
+    counts = Counter(label.category for label in labels.values())
+    notes = [f"video-level labels: {some([f'{number:,} {category}' for category, number in counts.most_common()])}"]
+    if inferred := sorted({label.category for label in labels.values() if label.inferred}):
+        notes.append(
+            f"folders next to the normal one are read as anomaly categories: {some(inferred)}; if that is wrong, "
+            "label their videos in split.csv, or set the dataset option labels: none"
+        )
+    return notes
+
+
+def left_out_note(training: Sequence[Video]) -> list[str]:
+    """A note that names the training videos which one-class models do not get."""
+    abnormal = [video.id for video in training if video.annotation and video.annotation.abnormal]
+    if not abnormal:
+        return []
+    return [f"one-class models are trained without {count(len(abnormal), 'abnormal video')}: {some(abnormal)}"]
+
+
+def some(names: Sequence[str]) -> str:
+    """The first few names, and how many more there are."""
+    more = f" and {len(names) - MAX_LISTED:,} more" if len(names) > MAX_LISTED else ""
+    return ", ".join(names[:MAX_LISTED]) + more

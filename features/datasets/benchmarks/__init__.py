@@ -1,0 +1,1 @@
+"""Public benchmark datasets, one module each."""

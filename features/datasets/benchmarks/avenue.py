@@ -1,0 +1,134 @@
+"""CUHK Avenue (Lu et al., ICCV 2013), from the official videos or from frames."""
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+import numpy as np
+
+from features.datasets.annotations.benchmark_labels import (
+    ARCHIVE,
+    LabelSet,
+    NpzMasks,
+    check_size,
+    interval_labels,
+    read_matlab,
+    read_matlab_intervals,
+)
+from features.datasets.annotations.labels import PixelLabels
+from features.datasets.annotations.video_lists import frame_count
+from features.datasets.base import Split
+from features.datasets.benchmarks.base_numbered import Benchmark, BenchmarkTotals, Layout
+from features.errors import DatasetError
+from features.utils.safe_read import reading
+
+MASK_FOLDERS = ("ground_truth_demo/testing_label_mask", "testing_label_mask", ".")
+
+
+@dataclass(frozen=True)
+class CellMasks(PixelLabels):
+    """`N_label.mat`: a cell array `volLabel` (1, frames) of uint8 (height, width), MATLAB v5."""
+
+    size: tuple[int, int]
+
+    def frames(self) -> int:
+        """Length of the cell array, from the file's header."""
+        shapes = read_matlab(self.path, _shapes)
+        if "volLabel" not in shapes:
+            raise DatasetError(f"{self.path} has no variable volLabel, only {', '.join(shapes) or 'nothing'}")
+        return int(np.prod(shapes["volLabel"]))
+
+    def masks(self) -> Iterator[np.ndarray]:
+        """For each frame bool (height, width); the file is read as a whole."""
+        return (check_size(self.path, mask, self.size) for mask in read_matlab(self.path, _cells))
+
+
+class SparseMasks(NpzMasks):
+    """Masks of the abnormal frames alone: `NN_length`, `NN_frames` (from 0), `NN_packed`."""
+
+    pattern = r"(\d+)_packed"
+
+    def frames(self) -> int:
+        """The stored length."""
+        return frame_count(self._beside("length").tolist(), f"{self.path}: {self.name}")
+
+    def masks(self) -> Iterator[np.ndarray]:
+        """For each frame bool (height, width)."""
+        length = self.frames()
+        with reading(self.path, ARCHIVE, DatasetError):
+            packed = dict(zip(self._beside("frames").tolist(), self.packed(), strict=True))
+            if packed and not 0 <= min(packed) <= max(packed) < length:
+                raise DatasetError(f"{self.path}: {self.name} has masks beyond its {length} frames; get it again")
+        return (self.unpacked(packed[n]) if n in packed else np.zeros(self.size, bool) for n in range(length))
+
+    def _beside(self, what: str) -> np.ndarray:
+        return self.array(self.name.replace("packed", what))
+
+
+class Avenue(Benchmark):
+    """CUHK Avenue. Ids: `training/01`, `testing/21`.
+
+    `root` is the folder with `training_videos` and `testing_videos`, or the one above it; the masks lie beside them in
+    `ground_truth_demo/testing_label_mask`. Options: `BenchmarkOptions`.
+    """
+
+    name = "avenue"
+    title = "CUHK Avenue"
+    layouts = (
+        Layout("training_videos/01.avi", "training_videos", "testing_videos", r"(\d+)", r"(\d+)", files=True),
+        Layout("training/frames/01/*.jpg", "training/frames", "testing/frames", r"(\d+)", r"(\d+)", files=False),
+        Layout("videos/training_01.avi", "videos", "videos", r"training_(\d+)", r"testing_(\d+)", files=True),
+    )
+    bases = (".", "Avenue Dataset", "Avenue_Dataset", "Avenue", "avenue")
+    # Abnormal are frames with a volLabel that is not empty; papers print 3820. The training clips have 15328 frames.
+    published = BenchmarkTotals(
+        train_clips=16,
+        train_lengths=(),
+        test_lengths=(
+            *(1439, 1211, 923, 947, 1007, 1283, 605, 36, 1175, 841, 472),
+            *(1271, 549, 507, 1001, 740, 426, 294, 248, 273, 76),
+        ),
+        height=360,
+        width=640,
+        abnormal={"masks": 3712, "intervals": 3712},
+    )
+
+    def video_id(self, split: Split, number: int) -> str:
+        """`training/01`, `testing/01`, whatever the layout."""
+        return f"{split}ing/{number:02d}"
+
+    def label_places(self) -> Sequence[Path]:
+        """`ground_truth_demo/testing_label_mask` beside the clips or in the root; or right there."""
+        return [base / inside for base in (self.clips.base, self.folder) for inside in MASK_FOLDERS]
+
+    def masks_in(self, place: Path) -> LabelSet | None:
+        """The files `1_label.mat` ..., or a file `masks*.npz`."""
+        names = [re.fullmatch(r"(\d+)_label\.mat", path.name) for path in place.iterdir()] if place.is_dir() else []
+        clips = {
+            int(name[1]): CellMasks(self.memory(int(name[1])), place / name[0], self.mask_size)
+            for name in names
+            if name
+        }
+        return LabelSet(f"masks in {place.name}/*_label.mat", clips) if clips else self.npz_masks_in(place, SparseMasks)
+
+    def intervals_in(self, place: Path) -> LabelSet | None:
+        """`avenue.mat` of the frame-prediction releases."""
+        path = place / "avenue.mat"
+        if not path.is_file():
+            return None
+        return interval_labels(path, read_matlab_intervals(path), self.published.test_lengths)
+
+
+def _shapes(path: Path) -> dict[str, tuple[int, ...]]:
+    """The variables of a MATLAB file."""
+    from scipy.io import whosmat
+
+    return {name: shape for name, shape, _ in whosmat(str(path))}
+
+
+def _cells(path: Path) -> list[np.ndarray]:
+    """For each frame bool (height, width): where Avenue's labels are not 0."""
+    from scipy.io import loadmat
+
+    return [np.asarray(cell) > 0 for cell in loadmat(str(path), variable_names=["volLabel"])["volLabel"].ravel()]

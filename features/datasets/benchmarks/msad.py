@@ -1,0 +1,116 @@
+"""MSAD (Zhu et al., NeurIPS 2024): 14 scenes, 11 kinds of anomaly, by people and by other causes."""
+
+import re
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any, ClassVar, Literal
+
+from pydantic import Field
+
+from features.datasets.annotations.video_lists import first_file, read_lines, read_names, whole_numbers
+from features.datasets.base import NORMAL, Annotation, Split, Totals
+from features.datasets.benchmarks.base_weak import ListedVideo, WeakOptions, WeakVideos
+from features.errors import DatasetError
+
+CLASSES = (
+    *("Assault", "Explosion", "Fighting", "Fire", "Object_falling", "People_falling", "Robbery", "Shooting"),
+    *("Traffic_accident", "Vandalism", "Water_incident"),
+)
+NAME = rf"MSAD_normal_[a-zA-Z_]*\d+|(?:{'|'.join(CLASSES)})_\d+"
+# Those of Tom-roujiang/MSAD @f3d405e, RTFM/list: paths of features, abnormal videos first.
+LISTS: Mapping[Split, Sequence[str]] = {
+    "train": ("msad-i3d.list", "msad_train.txt"),
+    "test": ("msad-i3d-test.list", "msad_test.txt"),
+}
+ANNOTATIONS = ("anomaly_annotation.csv", "msad_anomaly_annotation.csv")
+
+
+class MsadOptions(WeakOptions):
+    """Options of MSAD."""
+
+    protocol: Literal["weak", "normal"] = Field(
+        "weak",
+        description="`weak`: 120 abnormal videos are for training (protocol ii); `normal`: none (protocol i)",
+    )
+    supervised: bool = Field(
+        False,
+        description="abnormal training videos say which of their frames are abnormal; only models that need it (`lad`) "
+        "are told",
+    )
+
+
+class Msad(WeakVideos):
+    """MSAD's 480 training and 240 test videos. Ids: `train/Assault_1`, `test/MSAD_normal_testing_1`.
+
+    A video's name says what happens in it, the annotation file when. Options: `MsadOptions`.
+    """
+
+    name = "msad"
+    offers = MsadOptions
+    options: MsadOptions
+    title = "MSAD"
+    classes = CLASSES
+    expected: ClassVar[str] = f"{LISTS['train'][0]}, {LISTS['test'][0]} and {ANNOTATIONS[0]}"
+    # Protocol ii; frames as the authors evaluate them, 16 for each clip (gt-MSAD-WS-new.npy).
+    published: Totals | None = Totals(480, 240, frames=143_920, abnormal=33_160)
+    size, fps = (720, 1280), 30.0
+
+    def __init__(self, root: Path | None, work: Path, **options: Any) -> None:
+        """With the protocol `normal` it is called `msad-normal`: its figures must not stand beside the others."""
+        super().__init__(root, work, **options)
+        if self.options.protocol == "normal":
+            self.name, self.published = "msad-normal", None
+
+    def listed(self, places: Sequence[Path]) -> Sequence[ListedVideo]:
+        """The videos of both lists, with their abnormal frames where the protocol tells them."""
+        files = {split: first_file(places, names) for split, names in LISTS.items()}
+        if None in files.values():
+            return []
+        annotation = first_file(places, ANNOTATIONS)
+        runs = {} if annotation is None else read_annotation(annotation)
+        names = [(split, name) for split, path in files.items() if path for name in read_names(path, NAME)]
+        return [self._listed(split, name, runs) for split, name in names]
+
+    def _listed(self, split: Split, name: str, runs: Mapping[str, tuple[int, int]]) -> ListedVideo:
+        category = category_of(name)
+        if category == NORMAL:
+            return ListedVideo(name, split, Annotation(NORMAL) if self._labelled(split) else None)
+        if self.options.protocol == "normal":
+            split = "test"
+        if not self._labelled(split):
+            return ListedVideo(name, split, None)
+        told = split == "test" or self.options.supervised
+        if told and name not in runs:
+            raise DatasetError(
+                f"dataset {self.name!r}: nobody says when {name} is abnormal; add {ANNOTATIONS[0]}, or set labels: none"
+            )
+        return ListedVideo(name, split, Annotation(category, (runs[name],) if told else None))
+
+    def _labelled(self, split: Split) -> bool:
+        return split == "train" or self.options.labels != "none"
+
+
+def category_of(name: str) -> str:
+    """What happens in a video, by its name: `Object_falling` for `Object_falling_3`."""
+    return NORMAL if name.startswith("MSAD_normal") else re.sub(r"_\d+$", "", name)
+
+
+def read_annotation(path: Path) -> dict[str, tuple[int, int]]:
+    """Video -> (first abnormal frame, one after the last), counted from 0, from lines `name,scene,frames,start,end`.
+
+    The file counts from 1 and includes the last frame. Raises DatasetError naming a line with other fields.
+    """
+    found = {}
+    for number, line in enumerate(read_lines(path), 1):
+        name, *cells = (cell.strip() for cell in line.split(","))
+        if not re.fullmatch(NAME, name):
+            if number > 1 and line.strip():
+                raise DatasetError(f"{path} line {number}: expected the name of a video, found {name!r}")
+            continue
+        numbers = whole_numbers(cells[1:], f"{path}: {name}")
+        if numbers[1:] == [-1, -1] and category_of(name) == NORMAL:
+            continue
+        if len(numbers) != 3 or not 1 <= numbers[1] <= numbers[2]:
+            raise DatasetError(f"{path}: {name} has {','.join(cells)!r}, expected scene, frames, first and last frame")
+        found[name] = (numbers[1] - 1, numbers[2])
+    return found

@@ -1,0 +1,291 @@
+"""UBnormal (Acsintoae et al., CVPR 2022), from the official archive or in STG-NF's folders."""
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, Literal
+
+import numpy as np
+from pydantic import Field
+
+from features.datasets.annotations.labels import FrameLabels, IntervalLabels, MaskFile
+from features.datasets.annotations.object_masks import (
+    AbnormalObject,
+    abnormal_at,
+    instance_masks,
+    is_frame_array,
+    picture_size,
+    read_instances,
+    read_tracks,
+)
+from features.datasets.annotations.video_lists import read_lines
+from features.datasets.base import Totals
+from features.datasets.benchmarks.base_pose import TRACKED_PERSON, PosedClip, PosedClips, SizedOptions
+from features.datasets.discovery.videos import named, pictures
+from features.errors import DatasetError
+
+NAME = r"(?:normal|abnormal)_scene_\d+_scenario[0-9]*(?:_(?!annotations|tracks|alphapose)[A-Za-z0-9]+)+"
+BASES = (".", "UBnormal", "data/UBnormal")
+Part = Literal["training", "validation", "test"]
+PARTS: tuple[Part, ...] = ("training", "validation", "test")
+# STG-NF's folders of poses.
+POSE_FOLDERS: Mapping[str, Part] = {
+    "train": "training",
+    "abnormal_train": "training",
+    "validation": "validation",
+    "test": "test",
+}
+LIST_FOLDERS = (".", "scripts", "gt")
+SOURCE_ARRAYS = "frame arrays of STG-NF"
+# Counted in the split lists of lilygeorgescu/UBnormal and the ground truth of orhir/STG-NF @edb5f32.
+TOTALS = Totals(186, 211, frames=92640, abnormal=49650)
+SUPERVISED_TOTALS = Totals(268, 211, frames=92640, abnormal=49650)
+BEFORE: Mapping[Part, str] = {"training": "train", "validation": "validation", "test": "test"}
+
+
+class UBnormalOptions(SizedOptions):
+    """Options of UBnormal."""
+
+    source: Literal["auto", "tracks", "arrays"] = Field(
+        "auto",
+        description="`tracks`: the archive's lists of abnormal objects; `arrays`: STG-NF's frame arrays; `auto`: lists "
+        "if all scored clips have them, else arrays",
+    )
+    supervised: bool = Field(
+        False, description="the 82 abnormal training videos are training videos, too; they need their masks and lists"
+    )
+    scored: Literal["test", "validation"] = Field(
+        "test", description="`validation` scores the validation videos instead"
+    )
+    lists: Path | None = Field(
+        None,
+        description="folder of `normal_training_video_names.txt` and the other five, if not in `root`, `scripts` or "
+        "`gt`",
+    )
+
+
+@dataclass(frozen=True)
+class TrackLabels(FrameLabels):
+    """A frame is abnormal if a listed object is, up to and including the object's last frame.
+
+    There is one frame for each instance mask. `tracks` is the list of objects, None for a normal video.
+    """
+
+    tracks: Path | None
+    folder: Path
+
+    @property
+    def objects(self) -> list[AbnormalObject]:
+        """The objects in the list."""
+        return [] if self.tracks is None else read_tracks(self.tracks)
+
+    def read(self) -> np.ndarray:
+        """int8 (frames,). Raises DatasetError if an object is abnormal after the last frame."""
+        frames, objects = len(instance_masks(self.folder)), self.objects
+        for listed in objects:
+            if listed.last >= frames:
+                raise DatasetError(
+                    f"{self.tracks}: object {listed.number} is abnormal up to frame {listed.last}, but {self.folder} "
+                    f"has masks of {frames} frames"
+                )
+        return IntervalLabels(frames, [(listed.first, listed.last + 1) for listed in objects]).read()
+
+    def masks(self) -> Iterator[np.ndarray]:
+        """For each frame bool (height, width): True for the pixels of objects that are abnormal in it."""
+        objects = self.objects
+        for frame, path in enumerate(instance_masks(self.folder)):
+            yield np.isin(read_instances(path), abnormal_at(objects, frame))
+
+    def mask_files(self) -> Sequence[Path]:
+        """The instance masks, and the list of abnormal objects."""
+        return [*instance_masks(self.folder), *([] if self.tracks is None else [self.tracks])]
+
+
+@dataclass(frozen=True)
+class Scenes:
+    """The files in one folder, by clip: video, folder of instance masks, poses, part, and list or array of labels."""
+
+    videos: Mapping[str, Path] = field(default_factory=dict)
+    annotations: Mapping[str, Path] = field(default_factory=dict)
+    poses: Mapping[str, Path] = field(default_factory=dict)
+    parts: Mapping[str, Part] = field(default_factory=dict)
+    ground_truth: Mapping[str, Path] = field(default_factory=dict)
+
+    def tracks(self, name: str) -> Path | None:
+        """The list of a clip's abnormal objects, next to its masks or in STG-NF's folder; None if there is none."""
+        own = self.annotations.get(name, Path()) / f"{name}_tracks.txt"
+        other = self.ground_truth.get(name)
+        if own.is_file() and not is_frame_array(own):
+            return own
+        return other if other is not None and not is_frame_array(other) else None
+
+    def by_tracks(self, name: str) -> FrameLabels | None:
+        """Labels from a clip's list of objects; None without the list or the masks, which tell the clip's length."""
+        folder, tracks = self.annotations.get(name), self.tracks(name)
+        if folder is None or (tracks is None and is_abnormal(name)) or not instance_masks(folder):
+            return None
+        return TrackLabels(tracks if is_abnormal(name) else None, folder)
+
+    def by_array(self, name: str) -> FrameLabels | None:
+        """Labels from STG-NF's array, in which 1 means normal; None if there is no array."""
+        path = self.ground_truth.get(name)
+        return MaskFile(path, abnormal=0) if path is not None and is_frame_array(path) else None
+
+
+class UBnormal(PosedClips):
+    """UBnormal. Ids: `train/normal_scene_3_scenario_1`, `test/abnormal_scene_1_scenario_1_fog`.
+
+    `root` is the folder with `Scene1` to `Scene29`, STG-NF's `data/UBnormal`, or the folder above it. With the option
+    `supervised`, abnormal training videos have the files `masks` (a folder) and `tracks`. Options: `UBnormalOptions`.
+    """
+
+    name = "ubnormal"
+    offers = UBnormalOptions
+    options: UBnormalOptions
+    title = "UBnormal"
+    expected = (
+        "videos, as Scene1/normal_scene_1_scenario_1.mp4 with lists such as normal_training_video_names.txt, or poses, "
+        f"as pose/train/normal_scene_1_scenario_1{TRACKED_PERSON},"
+    )
+
+    def __init__(self, root: Path | None, work: Path, **options: Any) -> None:
+        super().__init__(root, work, **options)
+        test = self.options.scored == "test"
+        self.published = ((SUPERVISED_TOTALS if self.options.supervised else TOTALS),) if test else ()
+        self._source, self._unlisted = "", 0
+        self._scenes = Scenes()
+
+    def find(self, root: Path) -> Mapping[str, PosedClip]:
+        """The clips of the first folder that has any: training clips by name, then the clips that are scored."""
+        for base in (root / inside for inside in BASES):
+            self._scenes = scenes = scenes_in(base)
+            if scenes.videos or scenes.poses:
+                parts = self._parts(base)
+                train = [name for name in sorted(parts) if parts[name] == "training" and self._wanted(name)]
+                scored = [name for name in sorted(parts) if parts[name] == self.options.scored]
+                labels = self._labels_of(scored)
+                found = {f"{BEFORE['training']}/{name}": self._training_clip(name) for name in train}
+                return found | {
+                    f"{BEFORE[self.options.scored]}/{name}": PosedClip(
+                        "test", scenes.videos.get(name), scenes.poses.get(name), labels.get(name)
+                    )
+                    for name in scored
+                }
+        return {}
+
+    def _wanted(self, name: str) -> bool:
+        return self.options.supervised or not is_abnormal(name)
+
+    def _parts(self, base: Path) -> dict[str, Part]:
+        """Clip name -> official part, for the clips that exist. The lists decide, or else STG-NF's folders.
+
+        Raises DatasetError if there is neither.
+        """
+        scenes = self._scenes
+        listed = read_lists([self.options.lists] if self.options.lists else [base / name for name in LIST_FOLDERS])
+        names = {*scenes.videos, *scenes.poses}
+        parts = {name: part for name, part in {**scenes.parts, **listed}.items() if name in names}
+        self._unlisted = len(names) - len(parts)
+        if not parts:
+            raise DatasetError(
+                f"dataset {self.name!r}: found {len(names)} videos below {base}, but no list such as "
+                "normal_training_video_names.txt says which are training videos; add the six lists of the archive's "
+                "scripts, or say where with lists: FOLDER"
+            )
+        return parts
+
+    def _labels_of(self, names: Sequence[str]) -> dict[str, FrameLabels]:
+        """Labels of the scored clips, all from one source: the first that has all, or else the one that has most."""
+        sources = {"tracks": self._scenes.by_tracks, "arrays": self._scenes.by_array}
+        wanted = [kind for kind in sources if self.options.source in ("auto", kind)]
+        best: dict[str, FrameLabels] = {}
+        for kind in wanted:
+            known = {name: label for name in names if (label := sources[kind](name)) is not None}
+            if len(known) > len(best):
+                best, self._source = known, kind
+            if len(best) == len(names):
+                break
+        return best
+
+    def _training_clip(self, name: str) -> PosedClip:
+        """A training clip. An abnormal one has its masks and its list; raises DatasetError if they are missing."""
+        scenes = self._scenes
+        if not is_abnormal(name):
+            return PosedClip("train", scenes.videos.get(name), scenes.poses.get(name))
+        masks, tracks = scenes.annotations.get(name), scenes.tracks(name)
+        if masks is None or tracks is None:
+            missing = f"instance masks {name}_annotations" if masks is None else f"list {name}_tracks.txt"
+            raise DatasetError(
+                f"dataset {self.name!r}: {name} is a training video with supervised: true, but its {missing} is not "
+                "there; add it, or leave supervised out"
+            )
+        files = {"masks": masks, "tracks": tracks}
+        return PosedClip("train", scenes.videos.get(name), scenes.poses.get(name), scenes.by_tracks(name), files)
+
+    def recorded_frames(self, clip: PosedClip) -> int:
+        """Number of frames. An abnormal training clip has one for each instance mask."""
+        return len(instance_masks(clip.files["masks"])) if "masks" in clip.files else super().recorded_frames(clip)
+
+    def picture_size(self, video_id: str) -> tuple[int, int]:
+        """The size of the instance masks, or else the option `size`. Raises DatasetError if there is neither."""
+        name = video_id.split("/", 1)[1]
+        masks = instance_masks(self._scenes.annotations[name]) if name in self._scenes.annotations else []
+        if masks:
+            return picture_size(masks[0])
+        if self.size is None:
+            raise DatasetError(
+                f"dataset {self.name!r}: neither the video nor the instance masks of {name} are there, so its size is "
+                "not known; set size: 1280x720"
+            )
+        return self.size
+
+    def camera(self, video_id: str) -> str:
+        """The number of a clip's scene: each scene is rendered from one place."""
+        found = re.search(r"_scene_(\d+)_", video_id)
+        return found[1] if found else ""
+
+    def notes(self) -> list[str]:
+        """Notes on the labels that are used, and on videos that are left out."""
+        notes = super().notes()
+        if self._source and self.options.labels != "none":
+            notes.append(f"labels: {'abnormal objects of the archive' if self._source == 'tracks' else SOURCE_ARRAYS}")
+        if self._unlisted:
+            notes.append(f"{self._unlisted} videos are in none of the lists and are left out")
+        return notes
+
+
+def is_abnormal(name: str) -> bool:
+    """True if something abnormal happens in a clip, by its name."""
+    return name.startswith("abnormal_")
+
+
+def scenes_in(base: Path) -> Scenes:
+    """The files in a folder: `Scene1/...`, or `videos/Scene1/...`, `pose/...` and `gt/...`."""
+    folders = sorted([*base.glob("Scene*"), *base.glob("videos/Scene*")])
+    poses, parts = {}, {}
+    for folder, part in POSE_FOLDERS.items():
+        found = named([base / "pose" / folder], NAME, TRACKED_PERSON)
+        poses.update(found)
+        parts.update(dict.fromkeys(found, part))
+    return Scenes(
+        pictures(folders, NAME),
+        named(folders, NAME, "_annotations"),
+        poses,
+        parts,
+        named([base / "gt"], NAME, "_tracks.txt"),
+    )
+
+
+def read_lists(folders: Sequence[Path]) -> dict[str, Part]:
+    """Clip name -> part, from the lists `normal_training_video_names.txt`, ... in the first folder that has any."""
+    for folder in folders:
+        found: dict[str, Part] = {}
+        for part in PARTS:
+            for kind in ("normal", "abnormal"):
+                path = folder / f"{kind}_{part}_video_names.txt"
+                if path.is_file():
+                    found.update(dict.fromkeys(" ".join(read_lines(path)).split(), part))
+        if found:
+            return found
+    return {}

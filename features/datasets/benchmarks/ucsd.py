@@ -1,0 +1,178 @@
+"""UCSD Ped1 and Ped2 (Mahadevan et al., CVPR 2010), from the archive UCSD_Anomaly_Dataset.v1p2 or re-encoded."""
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Literal
+
+import numpy as np
+from PIL import Image
+from pydantic import Field
+
+from features.datasets.annotations.benchmark_labels import (
+    Interval,
+    LabelSet,
+    NpzMasks,
+    check_size,
+    interval_labels,
+    read_matlab_intervals,
+)
+from features.datasets.annotations.labels import PixelLabels, frame_images
+from features.datasets.base import Split
+from features.datasets.benchmarks.base_numbered import Benchmark, BenchmarkOptions, BenchmarkTotals, Layout
+from features.datasets.discovery.videos import is_image_folder
+from features.errors import DatasetError
+from features.utils.safe_read import reading
+from features.video.source import is_image_name
+
+# Counted in the archive v1p2 and its masks; the papers' 4005 abnormal frames of Ped1 were not found in any file.
+PED1 = BenchmarkTotals(
+    train_clips=34,
+    train_lengths=(200,) * 34,
+    test_lengths=(200,) * 36,
+    height=158,
+    width=238,
+    abnormal={"masks": 4291, "intervals": 4045},
+)
+PED2 = BenchmarkTotals(
+    train_clips=16,
+    train_lengths=(120, 150, 150, 180, 180, 150, 150, 120, 180, 180, 180, 180, 180, 150, 150, 150),
+    test_lengths=(180, 180, 150, 180, 150, 180, 180, 180, 120, 150, 180, 180),
+    height=240,
+    width=360,
+    abnormal={"masks": 1648, "intervals": 1648},
+)
+
+
+class UcsdOptions(BenchmarkOptions):
+    """Options of UCSD."""
+
+    part: Literal["ped1", "ped2"] = Field("ped2", description="which of the two walkways")
+
+
+@dataclass(frozen=True)
+class MaskFolder(PixelLabels):
+    """A folder with an image for each frame: `Test001_gt/001.bmp` or `frame001.bmp`; `size` is (height, width).
+
+    The number at the end of an image's name gives its place.
+    """
+
+    size: tuple[int, int]
+
+    def frames(self) -> int:
+        """The number of images."""
+        return len(self.mask_files())
+
+    def masks(self) -> Iterator[np.ndarray]:
+        """For each frame bool (height, width): pixels that are not 0."""
+        for path in self.mask_files():
+            with reading(path, "mask", DatasetError), Image.open(path) as image:
+                mask = np.asarray(image.convert("L")) > 0
+            yield check_size(path, mask, self.size)
+
+    def mask_files(self) -> Sequence[Path]:
+        """The images in order."""
+        matches = [(re.search(r"\d+$", path.stem), path) for path in self.path.iterdir() if is_image_name(path.name)]
+        return frame_images(self.path, ((int(match[0]), path) for match, path in matches if match))
+
+
+class PackedMasks(NpzMasks):
+    """All masks of a clip in one array."""
+
+    pattern = r"Test(\d{3})"
+
+    def frames(self) -> int:
+        """Length of the array."""
+        return len(self.packed())
+
+    def masks(self) -> Iterator[np.ndarray]:
+        """For each frame bool (height, width)."""
+        return map(self.unpacked, self.packed())
+
+
+class Ucsd(Benchmark):
+    """UCSD Ped1 or Ped2 by the option `part`, named `ucsdped1` or `ucsdped2`. Ids: `Train/Train001`, `Test/Test001`.
+
+    `root` is the archive's folder, its `UCSDped2`, or the folder above it. Options: `UcsdOptions`.
+
+    Ped1 has two label sets in use: the masks completed later for all 36 clips, and the intervals of the archive, which
+    differ in 19 clips. The archive has masks for 10 of Ped1's clips only; with these, `auto` takes the intervals.
+    """
+
+    name = "ucsd"
+    offers = UcsdOptions
+    options: UcsdOptions
+    layouts = (
+        Layout("Train/Train001/*.tif", "Train", "Test", r"Train(\d{3})", r"Test(\d{3})", files=False),
+        Layout("training/frames/01/*.jpg", "training/frames", "testing/frames", r"(\d+)", r"(\d+)", files=False),
+        Layout("Train001.mkv", ".", ".", r"Train(\d{3})", r"Test(\d{3})", files=True),
+    )
+
+    def __init__(self, root: Path | None, work: Path, **options: Any) -> None:
+        super().__init__(root, work, **options)
+        part = self.options.part
+        self.name, self.title = f"ucsd{part}", f"UCSD {part.title()}"
+        self.published = PED1 if part == "ped1" else PED2
+        inside = (f"UCSD{part}", part)
+        self.bases = (".", *inside, *(f"UCSD_Anomaly_Dataset.v1p2/{name}" for name in inside), "clips")
+
+    def video_id(self, split: Split, number: int) -> str:
+        """`Train/Train001`, `Test/Test001`, whatever the layout."""
+        return f"{split.title()}/{split.title()}{number:03d}"
+
+    def label_places(self) -> Sequence[Path]:
+        """Beside the test clips, in the folder above, in the root."""
+        base = self.clips.base
+        return [base / self.clips.layout.test_folder, base / "Test", base, self.folder]
+
+    def masks_in(self, place: Path) -> LabelSet | None:
+        """Folders `Test001_gt` that hold images, or a file `masks*.npz` with arrays `Test001`."""
+        clips = {}
+        for folder in place.iterdir() if place.is_dir() else ():
+            match = re.fullmatch(r"Test(\d{3})_gt", folder.name)
+            if match and folder.is_dir() and is_image_folder(folder):
+                clips[int(match[1])] = MaskFolder(self.memory(int(match[1])), folder, self.mask_size)
+        return LabelSet(f"masks in {place.name}/*_gt", clips) if clips else self.npz_masks_in(place, PackedMasks)
+
+    def intervals_in(self, place: Path) -> LabelSet | None:
+        """`UCSDped2.m` or `UCSDped2.mat`, `ped2.mat`; older versions such as `UCSDped2.m~` are not read."""
+        part = self.options.part
+        for path in (place / f"UCSD{part}.m", place / f"UCSD{part}.mat", place / f"{part}.mat"):
+            if path.is_file():
+                read = read_matlab_script if path.suffix == ".m" else read_matlab_intervals
+                return interval_labels(path, read(path), self.published.test_lengths)
+        return None
+
+    def notes(self) -> list[str]:
+        """What part is there, which labels are used; for Ped1 that there are two label sets."""
+        notes = super().notes()
+        if self.options.part == "ped1" and self.label_set is not None:
+            counts = ", ".join(f"{count} by the {kind}" for kind, count in self.published.abnormal.items())
+            notes.append(f"UCSD Ped1 has two label sets in use that differ in 19 clips (abnormal frames: {counts})")
+        return notes
+
+
+def read_matlab_script(path: Path) -> list[list[Interval]]:
+    """The intervals of `UCSDped2.m`: one line `TestVideoFile{end+1}.gt_frame = [61:180];` for each clip.
+
+    Raises DatasetError where there is no such line, or one cannot be read.
+    """
+    with reading(path, "MATLAB script", DatasetError):
+        text = re.sub(r"%.*", "", path.read_text(encoding="utf-8", errors="replace"))
+        found = [_intervals(listed, path) for listed in re.findall(r"gt_frame\s*=\s*\[([^\]]*)\]", text)]
+    if not found:
+        raise DatasetError(
+            f"{path} has no line 'TestVideoFile{{end+1}}.gt_frame = [first:last];'; is it the right file?"
+        )
+    return found
+
+
+def _intervals(listed: str, path: Path) -> list[Interval]:
+    found = []
+    for piece in re.sub(r"\s*:\s*", ":", re.sub("[,;]", " ", listed)).split():
+        match = re.fullmatch(r"(\d+)(?::(\d+))?", piece)
+        if match is None:
+            raise DatasetError(f"{path}: {piece!r} is no interval first:last")
+        found.append((int(match[1]), int(match[2] or match[1])))
+    return found

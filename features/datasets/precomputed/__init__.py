@@ -1,0 +1,1 @@
+"""Matches precomputed poses and boxes to videos."""

@@ -1,1 +1,0 @@
-"""The former place of `features.forensics.compare`, for programs that were written then."""

@@ -1,0 +1,1 @@
+"""Exports stored features to the file formats of other projects."""

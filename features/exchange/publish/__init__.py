@@ -1,0 +1,1 @@
+"""Publishes a store as a self-contained dataset."""

@@ -1,0 +1,1 @@
+"""Renders stored features over their video."""

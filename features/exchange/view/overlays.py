@@ -1,0 +1,133 @@
+"""Stored features drawn over the frames that they were computed from."""
+
+from bisect import bisect_left
+from collections.abc import Callable, Mapping
+from contextlib import ExitStack
+from dataclasses import dataclass
+from pathlib import Path
+
+import numpy as np
+
+from features.datasets.base import Video
+from features.datasets.people import People
+from features.errors import ConfigError, NotStored
+from features.evaluate.scores import Scores, person_scores
+from features.exchange.view.videos import footage_of, open_video, scorer
+from features.extract.poses.table import read_people, tracks_of
+from features.report import view
+from features.report.annotate import annotated
+from features.report.colours import score_scale
+from features.report.drawing import JOINT_SCORE
+from features.report.previews import Footage
+from features.store.artifact import Artifact
+from features.store.library import Library
+
+ALL, ALARMS = "overlay", "alarms"
+# What is drawn -> the artifacts that it needs. `ALL` draws whatever there is. So does `ALARMS`, with a model's scores.
+DRAWN = {
+    ALL: ("boxes", "poses", "tracks", "flow"),
+    "boxes": ("boxes",),
+    "poses": ("poses", "tracks"),
+    "scores": ("poses", "tracks"),
+    "flow": ("flow",),
+}
+# A PNG file shows about so many frames, evenly spread.
+STILLS = 12
+
+
+@dataclass(frozen=True)
+class Drawing:
+    """What is drawn of a video.
+
+    what    a key of `DRAWN`, or `ALARMS`
+    frames  `A:B`: frames A to B - 1 of the source
+    joints  joints with a lower score are left out; None: the usual limit
+    model   whose scores; None: those of the first model that scored the video
+    """
+
+    library: Library
+    dataset: str
+    video: str
+    what: str = ALL
+    frames: str = ":"
+    joints: float | None = None
+    model: str | None = None
+
+    def write(self, out: Path, source: Callable[[], Video]) -> None:
+        """Write the frames with what is drawn on them as .mp4, .gif or .png. `source` finds the video file.
+
+        Raises NotStored if the store lacks an artifact, ConfigError if the file is not the video that the store knows.
+        """
+        with ExitStack() as stack:
+            footage, layers = (self._alarms if self.what == ALARMS else self._features)(stack, source)
+            stills = STILLS if out.suffix.lower() == ".png" else None
+            numbers = frame_range(self.frames, footage.count, stills, footage.source_numbers)
+            view.write_clip(out, view.overlays(footage.frames(numbers), numbers, layers), footage.fps)
+
+    def _alarms(self, stack: ExitStack, source: Callable[[], Video]) -> tuple[Footage, list[view.Layer]]:
+        """The frames, and one layer with all that is known of them."""
+        name = scorer(self.library, self.dataset, self.video, self.model)
+        known = open_video(self.library, self.dataset, self.video, name, source, stack)
+        return known.footage, [lambda picture, number: annotated(picture, known.facts.at(number), self._limit)]
+
+    def _features(self, stack: ExitStack, source: Callable[[], Video]) -> tuple[Footage, list[view.Layer]]:
+        """The frames, and a layer for each feature."""
+        opened = self._open(stack)
+        layers = self._layers(opened)
+        return footage_of(self.library, self.dataset, self.video, opened, source), layers
+
+    @property
+    def _limit(self) -> float:
+        return JOINT_SCORE if self.joints is None else self.joints
+
+    def _open(self, stack: ExitStack) -> dict[str, Artifact]:
+        """The artifacts by kind. Tracks may be missing; for `ALL` any of them."""
+        optional = DRAWN[ALL] if self.what == ALL else ("tracks",)
+        planned = self.library.kinds(self.dataset)
+        kinds = [kind for kind in DRAWN[self.what] if kind in planned or kind not in optional]
+        if not kinds:
+            raise NotStored(
+                f"{self.dataset} has neither boxes, poses nor flow; add them below 'features' in the config"
+            )
+        return {kind: stack.enter_context(self.library.read(self.dataset, self.video, kind)) for kind in kinds}
+
+    def _layers(self, opened: Mapping[str, Artifact]) -> list[view.Layer]:
+        """Boxes, people on top of them, and the flow beside the picture."""
+        layers: list[view.Layer] = []
+        if "boxes" in opened:
+            layers.append(view.boxes_layer(opened["boxes"]))
+        if "poses" in opened:
+            poses, tracks = opened["poses"], opened.get("tracks")
+            people = read_people(poses, tracks if tracks and tracks_of(poses, tracks) else None)
+            if self.what == "scores":
+                layers.append(self._scores_layer(people, poses.meta["inputs"]["source"]))
+            else:
+                layers.append(view.people_layer(people, self._limit))
+        if "flow" in opened:
+            layers.append(view.flow_layer(opened["flow"]))
+        return layers
+
+    def _scores_layer(self, people: People, source: str) -> view.Layer:
+        name = scorer(self.library, self.dataset, self.video, self.model)
+        with self.library.read_named(name, "scores") as artifact:
+            scores = Scores(artifact)
+            values = person_scores(people, scores.objects(source), scores.ids(source))
+            return view.scores_layer(people, values, score_scale(scores.object_scores()), self._limit)
+
+
+def frame_range(wish: str, count: int, stills: int | None, source_numbers: np.ndarray | None = None) -> range:
+    """The frames `A:B` of a video with `count` frames; if `stills` is set, about so many of them, evenly spread.
+
+    A and B count source frames, if `source_numbers` (count,) gives the number of each sampled frame.
+
+    Raises ConfigError for any other form, and if no frame is left.
+    """
+    first, colon, last = wish.partition(":")
+    if not colon or not all(part.isdigit() or not part for part in (first, last)):
+        raise ConfigError(f"--frames takes A:B, found {wish!r}")
+    source = range(count) if source_numbers is None else source_numbers.tolist()
+    numbers = range(bisect_left(source, int(first or 0)), bisect_left(source, int(last)) if last else count)
+    if not numbers:
+        sampled = f", which were sampled from frames 0 to {source[-1]}" if count and source[-1] != count - 1 else ""
+        raise ConfigError(f"--frames {wish} leaves none of the {count} frames{sampled}")
+    return numbers[:: max(1, -(-len(numbers) // stills))] if stills else numbers

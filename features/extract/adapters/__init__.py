@@ -1,0 +1,1 @@
+"""Adapters for the model libraries of Hugging Face, timm and OpenMMLab."""

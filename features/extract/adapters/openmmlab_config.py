@@ -1,0 +1,160 @@
+"""Reads OpenMMLab configs without running them: the files that they depend on, and the classes that they declare."""
+
+import ast
+import sys
+import sysconfig
+from collections.abc import Iterator
+from contextlib import suppress
+from importlib.util import find_spec
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from features.errors import ConfigError, PackageMissing
+from features.utils.safe_read import reading
+
+# Where the packages have their configs.
+CONFIGS = ".mim/configs"
+INSTALL = 'pip install --no-deps -r "$(features workflow)/requirements/openmmlab.lock"'
+DATA_SUFFIXES = (".json", ".yaml", ".yml")  # mmengine also inherits from these
+
+
+def package_folder(package: str) -> Path:
+    """Where a package is installed. Raises PackageMissing if it is not."""
+    spec = find_spec(package)
+    if spec is None or spec.origin is None:
+        raise PackageMissing(f"{package} is not installed; {INSTALL}")
+    return Path(spec.origin).parent
+
+
+def inherited_files(path: Path, children: tuple[Path, ...] = ()) -> Iterator[Path]:
+    """The config and all configs that it inherits from, depth first. Raises ConfigError for a cycle."""
+    if path.resolve() in children:
+        raise ConfigError(f"config {path} inherits from itself; correct its _base_")
+    yield path
+    for base in _bases(path):
+        yield from inherited_files(base, (*children, path.resolve()))
+
+
+def files_read(path: Path) -> list[Path]:
+    """Every file that loading a config reads: inherited configs, then the user's modules and `from_file` metainfo.
+
+    Installed packages are software, not inputs, and are left out.
+    """
+    files = list(inherited_files(path))
+    for file in files:  # grows while it is read
+        for referenced in _referenced_files(file):
+            if referenced not in files:
+                files += inherited_files(referenced)
+    return files
+
+
+def declared_classes(path: Path) -> tuple[str, ...]:
+    """The class names in the `metainfo` of a config or of the nearest one it inherits from; () if there are none."""
+    for file in inherited_files(path):
+        tree = syntax_tree(file)
+        variables = {name: node.value for node in tree.body if isinstance(node, ast.Assign) and (name := target(node))}
+        candidates = [variables.get("metainfo"), *_settings(tree, "metainfo")]
+        for metainfo in filter(None, candidates):
+            for classes in _settings(_resolved(metainfo, variables), "classes"):
+                names = _literal(_resolved(classes, variables))
+                if isinstance(names, str | list | tuple):
+                    return (names,) if isinstance(names, str) else tuple(map(str, names))
+    return ()
+
+
+def syntax_tree(path: Path) -> ast.Module:
+    """The statements of a config; none for one in JSON or YAML."""
+    with reading(path, "config in Python", ConfigError, "name another"):
+        return ast.parse("" if path.suffix in DATA_SUFFIXES else path.read_text(encoding="utf-8"))
+
+
+def target(node: ast.Assign) -> str:
+    """The variable that is assigned; "" for anything else."""
+    return node.targets[0].id if isinstance(node.targets[0], ast.Name) else ""
+
+
+def _bases(path: Path) -> Iterator[Path]:
+    """What a config names as `_base_`, or imports below `with read_base():`."""
+    if path.suffix in DATA_SUFFIXES:
+        with reading(path, "config in JSON or YAML", ConfigError, "name another"):
+            yield from _base_paths(path, yaml.safe_load(path.read_text(encoding="utf-8")).get("_base_", ()))
+    for node in syntax_tree(path).body:
+        if isinstance(node, ast.Assign) and target(node) == "_base_":
+            with reading(path, "config with a plain _base_", ConfigError, "name its files as text"):
+                yield from _base_paths(path, ast.literal_eval(node.value))
+        elif isinstance(node, ast.With):
+            for entry in node.body:
+                if isinstance(entry, ast.ImportFrom) and entry.level and entry.module:
+                    yield path.absolute().parents[entry.level - 1] / f"{entry.module.replace('.', '/')}.py"
+                elif isinstance(entry, ast.ImportFrom) and entry.module:
+                    yield from _module_files(entry.module)[-1:]
+
+
+def _base_paths(path: Path, bases: Any) -> Iterator[Path]:
+    for base in [bases] if isinstance(bases, str) else bases:
+        package, _, name = base.rpartition("::")
+        yield package_folder(package) / CONFIGS / name if package else path.parent / name
+
+
+def _referenced_files(path: Path) -> Iterator[Path]:
+    tree = syntax_tree(path)
+    for name in map(_literal, _settings(tree, "from_file")):
+        # mmpose looks in the working directory first, and then among its own files.
+        if isinstance(name, str) and Path(name).is_file():
+            yield Path(name).absolute()
+    yield from (file for file in _imported_files(path, tree) if not _is_installed(file))
+
+
+def _imported_files(path: Path, tree: ast.Module) -> Iterator[Path]:
+    for names in map(_literal, _settings(tree, "imports")):  # of `custom_imports`
+        for name in names if isinstance(names, list | tuple) else [names]:
+            yield from _module_files(str(name))
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Import):
+            yield from (file for alias in node.names for file in _module_files(alias.name))
+        elif isinstance(node, ast.ImportFrom):
+            folder = path.absolute().parents[node.level - 1] if node.level else None
+            for alias in node.names:
+                yield from _module_files(".".join(filter(None, (node.module, alias.name))), folder)
+
+
+def _module_files(name: str, folder: Path | None = None) -> list[Path]:
+    """The source files that importing a module runs, outermost package first. Nothing is imported."""
+    parts = name.split(".")
+    for root in [folder] if folder else _import_roots(parts[0]):
+        places = [root.joinpath(*parts[: depth + 1]) for depth in range(len(parts))]
+        candidates = [file for place in places for file in (place / "__init__.py", Path(f"{place}.py"))]
+        if files := [file for file in candidates if file.is_file()]:
+            return files
+    return []
+
+
+def _import_roots(package: str) -> list[Path]:
+    return [] if package in sys.stdlib_module_names else [Path(entry).absolute() for entry in sys.path]
+
+
+def _is_installed(file: Path) -> bool:
+    installed = {Path(sysconfig.get_path(name)) for name in ("purelib", "platlib")}
+    return not installed.isdisjoint(file.parents) or not {"site-packages", "dist-packages"}.isdisjoint(file.parts)
+
+
+def _settings(tree: ast.AST, name: str) -> Iterator[ast.expr]:
+    """Every value of `dict(name=...)` and `{"name": ...}` below a node."""
+    for node in ast.walk(tree):
+        if isinstance(node, ast.keyword) and node.arg == name:
+            yield node.value
+        elif isinstance(node, ast.Dict):
+            pairs = zip(node.keys, node.values, strict=True)
+            yield from (value for key, value in pairs if isinstance(key, ast.Constant) and key.value == name)
+
+
+def _resolved(node: ast.expr, variables: dict[str, ast.expr]) -> ast.expr:
+    return variables.get(node.id, node) if isinstance(node, ast.Name) else node
+
+
+def _literal(node: ast.expr) -> Any:
+    with suppress(ValueError, TypeError):
+        return ast.literal_eval(node)
+    return None

@@ -1,0 +1,1 @@
+"""Pretrained weights: the catalog, downloads, verification and safe loading."""

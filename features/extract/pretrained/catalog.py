@@ -1,0 +1,115 @@
+"""What is known of published weights files: where to get them, how large they are, under which licence."""
+
+import os
+import re
+from collections.abc import Collection, Mapping
+from functools import cache
+from pathlib import Path, PurePath
+
+import yaml
+from pydantic import BaseModel, ConfigDict
+
+from features.registry import nearest
+from features.utils.urls import redact
+
+# How a name begins that stands for a model of Hugging Face's hub, as in timm.
+HUB = "hf-hub:"
+# The files of such a model that are downloaded; README.md states its licence. Other forms of weights may hold code.
+HUB_CONFIG, HUB_WEIGHTS = "config.json", "model.safetensors"
+HUB_FILES = ("*.json", HUB_WEIGHTS, "*.txt", "*.model", "README.md")
+
+
+class KnownWeights(BaseModel):
+    """One published file. `catalog.yaml` explains the fields; what is empty is not known."""
+
+    model_config = ConfigDict(frozen=True, extra="forbid")
+
+    url: str = ""
+    package: str = ""
+    member: str = ""
+    size: str = ""
+    licence: str = ""
+    sha256: str = ""
+    git_blob: str = ""
+    source: str = ""
+    note: str = ""
+    publisher: str = ""
+    mirrors: tuple[str, ...] = ()
+    unconfirmed: bool = False
+    revision: str = ""
+
+    @property
+    def size_bytes(self) -> float:
+        """`size` as a number, such as 110e6 for `over 110 MB`; 0 if it is unknown."""
+        found = re.search(r"([\d.]+) (kB|MB|GB)$", self.size)
+        return float(found[1]) * {"kB": 1e3, "MB": 1e6, "GB": 1e9}[found[2]] if found else 0
+
+    @property
+    def full_digest(self) -> str:
+        """The sha256 if all of its 64 digits are known, else ""."""
+        return self.sha256 if len(self.sha256) == 64 else ""
+
+    @property
+    def place(self) -> str:
+        """Where to get the file: an address or a Python package, with its name in there."""
+        place = f"the Python package {self.package}" if self.package else redact(self.url)
+        return f"{self.member} in {place}" if self.member else place
+
+    def __str__(self) -> str:
+        """`51 MB, MIT, from https://...`, and the note."""
+        facts = f"{self.size or 'size unknown'}, {self.licence or 'licence not stated'}, from {self.place}"
+        return f"{facts}; {self.note}" if self.note else facts
+
+
+# Hub models that are defaults, pinned to a commit (`revision`). `sha256` is that of their model.safetensors.
+HUB_MODELS = {
+    "facebook/detr-resnet-50": KnownWeights(
+        publisher="Meta on Hugging Face",
+        size="167 MB",
+        licence="Apache-2.0",
+        revision="1d5f47bd3bdd2c4bbfa585418ffe6da5028b4c0b",
+        sha256="830f5e2eeaada8c8c8281779dcc8ab12833972eb8514ed0a35be6c1d4420ad81",
+        source="measured on the file",
+    ),
+    "google/siglip-base-patch16-224": KnownWeights(
+        publisher="Google on Hugging Face",
+        size="816 MB",
+        licence="Apache-2.0",
+        revision="7fd15f0689c79d79e38b1c2e2e2370a7bf2761ed",
+        sha256="2c63cb7d1f2e95ba501893cbb8faeb4ea9a3af295498d35097126228659c2af8",
+        source="measured on the file",
+    ),
+}
+
+
+@cache
+def known_weights() -> Mapping[str, KnownWeights]:
+    """Name of the file, as configs look for it -> what is known of it."""
+    text = Path(__file__).with_suffix(".yaml").read_text(encoding="utf-8")
+    return {name: KnownWeights(**facts) for name, facts in yaml.safe_load(text).items()}
+
+
+def catalogue_entry(name: str) -> KnownWeights | None:
+    """The entry for a file as a config names it, with or without folders, or for `hf-hub:OWNER/NAME`."""
+    if name.startswith(HUB):
+        return HUB_MODELS.get(name.removeprefix(HUB).partition("@")[0])
+    return known_weights().get(PurePath(name).name)
+
+
+def suggest(name: str, catalogue: Collection[str] = ()) -> str:
+    """` (did you mean 'x'?)` with the most similar file of the catalogue, or "" if none is similar.
+
+    Published names are long, so a name that begins with the given stem beats one with a similar spelling.
+    """
+    file, catalogue = PurePath(name), catalogue or known_weights()
+    stem = file.stem.lower().replace("-", "_")
+    longer = [known for known in catalogue if stem and known.lower().replace("-", "_").startswith(stem)]
+    same_format = [known for known in longer if known.endswith(file.suffix)]
+    if candidates := same_format or longer:
+        return f" (did you mean {candidates[0]!r}?)"
+    return nearest(file.name, catalogue)
+
+
+def hub_page(model: str) -> str:
+    """The address of a model of Hugging Face's hub, or of the mirror that HF_ENDPOINT names."""
+    return redact(f"{os.environ.get('HF_ENDPOINT') or 'https://huggingface.co'}/{model}")

@@ -1,0 +1,120 @@
+"""Downloads a model of Hugging Face's hub into a plain folder."""
+
+import logging
+import shutil
+import sys
+from fnmatch import fnmatch
+from pathlib import Path
+
+from features.errors import WeightsError
+from features.extract.pretrained.catalog import HUB_FILES, HUB_MODELS, HUB_WEIGHTS, hub_page
+from features.extract.pretrained.hub_cache import (
+    COMMIT_FILE,
+    SHARD_INDEX,
+    SHARDED,
+    cached_model,
+    commit_of,
+    is_complete,
+)
+from features.extract.pretrained.integrity import check_file
+from features.store.retry import BUSY, status_of
+from features.utils.atomic import make_folder, share, write_text, written
+from features.utils.urls import redact
+
+LOGGER = logging.getLogger(__name__)
+
+
+def get_from_hub(model: str, folder: Path) -> Path:
+    """Download the missing files of `OWNER/NAME` or `OWNER/NAME@REVISION` below a folder, and return its folder.
+
+    Without a revision, a model of the catalogue is taken at its pinned commit. If the hub cannot be reached, a complete
+    copy in the folder or in the client's cache (`HF_HOME`) is used.
+
+    Raises WeightsError if a file cannot be downloaded, or if the weights are not in a form that can be read.
+    """
+    name, _, revision = model.partition("@")
+    place = folder / name
+    make_folder(folder)
+    try:
+        _fetch(name, revision, place)
+    except Exception as error:  # the client and its HTTP library have many exception types
+        raise WeightsError(redact(f"{hub_page(name)} {_explain(error, revision)}")) from None
+    for path in (place, *place.rglob("*")):
+        share(path)
+    _require_weights(name, place)
+    return place
+
+
+def _fetch(name: str, revision: str, place: Path) -> None:
+    from huggingface_hub import HfApi, snapshot_download
+    from huggingface_hub.utils.tqdm import disable_progress_bars
+
+    if not sys.stderr.isatty():
+        disable_progress_bars()
+    pinned = HUB_MODELS[name].revision if name in HUB_MODELS else None
+    try:
+        # Without a commit, the client accepts any folder as the model when it cannot reach the hub.
+        commit = str(HfApi().model_info(name, revision=revision or pinned).sha)
+    except Exception as error:
+        if _is_refusal(error) or not _use_local_copy(name, revision, place):
+            raise
+        LOGGER.warning("%s cannot be reached; using the copy on this machine", hub_page(name))
+        return
+    snapshot_download(name, revision=commit, local_dir=place, allow_patterns=[*HUB_FILES], ignore_patterns=["*/*"])
+
+
+def _use_local_copy(name: str, revision: str, place: Path) -> bool:
+    """Whether `place` has the complete model, if necessary after copying it from the client's cache."""
+    if is_complete(place) and commit_of(place).startswith(revision):
+        return True
+    snapshot = cached_model(name, revision)
+    # Files of two commits must not be mixed.
+    if snapshot is None or commit_of(place) not in ("", snapshot.name):
+        return False
+    make_folder(place)
+    write_text(place / COMMIT_FILE, snapshot.name)
+    files = [file for file in snapshot.iterdir() if any(fnmatch(file.name, pattern) for pattern in HUB_FILES)]
+    # The weights come last, so an interrupted copy is not complete.
+    for file in sorted(files, key=lambda file: file.name == HUB_WEIGHTS):
+        with written(place / file.name) as temporary:
+            shutil.copyfile(file, temporary)
+    return True
+
+
+def _require_weights(name: str, place: Path) -> None:
+    path, entry = place / HUB_WEIGHTS, HUB_MODELS.get(name)
+    if not path.is_file():
+        pickled = f"has no {HUB_WEIGHTS}, and other forms of weights may hold code; name another model"
+        raise WeightsError(f"{hub_page(name)} {SHARDED if (place / SHARD_INDEX).is_file() else pickled}")
+    if entry and entry.revision == commit_of(place) and (result := check_file(path, entry)).status == "wrong":
+        raise WeightsError(f"{path}: {result.reason}; delete it, then run the command again")
+
+
+def _is_refusal(error: Exception) -> bool:
+    """Whether the hub answered, and will answer the same next time."""
+    return 400 <= status_of(error) < 500 and status_of(error) not in BUSY
+
+
+def _explain(error: Exception, revision: str) -> str:
+    """Why a model cannot be downloaded, and what to do."""
+    from huggingface_hub.errors import (
+        GatedRepoError,
+        OfflineModeIsEnabled,
+        RepositoryNotFoundError,
+        RevisionNotFoundError,
+    )
+
+    if isinstance(error, GatedRepoError):
+        return "is gated; accept its terms there, run hf auth login, then run the command again"
+    if isinstance(error, RepositoryNotFoundError):
+        return "does not exist, or is private; check its name"
+    if isinstance(error, RevisionNotFoundError):
+        if not revision:
+            return "does not have the commit that the catalogue pins; append @main to the name"
+        return f"has no revision {revision!r}; its page lists them below Files and versions"
+    if isinstance(error, OfflineModeIsEnabled):
+        return "is not on this machine, and HF_HUB_OFFLINE is set; unset it, or copy the model's files here"
+    if _is_refusal(error):
+        return f"cannot be downloaded: the server refuses it ({status_of(error)}); get its files by hand"
+    reason = " ".join(redact(str(error.__cause__ or error)).split())[:200]
+    return f"cannot be downloaded ({reason}); run the command again to resume"

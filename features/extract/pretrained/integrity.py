@@ -1,0 +1,73 @@
+"""Checks a weights file against what is published about it. A file is `verified`, `wrong` or `unknown`."""
+
+import hashlib
+import re
+from pathlib import Path
+from typing import Literal, NamedTuple
+
+from features.extract.pretrained.catalog import KnownWeights
+from features.store.digest import file_digest
+from features.utils.formatting import size
+from features.utils.safe_read import POINTER
+
+_MARKUP = re.compile(rb"(\xef\xbb\xbf)?\s*<(!doctype|!--|\?xml|(html|head|body|meta|title|script|h1|p|div|a)\b)", re.I)
+
+
+class Integrity(NamedTuple):
+    """The result of a check, and why."""
+
+    status: Literal["verified", "wrong", "unknown"]
+    reason: str = ""
+
+
+def check_file(path: Path, entry: KnownWeights, downloaded: str = "") -> Integrity:
+    """Compare a file with its catalogue entry, which may be empty.
+
+    Args:
+        path: The file.
+        entry: What is published about it.
+        downloaded: The sha256 that the file had when it was downloaded, if that was recorded. It can show that a file
+            has changed, but never verifies one.
+    """
+    if reason := implausible(path, entry):
+        return Integrity("wrong", reason)
+    if entry.git_blob and not entry.full_digest:
+        return _compare("git blob ID", git_blob_id(path), entry.git_blob)
+    if not entry.sha256 and not downloaded:
+        return Integrity("unknown", "no digest is known")
+    found = file_digest(path)
+    if not entry.sha256:
+        unchanged = Integrity("unknown", "no digest is known; unchanged since its download")
+        return unchanged if found == downloaded else _compare("sha256", found, downloaded)
+    if entry.unconfirmed and found == downloaded and not found.startswith(entry.sha256):
+        return Integrity("unknown", "unchanged since its download, but unlike the unconfirmed digits in its name")
+    return _compare("sha256", found, entry.sha256)
+
+
+def implausible(path: Path, entry: KnownWeights) -> str:
+    """Why a file cannot be these weights, whatever its digest; "" if it may be."""
+    with path.open("rb") as file:
+        head = file.read(1024)
+    if not head:
+        return "it is empty"
+    if _MARKUP.match(head):
+        return "it is a web page"
+    if head.startswith(POINTER):
+        return "it is a Git LFS pointer"
+    # Some published sizes are estimates from the number of parameters, so only a gross shortfall counts.
+    if path.stat().st_size < entry.size_bytes / 2:
+        return f"it has {size(path.stat().st_size)}, expected {entry.size}"
+    return ""
+
+
+def git_blob_id(path: Path) -> str:
+    """What `git hash-object` prints for the file."""
+    header = b"blob %d\0" % path.stat().st_size
+    with path.open("rb") as file:
+        return hashlib.file_digest(file, lambda: hashlib.sha1(header, usedforsecurity=False)).hexdigest()
+
+
+def _compare(kind: str, found: str, expected: str) -> Integrity:
+    if found.startswith(expected):
+        return Integrity("verified")
+    return Integrity("wrong", f"its {kind} is {found[:16]}..., expected {expected[:16]}...")

@@ -1,0 +1,152 @@
+"""Weights that recipes need and this machine lacks: list them, describe them, download them.
+
+Recipes with missing weights come from `weights.allow_missing_weights`. Every function here accepts
+duplicates, so the lists of several recipes can be concatenated.
+"""
+
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from pathlib import Path, PurePath
+from typing import Any
+
+from pydantic import BaseModel
+
+from features.errors import Unwritable, WeightsError, WeightsUnavailable
+from features.extract.pretrained.catalog import (
+    HUB,
+    HUB_CONFIG,
+    HUB_WEIGHTS,
+    KnownWeights,
+    catalogue_entry,
+    hub_page,
+    suggest,
+)
+from features.extract.pretrained.weights import canonical_name, command_to_get_all, is_present
+from features.recipe import Weights
+from features.utils.formatting import count, printable, size
+from features.utils.urls import redact
+
+UNKNOWN = "unknown"
+
+
+def missing_weights(recipe: Any) -> list[Weights]:
+    """Every absent weights file of a recipe and of the recipes nested in it. Also accepts a list of recipes.
+
+    Each `name` is an argument for `features weights get`: a hub model is listed once, as `hf-hub:OWNER/NAME`.
+    """
+    return _unique(weights for weights in _all_weights(recipe) if not is_present(weights))
+
+
+def can_download(weights: Weights) -> bool:
+    """Whether `download_all` knows a source for these weights."""
+    return _download_name(weights).startswith(HUB) or catalogue_entry(weights.name) is not None
+
+
+def weights_table(missing: Iterable[Weights]) -> str:
+    """One table of the files with their size, licence and publisher, and their total size."""
+    entries = {weights.name: _describe(weights.name) for weights in _unique(missing)}
+    rows = [("file", "size", "licence", "publisher")]
+    rows += [
+        (printable(name), entry.size or UNKNOWN, entry.licence or UNKNOWN, entry.publisher or UNKNOWN)
+        for name, entry in entries.items()
+    ]
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    lines = ["  ".join(map(str.ljust, row, widths)).rstrip() for row in rows]
+    return "\n".join([*lines, _total(list(entries.values()))])
+
+
+def download_command(missing: Iterable[Weights], folders: Sequence[Path]) -> str:
+    """One shell command that downloads the files into the first folder; "" if none of them can be downloaded."""
+    names = [weights.name for weights in _unique(missing) if can_download(weights)]
+    return command_to_get_all(names, folders) if names else ""
+
+
+def offline_instructions(missing: Iterable[Weights], folders: Sequence[Path]) -> str:
+    """Which files to put where, and where each is published."""
+    lines = ["Put these files in place, then run the command again:"]
+    for weights in _unique(missing):
+        lines.append(f"  {(_first(folders) / _relative_path(weights.name)).absolute()}")
+        lines += [f"      {line}" for line in _sources(weights.name)]
+    return printable("\n".join(lines), keep="\n")
+
+
+def download_all(missing: Iterable[Weights], folders: Sequence[Path]) -> list[Path]:
+    """Download the files into the first folder and return their paths. One failure does not stop the others.
+
+    Raises:
+        WeightsUnavailable: At the end, with the reason for each failure and the instructions for those files.
+    """
+    from features.extract.pretrained.downloads import download
+
+    paths, failed, reasons = [], [], []
+    for weights in _unique(missing):
+        if not can_download(weights):
+            failed.append(weights)
+            continue
+        try:
+            paths.append(download(weights.name, _first(folders)))
+        except (WeightsError, Unwritable) as error:
+            failed.append(weights)
+            reasons += [f"  {line}" for line in str(error).splitlines()]
+    if failed:
+        headline = f"could not download {count(len(failed), 'weights file')} of {len(failed) + len(paths)}"
+        raise WeightsUnavailable("\n".join([headline, *reasons, offline_instructions(failed, folders)]))
+    return paths
+
+
+def _all_weights(value: Any) -> Iterator[Weights]:
+    if isinstance(value, Weights):
+        yield value
+    elif isinstance(value, BaseModel):
+        yield from _all_weights([getattr(value, name) for name in type(value).model_fields])
+    elif isinstance(value, Mapping):
+        yield from _all_weights(list(value.values()))
+    elif isinstance(value, list | tuple):
+        for entry in value:
+            yield from _all_weights(entry)
+
+
+def _unique(missing: Iterable[Weights]) -> list[Weights]:
+    found: dict[str, Weights] = {}
+    for weights in missing:
+        name = _download_name(weights)
+        found.setdefault(canonical_name(name).partition("@")[0], weights.model_copy(update={"name": name}))
+    return list(found.values())
+
+
+def _download_name(weights: Weights) -> str:
+    """A recipe names a hub model as `OWNER/NAME@COMMIT`, and its parameters as `OWNER/NAME/model.safetensors`."""
+    model = re.fullmatch(rf"(\w[\w.-]*/[\w.-]+)(?:(@[0-9a-f]{{40}})|/{re.escape(HUB_WEIGHTS)})", weights.name)
+    return f"{HUB}{model[1]}{model[2] or ''}" if model else weights.name
+
+
+def _describe(name: str) -> KnownWeights:
+    if entry := catalogue_entry(name):
+        return entry
+    if name.startswith(HUB):
+        return KnownWeights(licence="see its model card", publisher=f"{_relative_path(name).parts[0]} on Hugging Face")
+    return KnownWeights()
+
+
+def _total(entries: Sequence[KnownWeights]) -> str:
+    files, total = count(len(entries), "file"), sum(entry.size_bytes for entry in entries)
+    exact = all(entry.size[:1].isdigit() for entry in entries)  # not "" or "over 110 MB"
+    return f"{files}, {'' if exact else 'at least '}{size(total)} in total" if total else f"{files}, size {UNKNOWN}"
+
+
+def _sources(name: str) -> list[str]:
+    if name.startswith(HUB):
+        page = hub_page(_relative_path(name).as_posix())
+        return [f"a folder with {HUB_WEIGHTS}, {HUB_CONFIG} and the other .json, .txt and .model files of {page}"]
+    entry = catalogue_entry(name)
+    if entry is None:
+        return [f"not in the catalogue of features weights ls{suggest(name)}; use your own copy, or correct the config"]
+    return [f"from {entry.place}", *(f"or {redact(mirror)}" for mirror in entry.mirrors)]
+
+
+def _relative_path(name: str) -> PurePath:
+    return PurePath(name.removeprefix(HUB).partition("@")[0] if name.startswith(HUB) else name)
+
+
+def _first(folders: Sequence[Path]) -> Path:
+    return Path(folders[0]) if folders else Path()

@@ -1,0 +1,1 @@
+"""Runs networks: devices, precision, ONNX Runtime and CPU acceleration."""

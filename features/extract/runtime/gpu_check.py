@@ -1,0 +1,58 @@
+"""Whether a GPU really works. A card that torch lists may still be too old for its build, or its driver may be."""
+
+import re
+import warnings
+from pathlib import Path
+
+from features.errors import ConfigError
+from features.utils.system import reports_out_of_memory
+
+# One of these exists if the system has a usable GPU: NVIDIA's driver on Linux, and its bridge in WSL.
+DRIVERS = ("/dev/nvidiactl", "/dev/dxg")
+OLDER_BUILD = "install the CUDA 12 build: make setup TORCH=cuda12"
+
+
+def cuda_problem(drivers: tuple[str, ...] = DRIVERS) -> str:
+    """Why torch sees no GPU although this machine has a driver, with the remedy; "" if it sees one or there is none."""
+    if not any(Path(name).exists() for name in drivers):
+        return ""
+    import torch
+
+    if torch.version.cuda is None:
+        return "this machine has a GPU driver, but its torch is made for CPUs only; install torch for CUDA"
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always")
+        if torch.cuda.is_available():
+            return ""
+        try:
+            torch.cuda.init()  # type: ignore[no-untyped-call]  # raises what is_available() warns of only once
+        except RuntimeError as error:
+            reason = " ".join([str(error), *(str(warning.message) for warning in caught)])
+            if re.search("too old|insufficient", reason):
+                return f"the NVIDIA driver is too old for CUDA {torch.version.cuda}; update it, or {OLDER_BUILD}"
+    return ""  # no GPU is visible to this process, as with an empty CUDA_VISIBLE_DEVICES
+
+
+def device_problem(device: str) -> str:
+    """Run a matrix product and a convolution on a device. Returns why that fails, with the remedy, or ""."""
+    import torch
+
+    try:
+        with warnings.catch_warnings():
+            warnings.simplefilter("ignore")  # torch's own, several lines long, about an unsupported card
+            ones = torch.ones(1, 4, 8, 8, device=device)
+            results = [(ones @ ones).mean().item(), torch.conv2d(ones, ones[..., :2, :2]).mean().item()]
+    except (RuntimeError, AssertionError) as error:  # a build without CUDA raises AssertionError
+        reason = str(error).strip().partition("\n")[0]
+        if reports_out_of_memory(reason):
+            return f"it has no free memory ({reason}); stop the programs that use it"
+        if re.search("no kernel image|ARCH_MISMATCH|unable to find an engine", reason):
+            return f"this build of torch does not support the card ({reason}); for a V100 or older, {OLDER_BUILD}"
+        return f"a test computation failed ({reason}); run features doctor on this machine"
+    return "" if results == [8.0, 16.0] else f"a test computation gave {results}, not [8, 16]; check the card"
+
+
+def check_device(device: str) -> None:
+    """Raise ConfigError, with the remedy, if a device cannot compute."""
+    if problem := device_problem(device):
+        raise ConfigError(f"device {device}: {problem}")

@@ -1,0 +1,1 @@
+"""Checks that run at planning time, before any job starts."""

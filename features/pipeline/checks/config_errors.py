@@ -1,0 +1,29 @@
+"""Finds all errors of a config in one pass, so that the user need not restart once for each."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from features.config.resolve import resolve
+from features.config.schema import Config, collecting, read_valid_keys
+from features.errors import ConfigErrors, PackageMissing
+from features.evaluate.protocols import find_protocols
+from features.extract.pretrained.weights import allow_missing_weights
+from features.video.reading import require_reader
+
+
+def check_config(values: Mapping[str, Any], typed: bool = True) -> Config:
+    """Like `read_config`, but if a key is wrong, the error also lists what is wrong with the recipes and protocols."""
+    config, errors = read_valid_keys(values, typed)
+    for protocol in config.protocols:
+        with collecting(errors):
+            find_protocols([protocol])
+    try:
+        require_reader(config.reader)
+    except PackageMissing as error:
+        errors.append(error)
+    if not errors:
+        return config  # if only recipes are wrong, `resolve` lists those together when the run is opened
+    if config.features and not config.learned:
+        with allow_missing_weights(), collecting(errors):
+            resolve(config, config.dataset_name)
+    raise ConfigErrors.of(errors)

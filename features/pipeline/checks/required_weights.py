@@ -1,0 +1,73 @@
+"""The weight files that a run needs and this machine lacks. What the store already holds needs none."""
+
+import json
+from collections.abc import Sequence
+
+import numpy as np
+
+from features.config.event_labeler import namer
+from features.config.schema import Config
+from features.config.stages import Stages
+from features.errors import WeightsUnavailable
+from features.extract.pretrained.missing import (
+    can_download,
+    download_command,
+    missing_weights,
+    offline_instructions,
+    weights_table,
+)
+from features.extract.pretrained.weights import allow_missing_weights
+from features.pipeline.run import Run
+from features.recipe import Weights
+
+
+def required_weights(run: Run, if_unindexed: bool = False) -> list[Weights]:
+    """The missing weights of everything that the run still has to compute.
+
+    `if_unindexed` includes those that are needed unless videos turn out to be copies of known ones.
+    """
+    with allow_missing_weights():
+        required = missing_weights(namer(run.config))
+    for name in run.stages.features:
+        own, missing = own_missing_weights(run.stages, name), run.missing(name)
+        if own and missing.any() and (if_unindexed or _must_compute(run, missing, own)):
+            required += own
+    for stage in run.stages.models:
+        own = missing_weights(stage.recipe)
+        if own and not (run.videos.known.all() and run.store.has("scores", run.scores_key(stage))):
+            required += own
+    return required
+
+
+def own_missing_weights(stages: Stages, name: str) -> list[Weights]:
+    """The missing weights that one feature loads. Its recipe also contains those of its inputs, which it does not."""
+    upstream = missing_weights([stages.recipes[read] for read in stages.reads(name).values()])
+    return [weights for weights in missing_weights(stages.recipes[name]) if weights not in upstream]
+
+
+def _must_compute(run: Run, missing: np.ndarray, weights: Sequence[Weights]) -> bool:
+    """Whether it is certain that a feature must be computed for some of the `missing` videos.
+
+    A video that is not indexed yet may be a copy of one whose features are stored. If some project in the stores used
+    these weights, that is left to the survey, which runs after the index and before any network.
+    """
+    if (missing & run.videos.known).any():
+        return True
+    used = json.dumps([root.frozen for store in (run.store, *run.store.others) for root in store.roots() if root.named])
+    return not all(each.sha256 in used for each in weights)
+
+
+def describe(missing: Sequence[Weights], config: Config) -> str:
+    """One table of the missing files, and how to get them."""
+    lines = ["these weight files are missing:", weights_table(missing)]
+    if command := download_command(missing, config.weights):
+        lines += ["Download them with:", f"  {command}", "Without network access, it prints which files to put where."]
+    if unpublished := [weights for weights in missing if not can_download(weights)]:
+        lines.append(offline_instructions(unpublished, config.weights))
+    return "\n".join(lines)
+
+
+def require_weights(run: Run) -> None:
+    """Raise WeightsUnavailable if the run needs weight files that are missing. Jobs never download."""
+    if missing := required_weights(run):
+        raise WeightsUnavailable(describe(missing, run.config), missing[0].name)

@@ -1,0 +1,193 @@
+"""Checks at planning that each model can be trained on the dataset, and fits default sample sizes to it."""
+
+import math
+from collections.abc import Sequence
+from dataclasses import replace
+
+from features.config.stages import ModelStage
+from features.datasets.base import Dataset, Video
+from features.errors import ConfigError
+from features.models.base import BagModelRecipe, ModelRecipe
+from features.models.folds import FoldsRecipe
+from features.pipeline.estimates.measurements import MOST_ASKED, as_stated, expected_frames
+from features.pipeline.run import Run
+from features.utils.formatting import count
+
+OTHER_DATASET = "use another model, or a dataset such as shanghaitech-weak or ucf_crime"
+LABEL_VIDEOS = "put the training videos into train/normal/ and train/abnormal/, or add a column 'label' to split.csv"
+
+
+class UntrainableModels(ConfigError):
+    """Some models cannot be trained on the dataset. The message has one line for each."""
+
+    def __str__(self) -> str:
+        return "\n".join(str(ConfigError(line)) for line in self.args)
+
+
+def with_trainable_models(run: Run) -> Run:
+    """The run with the models that can be trained. With `missing_labels: skip`, the others go to `Stages.skipped`.
+
+    Raises one ConfigError for all models that lack labels or training videos (unless they are skipped), or whose
+    settings ask for more videos than there are.
+    """
+    skip = run.config.missing_labels == "skip"
+    models, skipped, errors = [], {}, []
+    for stage in run.stages.models:
+        rows = run.training_rows(stage)
+        training = [run.videos[row] for row in rows]
+        reason = _missing_input(run, stage, training) or _too_short(run, stage, rows)
+        if reason := reason or (_missing_test_videos(run, stage) if skip else ""):
+            skipped[stage.label] = reason
+        elif reason := _impossible_setting(stage, training):
+            errors.append(f"model {stage.label}: {reason}")
+        else:
+            models.append(_with_fitted_sample_size(run, stage, rows))
+    if skipped and not skip:
+        errors[:0] = [f"model {label} {reason}" for label, reason in skipped.items()]
+        errors[len(skipped) - 1] += " (missing_labels: skip runs the rest without such models)"
+    if errors:
+        raise UntrainableModels(*errors)
+    if models == list(run.stages.models):
+        return run
+    return replace(run, stages=replace(run.stages, models=tuple(models), skipped=skipped))
+
+
+def _unwrapped(stage: ModelStage) -> ModelRecipe:
+    return stage.recipe.model if isinstance(stage.recipe, FoldsRecipe) else stage.recipe
+
+
+def _missing_input(run: Run, stage: ModelStage, training: Sequence[Video]) -> str:
+    """What a model lacks for training and how to provide it, as a phrase after its name; "" if it lacks nothing."""
+    splits = run.trained_splits(stage)
+    if not splits:  # pretrained
+        return ""
+    if not training:
+        return _missing_videos(run, stage.recipe, splits)
+    if stage.recipe.taught not in ("videos", "frames"):
+        return ""
+    recipe = _unwrapped(stage)
+    return missing_video_labels(training, run.dataset.own) or _missing_class_or_frames(recipe, training, run.dataset)
+
+
+def _missing_videos(run: Run, recipe: ModelRecipe, splits: Sequence[str]) -> str:
+    own, present = run.dataset.own, any(video.split in splits for video in run.videos)
+    if recipe.taught == "pixels":
+        remedy = "label them" if "test" in splits else "to train on labelled test videos, set folds: 4"
+        return f"needs videos with frame labels or masks in {' or '.join(splits)}, and there are none; {remedy}"
+    if "train" not in splits:
+        return "is trained on the test videos, and there are none; " + ("put videos into test/" if own else "add them")
+    if recipe.taught:
+        remedy = f"{LABEL_VIDEOS}, and the videos to score into test/" if own else OTHER_DATASET
+        return f"needs normal and abnormal training videos, and there are no training videos; {remedy}"
+    found = "all training videos are labelled abnormal" if present else "there are none"
+    remedy = "put normal videos into train/ and the videos to score into test/" if own else "add the training split"
+    return f"needs normal training videos, and {found}; {remedy}"
+
+
+def missing_video_labels(training: Sequence[Video], own: bool = False) -> str:
+    """Why these videos cannot supervise a model, as a phrase after its name; "" if they can.
+
+    `own` says that they are the user's videos, to which labels can be added.
+    """
+    unlabelled = [video.id for video in training if video.annotation is None]
+    if unlabelled:
+        found = f"{len(unlabelled):,} of {len(training):,} have no label, e.g. {unlabelled[0]}"
+        return f"needs a label for each training video, and {found}; {LABEL_VIDEOS if own else OTHER_DATASET}"
+    if not _class_sizes(training)[0]:
+        remedy = "put videos with an anomaly into train/abnormal/" if own else OTHER_DATASET
+        return f"learns from abnormal training videos, and there are none; {remedy}"
+    return ""
+
+
+def _missing_class_or_frames(recipe: ModelRecipe, training: Sequence[Video], dataset: Dataset) -> str:
+    if not isinstance(recipe, BagModelRecipe):
+        return ""
+    if recipe.needs_normal_videos and not _class_sizes(training)[1]:
+        remedy = "put videos without an anomaly into train/normal/" if dataset.own else OTHER_DATASET
+        return f"needs normal training videos too, and there are none; {remedy}"
+    coarse = [video.id for video in training if (a := video.annotation) and a.abnormal and a.runs is None]
+    if recipe.needs_frame_labels and coarse:
+        remedy = f"write a 0 or 1 for each frame into labels/{coarse[0]}.txt" if dataset.own else "use lad2000"
+        return (
+            f"needs frame labels, which are missing or incomplete for {count(len(coarse), 'abnormal training video')}, "
+            f"e.g. {coarse[0]}; {remedy}, or set unknown: abnormal to treat all their frames as abnormal"
+        )
+    return ""
+
+
+def _too_short(run: Run, stage: ModelStage, rows: Sequence[int]) -> str:
+    """A phrase after the model's name if none of the user's training videos fills one of its windows; else ""."""
+    window, videos = stage.recipe.window, run.videos
+    if window == 1 or not rows or not run.dataset.own or len(videos) > MOST_ASKED:
+        return ""
+    # A rate is only estimated before a video is read, so it must not decide.
+    if run.stages.sampling.policy == "fps" and not videos.known.all():
+        return ""
+    longest = math.ceil(expected_frames(as_stated(videos), run.stages.sampling)[list(rows)].max())
+    if longest + (run.stages.sampling.policy == "fps") >= window:
+        return ""
+    return (
+        f"needs windows of {window} frames, and the longest training video has {longest}; "
+        "use longer videos, or shorter windows (seg_len for stgnf)"
+    )
+
+
+def _missing_test_videos(run: Run, stage: ModelStage) -> str:
+    if any(video.split in stage.recipe.scores_on for video in run.videos):
+        return ""
+    return "has no test videos to score; " + ("put videos into test/" if run.dataset.own else "add the test split")
+
+
+def _class_sizes(videos: Sequence[Video]) -> tuple[int, int]:
+    """The numbers of abnormal and of normal videos."""
+    abnormal = sum(bool(video.annotation and video.annotation.abnormal) for video in videos)
+    return abnormal, len(videos) - abnormal
+
+
+def _largest_sample(videos: Sequence[Video]) -> int:
+    """The size of the smaller class. A model that accepts a dataset without normal videos draws from all."""
+    abnormal, normal = _class_sizes(videos)
+    return min(abnormal, normal or abnormal)
+
+
+def _impossible_setting(stage: ModelStage, training: Sequence[Video]) -> str:
+    """Which explicit setting asks for more videos than there are; "" if none does."""
+    if stage.learned:
+        return ""
+    recipe, tested = _unwrapped(stage), sum(video.split == "test" for video in training)
+    if (folds := _folds(stage)) > tested:
+        return f"folds is {folds}, but there are only {count(tested, 'labelled test video')}; lower folds"
+    if isinstance(recipe, BagModelRecipe) and recipe.explicit_sample_size:
+        (abnormal, normal), largest = _class_sizes(training), _largest_sample(training)
+        if recipe.sample_size > largest and not recipe.fit_sample_size:
+            return (
+                f"sample_size is {recipe.sample_size}, but there are {abnormal:,} abnormal and {normal:,} normal "
+                f"training videos; set it to at most {largest}, or leave it out"
+            )
+    return ""
+
+
+def _folds(stage: ModelStage) -> int:
+    """The number of cross-validation folds; 0 without cross-validation."""
+    return stage.recipe.folds if isinstance(stage.recipe, FoldsRecipe) and isinstance(stage.recipe.folds, int) else 0
+
+
+def _with_fitted_sample_size(run: Run, stage: ModelStage, rows: Sequence[int]) -> ModelStage:
+    """The stage with `fit_sample_size`, if the dataset is too small for the default `sample_size`.
+
+    The job chooses the size, because a video may still turn out to be unreadable. Larger datasets keep their recipe,
+    and so their keys.
+    """
+    recipe = _unwrapped(stage)
+    if stage.learned or not isinstance(recipe, BagModelRecipe) or recipe.explicit_sample_size:
+        return stage
+    failed = run.trained_on(stage).failed
+    usable = [run.videos[row] for row in rows if row not in failed]
+    folds = _folds(stage) if run.dataset.own else 0
+    held_out = -(-sum(video.split == "test" for video in usable) // folds) if folds else 0
+    if _largest_sample(usable) - held_out >= recipe.sample_size:
+        return stage
+    fitted: ModelRecipe = recipe.fitted()
+    if isinstance(stage.recipe, FoldsRecipe):
+        fitted = FoldsRecipe(model=fitted, folds=stage.recipe.folds)
+    return replace(stage, recipe=fitted)

@@ -1,0 +1,32 @@
+"""Before a run: list the missing weight files once, and download them if the user agrees."""
+
+import sys
+
+from features.errors import WeightsUnavailable
+from features.extract.pretrained.missing import can_download, download_all, weights_table
+from features.pipeline.checks.required_weights import describe, required_weights
+from features.pipeline.run import Run
+
+
+def get_missing_weights(run: Run, agreed: bool) -> bool:
+    """Download what the run lacks, after one prompt unless the user has `agreed`. Returns whether anything was missing.
+
+    Raises WeightsUnavailable if files are still missing. Its message lists them, and how to get them.
+    """
+    missing = required_weights(run, if_unindexed=agreed)
+    if not missing:
+        return False
+    interactive = sys.stdin.isatty() and sys.stderr.isatty()
+    if not (agreed or interactive) or not any(map(can_download, missing)):
+        flag = "\nOr add --get-weights to this command." if all(map(can_download, missing)) else ""
+        raise WeightsUnavailable(describe(missing, run.config) + flag)
+    print(f"These weight files are missing:\n{weights_table(missing)}", file=sys.stderr)
+    if not agreed and not _confirm(f"Download them into {run.config.weights[0]}? [y/N] "):
+        raise WeightsUnavailable("nothing was downloaded, so the run cannot start; to download, add --get-weights")
+    download_all(missing, run.config.weights)
+    return True
+
+
+def _confirm(question: str) -> bool:
+    print(question, end="", file=sys.stderr, flush=True)
+    return sys.stdin.readline().strip().lower() in ("y", "yes")

@@ -1,0 +1,1 @@
+"""Estimates of a run's time, size and memory."""

@@ -1,0 +1,113 @@
+"""Measures how fast features are on this machine, with the first seconds of one video."""
+
+import json
+import os
+import subprocess
+import sys
+import tempfile
+import time
+from dataclasses import replace
+from itertools import takewhile
+from pathlib import Path
+
+import av
+
+from features.config.schema import open_store, read_config
+from features.config.stages import Stages
+from features.datasets.base import Video
+from features.pipeline import run_loader as opening
+from features.pipeline.estimates.forecast import Forecast
+from features.pipeline.estimates.measurements import Rates, measured_rates
+from features.pipeline.plan import new_folder
+from features.pipeline.receipts import Receipt, write_into
+from features.pipeline.run import Run
+from features.pipeline.sources import scan_of, scans_for
+from features.pipeline.steps.extract_video import Extraction
+from features.video.source import is_image_name
+
+SECONDS = 3.0
+IMAGES = 75  # three seconds at 25 frames a second
+MIN_FRAMES = 20 * IMAGES  # in a shorter run, measuring would take more than a twentieth of the time
+
+
+def measure_if_worthwhile(run: Run) -> None:
+    """Measure speeds only if the run is far longer than the measurement, which loads every network once more."""
+    forecast = Forecast(run, measured_rates(run.config.work, update_cache=False))
+    pending = [name for name in run.stages.features if not forecast.measured(name)]
+    frames = max((forecast.frames("index")[forecast.wanted[name]].sum() for name in pending), default=0)
+    if frames >= MIN_FRAMES:
+        measure(run)
+
+
+def measure(run: Run) -> bool:
+    """Compute all features of a short clip in a temporary store, if a missing one has never been measured.
+
+    Later plans read the times from the work folder. Returns False if there was nothing to measure, or no way to do it.
+    The networks run in a child process, so that their GPUs and memory are free again when the jobs start.
+    """
+    forecast = Forecast(run, measured_rates(run.config.work))
+    unknown = [name for name in run.stages.features if forecast.wanted[name].any() and not forecast.measured(name)]
+    video = next((video for video in run.videos if video.recording is None), None)
+    if not unknown or video is None or run.stages.roles or not video.path.exists():
+        return False
+    with tempfile.TemporaryDirectory(prefix="features-probe-") as folder:
+        request = Path(folder, "request.json")
+        config = {**run.config.model_dump(), "store": [Path(folder, "store")]}
+        asked = {"config": config, "stages": run.stages.frozen(), "video": video.path}
+        request.write_text(json.dumps(asked, default=os.fspath), encoding="utf-8")
+        command = [sys.executable, "-P", "-m", __name__, str(request)]
+        done = subprocess.run(command, capture_output=True, text=True, errors="replace", check=False)
+    if done.returncode:  # the run reports a fault of the video or of a network itself, and continues with other videos
+        reason = done.stderr.strip().rpartition("\n")[2] or f"status {done.returncode}"
+        print(f"features: speeds could not be measured, so times are estimates: {reason}", file=sys.stderr)
+    return not done.returncode
+
+
+def _measure_in_child(request: Path) -> None:
+    asked = json.loads(request.read_text(encoding="utf-8"))
+    config, stages = read_config(asked["config"], typed=False), Stages.unfrozen(asked["stages"])
+    video = Video("probe", first_seconds(Path(asked["video"]), request.parent), "test")
+    store = open_store(config)
+    index = scans_for(config, store).make_index(video.path)
+    run = opening.asked(
+        config, "", opening.open_dataset(config), stages, store, scan_of(scans_for(config, store), [video], ())
+    )
+    forecast, receipts = Forecast(run, Rates([])), []
+    for name, recipe in stages.features.items():
+        work = Extraction(config, stages, name, threads=1)
+        work.extractor  # noqa: B018 (loads the network, which takes the same time for any number of frames)
+        start = time.perf_counter()
+        frames = work.write(video, index, store)
+        seconds, cost = time.perf_counter() - start, float(forecast.modelled(name)[0]) / frames
+        facts = Receipt(name, "probe", frames=frames, seconds=seconds, recipe=recipe.digest, frame_cost=cost)
+        receipts.append(replace(facts, device=work.machine.device))
+    folder = new_folder(config.work)
+    for receipt in receipts:
+        write_into(folder, receipt)
+
+
+def first_seconds(path: Path, folder: Path) -> Path:
+    """The first three seconds of a video, as a file or a folder of images below `folder`. Nothing is encoded again."""
+    clip = folder / "clip"
+    if path.is_dir():
+        clip.mkdir()
+        for name in sorted(entry.name for entry in path.iterdir() if is_image_name(entry.name))[:IMAGES]:
+            (clip / name).symlink_to((path / name).absolute())
+        return clip
+    clip = clip.with_suffix(".mkv")
+    with av.open(str(path)) as source, av.open(str(clip), "w") as out:
+        stream = source.streams.video[0]
+        copy = out.add_stream_from_template(stream)
+        first = stream.start_time or 0
+        early = takewhile(
+            lambda packet: packet.pts is None or (packet.pts - first) * stream.time_base < SECONDS, source.demux(stream)
+        )
+        for packet in early:
+            if packet.dts is not None:
+                packet.stream = copy
+                out.mux(packet)
+    return clip
+
+
+if __name__ == "__main__":
+    _measure_in_child(Path(sys.argv[1]))

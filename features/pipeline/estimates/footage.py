@@ -1,0 +1,105 @@
+"""The length, frame size and codec of videos for estimates, also of videos that were never indexed.
+
+Only headers and file sizes are read, so this is safe on a login node.
+"""
+
+from collections import defaultdict
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+import numpy as np
+
+from features.datasets.base import Dataset
+from features.errors import FeaturesError
+from features.pipeline.estimates.costs import decoding_seconds
+from features.pipeline.videos import Videos
+from features.video.header import Header
+from features.video.reading import read_header
+
+# Up to this many headers are read at even steps, and as many of the largest files.
+MAX_HEADERS = 50
+# With more videos than this, file sizes are not read: a job then holds so many videos that their mean will do.
+MAX_SIZES = 50_000
+# For a file that states no length, such as a raw H.264 stream: about 4 Mbit/s at 1080p and 25 frames per second.
+BYTES_PER_PIXEL = 0.01
+UNKNOWN = Header(250, 360, 640, 25.0, "")
+
+
+@dataclass(frozen=True)
+class Footage:
+    """Videos whose `frames`, `heights`, `widths` and `rates` are all filled in.
+
+    decoding  float64 (videos,): modelled seconds to decode one frame of each
+    """
+
+    videos: Videos
+    decoding: np.ndarray
+
+
+def footage_of(videos: Videos, wanted: np.ndarray, dataset: Dataset | None = None) -> Footage:
+    """Estimate the `wanted` videos (bool mask) from a sample of their headers. Indexed videos keep their true values.
+
+    A video outside the sample resembles the sampled one with the same suffix that is closest in size, scaled by size.
+    """
+    rows = np.flatnonzero(wanted & videos.usable)
+    sizes = {row: _size(videos[row].path) for row in rows.tolist()} if len(rows) <= MAX_SIZES else {}
+    sample = dict.fromkeys([*rows[:: len(rows) // MAX_HEADERS + 1].tolist(), *_largest(sizes)])
+    headers = {row: header for row in sample if (header := _header(videos, row, sizes.get(row, 0), dataset))}
+    usual = _mean(headers) if headers else UNKNOWN
+    columns = np.tile(np.array([*usual[:4], decoding_seconds(usual.codec, 1.0)]), (len(videos), 1))
+    for row, header in (_extrapolated(videos, headers, sizes) | headers).items():
+        columns[row] = (*header[:4], decoding_seconds(header.codec, 1.0))
+    known = np.stack([videos.frames, videos.heights, videos.widths, np.abs(videos.rates)], axis=1)
+    columns[:, :4] = np.where(videos.frames[:, None] > 0, known, columns[:, :4])
+    frames, heights, widths = columns[:, :3].round().astype(np.int64).T
+    filled = replace(videos, frames=frames, heights=heights, widths=widths, rates=columns[:, 3])
+    base = decoding_seconds("", 0.0)
+    return Footage(filled, base + (columns[:, 4] - base) * heights * widths / 1e6)
+
+
+def _size(path: Path) -> int:
+    """Bytes of a file; 0 for a folder, and for what cannot be read."""
+    try:
+        return 0 if path.is_dir() else path.stat().st_size
+    except OSError:
+        return 0
+
+
+def _largest(sizes: Mapping[int, int]) -> list[int]:
+    return sorted(filter(sizes.get, sizes), key=sizes.__getitem__, reverse=True)[:MAX_HEADERS]
+
+
+def _header(videos: Videos, row: int, size: int, dataset: Dataset | None) -> Header | None:
+    video = videos[row]
+    if recording := video.recording:
+        return Header(recording.frames, recording.height, recording.width, recording.fps, "")
+    if (expected_shape := getattr(dataset, "expected_shape", None)) and not video.path.exists():
+        frames, height, width, fps = expected_shape(video)
+        return Header(frames, height, width, fps, "h264")
+    with suppress(FeaturesError):  # the index reports what is wrong with the file
+        header = read_header(video.path)
+        if header.height and header.width:
+            guessed = max(1, round(size / BYTES_PER_PIXEL / (header.height * header.width)))
+            return header._replace(frames=header.frames or guessed)
+    return None
+
+
+def _mean(headers: Mapping[int, Header]) -> Header:
+    """The mean length, with the format of the median video by pixels."""
+    by_pixels = sorted(headers.values(), key=lambda header: header.height * header.width)
+    return by_pixels[len(by_pixels) // 2]._replace(frames=round(np.mean([header.frames for header in by_pixels])))
+
+
+def _extrapolated(videos: Videos, headers: Mapping[int, Header], sizes: Mapping[int, int]) -> dict[int, Header]:
+    by_suffix: dict[str, list[int]] = defaultdict(list)
+    for row in filter(sizes.get, headers):
+        by_suffix[videos[row].path.suffix].append(row)
+    logs = {suffix: np.log([sizes[row] for row in rows]) for suffix, rows in by_suffix.items()}
+    estimated = {}
+    for row, size in sizes.items():
+        if size and row not in headers and (suffix := videos[row].path.suffix) in logs:
+            nearest = by_suffix[suffix][int(np.abs(logs[suffix] - np.log(size)).argmin())]
+            estimated[row] = headers[nearest]._replace(frames=max(1, headers[nearest].frames * size // sizes[nearest]))
+    return estimated

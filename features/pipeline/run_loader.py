@@ -1,0 +1,213 @@
+"""Opens a run: from a config, with what the scan cache knows, or in a job, from the plan."""
+
+import json
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+from types import MappingProxyType
+
+import numpy as np
+
+from features.config.event_labeler import namer
+from features.config.schema import Config, open_store
+from features.config.stages import ModelStage, Stages
+from features.datasets.base import Dataset, Video
+from features.datasets.precomputed.boxes import in_shared_file, own_digests, placed
+from features.datasets.precomputed.matching import require_published, with_published
+from features.errors import ConfigError
+from features.pipeline.checks.trainable import missing_video_labels, with_trainable_models
+from features.pipeline.job import Job
+from features.pipeline.plan import Plan
+from features.pipeline.run import Run
+from features.pipeline.sources import gapped_rows, only, scan_of, scans_for
+from features.pipeline.videos import Videos, read_videos
+from features.registry import find, nearest
+from features.store.digest import artifact_key
+from features.store.store import Failure, Store
+
+
+def open_run(config: Config, named: str = "") -> Run:
+    """Read the list of videos, resolve the recipes, and ask the scan cache and the store what they have.
+
+    This reads only file names and small files. With `retry: failed`, videos with a recorded failure count as never
+    tried. Models that cannot be trained are rejected or skipped, see `features.pipeline.checks.trainable`.
+    """
+    # Here: jobs do not need them, and each job is a new process.
+    from features.config.resolve import resolve
+    from features.pipeline.evaluation_key import evaluation_recipe
+
+    dataset = open_dataset(config)
+    stages = resolve(config, dataset.name)
+    listed = _videos_for(config, dataset, stages)
+    evaluation_recipe(config, stages, listed)  # refuses unknown protocols
+    namer(config)  # refuses a detector that is missing
+    store, retry = open_store(config), config.retry == "failed"
+    scans = scans_for(config, store)
+    videos = scan_of(scans, listed, stages.roles)
+    if any(recipe.splits_at_gaps for recipe in stages.features.values()):
+        videos = replace(videos, gapped=gapped_rows(scans, videos))
+    videos = replace(videos, listed=placed(listed, videos.frames.tolist()))
+    run = asked(config, named, dataset, stages, store, videos.untried() if retry else videos, retry=retry)
+    return with_trainable_models(run)
+
+
+def run_of(job: Job) -> Run:
+    """The run of a job, with all videos of the plan."""
+    plan = job.plan
+    videos = read_videos(plan)
+    # A file may hold the boxes of many videos. Where a video begins in it depends on the lengths of all videos.
+    videos = replace(videos, listed=placed(videos.listed, videos.frames.tolist()))
+    return _run(plan, videos, None)
+
+
+def batch_run_of(job: Job) -> Run:
+    """The run of a job, with the videos of its batch. Rows count these videos only."""
+    plan = job.plan
+    members = plan.members(job.rule, job.batch)
+    if any(map(in_shared_file, members.values())):
+        everybody = read_videos(plan)
+        listed = placed(everybody.listed, everybody.frames.tolist())
+        members = {row: listed[row] for row in members}
+    return _run(plan, read_videos(plan, members), plan.batch(job.rule, job.batch).group)
+
+
+def _run(plan: Plan, videos: Videos, group: int | None) -> Run:
+    config, stages = plan.config, plan.stages
+    lost = transient(plan, list(stages.features), group)
+    return asked(config, plan.named, open_dataset(config), stages, open_store(config), videos, lost)
+
+
+def transient(plan: Plan, features: Sequence[str], group: int | None = None) -> dict[str, Mapping[str, str]]:
+    """Feature -> video id -> reason, for videos that failed in this run, from the receipts of all groups or of one."""
+    found: dict[str, Mapping[str, str]] = {}
+    for name in features:
+        batches = [batch for batch in plan.batches.get(name, ()) if group is None or batch.group == group]
+        paths = [path for batch in batches if (path := plan.receipt(name, batch.id)).exists()]
+        failed = [json.loads(path.read_bytes())["failed"] for path in paths]
+        found[name] = {video: reason for one in failed for video, reason in one.items()}
+    return found
+
+
+def asked(
+    config: Config,
+    named: str,
+    dataset: Dataset,
+    stages: Stages,
+    store: Store,
+    videos: Videos,
+    transient: Mapping[str, Mapping[str, str]] = MappingProxyType({}),
+    retry: bool = False,
+) -> Run:
+    """A run with what the store has of its videos.
+
+    `transient`: feature -> video id -> why it failed in this run, for failures that the store does not record.
+    """
+    keys = _keys(stages, videos)
+    present = {name: there & videos.usable for name, there in store.all_present(keys).items()}
+    problems = {row: reason for row, reason in enumerate(videos.problems) if reason}
+    failed: dict[str, dict[int, Failure]] = {}
+    for name, recipe in stages.features.items():
+        recorded = {} if retry else store.failures(recipe.kind, keys[name])
+        now = transient.get(name, {})
+        lost = {
+            row: Failure(recipe.kind, keys[name][row], now[video.id], name="", where="", time=0.0)
+            for row, video in enumerate(videos if now else ())
+            if video.id in now
+        }
+        found = {row: recorded[key] for row, key in enumerate(keys[name]) if key in recorded} if recorded else {}
+        above = [failed[read] for read in stages.reads(name).values()]
+        failed[name] = _failures(recipe.kind, {**lost, **found}, keys[name], present[name], problems, above)
+    return Run(config, named, dataset, stages, store, videos, keys, present, failed)
+
+
+def _keys(stages: Stages, videos: Videos) -> dict[str, list[str]]:
+    """As `Stages.keys`, for many videos."""
+    keys: dict[str, list[str]] = {}
+    files, rates = own_digests(videos.listed, videos.files), videos.rates.tolist()
+    for name, recipe in stages.features.items():
+        above = [keys[read] for read in stages.reads(name).values()]
+        inputs = [videos.digests, *above, *(files[role] for role in recipe.roles)]
+        rows: Iterable[tuple[str, ...]] = zip(*inputs, strict=True)
+        times = {rate: (*recipe.times(rate).values(),) for rate in set(rates)}
+        if any(times.values()):  # most features and videos have none
+            rows = (parts + times[rate] for parts, rate in zip(rows, rates, strict=True))
+        if gaps := (*recipe.gap_input(bool(videos.gapped)).values(),):
+            rows = [parts + gaps if row in videos.gapped else parts for row, parts in enumerate(rows)]
+        own = recipe.digest
+        keys[name] = [artifact_key(own, parts) if "" not in parts else "" for parts in rows]
+    return keys
+
+
+def _failures(
+    kind: str,
+    own: Mapping[int, Failure],
+    keys: Sequence[str],
+    present: np.ndarray,
+    problems: Mapping[int, str],
+    above: Sequence[Mapping[int, Failure]],
+) -> dict[int, Failure]:
+    """Row -> failure, for videos that will not get this artifact: undecodable, failed, or without an input."""
+    found = {
+        row: Failure(kind, keys[row], reason, name="", where="index", time=0.0) for row, reason in problems.items()
+    }
+    for failures in above:
+        found |= failures
+    found |= own
+    return {row: failure for row, failure in found.items() if not present[row]}
+
+
+def open_dataset(config: Config) -> Dataset:
+    """The data set of a config."""
+    dataset: Dataset = find("dataset", config.dataset_name)(
+        config.root, config.work / "datasets", **config.dataset_options
+    )
+    return dataset
+
+
+def list_videos(config: Config, dataset: Dataset, stages: Stages) -> list[Video]:
+    """The videos of a data set, with the published files that its features read.
+
+    Raises ConfigError if the config names published files that no feature reads, if an imported feature finds none, if
+    a model has nothing to learn from, or if a feature needs pictures and no video has any.
+    """
+    videos = _videos_for(config, dataset, stages)
+    for stage in stages.models:
+        require_teachers(stage, videos)
+    return videos
+
+
+def _videos_for(config: Config, dataset: Dataset, stages: Stages) -> list[Video]:
+    """As `list_videos`, without checking that the models can be trained."""
+    for role in config.published:
+        if role not in stages.roles:
+            read = ", ".join(stages.roles) or "none"
+            hint = nearest(role, stages.roles)
+            raise ConfigError(f"published: no feature of the config reads {role!r}{hint}; they read: {read}")
+    videos = only(with_published(dataset.videos(), config.published), stages.roles)
+    # What is imported reads files that are called like it. Files of other roles may be missing.
+    require_published(videos, [recipe.kind for recipe in stages.features.values() if recipe.kind in recipe.roles])
+    if any(stage.recipe.taught in ("videos", "frames") and "test" in stage.recipe.trains_on for stage in stages.models):
+        videos = [replace(video, annotation=dataset.annotation(video)) for video in videos]
+    if any(stage.recipe.taught == "pixels" for stage in stages.models):
+        videos = [replace(video, truth=dataset.truth_digest(video.id)) for video in videos]
+    if any(stage.recipe.by_hour for stage in stages.models):
+        videos = [replace(video, began=dataset.began(video)) for video in videos]
+    if videos and all(video.recording for video in videos):
+        for name, recipe in stages.features.items():
+            if recipe.decodes:
+                raise ConfigError(
+                    f"{name} needs pictures, and {dataset.name} was published without them, as poses only; "
+                    f"take {name} out of 'features', or import it"
+                )
+    return videos
+
+
+def require_teachers(stage: ModelStage, videos: Sequence[Video]) -> None:
+    """Check that a model that learns what is abnormal has training videos of which that is known, and abnormal ones.
+
+    Raises ConfigError before anything is computed for it.
+    """
+    if stage.learned or stage.recipe.taught not in ("videos", "frames"):
+        return
+    training = [video for video in videos if video.split in stage.recipe.trains_on]
+    if training and (reason := missing_video_labels(training)):
+        raise ConfigError(f"model {stage.label} {reason}")

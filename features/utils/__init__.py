@@ -1,0 +1,1 @@
+"""General utilities: atomic writes, safe readers, tables, formatting and platform calls."""

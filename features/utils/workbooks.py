@@ -1,0 +1,107 @@
+"""Reads the cells of Excel and OpenDocument workbooks.
+
+The parser allocates the whole rectangle between the first and the last used cell, and aborts the process if that
+fails. A file of 2 kB can ask for gigabytes, so it runs in a subprocess with limited memory and CPU time.
+"""
+
+import os
+import re
+import zipfile
+from collections.abc import Iterator
+from contextlib import contextmanager
+from importlib import import_module
+from pathlib import Path
+from typing import Any
+
+from features.errors import DatasetError, Transient
+
+MAX_CELLS = 16 * 2**20  # from A1 to the last used cell, over all sheets: 16 columns of Excel's full height
+MAX_UNPACKED_BYTES = 10**9
+SCANNED_BYTES = 4 * 2**20  # unpacked; scanning a larger file would take as long as parsing it
+_FILLED_CELL = re.compile(r'<c r="([A-Z]{1,3})([0-9]{1,9})"[^<>]*><(?:v>[^<]|is>)')
+STDERR = 2
+ADVICE = "delete stray cells far from the table, or save the table as CSV"
+
+# Row number, counted from 1 -> cells, from column A. Empty rows are left out.
+Rows = dict[int, list[Any]]
+
+
+def read_workbook(path: Path) -> dict[str, Rows]:
+    """The rows of each sheet. Raises DatasetError if the workbook is too large, or if python-calamine is missing."""
+    from features.utils.subprocess_reader import read_in_subprocess
+
+    try:
+        import_module("python_calamine")
+    except ImportError:
+        raise DatasetError(f"{path}: workbooks need python-calamine; save it as CSV, or install that") from None
+    if zipfile.is_zipfile(path):
+        _check_archive(path)
+    try:
+        return read_in_subprocess(_read_sheets, path)
+    except (Transient, MemoryError, ValueError) as error:
+        if isinstance(error, ValueError) and "limit exceeded" not in str(error).lower():  # the parser has a limit, too
+            raise
+        raise DatasetError(f"{path} is too large to read, the limit is {MAX_CELLS:,} cells; {ADVICE}") from None
+
+
+def _check_archive(path: Path) -> None:
+    """Reject a zip bomb, and name a stray cell of a small XLSX file, before the parser allocates anything."""
+    with zipfile.ZipFile(path) as archive:
+        size = sum(entry.file_size for entry in archive.infolist())
+        if size > MAX_UNPACKED_BYTES:
+            raise DatasetError(f"{path} unpacks to {size:,} bytes, the limit is {MAX_UNPACKED_BYTES:,}; {ADVICE}")
+        parts = [name for name in archive.namelist() if name.endswith(".xml")] if size <= SCANNED_BYTES else []
+        for name in parts:
+            with archive.open(name) as part:
+                cells = _FILLED_CELL.findall(part.read(SCANNED_BYTES).decode("latin-1"))
+            column = max((letters for letters, _ in cells), key=_column_number, default="")
+            row = max((int(digits) for _, digits in cells), default=0)
+            if _column_number(column) * row > MAX_CELLS:
+                raise DatasetError(
+                    f"{path}: a sheet extends to {column}{row}, the limit is {MAX_CELLS:,} cells; {ADVICE}"
+                )
+
+
+def _column_number(letters: str) -> int:
+    """1 for `A`, 27 for `AA`."""
+    return sum((ord(letter) - ord("A") + 1) * 26**power for power, letter in enumerate(reversed(letters)))
+
+
+def _read_sheets(path: Path) -> dict[str, Rows]:
+    from python_calamine import load_workbook
+
+    sheets: dict[str, Rows] = {}
+    cells = 0
+    with _quiet_parser(), load_workbook(path) as book:
+        for name in book.sheet_names:
+            sheet = book.get_sheet_by_name(name)
+            if sheet.end is None:
+                continue
+            height, width = (last + 1 for last in sheet.end)
+            cells += height * width
+            if cells > MAX_CELLS:
+                raise DatasetError(
+                    f"{path}: sheet {name!r} extends to row {height:,} and column {width:,}, the limit is "
+                    f"{MAX_CELLS:,} cells in a workbook; {ADVICE}"
+                )
+            # `iter_rows` starts at the first row, but at the first used column.
+            rows = enumerate(sheet.iter_rows(), 1)
+            sheets[name] = {line: [""] * (width - len(row)) + row for line, row in rows if row.count("") < len(row)}
+    return sheets
+
+
+@contextmanager
+def _quiet_parser() -> Iterator[None]:
+    """Discard the backtrace that Rust prints when it aborts or panics, and raise a panic as ValueError."""
+    saved, null = os.dup(STDERR), os.open(os.devnull, os.O_WRONLY)
+    os.dup2(null, STDERR)
+    try:
+        yield
+    except BaseException as error:
+        if type(error).__name__ == "PanicException":  # of PyO3; it cannot be imported and is not an Exception
+            raise ValueError(str(error)) from None
+        raise
+    finally:
+        os.dup2(saved, STDERR)
+        os.close(saved)
+        os.close(null)
