@@ -19,7 +19,7 @@ from features.utils.atomic import abandoned, is_alive, locked, temporary_name, w
 
 DEAD = "999999999"  # no process has this number
 # Leases are moved away, downloads go on where they ended, and exports get their places when all are made.
-OTHERS = {"files.py", "store/leases.py", "extract/downloads.py", "exchange/export_files.py"}
+OTHERS = {"utils/atomic.py", "store/leases.py", "extract/pretrained/downloads.py", "exchange/export/output.py"}
 
 
 @pytest.fixture(params=[0o022, 0o077])
