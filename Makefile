@@ -51,7 +51,7 @@ check: $(READY) ## format, lint, types, imports, Snakemake's lint
 	@$(BIN)/ruff format --check --quiet . && $(BIN)/ruff check --quiet .
 	@$(BIN)/mypy
 	@$(BIN)/snakefmt --check --compact-diff Snakefile rules workflow examples
-	@$(BIN)/python -m pytest -q -p no:cacheprovider tests/test_layers.py
+	@$(BIN)/python -m pytest -q -p no:cacheprovider tests/project/test_layers.py
 	@$(BIN)/snakemake --lint
 
 format: $(READY) ## put the code into shape

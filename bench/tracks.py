@@ -3,7 +3,7 @@
     python -m bench.tracks [--detector yolox_nano.onnx --weights ../shared/weights/onnx]
 
 Six test clips, filmed from a mast and by a drone. Boxes are the true ones, those a fair detector might give (the noise
-of tests/tracks/scenes.py, three seeds), and with --detector those of a network. Writes bench/results/tracks.json.
+of tests/extract/tracks/scenes.py, three seeds), and with --detector those of a network. Writes `tracks.json`.
 """
 
 import argparse
@@ -24,7 +24,7 @@ from features.extract.frames.recipe import FramesRecipe
 from features.extract.tracks.backend import Detections
 from features.plaza import Plaza
 from features.recipe import Context
-from tests.tracks.scenes import FAIR, Noise, Pictured, detected, filmed, table, tracker
+from tests.extract.tracks.scenes import FAIR, Noise, Pictured, detected, filmed, table, tracker
 
 CLIPS = range(1, 7)
 SEEDS = 3

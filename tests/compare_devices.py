@@ -34,7 +34,7 @@ def main(words: list[str]) -> int:
         print(f"test-gpu: {error}", file=sys.stderr)
         return 2
     os.environ[DEVICE_VARIABLE] = device
-    tests = [TESTS / "test_devices_agree.py", *([] if device == "cpu" else [TESTS / "extract", TESTS / "models"])]
+    tests = [TESTS / "extract" / "test_devices_agree.py"] if device == "cpu" else [TESTS / "extract", TESTS / "models"]
     return int(pytest.main(["-q", "-m", "gpu", *map(str, tests), *for_pytest]))
 
 

@@ -7,6 +7,7 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from features.utils.telemetry import disable_telemetry
+from tests.support.paths import PROJECT, SHARED
 
 # A law is a law on a busy machine, too: no test is timed.
 settings.register_profile("untimed", deadline=None, suppress_health_check=[HealthCheck.too_slow])
@@ -16,9 +17,6 @@ os.environ.setdefault("OMP_NUM_THREADS", "1")
 # Models in the developer's own Hugging Face cache would be found by tests that expect them to be missing.
 os.environ["HF_HUB_CACHE"] = str(Path(__file__).parent / "no-hub-cache")
 disable_telemetry()
-
-PROJECT = Path(__file__).resolve().parent.parent
-SHARED = Path(os.environ.get("FEATURES_SHARED", PROJECT.parent / "shared"))
 
 
 @pytest.fixture(scope="session")

@@ -9,7 +9,7 @@ from features.recipe import Recipe
 from features.store.arrays import ArraySpec
 from features.store.manifest import Root
 from features.store.store import Store
-from tests.commands import Run, commands
+from tests.support.commands import Run, commands
 
 
 class Dis(Recipe):

@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from features.cli import main
-from tests.pipeline.conftest import write_video
+from tests.support.lab import write_video
 
 Audit = Callable[..., tuple[int, str, str]]
 FRAMES = {"a_1": 40, "b_2": 33, "c%3": 70}

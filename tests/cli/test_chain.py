@@ -22,8 +22,8 @@ from features.pipeline.planner import draft_plan, make_plan
 from features.pipeline.receipts import write_receipt
 from features.pipeline.steps.prepare import survey
 from tests.cli.test_run import in_this_process
-from tests.commands import Run, commands
-from tests.pipeline.conftest import do, write_video
+from tests.support.commands import Run, commands
+from tests.support.lab import do, write_video
 
 
 @pytest.fixture

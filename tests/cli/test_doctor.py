@@ -13,7 +13,7 @@ from features.errors import ConfigError
 from features.extract.adapters.openmmlab import INSTALL
 from features.extract.runtime import devices, gpu_check
 from features.video.decoder import Limits
-from tests.commands import Run
+from tests.support.commands import Run
 
 
 @pytest.fixture(autouse=True)

@@ -14,9 +14,9 @@ from features.errors import MissingWeights
 from features.exchange.search import search
 from features.pipeline import launcher as running
 from tests.cli.test_run import in_this_process
-from tests.commands import Run, commands
-from tests.hub_folders import saved
-from tests.pipeline.conftest import write_video
+from tests.support.commands import Run, commands
+from tests.support.hub_folders import saved
+from tests.support.lab import write_video
 
 
 @pytest.fixture

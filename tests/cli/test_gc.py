@@ -9,7 +9,7 @@ import pytest
 from features.store.library import Library
 from features.store.store import Store
 from tests.cli.conftest import FIRST, SECOND, Dis, put
-from tests.commands import Run
+from tests.support.commands import Run
 
 UNUSED = "55" * 32
 NOW = ("--days", "0", "--delete")

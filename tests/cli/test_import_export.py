@@ -14,10 +14,10 @@ from features.datasets.people import People, people
 from features.exchange import importing
 from features.pipeline.planner import make_plan
 from features.pipeline.run_loader import open_run
-from tests.commands import Run, commands
-from tests.formats.box_files import frame_boxes, save_boxes
-from tests.formats.crowds import crowd, same
-from tests.pipeline.conftest import do_all, write_video
+from tests.datasets.formats.box_files import frame_boxes, save_boxes
+from tests.datasets.formats.crowds import crowd, same
+from tests.support.commands import Run, commands
+from tests.support.lab import do_all, write_video
 
 FRAMES = 14
 CONFIG = "{dataset: folder, root: videos, store: store, work: work, device: cpu}"

@@ -12,7 +12,7 @@ from features.cli import COMMANDS
 from features.cli.common import table
 from features.installation import install_pipeline
 from features.store.store import Store
-from tests.commands import Run
+from tests.support.commands import Run
 
 HEAVY = ("torch", "snakemake", "cv2", "pydantic", "rfc8785", "matplotlib", "sklearn", "av")
 

@@ -5,7 +5,7 @@ from features.store.digest import artifact_key
 from features.store.manifest import Root
 from features.store.store import Store
 from tests.cli.conftest import Dis, put
-from tests.commands import Run
+from tests.support.commands import Run
 
 
 def key_of(recipe: Recipe) -> str:

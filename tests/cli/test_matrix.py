@@ -9,8 +9,8 @@ import yaml
 
 from features.pipeline import launcher as running
 from tests.cli.test_run import in_this_process
-from tests.commands import Run, commands
-from tests.pipeline.conftest import write_video
+from tests.support.commands import Run, commands
+from tests.support.lab import write_video
 
 MODEL = {"features": {"flow": "dis", "boxes": "motion", "objects": {"look": "off"}}, "models": "attributes"}
 

@@ -15,7 +15,7 @@ from features.config.defaults import marks_in, with_marks
 from features.pipeline import feedback as telling
 from features.pipeline import launcher as running
 from tests.cli.test_run import in_this_process
-from tests.commands import Run, commands
+from tests.support.commands import Run, commands
 
 LEARN = ("run", "street", "--normal", "normal", "--name", "lobby", "--cores", "1")
 

@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from features.cli import main
-from tests.pipeline.conftest import Lab
+from tests.support.lab import Lab
 
 
 class Asked:

@@ -7,7 +7,7 @@ import pytest
 from features.recipe import Recipe, Weights
 from features.store.store import Store
 from tests.cli.conftest import FIRST, MISSING, SECOND, Dis
-from tests.commands import Run
+from tests.support.commands import Run
 
 MODEL, SCORES, LABELS = "66" * 32, "77" * 32, "88" * 32
 

@@ -12,7 +12,7 @@ from features.store.remote import RemoteStore
 from features.store.store import Store
 from tests.cli.conftest import FIRST, MISSING, SECOND
 from tests.cli.test_verify import flip
-from tests.commands import Run
+from tests.support.commands import Run
 
 
 @pytest.fixture

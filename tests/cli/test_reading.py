@@ -5,7 +5,7 @@ import json
 import pytest
 
 from tests.cli.conftest import FIRST, SECOND
-from tests.commands import Run
+from tests.support.commands import Run
 
 
 def test_ls_lists_data_sets_with_what_is_there(features: Run) -> None:

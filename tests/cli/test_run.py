@@ -13,8 +13,8 @@ from features.pipeline import launcher as running
 from features.pipeline.planner import make_plan
 from features.pipeline.receipts import Receipt, write_receipt
 from features.store.naming import config_name
-from tests.commands import Run, commands
-from tests.pipeline.conftest import Lab, do_all, write_video
+from tests.support.commands import Run, commands
+from tests.support.lab import Lab, do_all, write_video
 
 
 @pytest.fixture

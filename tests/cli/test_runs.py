@@ -22,7 +22,7 @@ from features.report.runs_page import headline
 from features.store.digest import digest
 from features.store.manifest import Root
 from features.store.store import Store
-from tests.commands import Run, commands
+from tests.support.commands import Run, commands
 
 LABELS = {"a": np.array([0, 0, 1, 1, 0]), "b": np.array([0, 1, 1, 0, 0])}
 GOOD = {"a": [1, 0, 3, 2, 1], "b": [0, 3, 2, 1, 1]}

@@ -11,7 +11,7 @@ from features.pipeline import launcher as running
 from features.report.data import Video
 from features.report.framecharts import ticks
 from tests.cli.test_run import in_this_process
-from tests.commands import commands
+from tests.support.commands import commands
 
 VIDEO = "hall-2026-11-03"
 

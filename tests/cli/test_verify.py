@@ -10,7 +10,7 @@ import pytest
 
 from features.store.store import Store
 from tests.cli.conftest import FIRST, SECOND
-from tests.commands import Run
+from tests.support.commands import Run
 
 
 def flip(store: Store, key: str, at: float = 0.4) -> Path:

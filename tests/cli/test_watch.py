@@ -24,11 +24,11 @@ from features.store.library import Library
 from features.store.store import Store
 from features.video import stream as live
 from features.video.stream import Shot
-from tests.commands import Run, commands
-from tests.pipeline.conftest import Lab, write_video
-from tests.poses.nets import rtmo_net
+from tests.extract.poses.nets import rtmo_net
+from tests.support.commands import Run, commands
+from tests.support.lab import Lab, write_video
+from tests.support.web_server import serving
 from tests.video.test_reconnecting import serve
-from tests.web import serving
 
 ASKED = {
     "features": {

@@ -13,8 +13,8 @@ from features.datasets.folder import Folder
 from features.evaluate.evaluation import Evaluation, System, evaluate
 from features.evaluate.protocols import find_protocols
 from features.store.store import Store
-from tests.clips.feature.tiny import VIEW
-from tests.pipeline.conftest import Lab, computed, planned, write_video
+from tests.extract.clips.tiny import VIEW
+from tests.support.lab import Lab, computed, planned, write_video
 
 ASKED = {"features": {}, "models": [], "protocols": ["raw"]}
 CATEGORIES = {"1": "Fighting", "2": "Fire", "3": NORMAL}
@@ -117,7 +117,7 @@ def test_cameras_have_figures_of_their_own_and_make_another_evaluation(
 def test_a_model_on_features_of_a_network_that_was_never_trained_is_told_of(
     lab: Lab, annotate: Annotate, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setitem(registry.BUILTIN["clips"], "tiny", "tests.clips.feature.tiny:TinyRecipe")
+    monkeypatch.setitem(registry.BUILTIN["clips"], "tiny", "tests.extract.clips.tiny:TinyRecipe")
     for name, seed in (("4", 4), ("5", 5)):
         write_video(lab.videos / "train" / f"{name}.mp4", 6, seed=seed)
     annotate({**CATEGORIES, "4": "Fire", "5": NORMAL})

@@ -24,7 +24,7 @@ from features.recipe import Context
 from features.registry import find, names
 from features.store.digest import file_digest
 from tests.extract.onnx_models import CELLS, save_graph, save_network
-from tests.hub_folders import SMALL, saved
+from tests.support.hub_folders import SMALL, saved
 
 # Read by compiled code, which Python's audit events do not show.
 NATIVELY_OPENED = ("*.onnx", "*.data", "*.safetensors")

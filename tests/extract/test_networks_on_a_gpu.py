@@ -18,12 +18,12 @@ from features.recipe import Context
 from features.registry import find, names
 from features.store.store import Store
 from tests.extract.boxes.boxes_conformance import ArrayVideo, FlowOf
-from tests.gpu import GPU, gpu
-from tests.hub_folders import saved
-from tests.poses.nets import constant_net, heatmap_net, rtmo_net
-from tests.poses.poses_conformance import Boxes, around, spots
-from tests.poses.test_alphapose import checkout, folder_video  # noqa: F401
-from tests.poses.test_onnx import DETECTED, FRAMES
+from tests.extract.poses.nets import constant_net, heatmap_net, rtmo_net
+from tests.extract.poses.poses_conformance import Boxes, around, spots
+from tests.extract.poses.test_alphapose import checkout, folder_video  # noqa: F401
+from tests.extract.poses.test_onnx import DETECTED, FRAMES
+from tests.support.hub_folders import saved
+from tests.support.mock_gpu import GPU, gpu
 
 # These do not compute with torch, so the stand-in for a GPU cannot see what they do.
 LEFT_OUT = {

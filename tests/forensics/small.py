@@ -14,7 +14,7 @@ from features.extract.clips.network import ROLES, Embed, NetworkRecipe
 from features.extract.clips.presets import Preset
 from features.extract.pretrained.weights import load_torch
 from features.recipe import Weights
-from tests.forensics.made import CHANNELS, Network, Way, film
+from tests.forensics.synthetic import CHANNELS, Network, Way, film
 
 PLANES = {"rgb": 3, "flow": 2}
 VIEW = {"length": 16, "stride": 16, "tail": "drop", "resize": {"rule": "none"}, "crops": "torchvision", "side": 20}

@@ -8,7 +8,7 @@ import pytest
 from features.extract.clips.segments import SEGMENT_RULES, segment_means, unit_length
 from features.forensics.compare.clips import CLIPS, compare_clips
 from features.forensics.compare.finding import Difference
-from tests.forensics.made import FRAMES, both, features, film
+from tests.forensics.synthetic import FRAMES, both, features, film
 
 Array = np.ndarray
 AS_TEXT = tuple(sorted(range(FRAMES), key=str))

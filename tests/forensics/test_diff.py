@@ -12,7 +12,7 @@ from features.extract.clips.table import ClipRows, ClipsWriter
 from features.store.manifest import Root
 from features.store.store import Store
 from tests.cli.conftest import Dis
-from tests.commands import Run
+from tests.support.commands import Run
 
 Array = np.ndarray
 RANDOM = np.random.default_rng(0)

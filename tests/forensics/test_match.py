@@ -28,9 +28,9 @@ from features.forensics.match_recipes import (
 )
 from features.forensics.match_recipes import FRAMES as FRAMES_SEEN
 from features.video.reading import make_index
-from tests.commands import Run
 from tests.forensics.conftest import FRAMES
 from tests.forensics.small import write_film, write_weights
+from tests.support.commands import Run
 
 pytestmark = pytest.mark.usefixtures("small")
 Array = np.ndarray

@@ -18,12 +18,12 @@ from features.extract.flow.backend import working
 from features.extract.flow.dis import Dis, DisRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.forensics import match_files, match_recipes
-from tests.commands import Run
 from tests.extract.conformance import texture
 from tests.forensics.conftest import FRAMES
-from tests.forensics.made import Network, Way
 from tests.forensics.small import MOVING, PLANES, write_weights
+from tests.forensics.synthetic import Network, Way
 from tests.forensics.test_match import matched, recipes
+from tests.support.commands import Run
 
 Publish = Callable[..., Path]
 

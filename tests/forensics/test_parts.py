@@ -27,7 +27,7 @@ from features.forensics.compare.vectors import (
     unit_rows,
 )
 from features.forensics.match_files import ClipRule, best_rules, clip_remarks, published_rules
-from tests.forensics.made import features, film
+from tests.forensics.synthetic import features, film
 
 Array = np.ndarray
 

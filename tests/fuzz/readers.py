@@ -38,15 +38,15 @@ from features.models.stgnf.network import read_checkpoint
 from features.recipe import Context, Weights
 from features.registry import find, names
 from features.video.reading import make_index
-from tests.clips.formats.samples import clips, table
 from tests.datasets import layouts, posed_layouts, weak_layouts
-from tests.datasets.test_began import SINCE_1904, mp4
+from tests.datasets.clip_formats.samples import clips, table
+from tests.datasets.discovery.test_start_time import SINCE_1904, mp4
+from tests.datasets.formats.box_files import frame_boxes, save_boxes
+from tests.datasets.formats.crowds import crowd
 from tests.extract.flow import test_flow_imported as flow
-from tests.extract.test_torchscript import write_program
-from tests.formats.box_files import frame_boxes, save_boxes
-from tests.formats.crowds import crowd
+from tests.extract.poses.nets import heatmap_net
+from tests.extract.pretrained.test_torchscript import write_program
 from tests.models.stgnf.test_weights import parameters, prior, write
-from tests.poses.nets import heatmap_net
 from tests.video.numbered import write_video
 
 PED2 = (240, 360)

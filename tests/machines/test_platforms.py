@@ -75,7 +75,7 @@ def test_limits_of_the_shell(tmp_path: Path, limit: str) -> None:
 def test_platform_calls_are_in_one_module(project: Path) -> None:
     calls = re.compile(r"sched_[gs]etaffinity|cpu_count\(|prctl|[gs]etrlimit|memfd_create|[\"']/(proc|sys)/")
     users = {path for path in (project / "features").rglob("*.py") if calls.search(path.read_text(encoding="utf-8"))}
-    assert users == {project / "features" / "system.py"}
+    assert users == {project / "features" / "utils" / "system.py"}
 
 
 @pytest.mark.parametrize(

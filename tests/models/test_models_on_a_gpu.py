@@ -12,12 +12,12 @@ from features.models import training as steps
 from features.models.base import Features, ModelRecipe
 from features.registry import find, names
 from features.store.store import Store
-from tests.gpu import GPU, gpu
 from tests.models import scenes
 from tests.models.bags import some
 from tests.models.lbrspr.conftest import video as video_with_cubes  # noqa: F401
 from tests.models.stgnf.conftest import video as video_with_poses  # noqa: F401
 from tests.models.training import Stop, score, train
+from tests.support.mock_gpu import GPU, gpu
 
 # These compute with numpy and scikit-learn.
 LEFT_OUT = {"attributes", "cells", "unusual"}

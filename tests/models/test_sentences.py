@@ -20,9 +20,9 @@ from features.recipe import Context
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact
 from features.store.store import Store
-from tests.hub_folders import saved
 from tests.models.bags import write_clips
 from tests.models.training import score, train
+from tests.support.hub_folders import saved
 
 RECIPE = SentencesRecipe(network="ViT-B-16-quickgelu", smooth=1)
 

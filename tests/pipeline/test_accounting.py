@@ -17,7 +17,7 @@ from features.pipeline.receipts import Receipt, write_receipt
 from features.pipeline.steps import evaluate
 from features.store.verify import check
 from features.video import scan
-from tests.pipeline.conftest import Lab, computed, do, order, write_video
+from tests.support.lab import Lab, computed, do, order, write_video
 
 FLOW = {"features": {"flow": "dis"}, "models": []}
 

@@ -13,7 +13,7 @@ from features.pipeline.run_loader import open_run
 from features.pipeline.steps.extract_video import Extraction
 from features.store.store import Store
 from features.store.usage import find_unused
-from tests.pipeline.conftest import Lab, planned, write_video
+from tests.support.lab import Lab, planned, write_video
 
 FEATURES: dict[str, Any] = {"frames": {"every": 2}, "flow": "dis", "boxes": "motion", "cubes": "lbrspr"}
 

@@ -21,8 +21,8 @@ from features.pipeline.ground_truth import masks_of
 from features.video.reading import make_index
 from features.video.sampling import Sampling
 from features.video.source import source_digest
-from tests.formats.box_files import save_boxes
-from tests.pipeline.conftest import Lab, planned
+from tests.datasets.formats.box_files import save_boxes
+from tests.support.lab import Lab, planned
 from tests.video.cameras import TO_STORED, anamorphic, frames_of, oriented
 
 

@@ -11,9 +11,9 @@ import yaml
 from features import registry
 from features.errors import DatasetError
 from features.registry import find
-from tests.newcomers import install
-from tests.pipeline.conftest import Lab, computed, write_video
-from tests.pipeline.test_figures import page_text
+from tests.pipeline.test_metrics import page_text
+from tests.support.lab import Lab, computed, write_video
+from tests.support.plugin_backends import install
 
 LIST = """path,split,frames,first,last
 walk 1.mp4,train,14,,

@@ -11,7 +11,7 @@ from features.pipeline.plan import Plan
 from features.pipeline.planner import make_plan
 from features.pipeline.receipts import receipts
 from features.pipeline.run_loader import open_run
-from tests.pipeline.conftest import Lab, a_narrow_network, computed, planned, write_video
+from tests.support.lab import Lab, a_narrow_network, computed, planned, write_video
 
 
 def broken(lab: Lab) -> Path:

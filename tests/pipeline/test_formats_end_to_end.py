@@ -8,7 +8,7 @@ import pytest
 
 from features.pipeline.run_loader import open_run
 from features.store.verify import check
-from tests.pipeline.conftest import Lab, computed, planned, write_video
+from tests.support.lab import Lab, computed, planned, write_video
 
 HEAVY = ("torch", "snakemake", "cv2", "pydantic", "rfc8785", "av", "matplotlib", "sklearn")
 

@@ -8,7 +8,7 @@ import pytest
 from features.pipeline.plan import Plan
 from features.pipeline.run_loader import open_run
 from features.store.artifact import Artifact
-from tests.pipeline.conftest import Lab, computed, planned
+from tests.support.lab import Lab, computed, planned
 
 FEATURES = {"flow": "dis", "boxes": "motion", "cubes": "lbrspr"}
 KINDS = tuple(FEATURES)

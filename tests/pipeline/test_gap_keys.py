@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from features.pipeline.run_loader import open_run
-from tests.pipeline.conftest import Lab
+from tests.support.lab import Lab
 
 ASKED: dict[str, Any] = {"features": {"boxes": "motion", "tracks": {"of": "boxes"}}, "models": []}
 

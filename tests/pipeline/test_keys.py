@@ -23,7 +23,7 @@ from features.pipeline.sources import NO_FILE
 from features.pipeline.videos import Videos
 from features.store.store import Store
 from features.video.rate import STEADY
-from tests.pipeline.conftest import Lab
+from tests.support.lab import Lab
 
 GOLDEN = Path(__file__).parent.parent / "golden" / "keys"
 KEPT, CONTENTS = GOLDEN / "keys.json", GOLDEN / "contents.json"

@@ -5,7 +5,7 @@ import shutil
 import pytest
 
 from features.errors import ConfigError, NotStored
-from tests.pipeline.conftest import Lab, computed, planned, write_video
+from tests.support.lab import Lab, computed, planned, write_video
 
 ASKED = {
     "features": {"flow": "dis", "boxes": "motion", "objects": {"look": "off"}},

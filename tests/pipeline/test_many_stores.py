@@ -8,7 +8,7 @@ import pytest
 from features.cli import main
 from features.config.schema import read_config
 from features.errors import ConfigError, StoreError
-from tests.pipeline.conftest import Lab, computed, planned
+from tests.support.lab import Lab, computed, planned
 
 
 @pytest.fixture

@@ -25,7 +25,7 @@ JOBS = """
 import sys
 from pathlib import Path
 from features.extract.frames import recipe as frames
-from tests.pipeline.conftest import Lab, do
+from tests.support.lab import Lab, do
 
 frames.BLOCK_BYTES = int(sys.argv[2]) or frames.BLOCK_BYTES
 plan = Lab(Path(sys.argv[1])).plan(features={"frames": "lossless", "flow": "dis", "boxes": "motion"}, models=[])

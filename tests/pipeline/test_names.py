@@ -12,8 +12,8 @@ from features.errors import ConfigError, StoreError
 from features.pipeline.job import Job
 from features.pipeline.run_loader import open_run
 from features.pipeline.steps.report import write_report
-from tests.commands import commands
-from tests.pipeline.conftest import Lab, write_video
+from tests.support.commands import commands
+from tests.support.lab import Lab, write_video
 
 
 def boxes(threshold: int) -> Mapping[str, Any]:

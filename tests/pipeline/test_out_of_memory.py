@@ -8,7 +8,7 @@ import torch
 from features.extract.flow.backend import FlowBackend
 from features.pipeline.job import Job
 from features.pipeline.steps.extract import Batch, work_through
-from tests.pipeline.conftest import Lab, do, order, write_receipt
+from tests.support.lab import Lab, do, order, write_receipt
 
 GPU = torch.OutOfMemoryError("CUDA out of memory. Tried to allocate 2.00 GiB")
 HOST = RuntimeError("DefaultCPUAllocator: can't allocate memory: you tried to allocate 67184640000 bytes")

@@ -11,9 +11,9 @@ from features.datasets.base import ABNORMAL, Annotation
 from features.errors import ConfigError
 from features.pipeline.run import Run
 from features.pipeline.run_loader import open_run
-from tests.clips.feature.tiny import VIEW
 from tests.datasets import layouts
-from tests.pipeline.conftest import Lab, computed, planned, write_video
+from tests.extract.clips.tiny import VIEW
+from tests.support.lab import Lab, computed, planned, write_video
 
 CLIPS = {"clips": {"backend": "tiny", "weights": "random", **VIEW}}
 PERSONS = {
@@ -29,7 +29,7 @@ LABELLED = "train/normal/a train/abnormal/b test/c"
 @pytest.fixture
 def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setitem(registry.BUILTIN["clips"], "tiny", "tests.clips.feature.tiny:TinyRecipe")
+    monkeypatch.setitem(registry.BUILTIN["clips"], "tiny", "tests.extract.clips.tiny:TinyRecipe")
     return Lab(tmp_path)
 
 

@@ -8,7 +8,7 @@ from features.extract.boxes.recipe import BoxesRecipe
 from features.store.invariants import Invariant
 from features.store.store import Store
 from tests.extract.onnx_models import CELLS, one_row, save_mmdeploy, save_network
-from tests.pipeline.conftest import Lab, computed, write_video
+from tests.support.lab import Lab, computed, write_video
 
 
 @pytest.fixture

@@ -9,8 +9,8 @@ import pytest
 
 import features
 from features.errors import ConfigError, SourceError
-from tests.formats.box_files import frame_boxes, save_boxes
-from tests.pipeline.conftest import Lab, computed, planned, write_video
+from tests.datasets.formats.box_files import frame_boxes, save_boxes
+from tests.support.lab import Lab, computed, planned, write_video
 
 TRAIN, TEST = ["train/walk 0", "train/walk 1"], ["test/fußgänger", "test/läufer"]
 

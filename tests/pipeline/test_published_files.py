@@ -9,8 +9,8 @@ import pytest
 from PIL import Image
 
 from features import registry
-from tests.clips.feature.tiny import VIEW
-from tests.pipeline.conftest import Lab, computed, planned
+from tests.extract.clips.tiny import VIEW
+from tests.support.lab import Lab, computed, planned
 
 VIDEOS = {"train/walk 0": 14, "train/walk 1": 14, "test/fußgänger": 14, "test/läufer": 14}
 
@@ -79,7 +79,7 @@ def test_of_two_equal_videos_with_other_poses_the_second_is_told_of_and_left_out
 @pytest.fixture
 def with_flow(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> Lab:
     """Pictures of flow for every video, and a small network that looks at them."""
-    monkeypatch.setitem(registry.BUILTIN["clips"], "tiny", "tests.clips.feature.tiny:TinyRecipe")
+    monkeypatch.setitem(registry.BUILTIN["clips"], "tiny", "tests.extract.clips.tiny:TinyRecipe")
     for name, frames in VIDEOS.items():
         write_flow(lab, name, frames - 1)
     return lab

@@ -16,7 +16,7 @@ from features.pipeline.run_loader import open_run
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact
 from features.store.lazy import largest_difference
-from tests.pipeline.conftest import Lab
+from tests.support.lab import Lab
 
 Array = np.ndarray
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from tests.pipeline.conftest import Lab, computed, planned, write_video
+from tests.support.lab import Lab, computed, planned, write_video
 
 IMPORTED = {"backend": "import", "files": "boxes.npz"}
 

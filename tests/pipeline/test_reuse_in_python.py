@@ -10,7 +10,7 @@ import pytest
 import features
 from features.errors import NotStored, StoreError
 from features.torch import Windows
-from tests.pipeline.conftest import Lab, planned, write_video
+from tests.support.lab import Lab, planned, write_video
 
 ASKED = {"features": {"flow": "dis"}, "models": []}
 STORES = ["store", "../first/store"]

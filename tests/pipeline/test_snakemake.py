@@ -17,7 +17,7 @@ import pytest
 import yaml
 
 from features.pipeline.plan import load
-from tests.pipeline.conftest import Lab
+from tests.support.lab import Lab
 
 NOTHING: Mapping[str, Any] = MappingProxyType({})
 

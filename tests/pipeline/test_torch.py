@@ -17,7 +17,7 @@ from features.extract.frames.stored import StoredFrames
 from features.store import unpacked
 from features.store.commit import Disk
 from features.torch import Shuffled, Streamed, Windows, collate, persons
-from tests.pipeline.conftest import Lab
+from tests.support.lab import Lab
 
 KINDS = ["flow", "boxes", "cubes"]
 

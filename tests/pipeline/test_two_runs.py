@@ -14,13 +14,13 @@ import pytest
 from features.pipeline.run_loader import open_run
 from features.pipeline.steps.extract_video import Extraction
 from features.store.verify import check
-from tests.pipeline.conftest import Lab, computed, do, planned, write_video
+from tests.support.lab import Lab, computed, do, planned, write_video
 
 # One run of all jobs, with a work folder of its own; it begins when a file is there, so that two begin together.
 RUN = """
 import json, sys, time
 from pathlib import Path
-from tests.pipeline.conftest import Lab, computed
+from tests.support.lab import Lab, computed
 folder, work = Path(sys.argv[1]), Path(sys.argv[2])
 print("ready", flush=True)
 while not (folder / "go").exists():

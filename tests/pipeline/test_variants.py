@@ -2,7 +2,7 @@
 
 import features
 from features.evaluate.evaluation import Evaluation
-from tests.pipeline.conftest import Lab, computed, planned
+from tests.support.lab import Lab, computed, planned
 
 VIDEOS = ["test/fußgänger", "test/läufer", "train/walk 0", "train/walk 1"]
 FAST = {"backend": "dis", "quality": "ultrafast", "label": "fast"}

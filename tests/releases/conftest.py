@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from features.store.manifest import project_id
-from tests.commands import Run, commands
-from tests.pipeline.conftest import a_narrow_network
+from tests.support.commands import Run, commands
+from tests.support.lab import a_narrow_network
 
 RELEASES = Path(__file__).parents[1] / "golden" / "releases"
 

@@ -37,8 +37,8 @@ from features.config.schema import Config
 from features.evaluate.protocols import PROTOCOLS
 from features.recipe import Recipe
 from features.registry import BUILTIN, find, names
-from tests.pipeline.conftest import Lab, a_narrow_network, write_video
 from tests.releases.signatures import public_names
+from tests.support.lab import Lab, a_narrow_network, write_video
 
 PROJECT = Path(features.__file__).parent.parent
 RELEASES = Path(__file__).parents[1] / "golden" / "releases"

@@ -9,9 +9,9 @@ from features.pipeline import launcher as running
 from features.store.store import Store
 from features.store.verify import check
 from tests.cli.test_run import in_this_process
-from tests.commands import Run
 from tests.releases.conftest import kept, put
 from tests.releases.test_own_videos import computed
+from tests.support.commands import Run
 
 
 @pytest.fixture(params=kept("marked"), autouse=True)

@@ -13,10 +13,10 @@ from features.pipeline import launcher as running
 from features.pipeline.receipts import receipts
 from features.video import stream as live
 from tests.cli.test_run import in_this_process
-from tests.commands import Run
-from tests.pipeline.conftest import write_video
 from tests.releases.conftest import kept, put
 from tests.releases.keep import LOBBY_ASKED
+from tests.support.commands import Run
+from tests.support.lab import write_video
 
 AGAIN = ("run", "lobby", "--normal", "normal", "--cores", 1)
 

@@ -26,11 +26,11 @@ from features.datasets.benchmarks.shanghaitech_weak import ShanghaiTechWeak
 from features.datasets.benchmarks.trajectories import Trajectories
 from features.errors import MissingWeights, NotStored
 from features.pipeline.receipts import write_receipt
-from tests.datasets.test_shanghaitech_weak import TEST, TRAIN
-from tests.hub_folders import saved
-from tests.newcomers import install
-from tests.pipeline.conftest import Lab, computed, do, order, write_video
+from tests.datasets.benchmarks.test_shanghaitech_weak import TEST, TRAIN
 from tests.releases.conftest import RELEASES, kept
+from tests.support.hub_folders import saved
+from tests.support.lab import Lab, computed, do, order, write_video
+from tests.support.plugin_backends import install
 
 # Three datasets, as the programs call them.
 PLAZA: dict[str, Any] = {

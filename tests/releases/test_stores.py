@@ -14,10 +14,10 @@ from features.evaluate.scores import Scores
 from features.extract.poses.table import read_people
 from features.store.store import Store
 from features.store.verify import check
-from tests.commands import Run
-from tests.pipeline.conftest import Lab, computed
 from tests.releases.conftest import RELEASES, kept, put
 from tests.releases.keep import VIDEOS_ASKED
+from tests.support.commands import Run
+from tests.support.lab import Lab, computed
 
 
 @pytest.fixture(params=kept("videos"))

@@ -16,8 +16,8 @@ from features.report.data import ModelInfo
 from features.report.page import render
 from features.report.results import figure_in_words
 from features.report.summary import summary
-from tests.pipeline.conftest import Lab, do
 from tests.report.sample import WORK, sample
+from tests.support.lab import Lab, do
 
 
 def test_a_failed_model_is_named_and_its_page_is_written_again(tmp_path, monkeypatch):

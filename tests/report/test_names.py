@@ -14,7 +14,7 @@ from features.errors import ConfigError, MissingWeights, SourceError, WeightsErr
 from features.extract.boxes.backend import DETECTOR, BoxBackendRecipe
 from features.extract.feature import Machine
 from features.report.previews import Footage
-from tests.pipeline.conftest import Lab, write_video
+from tests.support.lab import Lab, write_video
 
 PERSON, BICYCLE = 0, 1  # in COCO's classes
 HOW = "features weights get --everywhere hf-hub:facebook/detr-resnet-50"

@@ -20,7 +20,7 @@ from features.pipeline.steps.report import evaluation_key, report_data
 from features.plaza.dataset import Plaza
 from features.report.data import ReportData
 from features.report.page import render
-from tests.pipeline.conftest import Lab
+from tests.support.lab import Lab
 
 PLAZA = {"name": "plaza", "clips": 1, "frames": 40, "size": "160x120"}
 WISH: dict[str, Any] = {

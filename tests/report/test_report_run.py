@@ -19,8 +19,8 @@ from features.pipeline.steps import previews as films
 from features.pipeline.steps.previews import FPS, MOST, around, overview
 from features.pipeline.steps.report import write_report
 from features.report.previews import Footage
-from tests.pipeline.conftest import Lab, a_narrow_network
 from tests.pipeline.test_accounting import image_folder
+from tests.support.lab import Lab, a_narrow_network
 
 BOX = (0.0, 0.0, 9.0, 9.0)
 

@@ -20,9 +20,9 @@ from filelock import FileLock
 
 from features.pipeline.receipts import receipts
 from features.store.store import Store
-from tests.conftest import SHARED
-from tests.pipeline.conftest import write_video
 from tests.slurm.cluster import PROGRAMS, cluster, said, wait_for
+from tests.support.lab import write_video
+from tests.support.paths import SHARED
 
 ROOT = Path(__file__).parents[2]
 MISSING = [name for name in PROGRAMS if which(name, path=f"{os.environ['PATH']}:/usr/sbin") is None]

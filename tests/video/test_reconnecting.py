@@ -15,7 +15,7 @@ from features.errors import SourceError, Transient
 from features.video import stream as live
 from features.video.sampling import Sampling
 from features.video.stream import Break, Shot, lasting_frames
-from tests.pipeline.conftest import write_video
+from tests.support.lab import write_video
 
 TEN = Sampling("fps", fps=10)
 

@@ -18,7 +18,7 @@ from features.extract.frames.recipe import FramesRecipe
 from features.recipe import Context
 from tests.extract.boxes.boxes_conformance import BoxesConformance, walkers
 from tests.extract.hub_weights import real
-from tests.hub_folders import saved
+from tests.support.hub_folders import saved
 
 FLOOR = 0.3  # of the random network below: a black picture has lower scores, one with walkers a higher one
 

@@ -19,7 +19,7 @@ from features.store.artifact import Artifact
 from features.store.store import Store
 from tests.models import training
 from tests.models.training import Stop, assert_equal
-from tests.pipeline.conftest import a_narrow_network
+from tests.support.lab import a_narrow_network
 
 Made = Callable[..., Features]
 TINY: dict[str, Any] = {"epochs": 2, "warmup": 1, "batch": 4}

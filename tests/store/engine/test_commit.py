@@ -10,7 +10,7 @@ import pytest
 
 from features.errors import NoSpace, StoreError
 from features.store.commit import Disk, new_file, replacing_file, sweep, temporary_name
-from tests.store.engine.stand_ins import FailingDisk
+from tests.store.engine.mocks import FailingDisk
 
 PUBLISHED = ["make_folder", "create", "write", "sync", "close", "link", "unlink", "sync_folder"]
 

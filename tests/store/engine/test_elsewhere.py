@@ -13,7 +13,7 @@ from features.errors import NotStored, StoreError
 from features.store.commit import Disk
 from features.store.manifest import Root
 from features.store.store import Store
-from tests.store.engine.stand_ins import FORMATS, holds, key_of, put, rows_of
+from tests.store.engine.mocks import FORMATS, holds, key_of, put, rows_of
 
 
 class ReadOnly(Disk):

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from features.store.manifest import Root
 from features.store.store import Store
-from tests.store.engine.stand_ins import key_of, put
+from tests.store.engine.mocks import key_of, put
 
 
 def test_the_example_prints_what_the_features_hold(project: Path, tmp_path: Path) -> None:

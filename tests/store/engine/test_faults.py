@@ -9,7 +9,7 @@ import pytest
 from features.errors import NoSpace, StoreError
 from features.store.store import Store
 from features.store.verify import check
-from tests.store.engine.stand_ins import FORMATS, Crash, FailingDisk, holds, key_of, put, temporaries
+from tests.store.engine.mocks import FORMATS, Crash, FailingDisk, holds, key_of, put, temporaries
 
 KEY = key_of("artifact")
 

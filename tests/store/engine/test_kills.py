@@ -17,7 +17,7 @@ import pytest
 from features.store import leases
 from features.store.store import Store
 from features.store.verify import check
-from tests.store.engine.stand_ins import FORMATS, holds, key_of, put, temporaries
+from tests.store.engine.mocks import FORMATS, holds, key_of, put, temporaries
 
 COMMITTER = Path(__file__).with_name("committer.py")
 

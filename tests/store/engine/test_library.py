@@ -12,7 +12,7 @@ from features.errors import NotStored, StoreError
 from features.store.library import Library
 from features.store.manifest import Root
 from features.store.store import Store
-from tests.store.engine.stand_ins import FORMATS, key_of, put, rows_of
+from tests.store.engine.mocks import FORMATS, key_of, put, rows_of
 
 
 def root(project: str, time: float, config: str | None = None, **keys: str) -> Root:

@@ -14,7 +14,7 @@ from features.store.library import Library
 from features.store.manifest import Root, new_root
 from features.store.naming import config_name
 from features.store.store import Store
-from tests.store.engine.stand_ins import Smooth, key_of, put
+from tests.store.engine.mocks import Smooth, key_of, put
 
 VIDEO = ("lobby", "test/1", "flow")
 

@@ -10,7 +10,7 @@ from features.store.library import Library
 from features.store.manifest import Root
 from features.store.recipe_diff import why
 from features.store.store import Store
-from tests.store.engine.stand_ins import Smooth, holds, key_of, put
+from tests.store.engine.mocks import Smooth, holds, key_of, put
 
 MINE, THEIRS, NOWHERE = key_of("mine"), key_of("theirs"), key_of("nowhere")
 

@@ -8,7 +8,7 @@ import pytest
 
 from features.store import layout
 from features.store.store import Store
-from tests.store.engine.stand_ins import FORMATS, holds, key_of, put
+from tests.store.engine.mocks import FORMATS, holds, key_of, put
 
 
 def touch(store: Path, key: str, kind: str = "flow", suffix: str = ".zarr.zip") -> Path:

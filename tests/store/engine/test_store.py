@@ -16,7 +16,7 @@ from features.store.manifest import Root, as_json, new_root, project_id
 from features.store.store import Store
 from features.store.usage import find_unused
 from features.store.verify import broken_records
-from tests.store.engine.stand_ins import FORMATS, Smooth, holds, key_of, put, rows_of, temporaries
+from tests.store.engine.mocks import FORMATS, Smooth, holds, key_of, put, rows_of, temporaries
 
 
 @pytest.fixture(params=FORMATS)

@@ -13,7 +13,7 @@ from features.errors import Damaged, NotStored
 from features.store.artifact import read_artifact
 from features.store.layout import SUFFIXES
 from features.store.store import Store
-from tests.store.engine.stand_ins import FORMATS, holds, key_of, put
+from tests.store.engine.mocks import FORMATS, holds, key_of, put
 from tests.store.formats.format_samples import chunk_place, flip_byte
 
 KEY = key_of(1)

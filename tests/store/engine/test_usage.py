@@ -5,7 +5,7 @@ from pathlib import Path
 from features.store.manifest import Root
 from features.store.store import Store
 from features.store.usage import UNCLAIMED, other_bytes, usage
-from tests.store.engine.stand_ins import key_of, put
+from tests.store.engine.mocks import key_of, put
 
 
 def test_every_artifact_is_counted_once_under_its_data_set_and_kind(tmp_path: Path) -> None:

@@ -8,7 +8,7 @@ import pytest
 
 from features.store.artifact import Artifact
 from features.store.store import Store
-from tests.store.engine.stand_ins import FORMATS, key_of, put, rows_of
+from tests.store.engine.mocks import FORMATS, key_of, put, rows_of
 
 
 def windows(artifact: Artifact, seed: int) -> int:

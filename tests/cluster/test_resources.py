@@ -1,0 +1,287 @@
+"""What a run's jobs ask for: what they use, and no more than the machine or the cluster grants."""
+
+import math
+from dataclasses import replace
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+import yaml
+from snakemake.cli import parse_args
+from snakemake.settings.types import ResourceSettings
+
+from features.cluster import resources
+from features.cluster.options import Sending, with_gpus
+from features.cluster.partitions import Partition, granted, named_partitions, partitions
+from features.cluster.resources import Resources, resources_of_job, resources_of_rules, resources_of_run
+from features.config.resolve import resolve
+from features.config.schema import read_config
+from features.errors import ConfigError
+from features.pipeline.workflow import Workflow
+from tests.pipeline.planning.test_plan_file import batch, plan_in
+
+SINFO = """\
+cpu*|1-00:00:00|64|500000|(null)
+gpu|12:00:00|32|250000|gpu:a100:4(S:0-1)
+gpu|12:00:00|128|1000000|gpu:h200:8
+long|infinite|16|64000|(null)
+"""
+ON_CLUSTER = ResourceSettings(nodes=100)
+
+
+@pytest.fixture
+def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """A folder on the path, with a `sinfo` that answers."""
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
+    program(tmp_path / "sinfo", SINFO)
+    return tmp_path
+
+
+def program(path: Path, says: str) -> None:
+    path.write_text(f"#!/bin/sh\n/bin/cat <<'END'\n{says}END\n", encoding="utf-8")
+    path.chmod(0o755)
+
+
+def profile(folder: Path, text: str) -> ResourceSettings:
+    """Snakemake's settings for a profile with these lines, as in docs/cluster.md."""
+    (folder / "config.yaml").write_text(f"executor: slurm\njobs: 100\n{text}\n", encoding="utf-8")
+    _, args = parse_args(["--profile", str(folder)])
+    return ResourceSettings(
+        nodes=args.jobs, default_resources=args.default_resources, overwrite_resources=args.set_resources
+    )
+
+
+def test_the_default_partition_or_those_that_are_named(cluster: Path) -> None:
+    known = partitions()
+    assert granted(known) == Partition("cpu", 1440, 64, 500_000, 0, default=True)
+    assert granted(known, ["gpu"]) == Partition("gpu", 720, 128, 1_000_000, 8)
+    assert granted(known, ["long"]) == Partition("long", math.inf, 16, 64_000, 0)
+    assert granted(known, ["gpu", "long"]) == Partition("gpu,long", 720, 16, 64_000, 8), "a job fits in each"
+    with pytest.raises(ConfigError, match=r"no partition 'gpus'.*did you mean 'gpu'.*there are: cpu, gpu, long"):
+        granted(known, ["cpu", "gpus"])
+
+
+def test_a_partition_may_grant_less_than_its_nodes_have(cluster: Path) -> None:
+    says = "PartitionName=cpu MaxCPUsPerNode=16 MaxMemPerNode=9000 PreemptMode=CANCEL\\n"
+    says += "PartitionName=gpu MaxCPUsPerNode=UNLIMITED MaxMemPerNode=UNLIMITED PreemptMode=GANG,SUSPEND\\n"
+    program(cluster / "scontrol", says.encode().decode("unicode_escape"))
+    cpu, gpu, _ = partitions()
+    assert (cpu.cores, cpu.memory, cpu.preempted) == (16, 9000, "CANCEL")
+    assert (gpu.cores, gpu.memory, gpu.preempted) == (128, 1_000_000, "GANG,SUSPEND")
+
+
+@pytest.mark.parametrize(("cores", "memory", "asked"), [(0, 0, (8, 2800)), (64, 1, (8, 0)), (4, 2000, (4, 2000))])
+def test_what_slurm_does_not_know_of_its_nodes_limits_nothing(
+    cores: int, memory: int, asked: tuple[int, int], cluster: Path, tmp_path: Path
+) -> None:
+    program(cluster / "sinfo", f"main*|infinite|{cores}|{memory}|(null)\n")
+    ask: Any = Workflow(plan_in(tmp_path), resources_of_run("cpu", ON_CLUSTER))
+    assert (ask.cores, ask.memory(2000)(SimpleNamespace(batch="new"), attempt=1, threads=1)) == asked
+
+
+def test_without_slurm_there_is_no_partition(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PATH", "")
+    assert partitions() == []
+    assert granted([]) is granted([], ["gpu"]) is None
+
+
+@pytest.mark.parametrize(
+    ("said", "names"),
+    [
+        ("slurm_partition: gpu", ["gpu"]),
+        ("""slurm_partition: "'gpu'\"""", ["gpu"]),
+        ("slurm_partition: long, gpu", ["long", "gpu"]),
+        ("slurm_partition: $SITE", ["gpu"]),
+        ('slurm_partition: \'"long" if attempt > 1 else "cpu"\'', ["cpu"]),
+        ("slurm_partition: 7", ["7"]),
+        ("slurm_partition: wildcards.batch", None),
+        ("mem: 2GB", []),
+    ],
+)
+def test_a_partition_is_named_in_any_way_that_snakemake_takes(
+    said: str, names: list[str] | None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("SITE", "gpu")
+    settings = profile(tmp_path, f"default-resources:\n  {said}")
+    assert named_partitions(settings.default_resources) == names
+
+
+def test_a_name_that_means_something_in_python_needs_quotes(tmp_path: Path) -> None:
+    with pytest.raises(ConfigError, match="two kinds of quotes"):
+        named_partitions(profile(tmp_path, "default-resources: {slurm_partition: all}").default_resources)
+    quoted = profile(tmp_path, """default-resources: {slurm_partition: "'all'"}""")
+    assert named_partitions(quoted.default_resources) == ["all"]
+
+
+def test_a_step_may_have_a_partition_of_its_own(cluster: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(resources, "torch_uses_gpus", lambda: True)
+    lines = "set-resources: {flow_batch: {slurm_partition: gpu}, train_model: {mem_mb: 9000}}"
+    settings = profile(tmp_path, lines)
+    found = resources_of_rules("auto", settings)
+    assert {name: (each.device, each.gpus, each.minutes) for name, each in found.items()} == {"flow": ("cuda", 8, 720)}
+    plan, new = plan_in(tmp_path, gpus={"flow": 2, "clips": 2}), SimpleNamespace(batch="new")
+    ask: Any = Workflow(plan, resources_of_run("auto", settings), by_rule=found)
+    assert [(ask.gpus(kind), ask.threads(kind)) for kind in ("flow", "clips")] == [(1, 4), (0, 1)]
+    assert [ask.memory(600_000, kind)(new, attempt=1, threads=1) for kind in ("flow", "clips")] == [600_800, 500_000]
+
+
+def test_a_dry_run_for_a_cluster_is_planned_for_its_nodes(cluster: Path) -> None:
+    dry = ResourceSettings(nodes=100, cores=1)
+    assert resources_of_run("cpu", dry) == resources_of_run("cpu", ON_CLUSTER)
+
+
+def test_a_dry_run_for_another_scheduler_is_planned_for_its_nodes(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PATH", "")
+    sent = Sending("cluster-generic")
+    assert resources_of_run("cpu", ResourceSettings(nodes=9, cores=1), sent) == resources_of_run(
+        "cpu", ON_CLUSTER, sent
+    )
+
+
+def test_a_login_node_may_do_the_work_itself(cluster: Path) -> None:
+    assert resources_of_run("cpu", ResourceSettings(nodes=2, cores=2), Sending("local")).cores == 2
+
+
+@pytest.mark.parametrize(
+    ("device", "partition", "executor", "refused"),
+    [
+        ("cuda", "cpu", "slurm", "no node of partition cpu has a GPU; write slurm_partition: gpu"),
+        ("cuda", "gpu", "slurm", ""),
+        ("cuda", "cpu,gpu", "slurm", ""),
+        ("auto", "cpu", "slurm", ""),
+        ("cuda", "cpu", "cluster-generic", ""),  # its own command may name another partition
+    ],
+)
+def test_a_gpu_that_no_node_has_is_refused_before_the_first_job(
+    device: str, partition: str, executor: str, refused: str, cluster: Path, tmp_path: Path
+) -> None:
+    settings = ResourceSettings(nodes=100, default_resources={"slurm_partition": partition})
+    plan = plan_in(tmp_path, gpus={"flow": 2}, batches={"flow": [batch("new")]})
+    ask: Any = Workflow(plan, resources_of_run(device, settings, Sending(executor)))
+    assert ask.refusal().endswith(refused) and bool(ask.refusal()) == bool(refused)
+    dis: Any = Workflow(plan_in(tmp_path, batches={"flow": [batch("new")]}), ask.resources)
+    assert dis.refusal() == "", "nothing in this plan needs a GPU"
+
+
+def test_a_job_may_have_its_own_way_to_ask_for_a_gpu(cluster: Path, tmp_path: Path) -> None:
+    settings = profile(tmp_path, "set-resources: {flow_batch: {gpu: 0, gres: 'cuda:1'}}")
+    plan = plan_in(tmp_path, gpus={"flow": 2}, batches={"flow": [batch("new")]})
+    run = SimpleNamespace(resource_settings=settings)
+    assert Workflow(plan, resources_of_run("cuda", settings, Sending("slurm")), run).refusal() == ""
+
+
+def test_a_cluster_without_gpus_says_so(cluster: Path) -> None:
+    program(cluster / "sinfo", "main*|infinite|64|500000|(null)\n")
+    for executor in ("slurm", "cluster-generic"):
+        found = resources_of_run("cuda", ON_CLUSTER, Sending(executor))
+        assert found.refusal == "device: cuda, but no node of this cluster has a GPU; say --config device=cpu"
+
+
+def test_partitions_may_be_chosen_from_a_file(cluster: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(resources, "torch_uses_gpus", lambda: True)
+    file = tmp_path / "partitions.yaml"
+    file.write_text("partitions: {cpu: {max_threads: 64}, gpu: {max_threads: 80, max_runtime: 1-00:00:00}}")
+    sent = Sending("slurm", file)
+    found = {device: resources_of_run(device, ON_CLUSTER, sent) for device in ("auto", "cpu")}
+    assert [(each.device, each.gpus, each.minutes, each.most) for each in found.values()] == [
+        ("cuda", 8, 720, 10), ("cpu", 0, 1440, 64)
+    ]  # fmt: skip
+    written = yaml.safe_load(with_gpus(file.read_text(), partitions()))["partitions"]
+    assert {name: limits["max_gpu"] for name, limits in written.items()} == {"cpu": 0, "gpu": 8}
+
+
+@pytest.mark.parametrize(
+    ("device", "name", "expected"),
+    [
+        ("auto", "gpu", ("cuda", 8)),
+        ("auto", "cpu", ("auto", 0)),
+        ("cuda", "cpu", ("cuda", 1)),
+        ("cpu", "gpu", ("cpu", 0)),
+        ("cuda", "gpu", ("cuda", 8)),
+    ],
+)
+def test_jobs_get_gpus_where_the_partition_has_them(
+    device: str, name: str, expected: tuple[str, int], cluster: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(resources, "torch_uses_gpus", lambda: True)
+    found = resources_of_run(device, ResourceSettings(nodes=100, default_resources={"slurm_partition": name}))
+    assert (found.device, found.gpus) == expected
+
+
+def test_gpus_that_torch_cannot_use_are_left_to_others(cluster: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(resources, "torch_uses_gpus", lambda: False)
+    found = resources_of_run("auto", ResourceSettings(nodes=100, default_resources={"slurm_partition": "gpu"}))
+    assert (found.device, found.gpus) == ("cpu", 0)
+    assert "partition gpu has GPUs" in found.note and "TORCH=cuda" in found.note
+
+
+def test_the_login_node_says_nothing_of_the_cores_of_a_job(cluster: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(resources, "usable_cores", lambda: 512)
+    assert resources_of_run("cpu", ON_CLUSTER).cores == resources.JOB_CORES
+
+
+def test_here_there_are_as_many_gpu_jobs_as_gpus(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(resources, "gpu_files", lambda: [Path("/dev/nvidia0"), Path("/dev/nvidia1")])
+    settings = ResourceSettings(cores=8)
+    assert resources_of_run("auto", settings) == Resources("auto", cores=8, feeding=4, gpus=2, groups=8)
+    assert resources_of_run("cuda:1", settings).gpus == 1
+    assert resources_of_run("cpu", settings).gpus == 0
+
+
+def test_a_job_uses_the_cores_that_it_got(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("SLURM_CPUS_PER_TASK", "6")
+    assert resources_of_job("cuda") == Resources("cuda", cores=6, feeding=6, gpus=1, plain=6)
+    monkeypatch.delenv("SLURM_CPUS_PER_TASK")  # another scheduler
+    assert resources_of_job("cpu") == Resources(
+        "cpu", cores=resources.JOB_CORES, feeding=resources.FEEDING_CORES, gpus=0
+    )
+
+
+def test_no_job_asks_for_more_than_the_cluster_grants(tmp_path: Path) -> None:
+    plan = plan_in(tmp_path, batches={"flow": [batch("long")], "train": [batch("new", seconds=0)]})
+    granted = Resources("cpu", cores=8, feeding=4, gpus=0, minutes=100, memory=3000, overhead=500)
+    ask: Any = Workflow(plan, granted)
+    new = SimpleNamespace(batch="new")
+    assert ask.minutes("flow")(SimpleNamespace(batch="long"), attempt=1) == 10
+    assert [ask.minutes("train", unknown=60)(new, attempt=number) for number in (1, 2)] == [60, 100]
+    assert [ask.memory(2000)(new, attempt=number, threads=8) for number in (1, 2)] == [2500, 3000]
+
+
+def test_a_gpu_gets_the_cores_that_it_was_seen_to_need(tmp_path: Path) -> None:
+    plan, new = plan_in(tmp_path, gpus={"flow": 11, "clips": 40, "boxes": 0}), SimpleNamespace(batch="new")
+    ask: Any = Workflow(plan, Resources("cuda", cores=8, feeding=4, gpus=1, most=16))
+    assert [ask.threads(kind) for kind in ("flow", "clips", "boxes", "cubes")] == [11, 16, 4, 1]
+    assert [ask.memory(2000, kind)(new, attempt=1, threads=5) for kind in ("flow", "cubes")] == [4800, 2000]
+
+
+@pytest.mark.parametrize(
+    ("cores", "videos", "others", "given"),
+    [
+        (1, 1, 0, 1),
+        (4, 1, 0, 4),
+        (4, 2, 0, 2),
+        (4, 3, 0, 1),
+        (4, 9, 0, 1),
+        (2, 1, 1000, 1),  # both at the same time
+        (4, 1, 1000, 3),
+        (2, 1, 10, 2),  # one after the other
+    ],
+)
+def test_few_long_videos_use_all_cores(tmp_path: Path, cores: int, videos: int, others: float, given: int) -> None:
+    config = read_config({"features": {"flow": "dis", "clips": {"preset": "rtfm", "weights": "random"}}})
+    batches = {"flow": [batch(f"{number}", seconds=900 / videos) for number in range(videos)]}
+    batches |= {"clips": [batch("beside", seconds=others)]} if others else {}
+    plan = plan_in(tmp_path, config, frozen=resolve(config, "plaza").frozen(), batches=batches)
+    ask = Workflow(plan, Resources("cpu", cores, 1, 0, groups=cores))
+    assert (ask.threads("flow"), ask.threads("clips"), ask.threads("boxes")) == (given, 1, 1)
+    assert ask.threads("report") == cores
+    waiting = Workflow(replace(plan, reads={"clips": ["flow"]}), ask.resources)
+    assert waiting.threads("flow") == max(1, cores // videos)
+
+
+@pytest.mark.parametrize(("device", "environment"), [("cpu", "torch"), ("auto", "torch"), ("cuda:1", "cuda")])
+def test_conda_gives_a_network_the_build_for_its_device(tmp_path: Path, device: str, environment: str) -> None:
+    plan = plan_in(tmp_path)
+    plan = replace(plan, config=plan.config.model_copy(update={"device": device}))
+    assert Workflow(plan, resources_of_job(device)).network == environment

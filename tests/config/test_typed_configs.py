@@ -1,0 +1,303 @@
+"""Configs as people type them. `tests/golden/cases/files` has a file for each mistake."""
+
+import shutil
+from collections.abc import Mapping
+from datetime import date
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from features.cli import main
+from features.cli.common import changed_keys, config_values, store_paths
+from features.config import yaml_loader as yaml_text
+from features.config.defaults import write_config
+from features.config.resolve import resolve
+from features.config.schema import load_config, read_config
+from features.errors import ConfigError
+from features.pipeline.run_loader import open_dataset
+from features.pipeline.workflow import LARGE_PAGES, PINS_ALONE, PLAN_VARIABLE, as_typed, default_file, workflow_of
+from features.utils.paths import typed_option, typed_path
+from tests.support.commands import commands
+from tests.support.lab import write_video
+from tests.support.paths import GOLDEN_DIR
+
+FILES = GOLDEN_DIR / "cases/files"
+LOBBY = ("folder", Path("/data/lobby"), {"flow": "dis", "boxes": "motion"})
+
+
+@pytest.fixture(autouse=True)
+def _at_home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A user with a home folder and a variable, in a folder of a project."""
+    monkeypatch.setenv("HOME", "/home/ann")
+    monkeypatch.setenv("SCRATCH", "/scratch/ann")
+    monkeypatch.delenv("NOWHERE", raising=False)
+    monkeypatch.chdir(tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("name", "expected"),
+    [
+        ("utf16", LOBBY),
+        ("folder_01_0014", ("folder", Path("01_0014"), {"flow": "dis", "boxes": "motion"})),
+        ("no_dataset", ("folder", Path("VIDEOS"), {"flow": "dis"})),
+    ],
+)
+def test_what_was_meant_is_read(name: str, expected: tuple[object, ...]) -> None:
+    config = load_config(FILES / f"config_{name}.yaml")
+    assert (config.dataset, config.root, config.features) == expected
+
+
+@pytest.mark.parametrize(
+    ("name", "message"),
+    [
+        ("block_twice", "'features' is there twice, in lines 3 and 6"),
+        ("tab", "line 5 begins with a tab"),
+        ("decimal_comma", "line 6: write 12.5 with a point"),
+    ],
+)
+def test_what_would_be_misread_is_told_with_its_line(name: str, message: str) -> None:
+    for read in (load_config, config_values, lambda file: as_typed({}, [file], None)):
+        with pytest.raises(ConfigError, match=rf"config_{name}\.yaml.*{message}"):
+            read(FILES / f"config_{name}.yaml")
+
+
+def test_snakemake_ends_with_the_same_line(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Of a named file it has dropped the first block by then; `config.yaml` is looked at before."""
+    for variable in (PLAN_VARIABLE, LARGE_PAGES[0], PINS_ALONE[0]):
+        monkeypatch.setenv(variable, "")  # so that the test leaves them as they were
+    monkeypatch.delenv(PLAN_VARIABLE)
+    named = FILES / "config_block_twice.yaml"
+    settings, modifier = SimpleNamespace(config_args=None), SimpleNamespace(skip_configfile=False)
+    run = SimpleNamespace(configfiles=[named], config_settings=settings, modifier=modifier)
+    with pytest.raises(SystemExit, match=r"^features: .*'features' is there twice, in lines 3 and 6"):
+        workflow_of({"dataset": "folder", "features": {"objects": "corrected"}}, main=True, run=run)
+    for name, message in {"tab": "line 5 begins with a tab", "utf16": "Snakemake reads nothing else; save it"}.items():
+        shutil.copy(FILES / f"config_{name}.yaml", "config.yaml")
+        with pytest.raises(SystemExit, match=f"^features: config.yaml .*{message}"):
+            default_file()
+
+
+def test_the_home_folder_is_no_folder_called_so() -> None:
+    config = load_config(FILES / "config_tilde.yaml")
+    assert (config.store, config.work) == ((Path("/home/ann/our-store"),), Path("/home/ann/our-work"))
+
+
+def test_options_without_a_name_are_those_of_ones_own_folder() -> None:
+    config = read_config({"dataset": {"as": "lobby"}, "root": "x"})
+    assert (config.dataset_name, config.given_name) == ("folder", "lobby")
+    assert read_config({}).dataset_name == "plaza", "the demo needs no folder"
+
+
+class TestPaths:
+    @pytest.mark.parametrize(
+        ("text", "path"),
+        [
+            ("~", "/home/ann"),
+            ("~/a b", "/home/ann/a b"),
+            ("$SCRATCH/store", "/scratch/ann/store"),
+            ("${SCRATCH}/store", "/scratch/ann/store"),
+            ("/data/$SCRATCH", "/data//scratch/ann"),
+            *(
+                (same, same)
+                for same in ("s3://$SCRATCH/~", "https://x/~ann/store", "a~", "~no such user/x", "$5", "./~")
+            ),
+        ],
+    )
+    def test_shells_and_we_mean_the_same(self, text: str, path: str) -> None:
+        assert typed_path(text) == path
+
+    def test_a_variable_without_a_value_is_refused_but_a_file_may_be_called_so(self) -> None:
+        for text in ("$NOWHERE/store", "${NOWHERE}", "/data/${NOWHERE:-x}/y"):
+            with pytest.raises(ConfigError, match=r"the variable \$.?NOWHERE.* has no value"):
+                typed_path(text)
+        Path("a$NOWHERE").mkdir()
+        assert typed_path("a$NOWHERE/new") == "a$NOWHERE/new"
+
+    def test_every_path_of_a_config_is_meant(self) -> None:
+        values: dict[str, Any] = {
+            "dataset": {"name": "folder", "as": "$5 lobby", "normal": "~/normal"},
+            "root": "~/videos",
+            "store": ["$SCRATCH/store", "~/store"],
+            "work": "${SCRATCH}/work",
+            "weights": "~/weights",
+            "published": {"poses": "$SCRATCH/poses"},
+            "features": {"boxes": {"preset": "motion", "detector": {"weights": "~/yolox.onnx"}}, "clips": "vadclip"},
+            "models": [{"name": "sentences", "abnormal": ["a thief takes $NOWHERE money and/or runs"]}],
+            "only": {"folder": {"features": {"flow": {"backend": "raft", "weights": "$SCRATCH/raft.pth"}}}},
+        }
+        config = read_config(values)
+        assert config.dataset_options == {"normal": "/home/ann/normal"}
+        assert (config.root, config.work) == (Path("/home/ann/videos"), Path("/scratch/ann/work"))
+        assert config.store == (Path("/scratch/ann/store"), Path("/home/ann/store"))
+        assert config.weights == (Path("/home/ann/weights"),)
+        assert config.published == {"poses": Path("/scratch/ann/poses")}
+        assert config.features["boxes"] == {"preset": "motion", "detector": {"weights": "/home/ann/yolox.onnx"}}
+        assert config.features["flow"] == {"backend": "raft", "weights": "/scratch/ann/raft.pth"}
+        assert config.models[0]["abnormal"] == values["models"][0]["abnormal"], "a sentence is no path"
+
+    def test_a_folder_that_is_called_like_a_variable_is_written_so_that_it_is_found(self) -> None:
+        for name in ("a$HOME", "${HOME} $$", "$NOWHERE"):
+            path = f"{Path.cwd()}/{name}"
+            write_config(Path("config.yaml"), {"dataset": "folder", "root": path, "store": f"{path}/new"})
+            config = load_config(Path("config.yaml"))
+            assert (config.root, config.store) == (Path(path), (Path(path, "new"),))
+            Path(path).mkdir()
+            assert typed_path(path) == path and typed_option("videos", Path(name)) == Path(name)
+
+    @pytest.mark.parametrize(
+        ("words", "root", "work"),
+        [
+            (["my $HOME videos"], "my $HOME videos", "work/my $HOME videos"),
+            (["--config-file", "utf16.yaml"], "my $HOME videos", "work"),
+            (["--config", "root=my $HOME videos", "work=$SCRATCH/w"], "my $HOME videos", "scratch/w"),
+        ],
+    )
+    def test_the_config_of_a_run_names_the_same_places(
+        self, words: list[str], root: str, work: str, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+    ) -> None:
+        monkeypatch.setenv("SCRATCH", str(tmp_path / "scratch"))
+        monkeypatch.setattr("features.pipeline.launcher.run_workflow", lambda file, folder, cores: iter(()))
+        write_video(Path("my $HOME videos/test/a.mp4"))
+        Path("utf16.yaml").write_text("root: my $HOME videos\nfeatures: {flow: dis}\n", encoding="utf-16")
+        main(["run", *words, "--cores", "1"])  # nothing was done, so it ends without a summary
+        config = load_config(Path(work, "config.yaml"))
+        assert config.root is not None
+        assert (config.root.absolute(), config.work.absolute()) == (tmp_path / root, tmp_path / work)
+
+    def test_a_program_s_own_path_is_taken_as_it_is(self) -> None:
+        assert read_config({"root": Path("~/$NOWHERE")}).root == Path("~/$NOWHERE")
+
+    def test_options_of_commands_too(
+        self, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], tmp_path: Path
+    ) -> None:
+        default = Path("config.yaml")
+        assert typed_option("config_file", default) is default, "commands ask whether it is this very one"
+        assert typed_option("weights", [Path("~/w"), "~"]) == [Path("/home/ann/w"), "~"]
+        assert [typed_option("store", text) for text in ("~/x", "s3://~/x")] == ["/home/ann/x", "s3://~/x"]
+        monkeypatch.setenv("HOME", str(tmp_path / "home"))
+        write_video(tmp_path / "home/videos/test/a.mp4")
+        (tmp_path / "home/c.yaml").write_text("{root: ~/videos, store: ~/store, features: {flow: dis}}")
+        code, out, _ = commands(capsys)("plan", "--config-file=~/c.yaml", "--config", "work=~/work")
+        assert code == 0 and ["flow", "1"] in [line.split()[:2] for line in out.splitlines()]
+        assert sorted(path.name for path in (tmp_path / "home").iterdir()) == ["c.yaml", "videos"]
+        assert f"store {tmp_path}/home/store" in out
+        assert commands(capsys)("ls", "--store=$NOWHERE/x")[2].count("\n") == 1
+
+    def test_the_store_of_a_command_is_the_config_s(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        asked = type("Args", (), {"store": None, "config": [], "config_file": FILES / "config_tilde.yaml"})
+        assert store_paths(asked) == [Path("/home/ann/our-store")]  # type: ignore[arg-type]
+
+
+def test_null_on_snakemake_s_command_line_is_null() -> None:
+    loaded = {"features": {"frames": {"max_side": "null", "codec": "null"}}, "store": "~"}
+    words = ["features={frames: {max_side: null, codec: 'null'}}", "store=~"]
+    assert as_typed(loaded, [], words) == {"features": {"frames": {"max_side": None, "codec": "null"}}, "store": "~"}
+
+
+def test_a_root_alone_replaces_the_demo_dataset() -> None:
+    loaded = {"dataset": "plaza", "root": "videos"}
+    assert as_typed(loaded, [default_file()], ["root=videos"])["dataset"] == "folder"
+    assert as_typed(loaded, [default_file()], ["root=videos", "dataset=plaza"])["dataset"] == "plaza"
+
+
+class TestNumbersThatAreNames:
+    @pytest.mark.parametrize("typed", ["01_0014", "0123", "2024", "2024-05-01", "12:30", "no", "1e3", "0x10"])
+    def test_a_folder_has_the_name_that_was_typed(self, typed: str) -> None:
+        Path("config.yaml").write_text(
+            f"{{root: {typed}, weights: [{typed}], dataset: {{name: folder, as: x{typed}}}}}"
+        )
+        config = load_config(Path("config.yaml"))
+        assert (config.root, config.weights) == (Path(typed), (Path(typed),))
+        assert changed_keys([f"root={typed}"]) == {"root": typed}
+
+    @pytest.mark.parametrize(("read", "typed"), [(4108, "01_0014"), (date(2024, 5, 1), "2024-05-01"), (False, "no")])
+    def test_snakemake_s_numbers_become_names_again(self, read: object, typed: str) -> None:
+        Path("config.yaml").write_text(f"root: {typed}\nbatch: 3\n")
+        config: Mapping[str, Any] = {"root": read, "batch": 3, "features": {"flow": "dis"}}
+        assert as_typed(config, ["config.yaml"], None) == {**config, "root": typed}
+        assert as_typed(config, [], [f"root={typed}", "device=a: b: c"]) == {**config, "root": typed}
+
+    def test_what_yaml_takes_for_a_comment_may_belong_to_a_name(self) -> None:
+        Path("vids #1").mkdir()
+        Path("config.yaml").write_text("root: vids #1  # ours\nweights: [vids #1\n]\nwork: work  # new\n")
+        config = load_config(Path("config.yaml"))
+        assert (config.root, config.weights, config.work) == (Path("vids #1"), (Path("vids #1"),), Path("work"))
+        assert changed_keys(["root=vids #1", "store=new #2"]) == {"root": "vids #1", "store": "new #2"}
+        read: Mapping[str, Any] = {"root": "vids", "weights": ["vids"], "work": "of another Snakefile"}
+        typed = {**read, "root": "vids #1", "weights": ["vids #1"]}
+        assert as_typed(read, ["config.yaml"], None) == typed
+        assert as_typed(read, [], ["root=vids #1", "weights=[vids]"]) == {**read, "root": "vids #1"}
+
+    def test_elsewhere_the_message_says_what_to_write(self) -> None:
+        with pytest.raises(ConfigError, match=r"expected a path; found 4108; if this is a name, put it in quotes"):
+            read_config({"root": 4108})
+        dataset = {"name": "folder", "normal": 2024}
+        with pytest.raises(ConfigError, match="put it in quotes"):
+            open_dataset(read_config({"root": "x", "dataset": dataset}))
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("a:\tb\n", "line 1 has a tab, where YAML takes spaces"),
+        ("a: 1\nb: [1, 2\nc: 3\n", "line 3: expected .* in what begins in line 2"),
+        ("features: {flow: {size: 0,05}}", "line 1: write 0.05"),
+        ("only:\n  plaza: {}\n  plaza: {}\n", "'plaza' is there twice, in lines 2 and 3"),
+        ("a: 1\nb: \x07\n", "line 2 has a character that no text has"),
+        ("- a\n", "holds list, expected a mapping"),
+        ("work: out #2\n", "line 1: YAML takes #2 for a comment; put 'out #2' in quotes"),
+        ("a: 1\nbatch: 010\n", "line 2: YAML takes 010 for 8; put a name in quotes; a number has no colon, and no 0"),
+        ("features: {frames: {max_side: 0640}}", "line 1: YAML takes 0640 for 416"),
+        ("features: {frames: {fps: 1:30}}", "line 1: YAML takes 1:30 for 90"),
+        ("models:\n- name: gru\n  label: 01_02\n", "line 3: YAML takes 01_02 for 66"),
+        ("models: [{name: gru, label: on}]", "line 1: YAML takes on for True"),
+        ("models:\n- name: gru\n  label: cam #1\n", "line 3: YAML takes #1 for a comment; put 'cam #1' in quotes"),
+        ("batch: yes", "config key 'batch': expected a number; found yes, on or true"),
+        ("root:../vids", r"line 1: write a space behind the colon: root: \.\./vids"),
+        ("root:../vids\nwork: x\n", r"line 1: write a space behind the colon: root: \.\./vids"),
+        ("work: x\nfeatures:\n  flow:dis\n", "line 3: write a space behind the colon: flow: dis"),
+        ("{work: x, root:y}", "line 1: write a space behind the colon: root: y"),
+    ],
+)
+def test_other_mistakes_have_their_line_too(text: str, message: str) -> None:
+    Path("config.yaml").write_text(text)
+    with pytest.raises(ConfigError, match=message):
+        load_config(Path("config.yaml"))
+
+
+def test_a_number_that_is_text_to_yaml_is_told_as_it_is_written() -> None:
+    config = read_config({"dataset": "plaza", "features": {"frames": {"fps": "12,5"}}})
+    with pytest.raises(ConfigError, match=r"expected a number; found '12,5'; write 12\.5"):
+        resolve(config, "plaza")
+
+
+def test_yes_is_no_number_and_no_label_is_the_usual_one() -> None:
+    for features in ({"frames": {"fps": True}}, {"flow": "dis", "clips": {"preset": "mobilenet", "length": True}}):
+        with pytest.raises(ConfigError, match=r"(fps|length): expected a number; found yes, on or true"):
+            resolve(read_config({"features": features}), "plaza")
+    with pytest.raises(ConfigError, match="expected a number; found no, off or false"):
+        open_dataset(read_config({"dataset": {"name": "plaza", "seed": False}}))
+    config = read_config({"features": {"objects": {"look": "off"}, "flow": "dis", "boxes": "motion"}})
+    assert resolve(config.model_copy(update={"models": ({"name": "attributes", "label": None},)}), "x").models[0].label
+
+
+def test_a_long_config_without_references_is_none_that_fills_the_memory(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(yaml_text, "MOST", 5)
+    Path("samples.yaml").write_text("".join(f"s{number}: {{}}\n" for number in range(9)))
+    assert as_typed({"root": 5}, ["samples.yaml"], None) == {"root": 5}, "another project's config, with us as a module"
+
+
+def test_json_with_tabs_is_a_config_as_it_is_to_snakemake() -> None:
+    Path("config.json").write_text('{\n\t"dataset": "folder",\n\t"batch": 3\n}')
+    assert load_config(Path("config.json")).batch == 3
+
+
+def test_the_demo_is_not_rendered_among_the_user_s_videos(tmp_path: Path) -> None:
+    write_video(tmp_path / "mine/a/b.mp4")
+    with pytest.raises(ConfigError, match=r"mine/a/b\.mp4 is yours, .*say dataset: folder"):
+        open_dataset(read_config({"dataset": "plaza", "root": "mine"}))
+    shutil.rmtree("mine")
+    write_video(tmp_path / "mine/plaza-v1-1x52/train/videos/1.mp4")
+    assert len(open_dataset(read_config({"dataset": "plaza", "root": "mine"})).videos()) == 12

@@ -1,0 +1,228 @@
+"""A project as the pages suppose it: small folders in place of `/data/...`, a store with results, a user's files."""
+
+import inspect
+import json
+import shutil
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import yaml
+from PIL import Image
+
+import features
+from features.cli import main
+from features.config.schema import load_config
+from features.extract.pretrained.catalog import known_weights
+from features.pipeline.planner import make_plan
+from tests.datasets import layouts, posed_layouts, weak_layouts
+from tests.datasets.benchmarks import (
+    test_aihub,
+    test_lad2000,
+    test_shanghaitech,
+    test_shanghaitech_weak,
+    test_trajectories,
+    test_ubnormal,
+    test_ucf_crime,
+    test_xd_violence,
+)
+from tests.datasets.formats.box_files import frame_boxes, save_boxes
+from tests.docs.documented import PROJECT
+from tests.support.hub_folders import saved
+from tests.support.lab import do_all, write_video
+
+FRAMES, SIZE, PUBLISHED = 12, (72, 96), (240, 360)
+# What a user has cloned. All else in the project's folder is made here.
+CLONED = (
+    *("Makefile", "Snakefile", "bench", "config", "envs", "examples", "profiles", "pyproject.toml", "requirements"),
+    *("rules", "scripts", "tests"),
+)
+# Small trees of the tests of data sets: the folder on the pages -> who makes it, and where in it.
+TREES: Mapping[str, Any] = {
+    "AIHub": [(test_aihub.fork, "")],
+    "HR-ShanghaiTech": [(test_trajectories.tree, "")],
+    "LAD2000": [(test_lad2000.tree, "")],
+    "ShanghaiTech": [(test_shanghaitech.poses, "")],
+    "ShanghaiTech-I3D": [(test_shanghaitech_weak.tree, "")],
+    "UBnormal": [(test_ubnormal.tree, ""), (test_ubnormal.archive, "data/UBnormal")],
+    "UCF-Crime": [(test_ucf_crime.tree, "")],
+    "XD-Violence": [(test_xd_violence.tree, "")],
+    "shanghaitech": [(test_shanghaitech.official, "")],
+}
+# Folders of models as timm writes them.
+TIMM = (
+    "my_model",
+    "weights/timm/resnet50.a1_in1k",
+    "weights/timm/vit_base_patch16_clip_quickgelu_224.openai",
+)
+# Models of Hugging Face's hub -> the small random one that stands for it, and its other settings.
+HUB: Mapping[str, tuple[str, dict[str, Any]]] = {
+    "MCG-NJU/videomae-base-finetuned-kinetics": ("videomae", {"num_labels": 3}),
+    "facebook/detr-resnet-50": ("detr", {}),
+    "facebook/dinov2-small": ("dinov2", {}),
+    "facebook/vjepa2-vitl-fpc64-256": ("vjepa2", {}),
+    "google/siglip-base-patch16-224": ("siglip", {}),
+    "usyd-community/vitpose-base-simple": ("vitpose", {}),
+}
+FILMS = [("Arrest001_x264", 48, [[5, 10], [31, 40]]), ("Normal_Videos_003_x264", 32, [])]
+TESTED = (1, 2, 3, 4)  # one for each fold of the pages' cross-validation
+CLIPS = ("Train/Train001", "Train/Train002", *(f"Test/Test00{number}" for number in TESTED))
+UCSD = "UCSD_Anomaly_Dataset.v1p2"
+# Weights files that pages name and that nobody publishes under this name.
+OWN_WEIGHTS = ("rtmdet_nano.onnx", "my_i3d.pt", "mine.pth")
+
+
+def moving(folder: Path, speed: int) -> None:
+    """A folder of images in which a bright square moves."""
+    folder.mkdir(parents=True)
+    ground = np.random.default_rng(speed).integers(60, 110, SIZE, np.uint8)
+    for number in range(FRAMES):
+        picture = ground.copy()
+        picture[24:52, 5 + speed * number : 27 + speed * number] = 230
+        Image.fromarray(picture).save(folder / f"{number + 1:03d}.tif")
+
+
+def make_data(data: Path) -> None:
+    """The folders that pages call `/data/...`."""
+    for name, trees in TREES.items():
+        (data / name).mkdir(parents=True)
+        for tree, inside in trees:
+            inspect.unwrap(tree)(data / name / inside)
+    test_lad2000.write_tree(data / "LAD2000/shanghaitech", ["01_0014", "01_002"], ["01_0015"])
+    labels = {name: np.arange(4) > 1 for name in ("01_0014", "01_002", "01_0015")}
+    weak_layouts.pickled(data / "LAD2000/shanghaitech/GT/frame_label.pickle", labels)
+    told = [{"name": name, "frames": frames, "intervals": runs} for name, frames, runs in FILMS]
+    (data / "UCF-Crime/test_annotation.json").write_text(json.dumps(told))
+    for name in ("SH_Train_ten_crop_i3d", "SH_ten_crop_i3d"):
+        shutil.copytree(data / "ShanghaiTech-I3D/clips", data / name)
+        np.save(data / name / "01_001.npy", np.ones((3, 4), np.float32))  # RTFM has a clip more
+    add_normal_training_video(data / "XD-Violence")
+    make_ucsd(data)
+    make_weights(data)
+
+
+def add_normal_training_video(xd_violence: Path) -> None:
+    """Weakly supervised models are planned only with training videos of both classes."""
+    name, file = "Bad.Boys.1995__#00-01-00_00-02-00_label_A", xd_violence / "video_lists.json"
+    lists = json.loads(file.read_text())
+    file.write_text(json.dumps({**lists, "train": [*lists["train"], name]}))
+    weak_layouts.features(xd_violence / "features", {name: 4})
+
+
+def make_ucsd(data: Path) -> None:
+    """Both parts of UCSD, in which something moves; boxes and flow that others have published of Ped2."""
+    for part in ("UCSDped1", "UCSDped2"):
+        for speed, clip in enumerate(CLIPS, 2):
+            moving(data / UCSD / part / clip, speed)
+        for number in TESTED:
+            layouts.bmp_masks(data / UCSD / part / f"Test/Test00{number}_gt", [0] * 6 + [1] * 6, PUBLISHED)
+    layouts.files(data / UCSD, "vec_boxes_train.npz", "vec_boxes_test.npz")
+    for name in ("ucsd", "ucsdped2"):
+        (data / name).symlink_to(data / UCSD)
+    (data / "Test001.mkv").symlink_to(data / UCSD / "UCSDped2/Test/Test001")
+    save_boxes(data / "VEC_VAD/raw_datasets/UCSDped2/bboxes.npy", [frame_boxes(2)] * len(CLIPS) * FRAMES)
+    for clip in CLIPS:
+        layouts.files(data / "tvl1" / Path(clip).name, "flow_x_00001.jpg", "flow_y_00001.jpg")
+
+
+def make_weights(data: Path) -> None:
+    """Files with the names of networks: a plan needs no more of them."""
+    for folder in ("", "onnx", "stgnf"):
+        for name in (*known_weights(), *OWN_WEIGHTS):
+            (data / "weights" / folder).mkdir(parents=True, exist_ok=True)
+            (data / "weights" / folder / name).write_text(name)
+    for name in TIMM:
+        layouts.files(data / name, "model.safetensors")
+        (data / name / "config.json").write_text(json.dumps({"architecture": "resnet50"}))
+    for name, (small, settings) in HUB.items():
+        (data / "weights" / name).parent.mkdir(exist_ok=True)
+        saved(data, small, **settings).rename(data / "weights" / name)
+
+
+def make_own(folder: Path) -> None:
+    """`/my/videos` and `/my/normal-videos`, and single files."""
+    for number in (1, 2):
+        write_video(folder / "elsewhere/my/normal-videos" / f"calm {number}.mp4", frames=50, seed=number)
+        write_video(folder / "elsewhere/my/videos/test" / f"{number}.mp4", frames=50, speed=9, seed=number)
+
+
+def run(named: str, **values: Any) -> None:
+    """Write a config of the user's if it has `values`, and do all its jobs."""
+    if values:
+        Path(named).write_text(yaml.safe_dump(values), encoding="utf-8")
+    do_all(make_plan(load_config(Path(named)), 1, named))
+
+
+def make_project(folder: Path) -> None:
+    """Clone the project into the current `folder`, and run what the pages suppose to have been run."""
+    data, own = folder / "elsewhere/data", folder / "elsewhere/my"
+    make_data(data)
+    make_own(folder)
+    for name in CLONED:
+        Path(name).symlink_to(PROJECT / name)
+    demo = (PROJECT / "config.yaml").read_text(encoding="utf-8")
+    assert "\ndataset: plaza\n" in demo
+    Path("config.yaml").write_text(demo.replace("dataset: plaza", "dataset: {name: plaza, clips: 1, size: 160x120}"))
+    run("config.yaml")
+    (rendered,) = Path("work/datasets").glob("*")
+    for name in ("njust", "NJUST-Anomaly"):  # the same layout
+        (data / name).symlink_to(rendered.absolute())
+    # The published labels are of whole clips.
+    ped2: dict[str, Any] = {"dataset": {"name": "ucsd", "part": "ped2", "labels": "none"}, "root": str(data / UCSD)}
+    objects = {"frames": "lossless", "flow": {"preset": "lbrspr", "backend": "dis"}, "boxes": "motion"}
+    model = {"name": "lbrspr", "epochs": 1, "batch": 8}
+    run("lbrspr.yaml", **ped2, features={**objects, "cubes": "lbrspr"}, models=[model])
+    ped2["dataset"] = {**ped2["dataset"], "as": "hf2vad"}
+    run("hf2vad.yaml", **ped2, features={**objects, "flow": {"preset": "hf2vad", "backend": "dis"}, "cubes": "hf2vad"})
+    run("clips.yaml", dataset="ucf_crime", root=str(data / "UCF-Crime"), features={"clips": "import"})
+    do_all(make_plan(load_config(Path("clips.yaml")), 1, "config/ucf-crime.yaml"))
+    run("xd.yaml", dataset="xd_violence", root=str(data / "XD-Violence"), features={"clips": "import"})
+    run("weak.yaml", dataset="shanghaitech-weak", root=str(data / "ShanghaiTech-I3D"), features={"clips": "import"})
+    skeletons = {"poses": "import", "tracks": "import"}
+    run("poses.yaml", dataset="shanghaitech", root=str(data / "ShanghaiTech"), features=skeletons)
+    run(
+        "checked.yaml",
+        dataset={"name": "folder", "as": "checked"},
+        root=str(own / "videos"),
+        features={"boxes": "motion"},
+    )
+    assert main(["run", str(own / "videos"), "--normal", str(own / "normal-videos"), "--name", "lobby"]) == 0
+    assert main(["pin", "ucsdped2"]) == 0
+    features.compute(own / "videos/test/1.mp4", boxes="motion")
+    make_files(folder)
+
+
+def make_files(folder: Path) -> None:
+    """Files of the user, and stores of others."""
+    shutil.copyfile("work/lobby/config.yaml", "my.yaml")
+    for name in ("new.mp4", "film.mp4", "clip.mp4"):
+        shutil.copyfile(folder / "elsewhere/my/videos/test/1.mp4", name)
+    for what in ("scores", "tracks"):
+        assert main(["export", what, "plaza/test", "--out", what]) == 0
+    for place in ("elsewhere/lab", "elsewhere/data", "elsewhere/hub"):
+        shutil.copytree("store", Path(place, "store"))
+    assert main(["publish", "elsewhere/hub/plaza-flow", "plaza/flow"]) == 0
+    assert main(["publish", "elsewhere/hub/ped2-flow", "ucsdped2/flow"]) == 0
+    shutil.copytree("elsewhere/data/ShanghaiTech-I3D/clips", "segments")
+    for number in (1, 2):
+        posed_layouts.njust_poses(Path(f"poses/{number}.json"), range(5, 40))
+    for name, dataset, root in (("own", "folder", "my/videos"), ("njust", "njust", "data/njust")):
+        values = {"dataset": dataset, "root": str(folder / "elsewhere" / root)}
+        Path(f"{name}.yaml").write_text(yaml.safe_dump(values), encoding="utf-8")
+    layouts.files(Path("weights"), "notes.txt")
+    weak_layouts.lines(Path("frames.txt"), "01_0014 3", "01_002 48", "01_0015 5", "01_001 40")
+    make_scores()
+
+
+def make_scores() -> None:
+    """Scores and labels in the forms that `features audit` takes."""
+    rng = np.random.default_rng(0)
+    np.savez("scores.npz", **{name: rng.random(frames) for name, frames, _ in FILMS})
+    weak_layouts.lines(Path("shanghai-test.txt"), *(f"{name} {frames}" for name, frames, _ in FILMS))
+    frames = sum(frames for _, frames, _ in FILMS)
+    np.save("pred.npy", rng.random(frames))
+    np.save("gt-sh2.npy", np.arange(frames) < 20)
+    rows = [f"Test/Test00{clip},{frame},{rng.random()}" for clip in TESTED for frame in range(FRAMES)]
+    weak_layouts.lines(Path("scores.csv"), "video,frame,score", *rows)
+    np.save("Arrest001_x264_i3d.npy", np.load("elsewhere/data/UCF-Crime/clips/Arrest001_x264.npy"))

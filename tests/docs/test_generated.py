@@ -1,0 +1,79 @@
+"""What the documentation says, against the code: generated text, links, the schema for editors."""
+
+import json
+import re
+from pathlib import Path
+
+import jsonschema
+import pytest
+import yaml
+
+from docs.options import PARTS, descriptions, named, options
+from docs.reference import generated
+from features.config.schema import Config
+from features.registry import BUILTIN
+from tests.support.paths import PROJECT
+
+PAGES = [PROJECT / "README.md", PROJECT / "CONTRIBUTING.md", *sorted((PROJECT / "docs").glob("*.md"))]
+CONFIGS = [PROJECT / "config.yaml", *sorted((PROJECT / "config").glob("*.yaml"))]
+
+
+def anchors(page: Path) -> set[str]:
+    """The anchors of a page's headings, made as GitHub makes them."""
+    text = re.sub(r"^```.*?^```", "", page.read_text(encoding="utf-8"), flags=re.DOTALL | re.MULTILINE)
+    titles = re.findall(r"^#+ (.*)$", text, flags=re.MULTILINE)
+    return {re.sub(r"[^\w\- ]", "", title.lower()).replace(" ", "-") for title in titles}
+
+
+@pytest.mark.parametrize("path", generated(), ids=lambda path: path.name)
+def test_generated_text_is_current(path: Path) -> None:
+    assert path.read_text(encoding="utf-8") == generated()[path], "run `make docs`"
+
+
+@pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)
+def test_every_link_leads_somewhere(page: Path) -> None:
+    for link in re.findall(r"\]\(([^)\s]+)\)", page.read_text(encoding="utf-8")):
+        if "://" not in link:
+            name, _, anchor = link.partition("#")
+            target = page.parent / name if name else page
+            assert target.exists(), link
+            assert not anchor or anchor in anchors(target), link
+
+
+def test_the_map_names_every_page() -> None:
+    text = (PROJECT / "docs/README.md").read_text(encoding="utf-8")
+    pages = {page.name for page in (PROJECT / "docs").glob("*.md")} - {"README.md"}
+    assert pages <= set(re.findall(r"\(([\w-]+\.md)\)", text))
+
+
+def test_every_key_has_a_description() -> None:
+    assert all(field.description for field in Config.model_fields.values())
+
+
+@pytest.mark.parametrize("path", CONFIGS, ids=lambda path: path.name)
+def test_editors_find_a_schema_that_the_config_meets(path: Path) -> None:
+    text = path.read_text(encoding="utf-8")
+    (schema,) = re.findall(r"^# yaml-language-server: \$schema=(.+)$", text, flags=re.MULTILINE)
+    jsonschema.validate(yaml.safe_load(text), json.loads((path.parent / schema).read_text(encoding="utf-8")))
+
+
+# Every recipe that a config can name, and the options of every data set.
+OPTIONS = [f"{group} {name}" for group, names in BUILTIN.items() if not group.endswith("format") for name in names]
+
+
+@pytest.mark.parametrize("words", [*OPTIONS, *PARTS])
+def test_every_option_has_a_description(words: str) -> None:
+    (kind,) = named(words).values()
+    said = descriptions(kind)
+    how = f"describe it in the docstring of {kind}, on a line of its own: name, two spaces, meaning"
+    assert [option for option in options(kind) if not said[option]] == [], how
+
+
+def test_every_recipe_has_its_options_in_a_page() -> None:
+    text = "".join(page.read_text(encoding="utf-8") for page in PAGES)
+    shown = [kind for words in re.findall(r"make docs, options of ([^>]+) -->", text) for kind in named(words).values()]
+    for words in OPTIONS:
+        (kind,) = named(words).values()
+        prose = words.startswith(("dataset ", "validation "))  # sections of data sets refer to each other
+        how = f"put `<!-- generated: make docs, options of {words} -->` and `<!-- end -->` into a page; run `make docs`"
+        assert prose or not options(kind) or any(issubclass(each, kind) for each in shown), how

@@ -1,0 +1,398 @@
+"""Every command, config and Python block of the pages does what the page says."""
+
+import contextlib
+import importlib.util
+import io
+import os
+import re
+import runpy
+import shutil
+import subprocess
+import sys
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+import torch
+import yaml
+from snakemake import cli as snakemake
+
+import features
+from features.cli import main
+from features.config.schema import read_config
+from features.errors import FeaturesError
+from features.evaluate.scores import Scores
+from features.extract.pretrained.catalog import known_weights
+from features.pipeline import launcher as running
+from features.pipeline.run_loader import open_run
+from tests.cli.test_run import in_this_process
+from tests.docs.documented import PROJECT, Example, commands, fenced
+from tests.docs.sample_project import make_project
+from tests.support.lab import a_narrow_network
+
+# Pages warn of two things: other programs may not know pcodec, and a computer may have fewer cores than theirs.
+pytestmark = [
+    pytest.mark.filterwarnings("ignore:unclosed file .*snakemake/report"),  # `snakemake --report` leaves files open
+    pytest.mark.filterwarnings("ignore:Numcodecs codecs are not in the Zarr"),
+    pytest.mark.filterwarnings("ignore:This DataLoader will create"),
+]
+# What cannot be tried here, by how it begins -> why.
+LEFT_OUT = {
+    "source ": "it is about the user's own shell",
+    "mkdir store && chgrp ": "it needs a group of users",
+    "chmod ": "it needs a group of users",
+    "pip install ": "it needs a package index",
+    "pip uninstall ": "it changes this environment",
+    "apptainer ": "it needs Apptainer",
+    "snakemake --cores 4 --sdm conda": "it needs conda",
+    "features weights get ": "it needs the internet",
+    "features weights check": "the weights here are stubs; tests/extract/pretrained/test_download_forms.py runs it",
+    "features weights verify ": "it needs published weights",
+    "features normal ": "it needs an alarm; tests/cli/test_normal.py has some",
+    "features watch /dev/video0 ": "it needs a camera",
+    "features watch rtsp://camera.local/stream --model lobby --ignore ": "tests/cli/test_watch.py has masks",
+    "read -rs ": "it is about the user's own shell",
+    "features watch rtsp://admin:": "needs a camera with a login; see tests/utils/test_credentials.py",
+    "features explore ": "it needs the viewer Rerun",
+    "features find ": "it needs real networks; tests/cli/test_find.py has small ones",
+    "features run /my/videos --name lobby --search": "the same",
+    "features export objects plaza/test --format parquet ": "it needs pyarrow",
+    "snakemake --cores 4 speed": "it needs the examples as a package; tests/pipeline/test_extending.py has one",
+    "features matrix ": "it runs each config on each data set; tests/cli/test_matrix.py does",
+    "python examples/segments_from_npz.py ": "it needs archives; tests/datasets make some",
+    "python examples/trajectories_from_npz.py ": "it needs archives; tests/datasets make some",
+}
+# What the pages name -> what stands for it here.
+PLACES = {
+    r"(?<![\w./])/(?=(data|my|lab|tmp|scratch)/)": "elsewhere/",
+    r"https://example\.org/": "elsewhere/lab/",
+    r"(s3|hf)://(bucket|datasets/ann)/": "elsewhere/hub/",
+    r"rtsp://camera\.local/stream|^SOURCE$": "new.mp4",
+    r"\$\(features workflow\)": ".",
+    r"^ARTIFACT$": "plaza/test/1/flow",
+    r"^CONFIG$": "config.yaml",
+    r"^(old|new)\.yaml$": "unusual",  # the demo has two models, so its config does not name one run
+    r"^[AB]$": "plaza/test/1/flow",
+    r"^flow-raft$": "flow",
+    r"\.gif$": ".png",  # a film of this kind takes long
+    r"^checked/clip1$": "checked/test/1",
+    r"^STORE$": "store",
+    r"^SCORE$": "1.5",
+    r"^COMMAND$": "ls",
+    r"^(PUBLISHED|ADDRESS)$": "elsewhere/hub/ped2-flow",
+    r"^(elsewhere/data/rtfm/)?SH_Train_ten_crop_i3d$": "elsewhere/data/SH_Train_ten_crop_i3d",
+    r"^100%$": "5%",  # a share is enough
+}
+SCORED = {"plaza": "unusual", "ucsdped2": "lbrspr"}
+# Which of the user's configs a command means by `my.yaml`, or by naming none.
+CONFIGS = {
+    "export clips .*--layout xd": "xd.yaml",
+    "export clips .*--layout": "clips.yaml",
+    "export (cubes|boxes|flow) .*--layout lbrspr": "lbrspr.yaml",
+    "export (cubes|boxes|flow) .*--layout hf2vad": "hf2vad.yaml",
+    "export (labels|poses .*--layout)": "poses.yaml",
+    "import boxes": "lbrspr.yaml",
+    "import clips": "weak.yaml",
+    "import poses elsewhere/data/njust": "njust.yaml",
+    "import poses": "own.yaml",
+}
+
+
+def here(words: list[str]) -> list[str]:
+    """The words of a command with small real places and files."""
+    for pattern, place in PLACES.items():
+        words = [re.sub(pattern, place, word) for word in words]
+    said = " ".join(words[1:])
+    mine = next((file for pattern, file in CONFIGS.items() if re.match(pattern, said)), "my.yaml")
+    if mine != "my.yaml" and not {"--config-file", "--config"} & {*words}:
+        words = [*words, "--config-file", mine]
+    return [mine if word == "my.yaml" else word for word in words]
+
+
+def run_features(words: list[str]) -> int:
+    """The command. Whole runs of a config are planned, with weights that somebody has downloaded."""
+    if words[1] == "run" and "--config-file" in words:
+        options = [word for word in words[2:] if word != "--get-weights"]
+        if not options[0].startswith("--"):  # VIDEOS
+            options = [*options[1:], "--config", f"root={options[0]}"]
+        words = with_weights(["features", "plan", *options])
+    return main(words[1:])
+
+
+def with_weights(words: list[str]) -> list[str]:
+    """A command with `--config` that names a folder of weights, if it names none."""
+    at = words.index("--config") + 1 if "--config" in words else 0
+    named = not at or any(word.startswith("weights=") for word in words)
+    return words if named else [*words[:at], "weights=elsewhere/data/weights", *words[at:]]
+
+
+def run_snakemake(words: list[str]) -> int:
+    """A dry run in this process."""
+    if not {"--cores", "--profile", "--executor", "-n", "--report"} & set(words):
+        print("say --cores N, --profile or -n: Snakemake starts nothing without")
+        return 1
+    os.environ.pop("FEATURES_PLAN", None)
+    try:
+        snakemake.main([*with_weights(words)[1:], *([] if "-n" in words else ["-n"])])
+    finally:
+        os.environ.pop("FEATURES_PLAN", None)
+    return 0
+
+
+def run_make(words: list[str]) -> int:
+    """Make says what it would do."""
+    done = subprocess.run([*words, "--dry-run"], capture_output=True, text=True, check=False)
+    print(done.stdout, done.stderr)
+    return done.returncode
+
+
+def run_cp(words: list[str]) -> int:
+    """Only that there is something to copy."""
+    return int(not Path(words[1]).is_file())
+
+
+def run_python(words: list[str]) -> int:
+    """A script in this process. Of a module only that it is there, and the paths that it gets."""
+    if words[1] == "-m":
+        paths = [word for word in words[3:] if "/" in word]
+        return int(importlib.util.find_spec(words[2]) is None or not all(map(os.path.exists, paths)))
+    before, sys.argv = sys.argv, words[1:]
+    try:
+        runpy.run_path(words[1], run_name="__main__")
+    finally:
+        sys.argv = before
+    return 0
+
+
+RUN: Mapping[str, Callable[[list[str]], int]] = {
+    "features": run_features,
+    "snakemake": run_snakemake,
+    "make": run_make,
+    "python": run_python,
+    "cp": run_cp,
+}
+
+
+def ends(example: Example) -> tuple[int, str]:
+    """The status with which a command ends, and what it says."""
+    words, said = here(example.words), io.StringIO()
+    with contextlib.redirect_stdout(said), contextlib.redirect_stderr(said):
+        try:
+            status = RUN[words[0]](words)
+        except SystemExit as end:
+            status = end.code if isinstance(end.code, int) else int(end.code is not None)
+            print(end.code)
+    return status, said.getvalue()
+
+
+# Programs that end with 1 if they find something.
+FINDING = ("features diff ", "features audit ")
+
+
+def fault_of(example: Example) -> str:
+    """What a command says that does not do what its page promises; "" if it does."""
+    text = " ".join(example.words)
+    if text.startswith(tuple(LEFT_OUT)):
+        return ""
+    if example.words[0] not in RUN:
+        return "nobody accounts for this line: run it in RUN, or give the reason in LEFT_OUT"
+    status, said = ends(example)
+    return "" if status <= text.startswith(FINDING) else f"it ends with {status}\n{said[-1500:]}"
+
+
+@contextlib.contextmanager
+def kept(folder: Path) -> Iterator[None]:
+    """Afterwards the files of the folder and the names in its store are as they were."""
+    there, places = set(folder.iterdir()), (folder, folder / "store/roots")
+    files = {path: path.read_bytes() for place in places for path in place.iterdir() if path.is_file()}
+    yield
+    for path in set(folder.iterdir()) - there:
+        shutil.rmtree(path) if path.is_dir() else path.unlink()
+    for path in set((folder / "store/roots").iterdir()) - files.keys():
+        path.unlink()
+    for path, content in files.items():
+        if not path.is_symlink():
+            path.write_bytes(content)
+
+
+@pytest.fixture
+def project(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
+    """The project after the demo, and some runs on other data."""
+    folder = tmp_path_factory.mktemp("project")
+    with pytest.MonkeyPatch.context() as patch, a_narrow_network():
+        patch.chdir(folder)
+        patch.delenv("FEATURES_PLAN", raising=False)
+        patch.setattr(running, "run_workflow", in_this_process)
+        make_project(folder)
+        yield folder
+
+
+def keys() -> dict[str, str]:
+    """The keys that pages show, and those of this store."""
+    found = {name: features.open("store").named_key(f"{name}/{model}", "scores") for name, model in SCORED.items()}
+    return {r"^(3fa9c1|88b56e)$": str(found["plaza"])[:12], "^77b0e2$": str(found["ucsdped2"])[:12]}
+
+
+def test_the_pages_promise_what_works(project: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """One test for all, since the project takes long to make."""
+    for pattern, key in keys().items():
+        monkeypatch.setitem(PLACES, pattern, key)
+    tried = [of_commands(project), of_configs(), of_blocks(project)]
+    assert [len(found) > least for found, least in zip(tried, (150, 50, 25), strict=True)] == [True] * 3
+    faults = {example: fault for found in tried for example, fault in found.items() if fault}
+    said = [f"{example.place}: {example.text.strip()}\n{fault}" for example, fault in faults.items()]
+    assert not said, "\n\n".join(said)
+    some_are_enough_for_the_reading_example(project)
+
+
+def of_commands(project: Path) -> dict[Example, str]:
+    """Each command, and its fault."""
+    found = {}
+    for example in commands():
+        with kept(project):
+            found[example] = fault_of(example)
+    return found
+
+
+def some_are_enough_for_the_reading_example(project: Path) -> None:
+    """It reads a copy of a store that has the test videos alone."""
+    with kept(project), contextlib.redirect_stdout(io.StringIO()) as said:
+        Path("copy").mkdir()
+        assert main(["pull", "store", "plaza/test", "--store", "copy"]) == 0
+        assert run_python(["python", "examples/read_features.py", "copy"]) == 0
+    assert "plaza/test/1/flow: flow (54, 2, " in said.getvalue()
+
+
+def test_weights_that_pages_download_are_known() -> None:
+    """By their names, or by a config that is there."""
+    asked = [each.words[3:] for each in commands() if each.text.startswith("features weights get ")]
+    configs = {words[1] for words in asked if words[0] == "--for"} - {"CONFIG"}
+    files = {word for words in asked if words[0] != "--for" for word in words if not word.startswith(("--", "hf-hub:"))}
+    assert files and files <= known_weights().keys()
+    assert all((PROJECT / "config" / f"{config}.yaml").is_file() for config in configs)
+
+
+# Configs that cannot be planned here, by a part of them -> why.
+CONFIGS_LEFT_OUT = {
+    "alphapose": "it needs AlphaPose",
+    "dataset: listed": "it needs the examples as a package; tests/pipeline/test_extending.py has one",
+}
+DATA = "elsewhere/data"
+# A page shows a part of a config. What stands around it, by the data set or by what is imported.
+ROOTS = {
+    "lad2000": f"{DATA}/LAD2000",
+    "shanghaitech-weak": f"{DATA}/ShanghaiTech-I3D",
+    "ubnormal": f"{DATA}/UBnormal",
+    "ucsd": f"{DATA}/ucsd",
+}
+IMPORTED: Mapping[str, dict[str, Any]] = {
+    "boxes": {"published": {"boxes": f"{DATA}/VEC_VAD/raw_datasets/UCSDped2"}},
+    "clips": {"dataset": "shanghaitech-weak"},
+    "flow": {"published": {"flow": f"{DATA}/tvl1"}},
+    "poses": {"dataset": "njust", "root": f"{DATA}/njust"},
+}
+FEATURES = {
+    "flow": "dis",
+    "motion": "dis",
+    "boxes": "motion",
+    "cubes": "lbrspr",
+    "objects": "corrected",
+    "maps": "mobilenet",
+}
+
+
+def alternatives(example: Example) -> Iterator[Example]:
+    """The configs in a fence. A key that stands there several times is to be chosen, one line each."""
+    lines = example.text.splitlines()
+    keys = [found[0] if (found := re.match(r"  \w+:", line)) else "" for line in lines]
+    repeated = {key for key in keys if key and keys.count(key) > 1}
+    for number in [number for number, key in enumerate(keys) if key in repeated] or [-1]:
+        kept = [line for at, line in enumerate(lines) if keys[at] not in repeated or at == number]
+        yield replace(example, text="\n".join([*["features:"] * lines[0].startswith("  "), *kept]))
+
+
+def whole(part: dict[str, Any]) -> dict[str, Any]:
+    """The config that a part on a page belongs to."""
+    chosen = part.get("features", {})
+    if "tracks" in chosen and "poses" not in chosen:
+        chosen = {"poses": "import", **chosen}
+    for kind in [kind for kind, around in IMPORTED.items() if imported(chosen.get(kind)) and "dataset" not in part]:
+        part = {**IMPORTED[kind], **part}
+    values = {"dataset": "ucsd", "weights": f"{DATA}/weights", **part}
+    name = values["dataset"] if isinstance(values["dataset"], str) else values["dataset"]["name"]
+    around = FEATURES if name in ("ucsd", "njust") else {}  # the others have no pictures here
+    return {"root": ROOTS.get(name), **values, "features": {**around, **chosen}}
+
+
+def imported(choice: Any) -> bool:
+    """Whether a feature of a config is what somebody published."""
+    return bool(choice == "import" or (isinstance(choice, dict) and choice.get("backend") == "import"))
+
+
+def of_configs() -> dict[Example, str]:
+    """Each config, and why it cannot be planned."""
+    return {each: planned(each) for fence in fenced("yaml") for each in alternatives(fence)}
+
+
+def planned(example: Example) -> str:
+    """Why a config cannot be planned; "" if it can."""
+    if any(part in example.text for part in CONFIGS_LEFT_OUT):
+        return ""
+    text = re.sub(next(iter(PLACES)), f"{Path('elsewhere').absolute()}/", example.text)
+    part = yaml.safe_load(text) or {}
+    part.get("features", {}).update(re.findall(r"# beside (\w+): (\w+)", text))
+    try:
+        open_run(read_config(whole(part)))
+    except FeaturesError as error:
+        return str(error)
+    return ""
+
+
+# Blocks that cannot run here, by a part of them -> why.
+BLOCKS_LEFT_OUT = {
+    '"farneback": ': "it is a line of a dictionary",
+    "search(library, ": "it needs real networks; tests/cli/test_find.py has small ones",
+    "scores.snapshots(digest)": "no model has all of these; tests/evaluate/test_scores.py makes such scores",
+    "<key>.flow.h5": "this store has no HDF5; tests/store/formats reads some",
+}
+
+
+def of_blocks(project: Path) -> dict[Example, str]:
+    """Each Python block, and its error. The blocks of a page share their names."""
+    given, found, scopes = names(), {}, dict[str, dict[str, Any]]()
+    with kept(project):
+        for example in fenced("python"):
+            found[example] = error_of(example, scopes.setdefault(example.page, {"__name__": "page", **given}))
+    return found
+
+
+def names() -> dict[str, Any]:
+    """What blocks suppose that their reader has."""
+    library = features.open("store")
+    scores = library.read_named("plaza/unusual", "scores")
+    return {
+        "artifact": scores,
+        "digest": Scores(scores).sources[0],
+        "features": features,
+        "store": library,
+        "model": torch.nn.Linear(1, 1),
+        "seen": 8,
+    }
+
+
+def error_of(example: Example, scope: dict[str, Any]) -> str:
+    """The error that a block raises; "" if it runs."""
+    if any(part in example.text for part in BLOCKS_LEFT_OUT):
+        return ""
+    key = str(features.open("store").key("plaza", "test/1", "flow"))
+    text = example.text.replace("<key>", f"store/objects/{key[:2]}/{key}")
+    for pattern, place in PLACES.items():
+        text = re.sub(pattern, place, text)
+    try:
+        with contextlib.redirect_stdout(io.StringIO()):
+            exec(compile(text, example.place, "exec"), scope)
+    except Exception as error:
+        return f"{type(error).__name__}: {error}"
+    return ""

@@ -1,0 +1,187 @@
+"""Features and scores of a video as files that pandas, MATLAB and NumPy open."""
+
+import sys
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import ClassVar
+
+import numpy as np
+import pandas as pd
+import pytest
+
+from features.errors import PackageMissing
+from features.exchange.export import artifacts as exporting_artifacts
+from features.exchange.export import output as export_files
+from features.exchange.export.output import write_table
+from features.store.library import Library
+from tests.exchange.export.compute import compute
+from tests.support.commands import Run, commands
+from tests.support.lab import Lab
+
+FEATURES = {
+    "frames": "jpeg",
+    "flow": "dis",
+    "boxes": "motion",
+    "tracks": {"of": "boxes"},
+    "cubes": "lbrspr",
+    "objects": {"look": "off"},
+}
+VIDEO = "videos/test/läufer"
+
+
+@pytest.fixture(scope="module")
+def computed(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
+    """The folder of a project with all of these features, and the scores of a model."""
+    lab = Lab(tmp_path_factory.mktemp("tables")).film()
+    with pytest.MonkeyPatch.context() as patch:
+        patch.chdir(lab.folder)
+        compute(lab, "config.yaml", FEATURES, ["attributes"])
+        yield lab.folder
+
+
+@pytest.fixture
+def features(computed: Path, capsys: pytest.CaptureFixture[str]) -> Run:
+    return commands(capsys)
+
+
+@pytest.fixture
+def library(computed: Path) -> Library:
+    return Library(computed / "store")
+
+
+@pytest.mark.parametrize(
+    ("kind", "files"),
+    [
+        ("frames", {"frames.csv": (14, 3), "frames.npy": (14, 72, 96, 3)}),
+        ("flow", {"flow.npy": (13, 72, 96, 2)}),
+        ("boxes", {"boxes.csv": (28, 8)}),
+        ("tracks", {"tracks.csv": (28, 7)}),
+        ("objects", {"objects.csv": (28, 16)}),
+        ("cubes", {"cubes.csv": (28, 8), "cubes.npy": (28, 5, 32, 32, 3), "flow_cubes.npy": (28, 5, 32, 32, 2)}),
+        ("scores", {"scores.csv": (14, 4)}),
+    ],
+)
+def test_every_feature_becomes_a_table_or_an_array_or_both(
+    kind: str, files: dict[str, tuple[int, ...]], features: Run, tmp_path: Path
+) -> None:
+    code, out, _ = features("export", kind, VIDEO, "--out", tmp_path)
+    found = {
+        path.name: np.load(path).shape if path.suffix == ".npy" else pd.read_csv(path).shape
+        for path in tmp_path.iterdir()
+    }
+    assert (code, found) == (0, {f"läufer_{name}": shape for name, shape in files.items()})
+    assert {Path(line.partition(": ")[0]).name for line in out.splitlines()} == set(found)
+
+
+def test_names_are_printed_as_ls_prints_them(features: Run, tmp_path: Path) -> None:
+    code, out, _ = features("export", "boxes", VIDEO, "--out", tmp_path / "\x1b[31mred")
+    assert code == 0 and r"\x1b[31mred/läufer_boxes.csv: 28 rows" in out
+
+
+def test_flow_is_in_pixels_with_x_and_y_last(features: Run, library: Library, tmp_path: Path) -> None:
+    features("export", "flow", VIDEO, "--out", tmp_path)
+    found = np.load(tmp_path / "läufer_flow.npy")
+    with library.read("videos", "test/läufer", "flow") as artifact:
+        np.testing.assert_array_equal(found, np.moveaxis(artifact["flow"][:], 1, -1))
+    assert found.dtype == np.float32
+    assert 2 < np.median(found[5][np.abs(found[5]).max(axis=-1) > 1][:, 0]) < 8, "the square moves by 6 pixels"
+
+
+@pytest.mark.parametrize("block", [1, 64 << 20], ids=["frame by frame", "at once"])
+def test_large_arrays_are_written_in_blocks(
+    block: int, features: Run, library: Library, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(exporting_artifacts, "BLOCK_BYTES", block)
+    features("export", "cubes", VIDEO, "--out", tmp_path)
+    with library.read("videos", "test/läufer", "cubes") as artifact:
+        np.testing.assert_array_equal(np.load(tmp_path / "läufer_cubes.npy"), artifact["cubes"][:])
+
+
+def test_tracks_have_the_boxes_that_they_follow(features: Run, library: Library, tmp_path: Path) -> None:
+    features("export", "tracks", VIDEO, "--out", tmp_path)
+    found = pd.read_csv(tmp_path / "läufer_tracks.csv")
+    with (
+        library.read("videos", "test/läufer", "boxes") as boxes,
+        library.read("videos", "test/läufer", "tracks") as ids,
+    ):
+        table = boxes.table("boxes")
+        np.testing.assert_allclose(found[["x1", "y1", "x2", "y2"]], table.values[:, :4])
+        assert found["frame"].tolist() == table.frame_numbers().tolist()
+        assert found["id"].tolist() == ids["ids"][:].tolist()
+
+
+def test_scores_stand_beside_times_and_labels(features: Run, computed: Path, tmp_path: Path) -> None:
+    features("export", "scores", VIDEO, "--out", tmp_path)
+    found = pd.read_csv(tmp_path / "läufer_scores.csv")
+    assert list(found) == ["frame", "seconds", "label", "attributes"]
+    np.testing.assert_allclose(found["seconds"], np.arange(14) / 25)
+    assert (found["label"] == -1).all(), "nobody labelled this video"
+    assert found["attributes"].notna().all() and found["attributes"].nunique() > 1
+
+
+def test_videos_without_the_feature_are_named(features: Run, tmp_path: Path) -> None:
+    code, out, _ = features("export", "scores", "videos/train", "--out", tmp_path)
+    assert code == 1
+    assert "not exported\n  no model has scored videos/train/walk 0; " in out
+    code, out, _ = features("export", "poses", VIDEO, "--format", "csv", "--out", tmp_path)
+    assert (code, "no kind 'poses' in videos" in out, list(tmp_path.iterdir())) == (1, True, [])
+
+
+def test_an_export_that_is_stopped_leaves_no_file(
+    features: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(exporting_artifacts, "BLOCK_BYTES", 1)
+    rows = exporting_artifacts.StoredFrames.rows
+
+    def stopped(frames: exporting_artifacts.StoredFrames, start: int, stop: int) -> np.ndarray:
+        if start == 5:
+            raise KeyboardInterrupt
+        return rows(frames, start, stop)
+
+    monkeypatch.setattr(exporting_artifacts.StoredFrames, "rows", stopped)
+    assert features("export", "frames", VIDEO, "--out", tmp_path)[0] == 130
+    assert not [*tmp_path.iterdir()]
+
+
+@pytest.mark.parametrize(("kind", "file"), [("boxes", "läufer_boxes.csv"), ("flow", "läufer_flow.npy")])
+def test_other_content_is_replaced_only_if_that_is_said(kind: str, file: str, features: Run, tmp_path: Path) -> None:
+    words = ("export", kind, VIDEO, "--out", tmp_path)
+    first = features(*words)
+    ours = (tmp_path / file).read_bytes()
+    assert (first[0], features(*words)) == (0, first), "the same export again changes nothing"
+    (tmp_path / file).write_bytes(b"edited")
+    code, _, err = features(*words)
+    assert (code, (tmp_path / file).read_bytes()) == (2, b"edited")
+    assert f"1 file would be replaced, e.g. {tmp_path / file}; choose another folder, or say --replace" in err
+    assert (features(*words, "--replace"), (tmp_path / file).read_bytes()) == (first, ours)
+
+
+class TestFormats:
+    COLUMNS: ClassVar[Mapping[str, np.ndarray]] = {
+        "frame": np.arange(40_000),
+        "score": np.where(np.arange(40_000) % 7, np.float32(0.1), np.float32(np.nan)),
+        "label": np.full(40_000, -1, np.int8),
+    }
+
+    @pytest.mark.parametrize("name", ["csv", "npy", "parquet"])
+    def test_each_holds_names_and_numbers(self, name: str, tmp_path: Path) -> None:
+        if name == "parquet":
+            pytest.importorskip("pyarrow", reason="parquet needs pyarrow, which is optional")
+        path = write_table(tmp_path / "1_boxes", self.COLUMNS, name)
+        read = {"csv": pd.read_csv, "npy": lambda path: pd.DataFrame(np.load(path)), "parquet": pd.read_parquet}
+        found = read[name](path)
+        pd.testing.assert_frame_equal(found, pd.DataFrame(self.COLUMNS), check_dtype=name != "csv")
+
+    def test_numbers_are_as_short_as_they_can_be(self, tmp_path: Path) -> None:
+        path = write_table(tmp_path / "1_boxes", self.COLUMNS, "csv")
+        assert path.read_text().splitlines()[:3] == ["frame,score,label", "0,,-1", "1,0.1,-1"]
+
+    def test_parquet_says_what_it_needs(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        monkeypatch.setitem(sys.modules, "pyarrow", None)
+        with pytest.raises(PackageMissing, match="needs pyarrow; pip install"):
+            export_files.require_format("parquet")
+
+    def test_unknown_formats_are_one_line(self, features: Run, tmp_path: Path) -> None:
+        code, _, err = features("export", "boxes", VIDEO, "--format", "cvs", "--out", tmp_path)
+        assert (code, err.count("\n")) == (2, 1)
+        assert "tables have no format 'cvs' (did you mean 'csv'?); there are: csv, parquet, npy" in err

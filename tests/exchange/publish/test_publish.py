@@ -1,0 +1,191 @@
+"""A published set: complete, described, without traces of who made it, and readable in an empty store."""
+
+import csv
+import hashlib
+import json
+import shutil
+from collections.abc import Iterator
+from functools import partial
+from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from threading import Thread
+from typing import Any
+
+import pytest
+import yaml
+
+import features
+from features.cli import main
+from features.config.resolve import resolve
+from features.config.schema import read_config
+from features.errors import NotStored
+from features.exchange.publish.card import Description
+from features.exchange.publish.publisher import publish
+from features.store.digest import file_digest
+from features.store.store import Store
+from tests.cli.test_verify import flip
+from tests.support.lab import Lab
+
+
+@pytest.fixture(scope="module")
+def published(template: Lab, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    folder = tmp_path_factory.mktemp("published") / "set"
+    command = ["publish", str(folder), "videos/flow", "videos/boxes", "--title", "Walkers", "--licence", "CC0-1.0"]
+    command += ["--creator", "The lab", "--url", "https://a.example/walkers"]
+    assert main([*command, "--store", str(template.folder / "store")]) == 0
+    return folder
+
+
+def test_the_table_names_every_video_and_file(published: Path) -> None:
+    with (published / "videos.csv").open(encoding="utf-8", newline="") as file:
+        rows = list(csv.DictReader(file))
+    assert [row["split"] for row in rows] == ["train", "train", "test", "test"]
+    assert {row["frames"] for row in rows} == {"14"} and rows[0]["fps"] == "25.0"
+    assert all((published / row[kind]).is_file() for row in rows for kind in ("flow", "boxes"))
+    assert "cubes" not in rows[0]
+    card = (published / "README.md").read_text(encoding="utf-8")
+    assert card.startswith("---\nlicense: cc0-1.0\n") and "# Walkers" in card and "| `flow` | 4 |" in card
+
+
+def test_every_file_has_its_checksum(published: Path) -> None:
+    listed = dict(reversed(line.split("  ")) for line in (published / "SHA256SUMS").read_text().splitlines())
+    there = {str(path.relative_to(published)) for path in published.rglob("*") if path.is_file()}
+    assert there == {*listed, "SHA256SUMS"}
+    for name, digest in listed.items():
+        assert hashlib.sha256((published / name).read_bytes()).hexdigest() == digest
+
+
+def test_what_is_published_later_joins_the_checksums(template: Lab, tmp_path: Path) -> None:
+    for name in ("videos/flow", "videos/boxes"):
+        assert main(["publish", str(tmp_path / "set"), name, "--store", str(template.folder / "store")]) == 0
+    listed = (tmp_path / "set" / "SHA256SUMS").read_text()
+    assert listed.count(".flow.") == listed.count(".boxes.") == 4
+
+
+def test_nothing_tells_who_made_it_and_where(published: Path, template: Lab) -> None:
+    texts = [
+        path.read_text(encoding="utf-8") for path in published.rglob("*") if path.suffix in (".json", ".md", ".csv")
+    ]
+    assert len(texts) >= 4
+    assert not any(str(template.folder) in text for text in texts)
+    assert {root.owner for root in features.open(published).roots} == {""}
+
+
+def test_an_empty_store_gets_it_by_pull(published: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "elsewhere").mkdir()
+    monkeypatch.chdir(tmp_path / "elsewhere")
+    assert main(["pull", str(published), "videos", "--store", "mine"]) == 0
+    assert main(["verify", "--store", "mine"]) == 0
+    library = features.open("mine", project="all")
+    assert len(library.dataset("videos")) == 4
+    assert library.read("videos", "test/läufer", "flow")["flow"].shape == (13, 2, 72, 96)
+
+
+def test_its_config_gives_the_same_keys(published: Path, template: Lab) -> None:
+    text = (published / "config.yaml").read_text(encoding="utf-8")
+    assert text in (published / "README.md").read_text(encoding="utf-8")
+    values = yaml.safe_load(text)
+    assert values == {"dataset": "folder", "root": "VIDEOS", "features": {"flow": "dis", "boxes": "motion"}}
+    stages = resolve(read_config({**values, "root": template.videos}), "folder")
+    library = features.open(published, project="all")
+    for video in library.videos("videos"):
+        keys = stages.keys(library.source("videos", video) or "", {})
+        assert keys == {kind: library.key("videos", video, kind) for kind in ("flow", "boxes")}
+
+
+def test_what_was_not_computed_is_counted(template: Lab, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    shutil.copytree(template.folder / "store", tmp_path / "store")
+    next((tmp_path / "store").glob("objects/*/*.flow.*")).unlink()
+    assert main(["publish", str(tmp_path / "set"), "videos/flow", "--store", str(tmp_path / "store")]) == 0
+    assert "3 artifacts in" in (out := capsys.readouterr().out) and "1 are not in it: they were not computed" in out
+
+
+def test_a_part_of_a_data_set_names_no_other_videos(template: Lab, tmp_path: Path) -> None:
+    command = ["publish", str(tmp_path / "set"), "videos/test/läufer/flow", "--store", str(template.folder / "store")]
+    assert main(command) == 0
+    assert features.open(tmp_path / "set").videos("videos") == ["test/läufer"]
+    texts = [path.read_text(encoding="utf-8") for path in (tmp_path / "set").rglob("*.json")]
+    assert not any("walk" in text for text in texts)
+
+
+def test_nothing_is_published_into_a_store_in_use(template: Lab, capsys: pytest.CaptureFixture[str]) -> None:
+    store = str(template.folder / "store")
+    assert main(["publish", store, "videos/flow", "--store", store]) == 2
+    assert "is a store that somebody works with; publish into a folder of its own" in capsys.readouterr().err
+
+
+def test_match_names_its_recipes_and_what_differs_from_the_users_config(
+    published: Path, template: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    assert main(["match", str(published)]) == 0
+    out = capsys.readouterr().out
+    assert "videos/flow, 4 videos: dis, version 1: pairing forward" in out and "in a config: boxes: motion" in out
+    assert out.count("checked in 2 artifacts: keys and values fit") == 2 and "config.yaml" not in out
+    features = {"flow": {"backend": "dis", "quality": "fast"}, "boxes": "motion"}
+    mine = {"dataset": "folder", "root": str(template.videos), "features": features}
+    Path("config.yaml").write_text(yaml.safe_dump(mine), encoding="utf-8")
+    assert main(["match", str(published), "--json"]) == 0
+    flow, boxes = json.loads(capsys.readouterr().out)["features"]
+    assert flow["yours"] == [{"path": "parameters.quality", "kin": "fast", "this": "medium"}] and boxes["yours"] == []
+
+
+def test_a_set_with_a_damaged_artifact_is_not_described(
+    template: Lab, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    shutil.copytree(template.folder / "store", tmp_path / "store")
+    store = Store(tmp_path / "store")
+    key = features.open(store.path, project="all").key("videos", "test/läufer", "flow") or ""
+    path = flip(store, key, 0.3)
+    command = ["publish", str(tmp_path / "set"), "videos/flow", "--store", str(store.path)]
+    assert main(command) == 1
+    assert str(path) in capsys.readouterr().out
+    assert not (tmp_path / "set" / "README.md").exists() and not features.open(tmp_path / "set").roots
+    shutil.copy(template.folder / "store" / path.relative_to(store.path), path)
+    assert main(command) == 0
+    assert "4 artifacts" in capsys.readouterr().out and (tmp_path / "set" / "README.md").exists()
+
+
+def records(place: str) -> list[dict[str, Any]]:
+    """The records of a description, as the reference library reads them without a complaint."""
+    reference = pytest.importorskip("mlcroissant", reason="the reference library is not installed")
+    found = reference.Dataset(place)
+    assert (found.metadata.ctx.issues.errors, found.metadata.ctx.issues.warnings) == (set(), set())
+    return list(found.records("videos"))
+
+
+@pytest.fixture
+def served(published: Path) -> Iterator[str]:
+    """The address of the published folder on a web server."""
+    handler = partial(SimpleHTTPRequestHandler, directory=str(published))
+    with ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
+        Thread(target=server.serve_forever, args=[0.02], daemon=True).start()
+        yield f"http://127.0.0.1:{server.server_port}"
+        server.shutdown()
+
+
+def test_croissant_gives_the_records_from_a_folder_and_from_the_web(published: Path, served: str) -> None:
+    found = records(str(published / "croissant.json"))
+    assert found == records(f"{served}/croissant.json")
+    assert [record["videos/video"] for record in found] == features.open(published).videos("videos")
+    assert all((published / record["videos/flow"]).is_file() for record in found)
+
+
+def test_croissant_has_what_its_specification_requires(published: Path) -> None:
+    described = json.loads((published / "croissant.json").read_text(encoding="utf-8"))
+    assert described["conformsTo"].endswith("croissant/1.1")
+    assert described["license"] == "https://spdx.org/licenses/CC0-1.0.html"
+    assert described["creator"]["name"] == "The lab" and described["url"] == "https://a.example/walkers"
+    table, artifacts = described["distribution"]
+    assert table["contentUrl"] == "https://a.example/walkers/videos.csv"
+    assert table["sha256"] == file_digest(published / "videos.csv") and "sha256" not in artifacts
+    there = {path for pattern in artifacts["includes"] for path in published.glob(pattern)}
+    assert there == {path for path in published.glob("objects/*/*") if path.is_file()}
+
+
+def test_what_means_nothing_leaves_no_folder(template: Lab, tmp_path: Path) -> None:
+    with pytest.raises(NotStored, match="lobby: no features of videos are stored under this name"):
+        publish(
+            features.open(template.folder / "store"), ["lobby"], tmp_path / "new", Description("x"), lambda done: None
+        )
+    assert not (tmp_path / "new").exists()

@@ -1,0 +1,160 @@
+"""Sets are published straight to S3 and to the hub, whole or without a description, and others pull them from there."""
+
+import json
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+import yaml
+
+import features
+from features.cli import main
+from features.store.remote import RemoteStore
+from tests.support.commands import commands
+from tests.support.dataset_hub import RULES, Hub, running_hub
+from tests.support.lab import Lab
+from tests.support.web_server import serving
+
+HUB = "hf://datasets/ann/walkers"
+SPDX = "https://spdx.org/licenses"
+Publish = Callable[..., tuple[int, str, str]]
+
+
+@pytest.fixture
+def publish(template: Lab, capsys: pytest.CaptureFixture[str]) -> Publish:
+    """Publish the flow of four videos to an address, with options."""
+    return lambda *words: commands(capsys)("publish", *words, "videos/flow", "--store", template.folder / "store")
+
+
+@pytest.fixture
+def hub() -> Iterator[type[Hub]]:
+    with running_hub() as hub:
+        yield hub
+
+
+@pytest.fixture
+def bucket(monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
+    """The address of a bucket in moto's S3."""
+    s3fs = pytest.importorskip("s3fs", reason="needs s3fs and moto[server]: pip install them to test S3")
+    server = pytest.importorskip("moto.server", reason="needs moto[server]: pip install it to test S3")
+    running = server.ThreadedMotoServer(ip_address="127.0.0.1", port=0, verbose=False)
+    running.start()
+    host, port = running.get_host_and_port()
+    facts = {"ENDPOINT_URL": f"http://{host}:{port}", "ACCESS_KEY_ID": "a", "SECRET_ACCESS_KEY": "b"}
+    for name, value in facts.items():
+        monkeypatch.setenv(f"AWS_{name}", value)
+    s3fs.S3FileSystem.clear_instance_cache()
+    s3fs.S3FileSystem().mkdir("bucket")
+    yield "s3://bucket"
+    running.stop()
+
+
+def pulled(address: str, folder: Path, monkeypatch: pytest.MonkeyPatch) -> bool:
+    """Whether an empty store gets the set from there, and all of it is sound."""
+    monkeypatch.chdir(folder)
+    return main(["pull", address, "videos", "--store", "mine"]) == 0 == main(["verify", "--store", "mine"])
+
+
+def test_the_hub_gets_one_commit_in_a_private_repository(
+    publish: Publish, hub: type[Hub], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    assert publish(HUB)[0] == 0
+    (commit,) = hub.commits
+    assert commit[-1] == "README.md" and sum(path.startswith("objects/") for path in commit) == 4
+    assert hub.private == {"ann/walkers": True}
+    assert features.open(HUB).read("videos", "test/läufer", "flow")["flow"][2:5].shape == (3, 2, 72, 96)
+    assert main(["match", HUB]) == 0
+    described = json.loads(hub.repositories["ann/walkers"]["croissant.json"])
+    assert described["creator"]["name"] == "ann" and described["url"].endswith("/datasets/ann/walkers")
+    assert described["distribution"][0]["contentUrl"].endswith("/datasets/ann/walkers/resolve/main/videos.csv")
+    assert pulled(HUB, tmp_path, monkeypatch)
+
+
+def test_what_the_hub_refused_is_not_sent_twice(publish: Publish, hub: type[Hub]) -> None:
+    hub.refused = 1
+    code, _, errors = publish(HUB)
+    assert (code, errors.count("\n")) == (2, 1) and "403 Forbidden" in errors and "goes on where it ended" in errors
+    assert hub.repositories == {"ann/walkers": {}}
+    assert publish(HUB)[0] == 0
+    assert len(hub.uploads) == 4 and "README.md" in hub.repositories["ann/walkers"]
+
+
+@pytest.mark.parametrize(
+    ("licence", "known"),
+    [
+        ("", {}),
+        ("CC-BY-4.0", {"license": "cc-by-4.0"}),
+        ("CC BY 4.0", {"license": "cc-by-4.0"}),
+        ("ODbL-1.0", {"license": "odbl"}),
+        (
+            "CC-BY-ND-3.0",
+            {"license": "other", "license_name": "cc-by-nd-3.0", "license_link": f"{SPDX}/CC-BY-ND-3.0.html"},
+        ),
+        ("Research only, ask first!", {"license": "other", "license_name": "research-only-ask-first"}),
+        (
+            "https://a.example/terms",
+            {"license": "other", "license_name": "custom", "license_link": "https://a.example/terms"},
+        ),
+        ("Nur für die Lehre", {"license": "other", "license_name": "nur-f-r-die-lehre"}),
+    ],
+)
+def test_the_hub_takes_every_licence(publish: Publish, hub: type[Hub], licence: str, known: dict[str, str]) -> None:
+    code, _, errors = publish(HUB, "--licence", licence, "--title", "2024: yes")
+    assert (code, errors) == (0, "")
+    header = yaml.safe_load(hub.repositories["ann/walkers"]["README.md"].decode().split("---\n")[1])
+    assert {name: value for name, value in header.items() if name.startswith("license")} == known
+    assert header["pretty_name"] == "2024: yes" and header["size_categories"] == ["n<1K"]
+
+
+def test_what_the_hub_refuses_is_no_matter_of_the_network(
+    publish: Publish, hub: type[Hub], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setitem(RULES, "pretty_name", lambda name: len(name) < 4)
+    code, _, errors = publish(HUB, "--title", "Walkers")
+    assert (code, errors.count("\n")) == (2, 1)
+    assert '"pretty_name" with value "Walkers" is not allowed' in errors and "change what it names" in errors
+    assert "network" not in errors
+    assert publish(HUB, "--title", "Us")[0] == 0 and len(hub.uploads) == 4
+
+
+@pytest.mark.parametrize("address", ["hf://datasets/ann", "hf://ann/walkers"])
+def test_an_address_of_something_else_is_refused(publish: Publish, address: str) -> None:
+    pytest.importorskip("huggingface_hub", reason="the hub's client is not installed")
+    assert f"{address} is no data set of the hub" in publish(address)[2]
+
+
+def test_a_bucket_gets_a_set_and_gives_it(
+    publish: Publish, bucket: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    assert publish(f"{bucket}/walkers")[0] == 0
+    assert pulled(f"{bucket}/walkers", tmp_path, monkeypatch)
+    assert "make the bucket first" in publish("s3://buket/walkers")[2]
+
+
+def test_a_folder_on_a_server_without_lists_gives_its_set(
+    publish: Callable[[str], tuple[int, str, str]], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    pytest.importorskip("aiohttp", reason="needs fsspec[http]")
+    assert publish(str(tmp_path / "set"))[0] == 0
+    with serving(tmp_path / "set") as web:
+        assert pulled(web.address, tmp_path, monkeypatch)
+        assert main(["match", web.address]) == 0
+
+
+def test_an_interrupted_set_is_not_described_and_the_same_command_goes_on(
+    publish: Publish, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    address, sent, put = f"memory://{tmp_path.name}", list[str](), RemoteStore.put
+
+    def breaking(store: RemoteStore, name: str, path: Path) -> None:
+        sent.append(name)
+        if len(sent) == 3:
+            raise KeyboardInterrupt
+        put(store, name, path)
+
+    monkeypatch.setattr(RemoteStore, "put", breaking)
+    assert publish(address)[0] == 130
+    assert RemoteStore(address).root_names() == []
+    assert publish(address)[0] == 0
+    assert len(sent) == 5 and len({*sent}) == 4
+    assert pulled(address, tmp_path, monkeypatch)

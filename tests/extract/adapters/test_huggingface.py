@@ -1,0 +1,183 @@
+"""Models of Hugging Face's hub: downloaded by name, found in folders, and refused where they are not whole or safe."""
+
+import json
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+import torch
+from safetensors.torch import load_file, save_file
+
+from features.cli.weights import get_shown
+from features.errors import ConfigError, FeaturesError, MissingWeights, PackageMissing, WeightsError
+from features.exchange.publish.card import networks
+from features.extract.adapters import huggingface as hub_models
+from features.extract.boxes.transformers import TransformersRecipe
+from features.extract.feature import Machine
+from features.extract.frames.recipe import FramesRecipe
+from features.recipe import Context
+from tests.support.hub_folders import saved
+from tests.support.model_hub import ModelHub, running_model_hub
+
+
+def recipe(folder: Path, model: Any = "tiny/detr", **parameters: Any) -> TransformersRecipe:
+    context = Context("plaza", (folder,), {"frames": FramesRecipe()})
+    return TransformersRecipe.configured({"model": model, **parameters}, context)
+
+
+@pytest.fixture
+def hub() -> Iterator[type[ModelHub]]:
+    with running_model_hub() as hub:
+        yield hub
+
+
+def test_a_missing_model_is_had_by_the_name_that_its_message_says(hub: type[ModelHub], tmp_path: Path) -> None:
+    commit = hub.add("owner/detr", saved(tmp_path, "detr"), README__md=b"license: mit", pytorch_model__bin=b"pickle")
+    weights = tmp_path / "weights"
+    with pytest.raises(
+        MissingWeights, match=r"owner/detr \(from http.*\) is in none of .*; run features weights"
+    ) as no:
+        recipe(weights, "owner/detr")
+    assert get_shown(no.value.name, weights) == weights / "owner/detr"
+    names = {path.name for path in (weights / "owner/detr").iterdir()} - {".cache"}
+    assert names == {"config.json", "preprocessor_config.json", "model.safetensors", "README.md"}
+    found = recipe(weights, "owner/detr")
+    assert f"licence and origin: https://huggingface.co/owner/detr/tree/{commit}" in networks({"": found.content()})
+    assert found.model.name == f"owner/detr@{commit}"
+    assert found.digest == recipe(tmp_path).digest, "the same files by another name are the same model"
+
+
+def test_a_revision_is_the_model_as_it_was(hub: type[ModelHub], tmp_path: Path) -> None:
+    place = saved(tmp_path, "detr")
+    old, new = (hub.add("owner/detr", place, README__md=text) for text in (b"old", b"new"))
+    for wanted, commit in (("", new), (f"@{old}", old), (f"@{new[:9]}", new)):
+        found = get_shown(f"hf-hub:owner/detr{wanted}", tmp_path / "weights")
+        assert hub_models.revision(found) == commit
+        assert (found / "README.md").read_bytes() == (b"old" if commit == old else b"new")
+
+
+@pytest.mark.parametrize(
+    ("name", "message"),
+    [
+        (
+            "owner/gated",
+            r"/owner/gated is gated; accept its terms there, run hf auth login, then run the command again$",
+        ),
+        ("owner/nothing", r"/owner/nothing does not exist, or is private; check its name$"),
+        ("owner/pickled", r"/owner/pickled has no model\.safetensors, and other forms of weights may hold code; name"),
+        ("owner/gated@feed", r"/owner/gated has no revision 'feed'; its page lists them below Files and versions$"),
+    ],
+)
+def test_what_cannot_be_had_is_said_in_a_line(hub: type[ModelHub], tmp_path: Path, name: str, message: str) -> None:
+    (tmp_path / "empty").mkdir()
+    hub.add("owner/pickled", tmp_path / "empty", config__json=b"{}", pytorch_model__bin=b"pickle")
+    hub.add("owner/gated", tmp_path / "empty", config__json=b"{}")
+    hub.gated.add("owner/gated")
+    with pytest.raises(WeightsError, match=message):
+        get_shown(f"hf-hub:{name}", tmp_path / "weights")
+
+
+def test_a_download_that_broke_off_is_no_model_and_goes_on(
+    hub: type[ModelHub], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    hub.add("owner/detr", saved(tmp_path, "detr"))
+    hub.broken = 1000
+    weights, address = tmp_path / "weights", hub_models.hub_page("")
+    with pytest.raises(WeightsError, match=r"cannot be downloaded \(.*\); run the command again to resume"):
+        get_shown("hf-hub:owner/detr", weights)
+    with pytest.raises(WeightsError, match=r"has no model\.safetensors, the only form that is read"):
+        recipe(weights, "owner/detr")
+    client = sys.modules["huggingface_hub.constants"]
+    monkeypatch.setattr(client, "ENDPOINT", "http://127.0.0.1:9")  # nobody answers
+    with pytest.raises(WeightsError, match=r"cannot be downloaded \(.*\); run the command again to resume"):
+        get_shown("hf-hub:owner/detr", weights)
+    monkeypatch.setattr(client, "ENDPOINT", address.rstrip("/"))
+    hub.broken = 0
+    place = get_shown("hf-hub:owner/detr", weights)
+    assert recipe(weights, "owner/detr").load(Machine())
+    monkeypatch.setattr(client, "ENDPOINT", "http://127.0.0.1:9")
+    assert get_shown("hf-hub:owner/detr", weights) == place, "a model that is there needs no hub"
+
+
+@pytest.mark.parametrize(
+    ("given", "message"),
+    [
+        ({"model": None}, "boxes backend 'transformers' needs model: a name of Hugging Face's hub, e.g. facebook/detr"),
+        ({"weights": "mine.pth"}, "weights is 'mine.pth'; leave it out, or set random: the model has its own"),
+        ({"model": "tiny/dinov2"}, "tiny/dinov2 is a Dinov2Model, which does something else; name a ...ForObjectDet"),
+        ({"floor": 2}, "floor"),
+    ],
+)
+def test_mistakes_in_a_config_entry(tmp_path: Path, given: dict[str, Any], message: str) -> None:
+    for name in ("detr", "dinov2"):
+        saved(tmp_path, name)
+    with pytest.raises(ConfigError, match=message):
+        recipe(tmp_path, **given)
+
+
+def refusal(folder: Path) -> str:
+    """What is said of the model in a folder, when the run is planned or when it is loaded."""
+    with pytest.raises(FeaturesError) as caught:
+        recipe(folder).load(Machine())
+    assert "\n" not in str(caught.value)
+    return str(caught.value)
+
+
+def test_a_file_that_lacks_parameters_is_refused(tmp_path: Path) -> None:
+    """The library would draw them, and print a table."""
+    file = saved(tmp_path, "detr") / "model.safetensors"
+    whole = load_file(file)
+    save_file({name: value for name, value in whole.items() if "bbox_predictor" not in name}, file, {"format": "pt"})
+    assert "tiny/detr has no fitting parameters for bbox_predictor" in refusal(tmp_path)
+    save_file(whole | {"class_labels_classifier.weight": torch.ones(9, 16)}, file, {"format": "pt"})
+    assert "no fitting parameters for class_labels_classifier.weight; get the model again" in refusal(tmp_path)
+
+
+def test_pickled_weights_are_refused(tmp_path: Path) -> None:
+    place = saved(tmp_path, "detr")
+    torch.save(load_file(place / "model.safetensors"), place / "pytorch_model.bin")
+    (place / "model.safetensors").unlink()
+    assert "tiny/detr has no model.safetensors, the only form that is read: other forms may hold" in refusal(tmp_path)
+
+
+def test_the_code_of_a_model_does_not_run(tmp_path: Path) -> None:
+    place = saved(tmp_path, "detr")
+    ran = tmp_path / "ran"
+    (place / "own.py").write_text(f"open({str(ran)!r}, 'w')\nclass Config: ...\nclass Net: ...\n")
+    stated = json.loads((place / "config.json").read_text())
+    own = {"AutoConfig": "own.Config", "AutoModelForObjectDetection": "own.Net"}
+    (place / "config.json").write_text(json.dumps({**stated, "model_type": "own", "auto_map": own}))
+    assert "tiny/detr is no model for AutoModelForObjectDetection" in refusal(tmp_path)
+    assert not ran.exists()
+
+
+def test_files_that_changed_after_the_plan_are_refused(tmp_path: Path) -> None:
+    place = saved(tmp_path, "detr")
+    planned = recipe(tmp_path)
+    stated = json.loads((place / "preprocessor_config.json").read_text())
+    (place / "preprocessor_config.json").write_text(json.dumps({**stated, "size": {"shortest_edge": 32}}))
+    with pytest.raises(WeightsError, match="has changed since the plan was made; start again"):
+        planned.load(Machine())
+    assert recipe(tmp_path).digest != planned.digest
+
+
+def test_a_damaged_config_is_named(tmp_path: Path) -> None:
+    (saved(tmp_path, "detr") / "config.json").write_text("{")
+    assert "config.json is no config.json of a model, or damaged" in refusal(tmp_path)
+
+
+def test_the_names_of_classes_are_those_that_somebody_gave(tmp_path: Path) -> None:
+    saved(tmp_path, "detr")
+    saved(tmp_path, "vit", num_labels=5)
+    assert hub_models.classes(recipe(tmp_path).model) == {0: "N/A", 1: "person", 2: "bicycle"}
+    (found,) = [hub_models.described("it", {"model": "tiny/vit"}, [tmp_path])["model"]]
+    assert hub_models.classes(found) == {}
+
+
+def test_without_the_library_the_message_says_how_to_install_it(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(hub_models, "find_spec", lambda name: None)
+    hub_models.package.cache_clear()
+    with pytest.raises(PackageMissing, match=r"transformers is not installed; .*pip install"):
+        hub_models.package()

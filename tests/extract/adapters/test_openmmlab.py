@@ -1,0 +1,71 @@
+"""Checkpoints of mmdet and mmpose: what official ones hold, and what harmful ones would do."""
+
+import os
+
+import numpy as np
+import pytest
+import torch
+
+from features.errors import WeightsError
+from features.extract.adapters.openmmlab_network import packages
+from features.extract.boxes.mmdet import MmdetRecipe
+from features.extract.feature import Machine
+from features.extract.poses.mmpose import MmposeRecipe
+from features.recipe import Context
+from tests.extract.poses.test_onnx import DETECTED, FRAMES
+
+BACKENDS = {
+    "mmdet": (MmdetRecipe, "yolox_nano_8xb8-300e_coco"),
+    "mmpose": (MmposeRecipe, "rtmpose-t_8xb256-420e_coco-256x192"),
+}
+
+
+class Harmful:
+    """Writes a file when it is unpickled."""
+
+    def __init__(self, function, argument):
+        self.function, self.argument = function, argument
+
+    def __reduce__(self):
+        return self.function, (self.argument,)
+
+
+def load(name: str, folder, weights: str) -> torch.nn.Module:
+    recipe, config = BACKENDS[name]
+    context = Context("plaza", (folder,), {"frames": FRAMES, "boxes": DETECTED})
+    return recipe.configured({"config": config, "weights": weights}, context).load(Machine()).network.model
+
+
+@pytest.fixture(params=BACKENDS)
+def trained(request, tmp_path):
+    """(backend, its parameters): those of an untrained network, each a little larger."""
+    parameters = load(request.param, tmp_path, "random").state_dict()
+    return request.param, {
+        name: value + (0.01 if value.is_floating_point() else 0) for name, value in parameters.items()
+    }
+
+
+@pytest.mark.parametrize("zipped", [True, False], ids=["zipped", "as before torch 1.6"])
+def test_an_official_checkpoint_gives_its_parameters_and_runs_nothing(trained, tmp_path, monkeypatch, zipped):
+    """Official files hold NumPy's numbers and mmengine's HistoryBuffer, which names `getattr`; this one harm, too."""
+    name, parameters = trained
+    packages("mmdet")
+    from mmengine.logging import HistoryBuffer
+
+    monkeypatch.chdir(tmp_path)
+    meta = {"mAP": np.float64(0.4), "sizes": np.ones(3), "harm": Harmful(exec, "open('harm-was-done', 'w')")}
+    loss = {"train/loss": HistoryBuffer([1.0, 2.0], [1, 1])}
+    content = {"meta": meta, "message_hub": {"log_scalars": loss}, "state_dict": parameters}
+    torch.save(content, "official.pth", _use_new_zipfile_serialization=zipped)
+    found = load(name, tmp_path, "official.pth").state_dict()
+    assert all(torch.equal(found[key], value) for key, value in parameters.items())
+    assert not (tmp_path / "harm-was-done").exists()
+
+
+def test_a_checkpoint_that_calls_the_system_is_refused(trained, tmp_path, monkeypatch):
+    name, parameters = trained
+    monkeypatch.chdir(tmp_path)
+    torch.save({"meta": Harmful(os.mkdir, "harm-was-done"), "state_dict": parameters}, "harmful.pth")
+    with pytest.raises(WeightsError, match="holds more than tensors and settings, and was not opened"):
+        load(name, tmp_path, "harmful.pth")
+    assert not (tmp_path / "harm-was-done").exists()

@@ -1,0 +1,114 @@
+"""Pose networks of Hugging Face's hub. There are no real weights, so all are random, and agree with the library."""
+
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import pytest
+import torch
+
+from features.datasets.people import COCO17
+from features.errors import ConfigError, WeightsError
+from features.extract.adapters import huggingface as hub_models
+from features.extract.boxes.recipe import BoxesRecipe
+from features.extract.feature import Machine
+from features.extract.poses.backend import PoseBackend
+from features.extract.poses.table import COLUMNS
+from features.extract.poses.transformers import TopDown, TransformersRecipe
+from features.recipe import Context
+from tests.extract.boxes.boxes_conformance import ArrayVideo
+from tests.extract.poses.poses_conformance import Boxes, PosesConformance, around, spots
+from tests.extract.poses.test_onnx import DETECTED, FRAMES, MOVED
+from tests.support.hub_folders import saved
+
+# How published ones call the joints.
+PUBLISHED = [name.replace("left", "L").replace("right", "R").title() for name in COCO17]
+
+
+def recipe(folder: Path, boxes: BoxesRecipe | None = DETECTED, **parameters: Any) -> TransformersRecipe:
+    context = Context("plaza", (folder,), {"frames": FRAMES} | ({"boxes": boxes} if boxes else {}))
+    return TransformersRecipe.configured({"model": "tiny/vitpose", **parameters}, context)
+
+
+@pytest.fixture(scope="module")
+def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    found = tmp_path_factory.mktemp("weights")
+    saved(found, "vitpose", seed=4, initializer_range=0.5)  # a network whose heat maps have clear tops
+    return found
+
+
+class TestTransformers(PosesConformance):
+    @pytest.fixture(autouse=True, scope="class")
+    def _recipe(self, request: pytest.FixtureRequest, folder: Path) -> None:
+        request.cls.load = staticmethod(cache(recipe(folder).load))
+
+    def backend(self, machine: Machine) -> PoseBackend:
+        return self.load(machine)
+
+    def video(self, pixels: np.ndarray) -> ArrayVideo:
+        boxes = [[around(number)] if frame.any() else [] for number, frame in enumerate(pixels)]
+        return ArrayVideo(pixels, upstream={"boxes": Boxes(boxes)})
+
+
+@pytest.mark.parametrize("experts", [1, 3])
+def test_joints_are_those_that_the_library_itself_gives(tmp_path: Path, experts: int) -> None:
+    """Also those of ViTPose+, whose parts each know one data set."""
+    place = saved(tmp_path, "vitpose", **({"num_experts": experts, "part_features": 8} if experts > 1 else {}))
+    library = hub_models.package()
+    network = library.AutoModelForPoseEstimation.from_pretrained(place).eval()
+    reader = library.AutoImageProcessor.from_pretrained(place, backend="pil")
+    frames = np.random.default_rng(0).integers(0, 255, (2, 120, 160, 3), np.uint8)
+    boxes = [np.float32([[10, 20, 60, 110], [40, 5, 150, 100]]), np.float32([[0, 0, 30, 90]])]
+    backend: TopDown = recipe(tmp_path).load(Machine(batch=1))
+    own = {"dataset_index": torch.tensor([0])} if experts > 1 else {}
+    for frame, rows, found in zip(frames, boxes, backend.persons(frames, boxes), strict=True):
+        for (x1, y1, x2, y2), joints in zip(rows.tolist(), found, strict=True):
+            box = [[[x1, y1, x2 - x1, y2 - y1]]]
+            with torch.inference_mode():
+                results = network(**reader(frame, boxes=box, return_tensors="pt"), **own)
+                ((one,),) = reader.post_process_pose_estimation(results, boxes=box)
+            np.testing.assert_allclose(joints[:, :2], one["keypoints"], atol=1e-2)
+            np.testing.assert_allclose(joints[:, 2], one["scores"], atol=1e-5)
+
+
+def test_persons_are_found_by_the_label_that_the_detector_gives_them(tmp_path: Path) -> None:
+    """A person has the label 1 in DETR, and 0 in most other detectors."""
+    for name in ("vitpose", "detr"):
+        saved(tmp_path, name)
+    context = Context("plaza", (tmp_path,), {"frames": FRAMES})
+    detected = BoxesRecipe.resolve({"backend": "transformers", "model": "tiny/detr"}, context)
+    person, other = around(0), [*around(0)[:5], 0, 0]
+    person[COLUMNS.index("box_score") + 1] = 1
+    video = ArrayVideo(spots(1), upstream={"boxes": Boxes([[person, other]])})
+    for boxes, label in ((detected, 1), (DETECTED, 0)):
+        ((rows, _),) = recipe(tmp_path, boxes).load(Machine()).poses(video)
+        assert len(rows) == 1, label
+    saved(tmp_path, "detr", id2label={0: "cat", 1: "dog"})
+    cats = BoxesRecipe.resolve({"backend": "transformers", "model": "tiny/detr"}, context)
+    with pytest.raises(ConfigError, match="the detector of boxes knows no persons; name one that does"):
+        recipe(tmp_path, cats)
+
+
+def test_names_of_joints_are_read_as_published_ones_have_them(tmp_path: Path) -> None:
+    saved(tmp_path, "vitpose", id2label=dict(enumerate(PUBLISHED)))
+    assert "L_Eye" in PUBLISHED and recipe(tmp_path).load(Machine())
+    saved(tmp_path, "vitpose", id2label=dict(enumerate(PUBLISHED[::-1])))
+    with pytest.raises(WeightsError, match=r"tiny/vitpose gives 17 joints: right_ankle, .*; name a network for"):
+        recipe(tmp_path).load(Machine())
+    saved(tmp_path, "vitpose", id2label={number: f"LABEL_{number}" for number in range(16)})
+    with pytest.raises(WeightsError, match=r"tiny/vitpose gives 16 joints; name a network"):
+        recipe(tmp_path).load(Machine())
+
+
+def test_mistakes_in_a_config_entry(folder: Path) -> None:
+    saved(folder, "detr")
+    for boxes, given, message in (
+        (None, {}, "poses stands on boxes; add it below 'features'"),
+        (MOVED, {}, "poses backend 'transformers': origins: no box comes from detector; boxes are motion"),
+        (DETECTED, {"model": "tiny/detr"}, "tiny/detr is a DetrForObjectDetection, which does something else; name a"),
+        (DETECTED, {"min_scor": 1}, "no parameter 'min_scor'"),
+    ):
+        with pytest.raises(ConfigError, match=message):
+            recipe(folder, boxes, **given)
+    assert recipe(folder, MOVED, origins="motion").reads == ("boxes",)

@@ -1,0 +1,110 @@
+"""Pose networks of mmpose. There are no real weights, so all are untrained: they must agree with mmpose itself."""
+
+from functools import cache
+
+import numpy as np
+import pytest
+
+from features.errors import ConfigError, WeightsError
+from features.extract.feature import Machine
+from features.extract.poses.mmpose import MmposeRecipe
+from features.extract.poses.table import COLUMNS, JOINTS
+from features.recipe import Context
+from tests.extract.boxes.boxes_conformance import ArrayVideo
+from tests.extract.poses.poses_conformance import Boxes, PosesConformance, around, spots
+from tests.extract.poses.test_onnx import DETECTED, FRAMES, MOVED
+
+RTMPOSE = "rtmpose-t_8xb256-420e_coco-256x192"
+# RTMO for small pictures, and few persons.
+RTMO = """
+_base_ = "mmpose::body_2d_keypoint/rtmo/coco/rtmo-s_8xb32-600e_coco-640x640.py"
+model = dict(test_cfg=dict(input_size=(128, 128), score_thr=0.0, nms_thr=0.3))
+pipeline = [dict(type="LoadImage"), dict(type="BottomupResize", input_size=(128, 128)), dict(type="PackPoseInputs")]
+test_dataloader = dict(dataset=dict(pipeline=pipeline))
+"""
+
+
+def recipe(config=RTMPOSE, boxes=DETECTED, folder=None, **parameters) -> MmposeRecipe:
+    recipes = {"frames": FRAMES} | ({"boxes": boxes} if boxes else {})
+    context = Context("plaza", (folder,) if folder else (), recipes)
+    return MmposeRecipe.configured({"config": config, "weights": "random", **parameters}, context)
+
+
+@cache
+def loaded(batch: int):
+    return recipe().load(Machine(batch=batch))
+
+
+class TestTopDown(PosesConformance):
+    def backend(self, machine):
+        return loaded(machine.batch)
+
+    def video(self, pixels):
+        boxes = [[around(number)] if frame.any() else [] for number, frame in enumerate(pixels)]
+        return ArrayVideo(pixels, upstream={"boxes": Boxes(boxes)})
+
+
+def test_joints_are_those_that_mmpose_itself_gives():
+    """`inference_topdown` with the same weights, one person at a time."""
+    backend = loaded(2)
+    from mmpose.apis import inference_topdown
+
+    model = backend.network.model
+    model.cfg, model.dataset_meta = backend.network.settings, backend.joints
+    frames = np.random.default_rng(0).integers(0, 255, (2, 120, 160, 3), np.uint8)
+    boxes = [np.float32([[10, 20, 60, 110], [40, 5, 150, 100]]), np.float32([[0, 0, 30, 90]])]
+    for frame, rows, found in zip(frames, boxes, backend.persons(frames, boxes), strict=True):
+        for box, joints in zip(rows, found, strict=True):
+            (expected,) = inference_topdown(model, np.ascontiguousarray(frame[..., ::-1]), box[None])
+            np.testing.assert_allclose(joints[:, :2], expected.pred_instances.keypoints[0], atol=1e-3)
+            np.testing.assert_allclose(joints[:, 2], expected.pred_instances.keypoint_scores[0], rtol=1e-3)
+
+
+def test_a_one_stage_network_needs_no_boxes(tmp_path):
+    (tmp_path / "rtmo.py").write_text(RTMO)
+    wished = recipe("rtmo.py", boxes=None, folder=tmp_path, min_score=0.0)
+    assert (wished.reads, wished.untrained) == ((), True)
+    backend = wished.load(Machine(batch=2))
+    tables = [rows for rows, _ in backend.poses(ArrayVideo(spots(3)))]
+    assert [len(table) > 0 for table in tables] == [True] * 3
+    for table in tables:
+        assert table.shape[1] == len(COLUMNS) and (np.diff(table[:, COLUMNS.index("box_score")]) <= 0).all()
+    alone = backend.persons([spots(3)[2]])[0]
+    assert len(alone[0]) == len(tables[2])
+    np.testing.assert_allclose(alone[0][:, 4], tables[2][:, 4], atol=1e-4)
+
+
+def test_a_top_down_network_reads_the_boxes_of_the_config():
+    wished = recipe(boxes=MOVED, origins="motion")
+    assert (wished.reads, wished.origins, wished.boxes) == (("boxes",), ("motion",), MOVED)
+
+
+@pytest.mark.parametrize(
+    ("given", "message"),
+    [
+        ({"boxes": None}, "poses stands on boxes; add it below 'features'"),
+        ({"boxes": MOVED}, "poses backend 'mmpose': origins: no box comes from detector; boxes are motion"),
+        ({"config": "rtmpose-t"}, "mmpose has no config 'rtmpose-t'"),
+        ({"config": "vid-pl_hrnet-w32"}, "mmpose has no config"),
+        ({"config": "image-pose-lift_tcn_8xb64-200e_h36m"}, "is of a PoseLifter; name one of a TopdownPoseEstimator"),
+    ],
+)
+def test_mistakes_in_a_config_entry(given, message):
+    with pytest.raises(ConfigError, match=message):
+        recipe(**given)
+
+
+def test_other_joints_than_those_of_coco_are_refused():
+    with pytest.raises(WeightsError, match=r"mpii-256x256 gives the joints right_ankle, .*; name a network for COCO"):
+        recipe("td-hm_res50_8xb64-210e_mpii-256x256").load(Machine())
+
+
+def test_a_network_of_another_package_names_it():
+    with pytest.raises(WeightsError, match=r"mmpose cannot build td-hm_ViTPose.*: .*mmpretrain"):
+        recipe("td-hm_ViTPose-small_8xb64-210e_coco-256x192").load(Machine())
+
+
+def test_scores_stand_in_their_columns():
+    ((rows, _),) = loaded(2).poses(TestTopDown().video(spots(1)))
+    np.testing.assert_allclose(rows[0, :5], around(0)[:5])
+    assert rows[0, COLUMNS.index("score")] == pytest.approx(rows[0, JOINTS][2::3].mean(), rel=1e-5)

@@ -1,0 +1,23 @@
+"""Every registered backend of `poses` keeps what all have to keep."""
+
+import pytest
+
+from features.extract.feature import Machine
+from features.extract.poses.backend import PoseBackend
+from tests.extract.poses.poses_conformance import PosesConformance
+from tests.extract.registered import backends, by_default
+
+NAMES = backends("poses", "onnx", "rtmo", "mmpose", "transformers", "alphapose", "import")
+
+
+@pytest.mark.parametrize("name", NAMES)
+class TestEveryBackend(PosesConformance):
+    __test__ = bool(NAMES)
+    persons = None
+
+    @pytest.fixture(autouse=True)
+    def _name(self, name: str) -> None:
+        self.name = name
+
+    def backend(self, machine: Machine) -> PoseBackend:
+        return by_default("poses", self.name, machine)

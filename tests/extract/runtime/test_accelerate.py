@@ -1,0 +1,124 @@
+"""An accelerated network gives the numbers of the plain one up to rounding."""
+
+from collections.abc import Callable
+
+import pytest
+import torch
+from torch import nn
+
+from features.extract.clips.inception import Inception
+from features.extract.clips.resnet3d import ResNet3d
+from features.extract.flow.raft_network import Encoded, Raft
+from features.extract.runtime.accelerate import accelerated
+from features.extract.runtime.networks import drawn
+from features.extract.runtime.torchvision_shim import torchvision
+from tests.extract.clips.networks.closed_form import clip, difference
+
+
+def with_norms(network: nn.Module) -> nn.Module:
+    """The network, its BatchNorms as if it were trained."""
+    for module in network.modules():
+        if isinstance(module, nn.BatchNorm2d | nn.BatchNorm3d):
+            for values, low in ((module.running_mean, -0.1), (module.running_var, 0.5), (module.weight, 0.5)):
+                nn.init.uniform_(values, low, low + 1)
+    return network
+
+
+def norms(network: nn.Module) -> int:
+    return sum(isinstance(module, nn.BatchNorm2d | nn.BatchNorm3d) for module in network.modules())
+
+
+@pytest.mark.parametrize(
+    "make",
+    [
+        lambda: Inception(3, "port_old").layers(),
+        lambda: ResNet3d(non_local=True).layers(),
+        lambda: torchvision("torchvision.models.video").r2plus1d_18(),
+        lambda: torchvision("torchvision.models.video").s3d().features,
+    ],
+    ids=["inception", "resnet50", "r2plus1d", "s3d"],
+)
+def test_networks_over_clips(make: Callable[[], nn.Module]) -> None:
+    plain = with_norms(drawn(make, 0))
+    fast = accelerated(plain)
+    shown = torch.cat([clip(3, 17, 48, 50).roll(step, 3) for step in range(3)])
+    assert norms(plain) > 0
+    assert norms(fast) == 0
+    with torch.inference_mode():
+        assert difference(fast(shown), plain(shown)) < 1e-4
+
+
+@pytest.mark.parametrize("size", ["small", "large"])
+def test_raft(size: str) -> None:
+    torch.manual_seed(1)
+    plain = with_norms(Raft(size))
+    frames = clip(3, 3, 128, 144)[0].transpose(0, 1)
+
+    def flow(network: nn.Module) -> torch.Tensor:
+        first, second, third = network.encode(frames).split()
+        return network(Encoded.join([first, second]), torch.cat([second.features, third.features]), 3)
+
+    with torch.inference_mode():
+        assert difference(flow(accelerated(plain)), flow(plain)) < 1e-4
+
+
+@pytest.mark.parametrize("size", [(4, 4, 4), (5, 6, 7), (9, 16, 21)])
+@pytest.mark.parametrize(
+    "layer",
+    [
+        nn.Conv3d(5, 7, 3, padding=1),
+        nn.Conv3d(5, 7, 1, stride=(1, 2, 2), bias=False),
+        nn.Conv3d(5, 7, (3, 1, 1), padding=(1, 0, 0)),
+        nn.Conv3d(5, 7, (5, 7, 7), 2, (2, 3, 3)),
+        nn.Conv3d(5, 7, (3, 1, 1), dilation=(2, 1, 1), padding=(2, 0, 0)),
+        nn.Conv3d(64, 64, (1, 3, 3), padding=(0, 1, 1)),
+        nn.MaxPool3d((1, 3, 3), (1, 2, 2)),
+        nn.MaxPool3d(3, 2, padding=1, ceil_mode=True),
+        nn.MaxPool3d(2, 2, padding=1),
+        nn.MaxPool3d(3, 1, padding=1),
+    ],
+    ids=str,
+)
+def test_layers_over_clips(layer: nn.Module, size: tuple[int, int, int]) -> None:
+    check(layer, torch.randn(2, getattr(layer, "in_channels", 5), *size))
+
+
+@pytest.mark.parametrize("size", [(4, 4), (5, 6), (16, 21)])
+@pytest.mark.parametrize(
+    "layer",
+    [
+        nn.Conv2d(64, 70, 3, padding=1, bias=False),
+        nn.Conv2d(5, 7, 1, stride=2),
+        nn.InstanceNorm2d(5),
+    ],
+    ids=str,
+)
+def test_layers_over_pictures(layer: nn.Module, size: tuple[int, int]) -> None:
+    check(layer, torch.randn(2, getattr(layer, "in_channels", 5), *size))
+
+
+def check(layer: nn.Module, maps: torch.Tensor) -> None:
+    fast = accelerated(nn.ModuleList([layer, nn.Linear(1, 1)]))[0]
+    with torch.inference_mode():
+        assert difference(fast(maps), layer(maps)) < 1e-4
+
+
+def test_a_norm_that_follows_no_convolution_stays() -> None:
+    network = nn.Sequential(nn.BatchNorm3d(3), nn.Conv3d(3, 3, 1), nn.ReLU(), nn.BatchNorm3d(3))
+    assert norms(accelerated(network)) == 2
+
+
+def test_threads_divide_the_clips_and_change_no_number() -> None:
+    network = accelerated(drawn(lambda: Inception(3, "slash").layers(), 0))
+    shown = torch.cat([clip(3, 16, 64, 64).roll(step, 3) for step in range(5)])
+    before = torch.get_num_threads()
+    try:
+        answers = []
+        for threads in (1, 3):
+            torch.set_num_threads(threads)
+            answers.append(network(shown))
+        alone = torch.cat([network(some) for some in shown.split(1)])
+    finally:
+        torch.set_num_threads(before)
+    assert difference(answers[0], answers[1]) < 1e-5
+    assert difference(answers[0], alone) < 1e-5

@@ -1,0 +1,70 @@
+"""ONNX files opened on the device that is there."""
+
+import numpy as np
+import onnxruntime
+import pytest
+
+from features.errors import ConfigError, WeightsError
+from features.extract.feature import Machine
+from features.extract.runtime.onnx_session import open_session, run_session
+from tests.extract.poses.nets import heatmap_net
+
+CUDA, CPU = "CUDAExecutionProvider", "CPUExecutionProvider"
+# What onnxruntime says that it has -> the reason why a session gets the CPU alone.
+WITHOUT_GPU = {
+    (CPU,): "this onnxruntime has no CUDA for net.onnx; install onnxruntime-gpu in its place",
+    (CUDA, CPU): "onnxruntime has CUDA but cannot load it for net.onnx; install the versions of CUDA and cuDNN that",
+}
+
+
+@pytest.fixture(params=WITHOUT_GPU)
+def reason(request, monkeypatch):
+    monkeypatch.setattr("onnxruntime.get_available_providers", lambda: list(request.param))
+    return WITHOUT_GPU[request.param]
+
+
+@pytest.mark.filterwarnings("ignore:Specified provider")
+def test_a_gpu_that_the_user_named_and_onnxruntime_cannot_use_is_an_error(tmp_path, reason):
+    with pytest.raises(ConfigError) as raised:
+        open_session(str(heatmap_net(tmp_path / "net.onnx")), "net.onnx", Machine("cuda:0"))
+    assert str(raised.value).startswith(f"device cuda:0: {reason}")
+    assert str(raised.value).endswith(", or say device: cpu")
+
+
+@pytest.mark.filterwarnings("ignore:Specified provider")
+def test_a_gpu_that_was_found_and_onnxruntime_cannot_use_leaves_one_line_in_the_log(tmp_path, reason, caplog):
+    session = open_session(str(heatmap_net(tmp_path / "net.onnx")), "net.onnx", Machine("cuda:0", required=False))
+    assert session.get_providers() == [CPU]
+    (line,) = caplog.messages
+    problem, remedy = reason.split("; ")
+    assert line.startswith(f"{problem}, so this runs on the CPU; {remedy}")
+
+
+def test_it_uses_the_jobs_threads(tmp_path, monkeypatch):
+    monkeypatch.setenv("OMP_NUM_THREADS", "3")
+    session = open_session(str(heatmap_net(tmp_path / "net.onnx")), "net.onnx", Machine())
+    assert session.get_session_options().intra_op_num_threads == 3
+
+
+def test_an_input_of_another_shape_is_refused_in_one_line(tmp_path):
+    session = open_session(str(heatmap_net(tmp_path / "net.onnx")), "net.onnx", Machine())
+    with pytest.raises(WeightsError, match=r"net\.onnx cannot compute an input of shape \(1, 3, 5, 5\): ") as raised:
+        run_session(session, "net.onnx", {"image": np.zeros((1, 3, 5, 5), np.float32)})
+    assert "\n" not in str(raised.value)
+
+
+def test_a_gpu_gets_no_setting_that_makes_its_numbers_differ_from_run_to_run(tmp_path, monkeypatch):
+    asked = []
+
+    class Session(onnxruntime.InferenceSession):
+        def __init__(self, path, options, providers):
+            asked.extend(providers)
+            super().__init__(path, options, providers=[CPU])
+
+        def get_providers(self):
+            return [CUDA, CPU]
+
+    monkeypatch.setattr("onnxruntime.get_available_providers", lambda: [CUDA, CPU])
+    monkeypatch.setattr("onnxruntime.InferenceSession", Session)
+    open_session(str(heatmap_net(tmp_path / "net.onnx")), "net.onnx", Machine("cuda:1"))
+    assert asked == [(CUDA, {"device_id": 1, "use_tf32": 0, "cudnn_conv_algo_search": "HEURISTIC"}), CPU]

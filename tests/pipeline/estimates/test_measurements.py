@@ -1,0 +1,202 @@
+"""How long and how large: from receipts of earlier runs, else from a plain guess."""
+
+import json
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from features.config.resolve import resolve
+from features.config.schema import read_config
+from features.config.stages import Stages
+from features.datasets.base import Video
+from features.errors import NoSpace, SourceError
+from features.pipeline.estimates import footage
+from features.pipeline.estimates import measurements as estimate
+from features.pipeline.estimates.measurements import (
+    GUESSED_FRAMES,
+    GUESSED_RATE,
+    READING_RATE,
+    Rates,
+    as_stated,
+    expected_frames,
+    feature_bytes,
+    measured_rates,
+    refuse_if_full,
+    work_seconds,
+)
+from features.pipeline.plan import Plan, new_folder
+from features.pipeline.receipts import Receipt, receipts, write_receipt
+from features.pipeline.run import Run
+from features.pipeline.videos import Videos
+from features.store.store import Store
+from features.video.header import Header
+from features.video.sampling import Sampling
+from tests.pipeline.planning.runs import run_of, videos_of
+
+CONFIG = read_config({"features": {"flow": "dis", "boxes": "motion", "cubes": "lbrspr"}})
+
+
+@pytest.fixture(scope="module")
+def stages() -> Stages:
+    return resolve(CONFIG, "plaza")
+
+
+def long(frames: list[int], height: int = 240, width: int = 360) -> Videos:
+    """Videos of these lengths; 0: never read."""
+    listed = [Video(str(row), Path(str(row)), "test") for row in range(len(frames))]
+    return videos_of(listed, ["ab" * 32 if count else "" for count in frames], (height, width), frames)
+
+
+def everything(asked: Videos) -> np.ndarray:
+    return np.ones(len(asked), bool)
+
+
+def test_rates_come_from_the_receipts_of_earlier_plans(tmp_path: Path) -> None:
+    for frames, seconds in ((100, 4.0), (300, 4.0)):
+        plan = Plan(new_folder(tmp_path), CONFIG, "plaza", {}, {}, {}, {}, "")
+        write_receipt(plan, Receipt("flow", "b", frames=frames, seconds=seconds, recipe="medium"))
+    rates = measured_rates(tmp_path)
+    assert rates.of("flow", "medium") == 50.0
+    assert rates.measured("flow", "medium")
+
+
+def test_threads_that_compute_side_by_side_do_not_make_a_core_faster(tmp_path: Path) -> None:
+    plan = Plan(new_folder(tmp_path), CONFIG, "plaza", {}, {}, {}, {}, "")
+    write_receipt(plan, Receipt("flow", "b", frames=100, seconds=1.0, threads=4))
+    assert measured_rates(tmp_path).of("flow", "") == 25.0
+
+
+def test_an_idle_gpu_asks_for_more_cores(tmp_path: Path) -> None:
+    flow = resolve(read_config({"features": {"flow": "dis"}}), "plaza").feature("flow")
+    plan = Plan(new_folder(tmp_path), CONFIG, "plaza", {}, {}, {}, {}, "")
+    seen = {"frames": 100, "seconds": 10.0, "recipe": flow.digest}
+    write_receipt(plan, Receipt("flow", "on a processor", **seen))
+    assert measured_rates(tmp_path).cores(flow) == 0
+    write_receipt(plan, Receipt("flow", "on a GPU", **seen, busy=0.4, threads=4))
+    assert measured_rates(tmp_path).cores(flow) == 9  # 0.85 / 0.4 times as many
+
+
+def test_rates_of_an_earlier_version_are_read_again(tmp_path: Path) -> None:
+    plan = Plan(new_folder(tmp_path), CONFIG, "plaza", {}, {}, {}, {}, "")
+    write_receipt(plan, Receipt("flow", "b", frames=100, seconds=4.0))
+    old = {plan.folder.name: {"receipts": 1, "sums": [["flow", "", 100, 4.0]]}}
+    (tmp_path / "rates.json").write_text(json.dumps(old))
+    assert measured_rates(tmp_path).of("flow", "") == 25.0
+
+
+@pytest.mark.parametrize("known", ["[]", '{"a": 3}', '{"a": {"receipts": 1, "jobs": [[1]]}}', "\0"])
+def test_what_others_leave_in_the_work_folder_ends_no_planning(tmp_path: Path, known: str) -> None:
+    plan = Plan(new_folder(tmp_path), CONFIG, "plaza", {}, {}, {}, {}, "")
+    write_receipt(plan, Receipt("flow", "b", frames=100, seconds=4.0))
+    for name in ("._b.json", "notes.json", "list.json"):
+        (plan.folder / "receipts" / "flow" / name).write_bytes(b"[]" if name == "list.json" else b"\0\5")
+    (tmp_path / "rates.json").write_text(known)
+    (tmp_path / "plans" / "zzz.txt").touch()
+    assert measured_rates(tmp_path).of("flow", "") == 25.0
+
+
+def test_receipts_of_a_finished_plan_are_read_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    plans = [Plan(new_folder(tmp_path), CONFIG, "plaza", {}, {}, {}, {}, "") for _ in range(2)]
+    for plan in plans:
+        write_receipt(plan, Receipt("flow", "b", frames=100, seconds=4.0, recipe="medium"))
+    assert measured_rates(tmp_path).of("flow", "medium") == 25.0
+
+    write_receipt(plans[1], Receipt("flow", "c", frames=200, seconds=4.0, recipe="medium"))
+    read = []
+    monkeypatch.setattr(estimate, "receipts", lambda folder: read.append(folder) or receipts(folder))
+    assert measured_rates(tmp_path).of("flow", "medium") == pytest.approx(400 / 12)
+    assert read == [plans[1].folder]
+
+
+def test_a_rate_holds_only_for_the_same_recipe_on_the_same_kind_of_device() -> None:
+    rates = Rates([Receipt("flow", "b", frames=80, seconds=2.0, recipe="medium")])
+    assert rates.of("flow", "medium") == 40.0
+    assert rates.of("flow", "fast") == rates.of("flow", "medium", device="cuda") == GUESSED_RATE
+    assert rates.of("boxes", "motion") == GUESSED_RATE
+    assert not rates.measured("boxes", "motion")
+
+
+def test_before_any_run_what_only_reads_is_thought_fast() -> None:
+    features = {"flow": "dis", "clips": {"backend": "import"}}
+    stages = resolve(read_config({"features": features}), "plaza")
+    assert Rates([]).of_feature(stages.feature("flow")) == GUESSED_RATE
+    assert Rates([]).of_feature(stages.feature("clips")) == Rates([]).of_index() == READING_RATE
+
+
+@pytest.mark.parametrize("empty", [Receipt("survey", "b", frames=10_000), Receipt("flow", "b", recipe="medium")])
+def test_receipts_that_measured_nothing_count_for_nothing(empty: Receipt) -> None:
+    rates = Rates([Receipt("index", "b", frames=100, seconds=1.0), empty])
+    assert rates.of("index", "") == 100.0
+    assert not rates.measured(empty.rule, empty.recipe)
+
+
+def test_a_video_that_was_never_read_has_a_guessed_length(stages: Stages) -> None:
+    assert expected_frames(long([40, 0])).tolist() == [40, GUESSED_FRAMES]
+    assert expected_frames(long([40, 0]), Sampling("every", every=3)).tolist() == [14, 84]
+    assert expected_frames(long([40, 0]), Sampling("fps", fps=10)).tolist() == [16, 100]
+
+
+def test_some_unread_videos_are_asked_how_long_they_are(monkeypatch: pytest.MonkeyPatch) -> None:
+    asked: list[Path] = []
+
+    def read_header(path: Path) -> Header:
+        asked.append(path)
+        if path == Path("1"):
+            raise SourceError("no video")
+        return Header(100 + 2 * len(asked), 480, 640, 25.0, "h264")
+
+    monkeypatch.setattr(footage, "read_header", read_header)
+    monkeypatch.setattr(footage, "MAX_HEADERS", 10)
+    found = as_stated(long([40] + [0] * 60))
+    assert len(asked) == 9
+    assert found.frames[[0, 8, 15]].tolist() == [40, 104, 106]  # known, and asked
+    assert found.frames[[2, 3, 4]].tolist() == [111] * 3  # the mean of those
+    assert set(found.heights[1:].tolist()) == {480}
+
+
+@pytest.mark.parametrize("kind", ["flow", "boxes", "cubes"])
+def test_bytes_grow_with_the_frames(stages: Stages, kind: str) -> None:
+    stage = stages.feature(kind)
+    few, many = (long([frames] * 2) for frames in (100, 1000))
+    assert feature_bytes(stage, few, everything(few)) > 0
+    ten_times = feature_bytes(stage, many, everything(many)) / feature_bytes(stage, few, everything(few))
+    assert ten_times == pytest.approx(10, rel=0.01)
+
+
+def test_flow_bytes_grow_with_the_size_of_the_frames(stages: Stages) -> None:
+    small, large = long([100]), long([100], height=480, width=720)
+    flow = stages.feature("flow")
+    assert feature_bytes(flow, large, everything(large)) == pytest.approx(
+        4 * feature_bytes(flow, small, everything(small)), 0.01
+    )
+
+
+def test_bytes_are_those_of_the_videos_that_are_asked_for(stages: Stages) -> None:
+    asked = long([100, 900])
+    flow = stages.feature("flow")
+    first, second = (feature_bytes(flow, asked, np.array(rows)) for rows in ([True, False], [False, True]))
+    assert first + second == pytest.approx(feature_bytes(flow, asked, everything(asked)), abs=2)
+    assert feature_bytes(flow, asked, np.zeros(2, bool)) == 0
+
+
+def test_the_work_of_a_video_is_the_sum_of_what_it_lacks(stages: Stages) -> None:
+    asked = long([100, 200])
+    rates = Rates([Receipt(k, "b", frames=100, seconds=1.0, recipe=r.digest) for k, r in stages.features.items()])
+    missing = {"flow": np.array([True, True]), "boxes": np.array([False, True]), "cubes": np.array([False, False])}
+    assert work_seconds(stages, asked, missing, rates).tolist() == [1.0, 4.0]
+
+
+def test_what_cannot_fit_is_refused_with_what_is_needed_and_what_is_free(
+    stages: Stages, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(estimate.shutil, "disk_usage", lambda path: type("Usage", (), {"free": 2_000_000_000}))
+
+    def asked(frames: list[int], **config: bool) -> Run:
+        keys, store = {kind: ["cd" * 32] for kind in stages.features}, Store(tmp_path / "store", create=True)
+        return run_of(long(frames), keys, there=False, config=read_config(config), stages=stages, store=store)
+
+    with pytest.raises(NoSpace, match=r"needs about [\d,]+ MB and .* has 2,000 MB free; .*force=true"):
+        refuse_if_full(asked([100_000]))
+    refuse_if_full(asked([100_000], force=True))
+    refuse_if_full(asked([10]))

@@ -1,0 +1,126 @@
+"""What a model is told of its training videos: it enters the model's key, and decides what the model may see."""
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from features.config.stages import ModelStage
+from features.datasets.base import ABNORMAL, NORMAL, Annotation, Video
+from features.extract.feature import Machine
+from features.models.base import Model, ModelRecipe, Taught
+from features.pipeline.run import Run
+from tests.pipeline.planning.runs import run_of, videos_of
+
+
+class AnyModel(ModelRecipe):
+    """It is taught what its parameters say."""
+
+    backend = "any"
+    told: Taught = ""
+    splits: tuple[str, ...] = ("train",)
+    second: tuple[str, ...] = ()
+
+    @property
+    def reads(self) -> tuple[str, ...]:
+        return ("clips",)
+
+    @property
+    def trains_on(self) -> tuple[str, ...]:
+        return self.splits
+
+    @property
+    def else_trains_on(self) -> tuple[str, ...]:
+        return self.second
+
+    @property
+    def taught(self) -> Taught:
+        return self.told
+
+    def load(self, machine: Machine) -> Model[Any]:
+        raise NotImplementedError
+
+
+def video(name: str, split: str = "train", annotation: Annotation | None = None) -> Video:
+    return Video(name, Path(name), split, annotation=annotation)  # type: ignore[arg-type]
+
+
+def with_clips(*videos: Video, sources: str = "abcdef") -> Run:
+    known = sources[: len(videos)]
+    return run_of(videos_of(videos, known), {"clips": [f"clips of {source}" for source in known]})
+
+
+def stage(taught: Taught = "", trains_on: tuple[str, ...] = ("train",)) -> ModelStage:
+    return ModelStage("any", AnyModel(told=taught, splits=trains_on))
+
+
+FIGHT, CALM = Annotation("Fighting"), Annotation(NORMAL)
+
+
+@pytest.mark.parametrize(("taught", "rows"), [("", [1, 2]), ("videos", [0, 1, 2]), ("frames", [0, 1, 2])])
+def test_only_models_that_are_taught_see_abnormal_training_videos(taught: Taught, rows: list[int]) -> None:
+    found = with_clips(video("a", annotation=FIGHT), video("b", annotation=CALM), video("c"), video("d", "test", FIGHT))
+    assert found.trained_on(stage(taught)).used == rows
+
+
+def test_a_model_that_trains_on_test_videos_untaught_sees_them_all() -> None:
+    found = with_clips(video("a", annotation=FIGHT), video("b", "test", FIGHT), video("c", "test", CALM))
+    assert found.trained_on(stage(trains_on=("train", "test"))).used == [1, 2]
+
+
+@pytest.mark.parametrize(
+    ("videos", "rows"),
+    [
+        ([video("a"), video("b", "test")], [0]),
+        ([video("a", "test"), video("b", "test")], [0, 1]),
+        ([video("a", annotation=FIGHT), video("b", "test")], [1]),
+    ],
+)
+def test_a_second_choice_counts_only_where_no_normal_training_video_is(videos: list[Video], rows: list[int]) -> None:
+    model = ModelStage("any", AnyModel(second=("test",)))
+    assert with_clips(*videos).trained_on(model).used == rows
+
+
+def key(taught: Taught, *annotations: Annotation | None) -> str:
+    videos = [video(str(number), annotation=each) for number, each in enumerate(annotations)]
+    return with_clips(*videos).model_key(stage(taught))
+
+
+@pytest.mark.parametrize(
+    ("taught", "other", "same"),
+    [
+        ("", Annotation(NORMAL, ()), True),
+        ("videos", Annotation(ABNORMAL), False),
+        ("videos", Annotation(NORMAL, ()), True),
+        ("frames", Annotation(NORMAL, ()), False),
+    ],
+)
+def test_what_a_model_is_told_and_no_more_enters_its_key(taught: Taught, other: Annotation, same: bool) -> None:
+    assert (key(taught, CALM, FIGHT) == key(taught, other, FIGHT)) is same
+
+
+@pytest.mark.parametrize(
+    ("taught", "told"), [("", None), ("videos", FIGHT), ("frames", Annotation("Fighting", ((3, 7),)))]
+)
+def test_when_something_happens_is_told_to_models_that_are_taught_frames(
+    taught: Taught, told: Annotation | None
+) -> None:
+    assert with_clips(video("a", annotation=Annotation("Fighting", ((3, 7),)))).annotation(stage(taught), 0) == told
+
+
+def test_what_videos_are_called_and_their_order_change_no_key() -> None:
+    one = with_clips(video("a", annotation=FIGHT), video("b", annotation=CALM), sources="xy")
+    other = with_clips(video("of calm", annotation=CALM), video("of a fight", annotation=FIGHT), sources="yx")
+    assert one.model_key(stage("videos")) == other.model_key(stage("videos"))
+
+
+@pytest.mark.parametrize(
+    ("annotation", "labels"),
+    [
+        (Annotation(NORMAL), [0, 0, 0, 0]),
+        (Annotation("Fighting"), [-1, -1, -1, -1]),
+        (Annotation("Fighting", ((1, 2), (3, 9))), [0, 1, 0, 1]),
+    ],
+)
+def test_an_abnormal_video_without_times_has_unknown_frames(annotation: Annotation, labels: list[int]) -> None:
+    assert annotation.labels(4).tolist() == labels

@@ -1,0 +1,96 @@
+"""Several variants of a feature in one config: what is made from each, and what they are called."""
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from features.config.resolve import resolve
+from features.config.schema import read_config
+from features.config.stages import Stages
+from features.errors import ConfigError
+from features.pipeline.workflow import Workflow
+from tests.pipeline.planning.test_plan_file import ROOM, plan_in
+
+FAST = {"backend": "dis", "quality": "ultrafast", "label": "fast"}
+SOURCE = "ab" * 32
+
+
+def stages(models: Any = (), **features: Any) -> Stages:
+    return resolve(read_config({"features": features, "models": models}), "plaza")
+
+
+def test_all_that_is_made_from_a_variant_is_a_variant_too() -> None:
+    found = stages(["lbrspr"], flow=["dis", FAST], boxes="motion", cubes="lbrspr")
+    assert list(found.features) == ["flow", "flow-fast", "boxes", "cubes", "cubes-fast"]
+    assert found.reads("cubes-fast") == {"flow": "flow-fast", "boxes": "boxes"}
+    assert {stage.label: stage.reads for stage in found.models} == {
+        "lbrspr": {"cubes": "cubes"},
+        "lbrspr-fast": {"cubes": "cubes-fast"},
+    }
+    assert list(found.below(found.model("lbrspr-fast"))) == ["flow", "boxes", "cubes"]
+
+
+def test_a_variant_has_the_key_that_it_has_alone_in_a_config() -> None:
+    both = stages(flow=["dis", FAST], boxes="motion", cubes="lbrspr").keys(SOURCE, {})
+    first = stages(flow="dis", boxes="motion", cubes="lbrspr").keys(SOURCE, {})
+    alone = {name: value for name, value in FAST.items() if name != "label"}
+    second = stages(flow=alone, boxes="motion", cubes="lbrspr").keys(SOURCE, {})
+    assert first == {kind: both[kind] for kind in first}
+    assert second == {"flow": both["flow-fast"], "boxes": both["boxes"], "cubes": both["cubes-fast"]}
+
+
+def test_a_single_variant_may_keep_its_label() -> None:
+    assert list(stages(flow=FAST).features) == ["flow"]
+
+
+def test_the_target_of_a_feature_is_all_its_variants(tmp_path: Path) -> None:
+    workflow = Workflow(plan_in(tmp_path, frozen=stages(flow=["dis", FAST], boxes="motion").frozen()), ROOM)
+    assert workflow.variants("flow") == ["flow", "flow-fast"]
+    assert workflow.variants("flow-fast") == ["flow-fast"]
+
+
+def test_variants_of_several_features_are_combined() -> None:
+    found = stages(flow=["dis", "tvl1"], boxes=["motion", {"backend": "gradient"}], cubes="lbrspr")
+    cubes = [name for name in found.features if name.startswith("cubes")]
+    assert cubes == ["cubes", "cubes-gradient", "cubes-tvl1", "cubes-tvl1-gradient"]
+    assert found.reads("cubes-tvl1-gradient") == {"flow": "flow-tvl1", "boxes": "boxes-gradient"}
+
+
+def test_variants_and_seeds_of_one_model() -> None:
+    models = [{"name": "lbrspr", "seeds": [0, 1]}, "attributes"]
+    found = stages(models, flow=["dis", FAST], boxes="motion", cubes="lbrspr", objects={"look": "off"})
+    assert [stage.label for stage in found.models] == [
+        *("lbrspr 0", "lbrspr 1", "lbrspr-fast 0", "lbrspr-fast 1"),
+        *("attributes", "attributes-fast"),
+    ]
+
+
+def test_a_plan_keeps_the_variants() -> None:
+    for more in ({}, {"boxes": "motion", "cubes": "lbrspr"}):
+        found = stages(["lbrspr"] if more else [], flow=["dis", FAST], **more)
+        assert Stages.unfrozen(found.frozen()) == found
+    assert "variants" not in stages(flow="dis").frozen(), "the roots of other configs stay as they are"
+
+
+@pytest.mark.parametrize(
+    ("features", "message"),
+    [
+        ({"flow": []}, "flow is an empty list; name a preset or a backend"),
+        ({"flow": ["dis", "dis", "dis"]}, "two variants of features are called 'dis'; give one a 'label' of its own"),
+        ({"flow": ["dis", {"backend": "dis", "label": "a/b"}]}, "a variant of flow needs a 'label' of letters and dig"),
+        ({"frames": ["native", "jpeg"]}, "frames have no variants"),
+        (
+            {
+                "flow": ["dis", {**FAST, "label": "a"}, {**FAST, "quality": "fast", "label": "a-b"}],
+                "boxes": ["motion", {"backend": "gradient", "label": "b"}],
+                "cubes": "lbrspr",
+            },
+            "two variants are called 'cubes-a-b'; give one a 'label' of its own",
+        ),
+        ({"flow": ["dis", "rafd"]}, "did you mean 'raft'"),
+    ],
+)
+def test_variants_that_cannot_be_told_apart_are_refused(features: Any, message: str) -> None:
+    with pytest.raises(ConfigError, match=message):
+        stages(**features)

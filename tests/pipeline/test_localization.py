@@ -1,0 +1,75 @@
+"""A whole run of models that learn from masks: cross-validated, judged by cells, and shown."""
+
+import numpy as np
+import pytest
+
+from features.cli import main
+from features.errors import ConfigError
+from features.evaluate.evaluation import Evaluation
+from features.store.store import Store
+from tests.support.lab import Lab, computed, write_video
+
+FRAMES = 14
+ASKED = {
+    "features": {"flow": "dis", "cells": "grid", "maps": {"weights": "random"}},
+    "models": [
+        {"name": "gru", "folds": 2, "steps": 3, "frames": 4, "hidden": 8},
+        {"name": "cells", "folds": "same-videos", "trees": 5, "smallest": 5},
+    ],
+    "protocols": ["raw"],
+}
+
+
+@pytest.fixture
+def lab(tmp_path, monkeypatch) -> Lab:
+    """Four test videos. In each a square is abnormal from frame 5 on."""
+    monkeypatch.chdir(tmp_path)
+    found = Lab(tmp_path)
+    (found.videos / "labels/test").mkdir(parents=True)
+    for number in range(4):
+        write_video(found.videos / "test" / f"{number}.mp4", FRAMES, speed=4, seed=number)
+        write_masks(found, number, first=5)
+    return found
+
+
+def write_masks(lab: Lab, number: int, first: int) -> None:
+    masks = np.zeros((FRAMES, 72, 96), bool)
+    for frame in range(first, FRAMES):
+        left = int(8 + 4 * frame) % 70
+        masks[frame, 24:50, left : left + 22] = True
+    np.save(lab.videos / "labels/test" / f"{number}.npy", masks)
+
+
+def result(lab: Lab) -> Evaluation:
+    (path,) = (lab.folder / "store/objects").rglob("*.evaluation.*")
+    with Store(lab.folder / "store").open("evaluation", path.name.split(".")[0]) as artifact:
+        return Evaluation.from_json(artifact.meta["statistics"]["result"])
+
+
+def test_models_that_learn_from_masks_are_cross_validated_and_shown(lab: Lab, capsys) -> None:
+    lab.run(**ASKED)
+    found = result(lab)
+    assert (
+        "cross-validated in 2 folds: each video was scored by a model that had not" in found.row("gru", "raw").notes[0]
+    )
+    assert "on the very videos it is judged on: its figures say nothing" in found.row("cells", "raw").notes[0]
+    places = {place.system: place.metrics for place in found.places}
+    assert places.keys() >= {"gru", "cells", "everything abnormal"}
+    assert places["cells"]["cell_ap"].value > 0.5 > places["everything abnormal"]["cell_ap"].value
+    page = (lab.folder / "work/report.html").read_text(encoding="utf-8")
+    assert "White line: the published ground truth." in page and "Cell AP" in page
+
+    assert main(["runs", "--store", str(lab.folder / "store"), "--metric", "f1"]) == 0
+    table = capsys.readouterr().out
+    assert table.count("videos    raw") == 2 and "2 runs, in per cent" in table
+    assert main(["runs", "--metric", "f2"]) == 2
+    assert "the table has no metric 'f2'; there are: micro_auc" in capsys.readouterr().err
+
+    assert not computed(lab.run(**ASKED))
+    write_masks(lab, 0, first=7)
+    assert computed(lab.run(**ASKED)).keys() == {"train", "score", "evaluate"}
+
+
+def test_without_folds_there_is_no_labelled_video_to_learn_from(lab: Lab) -> None:
+    with pytest.raises(ConfigError, match=r"cells needs videos with frame labels or masks in train, .* set folds: 4"):
+        lab.plan(**ASKED | {"models": [{"name": "cells"}]})

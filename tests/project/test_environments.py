@@ -1,0 +1,169 @@
+"""What an installation gets, by `make setup` and by conda: the lock files, against what the project says of them."""
+
+import importlib.util
+import os
+import re
+import tomllib
+from pathlib import Path
+from types import ModuleType, SimpleNamespace
+from typing import Any
+
+import pytest
+import yaml
+from packaging.requirements import Requirement
+
+from features.pipeline.workflow import PLAN_VARIABLE, workflow_of
+from tests.support.paths import PROJECT
+
+
+def test_the_installation_can_send_jobs_where_the_profiles_say() -> None:
+    profiles = [yaml.safe_load(path.read_text(encoding="utf-8")) for path in PROJECT.glob("profiles/*/config.yaml")]
+    executors = {profile["executor"] for profile in profiles if "executor" in profile}
+    assert "slurm" in executors
+    lock = (PROJECT / "requirements/base.lock").read_text(encoding="utf-8")
+    assert [name for name in executors if f"\nsnakemake-executor-plugin-{name}==" not in lock] == []
+
+
+@pytest.mark.parametrize(
+    ("name", "locks"),
+    [("core", ["base"]), ("torch", ["base", "torch-cpu", "openmmlab"]), ("cuda", ["base", "torch-cuda", "openmmlab"])],
+)
+def test_conda_installs_what_the_lock_files_name(name: str, locks: list[str]) -> None:
+    """Snakemake copies the file to another folder, so every package stands in it, and no path."""
+    listed = yaml.safe_load((PROJECT / f"envs/{name}.yaml").read_text(encoding="utf-8"))["dependencies"][-1]["pip"]
+    texts = [(PROJECT / f"requirements/{lock}.lock").read_text(encoding="utf-8") for lock in locks]
+    locked = {Requirement(line) for line in re.findall(r"^([a-z].*==.*) \\$", "\n".join(texts), flags=re.MULTILINE)}
+    found = {Requirement(line) for line in listed if not line.startswith("--extra-index-url https://")}
+    assert {str(pin.marker or pin) for pin in locked - found} - {"torch==2.13.0+cpu"} == {'sys_platform == "none"'}
+    assert sorted(pin.name for pin in found - locked) == ["decord", *["torch", "torch"] * (name == "torch")]
+
+
+def test_pip_adds_nothing_to_the_packages_that_conda_is_told(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv("PIP_NO_DEPS", raising=False)
+    monkeypatch.setenv(PLAN_VARIABLE, str(tmp_path / "gone"))
+    with pytest.raises(SystemExit):
+        workflow_of({}, main=False)
+    assert os.environ.pop("PIP_NO_DEPS") == "1"
+
+
+@pytest.fixture
+def install(monkeypatch: pytest.MonkeyPatch) -> ModuleType:
+    """requirements/install.py on Linux without a GPU, with a mock of pip.
+
+    `calls` records each call, `failing` names the calls that fail, and `packages` what the locks passed to pip.
+    """
+    spec = importlib.util.spec_from_file_location("install", PROJECT / "requirements/install.py")
+    assert spec and spec.loader
+    module: Any = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(module)
+    module.calls, module.failing, module.packages = [], [], []
+
+    def pip(name: str, total: int, *words: str) -> str:
+        if "-r" in words:
+            assert "--require-hashes" in words
+            module.packages = re.findall(r"^(\S+)==", Path(words[-1]).read_text(), flags=re.MULTILINE)
+        module.calls.append(name if "-r" in words else " ".join(words[-3:]))
+        return "failed" if len(module.calls) in module.failing else ""
+
+    module.install, module.is_installed, module.DRIVERS = pip, lambda package: False, ()
+    module.sys = SimpleNamespace(platform="linux")
+    return module
+
+
+CPU_INDEX = "https://download.pytorch.org/whl/cpu torch==2.13.0+cpu torchvision==0.28.0"
+CUDA12 = ["https://download.pytorch.org/whl/cu126 torch==2.13.0+cu126 torchvision==0.28.0", "torch-cuda12"]
+
+
+@pytest.mark.parametrize(
+    ("build", "driver", "capabilities", "calls"),
+    [
+        ("auto", "", "", ["torch-cpu"]),
+        ("cuda", "", "", ["torch-cuda"]),  # a login node
+        ("cuda12", "", "", CUDA12),
+        ("cpu", "580.65.06", "8.0", ["torch-cpu"]),
+        ("auto", "580.65.06", "8.0", ["torch-cuda"]),
+        ("auto", "580.65.06", "7.0", CUDA12),  # V100
+        ("cuda", "580.65.06", "8.6 6.1", CUDA12),
+        ("cuda13", "580.65.06", "7.0", ["torch-cuda"]),
+        ("auto", "535.183.01", "8.0", CUDA12),
+        ("auto", "570.86", "12.0", ["torch-cuda"]),  # CUDA 12.6 has no kernels for it
+        ("auto", "470.256.02", "", ["torch-cpu"]),
+        ("auto", "[N/A]", "", ["torch-cuda"]),
+    ],
+)
+def test_the_build_fits_the_gpu_and_its_driver(
+    install: Any, build: str, driver: str, capabilities: str, calls: list[str], tmp_path: Path, monkeypatch: Any
+) -> None:
+    answers = f"*driver*) echo '{driver}';; *) printf '%s\\n' {capabilities or '; exit 2'};;"
+    (tmp_path / "nvidia-smi").write_text(f'#!/bin/sh\ncase "$1" in {answers} esac\n')
+    (tmp_path / "nvidia-smi").chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    install.DRIVERS = (str(tmp_path),) if driver else ()
+    assert install.install_torch(build) == ""
+    assert install.calls == calls
+
+
+def test_other_pythons_and_arm_get_the_cpu_build_from_pytorch(install: Any) -> None:
+    install.failing = [1]
+    assert install.install_torch("auto") == ""
+    assert install.calls == ["torch-cpu", CPU_INDEX, "torch-cpu"]
+    assert install.packages == ["flatbuffers", "onnxruntime"]
+
+
+def test_only_auto_takes_cuda_where_no_cpu_build_is_in_reach(install: Any, capsys: Any) -> None:
+    install.failing = [1, 2, 4, 5]
+    assert install.install_torch("auto") == ""
+    assert "out of reach" in capsys.readouterr().out
+    assert install.install_torch("cpu") == "failed"
+    assert install.calls == ["torch-cpu", CPU_INDEX, "torch-cuda", "torch-cpu", CPU_INDEX]
+
+
+def test_macos_gets_the_cpu_builds_of_pypi(install: Any) -> None:
+    install.sys.platform = "darwin"
+    assert "no CUDA" in install.install_torch("cuda")
+    assert install.install_torch("auto") == "" and install.calls == ["torch-cuda"]
+    lines = re.findall(r"^(\w.*) \\$", (PROJECT / "requirements/torch-cuda.lock").read_text(), flags=re.MULTILINE)
+    mac = {"sys_platform": "darwin", "platform_machine": "arm64"}
+    selected = {pin.name for pin in map(Requirement, lines) if not pin.marker or pin.marker.evaluate(mac)}
+    assert selected == {"flatbuffers", "onnxruntime", "torch", "torchvision"}
+
+
+@pytest.mark.parametrize(
+    ("version", "build"), [("2.13.0+cpu", "cpu"), ("2.13.0+cu126", "cuda12"), ("2.13.0", "cuda13")]
+)
+def test_one_build_takes_the_place_of_another(install: Any, version: str, build: str, monkeypatch: Any) -> None:
+    removed = []
+    monkeypatch.setattr(install.subprocess, "run", lambda words, check: removed.append(words[-3:]))
+    install.is_installed = ["torch", "onnxruntime"].__contains__
+    install.distribution = lambda name: SimpleNamespace(version=version)
+    install.distributions = lambda: [SimpleNamespace(name=name) for name in ("numpy", "nvidia-cudnn-cu13")]
+    install.install_torch(build)
+    assert removed == []
+    install.install_torch("cuda12" if build == "cpu" else "cpu")
+    assert removed == [["torch", "onnxruntime", "nvidia-cudnn-cu13"]]
+
+
+def test_an_editable_install_puts_the_package_on_the_path_that_conda_jobs_get() -> None:
+    """With any other `package-dir`, setuptools installs an import hook, which a job's Python does not load."""
+    settings = tomllib.loads((PROJECT / "pyproject.toml").read_text(encoding="utf-8"))
+    assert settings["tool"]["setuptools"]["package-dir"] == {"": "."}
+
+
+def test_no_installation_holds_two_onnxruntimes() -> None:
+    """onnxruntime and onnxruntime-gpu write the same files."""
+    texts = {lock.name: lock.read_text(encoding="utf-8") for lock in (PROJECT / "requirements").glob("*.lock")}
+    holders = {name for name, text in texts.items() if re.search(r"^onnxruntime", text, flags=re.MULTILINE)}
+    assert holders == {"torch-cpu.lock", "torch-cuda.lock", "torch-cuda12.lock"}
+    assert re.findall(r"^onnxruntime\S* ; (.*) \\", texts["torch-cuda.lock"], flags=re.MULTILINE) == [
+        "sys_platform == 'darwin'",
+        "sys_platform != 'darwin'",
+    ]
+
+
+def test_the_container_gets_what_its_installation_reads() -> None:
+    definition = (PROJECT / "envs/container.def").read_text(encoding="utf-8")
+    copied = dict(re.findall(r"^ +(\S+) /opt/vad/(\S+)$", definition, flags=re.MULTILINE))
+    needed = {"requirements", "features", "pyproject.toml", "setup.py", "README.md", "LICENSE"}
+    workflow = {"Snakefile", "config.yaml", "rules", "scripts", "profiles", "config", "envs"}
+    assert needed | workflow == set(copied) == set(copied.values())
+    assert all((PROJECT / name).exists() for name in copied)

@@ -1,0 +1,127 @@
+"""Films: made once, in one pass, playable from any time, and part of the page if they are small."""
+
+import os
+import time
+from pathlib import Path
+
+import av
+import cv2
+import numpy as np
+import pytest
+
+from features.errors import SourceError
+from features.report import previews as films
+from features.report.overlays import boxes
+from features.report.previews import Footage, Take, embedded, remove_others, shoot
+from features.utils.atomic import LEFT_SECONDS
+from features.video.reading import make_index
+from features.video.sampling import Sampling
+from tests.support.lab import write_video
+
+NOTHING = boxes(np.zeros((0, 6)))
+
+
+@pytest.fixture(scope="module")
+def footage(tmp_path_factory) -> Footage:
+    """Three seconds in which a square moves to the right by 1 pixel per frame."""
+    path = tmp_path_factory.mktemp("source") / "square.mp4"
+    write_video(path, frames=60, speed=1.0)
+    return Footage(path, make_index(path), Sampling())
+
+
+def take(name: str, numbers: list[int], poster: int) -> Take:
+    return Take(name, numbers, poster, lambda: NOTHING)
+
+
+def square(picture: np.ndarray) -> int:
+    """Where the red square begins."""
+    return int(np.flatnonzero((picture[36, :, 0] > 170) & (picture[36, :, 2] < 110))[0])
+
+
+def test_a_film_shows_each_frame_at_its_time(footage, tmp_path):
+    numbers = [0, 5, 10, 30, 31, 32, 55]
+    (film,) = shoot(footage, [take("a", numbers, 30)], tmp_path / "films")
+    assert (film.mp4, film.jpeg, film.height, film.width) == ("films/a.mp4", "films/a.jpg", 72, 96)
+    assert (film.seconds, film.start) == (pytest.approx(2.24), pytest.approx(1.2))
+    with av.open(str(tmp_path / film.mp4)) as file:
+        shown = [(frame.time, square(frame.to_ndarray(format="rgb24"))) for frame in file.decode(video=0)]
+    assert [time for time, _ in shown] == pytest.approx([number / 25 for number in numbers], abs=0.001)
+    assert [place for _, place in shown] == pytest.approx([8 + number for number in numbers], abs=2)
+    assert square(cv2.imread(str(tmp_path / film.jpeg))[..., ::-1]) == pytest.approx(38, abs=2)
+
+
+def test_all_films_of_a_video_take_one_pass_and_a_second_report_none(footage, tmp_path, monkeypatch):
+    passes = []
+    frames = Footage.frames
+    monkeypatch.setattr(Footage, "frames", lambda self, *rest: passes.append(rest[0]) or frames(self, *rest))
+    takes = [take("whole", list(range(0, 60, 5)), 0), take("part", list(range(20, 30)), 25)]
+    first = shoot(footage, takes, tmp_path)
+    assert len(passes) == 1 and shoot(footage, takes, tmp_path) == first and len(passes) == 1
+    shoot(footage, [*takes, take("late", [3, 4], 3)], tmp_path)
+    assert passes[1:] == [[3, 4]]
+
+
+def test_equal_films_have_equal_bytes(footage, tmp_path):
+    for folder in ("one", "two"):
+        shoot(footage, [take("a", list(range(40)), 2)], tmp_path / folder)
+    assert (tmp_path / "one/a.mp4").read_bytes() == (tmp_path / "two/a.mp4").read_bytes()
+
+
+def test_a_single_frame_is_a_picture(footage, tmp_path):
+    (film,) = shoot(footage, [take("a", [7], 7)], tmp_path)
+    assert film.mp4 == "" and [path.name for path in tmp_path.iterdir()] == ["a.jpg"]
+
+
+def test_a_video_that_cannot_be_read_leaves_nothing_behind(footage, tmp_path):
+    (tmp_path / "broken.mp4").write_bytes(footage.path.read_bytes()[:3000])
+    with pytest.raises(SourceError):
+        shoot(Footage(tmp_path / "broken.mp4", footage.index, Sampling()), [take("a", [1, 2], 1)], tmp_path / "films")
+    assert list((tmp_path / "films").iterdir()) == []
+
+
+@pytest.mark.parametrize("size", [(10, 20_000), (20_000, 10), (1, 1), (1, 3), (3, 1), (401, 1603)])
+@pytest.mark.parametrize("frames", [1, 3])
+def test_a_video_of_any_shape_has_a_film(size, frames, tmp_path):
+    width, height = size
+    with av.open(str(tmp_path / "odd.mov"), "w") as file:
+        stream = file.add_stream("png", rate=25)
+        stream.width, stream.height, stream.pix_fmt = width, height, "rgb24"
+        for _ in range(frames):
+            picture = np.full((height, width, 3), 99, np.uint8)
+            file.mux(stream.encode(av.VideoFrame.from_ndarray(picture, format="rgb24")))
+        file.mux(stream.encode())
+    footage = Footage(tmp_path / "odd.mov", make_index(tmp_path / "odd.mov"), Sampling())
+    persons = lambda: boxes(np.array([[0, 0, 0, width, height, 0.5]]))  # noqa: E731
+    (film,) = shoot(footage, [Take("a", list(range(frames)), 0, persons)], tmp_path / "films")
+    assert cv2.imread(str(tmp_path / film.jpeg)).shape == (film.height, film.width, 3)
+    if frames > 1:
+        with av.open(str(tmp_path / film.mp4)) as file:
+            assert len(list(file.decode(video=0))) == frames
+
+
+def test_a_film_that_cannot_be_encoded_is_an_error_of_its_video(footage, tmp_path):
+    high = Take("a", [1, 2], 1, lambda: lambda picture, *_: np.tile(picture, (300, 1, 1)), panels=300)
+    with pytest.raises(SourceError, match=r"square\.mp4: no film can be made of it"):
+        shoot(footage, [high, take("b", [1, 2], 1)], tmp_path)
+    assert list(tmp_path.iterdir()) == []
+
+
+def test_small_films_are_part_of_the_page_and_large_ones_are_not(tmp_path, monkeypatch):
+    for name in ("a.mp4", "a.jpg"):
+        (tmp_path / name).write_bytes(b"12345")
+    paths = ["films/a.mp4", "films/a.jpg"]
+    assert embedded(tmp_path, paths) == dict.fromkeys(paths, b"12345")
+    monkeypatch.setattr(films, "EMBEDDED_BYTES", 9)
+    assert embedded(tmp_path, paths) == {}
+
+
+def test_films_that_no_page_shows_are_removed(tmp_path):
+    new, old, others = "a" * 32, "b" * 32, "c" * 32
+    (tmp_path / "mine").mkdir()
+    for name in (f"{new}.mp4", f"{new}.jpg", f"{old}.mp4", "holidays.mp4", f"{others}.mp4"):
+        (tmp_path / name).touch()
+        os.utime(tmp_path / name, (0, time.time() - LEFT_SECONDS * (name != f"{others}.mp4")))
+    remove_others(tmp_path, [f"films/{new}.mp4", f"films/{new}.jpg"])
+    stay = [f"{new}.jpg", f"{new}.mp4", f"{others}.mp4", "holidays.mp4", "mine"]
+    assert sorted(path.name for path in tmp_path.iterdir()) == stay
+    remove_others(Path(tmp_path / "missing"), [])

@@ -1,0 +1,187 @@
+"""What SLURM may answer, said by stand-ins for its programs. The real ones are in test_slurm.py."""
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from features.cluster.slurm_jobs import FAILED, Status, main, statuses
+from tests.support.paths import PROJECT
+
+ROOT = PROJECT
+GOES_ON = (
+    "COMPLETING CONFIGURING PENDING REQUEUED REQUEUE_FED REQUEUE_HOLD RESIZING RESV_DEL_HOLD REVOKED RUNNING SIGNALING "
+    "SPECIAL_EXIT STAGE_OUT STOPPED SUSPENDED LAUNCH_FAILED"
+)
+UNKNOWN = "echo 'slurm_load_jobs error: Invalid job id specified' >&2; exit 1"
+AWAY = "echo 'slurm_load_jobs error: Unable to contact slurm controller (connect failure)' >&2; exit 1"
+DISABLED = "echo 'Slurm accounting storage is disabled' >&2; exit 1"
+
+# Each submission takes the next line of `fates`. A job that completes is done at once.
+SBATCH = """
+read fate < fates
+sed -i 1d fates
+case "$fate" in sbatch:*) echo "$fate" >&2; exit 1;; esac
+number=$(($(cat queue ended | wc -l) + 1))
+for last; do :; done
+case "$fate" in *COMPLETED*) sh -c "${last#--wrap=}" > job.log 2>&1 < /dev/null;; esac
+case "$fate" in
+  "accounting: "*) echo "$number|${fate#accounting: }" >> ended;;
+  *) echo "$number|$fate|None" >> queue;;
+esac
+echo $number
+"""
+# The first job does not start at once.
+SQUEUE = """
+case "$1" in --user=*) exec cat queue;; esac
+[ -e asked ] && exec cat queue
+touch asked
+echo '1|PENDING|PartitionTimeLimit'
+"""
+SRUN = """
+while case "$1" in -*) true;; *) false;; esac; do shift; done
+exec "$@"
+"""
+SNAKEFILE = """
+from pathlib import Path
+from features.pipeline import cluster_options, slurm_executor
+
+slurm_executor.FORGOTTEN = 0
+
+def work(wildcards):
+    cluster_options.complete(workflow, Path("logs"))
+    return "done"
+
+rule all:
+    input: work
+
+rule work:
+    output: "done"
+    shell: "touch done"
+"""
+
+
+@pytest.fixture
+def programs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """A folder for programs, first on the path. In it SLURM knows no job, and has no accounting."""
+    folder = tmp_path / "bin"
+    folder.mkdir()
+    monkeypatch.setenv("PATH", str(folder), prepend=":")
+    program(folder / "squeue", UNKNOWN)
+    program(folder / "sacct", DISABLED)
+    return folder
+
+
+def program(path: Path, script: str) -> None:
+    path.write_text(f"#!/bin/sh\n{script}\n", encoding="utf-8")
+    path.chmod(0o755)
+
+
+@pytest.mark.parametrize(
+    ("state", "word"),
+    [
+        ("COMPLETED", "success"),
+        *((state, "failed") for state in sorted(FAILED)),
+        *((each, "running") for each in GOES_ON.split()),
+    ],
+)
+def test_each_state_of_a_job_has_a_meaning(state: str, word: str, programs: Path) -> None:
+    program(programs / "squeue", f"echo '15|{state}|None'")
+    assert [*main(["15"])] == [word]
+
+
+@pytest.mark.parametrize(
+    ("squeue", "sacct", "word"),
+    [
+        (UNKNOWN, "echo '15|CANCELLED by 0'", "failed"),
+        (UNKNOWN, "echo '15|COMPLETED'", "success"),
+        (UNKNOWN, "true", "success"),
+        (UNKNOWN, DISABLED, "success"),
+        (UNKNOWN, "echo 'sacct: error: Connection refused' >&2; exit 1", "running"),
+        (AWAY, "echo '15|PREEMPTED'", "running"),
+    ],
+)
+def test_accounting_is_asked_for_jobs_that_the_controller_has_forgotten(
+    squeue: str, sacct: str, word: str, programs: Path
+) -> None:
+    program(programs / "squeue", squeue)
+    program(programs / "sacct", sacct)
+    done = subprocess.run(
+        [sys.executable, "-m", "features.cluster.slurm_jobs", "15"],
+        capture_output=True, text=True, check=True, env={**os.environ, "PYTHONPATH": str(ROOT)},
+    )  # fmt: skip
+    assert done.stdout == f"{word}\n"
+
+
+def test_only_the_forgotten_ones_of_several_jobs_are_asked_for(programs: Path) -> None:
+    program(programs / "squeue", "echo '15|PENDING|Priority'; echo '16_2|RUNNING|None'")
+    program(programs / "sacct", """case "$*" in *--jobs=17,18) echo '17|TIMEOUT';; esac""")
+    waits, runs = Status("PENDING", "Priority"), Status("RUNNING", "None")
+    expected = {"15": waits, "16_2": runs, "17": Status("TIMEOUT"), "18": Status("")}
+    assert statuses([*expected]) == expected
+
+
+def test_a_run_ends_well_whatever_happens_to_its_jobs(programs: Path, tmp_path: Path) -> None:
+    says = {
+        "sbatch: error: AssocMaxSubmitJobLimit": "takes no more jobs at present (AssocMaxSubmitJobLimit)",
+        "sbatch: error: QOSMaxSubmitJobPerUserLimit": "takes no more jobs at present (QOSMaxSubmitJobPerUserLimit)",
+        "sbatch: error: Unable to contact slurm controller (connect failure)": "(Unable to contact slurm controller)",
+        "PREEMPTED": "preempts jobs and cancels them",
+        "CANCELLED": "SLURM says of job 2: CANCELLED.",
+        "accounting: CANCELLED by 0": "SLURM says of job 3: CANCELLED.",
+        "NODE_FAIL": "SLURM says of job 4: NODE_FAIL.",
+        "COMPLETED": "Finished jobid",
+    }
+    done = run(programs, tmp_path, *says)
+    assert done.returncode == 0, done.stderr
+    assert [line for line in says.values() if line not in done.stderr] == []
+    assert "SLURM does not start job 1: PartitionTimeLimit" in done.stderr
+    assert (tmp_path / "done").exists()
+
+
+def test_a_job_that_slurm_has_forgotten_is_judged_by_its_files(programs: Path, tmp_path: Path) -> None:
+    done = run(programs, tmp_path, "accounting: lost", "accounting: COMPLETED", accounting=False)
+    assert done.returncode == 0, done.stderr
+    assert "MissingOutputException" in done.stderr
+
+
+def test_what_slurm_will_never_take_fails(programs: Path, tmp_path: Path) -> None:
+    done = run(programs, tmp_path, *["sbatch: error: Memory specification can not be satisfied"] * 4)
+    assert done.returncode == 1
+    assert "Memory specification" in done.stderr
+
+
+def run(programs: Path, folder: Path, *fates: str, accounting: bool = True) -> "subprocess.CompletedProcess[str]":
+    """Run a workflow of one job, which may fail three times."""
+    (folder / "fates").write_text("".join(f"{fate}\n" for fate in fates), encoding="utf-8")
+    (folder / "Snakefile").write_text(SNAKEFILE, encoding="utf-8")
+    for name in ("queue", "ended"):
+        (folder / name).touch()
+    program(programs / "sbatch", SBATCH)
+    program(programs / "srun", SRUN)
+    program(programs / "squeue", SQUEUE)
+    if accounting:
+        program(programs / "sacct", "cat ended")
+    command = ["--executor", "slurm", "--jobs", "9", "--retries", "3", "--latency-wait", "1"]
+    command += ["--default-resources", "slurm_partition=main", "runtime=9", "mem_mb=99"]
+    return subprocess.run(
+        [sys.executable, "-m", "snakemake", *command, "--slurm-init-seconds-before-status-checks", "1"],
+        cwd=folder, capture_output=True, text=True, check=False, timeout=120,
+        env={**os.environ, "PYTHONPATH": str(ROOT)},
+    )  # fmt: skip
+
+
+def test_a_missing_account_ends_the_run_with_slurms_message(programs: Path, tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr(sys.modules[__name__], "SQUEUE", "true")  # the user has no job in the queue
+    monkeypatch.setattr(sys.modules[__name__], "SNAKEFILE", SNAKEFILE.replace("FORGOTTEN", "OWN_LIMIT_TIMEOUT"))
+    done = run(programs, tmp_path, *["sbatch: error: AssocMaxSubmitJobLimit"] * 99)
+    assert done.returncode == 1
+    assert "you have none in the queue (AssocMaxSubmitJobLimit); check slurm_account" in done.stderr
+
+
+def test_the_users_filters_for_squeue_hide_no_job(programs: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    program(programs / "squeue", """[ -n "$SQUEUE_PARTITION" ] || echo '15|RUNNING|None'""")
+    monkeypatch.setenv("SQUEUE_PARTITION", "other")
+    assert [*main(["15"])] == ["running"]

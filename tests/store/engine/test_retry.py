@@ -1,0 +1,221 @@
+"""Published sets on web servers as they are: most list no folders, many are busy, some answer with pages for people."""
+
+import errno
+import hashlib
+import io
+import socket
+import time
+from collections.abc import Iterator
+from email.utils import formatdate
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import pytest
+
+import features
+from features.cli import main
+from features.errors import NoSpace, NotStored, StoreError, Unreachable
+from features.store import ranges
+from features.store import retry as servers
+from features.store.manifest import Root
+from features.store.retry import retry_after
+from features.store.store import Store
+from tests.store.engine.mocks import FORMATS, key_of, put, rows_of
+from tests.support.web_server import Web, serving
+
+pytest.importorskip("aiohttp", reason="needs fsspec[http]")
+
+
+def published(folder: Path, form: str = "zarr") -> Path:
+    """A store of three videos, the flow of the last is missing; with the checksums that `features publish` writes."""
+    store = Store(folder, form, create=True)
+    sources = {name: key_of(f"source {name}") for name in "abc"}
+    flow = {source: key_of(name) for name, source in sources.items()}
+    for name in "ab":
+        put(store, key_of(name))
+    store.write_root("mine", Root("mine", "", "/p", 0.0, {"ped2": sources}, {"ped2": {"flow": flow}}))
+    files = {path: hashlib.sha256(path.read_bytes()).hexdigest() for path in folder.rglob("*") if path.is_file()}
+    lines = [f"{digest}  {path.relative_to(folder)}\n" for path, digest in files.items()]
+    (folder / "SHA256SUMS").write_text("".join(lines), encoding="utf-8")
+    return folder
+
+
+@pytest.fixture
+def web(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Web]:
+    monkeypatch.setattr(servers, "PAUSE", 0.001)
+    with serving(published(tmp_path / "set")) as web:
+        yield web
+
+
+def read(web: Web, video: str = "a") -> np.ndarray:
+    with features.open(web.address).read("ped2", video, "flow") as flow:
+        return flow["flow"][1:2]
+
+
+@pytest.mark.parametrize("form", FORMATS)
+@pytest.mark.parametrize(
+    "behaviour",
+    [{}, {"absent": 403}, {"fails": {"/$": "page"}}, {"fails": {"/$": 500}}, {"lists": True}, {"heads": False},
+     {"lengths": False}, {"ranges": False}, {"heads": False, "lengths": False, "ranges": False, "absent": 403}],
+)  # fmt: skip
+def test_a_set_is_pulled_from_any_server(
+    tmp_path: Path, form: str, behaviour: dict[str, Any], capsys: pytest.CaptureFixture[str]
+) -> None:
+    with serving(published(tmp_path / "set", form)) as web:
+        for name, value in behaviour.items():
+            setattr(web, name, value)
+        np.testing.assert_array_equal(read(web), rows_of(key_of("a"))[1:2] / np.float32(64))
+        assert features.open(web.address).locate(key_of("b")[:8]) == ("flow", key_of("b"))
+        assert main(["pull", web.address, "ped2", "--store", str(tmp_path / "mine")]) == 0
+        assert "2 artifacts copied" in capsys.readouterr().out
+        with pytest.raises(NotStored):
+            read(web, "c")
+    assert main(["verify", "--store", str(tmp_path / "mine")]) == 0
+
+
+def test_commands_say_how_to_copy_from_an_address(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["ls", "--store", "https://a.example/set"]) == 2
+    assert "https://a.example/set is no folder; copy what you need: features pull https" in capsys.readouterr().err
+
+
+def test_a_bucket_that_may_not_be_listed_is_read(web: Web, monkeypatch: pytest.MonkeyPatch) -> None:
+    s3fs = pytest.importorskip("s3fs", reason="needs s3fs")
+    for name, value in {"ENDPOINT_URL": web.address, "ACCESS_KEY_ID": "a", "SECRET_ACCESS_KEY": "b"}.items():
+        monkeypatch.setenv(f"AWS_{name}", value)
+    s3fs.S3FileSystem.clear_instance_cache()
+    web.address, web.absent, web.folder = "s3://set", 403, web.folder.parent
+    assert read(web).any()
+    with pytest.raises(NotStored):
+        read(web, "c")
+    with pytest.raises(Unreachable, match=r"s3://other/format refuses this \(.*\); check address and login"):
+        features.open("s3://other")
+    web.absent = 404
+    with pytest.raises(StoreError, match="no feature store at s3://other"):
+        features.open("s3://other")
+
+
+def test_a_server_without_lists_and_checksums_is_named(web: Web) -> None:
+    (web.folder / "SHA256SUMS").unlink()
+    for web.absent in (404, 403):
+        with pytest.raises(StoreError, match="does not list its folders, so nothing is found by name; ask for index"):
+            features.open(web.address)
+    web.absent, web.fails = 404, {"SHA256SUMS": 503}
+    with pytest.raises(Unreachable, match="SHA256SUMS is busy"):
+        features.open(web.address)
+    web.lists, web.fails = True, {}
+    assert read(web).any()
+
+
+def test_a_file_that_did_not_arrive_is_named_and_the_others_are_pulled(
+    web: Web, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    next(web.folder.glob(f"objects/*/{key_of('a')}*")).unlink()
+    assert main(["pull", web.address, "ped2", "--store", str(tmp_path / "mine")]) == 1
+    out = capsys.readouterr().out
+    assert "1 artifact copied" in out and f"not copied: no flow {key_of('a')[:12]} in {web.address}" in out
+
+
+@pytest.mark.parametrize(
+    ("lists", "part"),
+    [(False, "/format"), (False, "/roots/.*json"), (False, "/objects/.*zip"), (True, "/objects/.*zip")],
+)
+@pytest.mark.parametrize(
+    ("how", "said"),
+    [
+        (401, "asks for a login (401 Unauthorized); check your login"),
+        (403, "refuses this (403 Forbidden); check address and login, or ask its owner"),
+        (408, "is busy (408 Request Timeout); wait some minutes"),
+        (429, "is busy (429 Too Many Requests); wait some minutes"),
+        (500, "fails (500 Internal Server Error); wait some minutes, or tell its owner"),
+        (502, "fails (502 Bad Gateway)"),
+        (503, "is busy (503 Service Unavailable)"),
+        (504, "fails (504 Gateway Timeout)"),
+        ("cut", "breaks its answers off (the connection ended too early)"),
+        ("drop", "breaks its answers off (the connection ended too early)"),
+        ("page", "is a web page, not a file of a store; open it in a browser"),
+    ],
+)
+def test_only_what_is_not_found_is_absent(web: Web, lists: bool, part: str, how: int | str, said: str) -> None:
+    web.lists, web.fails = lists, {part: how}
+    with pytest.raises(Unreachable) as caught:
+        read(web)
+    assert said in str(caught.value) and str(caught.value).startswith(web.address)
+
+
+@pytest.mark.parametrize("status", [404, 410])
+def test_what_is_gone_is_absent(web: Web, status: int) -> None:
+    web.lists, web.fails = True, {"/objects/.*zip": status}
+    with pytest.raises(NotStored):
+        read(web)
+
+
+def test_a_silent_server_is_left(web: Web, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(servers, "TIMEOUT", 0.2)
+    servers.remote(web.address)[0].clear_instance_cache()
+    web.fails = {"format": "silent"}
+    with pytest.raises(Unreachable, match="does not answer"):
+        read(web)
+    servers.remote(web.address)[0].clear_instance_cache()
+
+
+@pytest.mark.parametrize("behaviour", ["ranges", "lengths"])
+def test_a_whole_file_is_fetched_once(web: Web, behaviour: str) -> None:
+    content = np.random.default_rng(0).bytes(1_000_000)
+    (web.folder / "large").write_bytes(content)
+    setattr(web, behaviour, False)
+    file = ranges.RemoteRanges(f"{web.address}/large")
+    asked = len(web.asked)
+    for start in (900_000, 0, 500_000):
+        assert file.read(start, start + 1000) == content[start : start + 1000]
+    assert len(web.asked) - asked == (1 if behaviour == "ranges" else 0)
+    file.close()
+
+
+def test_a_full_disk_here_is_no_fault_of_the_server(web: Web, monkeypatch: pytest.MonkeyPatch) -> None:
+    class Full(io.BytesIO):
+        name = "/tmp/copy"
+
+        def write(self, _: object) -> int:
+            raise OSError(errno.ENOSPC, "no space")
+
+    monkeypatch.setattr(ranges, "NamedTemporaryFile", Full)
+    web.lengths = False
+    with pytest.raises(NoSpace, match="disk full"):
+        read(web)
+
+
+def test_nobody_there_is_said_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(servers, "wait", None)
+    with socket.socket() as deaf:
+        deaf.bind(("127.0.0.1", 0))
+        with pytest.raises(Unreachable, match=r"cannot be reached \(.*\); check address, login and network"):
+            features.open(f"http://127.0.0.1:{deaf.getsockname()[1]}/store")
+
+
+@pytest.mark.parametrize("how", [408, 429, 500, 502, 503, 504, "cut", "drop"])
+def test_who_is_busy_is_asked_again(web: Web, how: int | str) -> None:
+    web.times, web.fails = 3, {"format": how}
+    assert read(web).any()
+
+
+@pytest.mark.parametrize("form", ["number", "date"])
+def test_a_server_says_when_to_come_back(web: Web, form: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    pauses: list[float] = []
+    monkeypatch.setattr(servers, "wait", lambda address, seconds: pauses.append(seconds))
+    asked = "60" if form == "number" else formatdate(time.time() + 60, usegmt=True)
+    web.times, web.fails, web.headers = 1, {"format": 429}, {"Retry-After": asked}
+    read(web)
+    assert pauses == [pytest.approx(60, abs=0 if form == "number" else 20)]
+
+
+def test_nobody_waits_for_hours(web: Web) -> None:
+    web.fails, web.headers = {"format": 503}, {"Retry-After": "7200"}
+    with pytest.raises(Unreachable, match=r"is busy \(503 .*\); wait 2 hours, then say the same again"):
+        read(web)
+    assert len(web.asked) == 1
+
+
+@pytest.mark.parametrize("text", ["", "soon", "-5", "1e9", "Thu, 01 Jan 1970 00:00:00 GMT", "Thu, 99 Foo 2030"])
+def test_other_times_to_come_back_are_ignored(text: str) -> None:
+    assert retry_after({"Retry-After": text}) == 0

@@ -1,0 +1,174 @@
+"""A small data set of real videos, and a run of the whole pipeline without Snakemake's start-up between the jobs."""
+
+import os
+import shutil
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+import av
+import numpy as np
+import pytest
+
+from features.config.schema import Config, read_config
+from features.models.lbrspr import network
+from features.pipeline.job import Job
+from features.pipeline.plan import Plan
+from features.pipeline.planner import make_plan
+from features.pipeline.receipts import Receipt, receipts, write_receipt
+from features.pipeline.steps.evaluate import evaluate_scores
+from features.pipeline.steps.extract import extract_batch, index_batch
+from features.pipeline.steps.prepare import prepare, survey
+from features.pipeline.steps.report import write_report
+from features.pipeline.steps.train import score_model, train_model
+from features.pipeline.workflow import page_digest
+
+STEPS: dict[str, Callable[[Job], Receipt]] = {
+    "prepare": prepare,
+    "index": index_batch,
+    "survey": survey,
+    "train": train_model,
+    "score": score_model,
+    "evaluate": evaluate_scores,
+}
+
+
+def order(plan: Plan) -> tuple[str, ...]:
+    """All rules but the report's, in the order in which they run."""
+    return ("prepare", "index", "survey", *plan.stages.features, "train", "score", "evaluate")
+
+
+def write_video(
+    path: Path, frames: int = 14, speed: float = 3.0, seed: int = 0, size: tuple[int, int] = (96, 72)
+) -> None:
+    """A square that crosses a textured ground: H.264, 25 fps; `size` is width and height."""
+    path.parent.mkdir(parents=True, exist_ok=True)
+    ground = np.random.default_rng(seed).integers(60, 160, (size[1], size[0], 3), np.uint8)
+    with av.open(str(path), "w") as container:
+        stream = container.add_stream("libx264", rate=25, options={"crf": "12", "g": "10"})
+        stream.width, stream.height, stream.pix_fmt = *size, "yuv420p"
+        for number in range(frames):
+            image = ground.copy()
+            left = int(8 + speed * number) % 70
+            image[24:50, left : left + 22] = (230, 40, 40)
+            container.mux(stream.encode(av.VideoFrame.from_ndarray(image, format="rgb24")))
+        container.mux(stream.encode())
+
+
+def do(plan: Plan, rule: str, batch: str) -> Receipt:
+    """Do one job."""
+    job = Job(plan, rule, batch, 1)
+    return STEPS[rule](job) if rule in STEPS else extract_batch(job, rule)
+
+
+def do_all(plan: Plan) -> None:
+    """Do every job of a plan in order."""
+    for rule in order(plan):
+        for batch in plan.batches.get(rule, ()):
+            write_receipt(plan, do(plan, rule, batch.id))
+    if not plan.report or page_digest(plan.config.work / "report.html") != plan.report:
+        write_receipt(plan, write_report(Job(plan, "report", "report", 1)))
+
+
+class Lab:
+    """A folder with videos, a store and a work folder, as a user would have them."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        self.videos = folder / "videos"
+
+    def film(self) -> "Lab":
+        """Make the videos."""
+        for number in range(2):
+            write_video(self.videos / "train" / f"walk {number}.mp4", seed=number)
+        write_video(self.videos / "test" / "fußgänger.mp4", speed=3, seed=7)
+        write_video(self.videos / "test" / "läufer.mp4", speed=6, seed=8)
+        return self
+
+    def config(self, **changes: Any) -> Config:
+        values: dict[str, Any] = {
+            "dataset": "folder",
+            "root": self.videos,
+            "store": self.folder / "store",
+            "work": self.folder / "work",
+            "device": "cpu",
+            "features": {"flow": "dis", "boxes": "motion", "cubes": "lbrspr"},
+            "models": [{"name": "lbrspr", "mode": "test", "epochs": 1, "batch": 8}],
+        }
+        return read_config({**values, **changes})
+
+    def plan(self, named: str = "config.yaml", **changes: Any) -> Plan:
+        return make_plan(self.config(**changes), cores=2, named=named)
+
+    def run(self, named: str = "config.yaml", **changes: Any) -> Plan:
+        """Plan the config that is `named` so, then do every job of the plan in order; the plan that was made."""
+        plan = self.plan(named, **changes)
+        do_all(plan)
+        return plan
+
+
+def planned(plan: Plan) -> dict[str, int]:
+    """Feature or step -> how many videos (or models) it has to work on; the survey is no work."""
+    counts = {rule: sum(max(1, b.videos) for b in batches) for rule, batches in plan.batches.items()}
+    counts.pop("survey", None)
+    return counts
+
+
+def computed(plan: Plan) -> dict[str, Sequence[str]]:
+    """Rule -> what its jobs computed."""
+    found: dict[str, list[str]] = {}
+    for receipt in receipts(plan.folder):
+        if receipt.computed and receipt.rule != "survey":
+            found.setdefault(receipt.rule, []).extend(receipt.computed)
+    return {rule: sorted(names) for rule, names in found.items()}
+
+
+@contextmanager
+def a_narrow_network() -> Iterator[None]:
+    """LBR-SPR with 4 channels in place of 32: a run needs any model, and this one trains in a moment."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(network.auto_encoder, "__defaults__", (4,))
+        yield
+
+
+@pytest.fixture(autouse=True)
+def narrow_network() -> Iterator[None]:
+    with a_narrow_network():
+        yield
+
+
+@pytest.fixture
+def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
+    """A lab with videos, before its first run."""
+    monkeypatch.chdir(tmp_path)
+    return Lab(tmp_path).film()
+
+
+@pytest.fixture(scope="session")
+def template(tmp_path_factory: pytest.TempPathFactory) -> Lab:
+    """A lab after a whole run, made once; tests work on copies."""
+    return _finished_lab(tmp_path_factory)
+
+
+@cache  # pytest would run a session fixture once for each conftest.py that imports it
+def _finished_lab(tmp_path_factory: pytest.TempPathFactory) -> Lab:
+    template = Lab(tmp_path_factory.mktemp("template")).film()
+    before = Path.cwd()
+    os.chdir(template.folder)
+    with a_narrow_network():
+        template.run()
+    os.chdir(before)
+    return template
+
+
+@pytest.fixture
+def finished(template: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
+    """A lab after a whole run; its copied videos have been read again, since copies are other files."""
+    shutil.copytree(template.folder, tmp_path, dirs_exist_ok=True)
+    monkeypatch.chdir(tmp_path)
+    copy = Lab(tmp_path)
+    plan = copy.run()
+    assert set(computed(plan)) <= {"index"}
+    return copy

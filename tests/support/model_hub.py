@@ -1,0 +1,90 @@
+"""A stand-in for the Hugging Face hub on loopback: the endpoints that its client uses for models."""
+
+import hashlib
+import json
+from collections.abc import Iterator
+from contextlib import contextmanager
+from http.server import BaseHTTPRequestHandler
+from pathlib import Path
+from typing import ClassVar
+
+from tests.support.dataset_hub import served
+
+Files = dict[str, bytes]
+
+
+class ModelHub(BaseHTTPRequestHandler):
+    """Models with their files.
+
+    commits  name -> commit -> path -> content; the last commit is `main`
+    gated    names of models whose files need consent
+    broken   how many answers break off in the middle
+    down     every answer is 503
+    """
+
+    commits: ClassVar[dict[str, dict[str, Files]]]
+    gated: ClassVar[set[str]]
+    broken: ClassVar[int]
+    down: ClassVar[bool] = False
+
+    @classmethod
+    def add(cls, name: str, folder: Path, **changed: bytes) -> str:
+        """A commit with the files of a folder, and `changed` ones."""
+        files = {path.name: path.read_bytes() for path in sorted(folder.iterdir()) if path.is_file()}
+        files |= {name.replace("__", "."): content for name, content in changed.items()}
+        commit = hashlib.sha1(b"".join(files.values()), usedforsecurity=False).hexdigest()
+        cls.commits.setdefault(name, {})[commit] = files
+        return commit
+
+    def log_message(self, *_: object) -> None: ...
+
+    def do_HEAD(self) -> None:
+        self.do_GET()
+
+    def do_GET(self) -> None:
+        if self.down:
+            return self._send(b"", 503)
+        path = self.path.partition("?")[0].removeprefix("/api/models").strip("/")
+        owner, model, what, *rest = [*path.split("/"), "", ""]
+        name = f"{owner}/{model}"
+        known = self.commits.get(name)
+        if known is None:
+            return self._send(b"", 401, {"X-Error-Code": "RepoNotFound"})
+        wanted = rest[0] if rest and rest[0] else "main"
+        commit = [*known][-1] if wanted == "main" else next((each for each in known if each.startswith(wanted)), "")
+        if not commit:
+            return self._send(b"", 404, {"X-Error-Code": "RevisionNotFound"})
+        files = known[commit]
+        if what == "tree":
+            found = [
+                {"type": "file", "path": path, "size": len(files[path]), "oid": _tag(files[path])} for path in files
+            ]
+            return self._send(json.dumps(found).encode())
+        if what != "resolve":
+            return self._send(json.dumps({"id": name, "sha": commit, "siblings": [], "tags": []}).encode())
+        if name in self.gated:
+            return self._send(b"", 403, {"X-Error-Code": "GatedRepo"})
+        content = files[rest[1]]
+        return self._send(content, 200, {"ETag": f'"{_tag(content)}"', "X-Repo-Commit": commit})
+
+    def _send(self, content: bytes, status: int = 200, headers: dict[str, str] | None = None) -> None:
+        self.send_response(status)
+        for name, value in {**(headers or {}), "Content-Length": str(len(content))}.items():
+            self.send_header(name, value)
+        self.end_headers()
+        if self.command != "HEAD":
+            breaks = self.broken > 0 and len(content) > 10_000
+            type(self).broken -= breaks
+            self.wfile.write(content[: len(content) // 3] if breaks else content)
+
+
+def _tag(content: bytes) -> str:
+    return hashlib.sha1(content, usedforsecurity=False).hexdigest()
+
+
+@contextmanager
+def running_model_hub() -> Iterator[type[ModelHub]]:
+    """The hub's client speaks with the stand-in while the context lasts."""
+    hub = type("Running", (ModelHub,), {"commits": {}, "gated": set(), "broken": 0})
+    with served(hub):
+        yield hub

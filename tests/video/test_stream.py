@@ -1,0 +1,79 @@
+"""Frames of a source that is still running are those of the finished video."""
+
+import threading
+import time
+from contextlib import suppress
+from pathlib import Path
+
+import numpy as np
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from features.errors import SourceError
+from features.video import stream as live
+from features.video.index import Index
+from features.video.sampling import Sampling, sampled_frames
+from features.video.stream import kept, live_frames
+from tests.support.lab import write_video
+
+
+@pytest.fixture(autouse=True)
+def a_short_wait(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(live, "WAIT_SECONDS", 1.0)
+
+
+@given(st.lists(st.floats(0.001, 3.0), max_size=40), st.sampled_from([None, 0.7, 10.0, 25.0]), st.integers(1, 3))
+def test_the_same_frames_are_kept_as_of_a_whole_video(steps: list[float], fps: float | None, every: int) -> None:
+    sampling = Sampling("fps", fps=fps) if fps else Sampling("every", every=every)
+    seconds = np.concatenate([[0.0], np.cumsum(steps)]).tolist()
+    index = Index("ab" * 32, "pyav", len(seconds), 72, 96, 0, tuple(seconds), (0,))
+    found = [number for _, number in kept(zip(seconds, range(len(seconds)), strict=True), sampling)]
+    assert found == sampled_frames(index, sampling).tolist()
+
+
+def test_a_file_gives_all_its_frames_in_the_size_of_the_sampling(tmp_path: Path) -> None:
+    write_video(tmp_path / "a.mp4", frames=30)
+    found = list(live_frames(str(tmp_path / "a.mp4"), Sampling("fps", fps=5, max_side=48)))
+    assert [round(seconds, 3) for seconds, _, _ in found] == [0, 0.2, 0.4, 0.6, 0.8, 1.0]
+    assert {picture.shape for _, picture, _ in found} == {(36, 48, 3)}
+
+
+def test_a_file_is_read_on_while_it_grows(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(live, "WAIT_SECONDS", 2.0)
+    write_video(tmp_path / "whole.ts", frames=100)
+    data, growing = (tmp_path / "whole.ts").read_bytes(), tmp_path / "growing.ts"
+    growing.write_bytes(data[: len(data) // 2])
+
+    def grow() -> None:
+        while position(growing) < len(data) // 2:
+            time.sleep(0.05)
+        with growing.open("ab") as file:
+            file.write(data[len(data) // 2 :])
+
+    threading.Thread(target=grow).start()
+    assert sum(1 for _ in live_frames(str(growing), Sampling())) == 100
+
+
+def position(path: Path) -> int:
+    """How far this process has read a file; 0 if it is not open."""
+    for handle in Path("/proc/self/fd").iterdir():
+        with suppress(FileNotFoundError):  # closed meanwhile
+            if handle.readlink() == path:
+                return int(Path("/proc/self/fdinfo", handle.name).read_text().split()[1])
+    return 0
+
+
+def test_a_file_can_be_read_at_its_own_speed(tmp_path: Path) -> None:
+    write_video(tmp_path / "a.mp4", frames=25)
+    start = time.monotonic()
+    frames = live_frames(str(tmp_path / "a.mp4"), Sampling(), paced=True)
+    assert [time.monotonic() - start >= seconds for seconds, _, _ in frames] == [True] * 25
+
+
+@pytest.mark.parametrize("name", ["nowhere.mp4", "text.mp4", "rtsp://localhost:1/nothing"])
+def test_what_is_no_video_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("text.mp4").write_text("no video")
+    with pytest.raises(SourceError, match="cannot be opened as a video"):
+        next(live_frames(name, Sampling()))
