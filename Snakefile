@@ -1,12 +1,11 @@
-# From raw videos to a scored report. `snakemake --cores N` makes the report, `snakemake -n` says what it would do.
+# Video anomaly detection, from raw videos to an evaluation report.
 #
-#   videos -> index -> survey -> frames -> flow, motion, boxes, poses, tracks, cubes, clips, ...
-#          -> train -> score -> evaluate -> report
+#   snakemake --cores N      compute features, train, score, evaluate and write the report
+#   snakemake -n             dry run: list the jobs that would run
+#   snakemake --rulegraph    print the graph of rules (--dag for the graph of jobs); see docs/snakemake.md
 #
-# `snakemake --dag` draws the graph of a config; see docs/snakemake.md.
-#
-# The store decides what has to be computed, Snakemake when and where. The plan is made once, here, and frozen: the
-# jobs read it and nothing else. Rules see batches of videos, by id; what a job does lives in the package `features`.
+# The feature store decides what to compute; Snakemake decides when and where. The plan is built once, here, and saved,
+# and jobs read nothing else. Rules refer to batches of videos by ID. The work itself is in the `features` package.
 
 import os
 import sys
@@ -20,8 +19,8 @@ sys.path[:] = [
 
 from features.pipeline.workflow import default_file, workflow_of
 
-# A config file that is named stands alone: Snakemake would add the features of the default to its own. So does the config
-# that another workflow gives to this one as a module.
+# Load the default config only if no other is given, on the command line or by a workflow that uses this one as a
+# module. Otherwise Snakemake would merge the default's features into it.
 if not (workflow.config_settings.configfiles or workflow.modifier.skip_configfile):
 
     configfile: default_file()
@@ -41,7 +40,7 @@ envvars:
     "FEATURES_PLAN",
 
 
-# For `--sdm apptainer`; envs/container.def says how to build it.
+# Used with `--sdm apptainer`. Build it from envs/container.def.
 container: "vad.sif"
 
 

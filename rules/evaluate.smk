@@ -1,4 +1,4 @@
-# Figures: every model and every baseline under every declared protocol.
+# Metrics for every model and baseline, under each configured protocol.
 
 
 rule evaluate:

@@ -1,5 +1,5 @@
-# The features of every video: for each a target by its name (`snakemake flow`), and a rule that works through a batch.
-# If the config lists variants, `flow` is all of them, and `flow-raft` is one.
+# Feature extraction. Each feature has a target rule (`snakemake flow`) and a rule that processes one batch of videos.
+# If the config lists variants, `flow` builds all of them and `flow-raft` builds one.
 
 
 for name, memory in PIPELINE.features.items():

@@ -1,4 +1,4 @@
-# What is known of each video after one read; and once all are read, whether they fit their labels and the disk.
+# Index each video in one pass, then validate the dataset against its labels and the available disk space.
 
 
 rule prepare:
@@ -17,7 +17,7 @@ rule prepare:
         gpu=0,
         runtime=PIPELINE.minutes("prepare", unknown=30),
     message:
-        "prepare: the data set makes its videos"
+        "prepare: rendering the synthetic videos"
     script:
         "../scripts/prepare.py"
 
@@ -31,7 +31,7 @@ rule index:
 
 
 rule index_batch:
-    """Hash one batch of videos, and count and time their frames."""
+    """Hash one batch of videos, and read their frame counts and timestamps."""
     input:
         PIPELINE.all("prepare"),
     output:
@@ -73,6 +73,6 @@ rule survey:
         gpu=0,
         runtime=PIPELINE.minutes("survey", unknown=30),
     message:
-        "survey: counts against labels, room on the disk, and the store's record of this project"
+        "survey: checking labels and disk space, and writing the manifest"
     script:
         "../scripts/survey.py"

@@ -1,4 +1,4 @@
-# The one page that shows what came of it all.
+# The HTML report of a run.
 
 
 rule report:
@@ -6,7 +6,7 @@ rule report:
     input:
         PIPELINE.results,
     output:
-        # What `snakemake --report` shows, as it is.
+        # Included unchanged in `snakemake --report`.
         report(PIPELINE.report, category="Results"),
     log:
         PIPELINE.report_log,

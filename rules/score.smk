@@ -1,4 +1,4 @@
-# Scores of a model: for every frame, and for every object where it has them.
+# Anomaly scores per frame, and per object for models that score objects.
 
 
 rule score:

@@ -1,4 +1,4 @@
-# A model, from the artifacts of the videos it is trained on.
+# Model training on the stored features of the training videos.
 
 
 rule train:

@@ -1,4 +1,4 @@
-"""Work through one batch of one feature."""
+"""Extract one feature for one batch of videos."""
 
 from features.pipeline.job import run
 from features.pipeline.steps.extract import extract_batch

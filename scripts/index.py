@@ -1,4 +1,4 @@
-"""Read every video of one batch once."""
+"""Index one batch of videos: content hash, frame count and timestamps."""
 
 from features.pipeline.job import run
 from features.pipeline.steps.extract import index_batch

@@ -1,4 +1,4 @@
-"""Let the data set make its videos."""
+"""Render the videos of a synthetic dataset."""
 
 from features.pipeline.job import run
 from features.pipeline.steps.prepare import prepare

@@ -1,4 +1,4 @@
-"""Score with one model."""
+"""Score the videos with one model."""
 
 from features.pipeline.job import run
 from features.pipeline.steps.train import score_model

@@ -1,4 +1,4 @@
-"""Check the videos against their labels and the disk; write the project's root."""
+"""Check the videos against their labels and the free disk space, and write the config's manifest."""
 
 from features.pipeline.job import run
 from features.pipeline.steps.prepare import survey

@@ -1,1 +1,1 @@
-"""From a config to a finished run: planning, the steps that do the work, and what they tell each other."""
+"""The pipeline: planning a run from a config, the jobs that execute it, and the state that they share."""

@@ -1,4 +1,4 @@
-"""Waits for artifacts that other jobs compute, or that a network file system shows late."""
+"""Waiting for artifacts that other jobs are computing, or that a network file system is slow to show."""
 
 import time
 from collections.abc import Iterable, Iterator, Sequence
@@ -11,19 +11,19 @@ from features.store.layout import kind_of
 from features.store.store import Store
 from features.utils.formatting import count
 
-# Seconds between two looks at an artifact that another job computes.
+# Polling interval for an artifact that another job is computing.
 WAIT_SECONDS = 5.0
-# A network file system may show a file of another machine as late as this.
+# The longest that a network file system may take to show a file written on another machine.
 LATE_SECONDS = 90.0
 
 
 @contextmanager
 def artifact_lock(store: Store, kind: str, key: str) -> Iterator[bool]:
-    """Wait for the artifact's lock. True if this job must compute it, False if it is in the store or has failed."""
+    """Acquire an artifact's lock. Yields True if this job must compute it, False if it is stored or has failed."""
     logged = False
     while not store.has(kind, key) and store.failure(kind, key) is None:
-        with store.lease(kind, key) as ours:
-            if ours:
+        with store.lease(kind, key) as acquired:
+            if acquired:
                 yield not store.has(kind, key)
                 return
         if not logged:
@@ -34,7 +34,7 @@ def artifact_lock(store: Store, kind: str, key: str) -> Iterator[bool]:
 
 
 def await_late(run: Run, lacking: Sequence[tuple[int, str]]) -> list[tuple[int, str]]:
-    """Those of the (row, feature) that are still missing after a network file system had time to show them."""
+    """Wait for a slow network file system, and return the (row, feature) pairs that are still missing."""
 
     def missing(row: int, name: str) -> bool:
         return not run.store.has(kind_of(name), run.keys[name][row])
@@ -47,21 +47,21 @@ def await_late(run: Run, lacking: Sequence[tuple[int, str]]) -> list[tuple[int, 
 
 
 def require(run: Run, selection: Selection, features: Iterable[str]) -> dict[str, str]:
-    """Check that each video can be used or has failed. Returns video id -> reason of those that failed.
+    """Check that each video has its features or a recorded failure. Returns video ID -> reason for the failures.
 
-    Raises StoreError if all have failed, or if a video has neither an artifact nor a failure: then the job that was to
-    compute it did not finish.
+    Raises StoreError if all videos failed, or if one has neither an artifact nor a failure, which means that its job
+    did not finish.
     """
     if selection.failed and not selection.used:
         row, reason = next(iter(selection.failed.items()))
-        raise StoreError(f"no video is left to work with; {run.videos[row].id}: {reason}")
+        raise StoreError(f"no usable video is left; {run.videos[row].id}: {reason}")
     lacking = [(row, name) for name in features for row in selection.used if not run.present[name][row]]
     if lacking := await_late(run, lacking):
         row, name = lacking[0]
-        others = f", nor have {len(lacking) - 1} more" if len(lacking) > 1 else ""
-        raise StoreError(f"{run.videos[row].id} has no {name}{others}, for an unknown reason; start snakemake again")
-    LOGGER.info("works with %d of %s", len(selection.used), count(selection.total, "video"))
+        others = f" (and {len(lacking) - 1} more are missing)" if len(lacking) > 1 else ""
+        raise StoreError(f"{run.videos[row].id} has no {name}{others}, for an unknown reason; run snakemake again")
+    LOGGER.info("using %d of %s", len(selection.used), count(selection.total, "video"))
     failed = {run.videos[row].id: reason for row, reason in selection.failed.items()}
     for video, reason in failed.items():
-        LOGGER.warning("without %s: %s", video, reason)
+        LOGGER.warning("skipping %s: %s", video, reason)
     return failed

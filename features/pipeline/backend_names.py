@@ -1,4 +1,4 @@
-"""Names what computes a feature, for the nodes of the DAG and of the report's graph."""
+"""Backend labels of features, for the nodes of the DAG and of the report's graph."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -8,12 +8,12 @@ from pydantic import BaseModel
 from features.extract.feature import BackendRecipe, FeatureRecipe
 from features.recipe import Weights
 
-# These run any network, so the name of the weight file says more.
+# Generic runtimes, for which the name of the weight file is more informative.
 RUNTIMES = ("onnx", "mmdet", "mmpose", "timm", "transformers")
 
 
 def own_backends(recipe: FeatureRecipe) -> Iterator[BackendRecipe]:
-    """The recipes that do a feature's own work. Nested recipes of its inputs do not; the flow inside `motion` does."""
+    """Yield the backends that compute a feature itself, such as the flow inside `motion`, but not its inputs."""
     parts = (getattr(recipe, field) for field in type(recipe).model_fields)
     inner = [part for part in parts if isinstance(part, FeatureRecipe) and part.kind not in ("frames", *recipe.reads)]
     own = [*recipe.backends, *(backend for part in inner for backend in own_backends(part))]
@@ -21,13 +21,13 @@ def own_backends(recipe: FeatureRecipe) -> Iterator[BackendRecipe]:
 
 
 def weight_files(recipe: BaseModel) -> list[str]:
-    """The names of the weight files among a recipe's own parameters."""
+    """Return the names of the weight files among a recipe's own parameters."""
     values = (getattr(recipe, field) for field in type(recipe).model_fields)
     return [value.name for value in values if isinstance(value, Weights)]
 
 
 def backend_label(recipe: FeatureRecipe) -> str:
-    """The backends of a feature, such as `raft` or `yolox_s + gradient`."""
+    """Return a label for a feature's backends, such as `raft` or `yolox_s + gradient`."""
     return " + ".join(dict.fromkeys(map(_name, own_backends(recipe))))
 
 

@@ -1,4 +1,4 @@
-"""`features.compute`: the features of one video, computed in this process under the pipeline's keys."""
+"""The implementation of `features.compute`: in-process extraction for one video, with the pipeline's keys."""
 
 import os
 import sys
@@ -57,7 +57,7 @@ def compute_features(
     threads, artifacts = threads or _default_threads(), {}
     with _restored_threads():
         for name in stages.features:
-            artifacts[name] = with_repairs(partial(_artifact, run, name, threads), lambda: run, threads, [])
+            artifacts[name] = with_repairs(partial(_open_or_compute, run, name, threads), lambda: run, threads, [])
     if keep:
         _protect(run)
     return artifacts
@@ -75,7 +75,7 @@ def _video_path(video: object) -> Path:
 
 
 def _config(options: Mapping[str, Any], file: Path | str | None) -> Config:
-    """The config for these keyword arguments, which override the keys and features of a config file."""
+    """Build a config from keyword arguments, which override the keys and features of the config file."""
     kinds = names("feature")
     only_known("features.compute", options, [*kinds, *SETTINGS], "argument")
     from_file = {} if file is None else config_keys(config_file(str(file)))
@@ -88,7 +88,7 @@ def _config(options: Mapping[str, Any], file: Path | str | None) -> Config:
 
 
 def _open_run(config: Config, stages: Stages, path: Path) -> Run:
-    """A run of one video, which is indexed now unless the scan cache knows it."""
+    """Open a run for one video, indexing it unless it is in the scan cache."""
     dataset = Folder(path, config.work / "datasets", labels="none")
     listed = list_videos(config, dataset, stages)
     if len(listed) != 1:
@@ -101,12 +101,12 @@ def _open_run(config: Config, stages: Stages, path: Path) -> Run:
     index = index_of(scans, video) or make_index_of(scans, video)
     for remark in filter(None, (shortfall(index), interruptions(index))):
         LOGGER.warning("%s: %s", path, remark)
-    files = {role: [found] for role, found in file_digests(scans, video, stages.roles).items()}
-    videos = _table(placed(listed, [index.frames]), index, files)
+    files = {role: [file_digest] for role, file_digest in file_digests(scans, video, stages.roles).items()}
+    videos = _video_table(placed(listed, [index.frames]), index, files)
     return asked(config, "", dataset, stages, store, videos)
 
 
-def _table(listed: Sequence[Video], index: Index, files: Mapping[str, list[str]]) -> Videos:
+def _video_table(listed: Sequence[Video], index: Index, files: Mapping[str, list[str]]) -> Videos:
     numbers = (np.array([value]) for value in (index.frames, index.height, index.width, index.rate))
     frames, heights, widths, rates = numbers
     return Videos(
@@ -130,13 +130,13 @@ def _require_weights(run: Run) -> None:
         raise WeightsUnavailable(describe(missing, run.config))
 
 
-def _artifact(run: Run, name: str, threads: int) -> Artifact:
-    """Open one feature, after computing it if no store has it."""
+def _open_or_compute(run: Run, name: str, threads: int) -> Artifact:
+    """Open one feature, computing it first if no store has it."""
     store, kind, key = run.store, run.stages.recipes[name].kind, run.keys[name][0]
     if run.config.retry == "failed":
         store.forget_failure(kind, key)
-    with artifact_lock(store, kind, key) as ours:
-        if ours:
+    with artifact_lock(store, kind, key) as must_compute:
+        if must_compute:
             _extract(run, name, threads)
     if not store.has(kind, key) and (failure := store.failure(kind, key)):
         raise SourceError(f'{name} failed in an earlier run: {failure.reason}; pass retry="failed" to try again')
@@ -178,7 +178,7 @@ def _restored_threads() -> Iterator[None]:
 
 
 def _protect(run: Run) -> None:
-    """Protect the artifacts from `features gc`. A read-only store still gives them to the caller."""
+    """Protect the artifacts from `features gc`. If the store is read-only, only log a warning."""
     try:
         add_to_manifest(run)
     except (StoreError, OSError) as error:

@@ -1,4 +1,4 @@
-"""The manifests of `features.compute`: they name its results, and protect them from `features gc`."""
+"""The manifests of `features.compute`, which name its results and protect them from `features gc`."""
 
 import json
 import time
@@ -11,14 +11,14 @@ from features.pipeline.run import Run
 from features.store.digest import digest
 from features.store.manifest import Root, new_root
 
-# The manifests have a project of their own. Making the caller's folder a project would hide from it the names of all
-# other projects, and those of the project around it.
+# These manifests get their own project. If the caller's folder became a project, it would no longer see the names of
+# other projects, including the enclosing one.
 PROJECT = "compute"
 RETRY_SECONDS = 0.05
 
 
 def add_to_manifest(run: Run) -> None:
-    """Add the only video of a run to the user's manifest for its recipes. Raises StoreError if it cannot be written."""
+    """Add a run's only video to the user's manifest for its recipes. Raises StoreError if that is not writable."""
     video, store = run.videos[0].path.resolve().as_posix().lstrip("/"), run.store
     empty = new_root(Path(PROJECT), {}, {}, {}, "features.compute", recipes=recipes_digest(run.stages))
     dataset = f"{PROJECT}-{digest('manifest', [empty.owner, empty.recipes])[:8]}"
@@ -31,24 +31,27 @@ def add_to_manifest(run: Run) -> None:
         return all(root.key(dataset, video, name) == keys[0] for name, keys in run.keys.items())
 
     while not is_listed(current()):
-        with store.lease("manifest", digest("manifest", empty.name)) as ours:
-            if ours:
+        with store.lease("manifest", digest("manifest", empty.name)) as acquired:
+            if acquired:
                 store.write_root(empty.name, _with_video(current(), dataset, video, run))
                 return
         time.sleep(RETRY_SECONDS)
 
 
-def _with_video(root: Root, dataset: str, video: str, run: Run) -> Root:
+def _with_video(manifest: Root, dataset: str, video: str, run: Run) -> Root:
     source = run.videos.digests[0]
-    videos = {**root.datasets[dataset], video: source}
+    videos = {**manifest.datasets[dataset], video: source}
     # If the file at this path has changed, the features of its earlier content are released.
-    sources, former = set(videos.values()), root.features.get(dataset, {})
+    sources, previous = set(videos.values()), manifest.features.get(dataset, {})
     features = {
-        name: {**{known: key for known, key in former.get(name, {}).items() if known in sources}, source: keys[0]}
+        name: {
+            **{content: key for content, key in previous.get(name, {}).items() if content in sources},
+            source: keys[0],
+        }
         for name, keys in run.keys.items()
     }
     (row,) = json.loads(facts_of(run)).values()
-    facts = json.dumps({**json.loads(root.facts.get(dataset, "{}")), video: row}, separators=(",", ":"))
+    facts = json.dumps({**json.loads(manifest.facts.get(dataset, "{}")), video: row}, separators=(",", ":"))
     return replace(
-        root, time=time.time(), datasets={dataset: videos}, features={dataset: features}, facts={dataset: facts}
+        manifest, time=time.time(), datasets={dataset: videos}, features={dataset: features}, facts={dataset: facts}
     )

@@ -1,11 +1,11 @@
-"""The edges of a plan's job graph. Each job waits for the jobs that produce its own inputs, and for no others."""
+"""The edges of a plan's job DAG. Each job waits only for the jobs that produce its inputs."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property
 
 from features.pipeline.plan import Batch, Plan
 
-# A job: its rule and the id of its batch.
+# (rule, batch ID)
 JobId = tuple[str, str]
 
 
@@ -17,17 +17,17 @@ class Dependencies:
         self._by_group = {(rule, batch.group): batch for rule, batches in plan.batches.items() for batch in batches}
 
     def of(self, rule: str, batch: Batch) -> list[JobId]:
-        """The direct dependencies of one job."""
+        """Return the direct dependencies of one job."""
         if rule == "prepare":
             return []
         if rule in ("index", "survey"):
             return self._all("index" if rule == "survey" else "prepare")
-        # Every later job reads the survey's table of videos. A job with other inputs waits for it through them.
+        # Every later job reads the survey's video table. A job with other inputs depends on it through them.
         return self._inputs(rule, batch) or self._all("survey")
 
     @cached_property
     def final(self) -> list[JobId]:
-        """The jobs that no other job waits for. The report waits for these, and so for all."""
+        """The jobs that no other job depends on. The report waits for these, and hence for all jobs."""
         jobs = [(rule, batch) for rule, batches in self._plan.batches.items() for batch in batches]
         awaited = {dependency for job in jobs for dependency in self.of(*job)}
         return [(rule, batch.id) for rule, batch in jobs if (rule, batch.id) not in awaited]
@@ -42,13 +42,13 @@ class Dependencies:
         return [*features, *([("train", training.id)] if training else [])]
 
     def _evaluated_features(self) -> list[str]:
-        """What the baselines read, and the inputs of models with stored scores: they decide which videos count."""
+        """Return the inputs of the baselines and of models with stored scores. They decide which videos count."""
         stored = [stage for stage in self._plan.stages.models if stage.label not in self._by_name("score")]
         names = [*self._plan.reads.get("evaluate", ()), *(name for stage in stored for name in stage.reads.values())]
         return list(dict.fromkeys(names))
 
     def _features(self, names: Iterable[str], groups: Sequence[int] | None) -> list[JobId]:
-        """The batches of these features in these groups of videos; None means every group."""
+        """Return the jobs of these features in these groups of videos; None means every group."""
         if groups is None:
             return [job for name in names for job in self._all(name)]
         batches = ((name, self._by_group.get((name, group))) for name in names for group in groups)

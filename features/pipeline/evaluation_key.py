@@ -1,4 +1,4 @@
-"""The key of an evaluation. It depends on protocols, baselines, the features that they read, and the labels."""
+"""The key of an evaluation, which depends on the protocols, the baselines, their features and the labels."""
 
 from collections.abc import Sequence
 
@@ -16,74 +16,73 @@ JUDGED = ("test",)
 
 
 def evaluation_recipe(config: Config, stages: Stages, videos: Sequence[Video]) -> EvaluationRecipe:
-    """The recipe of the config's evaluation.
+    """Build the evaluation recipe of a config.
 
-    Raises ConfigError for an unknown protocol, and for a model with the name of a baseline.
+    Raises ConfigError for an unknown protocol, or for a model that has the name of a baseline.
     """
     recipe = recipe_of(config.protocols, stages.features, annotated(videos))
     for stage in stages.models:
         if stage.label in recipe.beside:
-            raise ConfigError(f"a model is called {stage.label!r} as a baseline is; give it another 'label'")
+            raise ConfigError(f"model {stage.label!r} has the same name as a baseline; give it another 'label'")
     return recipe
 
 
 def annotated(videos: Sequence[Video]) -> bool:
-    """True if every test video has an annotation."""
-    judged = [video for video in videos if video.split in JUDGED]
-    return bool(judged) and all(video.annotation is not None for video in judged)
+    """Return whether there are test videos and all of them are annotated."""
+    test_videos = [video for video in videos if video.split in JUDGED]
+    return bool(test_videos) and all(video.annotation is not None for video in test_videos)
 
 
 def judged_features(recipe: EvaluationRecipe, stages: Stages) -> list[str]:
-    """The features that baselines and models read."""
+    """Return the features that the baselines and models read."""
     return list(dict.fromkeys([*recipe.reads, *(name for stage in stages.models for name in stage.reads.values())]))
 
 
 def judged_videos(recipe: EvaluationRecipe, run: Run) -> Selection:
-    """The test videos that the baselines and all models can score, and those that failed."""
+    """Select the test videos that the baselines and all models can score, along with those that failed."""
     return run.select(judged_features(recipe, run.stages), JUDGED)
 
 
 def evaluation_inputs(recipe: EvaluationRecipe, run: Run) -> dict[str, list[str]]:
-    """Role -> keys and digests of everything that an evaluation depends on.
+    """Return role -> keys and digests of everything that an evaluation depends on.
 
-    Labels, classes and cameras are hashed together with the digests of their videos, and the names of models with
-    their scores. A key sorts its inputs, so without this it would stay the same if two videos or two models swap their
-    names.
+    Labels, classes and cameras are hashed together with their videos' digests, and model names with their scores. A key
+    sorts its inputs, so it would otherwise not change when two videos or two models swap names.
     """
     rows = judged_videos(recipe, run).used
     videos, sources = [run.videos[row] for row in rows], [run.videos.digests[row] for row in rows]
-    named, by_camera = list(classes(videos).values()), cameras(videos)
+    categories, by_camera = list(classes(videos).values()), cameras(videos)
     return {
         "sources": sources,
         "scores": [run.scores_key(stage) for stage in run.stages.models],
         "models": [digest("models", [[stage.label, run.scores_key(stage)] for stage in run.stages.models])],
         "labels": [digest("labels", [run.dataset.labels_digest([video.id for video in videos]), sources])],
-        **({"classes": [digest("classes", [named, sources])]} if annotated(run.videos.listed) else {}),
+        **({"classes": [digest("classes", [categories, sources])]} if annotated(run.videos.listed) else {}),
         **({"cameras": [digest("cameras", [list(by_camera.values()), sources])]} if by_camera else {}),
         **{kind: [run.keys[kind][row] for row in rows] for kind in recipe.reads},
     }
 
 
 def classes(videos: Sequence[Video]) -> dict[str, str]:
-    """Video id -> the class of its anomaly, or `normal`; only for annotated videos."""
+    """Return video ID -> anomaly class or `normal`, for the annotated videos."""
     return {video.id: video.annotation.category for video in videos if video.annotation}
 
 
 def cameras(videos: Sequence[Video]) -> dict[str, str]:
-    """Video id -> the camera that made it; empty unless that is known of all, and there are several cameras."""
-    found = {video.id: video.camera for video in videos}
-    return found if len(set(found.values())) > 1 and all(found.values()) else {}
+    """Return video ID -> camera. Empty unless every video has a camera and there are several cameras."""
+    by_video = {video.id: video.camera for video in videos}
+    return by_video if len(set(by_video.values())) > 1 and all(by_video.values()) else {}
 
 
 def evaluation_key(run: Run) -> str:
-    """The key of a run's evaluation."""
+    """Compute the key of a run's evaluation."""
     recipe = evaluation_recipe(run.config, run.stages, run.videos.listed)
     inputs = evaluation_inputs(recipe, run)
     return artifact_key(recipe.digest, [entry for listed in inputs.values() for entry in listed])
 
 
 def report_digest(run: Run) -> str:
-    """The digest of what a report shows: the evaluation, which features the videos have, and who names things."""
+    """Compute the digest of a report's content: the evaluation, the videos' features and the event labeler."""
     detector = namer(run.config)
     names = detector.digest if detector else digest("names", run.config.names) if run.config.names else ""
     recipes = [recipe.digest for recipe in run.stages.features.values()]

@@ -1,4 +1,4 @@
-"""Lets evaluation and the report continue without the models whose training or scoring failed."""
+"""Support for evaluating and reporting without the models whose training or scoring failed."""
 
 from dataclasses import replace
 
@@ -9,7 +9,7 @@ from features.pipeline.run_loader import run_of
 
 
 def run_without_failed_models(job: Job) -> Run:
-    """The job's run, with the models that failed moved from `stages.models` to `stages.failed`."""
+    """Open the job's run, with failed models moved from `stages.models` to `stages.failed`."""
     run, failed = run_of(job), failed_models(job.plan.folder)
     if not failed:
         return run

@@ -1,7 +1,7 @@
-"""Tells a model that has learned what else is normal. It does not learn again.
+"""User feedback: add false-positive marks to a trained model without retraining it.
 
-The new model has the arrays of the old one, and the key that a run with the same marks would give it. So the next run
-finds it in the store.
+The updated model has the arrays of the old one, and the key that a run with the same marks would compute, so the next
+run finds it in the store.
 """
 
 import json
@@ -43,11 +43,11 @@ from features.utils.safe_read import reading
 
 @dataclass(frozen=True)
 class Learned:
-    """A model that people can tell what is normal.
+    """A trained model that accepts feedback.
 
-    name   the data set that it has learned from
-    label  its own name
-    root   what its config refers to
+    name   the dataset that it was trained on
+    label  the model's label
+    root   the manifest of its config
     """
 
     name: str
@@ -61,111 +61,113 @@ class Learned:
 
     @property
     def recipe(self) -> UnusualRecipe:
-        """Its recipe, with all that is called normal. Raises ConfigError if the program has changed since."""
-        found = unfrozen(self.root.frozen["models"][self.label])
-        assert isinstance(found, UnusualRecipe)
-        return found
+        """The model's recipe, including its marks. Raises ConfigError if the code has changed since training."""
+        recipe = unfrozen(self.root.frozen["models"][self.label])
+        assert isinstance(recipe, UnusualRecipe)
+        return recipe
 
     def camera(self, store: Store | RemoteStore, mark: Mark) -> str:
-        """Before which camera a mark holds, to end a sentence; "" if the model knows no other."""
+        """Describe which camera a mark applies to, as the end of a sentence; "" if the model has only one."""
         with store.open("model", self.key) as model:
-            cameras = [place["sources"] for place in model.meta["statistics"]["places"]]
+            cameras = [scene["sources"] for scene in model.meta["statistics"]["places"]]
         if not any(mark.camera in sources for sources in cameras):
-            return "; in this video alone, since no normal video is of its camera"
-        videos = (video for of_set in self.root.datasets.values() for video in of_set if of_set[video] == mark.camera)
-        return f"; before the camera of {next(videos, mark.camera[:12])}" if len(cameras) > 1 else ""
+            return "; in this video only, since there is no normal footage from its camera"
+        videos = (
+            video
+            for sources_by_video in self.root.datasets.values()
+            for video in sources_by_video
+            if sources_by_video[video] == mark.camera
+        )
+        return f"; for the camera of {next(videos, mark.camera[:12])}" if len(cameras) > 1 else ""
 
     @property
     def file(self) -> Path:
-        """The file of its config."""
+        """The path of its config file."""
         return Path(self.root.path, str(self.root.config))
 
 
 def learned_model(library: Library, name: str) -> Learned:
-    """The first model that has learned from a data set and can be told what is normal.
+    """Return the first model trained on a dataset that accepts feedback.
 
-    Raises ConfigError if there is none, and as `learned_root`.
+    Raises ConfigError if there is none, and the errors of `learned_root`.
     """
-    root = learned_root(library, name)
-    models = root.frozen["models"]
+    manifest = learned_root(library, name)
+    models = manifest.frozen["models"]
     for label, recipe in models.items():
         if recipe["backend"] == MODEL:
-            return Learned(name, label, root)
+            return Learned(name, label, manifest)
     raise ConfigError(
-        f"nobody can tell the model {next(iter(models))} of {name} what is normal, only the model {MODEL}; "
-        f"features run VIDEOS --name {name} learns with that one"
+        f"the model {next(iter(models))} of {name} does not accept feedback, only the model {MODEL} does; "
+        f"train that one with features run VIDEOS --name {name}"
     )
 
 
 def told(library: Library, name: str | None = None) -> list[Learned]:
-    """All models that people can tell what is normal, or the one of a data set. Raises as `learned_model`."""
+    """Return all models that accept feedback, or that of one dataset. Raises like `learned_model`."""
     if name is not None:
         return [learned_model(library, name)]
-    found = []
-    for each in learned_datasets(library):
+    models = []
+    for dataset in learned_datasets(library):
         with suppress(ConfigError):
-            found.append(learned_model(library, each))
-    return found
+            models.append(learned_model(library, dataset))
+    return models
 
 
 def tell(store: Store, learned: Learned, marks: Sequence[Mark]) -> bool:
-    """Let these marks, and no others, say what is called normal: in the store, and in the config's file.
+    """Replace a model's marks with these, in the store and in its config file.
 
-    Returns False if the file is the user's own. Then it stays as it is.
+    Returns False if the config file is the user's own, in which case it is left unchanged.
     """
     parameters = {name: getattr(learned.recipe, name) for name in UnusualRecipe.model_fields}
     recipe = checked(UnusualRecipe, f"model {MODEL}", {**parameters, "normal": tuple(marks)})
     with store.open("model", learned.key) as model:
-        key = _key(model, learned, recipe)
+        key = _updated_key(model, learned, recipe)
         if not store.has("model", key):
-            _copy(store, model, key, recipe)
-    ours = learned.file.is_file() and is_own(learned.file)
-    if ours:
+            _copy_model(store, model, key, recipe)
+    generated = learned.file.is_file() and is_own(learned.file)
+    if generated:
         values = with_paths(config_keys(learned.file))
         write_config(
             learned.file, {**values, "models": with_marks(values.get("models"), [mark.data() for mark in marks])}
         )
-    replace_root(store, learned.root, _root(learned, recipe, key))
-    return ours
+    replace_root(store, learned.root, _updated_manifest(learned, recipe, key))
+    return generated
 
 
-def _key(model: Artifact, learned: Learned, recipe: UnusualRecipe) -> str:
-    """The key of the same model by another recipe. Raises ConfigError if keys are made in another way by now."""
-    inputs = list(_flat(model.meta["inputs"].values()))
+def _updated_key(model: Artifact, learned: Learned, recipe: UnusualRecipe) -> str:
+    """Compute the model's key under another recipe. Raises ConfigError if key derivation has changed since."""
+    inputs = list(_flatten(model.meta["inputs"].values()))
     if artifact_key(learned.recipe.digest, inputs) != learned.key:
-        raise ConfigError(f"{learned.name} was learned by another version of this program; run it once more")
+        raise ConfigError(f"{learned.name} was trained by another version of this program; run it again")
     return artifact_key(recipe.digest, inputs)
 
 
-def _flat(inputs: Any) -> Iterator[str]:
+def _flatten(inputs: Any) -> Iterator[str]:
     for entry in inputs:
         yield from [entry] if isinstance(entry, str) else entry
 
 
-def _copy(store: Store, model: Artifact, key: str, recipe: UnusualRecipe) -> None:
-    known = {name: model.meta[name] for name in ("inputs", "names", "device")}
-    with store.create("model", key, recipe=recipe, **known) as out:
+def _copy_model(store: Store, model: Artifact, key: str, recipe: UnusualRecipe) -> None:
+    provenance = {name: model.meta[name] for name in ("inputs", "names", "device")}
+    with store.create("model", key, recipe=recipe, **provenance) as out:
         for name in model.names:
             out.add(model[name].spec)
             out.append(name, model.raw(name)[:])
-        out.note(**{name: fact for name, fact in model.meta["statistics"].items() if name != "arrays"})
+        out.note(**{name: value for name, value in model.meta["statistics"].items() if name != "arrays"})
 
 
-def _root(learned: Learned, recipe: UnusualRecipe, key: str) -> Root:
-    """The root of the same config with the new model. Scores are those of the last run, until the next one."""
-    root = learned.root
-    frozen = {**root.frozen, "models": {**root.frozen["models"], learned.label: recipe.frozen()}}
-    keys = {name: key if former == learned.key else former for name, former in root.named["model"].items()}
-    known = recipes_digest(Stages.unfrozen(frozen))
-    return replace(root, time=time.time(), frozen=frozen, named={**root.named, "model": keys}, recipes=known)
-
-
-# Finds the moments of a video that a model has judged, from the store alone.
+def _updated_manifest(learned: Learned, recipe: UnusualRecipe, key: str) -> Root:
+    """Return the config's manifest with the new model. It keeps the last run's scores until the next run."""
+    manifest = learned.root
+    frozen = {**manifest.frozen, "models": {**manifest.frozen["models"], learned.label: recipe.frozen()}}
+    keys = {name: key if old_key == learned.key else old_key for name, old_key in manifest.named["model"].items()}
+    recipes = recipes_digest(Stages.unfrozen(frozen))
+    return replace(manifest, time=time.time(), frozen=frozen, named={**manifest.named, "model": keys}, recipes=recipes)
 
 
 @dataclass(frozen=True)
 class Judged:
-    """A video that was judged by what was learned from the data set `learned`."""
+    """A video that was scored by the model trained on the dataset `learned`."""
 
     learned: str
     dataset: str
@@ -180,7 +182,7 @@ class Judged:
 
 @dataclass(frozen=True)
 class Span:
-    """Frames `first` to `last` of a video, in which it scores high; `alarm` is the score of an alarm."""
+    """The frames `first` to `last` of a high-scoring event. `alarm` is the score that triggers an alarm."""
 
     first: int
     last: int
@@ -188,55 +190,57 @@ class Span:
 
 
 def learned_from(library: Library) -> dict[str, str]:
-    """Key of a model -> the data set that it has learned from."""
-    found: dict[str, str] = {}
-    for root in (root for root in [*library.earlier_roots, *library.roots] if not root.frozen.get("learned")):
-        found |= _taught(root)
-    return found
+    """Return model key -> the dataset that it was trained on."""
+    datasets: dict[str, str] = {}
+    for manifest in (
+        manifest for manifest in [*library.earlier_roots, *library.roots] if not manifest.frozen.get("learned")
+    ):
+        datasets |= _model_datasets(manifest)
+    return datasets
 
 
-def _taught(root: Root) -> dict[str, str]:
-    """Key of each model of a config -> the data set that its name begins with."""
+def _model_datasets(root: Root) -> dict[str, str]:
+    """Return model key -> dataset name, for the models of one manifest."""
     return {key: name.partition("/")[0] for name, key in root.named.get("model", {}).items()}
 
 
 def judged_video(library: Library, name: str, learned: str | None) -> Judged:
-    """The judged video of this name: its own, that of its file, or `DATASET/VIDEO`.
+    """Find a scored video by its ID, its file name, or `DATASET/VIDEO`.
 
-    learned  the data set that its model has learned from; None: any
-
-    Raises ConfigError if there is none, or if there are several.
+    `learned` restricts the search to the model trained on that dataset. Raises ConfigError unless exactly one video
+    matches.
     """
-    there = [each for each in _judged(library) if learned in (None, each.learned)]
-    found = [each for each in there if name in (each.video, f"{each.dataset}/{each.video}")]
-    found = found or [each for each in there if name.rpartition(".")[0] == each.video]
-    if not found:
-        known = list(dict.fromkeys(each.video for each in there))
-        listed = ", ".join(known[:8]) + (", ..." if len(known) > 8 else "")
-        raise ConfigError(f"no video {name!r} was judged{nearest(name, known)}; there are: {listed or 'none'}")
-    if len({each.learned for each in found}) > 1:
-        models = ", ".join(sorted({each.learned for each in found}))
-        raise ConfigError(f"{name} was judged by what was learned from {models}; choose one: --model NAME")
-    if len({each.source for each in found}) > 1:
-        listed = ", ".join(f"{each.dataset}/{each.video}" for each in found)
-        raise ConfigError(f"several videos are called {name}; choose one of: {listed}")
-    return found[0]
+    candidates = [each for each in _scored_videos(library) if learned in (None, each.learned)]
+    matches = [each for each in candidates if name in (each.video, f"{each.dataset}/{each.video}")]
+    matches = matches or [each for each in candidates if name.rpartition(".")[0] == each.video]
+    if not matches:
+        available = list(dict.fromkeys(each.video for each in candidates))
+        listed = ", ".join(available[:8]) + (", ..." if len(available) > 8 else "")
+        raise ConfigError(f"no scored video is named {name!r}{nearest(name, available)}; available: {listed or 'none'}")
+    if len({each.learned for each in matches}) > 1:
+        models = ", ".join(sorted({each.learned for each in matches}))
+        raise ConfigError(f"{name} was scored by the models trained on {models}; choose one with --model NAME")
+    if len({each.source for each in matches}) > 1:
+        listed = ", ".join(f"{each.dataset}/{each.video}" for each in matches)
+        raise ConfigError(f"several videos are named {name}; choose one of: {listed}")
+    return matches[0]
 
 
-def _judged(library: Library) -> Iterator[Judged]:
-    """All videos that models have judged, those of the newest run first."""
-    taught_by = learned_from(library)
-    for root in library.roots:
-        # Two data sets with the same normal videos have one model. What has learned itself is judged by its own.
-        own = {} if root.frozen.get("learned") else _taught(root)
-        learned = next((name for key, name in (own or taught_by).items() if key in _taught(root)), None)
-        scored = _scored(library, root) if learned else ()
-        for dataset, videos in root.datasets.items():
-            yield from (Judged(str(learned), dataset, video, root) for video in videos if videos[video] in scored)
+def _scored_videos(library: Library) -> Iterator[Judged]:
+    """Yield all scored videos, those of the newest run first."""
+    trained_on = learned_from(library)
+    for manifest in library.roots:
+        # Two datasets with the same normal videos share one model. A dataset that trained its own is attributed to
+        # that.
+        own = {} if manifest.frozen.get("learned") else _model_datasets(manifest)
+        learned = next((name for key, name in (own or trained_on).items() if key in _model_datasets(manifest)), None)
+        scored = _scored_sources(library, manifest) if learned else ()
+        for dataset, videos in manifest.datasets.items():
+            yield from (Judged(str(learned), dataset, video, manifest) for video in videos if videos[video] in scored)
 
 
-def _scored(library: Library, root: Root) -> Collection[str]:
-    """sha256 of the videos that have scores. Normal videos have none."""
+def _scored_sources(library: Library, root: Root) -> Collection[str]:
+    """Return the sha256 of the videos that have scores. Normal training videos have none."""
     for key in root.named.get("scores", {}).values():
         if library.store.has("scores", key):
             with library.store.open("scores", key) as scores:
@@ -245,12 +249,12 @@ def _scored(library: Library, root: Root) -> Collection[str]:
 
 
 def source_frames(library: Library, judged: Judged) -> SourceFrames:
-    """The frames of a scored video before sampling."""
+    """Look up the source frames of a scored video."""
     return SourceFrames.from_store(library, judged.video, judged.source)
 
 
 def describe_mark(library: Library, learned: Learned, mark: Mark) -> str:
-    """The video and the interval of a mark as the summary shows them: in frames for a folder of images."""
+    """Format a mark's video and interval as the summary does: in frame numbers for a folder of images."""
     if mark.until:
         with suppress(ConfigError):  # the video may have left the store
             describe = source_frames(library, judged_video(library, mark.name, learned.name)).describe
@@ -259,90 +263,89 @@ def describe_mark(library: Library, learned: Learned, mark: Mark) -> str:
 
 
 def features_of(library: Library, judged: Judged, label: str) -> tuple[VideoFacts, Features]:
-    """What is known of a judged video, and its features for the model of this label."""
+    """Return a scored video's metadata, and its features for the model with this label."""
     facts = library.dataset(judged.dataset)[judged.video]
 
-    def opened(kind: str) -> Artifact:
+    def open_feature(kind: str) -> Artifact:
         return library.read(judged.dataset, judged.video, judged.root.feature(label, kind))
 
     size = (facts.frames, facts.height, facts.width)
-    return facts, Features(judged.source, *size, "test", opened, id=judged.video, clock=lambda: facts.seconds)
+    return facts, Features(judged.source, *size, "test", open_feature, id=judged.video, clock=lambda: facts.seconds)
 
 
 def span_at(library: Library, judged: Judged, label: str, facts: VideoFacts, seconds: float) -> Span:
-    """The alarm at a time of a video. If the model has no threshold, any moment that stands out counts.
+    """Find the alarm at a time in a video. If the model has no threshold, any prominent event counts.
 
-    Raises ConfigError if the video is shorter, or if there is none. Then it names the alarms that there are.
+    Raises ConfigError if the video is shorter, or if there is no alarm at that time. The message then lists the video's
+    alarms.
     """
     end, clock = float(facts.seconds[-1]), source_frames(library, judged).describe
     if seconds > end + APART_SECONDS:
         raise ConfigError(f"{judged.video} ends at {clock(end)}; there is no {clock(seconds)}")
     with library.read_named(f"{judged.dataset}/{label}", "scores") as artifact:
         scores = Scores(artifact)
-        spans = _spans(scores.frames(judged.source), facts.fps, scores.threshold.value if scores.threshold else None)
+        spans = _alarm_spans(
+            scores.frames(judged.source), facts.fps, scores.threshold.value if scores.threshold else None
+        )
     times = [(float(facts.seconds[span.first]), float(facts.seconds[span.last])) for span in spans]
     for span, (start, stop) in zip(spans, times, strict=True):
         if start - APART_SECONDS <= seconds <= stop + APART_SECONDS:
             return span
-    there = ", ".join(f"{clock(start)} to {clock(stop)}" for start, stop in sorted(times))
+    listed = ", ".join(f"{clock(start)} to {clock(stop)}" for start, stop in sorted(times))
     raise ConfigError(
-        f"{judged.video} has no alarm at {clock(seconds)}; {f'it has some: {there}' if there else 'it has none'}"
+        f"{judged.video} has no alarm at {clock(seconds)}; {f'its alarms are {listed}' if listed else 'it has none'}"
     )
 
 
-def _spans(scores: np.ndarray, fps: float, threshold: float | None) -> list[Span]:
-    """The moments that the page shows, the highest first, each with all of the alarm around it."""
-    found = list(islice(moments(steady(scores, fps), fps), MOST))
+def _alarm_spans(scores: np.ndarray, fps: float, threshold: float | None) -> list[Span]:
+    """Return the events that the report shows, highest first, each extended to the alarm around it."""
+    events = list(islice(moments(steady(scores, fps), fps), MOST))
     if threshold is None:
-        return [Span(moment.first, moment.last, moment.score / 2) for moment in found]
+        return [Span(event.first, event.last, event.score / 2) for event in events]
     alarms = [alarm for alarm, over in Alarms(threshold, fps).add(scores, last=True) if over]
     spans = (
-        Span(min(moment.first, alarm.first), max(moment.last, alarm.last), threshold)
-        for moment in found
+        Span(min(event.first, alarm.first), max(event.last, alarm.last), threshold)
+        for event in events
         for alarm in alarms
-        if alarm.first <= moment.peak <= alarm.last
+        if alarm.first <= event.peak <= alarm.last
     )
     return list(dict.fromkeys(spans))
 
 
-# What must count as normal, so that a moment that somebody points to is no alarm.
-
-
 def mark_of_video(library: Library, video: str, seconds: float, name: str | None) -> tuple[Learned, Mark]:
-    """What must count as normal, so that a video has no alarm at this time; and the model that must be told.
+    """Build the mark that suppresses the alarm at a time in a video. Returns the model to update, and the mark.
 
-    name  the data set that the model has learned from; needed if several have judged the video
-
-    Raises ConfigError if there is no such video, or no alarm at this time.
+    `name` is the model's training dataset, needed if several models scored the video. Raises ConfigError if there is no
+    such video, or no alarm at that time.
     """
-    judged = judged_video(library, video, name)
-    learned = learned_model(library, judged.learned)
-    facts, features = features_of(library, judged, learned.label)
-    span = span_at(library, judged, learned.label, facts, seconds)
+    scored = judged_video(library, video, name)
+    learned = learned_model(library, scored.learned)
+    facts, features = features_of(library, scored, learned.label)
+    span = span_at(library, scored, learned.label, facts, seconds)
     model = learned.recipe.load(machine_for("cpu", 1))
-    around = round(APART_SECONDS * facts.fps)  # scores are smooth: they also depend on what was just before and after
-    frames = slice(max(0, span.first - around), min(span.last + 1 + around, facts.frames))
+    margin = round(APART_SECONDS * facts.fps)  # scores are smoothed, so they also depend on the neighbouring frames
+    frames = slice(max(0, span.first - margin), min(span.last + 1 + margin, facts.frames))
     with library.store.open("model", learned.key) as artifact:
         mark = model.mark(artifact, features, frames, span.alarm)
     if mark is None:
-        when = source_frames(library, judged).describe(seconds)
+        when = source_frames(library, scored).describe(seconds)
         raise ConfigError(
-            f"{judged.video} has no unusual movement at {when} that was not called normal before; if an old "
-            "result shows an alarm there, score it again (an unusual hour cannot be called normal)"
+            f"{scored.video} has no unusual movement at {when} that is not already marked as normal; if an old "
+            "result shows an alarm there, score the video again (an unusual time of day cannot be marked as normal)"
         )
     since, until = (float(facts.seconds[frame]) for frame in (span.first, span.last))
-    return learned, mark.model_copy(update={"name": judged.video, "since": since, "until": until})
+    return learned, mark.model_copy(update={"name": scored.video, "since": since, "until": until})
 
 
 def mark_of_alarm(library: Library, file: Path, name: str | None) -> tuple[Learned, Mark]:
-    """The same for an alarm of `features watch`, from the file beside its picture.
+    """Read the model and the mark for an alarm of `features watch`, from the JSON file next to its image.
 
-    Raises ConfigError if there is no such file, or if it is damaged.
+    Raises ConfigError if the file is missing or damaged.
     """
     if not file.is_file():
         advice = f"only the model {MODEL} writes it, in features watch"
-        raise ConfigError(f"there is no {file}, which says what was seen in an alarm; {advice}")
-    with reading(file, "file of an alarm", ConfigError, "name another alarm"):
-        found = json.loads(file.read_text(encoding="utf-8"))
-        mark = Mark(**{**found["normal"], "name": file.stem})
-    return learned_model(library, name or found["model"]), mark
+        raise ConfigError(f"the alarm record {file} does not exist; {advice}")
+    with reading(file, "alarm record", ConfigError, "choose another alarm"):
+        record = json.loads(file.read_text(encoding="utf-8"))
+        mark = Mark(**{**record["normal"], "name": file.stem})
+    return learned_model(library, name or record["model"]), mark

@@ -1,4 +1,4 @@
-"""What is published of a video, for the frames that the `frames` recipe keeps."""
+"""Ground-truth labels and masks, aligned with the frames that the `frames` recipe samples."""
 
 import json
 from collections.abc import Callable, Iterator
@@ -16,63 +16,63 @@ from features.video.sampling import frame_size, sampled_frames
 
 
 def labels_of(run: Run, row: int) -> np.ndarray | None:
-    """int8 (frames,): 1 abnormal, 0 normal, -1 unknown; None if nothing is published."""
-    found = _labels(run, run.videos[row].id, run.index(row))
-    return None if found is None else found[run.frame_numbers(row)]
+    """Return int8 (frames,) labels: 1 abnormal, 0 normal, -1 unknown. None if the video has no labels."""
+    labels = _native_labels(run, run.videos[row].id, run.index(row))
+    return None if labels is None else labels[run.frame_numbers(row)]
 
 
-def _labels(run: Run, video: str, index: Index) -> np.ndarray | None:
-    """int8 (frames,): of all frames that can be decoded."""
-    found = run.dataset.labels_for(video, int(index.whole[-1]) + 1)
-    places = None if found is None else index.places(len(found))
-    return found if found is None or places is None else found[places]
+def _native_labels(run: Run, video: str, index: Index) -> np.ndarray | None:
+    """Return int8 (frames,) labels for all decodable frames, before sampling."""
+    labels = run.dataset.labels_for(video, int(index.whole[-1]) + 1)
+    positions = None if labels is None else index.places(len(labels))
+    return labels if labels is None or positions is None else labels[positions]
 
 
 def masks_of(run: Run, row: int) -> Callable[[], Iterator[np.ndarray]] | None:
-    """Gives bool (height, width) for each frame; None if no masks are published."""
+    """Return a function that yields a bool (height, width) mask per frame. None if the video has no masks."""
     video, numbers = run.videos[row].id, run.frame_numbers(row)
     labelled = run.dataset.label_frames(video)
-    places = None if labelled is None else run.index(row).places(labelled)
-    numbers = numbers if places is None else places[numbers]
+    positions = None if labelled is None else run.index(row).places(labelled)
+    numbers = numbers if positions is None else positions[numbers]
 
     def masks() -> Iterator[np.ndarray]:
-        from features.evaluate.localisation import sampled  # here: the survey needs none of it
+        from features.evaluate.localisation import sampled  # lazy: the survey does not need it
 
-        found = run.dataset.masks(video)
-        assert found is not None
+        all_masks = run.dataset.masks(video)
+        assert all_masks is not None
         index = run.index(row)
-        chosen = sampled(found, numbers, video)
+        chosen = sampled(all_masks, numbers, video)
         return (position_of_image(mask.shape[0], mask.shape[1], index).orient(mask) for mask in chosen)
 
     return None if run.dataset.masks(video) is None else masks
 
 
 def truth_of(run: Run, row: int) -> Truth:
-    """Both, for a model that learns from them.
+    """Return the labels and masks of a video, for a model that trains on them.
 
-    Raises StoreError if they are no longer those that the model's key names.
+    Raises StoreError if they changed after the model's key was computed.
     """
     labels, video = labels_of(run, row), run.videos[row]
     if labels is None or run.dataset.truth_digest(video.id) != video.truth:
-        raise StoreError(f"the labels of {video.id} changed since the run was planned; start snakemake again")
+        raise StoreError(f"the labels of {video.id} changed since the run was planned; run snakemake again")
     return Truth(labels, masks_of(run, row))
 
 
 def facts_of(run: Run) -> str:
-    """What `features.store.facts` keeps of the videos that can be used, as JSON: video id -> row."""
+    """Serialise the metadata of the usable videos for `features.store.facts`, as JSON: video ID -> row."""
     rows = {
-        video.id: _facts(run, row)
+        video.id: _metadata_row(run, row)
         for row, video in enumerate(run.videos)
         if run.videos.digests[row] and not run.videos.problems[row]
     }
     return json.dumps(rows, separators=(",", ":"))
 
 
-def _facts(run: Run, row: int) -> list[Any]:
+def _metadata_row(run: Run, row: int) -> list[Any]:
     video, index, sampling = run.videos[row], run.index(row), run.stages.sampling
     numbers = sampled_frames(index, sampling)
     ticks = np.rint(np.take(index.seconds, numbers) * index.time_base[1] / index.time_base[0]).astype(np.int64)
-    labels = _labels(run, video.id, index)
+    labels = _native_labels(run, video.id, index)
     return [
         video.split,
         video.annotation.category if video.annotation else "",

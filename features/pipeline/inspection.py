@@ -1,4 +1,4 @@
-"""Opens a run for planning and dry runs. It creates no store, and weight files may be missing."""
+"""Read-only access to a run for planning and dry runs: no store is created, and weights may be missing."""
 
 import atexit
 import shutil
@@ -16,7 +16,7 @@ from features.store.store import Store
 
 
 def inspect_run(config: Config, named: str = "") -> Run:
-    """Like `open_run`. If the config's first store does not exist yet, an empty temporary one takes its place."""
+    """Open a run like `open_run`, with an empty temporary store if the config's first store does not exist yet."""
     first, *others = config.store
     if first.exists() and ((first / "format").exists() or not may_become_store(first)):
         opened = config
@@ -28,7 +28,7 @@ def inspect_run(config: Config, named: str = "") -> Run:
 
 @cache
 def scratch_store() -> Path:
-    """An empty store that is deleted when this process ends."""
+    """Return the path of an empty store that is deleted when this process exits."""
     folder = tempfile.mkdtemp(prefix="features-empty-")
     atexit.register(shutil.rmtree, folder, ignore_errors=True)
     return Store(folder, create=True).path

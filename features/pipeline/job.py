@@ -1,4 +1,4 @@
-"""One job: what a script of the workflow runs, with its plan, its log and its receipt."""
+"""The runtime of one job: its entry point for Snakemake scripts, its receipt and cancellation."""
 
 import logging
 import signal
@@ -18,17 +18,17 @@ from features.pipeline.plan import Plan, load
 from features.pipeline.receipts import Receipt, write_receipt
 
 LOGGER = logging.getLogger("features")
-# Set if the threads of this job must end.
+# Set to make the job's threads stop.
 stopped = threading.Event()
-# Tells a terminal to clear the line from the cursor to its end.
+# ANSI escape that clears the line from the cursor to its end.
 CLEAR_LINE = "\x1b[K"
-# A folder in the plan's folder. If somebody made it, jobs write there how far they are.
+# Subfolder of the plan folder. If it exists, jobs write their progress there.
 PROGRESS = "progress"
 
 
 @dataclass(frozen=True)
 class Job:
-    """One batch of one rule, on some threads."""
+    """One batch of one rule, with the number of threads that it may use."""
 
     plan: Plan
     rule: str
@@ -37,7 +37,7 @@ class Job:
 
     @property
     def name(self) -> str:
-        """What a step over all videos makes, e.g. a model's label."""
+        """The name of what a dataset-wide step produces, such as a model's label."""
         return self.plan.batch(self.rule, self.batch).name
 
     @property
@@ -47,37 +47,37 @@ class Job:
 
     @property
     def progress(self) -> Path | None:
-        """Where the job says how far it is; None if nobody wants to know."""
+        """The file to which the job writes its progress; None if progress was not requested."""
         folder = self.plan.folder / PROGRESS
         return folder / f"{self.rule}-{self.batch}" if folder.is_dir() else None
 
     def receipt(self, **facts: Any) -> Receipt:
-        """An empty receipt of this job."""
+        """Create a receipt for this job with the given fields."""
         planned = (batch for batch in self.plan.batches.get(self.rule, ()) if batch.id == self.batch)
         return Receipt(self.rule, self.batch, **{"frame_cost": next((b.frame_cost for b in planned), 0.0), **facts})
 
 
 def look_up() -> None:
-    """Threads call this now and then. Raises KeyboardInterrupt if the job was stopped."""
+    """Raise KeyboardInterrupt if the job was cancelled. Worker threads call this periodically."""
     if stopped.is_set():
         raise KeyboardInterrupt("stopped")
 
 
 def sleep(seconds: float) -> None:
-    """Wait; no longer than until the job is stopped. Then it raises KeyboardInterrupt."""
+    """Sleep, but wake up and raise KeyboardInterrupt as soon as the job is cancelled."""
     stopped.wait(seconds)
     look_up()
 
 
 def run(snakemake: Any, work: Callable[[Job], Receipt]) -> None:
-    """Run `work` for the job of a Snakemake script, and write its receipt.
+    """Run `work` as the job of a Snakemake script, and write its receipt.
 
-    A FeaturesError ends the script with one line, in the log and on the terminal. Any other error adds a trace. SIGTERM
-    ends it like Ctrl-C: leases and temporary files go, so another node can begin at once.
+    A FeaturesError exits with one line in the log and on the terminal; any other error adds a traceback. SIGTERM is
+    handled like Ctrl-C: leases and temporary files are released, so another node can take over at once.
     """
-    signal.signal(signal.SIGTERM, _stop)
+    signal.signal(signal.SIGTERM, _handle_sigterm)
     output, log = Path(snakemake.output[0]), Path(snakemake.log[0])
-    # Receipts lie at PLAN/receipts/RULE/BATCH.json, logs at PLAN/logs/RULE/BATCH.log.
+    # Receipts are at PLAN/receipts/RULE/BATCH.json, logs at PLAN/logs/RULE/BATCH.log.
     rule = log.parent.name
     with logging_to(log, rule):
         try:
@@ -87,62 +87,60 @@ def run(snakemake: Any, work: Callable[[Job], Receipt]) -> None:
             LOGGER.error("%s", error)
             sys.exit(1)
         except KeyboardInterrupt as error:
-            LOGGER.error(
-                "%s; finished videos are in the store; start snakemake again for the rest", error or "interrupted"
-            )
+            LOGGER.error("%s; finished videos are in the store; run snakemake again to resume", error or "interrupted")
             sys.exit(130)
         except Exception as error:
             if is_out_of_memory(error):
                 LOGGER.error("%s", explain(error, rule))
             else:
-                LOGGER.exception("%s: a defect of the program, not of your data: %r", rule, error)
+                LOGGER.exception("%s: internal error, not caused by your data: %r", rule, error)
             sys.exit(1)
         if receipt is not None:
             write_receipt(job.plan, receipt)
 
 
 def logged_errors(log: Path) -> list[str]:
-    """The error messages in a job's log, in order; none if the job never started."""
+    """Return the error messages in a job's log, in order. Empty if the job never started."""
     lines = log.read_text(encoding="utf-8", errors="replace").splitlines() if log.exists() else []
     return [line.partition(" ERROR ")[2] for line in lines if " ERROR " in line]
 
 
-def _stop(number: int, frame: Any) -> None:
-    raise KeyboardInterrupt("stopped from outside: cancelled, out of time, or preempted")
+def _handle_sigterm(number: int, frame: Any) -> None:
+    raise KeyboardInterrupt("terminated: cancelled, timed out, or preempted")
 
 
-class _Writable(logging.Formatter):
-    """Messages that any file and terminal can show. File names that are not valid Unicode are escaped."""
+class _EscapingFormatter(logging.Formatter):
+    """A formatter that escapes file names with invalid Unicode, so that any file or terminal can show them."""
 
     def format(self, record: logging.LogRecord) -> str:
         return super().format(record).encode("utf-8", "backslashreplace").decode()
 
 
-class _Terminal(logging.StreamHandler[Any]):
-    """Writes to standard error. On a terminal, the next message replaces a line of progress."""
+class _TerminalHandler(logging.StreamHandler[Any]):
+    """A stderr handler. On a terminal, each message overwrites the preceding progress line."""
 
     def filter(self, record: logging.LogRecord) -> bool:
-        """Choose the lines of progress: a terminal gets those that replace each other, a pipe or a file the others."""
+        """Send in-place progress lines only to a terminal, and periodic ones only to a pipe or file."""
         return getattr(record, "renewed", self.stream.isatty()) == self.stream.isatty() and bool(super().filter(record))
 
     def emit(self, record: logging.LogRecord) -> None:
-        """Write one message. After a line of progress the cursor goes back to the beginning of the line."""
+        """Write one message. After a progress line, return the cursor to the start of the line."""
         self.terminator = "\r" if getattr(record, "renewed", False) else "\n"
         super().emit(record)
 
     def format(self, record: logging.LogRecord) -> str:
-        """The message. On a terminal it first clears the line."""
+        """Format the message. On a terminal, clear the line first."""
         return (CLEAR_LINE if self.stream.isatty() else "") + super().format(record)
 
 
 @contextmanager
 def logging_to(log: Path, rule: str) -> Iterator[None]:
-    """Send the package's messages to a job's log file, and to standard error with the rule's name in front."""
+    """Send the package's log messages to a job's log file, and to stderr prefixed with the rule name."""
     log.parent.mkdir(parents=True, exist_ok=True)
-    handlers: list[logging.Handler] = [logging.FileHandler(log, encoding="utf-8"), _Terminal()]
+    handlers: list[logging.Handler] = [logging.FileHandler(log, encoding="utf-8"), _TerminalHandler()]
     handlers[0].addFilter(lambda record: not getattr(record, "renewed", False))
-    handlers[0].setFormatter(_Writable("%(asctime)s %(levelname)s %(message)s"))
-    handlers[1].setFormatter(_Writable(f"{rule}: %(message)s"))
+    handlers[0].setFormatter(_EscapingFormatter("%(asctime)s %(levelname)s %(message)s"))
+    handlers[1].setFormatter(_EscapingFormatter(f"{rule}: %(message)s"))
     LOGGER.setLevel(logging.INFO)
     for handler in handlers:
         LOGGER.addHandler(handler)
@@ -155,26 +153,24 @@ def logging_to(log: Path, rule: str) -> Iterator[None]:
 
 
 class Progress:
-    """Shows the rate and the time left of a batch: on a terminal every second in one line, in logs once a minute.
+    """Thread-safe progress reporting for a batch: every second in place on a terminal, and once a minute in logs.
 
-    frames  video -> number of its frames, 0 if not known. Such a video counts as long as the mean of those begun
-    file    gets the number of frames that are done, and of all, every second
-
-    Several threads may use it.
+    frames  video -> frame count, or 0 if unknown, in which case the mean of the started videos is assumed
+    file    receives the finished and total frame counts every second
     """
 
     def __init__(self, frames: Mapping[str, int], every: float = 60.0, file: Path | None = None) -> None:
         self._left = dict(frames)
         self._done: dict[str, int] = {}
-        # Does a line replace the last one? -> seconds between two lines, and when the last one was written.
+        # Whether a line overwrites the previous one -> seconds between lines.
         self._every = {False: every, True: 1.0} if sys.stderr.isatty() else {False: every}
-        self._file, self._filed = file, 0.0
+        self._file, self._last_written = file, 0.0
         self._start = time.monotonic()
         self._lock = threading.Lock()
-        self._said = dict.fromkeys(self._every, self._start)
+        self._last_logged = dict.fromkeys(self._every, self._start)
 
     def count(self, video: str, frames: int, done: int) -> None:
-        """Note how many frames of a video are done, and show the progress now and then. A new attempt starts at 0."""
+        """Record how many frames of a video are done, and report progress if it is due. A retry restarts at 0."""
         with self._lock:
             self._count(video, frames, done)
 
@@ -184,28 +180,28 @@ class Progress:
         if not self._left[video]:
             del self._left[video]
         now = time.monotonic()
-        if self._file is not None and now - self._filed >= 1:
-            self._filed = now
+        if self._file is not None and now - self._last_written >= 1:
+            self._last_written = now
             finished = sum(self._done.values())
-            self._file.write_text(f"{finished} {finished + self._expected()}", encoding="ascii")
+            self._file.write_text(f"{finished} {finished + self._remaining_frames()}", encoding="ascii")
         for renewed, every in self._every.items():
-            if now - self._said[renewed] >= every:
-                self._said[renewed] = now
+            if now - self._last_logged[renewed] >= every:
+                self._last_logged[renewed] = now
                 LOGGER.info("%s", self.line(now - self._start), extra={"renewed": renewed})
 
     def end(self, video: str) -> None:
-        """Expect nothing more of a video: it is done, was in the store, or failed."""
+        """Mark a video as finished: computed, reused or failed."""
         with self._lock:
             self._left.pop(video, None)
 
     def line(self, seconds: float) -> str:
-        """`1200 of 5000 frames, 83.1/s, 46 s left`."""
-        done, left = sum(self._done.values()), self._expected()
+        """Format a progress line, such as `1200 of 5000 frames, 83.1/s, 46 s left`."""
+        done, left = sum(self._done.values()), self._remaining_frames()
         rate = done / seconds if seconds > 0 else 0.0
         return f"{done} of {done + left} frames, {rate:.1f}/s" + (f", {left / rate:.0f} s left" if rate else "")
 
-    def _expected(self) -> int:
-        """Number of frames that are left. A video of unknown length counts as long as the mean of those begun."""
+    def _remaining_frames(self) -> int:
+        """Estimate the remaining frames, using the mean of the started videos for those of unknown length."""
         unknown = sum(not frames for frames in self._left.values())
-        begun = sum(self._done.values()) + sum(self._left.get(video, 0) for video in self._done)
-        return sum(self._left.values()) + round(unknown * begun / max(1, len(self._done)))
+        started = sum(self._done.values()) + sum(self._left.get(video, 0) for video in self._done)
+        return sum(self._left.values()) + round(unknown * started / max(1, len(self._done)))

@@ -13,7 +13,7 @@ from features.utils.formatting import count
 
 
 def job_label(plan: Plan, rule: str, batch_id: str) -> str:
-    """What one job of a plan does, in a few words."""
+    """Describe one job of a plan in a few words."""
     batch = plan.batch(rule, batch_id)
     if rule in ("train", "score"):
         return f"{rule} {batch.name}"

@@ -1,4 +1,4 @@
-"""Runs the workflow for a config, and follows it: what is done of each feature and each step."""
+"""Runs Snakemake for a config in a subprocess, and reports the progress of each rule."""
 
 import os
 import re
@@ -16,12 +16,12 @@ from features.pipeline.plan import PLAN_VARIABLE, Batch, Plan, load, receipt_pat
 
 SNAKEFILE = workflow_folder() / "Snakefile"
 LOG = "run.log"
-LOOK_SECONDS = 0.5  # between two looks at what is done
+LOOK_SECONDS = 0.5  # interval between progress checks
 
 
 @dataclass(frozen=True)
 class Stand:
-    """How far one rule is: `done` of `total` videos, or of the things that a step makes. Part of a video counts."""
+    """The progress of one rule: `done` of `total` videos or step outputs. `done` includes partial videos."""
 
     rule: str
     done: float
@@ -29,16 +29,16 @@ class Stand:
 
 
 def run_workflow(config: Path, folder: Path, cores: int) -> Iterator[Sequence[Stand]]:
-    """Run Snakemake for a config file, and yield twice a second how far each rule is, in the order of work.
+    """Run Snakemake for a config file, and yield the progress of all rules twice a second, in execution order.
 
-    The plan gets `folder`, a new one (`new_folder`). So another run of the same config at the same moment is not taken
-    for this one. What Snakemake and its jobs say goes to `run.log` there.
+    The plan is written to `folder`, which must be new (see `new_folder`), so that concurrent runs of the same config
+    are not confused. The output of Snakemake and its jobs goes to `run.log` there.
 
-    Raises FeaturesError if the run fails. The message has the reasons that the jobs gave.
+    Raises FeaturesError, with the errors of the jobs, if the run fails.
     """
     if not SNAKEFILE.is_file():
-        raise ConfigError(f"{SNAKEFILE} is missing, so the installation is not whole; install the project anew")
-    (folder / PROGRESS).mkdir()  # asks the jobs for their progress
+        raise ConfigError(f"{SNAKEFILE} is missing, so the installation is incomplete; reinstall the package")
+    (folder / PROGRESS).mkdir()  # makes the jobs report their progress
     # -P keeps the working directory off the import path, where a user's own features.py would hide this package.
     command = [sys.executable, "-P", "-m", "snakemake", "--snakefile", str(SNAKEFILE), "--configfile", str(config)]
     command += ["--workflow-profile", str(SNAKEFILE.parent / "profiles" / "default")]
@@ -59,31 +59,37 @@ def run_workflow(config: Path, folder: Path, cores: int) -> Iterator[Sequence[St
                 process.wait()
     # With failed videos or models, Snakemake exits with 1 after the report. The caller names them.
     if process.returncode and not receipt_path(folder, "report", "report").exists():
-        raise FeaturesError(_reasons(folder))
+        raise FeaturesError(_failure_message(folder))
     if plan := plan or _plan_in(folder):
         yield stands(plan)
 
 
 def _plan_in(folder: Path) -> Plan | None:
-    """The plan of the run; None as long as it is not written."""
+    """Load the run's plan; None until it is written."""
     return load(folder) if (folder / "plan.zip").exists() else None
 
 
 def stands(plan: Plan) -> list[Stand]:
-    """How far each rule of a plan is, in the order of work."""
+    """Return the progress of each rule of a plan, in execution order."""
     order = ["prepare", "index", "survey", *plan.stages.features, "train", "score", "evaluate"]
-    found = [
-        Stand(rule, sum(_done(plan, rule, batch) for batch in batches), sum(max(1, batch.videos) for batch in batches))
+    progress = [
+        Stand(
+            rule,
+            sum(_videos_done(plan, rule, batch) for batch in batches),
+            sum(max(1, batch.videos) for batch in batches),
+        )
         for rule in order
         if (batches := plan.batches.get(rule, ()))
     ]
-    made = plan.receipt("report", "report").exists()
-    begun = made or (plan.folder / PROGRESS / "report-report").exists()  # most runs that compute nothing make no page
-    return [*found, Stand("report", int(made), 1)] if begun else found
+    report_done = plan.receipt("report", "report").exists()
+    report_started = (
+        report_done or (plan.folder / PROGRESS / "report-report").exists()
+    )  # most runs without work write no report
+    return [*progress, Stand("report", int(report_done), 1)] if report_started else progress
 
 
-def _done(plan: Plan, rule: str, batch: Batch) -> float:
-    """How many videos of a batch are done, from its receipt, or from what its job says meanwhile."""
+def _videos_done(plan: Plan, rule: str, batch: Batch) -> float:
+    """Return the number of finished videos of a batch, from its receipt or its progress file."""
     if plan.receipt(rule, batch.id).exists():
         return max(1, batch.videos)
     try:
@@ -93,17 +99,17 @@ def _done(plan: Plan, rule: str, batch: Batch) -> float:
     return max(1, batch.videos) * int(done) / max(1, int(total))
 
 
-def _reasons(folder: Path) -> str:
-    """Why a run failed: the errors in the logs of its jobs, else our own last message, else Snakemake's last lines."""
+def _failure_message(folder: Path) -> str:
+    """Explain a failed run with its jobs' errors, else our own last message, else Snakemake's last lines."""
     errors = list(dict.fromkeys(error for log in sorted(folder.glob("logs/*/*.log")) for error in logged_errors(log)))
     lines = [line.strip() for line in (folder / LOG).read_text(encoding="utf-8", errors="replace").splitlines()]
     ours = [line.removeprefix("features: ") for line in lines[-1:] if line.startswith("features: ")]
     reasons = errors[:3] or ours or [" ".join(_last_error(lines)) or "Snakemake gave no reason"]
-    return f"{'; '.join(reasons)} (all messages are in {folder / LOG})"
+    return f"{'; '.join(reasons)} (full log: {folder / LOG})"
 
 
 def _last_error(lines: Sequence[str]) -> list[str]:
-    """Snakemake's report of an exception: its `...Error in file ...` line and the message, without the traceback."""
+    """Extract Snakemake's last exception: its `...Error in file ...` line and the message, without the traceback."""
     starts = [number for number, line in enumerate(lines) if re.match(r"\w*(Error|Exception)\b", line)]
     rest = lines[starts[-1] :] if starts else lines[-1:]
     return [line for line in rest if line and not line.startswith('File "')][:3]

@@ -1,4 +1,4 @@
-"""The config's root in the store: the names of its videos, and the keys that it uses."""
+"""A config's manifest in the store: the names of its videos and the keys of its artifacts."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -12,20 +12,20 @@ from features.store.store import Store
 
 
 def write_root(run: Run, evaluation: str, facts: str | None = None) -> None:
-    """Write the root of a run's config. The roots of other configs stay as they are.
+    """Write the manifest of a run's config, leaving those of other configs untouched.
 
-    `facts` are those of its videos, see `features.pipeline.ground_truth.facts_of`; None: as they are in the root.
+    `facts` is the video metadata from `features.pipeline.ground_truth.facts_of`; None keeps the stored metadata.
     """
-    root, former = root_of(run, evaluation), former_root(run)
-    known = former.facts if facts is None and former else {run.called: facts or "{}"}
-    replace_root(run.store, former, replace(root, facts=known))
+    manifest, previous = root_of(run, evaluation), former_root(run)
+    metadata = previous.facts if facts is None and previous else {run.called: facts or "{}"}
+    replace_root(run.store, previous, replace(manifest, facts=metadata))
 
 
 def replace_root(store: Store, former: Root | None, root: Root) -> None:
-    """Write a config's root.
+    """Replace a config's manifest.
 
-    If the config has changed since its last run, its former root is kept under another name. So the artifacts of that
-    run stay in use, and can be read by recipe.
+    If the recipes changed since the last run, the previous manifest is kept under another name, so that its artifacts
+    stay protected and can still be opened by recipe.
     """
     if former and former.recipes != root.recipes:
         store.write_root(former.earlier_name, former)
@@ -33,21 +33,21 @@ def replace_root(store: Store, former: Root | None, root: Root) -> None:
 
 
 def root_of(run: Run, evaluation: str) -> Root:
-    """The root of a run's config with its present recipes."""
+    """Build the manifest of a run's config with its current recipes."""
     datasets, features = {run.called: _sources(run)}, {run.called: _feature_keys(run)}
-    named, known = _named_keys(run, evaluation), (recipes_digest(run.stages), run.stages.frozen())
-    root = new_root(Path.cwd(), datasets, features, named, run.named, run.config.own_folder, *known)
-    return replace(root, asked=run.config.asked)
+    named, recipes = _named_keys(run, evaluation), (recipes_digest(run.stages), run.stages.frozen())
+    manifest = new_root(Path.cwd(), datasets, features, named, run.named, run.config.own_folder, *recipes)
+    return replace(manifest, asked=run.config.asked)
 
 
 def recipes_digest(stages: Stages) -> str:
-    """The digest of all recipes that a config asks for."""
+    """Compute the digest of all recipes that a config requests."""
     recipes = [*stages.features.values(), *(stage.recipe for stage in stages.models)]
     return digest("recipes", [recipe.digest for recipe in recipes])
 
 
 def former_root(run: Run) -> Root | None:
-    """The root that a run's config has in the store; None if there is none or it cannot be read."""
+    """Read the stored manifest of a run's config; None if it is missing or unreadable."""
     name = new_root(Path.cwd(), {run.called: {}}, {}, {}, run.named).name
     try:
         return run.store.root(name)
@@ -56,9 +56,10 @@ def former_root(run: Run) -> Root | None:
 
 
 def same_content(former: Root | None, now: Root) -> bool:
-    """True if the root in the store says what a new one would say. An earlier version wrote no facts of the videos.
+    """Return whether the stored manifest is up to date. One from an older version without video metadata is not.
 
-    Frozen recipes also say where weights files are. These are looked for when a model is used again.
+    Frozen recipes are compared by name only, since they also hold weight paths, which are resolved again when a model
+    is reused.
     """
     return (
         former is not None
@@ -72,16 +73,16 @@ def same_content(former: Root | None, now: Root) -> bool:
 
 
 def refuse_taken_name(run: Run, former: Root | None) -> None:
-    """Check that a folder of videos does not take the name of another folder, unless the config gives that name.
+    """Raise ConfigError if a video folder would take the dataset name of another, unless the config sets that name.
 
-    Raises ConfigError if both folders have the same name. A former folder that no longer exists counts as moved.
+    A previous folder that no longer exists is assumed to have been moved.
     """
     if former is None or run.config.given_name or former.place == run.config.own_folder:
         return
     if not former.place or Path(former.place).is_dir():
         raise ConfigError(
-            f"the name {run.called!r} is taken by {former.place or 'a published data set'}; call this data set "
-            "something else in the config: dataset: {name: " + run.config.dataset_name + ", as: NAME}"
+            f"the name {run.called!r} is taken by {former.place or 'a public dataset'}; give this dataset "
+            "another name in the config: dataset: {name: " + run.config.dataset_name + ", as: NAME}"
         )
 
 

@@ -1,10 +1,10 @@
-"""Running out of memory is a limit of the machine, not a defect. Recognise it, and name the setting to change."""
+"""Detection of out-of-memory errors, and advice on which setting to change."""
 
 import re
 
 from features.utils.system import memory_advice, reports_out_of_memory
 
-# The setting that lowers the memory of a feature the most. For all others it is the frame size.
+# The setting that saves the most memory for each feature or step. For all others it is the frame size.
 SETTINGS = {
     "flow": "set the flow's size, such as size: 480, or frames: {max_side: 960}",
     "clips": "use fewer crops or shorter clips",
@@ -14,22 +14,22 @@ SETTINGS = {
 
 
 def is_out_of_memory(error: BaseException) -> bool:
-    """Whether an error of Python, torch, OpenCV or onnxruntime reports a failed allocation."""
+    """Return whether an error from Python, torch, OpenCV or onnxruntime reports a failed allocation."""
     return isinstance(error, MemoryError) or reports_out_of_memory(str(error))
 
 
 def on_gpu(error: BaseException) -> bool:
-    """Whether the memory that ran out is a GPU's. onnxruntime names its device allocator, the BFC arena."""
+    """Return whether it was GPU memory that ran out. onnxruntime names its device allocator, the BFC arena."""
     return bool(re.search("cuda|bfc_?arena", f"{type(error).__module__} {error}", re.IGNORECASE))
 
 
 def setting_for(kind: str) -> str:
-    """What to change in the config so that a feature or step needs less memory."""
+    """Return the config change that makes a feature or step need less memory."""
     return SETTINGS.get(kind, "scale the frames down, such as frames: {max_side: 960}")
 
 
 def explain(error: BaseException, kind: str) -> str:
-    """One line for a feature or step that ran out of memory."""
+    """Return a one-line message for a feature or step that ran out of memory."""
     if on_gpu(error):
         return f"out of GPU memory; {setting_for(kind)}, or use a larger GPU"
     return f"out of memory; {setting_for(kind)}, or {memory_advice()}"

@@ -1,4 +1,4 @@
-"""Finishes a run in which only models failed: evaluates the other models, and writes the report.
+"""Evaluation and report for a run in which only models failed.
 
 A failed training is a failed Snakemake job, so it is retried and sets the exit status like any other. But Snakemake
 then skips the evaluation and the report. This runs both in Snakemake's own process, from its `onerror` hook. It also
@@ -14,7 +14,7 @@ from features.pipeline.receipts import Receipt, write_receipt
 
 
 def only_models_failed(plan: Plan, failed: Collection[JobId]) -> bool:
-    """Whether all `failed` jobs train or score, and every job that does not depend on them is done."""
+    """Return whether all `failed` jobs train or score, and every job that does not depend on them is done."""
     if not failed or any(rule not in ("train", "score") for rule, _ in failed):
         return False
     labels = {plan.batch(*job).name for job in failed}
@@ -35,7 +35,7 @@ def record_failures(plan: Plan, failed: Collection[JobId]) -> None:
 
 
 def write_partial_report(plan: Plan, threads: int) -> None:
-    """Evaluate and report without the models that `record_failures` named. Raises what these two steps raise."""
+    """Evaluate and report without the models recorded by `record_failures`. Errors of either step propagate."""
     from features.pipeline.steps.evaluate import evaluate_scores
     from features.pipeline.steps.report import write_report
 

@@ -1,8 +1,8 @@
-"""The plan of one run: one file that the main process writes and every job reads.
+"""The plan of one run: a file that the main process writes and every job reads.
 
-The file is a zip archive. `plan.json` holds what every job needs, `videos/<n>.json` the data set in parts of a thousand
-videos, and `batches/<rule>/<id>.json` the rows of one batch. A job reads its own batch and the parts with its videos.
-So it starts in the same time for any number of videos.
+The file is a zip archive. `plan.json` holds what every job needs, `videos/<n>.json` the dataset in shards of 1,000
+videos, and `batches/<rule>/<id>.json` the rows of one batch. A job reads only its own batch and the shards with its
+videos, so its startup time does not depend on the size of the dataset.
 """
 
 import hashlib
@@ -28,22 +28,22 @@ from features.errors import ConfigError
 from features.utils.atomic import make_folder, written
 
 PART = 1000
-# The environment variable that names the plan's folder to the jobs, on this machine or another.
+# The environment variable that passes the plan folder to jobs, local or remote.
 PLAN_VARIABLE = "FEATURES_PLAN"
 
 
 @dataclass(frozen=True)
 class Batch:
-    """Some videos that one job works on for one rule.
+    """The videos that one job of one rule processes.
 
-    id        digest of the members (12 hex digits)
-    name      its videos, in words; of a step over all videos, what it makes, e.g. a model's label
-    group     number of the group of videos
-    videos    number of videos
-    frames    number of their frames, 0 if not yet known
-    seconds   estimated time of the job
-    input_groups  of a step over many videos, the groups that hold its videos; None means all groups
-    frame_cost    seconds per frame by the cost model, before measurements correct it
+    id            digest of the members (12 hex digits)
+    name          description of its videos; for a dataset-wide step, its output, such as a model's label
+    group         index of the group of videos
+    videos        number of videos
+    frames        total number of frames, 0 if not yet known
+    seconds       estimated run time of the job
+    input_groups  for a dataset-wide step, the groups that hold its videos; None means all groups
+    frame_cost    seconds per frame from the cost model, before correction by measurements
     extra_memory  megabytes that its largest frames need beyond the feature's usual request
     """
 
@@ -60,16 +60,16 @@ class Batch:
 
 @dataclass(frozen=True)
 class Plan:
-    """What one run computes. Each plan has a new `folder`, so the receipts in it are never old.
+    """The work of one run. Each plan gets a new `folder`, so its receipts are never stale.
 
-    dataset   full name of the data set, e.g. `ucsdped2`; some recipes have settings for it
-    frozen    the recipes of all features and models; see `Stages.frozen`
-    gpus      feature whose jobs use a GPU -> cores that keep it busy, 0 if that was never measured
+    dataset   full name of the dataset, such as `ucsdped2`; some recipes have per-dataset settings
+    frozen    serialised recipes of all features and models; see `Stages.frozen`
+    gpus      feature that uses a GPU -> cores needed to keep it busy, 0 if never measured
     reads     rule -> the kinds of artifact that its jobs read
-    batches   rule -> its batches; a step over all videos has one batch for each thing that it makes
-    report    digest of what the report shows; the page holds it, so a page with other content is written again
-    named     the config's name: its files and what the command line added
-    devices   rule -> its device, for rules that run in a partition of their own; all others use the config's
+    batches   rule -> its batches; a dataset-wide step has one batch per output
+    report    digest of the report's content; the page embeds it and is rewritten if it differs
+    named     name of the config: its files plus command-line overrides
+    devices   rule -> device, for rules that run in their own partition; the others use the config's device
     """
 
     folder: Path
@@ -84,21 +84,21 @@ class Plan:
     devices: Mapping[str, str] = field(default_factory=dict)
 
     def device(self, rule: str) -> str:
-        """The device of a rule's jobs."""
+        """Return the device of a rule's jobs."""
         return self.devices.get(rule, self.config.device)
 
     @property
     def called(self) -> str:
-        """The user's name for the data set."""
+        """The user's name for the dataset."""
         return self.config.called(self.dataset)
 
     @cached_property
     def stages(self) -> Stages:
-        """The recipes of all features and models. Raises ConfigError if the program has changed since the planning."""
+        """The recipes of all features and models. Raises ConfigError if the code changed since planning."""
         return Stages.unfrozen(self.frozen)
 
     def batch(self, rule: str, batch: str) -> Batch:
-        """The batch with this id."""
+        """Return the batch with this ID."""
         return self._by_id[rule, batch]
 
     @cached_property
@@ -106,66 +106,66 @@ class Plan:
         return {(rule, batch.id): batch for rule, batches in self.batches.items() for batch in batches}
 
     def members(self, rule: str, batch: str) -> dict[int, Video]:
-        """Row in the data set -> video, for one batch. Raises ConfigError if the plan's folder was deleted."""
-        with _opened(self.folder) as file:
+        """Read one batch as dataset row -> video. Raises ConfigError if the plan folder was deleted."""
+        with _open_archive(self.folder) as file:
             rows = json.loads(file.read(f"batches/{rule}/{batch}.json"))
-            parts = {part: _part(file, part) for part in dict.fromkeys(row // PART for row in rows)}
+            parts = {part: _read_shard(file, part) for part in dict.fromkeys(row // PART for row in rows)}
         return {row: parts[row // PART][row % PART] for row in rows}
 
     def videos(self) -> list[Video]:
-        """All videos of the data set, in order. Raises ConfigError if the plan's folder was deleted."""
-        with _opened(self.folder) as file:
+        """Read all videos of the dataset, in order. Raises ConfigError if the plan folder was deleted."""
+        with _open_archive(self.folder) as file:
             parts = sum(name.startswith("videos/") for name in file.namelist())
-            return [video for part in range(parts) for video in _part(file, part)]
+            return [video for part in range(parts) for video in _read_shard(file, part)]
 
     def spare_cores(self, rule: str, cores: int) -> int:
-        """How many of all `cores` a batch should have, so that few long videos use them all.
+        """Return how many of the `cores` each batch should get, so that a few long videos still use them all.
 
-        More than one only if there are fewer batches, and if threads change no number. It leaves one core to what
-        cannot be divided and may be computed beside it, where that is sooner done.
+        This exceeds 1 only if there are fewer batches than cores and threading does not change the results. One core is
+        left for independent single-threaded features if that finishes sooner.
         """
         batches = self.batches.get(rule, ())
-        if rule == "report":  # which has no batches, and nothing beside it
+        if rule == "report":  # it has no batches and runs alone
             return cores
         if not 0 < len(batches) < cores or not self.stages.threaded(rule):
             return 1
-        own = sum(batch.seconds for batch in batches)
-        beside = sum(
+        threaded_seconds = sum(batch.seconds for batch in batches)
+        serial_seconds = sum(
             batch.seconds
             for name in self.stages.features
-            if not (self.stages.threaded(name) or self._follows(name, rule) or self._follows(rule, name))
+            if not (self.stages.threaded(name) or self._depends_on(name, rule) or self._depends_on(rule, name))
             for batch in self.batches.get(name, ())
         )
-        every, fewer = (min(MAX_BATCH_CORES, max(1, usable // len(batches))) for usable in (cores, cores - 1))
-        together = own / len(batches) / every + beside
-        return every if together < max(own / len(batches) / fewer, beside) else fewer
+        all_cores, one_spare = (min(MAX_BATCH_CORES, max(1, usable // len(batches))) for usable in (cores, cores - 1))
+        sequential = threaded_seconds / len(batches) / all_cores + serial_seconds
+        return all_cores if sequential < max(threaded_seconds / len(batches) / one_spare, serial_seconds) else one_spare
 
-    def _follows(self, rule: str, other: str) -> bool:
-        """Whether the batches of a feature wait for those of another one."""
-        return any(read == other or self._follows(read, other) for read in self.reads.get(rule, ()))
+    def _depends_on(self, rule: str, other: str) -> bool:
+        """Return whether one feature depends on another, directly or indirectly."""
+        return any(read == other or self._depends_on(read, other) for read in self.reads.get(rule, ()))
 
     def receipt(self, rule: str, batch: str) -> Path:
-        """The path of a batch's receipt."""
+        """Return the path of a batch's receipt."""
         return receipt_path(self.folder, rule, batch)
 
 
 def receipt_path(folder: Path, rule: str, batch: str) -> Path:
-    """The path of a batch's receipt in a plan's folder."""
+    """Return the path of a batch's receipt in a plan folder."""
     return folder / "receipts" / rule / f"{batch}.json"
 
 
 def batch_id(rule: str, ids: Sequence[str]) -> str:
-    """The id of a batch: a digest of its videos. An unchanged batch has the same id in the next plan."""
+    """Compute a batch ID from its video IDs, so that an unchanged batch keeps its ID in the next plan."""
     return hashlib.sha256("\0".join([rule, *ids]).encode("utf-8", "surrogateescape")).hexdigest()[:12]
 
 
 def new_folder(work: Path) -> Path:
-    """Make a new plan folder in the work folder. Its name begins with the time, so the last one is the newest."""
+    """Create a new plan folder in the work folder. Names start with the time, so they sort by age."""
     return create_folder(work, folder_path(work))
 
 
 def folder_path(work: Path) -> Path:
-    """A path for a new plan folder. Nothing is created."""
+    """Return a path for a new plan folder without creating it."""
     stamp = datetime.now(UTC).strftime("%Y%m%dT%H%M%S.%f")
     return work / "plans" / f"{stamp}-{secrets.token_hex(3)}"
 
@@ -180,12 +180,12 @@ def create_folder(work: Path, folder: Path) -> Path:
 
 
 def freeze(plan: Plan, videos: Sequence[Video], members: Mapping[tuple[str, str], Sequence[int] | np.ndarray]) -> None:
-    """Write the plan file, completely or not at all. `members` are rows of `videos`."""
+    """Write the plan file atomically. `members` maps (rule, batch ID) to rows of `videos`."""
     with (
         written(plan.folder / "plan.zip") as partial,
         zipfile.ZipFile(partial, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as file,
     ):
-        # Python's JSON keeps file names that are not valid Unicode.
+        # Python's json module preserves file names that are not valid Unicode.
         file.writestr("plan.json", json.dumps(_header(plan), default=os.fspath))
         for part in range(0, len(videos), PART):
             file.writestr(f"videos/{part // PART}.json", json.dumps(_rows(videos[part : part + PART])))
@@ -196,9 +196,9 @@ def freeze(plan: Plan, videos: Sequence[Video], members: Mapping[tuple[str, str]
 def load(folder: Path) -> Plan:
     """Read the plan in a folder.
 
-    Raises ConfigError if there is none: the folder was deleted while a run still needed it.
+    Raises ConfigError if there is none, as when the folder was deleted while a run still needed it.
     """
-    with _opened(folder) as file:
+    with _open_archive(folder) as file:
         header = json.loads(file.read("plan.json"))
     return Plan(
         folder=folder,
@@ -214,11 +214,11 @@ def load(folder: Path) -> Plan:
     )
 
 
-def _opened(folder: Path) -> zipfile.ZipFile:
+def _open_archive(folder: Path) -> zipfile.ZipFile:
     try:
         return zipfile.ZipFile(folder / "plan.zip")
     except (FileNotFoundError, zipfile.BadZipFile):
-        raise ConfigError(f"no plan in {folder}; start snakemake again, it makes a new one") from None
+        raise ConfigError(f"no plan in {folder}; run snakemake again to create a new one") from None
 
 
 def _header(plan: Plan) -> dict[str, Any]:
@@ -241,7 +241,7 @@ def _rows(videos: Sequence[Video]) -> list[list[Any]]:
 
 
 def _row(video: Video) -> list[Any]:
-    """A video as a list. Most videos have only an id, a path and a split."""
+    """Serialise a video as a list. Most videos have only an ID, a path and a split."""
     row: list[Any] = [video.id, str(video.path), video.split]
     if video.files or video.recording or video.annotation or video.truth or video.camera or video.began:
         row.append({role: os.fspath(path) for role, path in video.files.items()})
@@ -251,7 +251,7 @@ def _row(video: Video) -> list[Any]:
     return row
 
 
-def _part(file: zipfile.ZipFile, part: int) -> list[Video]:
+def _read_shard(file: zipfile.ZipFile, part: int) -> list[Video]:
     return [_video(*row) for row in json.loads(file.read(f"videos/{part}.json"))]
 
 
@@ -266,10 +266,10 @@ def _video(
     camera: str = "",
     began: str = "",
 ) -> Video:
-    published = {role: Path(name) for role, name in (files or {}).items()}
+    sidecars = {role: Path(name) for role, name in (files or {}).items()}
     recorded = Recording(*recording) if recording else None
     annotated = _annotation(*annotation) if annotation else None
-    return Video(video_id, Path(path), split, published, recorded, annotated, truth=truth, camera=camera, began=began)
+    return Video(video_id, Path(path), split, sidecars, recorded, annotated, truth=truth, camera=camera, began=began)
 
 
 def _annotation(category: str, runs: Sequence[Sequence[int]] | None) -> Annotation:

@@ -1,8 +1,8 @@
-"""Planning: what the config asks for and the store lacks, in batches.
+"""Planning: find what the config requests and the store lacks, and divide it into batches.
 
-Videos that lack anything are divided into groups of about ten minutes of work, in the data set's order. A batch is what
-one group needs of one feature. So each batch waits for one batch of each feature that it reads, and the job graph grows
-with the number of groups, not with its square.
+Videos with missing features are split into groups of about ten minutes of work, in dataset order. A batch is the work
+for one feature in one group. Each batch therefore depends on one batch per input feature, and the job DAG grows
+linearly with the number of groups.
 """
 
 import gc
@@ -34,8 +34,8 @@ from features.pipeline.videos import write_known
 JOB_SECONDS = 600.0
 MOST_GROUPS = 500
 NETWORK_SECONDS = 5.0  # to start a job, import its framework and load its network
-# Plan folders are kept for a while: a run may still use one, their receipts tell how fast features are, and users read
-# the logs. The folder of a run without jobs holds only the plan, and is deleted after a day.
+# Plan folders are kept for a while: a run may still be using one, receipts provide timings, and users read the logs.
+# The folder of a run without jobs holds only the plan, and is deleted after a day.
 KEPT_SECONDS = 14 * 86_400.0
 KEPT_DRY_SECONDS = 86_400.0
 
@@ -47,7 +47,7 @@ SAME_DEVICE: Devices = MappingProxyType({})
 
 @contextmanager
 def without_collector() -> Iterator[None]:
-    """Switch Python's garbage collector off. It would often search the millions of objects of a plan, for nothing."""
+    """Disable Python's garbage collector, which would repeatedly scan a plan's millions of objects for nothing."""
     enabled = gc.isenabled()
     gc.disable()
     try:
@@ -59,7 +59,7 @@ def without_collector() -> Iterator[None]:
 
 @dataclass(frozen=True)
 class Draft:
-    """A plan that exists in memory only. That is all that a dry run or `--dag` needs."""
+    """A plan that exists only in memory, which is enough for a dry run or `--dag`."""
 
     plan: Plan
     run: Run
@@ -68,7 +68,7 @@ class Draft:
 
 @without_collector()
 def make_plan(config: Config, cores: int, named: str = "", folder: Path | None = None) -> Plan:
-    """Plan a run, and write the plan into a new folder of its own; `named` is the config's name.
+    """Plan a run and write the plan to a new folder. `named` is the config's name.
 
     Raises ConfigError, DatasetError, WeightsUnavailable, or NoSpace if the results do not fit on the disk.
     """
@@ -100,7 +100,7 @@ def draft_plan(
         gpus={name: rates.cores(each) for name, each in run.stages.features.items() if each.uses_gpu},
         reads=_reads(run),
         batches={rule: listed for rule, listed in batches.items() if listed},
-        # A page that names failures is always written again, so that the run ends with their number.
+        # A report that lists failures is always rewritten, so that the run ends by reporting their count.
         report="" if pending or not settled or failures else report_digest(run),
         named=named,
         devices=devices,
@@ -123,7 +123,7 @@ def save_plan(draft: Draft) -> Plan:
 
 
 def _groups_by_split(run: Run, batches: Mapping[str, Sequence[Batch]], members: Members) -> dict[str, set[int]]:
-    """Split -> the groups that hold videos of it."""
+    """Return split -> the groups that contain videos of that split."""
     rows = {batch.group: np.zeros(0, np.int64) for listed in batches.values() for batch in listed}
     for rule, listed in batches.items():
         for batch in listed:
@@ -136,7 +136,7 @@ def _groups_by_split(run: Run, batches: Mapping[str, Sequence[Batch]], members: 
 
 
 def _with_input_groups(run: Run, rule: str, step: Batch, groups: Mapping[str, set[int]]) -> Batch:
-    """A step that knows which groups it reads. So a training does not wait for the features of test videos."""
+    """Set the groups that a step reads, so that training does not wait for the features of test videos."""
     if rule in ("train", "score"):
         stage = run.stages.model(step.name)
         splits = run.trained_splits(stage) if rule == "train" else stage.recipe.scores_on
@@ -148,7 +148,7 @@ def _with_input_groups(run: Run, rule: str, step: Batch, groups: Mapping[str, se
 def feature_batches(
     run: Run, rates: Rates, cores: int, devices: Devices = SAME_DEVICE
 ) -> tuple[dict[str, list[Batch]], Members]:
-    """The batches of the index and of every feature, and the rows of their videos."""
+    """Return the batches of the index and of every feature, and the dataset rows of each batch."""
     forecast = Forecast(run, rates, devices)
     wanted = forecast.wanted
     batches: dict[str, list[Batch]] = {rule: [] for rule in wanted}
@@ -156,7 +156,7 @@ def feature_batches(
     pending = np.flatnonzero(np.logical_or.reduce(list(wanted.values())))
     seconds = {rule: forecast.seconds(rule) * needed for rule, needed in wanted.items() if needed.any()}
     total = np.sum([*seconds.values()], axis=0)
-    # Every group loads every network again. That only pays for enough work.
+    # Each group loads every network again, which only pays off if it has enough work.
     startup = NETWORK_SECONDS * sum(run.stages.features[name].uses_gpu for name in seconds if name != "index")
     worthwhile = max(1, int(total.sum() / (2 * startup))) if startup else cores
     groups = cut_groups(pending, total, run.config.batch, min(cores, worthwhile))
@@ -183,7 +183,7 @@ def feature_batches(
 
 
 def called(ends: Sequence[str], videos: int) -> str:
-    """What messages call a batch, from the ids of its first and its last video.
+    """Name a batch for messages, from the IDs of its first and last video.
 
     >>> called(["walk 1", "walk 9"], 9)
     'walk 1 to walk 9 (9 videos)'
@@ -192,16 +192,16 @@ def called(ends: Sequence[str], videos: int) -> str:
 
 
 def cut_groups(rows: np.ndarray, seconds: np.ndarray, size: int | None, cores: int) -> list[np.ndarray]:
-    """Cut rows into groups of about equal work, in order.
+    """Split rows into consecutive groups of about equal work.
 
-    A group is about ten minutes of work. There is at least one group for each core, so that small data sets use all
-    cores, and at most `MOST_GROUPS`, so that Snakemake's graph stays small.
+    A group is about ten minutes of work. There is at least one group per core, so that small datasets use all cores,
+    and at most `MOST_GROUPS`, so that Snakemake's DAG stays small.
     """
     if not len(rows):
         return []
     if size:
         return [rows[start : start + size] for start in range(0, len(rows), size)]
-    # A video that only needs its index is some work, too.
+    # A video that only needs indexing still costs something.
     work = np.cumsum(seconds[rows] + 0.01)
     count = int(np.clip(np.ceil(work[-1] / JOB_SECONDS), min(cores, len(rows)), MOST_GROUPS))
     # Each video goes to the group that holds its midpoint, so a long one never shares a group with another long one.
@@ -212,10 +212,10 @@ def cut_groups(rows: np.ndarray, seconds: np.ndarray, size: int | None, cores: i
 def step_batches(
     run: Run, rates: Rates, settled: bool, computing: bool, devices: Devices = SAME_DEVICE
 ) -> dict[str, list[Batch]]:
-    """The steps over all videos: prepare, survey, train, score, evaluate.
+    """Return the batches of the dataset-wide steps: prepare, survey, train, score and evaluate.
 
-    `settled`: every video was read, so all keys are known (unless a video fails for the first time).
-    `computing`: there are batches of videos. Their jobs read what the survey writes.
+    `settled` means that every video is indexed, so all keys are known (unless a video fails for the first time).
+    `computing` means that there are video batches, whose jobs need the survey's output.
     """
     everything = run.config.plan == "all"
     steps: dict[str, list[Batch]] = {"prepare": [], "survey": [], "train": [], "score": [], "evaluate": []}
@@ -225,22 +225,26 @@ def step_batches(
         scored = settled and run.store.has("scores", run.scores_key(stage))
         trained = settled and run.store.has("model", run.model_key(stage))  # the report reads it, too
         if not stage.learned and (everything or not trained):
-            steps["train"].append(_step("train", stage.label, _seconds(run, rates, "train", stage, devices)))
+            steps["train"].append(
+                _step("train", stage.label, _estimate_step_seconds(run, rates, "train", stage, devices))
+            )
         if everything or not scored:
-            steps["score"].append(_step("score", stage.label, _seconds(run, rates, "score", stage, devices)))
+            steps["score"].append(
+                _step("score", stage.label, _estimate_step_seconds(run, rates, "score", stage, devices))
+            )
     evaluation = evaluation_key(run) if settled and not steps["score"] else ""
     if everything or not (evaluation and run.store.has("evaluation", evaluation)):
         steps["evaluate"] = [_step("evaluate", run.dataset.name)]
-    former = former_root(run)
-    refuse_taken_name(run, former)
-    working = computing or any(steps.values())
-    if working or not same_content(former, root_of(run, evaluation)):
+    previous = former_root(run)
+    refuse_taken_name(run, previous)
+    has_work = computing or any(steps.values())
+    if has_work or not same_content(previous, root_of(run, evaluation)):
         steps["survey"] = [_step("survey", run.dataset.name)]
     return steps
 
 
 def _reads(run: Run) -> dict[str, list[str]]:
-    """Rule -> features whose batches its jobs wait for. Stored frames come before everything that reads pixels."""
+    """Return rule -> the features that its jobs wait for. Stored frames precede everything that reads pixels."""
     stages = run.stages
     frames = [name for name in ("frames",) if name in stages.features]
     reads = {
@@ -250,16 +254,16 @@ def _reads(run: Run) -> dict[str, list[str]]:
     }
     models = [name for name in stages.features if any(name in stage.reads.values() for stage in stages.models)]
     wanted = evaluation_recipe(run.config, stages, run.videos.listed).reads
-    judged = [name for name in stages.features if name in wanted]
-    return {"frames": [], "train": models, "score": models, "evaluate": judged, **reads}
+    evaluated = [name for name in stages.features if name in wanted]
+    return {"frames": [], "train": models, "score": models, "evaluate": evaluated, **reads}
 
 
 def _step(rule: str, name: str, seconds: float = 0.0) -> Batch:
     return Batch(batch_id(rule, [name]), name, 0, 0, 0, seconds)
 
 
-def _seconds(run: Run, rates: Rates, rule: str, stage: ModelStage, devices: Devices) -> float:
-    """Estimated seconds of a step over all videos; 0 if no earlier run has measured this recipe on this device."""
+def _estimate_step_seconds(run: Run, rates: Rates, rule: str, stage: ModelStage, devices: Devices) -> float:
+    """Estimate the seconds of a dataset-wide step; 0 if no earlier run measured this recipe on this device."""
     recipe = stage.recipe if rule == "train" else stage.scores
     device = "cuda" if stage.recipe.uses_gpu and resolves_to_gpu(devices.get(rule, run.config.device)) else "cpu"
     if not rates.measured(rule, recipe.digest, device):
@@ -269,9 +273,9 @@ def _seconds(run: Run, rates: Rates, rule: str, stage: ModelStage, devices: Devi
 
 
 def forget_old_plans(work: Path) -> None:
-    """Delete plan folders that were not used for a long time."""
+    """Delete plan folders that have not been used for a long time."""
     for folder in (work / "plans").glob("*/"):
-        with suppress(FileNotFoundError):  # another run was faster
+        with suppress(FileNotFoundError):  # another run deleted it first
             used = list((folder / "logs").glob("*"))
             latest = max(path.stat().st_mtime for path in [folder, *used])
             if time.time() - latest > (KEPT_SECONDS if used else KEPT_DRY_SECONDS):

@@ -1,4 +1,4 @@
-"""Receipts: small files that say what came of a batch. They tell Snakemake that the batch is finished."""
+"""Receipts: small JSON files that record the outcome of a batch, and are the outputs that Snakemake tracks."""
 
 import json
 from collections.abc import Iterator
@@ -13,15 +13,15 @@ from features.utils.safe_read import from_record, readable, reading
 
 @dataclass
 class Receipt:
-    """The result of one batch.
+    """The outcome of one batch.
 
-    computed, reused   video ids (or model labels)
-    failed      video id -> why it has no artifact, or is left out of a step over all videos
-    repaired    artifacts that were damaged in the store and computed again, e.g. `flow of test/01`
-    frames, seconds, bytes      of what was computed
+    computed, reused   video IDs (or model labels)
+    failed      video ID -> why it has no artifact, or was left out of a dataset-wide step
+    repaired    damaged artifacts that were recomputed, such as `flow of test/01`
+    frames, seconds, bytes      totals of what was computed
     device      where it was computed
-    busy        share of the time (0 to 1) in which its GPU computed; 0 if nobody knows
-    threads     of the job, if they fed a GPU or computed side by side
+    busy        GPU utilisation, from 0 to 1; 0 if unknown
+    threads     the job's threads, if they fed a GPU or computed in parallel
     errors      model label -> why its training or scoring failed
     frame_cost  seconds per frame that the cost model predicted; later plans compare it with `seconds`
     """
@@ -44,34 +44,34 @@ class Receipt:
 
 
 def write_receipt(plan: Plan, receipt: Receipt) -> None:
-    """Write a receipt of a plan, completely or not at all."""
+    """Write a receipt of a plan atomically."""
     write_into(plan.folder, receipt)
 
 
 def write_into(folder: Path, receipt: Receipt) -> None:
-    """The same for a plan's folder."""
-    # JSON in ASCII, because a reason may contain a path that is not valid Unicode.
+    """Write a receipt into a plan folder atomically."""
+    # ASCII-only JSON, because a reason may contain a path that is not valid Unicode.
     write_text(receipt_path(folder, receipt.rule, receipt.batch), json.dumps(asdict(receipt), indent=1))
 
 
 def left_out(folder: Path) -> dict[str, str]:
-    """Video id -> why it failed, of all videos that the run of a plan's folder did not use."""
+    """Return video ID -> reason, for all videos that failed in the run of a plan folder."""
     return {video: reason for receipt in receipts(folder) for video, reason in receipt.failed.items()}
 
 
 def failed_models(folder: Path) -> dict[str, str]:
-    """Label -> error, for the models whose training or scoring failed in the run of a plan's folder."""
+    """Return label -> error, for the models whose training or scoring failed in the run of a plan folder."""
     paths = [path for rule in ("train", "score") for path in sorted((folder / "receipts" / rule).glob("[!.]*.json"))]
     return {label: error for receipt in readable(paths, _read) for label, error in receipt.errors.items()}
 
 
 def receipt_files(folder: Path) -> list[Path]:
-    """The files of all receipts of a plan's folder, rule by rule. Other systems leave hidden files beside them."""
+    """List the receipt files of a plan folder by rule, skipping the hidden files that some systems add."""
     return sorted((folder / "receipts").glob("*/[!.]*.json"))
 
 
 def receipts(folder: Path) -> Iterator[Receipt]:
-    """All receipts of a plan's folder, rule by rule. Damaged ones are logged and left out."""
+    """Read all receipts of a plan folder by rule. Damaged ones are logged and skipped."""
     return readable(receipt_files(folder), _read)
 
 

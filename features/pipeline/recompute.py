@@ -1,4 +1,4 @@
-"""Compute some artifacts of a store again, and report the differences to the stored numbers."""
+"""Verification by recomputation: compute stored artifacts again and compare the values."""
 
 import random
 import tempfile
@@ -20,9 +20,9 @@ from features.store.store import Store
 
 @dataclass(frozen=True)
 class Difference:
-    """The difference between a stored artifact and the same artifact computed now.
+    """The difference between a stored artifact and its recomputation.
 
-    largest   array -> largest absolute difference, in the array's units; infinite if shapes or missing values differ
+    largest   array -> maximum absolute difference in the array's units; infinite if shapes or missing values differ
     """
 
     kind: str
@@ -34,40 +34,39 @@ class Difference:
 def recompute(
     config: Config, share: float, seed: int | None = None, only: Collection[str] = ()
 ) -> Iterator[Difference]:
-    """Compute a random share (0 to 1, at least one artifact) of a config's features again, in a temporary store.
+    """Recompute a random fraction `share` of a config's features (at least one) in a temporary store.
 
-    `only` holds the keys to choose from. If it is empty, all are.
-
-    Raises NotStored if the store has none of them: a check that compares nothing would prove nothing.
+    `only` restricts the choice to these keys, unless it is empty. Raises NotStored if there is nothing to compare,
+    since an empty check would prove nothing.
     """
-    run = open_run(config.model_copy(update={"models": ()}))  # only features are computed again
-    there = [
+    run = open_run(config.model_copy(update={"models": ()}))  # models are not recomputed
+    stored = [
         (name, row)
         for name in run.stages.features
         for row, present in enumerate(run.present[name].tolist())
         if present and (not only or run.keys[name][row] in only)
     ]
-    if not there:
+    if not stored:
         raise NotStored(
-            f"{run.store} has no feature of this config for a video that was read at its present place, so nothing "
-            "can be computed again; run the pipeline, or name another config"
+            f"{run.store} has no feature of this config for a video indexed at its current path, so there is nothing "
+            "to recompute; run the pipeline, or pass another config"
         )
-    chosen = random.Random(seed).sample(there, min(len(there), max(1, round(share * len(there)))))  # noqa: S311
+    chosen = random.Random(seed).sample(stored, min(len(stored), max(1, round(share * len(stored)))))  # noqa: S311
     with tempfile.TemporaryDirectory(prefix="features-recompute-") as folder:
-        aside = Store(Path(folder) / "store", config.format, create=True)
+        scratch = Store(Path(folder) / "store", config.format, create=True)
         for name, row in sorted(chosen):
-            yield _again(config, run.stages, name, run.videos[row], aside)
+            yield _recompute_one(config, run.stages, name, run.videos[row], scratch)
 
 
-def _again(config: Config, stages: Stages, name: str, video: Video, aside: Store) -> Difference:
-    work, kind = Extraction(config, stages, name, threads=1), stages.recipes[name].kind
-    index = index_of(work.scans, video)
-    files = own_files(video, file_digests(work.scans, video, stages.roles))
+def _recompute_one(config: Config, stages: Stages, name: str, video: Video, scratch: Store) -> Difference:
+    extraction, kind = Extraction(config, stages, name, threads=1), stages.recipes[name].kind
+    index = index_of(extraction.scans, video)
+    files = own_files(video, file_digests(extraction.scans, video, stages.roles))
     if index is None or not all(files.values()):
-        raise SourceError(f"{video.id} changed while its artifacts were compared; start the command again")
+        raise SourceError(f"{video.id} changed while its artifacts were compared; run the command again")
     key = stages.keys(index.digest, files, index.rate, bool(index.gaps))[name]
-    work.write(video, index, aside)
-    with work.store.open(kind, key) as kept, aside.open(kind, key) as made:
+    extraction.write(video, index, scratch)
+    with extraction.store.open(kind, key) as stored, scratch.open(kind, key) as fresh:
         return Difference(
-            kind, video.id, key, {name: largest_difference(kept[name], made[name]) for name in kept.names}
+            kind, video.id, key, {name: largest_difference(stored[name], fresh[name]) for name in stored.names}
         )

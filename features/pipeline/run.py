@@ -1,4 +1,4 @@
-"""One run: what a config asks for, its videos, and what the store has of them at this moment."""
+"""The state of one run: its config, its videos, and which of their artifacts are in the store."""
 
 import time
 from collections.abc import Iterable, Mapping, Sequence
@@ -24,10 +24,10 @@ from features.video.source import changed_while_read
 
 @dataclass(frozen=True)
 class Selection:
-    """The videos of a step that works on many: those that it uses, and those that failed.
+    """The videos of a dataset-wide step, split into usable and failed ones.
 
-    used    rows of the videos that it uses
-    failed  row -> why a video cannot be used
+    used    rows of the usable videos
+    failed  row -> why the video cannot be used
     """
 
     used: Sequence[int]
@@ -41,13 +41,13 @@ class Selection:
 
 @dataclass(frozen=True, eq=False)
 class Run:
-    """A config with its data set, its recipes and its store, and what the store has of each video.
+    """A config with its dataset, recipes and store, and a snapshot of the stored artifacts of each video.
 
-    named    the config's name: its files and what the command line added
-    keys     name of a feature -> key of each video, "" if it is not known yet
-    present  the same -> bool (videos,): True if the store has the artifact
-    failed   the same -> row -> the recorded failure of this feature, or of a feature that it reads
-    asked    when the store was asked, by the monotonic clock
+    named    name of the config: its files plus command-line overrides
+    keys     feature -> key of each video, "" if not yet known
+    present  feature -> bool (videos,), True if the store has the artifact
+    failed   feature -> row -> recorded failure of this feature or of one of its inputs
+    asked    monotonic time at which the store was queried
     """
 
     config: Config
@@ -60,38 +60,38 @@ class Run:
     present: Mapping[str, np.ndarray]
     failed: Mapping[str, Mapping[int, Failure]]
     asked: float = field(default_factory=time.monotonic)
-    # Kind and label -> key of a model or of its scores. All videos go into such a key, and planning asks for it often.
+    # Cache of (kind, label) -> key of a model or its scores. These keys hash all videos, and planning needs them often.
     _model_keys: dict[tuple[str, str], str] = field(default_factory=dict, init=False, repr=False)
 
     @property
     def called(self) -> str:
-        """The user's name for the data set."""
+        """The user's name for the dataset."""
         return self.config.called(self.dataset.name)
 
     def missing(self, name: str) -> np.ndarray:
-        """bool (videos,): True if the store has neither the artifact of this feature nor a failure."""
+        """Return bool (videos,): True where the store has neither this feature nor a failure."""
         wanted = ~self.present[name]
         for row in self.failed[name]:
             wanted[row] = False
         return wanted
 
     def wanted(self) -> dict[str, np.ndarray]:
-        """Feature -> bool (videos,): what must be computed. With `plan: all`, every video that can be decoded."""
+        """Return feature -> bool (videos,) of what to compute. With `plan: all`, that is every decodable video."""
         if self.config.plan == "all":
             return dict.fromkeys(self.stages.features, self.videos.usable)
         return {name: self.missing(name) for name in self.stages.features}
 
-    # Which videos a step works on
+    # Video selection
 
     def select(self, names: Iterable[str], splits: Sequence[str], taught: Taught | None = None) -> Selection:
-        """The videos of these splits that have all these features; a model so `taught` learns from them."""
+        """Select the videos of these splits that have all these features and suit the supervision `taught`."""
         return self._select(names, self._rows(splits, taught))
 
     def _rows(self, splits: Sequence[str], taught: Taught | None) -> list[int]:
         return [
             row
             for row, video in enumerate(self.videos)
-            if video.split in splits and (taught is None or _teaches(video, taught))
+            if video.split in splits and (taught is None or _suits_supervision(video, taught))
         ]
 
     def _select(self, names: Iterable[str], wanted: Sequence[int]) -> Selection:
@@ -99,7 +99,7 @@ class Run:
         reasons = {row: problem for row, problem in enumerate(self.videos.problems) if problem}
         for name in reversed(listed):
             reasons |= {row: failure.reason for row, failure in self.failed[name].items()}
-        # While planning, a video may have no keys yet: it was never read.
+        # During planning, a video that was never indexed has no keys yet.
         keyed = complete(self.videos.digests, *(self.keys[name] for name in listed)).tolist()
         return Selection(
             [row for row in wanted if keyed[row] and row not in reasons],
@@ -107,33 +107,33 @@ class Run:
         )
 
     def trained_on(self, stage: ModelStage) -> Selection:
-        """The videos that a model is trained on, and those of `training_rows` that failed."""
+        """Select a model's training videos: the usable and the failed ones among `training_rows`."""
         return self._select(stage.reads.values(), self.training_rows(stage))
 
     def training_rows(self, stage: ModelStage) -> list[int]:
-        """The rows of the videos that a model should be trained on, whether or not they have been read.
+        """Return the rows of a model's training videos, whether or not they are indexed.
 
-        A one-class model takes all training videos as normal. So it does not get the abnormal ones.
+        A one-class model treats all training videos as normal, so abnormal ones are excluded.
         """
         recipe = stage.recipe
         if self.trains_on_labelled_test(stage):
-            return [row for row, video in enumerate(self.videos) if _is_example(video, recipe.one_class)]
+            return [row for row, video in enumerate(self.videos) if _is_training_example(video, recipe.one_class)]
         return self._rows(self.trained_splits(stage), recipe.taught if recipe.taught or recipe.one_class else None)
 
     def trains_on_labelled_test(self, stage: ModelStage) -> bool:
-        """Whether a model that needs training videos takes labelled test videos, because the dataset has no split."""
+        """Return whether a model trains on labelled test videos because the dataset has no training split."""
         recipe = stage.recipe
         return (
             not stage.learned
             and recipe.trains_on == ("train",)
             and recipe.taught != "pixels"
             and self._is_unsplit
-            and any(_is_example(video, recipe.one_class) for video in self.videos)
+            and any(_is_training_example(video, recipe.one_class) for video in self.videos)
         )
 
     @cached_property
     def _is_unsplit(self) -> bool:
-        # The dataset is asked last: in a job, that lists its videos again.
+        # Query the dataset last: in a job, that lists its videos again.
         return (
             all(video.split == "test" for video in self.videos)
             and any(video.annotation for video in self.videos)
@@ -141,47 +141,49 @@ class Run:
         )
 
     def training_note(self, stage: ModelStage) -> str:
-        """What a reader must know if a model was trained on the videos that it is evaluated on; "" if it was not."""
+        """Return a caveat if a model was trained on the videos that it is evaluated on; else ""."""
         if self.trains_on_labelled_test(stage) and stage.recipe.one_class:
             return "trained on the normal ones among the videos it is evaluated on"
         return stage.recipe.on_test if "test" in self.trained_splits(stage) else ""
 
     def trained_splits(self, stage: ModelStage) -> tuple[str, ...]:
-        """The splits that a model is trained on: its second choice if the data set has no video for the first.
+        """Return the splits that a model trains on, using its fallback splits if the preferred ones are empty.
 
-        There are none for a model that has learned from another data set.
+        Empty for a model that was trained on another dataset.
         """
         recipe = stage.recipe
         if stage.learned:
             return ()
         if self.trains_on_labelled_test(stage):
             return ("test",)
-        there = any(video.split in recipe.trains_on and _teaches(video, recipe.taught) for video in self.videos)
-        return recipe.trains_on if there else recipe.else_trains_on or recipe.trains_on
+        available = any(
+            video.split in recipe.trains_on and _suits_supervision(video, recipe.taught) for video in self.videos
+        )
+        return recipe.trains_on if available else recipe.else_trains_on or recipe.trains_on
 
     def scored(self, stage: ModelStage) -> Selection:
-        """The videos that a model scores."""
+        """Select the videos that a model scores."""
         return self.select(stage.reads.values(), stage.recipe.scores_on)
 
-    # What a model is told, and its keys
+    # Supervision and model keys
 
     def model_key(self, stage: ModelStage) -> str:
-        """The key of a model. It depends on its training videos and on what it is told of them."""
+        """Compute a model's key from its recipe, its training videos and the metadata that it gets about them."""
         if stage.learned:
             return stage.learned
         if ("model", stage.label) not in self._model_keys:
             rows = self.trained_on(stage).used
-            told = [*self.annotations_digest(stage, rows), *self.cameras_digest(stage, rows)]
-            inputs = [*self._input_keys(stage, rows), *told, *self.began_digest(stage, rows)]
+            metadata = [*self.annotations_digest(stage, rows), *self.cameras_digest(stage, rows)]
+            inputs = [*self._input_keys(stage, rows), *metadata, *self.began_digest(stage, rows)]
             self._model_keys["model", stage.label] = artifact_key(stage.recipe.digest, inputs)
         return self._model_keys["model", stage.label]
 
     def scores_key(self, stage: ModelStage) -> str:
-        """The key of a model's scores. It depends on the model and on the videos that it scores."""
+        """Compute the key of a model's scores from the model and the videos that it scores."""
         if ("scores", stage.label) not in self._model_keys:
             model, rows = self.model_key(stage), self.scored(stage).used
-            told = [*self.cameras_digest(stage, rows), *self.began_digest(stage, rows)]
-            inputs = [model, *self._input_keys(stage, rows), *told]
+            metadata = [*self.cameras_digest(stage, rows), *self.began_digest(stage, rows)]
+            inputs = [model, *self._input_keys(stage, rows), *metadata]
             self._model_keys["scores", stage.label] = artifact_key(stage.scores.digest, inputs)
         return self._model_keys["scores", stage.label]
 
@@ -190,76 +192,79 @@ class Run:
         return [of_feature[row] for row in rows for of_feature in keys]
 
     def annotation(self, stage: ModelStage, row: int) -> Annotation | None:
-        """The part of a training video's annotation that a model may see. Only some models see the abnormal frames.
+        """Return the part of a training video's annotation that a model may see. Only some models get frame labels.
 
-        Their numbers count the frames that the `frames` recipe keeps, as those of all features do.
+        Frame numbers refer to the frames sampled by the `frames` recipe, as in all features.
         """
-        found = self._visible_annotation(stage, row)
-        if found is None or not found.runs or not self._resamples:
-            return found
-        labels = found.labels(self.index(row).frames)
-        return Annotation(found.category, abnormal_runs(labels[self.frame_numbers(row)]))
+        visible = self._visible_annotation(stage, row)
+        if visible is None or not visible.runs or not self._resamples:
+            return visible
+        labels = visible.labels(self.index(row).frames)
+        return Annotation(visible.category, abnormal_runs(labels[self.frame_numbers(row)]))
 
     @property
     def _resamples(self) -> bool:
         return "frames" in self.config.features and self.stages.sampling.policy != "native"
 
     def _visible_annotation(self, stage: ModelStage, row: int) -> Annotation | None:
-        found = self.videos[row].annotation if stage.recipe.taught in ("videos", "frames") else None
-        return found if found is None or stage.recipe.taught == "frames" else Annotation(found.category)
+        annotation = self.videos[row].annotation if stage.recipe.taught in ("videos", "frames") else None
+        return annotation if annotation is None or stage.recipe.taught == "frames" else Annotation(annotation.category)
 
     def annotations_digest(self, stage: ModelStage, rows: Sequence[int]) -> list[str]:
-        """The digest of the annotations that a model gets, in a list; [] if it gets none. Video names do not matter."""
+        """Return [digest of the annotations that a model gets], or [] if it gets none. Video names are ignored."""
         sources = self.videos.digests
         if not stage.recipe.taught:
             return []
         if stage.recipe.taught == "pixels":
             return [digest("truths", sorted([sources[row], self.videos[row].truth] for row in rows))]
-        known = [(sources[row], self._visible_annotation(stage, row)) for row in rows]
-        seen = [[source, None if found is None else [found.category, found.runs]] for source, found in known]
+        annotations = [(sources[row], self._visible_annotation(stage, row)) for row in rows]
+        entries = [
+            [source, None if annotation is None else [annotation.category, annotation.runs]]
+            for source, annotation in annotations
+        ]
         # Models of earlier versions got native frame numbers even for resampled videos, and must not be reused.
         resampled = stage.recipe.taught == "frames" and self._resamples
-        return [digest("resampled annotations" if resampled else "annotations", sorted(seen, key=str))]
+        return [digest("resampled annotations" if resampled else "annotations", sorted(entries, key=str))]
 
     def cameras(self, stage: ModelStage) -> dict[int, str]:
-        """Row -> camera, for the videos of which a model may know it.
+        """Return row -> camera ID, for models that use cameras.
 
-        A camera is called by the digest of its training videos, else of those that are scored. So its name in the data
-        set changes no result, and a model never takes the camera of another data set for one that it knows.
+        The ID is the digest of the camera's training videos, or else of its scored videos. Renaming a camera therefore
+        changes no result, and a model never mistakes another dataset's camera for a known one.
         """
         if not stage.recipe.by_camera:
             return {}
-        named: dict[str, str] = {}
+        camera_ids: dict[str, str] = {}
         scored, trained = self.scored(stage).used, self.trained_on(stage).used
         for rows in (scored, trained):
-            made: dict[str, set[str]] = {}
+            by_camera: dict[str, set[str]] = {}
             for row in rows:
-                made.setdefault(self.videos[row].camera, set()).add(self.videos.digests[row])
-            named |= {camera: digest("camera", sorted(sources)) for camera, sources in made.items() if camera}
-        return {row: named[camera] for row in (*scored, *trained) if (camera := self.videos[row].camera)}
+                by_camera.setdefault(self.videos[row].camera, set()).add(self.videos.digests[row])
+            camera_ids |= {camera: digest("camera", sorted(sources)) for camera, sources in by_camera.items() if camera}
+        return {row: camera_ids[camera] for row in (*scored, *trained) if (camera := self.videos[row].camera)}
 
     def cameras_digest(self, stage: ModelStage, rows: Sequence[int]) -> list[str]:
-        """The digest of which videos one camera made, in a list; [] for a model that does not ask for it."""
+        """Return [digest of the assignment of videos to cameras], or [] for a model that does not use cameras."""
         if not stage.recipe.by_camera:
             return []
         cameras = self.cameras(stage)
         return [digest("cameras", sorted([self.videos.digests[row], cameras.get(row, "")] for row in rows))]
 
     def began(self, stage: ModelStage, row: int) -> str:
-        """When a video began, if a model may know it."""
+        """Return a video's start time, or "" for a model that does not use the time of day."""
         return self.videos[row].began if stage.recipe.by_hour else ""
 
     def began_digest(self, stage: ModelStage, rows: Sequence[int]) -> list[str]:
-        """The digest of when videos began, in a list; [] if that is known of none, or the model does not ask for it."""
+        """Return [digest of the videos' start times], or [] if none is known or the model does not use them."""
         if not stage.recipe.by_hour:
             return []
-        known = [[self.videos.digests[row], began] for row in rows if (began := self.began(stage, row))]
-        return [digest("began", sorted(known))] if known else []
+        start_times = [[self.videos.digests[row], began] for row in rows if (began := self.began(stage, row))]
+        return [digest("began", sorted(start_times))] if start_times else []
 
-    # The frames that all features see of a video. Each raises Transient if the video changed since it was read.
+    # The sampled frames that all features share. Each method raises Transient if the video changed since indexing.
 
     def index(self, row: int) -> Index:
-        """The index of a video: from this run, from any scan of the same content, or else made now."""
+        """Return a video's index: from this run, from a cached scan of the same content, or built now."""
         if row in self.videos.indexes:
             return Index.from_json(dict(self.videos.indexes[row]))
         video, content = self.videos[row], self.videos.digests[row]
@@ -270,41 +275,41 @@ class Run:
         return index
 
     def frame_numbers(self, row: int) -> np.ndarray:
-        """int64: native numbers of the frames that the `frames` recipe keeps of a video."""
+        """Return the int64 native numbers of the frames that the `frames` recipe samples from a video."""
         return sampled_frames(self.index(row), self.stages.sampling)
 
     def frames(self, row: int) -> int:
-        """The number of these frames."""
+        """Return the number of sampled frames."""
         return len(self.frame_numbers(row))
 
     def size(self, row: int) -> tuple[int, int]:
-        """Their height and width."""
+        """Return the height and width of the sampled frames."""
         return frame_size(self.index(row), self.stages.sampling)[:2]
 
     def seconds(self, row: int) -> np.ndarray:
-        """float64 (frames,): when each of them is shown."""
+        """Return the float64 (frames,) timestamps of the sampled frames, in seconds."""
         index = self.index(row)
-        found: np.ndarray = exact_seconds(index)[sampled_frames(index, self.stages.sampling)]
-        return found
+        timestamps: np.ndarray = exact_seconds(index)[sampled_frames(index, self.stages.sampling)]
+        return timestamps
 
     def fps(self, row: int) -> float:
-        """Their number in a second."""
+        """Return the frame rate after sampling."""
         index = self.index(row)
         return index.fps * self.frames(row) / index.frames
 
     @cached_property
     def scans(self) -> ScanCache:
-        """What earlier scans know of paths."""
+        """The scan cache, which maps paths to digests and indexes."""
         return scans_for(self.config, self.store)
 
 
-def _is_example(video: Video, one_class: bool) -> bool:
-    """Whether a video is labelled, and for a one-class model whether it is labelled normal."""
+def _is_training_example(video: Video, one_class: bool) -> bool:
+    """Return whether a video is labelled and, for a one-class model, labelled normal."""
     return video.annotation is not None and not (one_class and video.annotation.abnormal)
 
 
-def _teaches(video: Video, taught: Taught) -> bool:
-    """Whether a model learns from a video. Without labels, it must not get the abnormal training videos."""
+def _suits_supervision(video: Video, taught: Taught) -> bool:
+    """Return whether a model with this supervision may train on a video. Without labels, not on abnormal ones."""
     if taught == "pixels":
         return bool(video.truth)
     return bool(taught) or not (video.split == "train" and video.annotation and video.annotation.abnormal)

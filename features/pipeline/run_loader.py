@@ -1,4 +1,4 @@
-"""Opens a run: from a config, with what the scan cache knows, or in a job, from the plan."""
+"""Construction of a `Run`: from a config and the scan cache at planning time, or from the plan in a job."""
 
 import json
 from collections.abc import Iterable, Mapping, Sequence
@@ -26,20 +26,20 @@ from features.store.store import Failure, Store
 
 
 def open_run(config: Config, named: str = "") -> Run:
-    """Read the list of videos, resolve the recipes, and ask the scan cache and the store what they have.
+    """List the videos, resolve the recipes, and query the scan cache and the store.
 
-    This reads only file names and small files. With `retry: failed`, videos with a recorded failure count as never
-    tried. Models that cannot be trained are rejected or skipped, see `features.pipeline.checks.trainable`.
+    Only file names and small files are read. With `retry: failed`, recorded failures are ignored. Models that cannot be
+    trained are rejected or skipped, see `features.pipeline.checks.trainable`.
     """
-    # Here: jobs do not need them, and each job is a new process.
+    # Lazy imports: jobs do not need them, and each job is a new process.
     from features.config.resolve import resolve
     from features.pipeline.evaluation_key import evaluation_recipe
 
     dataset = open_dataset(config)
     stages = resolve(config, dataset.name)
     listed = _videos_for(config, dataset, stages)
-    evaluation_recipe(config, stages, listed)  # refuses unknown protocols
-    namer(config)  # refuses a detector that is missing
+    evaluation_recipe(config, stages, listed)  # rejects unknown protocols
+    namer(config)  # rejects a missing detector
     store, retry = open_store(config), config.retry == "failed"
     scans = scans_for(config, store)
     videos = scan_of(scans, listed, stages.roles)
@@ -51,40 +51,40 @@ def open_run(config: Config, named: str = "") -> Run:
 
 
 def run_of(job: Job) -> Run:
-    """The run of a job, with all videos of the plan."""
+    """Open a job's run with all videos of the plan."""
     plan = job.plan
     videos = read_videos(plan)
-    # A file may hold the boxes of many videos. Where a video begins in it depends on the lengths of all videos.
+    # One file may hold the boxes of many videos. A video's offset in it depends on the lengths of the others.
     videos = replace(videos, listed=placed(videos.listed, videos.frames.tolist()))
     return _run(plan, videos, None)
 
 
 def batch_run_of(job: Job) -> Run:
-    """The run of a job, with the videos of its batch. Rows count these videos only."""
+    """Open a job's run with only the videos of its batch. Rows are numbered within the batch."""
     plan = job.plan
     members = plan.members(job.rule, job.batch)
     if any(map(in_shared_file, members.values())):
-        everybody = read_videos(plan)
-        listed = placed(everybody.listed, everybody.frames.tolist())
+        all_videos = read_videos(plan)
+        listed = placed(all_videos.listed, all_videos.frames.tolist())
         members = {row: listed[row] for row in members}
     return _run(plan, read_videos(plan, members), plan.batch(job.rule, job.batch).group)
 
 
 def _run(plan: Plan, videos: Videos, group: int | None) -> Run:
     config, stages = plan.config, plan.stages
-    lost = transient(plan, list(stages.features), group)
-    return asked(config, plan.named, open_dataset(config), stages, open_store(config), videos, lost)
+    failures = transient(plan, list(stages.features), group)
+    return asked(config, plan.named, open_dataset(config), stages, open_store(config), videos, failures)
 
 
 def transient(plan: Plan, features: Sequence[str], group: int | None = None) -> dict[str, Mapping[str, str]]:
-    """Feature -> video id -> reason, for videos that failed in this run, from the receipts of all groups or of one."""
-    found: dict[str, Mapping[str, str]] = {}
+    """Read this run's failures from the receipts of one group or all, as feature -> video ID -> reason."""
+    failures: dict[str, Mapping[str, str]] = {}
     for name in features:
         batches = [batch for batch in plan.batches.get(name, ()) if group is None or batch.group == group]
         paths = [path for batch in batches if (path := plan.receipt(name, batch.id)).exists()]
         failed = [json.loads(path.read_bytes())["failed"] for path in paths]
-        found[name] = {video: reason for one in failed for video, reason in one.items()}
-    return found
+        failures[name] = {video: reason for one in failed for video, reason in one.items()}
+    return failures
 
 
 def asked(
@@ -97,43 +97,45 @@ def asked(
     transient: Mapping[str, Mapping[str, str]] = MappingProxyType({}),
     retry: bool = False,
 ) -> Run:
-    """A run with what the store has of its videos.
+    """Build a run by querying the store for the videos' artifacts and failures.
 
-    `transient`: feature -> video id -> why it failed in this run, for failures that the store does not record.
+    `transient` maps feature -> video ID -> reason, for failures of this run that the store does not record.
     """
     keys = _keys(stages, videos)
-    present = {name: there & videos.usable for name, there in store.all_present(keys).items()}
+    present = {name: stored & videos.usable for name, stored in store.all_present(keys).items()}
     problems = {row: reason for row, reason in enumerate(videos.problems) if reason}
     failed: dict[str, dict[int, Failure]] = {}
     for name, recipe in stages.features.items():
         recorded = {} if retry else store.failures(recipe.kind, keys[name])
-        now = transient.get(name, {})
-        lost = {
-            row: Failure(recipe.kind, keys[name][row], now[video.id], name="", where="", time=0.0)
-            for row, video in enumerate(videos if now else ())
-            if video.id in now
+        current = transient.get(name, {})
+        unrecorded = {
+            row: Failure(recipe.kind, keys[name][row], current[video.id], name="", where="", time=0.0)
+            for row, video in enumerate(videos if current else ())
+            if video.id in current
         }
-        found = {row: recorded[key] for row, key in enumerate(keys[name]) if key in recorded} if recorded else {}
-        above = [failed[read] for read in stages.reads(name).values()]
-        failed[name] = _failures(recipe.kind, {**lost, **found}, keys[name], present[name], problems, above)
+        persistent = {row: recorded[key] for row, key in enumerate(keys[name]) if key in recorded} if recorded else {}
+        upstream = [failed[read] for read in stages.reads(name).values()]
+        failed[name] = _failures(
+            recipe.kind, {**unrecorded, **persistent}, keys[name], present[name], problems, upstream
+        )
     return Run(config, named, dataset, stages, store, videos, keys, present, failed)
 
 
 def _keys(stages: Stages, videos: Videos) -> dict[str, list[str]]:
-    """As `Stages.keys`, for many videos."""
+    """Compute the keys of many videos at once, like `Stages.keys`."""
     keys: dict[str, list[str]] = {}
     files, rates = own_digests(videos.listed, videos.files), videos.rates.tolist()
     for name, recipe in stages.features.items():
-        above = [keys[read] for read in stages.reads(name).values()]
-        inputs = [videos.digests, *above, *(files[role] for role in recipe.roles)]
+        upstream = [keys[read] for read in stages.reads(name).values()]
+        inputs = [videos.digests, *upstream, *(files[role] for role in recipe.roles)]
         rows: Iterable[tuple[str, ...]] = zip(*inputs, strict=True)
         times = {rate: (*recipe.times(rate).values(),) for rate in set(rates)}
         if any(times.values()):  # most features and videos have none
             rows = (parts + times[rate] for parts, rate in zip(rows, rates, strict=True))
         if gaps := (*recipe.gap_input(bool(videos.gapped)).values(),):
             rows = [parts + gaps if row in videos.gapped else parts for row, parts in enumerate(rows)]
-        own = recipe.digest
-        keys[name] = [artifact_key(own, parts) if "" not in parts else "" for parts in rows]
+        recipe_digest = recipe.digest
+        keys[name] = [artifact_key(recipe_digest, parts) if "" not in parts else "" for parts in rows]
     return keys
 
 
@@ -143,20 +145,20 @@ def _failures(
     keys: Sequence[str],
     present: np.ndarray,
     problems: Mapping[int, str],
-    above: Sequence[Mapping[int, Failure]],
+    upstream: Sequence[Mapping[int, Failure]],
 ) -> dict[int, Failure]:
-    """Row -> failure, for videos that will not get this artifact: undecodable, failed, or without an input."""
-    found = {
+    """Return row -> failure for videos that will not get this artifact: undecodable, failed or missing an input."""
+    merged = {
         row: Failure(kind, keys[row], reason, name="", where="index", time=0.0) for row, reason in problems.items()
     }
-    for failures in above:
-        found |= failures
-    found |= own
-    return {row: failure for row, failure in found.items() if not present[row]}
+    for failures in upstream:
+        merged |= failures
+    merged |= own
+    return {row: failure for row, failure in merged.items() if not present[row]}
 
 
 def open_dataset(config: Config) -> Dataset:
-    """The data set of a config."""
+    """Open the dataset of a config."""
     dataset: Dataset = find("dataset", config.dataset_name)(
         config.root, config.work / "datasets", **config.dataset_options
     )
@@ -164,10 +166,10 @@ def open_dataset(config: Config) -> Dataset:
 
 
 def list_videos(config: Config, dataset: Dataset, stages: Stages) -> list[Video]:
-    """The videos of a data set, with the published files that its features read.
+    """List a dataset's videos, with the precomputed files that the features read.
 
-    Raises ConfigError if the config names published files that no feature reads, if an imported feature finds none, if
-    a model has nothing to learn from, or if a feature needs pictures and no video has any.
+    Raises ConfigError if the config lists precomputed files that no feature reads, if an imported feature has no files,
+    if a model lacks training labels, or if a feature needs frames and no video has any.
     """
     videos = _videos_for(config, dataset, stages)
     for stage in stages.models:
@@ -176,14 +178,14 @@ def list_videos(config: Config, dataset: Dataset, stages: Stages) -> list[Video]
 
 
 def _videos_for(config: Config, dataset: Dataset, stages: Stages) -> list[Video]:
-    """As `list_videos`, without checking that the models can be trained."""
+    """List the videos like `list_videos`, without checking that the models can be trained."""
     for role in config.published:
         if role not in stages.roles:
             read = ", ".join(stages.roles) or "none"
             hint = nearest(role, stages.roles)
-            raise ConfigError(f"published: no feature of the config reads {role!r}{hint}; they read: {read}")
+            raise ConfigError(f"published: no configured feature reads {role!r}{hint}; they read: {read}")
     videos = only(with_published(dataset.videos(), config.published), stages.roles)
-    # What is imported reads files that are called like it. Files of other roles may be missing.
+    # An imported feature requires the files of the role with its name. Files of other roles are optional.
     require_published(videos, [recipe.kind for recipe in stages.features.values() if recipe.kind in recipe.roles])
     if any(stage.recipe.taught in ("videos", "frames") and "test" in stage.recipe.trains_on for stage in stages.models):
         videos = [replace(video, annotation=dataset.annotation(video)) for video in videos]
@@ -195,17 +197,14 @@ def _videos_for(config: Config, dataset: Dataset, stages: Stages) -> list[Video]
         for name, recipe in stages.features.items():
             if recipe.decodes:
                 raise ConfigError(
-                    f"{name} needs pictures, and {dataset.name} was published without them, as poses only; "
-                    f"take {name} out of 'features', or import it"
+                    f"{name} needs frames, but {dataset.name} provides only poses; "
+                    f"remove {name} from 'features', or import it"
                 )
     return videos
 
 
 def require_teachers(stage: ModelStage, videos: Sequence[Video]) -> None:
-    """Check that a model that learns what is abnormal has training videos of which that is known, and abnormal ones.
-
-    Raises ConfigError before anything is computed for it.
-    """
+    """Raise ConfigError unless a supervised model's training videos are labelled and include abnormal ones."""
     if stage.learned or stage.recipe.taught not in ("videos", "frames"):
         return
     training = [video for video in videos if video.split in stage.recipe.trains_on]

@@ -1,4 +1,4 @@
-"""Converts between times and source frame numbers for commands that have only the store, not the video."""
+"""Conversion between timestamps and source frame numbers, for commands that have the store but not the video."""
 
 from dataclasses import dataclass
 
@@ -20,7 +20,7 @@ class SourceFrames:
 
     @classmethod
     def from_store(cls, library: Library, video: str, source: str | None) -> "SourceFrames":
-        """The frames of the video with the sha256 `source`."""
+        """Look up the frames of the video whose sha256 is `source`."""
         return cls(video, scan_cache(library.store).index_by_digest(source) if source else None)
 
     @property
@@ -29,13 +29,13 @@ class SourceFrames:
         return self.index is None or self.index.clock != "none"
 
     def frame_at(self, seconds: float) -> int | None:
-        """The number of the frame nearest to a time; None if that is unknown."""
+        """Return the number of the frame nearest to a time; None if unknown."""
         if self.index is None:
             return None
         return int(self.index.whole[np.abs(np.asarray(self.index.seconds) - seconds).argmin()])
 
     def seconds_of(self, frame: int) -> float:
-        """When a frame is shown. Raises ConfigError if the video has no such frame, or its frames are unknown."""
+        """Return a frame's timestamp. Raises ConfigError if it is out of range or the video has no index."""
         if self.index is None:
             raise ConfigError(f"this store does not know the frame numbers of {self.video}; give a time, such as 0:14")
         if frame > self.index.whole[-1]:
@@ -43,5 +43,5 @@ class SourceFrames:
         return float(self.index.seconds[np.searchsorted(self.index.whole, frame)])
 
     def describe(self, seconds: float, decimals: int = 1) -> str:
-        """A position as the report shows it: `0:04.1`, or `frame 102` in a folder of images."""
+        """Format a position as the report does: `0:04.1`, or `frame 102` in a folder of images."""
         return clock(seconds, decimals) if self.has_clock else f"frame {self.frame_at(seconds):,}"

@@ -1,6 +1,6 @@
-"""Reads the sources of videos, and the published files beside them, or asks the scan cache what it knows of them.
+"""Digests and indexes of video sources and their precomputed files, from the scan cache or by reading them.
 
-A source is the video itself. If only poses were published, it is a recording: the pose file.
+A source is the video itself. In a pose-only dataset it is a recording: the pose file.
 """
 
 from collections.abc import Collection, Sequence
@@ -18,61 +18,61 @@ from features.video.index import Index, corrected, displayed
 from features.video.scan import ScanCache, scan_cache
 from features.video.source import source_digest
 
-# The digest that a key gets if a video has no file of a role. If a file appears later, the key changes.
+# The key input for a role in which a video has no file, so that the key changes if one is added.
 NO_FILE = digest("no file", None)
 
 
 def scans_for(config: Config, store: Store) -> ScanCache:
-    """Return the store's scan cache, with the reading that a config's videos get.
+    """Return the store's scan cache, set up for how this config's videos are decoded.
 
-    Public datasets are read as stored, like the code of their papers does, whatever tags their files carry.
+    Public datasets are read as stored, ignoring display tags, as their reference code does.
     """
     own = find("dataset", config.dataset_name).own
     return scan_cache(store, as_stored=not own or config.dataset_options.get("display") == "stored")
 
 
 def scan_of(scans: ScanCache, listed: Sequence[Video], roles: Sequence[str]) -> Videos:
-    """What earlier scans know of videos, and of their published files of these roles. Reads no video."""
-    named = [(role, row, files_of(video.files, role)) for role in roles for row, video in enumerate(listed)]
-    count, published = len(listed), [path for *_, paths in named for path in paths]
-    # Published files are never decoded as frames, even in the folder of a video's images.
-    as_stored = [video.recording is not None for video in listed] + [True] * len(published)
-    found = scans.lookup([video.path for video in listed] + published, as_stored=as_stored)
+    """Look up videos and their precomputed files of these roles in the scan cache, without reading them."""
+    role_paths = [(role, row, files_of(video.files, role)) for role in roles for row, video in enumerate(listed)]
+    count, sidecars = len(listed), [path for *_, paths in role_paths for path in paths]
+    # Precomputed files are never decoded as frames, even inside a video's image folder.
+    as_stored = [video.recording is not None for video in listed] + [True] * len(sidecars)
+    cached = scans.lookup([video.path for video in listed] + sidecars, as_stored=as_stored)
     files = {role: [NO_FILE] * count for role in roles}
-    known = iter(found.digests[count:])
-    for role, row, paths in named:
-        files[role][row] = _joined([next(known) for _ in paths])
+    sidecar_digests = iter(cached.digests[count:])
+    for role, row, paths in role_paths:
+        files[role][row] = _combine_digests([next(sidecar_digests) for _ in paths])
     videos = Videos(
         listed,
-        list(found.digests[:count]),
-        list(found.problems[:count]),
-        found.frames[:count].astype(np.int64),
-        found.heights[:count].astype(np.int64),
-        found.widths[:count].astype(np.int64),
-        found.rates[:count],
+        list(cached.digests[:count]),
+        list(cached.problems[:count]),
+        cached.frames[:count].astype(np.int64),
+        cached.heights[:count].astype(np.int64),
+        cached.widths[:count].astype(np.int64),
+        cached.rates[:count],
         files,
     )
     for row, video in enumerate(listed):
         if video.recording is not None and videos.digests[row]:
-            _record(videos, row, video.recording)
+            _set_recording(videos, row, video.recording)
     videos.refuse_doubles()
     return videos
 
 
 def gapped_rows(scans: ScanCache, videos: Videos) -> set[int]:
-    """The rows of the scanned videos that have recording gaps. Only videos without a steady rate are looked up."""
+    """Return the rows of scanned videos with recording gaps. Only those without a steady rate are looked up."""
     unsteady = np.flatnonzero((videos.rates == 0) & (videos.frames > 0)).tolist()
     return {row for row in unsteady if (index := index_of(scans, videos[row])) and index.gaps}
 
 
-def _record(videos: Videos, row: int, recording: Recording) -> None:
+def _set_recording(videos: Videos, row: int, recording: Recording) -> None:
     videos.digests[row], videos.problems[row] = recorded_digest(videos.digests[row], recording), ""
     videos.frames[row], videos.rates[row] = recording.frames, recording.fps
     videos.heights[row], videos.widths[row] = recording.height, recording.width
 
 
 def index_of(scans: ScanCache, video: Video) -> Index | None:
-    """The index of a video; None if it was never scanned, has changed, or cannot be used."""
+    """Return a video's cached index; None if it was never scanned, has changed or is unusable."""
     if video.recording is None:
         return scans.index(video.path)
     content = scans.digest(video.path)
@@ -80,7 +80,7 @@ def index_of(scans: ScanCache, video: Video) -> Index | None:
 
 
 def make_index_of(scans: ScanCache, video: Video) -> Index:
-    """Read a video once, and put the result into the scan cache. Of a recording only the published file is hashed.
+    """Index a video and add the result to the scan cache. For a recording, only hash its pose file.
 
     Raises SourceError if the video cannot be used.
     """
@@ -90,18 +90,18 @@ def make_index_of(scans: ScanCache, video: Video) -> Index:
 
 
 def file_digests(scans: ScanCache, video: Video, roles: Collection[str]) -> dict[str, str]:
-    """Role -> digest of the video's files of that role. Files that were never scanned are read now.
+    """Return role -> digest of the video's files in that role, hashing those that are not cached.
 
     Raises SourceError if a file cannot be read.
     """
-    found = {
+    by_role = {
         role: [scans.digest(path) or scans.make_digest(path) for path in files_of(video.files, role)] for role in roles
     }
-    return {role: _joined(digests) for role, digests in found.items()}
+    return {role: _combine_digests(digests) for role, digests in by_role.items()}
 
 
 def is_content_of(scans: ScanCache, video: Video, digest_: str) -> bool:
-    """Whether a video's present content has this digest. It is hashed if the scan cache does not know it.
+    """Return whether a video's current content has this digest, hashing it if it is not cached.
 
     Raises SourceError if the video cannot be read.
     """
@@ -112,20 +112,20 @@ def is_content_of(scans: ScanCache, video: Video, digest_: str) -> bool:
     return digest_ in (*stored, *map(displayed, stored))
 
 
-def _joined(digests: Sequence[str]) -> str:
-    """One digest for all files that a video has of a role; "" if one of them was never scanned."""
+def _combine_digests(digests: Sequence[str]) -> str:
+    """Combine the digests of a video's files in one role; "" if one of them was never scanned."""
     if len(digests) < 2:
         return digests[0] if digests else NO_FILE
     return digest("files", list(digests)) if all(digests) else ""
 
 
 def recorded_digest(content: str, recording: Recording) -> str:
-    """The digest of a recording: of the published file, and of the number, size and rate of its frames."""
+    """Compute a recording's digest from its pose file and its frame count, size and rate."""
     return digest("recording", [content, recording.frames, recording.height, recording.width, recording.fps])
 
 
 def recorded_index(content: str, recording: Recording) -> Index:
-    """The index of a recording. Its reader is `none`."""
+    """Build the index of a recording. Its reader is `none`."""
     return Index(
         digest=recorded_digest(content, recording),
         reader="none",
@@ -140,7 +140,7 @@ def recorded_index(content: str, recording: Recording) -> Index:
 
 
 def only(videos: Sequence[Video], roles: Collection[str]) -> list[Video]:
-    """The videos, with only those published files that have one of these roles. Others are never read."""
+    """Return the videos with only the precomputed files of these roles, so that the others are never read."""
     return [
         replace(video, files={name: path for name, path in video.files.items() if name.partition("/")[0] in roles})
         if video.files

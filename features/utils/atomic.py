@@ -1,10 +1,10 @@
-"""Files that are written whole or not at all, while other processes and other users work in the same folder.
+"""Atomic file writes and file locks, safe when several processes and users share a folder.
 
-A file is written beside its final place, under a name that only this writer uses, and then gets its own name. So
-readers see the old file or the new one, and of two writers at the same moment the last one to finish stays. If a writer
-is killed, its temporary file is left. The next process that writes into this folder removes it after a day.
+A file is written under a unique temporary name next to its destination and then renamed. Readers see either the old or
+the new file, and the last of several concurrent writers wins. A killed writer leaves its temporary file behind; the
+next process that writes to the folder removes it after a day.
 
-Everything that writes a file for others does it here. Artifacts have more rules: `features.store.commit`.
+All shared files are written through this module. Artifacts follow stricter rules: `features.store.commit`.
 """
 
 import errno
@@ -23,25 +23,25 @@ from pathlib import Path
 
 from features.errors import ConfigError, Unwritable
 
-LEFT_SECONDS = 86_400.0  # without a change; then a temporary file counts as left behind
+LEFT_SECONDS = 86_400.0  # a temporary file unmodified for this long counts as abandoned
 _HOST = re.sub(r"[^A-Za-z0-9-]", "-", socket.gethostname())[:40] or "host"
 _TEMPORARY = re.compile(r"\..*\.([A-Za-z0-9-]+)\.([0-9]+)\.[0-9a-f]+\.tmp", re.DOTALL)
-# Errors of locks on disks that have none: many network disks are mounted so.
+# Errors raised by file systems without lock support, which includes many network mounts.
 _NO_LOCKS = {errno.ENOLCK, errno.ENOSYS, errno.ENOTSUP, errno.EOPNOTSUPP}
-# Seconds between signs of life of who holds a lease, and seconds without one until it is lost. The latter is ten times
-# the usual delay of a network file system's caches.
+# Seconds between heartbeats of a lease holder, and seconds without a heartbeat until the lease expires. The expiry is
+# ten times the usual cache delay of a network file system.
 HEARTBEAT, EXPIRY = 60.0, 300.0
-# Bytes of a file's name that its temporary name repeats. A name has 255 bytes at most.
-_REPEATED = 170
+# Bytes of the file name that are kept in its temporary name. Names are limited to 255 bytes.
+_MAX_PREFIX_BYTES = 170
 
 
 @contextmanager
 def written(path: Path) -> Iterator[Path]:
-    """A path to write a file to. It gets the name `path` when the block ends. After an error it is deleted.
+    """Yield a temporary file path that is renamed to `path` on success and deleted on error.
 
-    Raises Unwritable if the disk is full, or if the folder belongs to somebody else.
+    Raises Unwritable if the disk is full or the folder is not writable.
     """
-    with _beside(path) as temporary:
+    with _temporary_sibling(path) as temporary:
         yield temporary
         sync(temporary)
         share(temporary)
@@ -49,21 +49,21 @@ def written(path: Path) -> Iterator[Path]:
 
 
 def write_text(path: Path, text: str) -> None:
-    """Write UTF-8 text, whole or not at all."""
+    """Write UTF-8 text atomically."""
     with written(path) as temporary:
         temporary.write_text(text, encoding="utf-8", newline="\n")
 
 
 @contextmanager
 def written_folder(path: Path) -> Iterator[Path]:
-    """A folder to write into. It gets the name `path` when the block ends. After an error it is deleted.
+    """Yield a temporary folder that is renamed to `path` on success and deleted on error.
 
-    Raises ConfigError if there is such a folder already: somebody may have worked for days on what is in it.
+    Raises ConfigError if `path` exists, because it may hold days of work.
     """
-    taken = ConfigError(f"{path} is there already; delete it, or choose another folder")
+    exists_error = ConfigError(f"{path} already exists; delete it, or choose another folder")
     if path.exists():
-        raise taken
-    with _beside(path) as temporary:
+        raise exists_error
+    with _temporary_sibling(path) as temporary:
         temporary.mkdir()
         share(temporary)
         yield temporary
@@ -71,44 +71,44 @@ def written_folder(path: Path) -> Iterator[Path]:
             temporary.replace(path)
         except OSError:
             if path.exists():  # another process was faster
-                raise taken from None
+                raise exists_error from None
             raise
 
 
 @contextmanager
-def _beside(path: Path) -> Iterator[Path]:
-    """A temporary name for `path`, in the same folder, which is made. What is left under it is deleted."""
+def _temporary_sibling(path: Path) -> Iterator[Path]:
+    """Yield a temporary path next to `path`, creating the parent folder. Delete whatever remains there on exit."""
     temporary = path.with_name(temporary_name(path.name))
     try:
         make_folder(path.parent)
-        _tidy(path.parent.absolute())
+        _remove_abandoned(path.parent.absolute())
         yield temporary
     except OSError as error:
-        # An error that names no file comes from writing. One that names another file is not about this one.
+        # An error without a file name comes from a write. One that names an unrelated file is not ours to report.
         if error.errno is None or str(error.filename or temporary) not in (str(temporary), *map(str, path.parents)):
             raise
-        raise Unwritable(f"cannot write {path} ({error.strerror}); check its disk and your rights on it") from error
+        raise Unwritable(f"cannot write {path} ({error.strerror}); check the disk and your permissions") from error
     finally:
         remove(temporary)
 
 
 @contextmanager
 def locked(path: Path) -> Iterator[None]:
-    """Wait until no other process has locked this file, and lock it for the length of the block.
+    """Hold an exclusive inter-process lock on `path`, waiting for it if necessary.
 
-    Whoever may write in its folder may lock it. On a disk without locks, a file that is there for so long is the lock.
+    Anyone with write access to the folder can take the lock. File systems without locks fall back to a lease file.
     """
     from filelock import FileLock, SoftFileLease  # not needed for reading
 
-    rights = path.parent.stat().st_mode & 0o666
-    lock = FileLock(path.with_name(f".{path.name}.lock"), mode=rights, fallback_to_soft=False)
+    mode = path.parent.stat().st_mode & 0o666
+    lock = FileLock(path.with_name(f".{path.name}.lock"), mode=mode, fallback_to_soft=False)
     try:
         lock.acquire()
     except OSError as error:
         if error.errno not in _NO_LOCKS:
             raise
-        name = path.with_name(f".{path.name}.lease")
-        lock = SoftFileLease(name, mode=rights, lease_duration=EXPIRY, heartbeat_interval=HEARTBEAT)
+        lease_path = path.with_name(f".{path.name}.lease")
+        lock = SoftFileLease(lease_path, mode=mode, lease_duration=EXPIRY, heartbeat_interval=HEARTBEAT)
         lock.acquire()
     try:
         yield
@@ -117,7 +117,7 @@ def locked(path: Path) -> Iterator[None]:
 
 
 def sync(path: Path) -> None:
-    """Wait until a file is on the disk. Without this, a power failure may leave an empty file under the final name."""
+    """Flush a file to disk. Otherwise a power failure could leave an empty file under the final name."""
     handle = os.open(path, os.O_RDONLY)
     try:
         os.fsync(handle)
@@ -126,7 +126,7 @@ def sync(path: Path) -> None:
 
 
 def make_folder(path: Path) -> None:
-    """Make a folder and its parents, unless they exist."""
+    """Create a folder and its missing parents, with the group permissions of the enclosing folder."""
     missing = takewhile(lambda folder: not folder.exists(), (path, *path.parents))
     for folder in reversed([*missing]):
         folder.mkdir(exist_ok=True)
@@ -134,23 +134,23 @@ def make_folder(path: Path) -> None:
 
 
 def share(path: Path) -> None:
-    """Let a group use a new file or folder as it may use the folder around it, whatever the user's umask is.
+    """Extend the permissions of a group-writable folder to a new entry in it, regardless of the umask.
 
-    A new folder gets the rights of the folder around it. A new file can be read by those who can read that folder.
-    Nothing changes where only the owner may write, or everybody, as in `/tmp`.
+    A new folder inherits its parent's permissions. A new file becomes readable by those who can read the parent.
+    Nothing changes if the parent is writable only by its owner, or by everyone, like `/tmp`.
     """
-    around = path.parent.stat().st_mode
-    if around & (stat.S_IWGRP | stat.S_IWOTH) != stat.S_IWGRP:
+    parent_mode = path.parent.stat().st_mode
+    if parent_mode & (stat.S_IWGRP | stat.S_IWOTH) != stat.S_IWGRP:
         return
-    now = path.stat().st_mode
-    given = around & ~stat.S_ISVTX if stat.S_ISDIR(now) else around & 0o444
-    # Another user may have made the folder at the same moment, and some file systems have no rights.
+    mode = path.stat().st_mode
+    inherited = parent_mode & ~stat.S_ISVTX if stat.S_ISDIR(mode) else parent_mode & 0o444
+    # Another user may have created the folder concurrently, and some file systems have no permissions.
     with suppress(PermissionError):
-        path.chmod(stat.S_IMODE(now | given))
+        path.chmod(stat.S_IMODE(mode | inherited))
 
 
 def remove(path: Path) -> None:
-    """Delete a file, or a folder with all that is in it, as far as that is possible."""
+    """Delete a file or a folder tree, ignoring errors."""
     with suppress(OSError):
         if path.is_dir() and not path.is_symlink():
             shutil.rmtree(path, ignore_errors=True)
@@ -159,37 +159,37 @@ def remove(path: Path) -> None:
 
 
 def temporary_name(name: str) -> str:
-    """A name for a temporary file that says who writes it: `.<name>.<host>.<pid>.<random>.tmp`."""
-    begin = os.fsencode(name)[:_REPEATED].decode(errors="ignore")
-    return f".{begin}.{_HOST}.{os.getpid()}.{secrets.token_hex(6)}.tmp"
+    """Return a unique temporary name that identifies the writer: `.<name>.<host>.<pid>.<random>.tmp`."""
+    prefix = os.fsencode(name)[:_MAX_PREFIX_BYTES].decode(errors="ignore")
+    return f".{prefix}.{_HOST}.{os.getpid()}.{secrets.token_hex(6)}.tmp"
 
 
 def abandoned(folder: Path, older: float = LEFT_SECONDS) -> list[Path]:
-    """Temporary files and folders that nobody writes any more.
+    """Return the temporary files and folders that were unmodified for `older` seconds and whose writer is dead.
 
-    They were not changed for `older` seconds, and their writer is dead. For writers on other hosts only the age counts.
+    For writers on other hosts, only the age is checked.
     """
-    found = []
+    paths = []
     for path in folder.glob(".*.tmp"):
         writer = _TEMPORARY.fullmatch(path.name)
-        with suppress(OSError):  # its writer was faster
+        with suppress(OSError):  # its writer renamed it in the meantime
             if writer and time.time() - path.lstat().st_mtime > older:
-                found += [] if writer[1] == _HOST and is_alive(writer[2]) else [path]
-    return found
+                paths += [] if writer[1] == _HOST and is_alive(writer[2]) else [path]
+    return paths
 
 
 @cache
-def _tidy(folder: Path) -> None:
-    """Remove what killed writers have left in a folder. A process does this once: a folder may have many files."""
+def _remove_abandoned(folder: Path) -> None:
+    """Remove the leftovers of killed writers. Runs once per process and folder, since folders can be large."""
     for path in abandoned(folder):
         remove(path)
 
 
 def is_alive(pid: str) -> bool:
-    """True if a process of this host has this number. The text may come from a stray file, and be no such number."""
+    """Return whether a process with this PID runs on this host. `pid` may be invalid text from a stray file."""
     try:
         number = int(pid)
-        if number > 0:  # 0 and less mean groups of processes
+        if number > 0:  # 0 and negative values address process groups
             os.kill(number, 0)
         return number > 0
     except (ValueError, OverflowError, ProcessLookupError):

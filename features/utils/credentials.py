@@ -1,6 +1,7 @@
-"""Credentials from the environment: `rtsp://admin:${CAMERA_PASSWORD}@camera/live`.
+"""Credentials from environment variables, as in `rtsp://admin:${CAMERA_PASSWORD}@camera/live`.
 
-Variables are expanded only when a connection is opened, so their values are in no command line, message or file.
+Variables are expanded only when a connection is opened, so their values never appear in a command line, message or
+file.
 """
 
 import os
@@ -16,12 +17,12 @@ _UNENCODED_PASSWORD = re.compile(r"^(\w+://[^/?#:@\[]*:)(?!\d*(?:[/?#]|$))([^/?#
 
 
 def variable_names(url: str) -> list[str]:
-    """The environment variables that a URL refers to."""
+    """Return the names of the environment variables that a URL refers to."""
     return _VARIABLE.findall(url)
 
 
 def expand_camera_url(source: str) -> str:
-    """The URL to connect to. Variables may be anywhere in it, or be the whole URL. Paths are returned unchanged.
+    """Expand the variables in a camera URL, which may itself be a single variable. Paths are returned unchanged.
 
     Raises ConfigError if a variable is not set.
     """
@@ -31,9 +32,9 @@ def expand_camera_url(source: str) -> str:
 
 
 def expand_login(url: str) -> str:
-    """The URL of a store's file, with the variables of its login expanded. Raises ConfigError if one is not set.
+    """Expand the variables in the login of a store URL. Raises ConfigError if one is not set.
 
-    The rest of the URL stays as it is: it contains file names that the server chose.
+    The rest of the URL is not expanded, because it contains file names chosen by the server.
     """
     url = _encode_password(url) if not variable_names(url) else url
     scheme_end = re.match(r"(?:\w+::)*\w+://", url)
@@ -52,5 +53,5 @@ def _value(name: str) -> str:
 
 
 def _encode_password(url: str) -> str:
-    """Percent-encode a password with `/`, `?` or `#`. Clients would take the user name for the host."""
+    """Percent-encode a password that contains `/`, `?` or `#`, or clients would parse the user name as the host."""
     return _UNENCODED_PASSWORD.sub(lambda match: match[1] + quote(match[2], safe="%"), url)

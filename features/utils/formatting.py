@@ -1,16 +1,16 @@
-"""Formats numbers and names for people."""
+"""Human-readable formatting of numbers, durations, sizes and names."""
 
 import math
 import unicodedata
 
-LEAST_DIGITS, MOST_DIGITS = 3, 7  # of a score; a float32 has no more
+LEAST_DIGITS, MOST_DIGITS = 3, 7  # significant digits of a score; float32 has at most 7
 BIDI_CONTROLS = frozenset("\u202a\u202b\u202c\u202d\u202e\u2066\u2067\u2068\u2069")
 
 
 def printable(text: str, keep: str = "") -> str:
-    """A text that is safe to print: control characters become visible, as `\\x1b`. Those in `keep` stay.
+    """Escape control characters, as in `\\x1b`, so that text is safe to print. Characters in `keep` are left alone.
 
-    The same holds for lone surrogates (from file names that cannot be decoded) and for bidirectional overrides.
+    Lone surrogates (from undecodable file names) and bidirectional overrides are escaped too.
 
     >>> printable("Test/\\x1b[31mred")
     'Test/\\\\x1b[31mred'
@@ -23,7 +23,7 @@ def _unsafe(char: str) -> bool:
 
 
 def percent(fraction: float) -> str:
-    """A fraction in per cent with two decimals, without `%`.
+    """Format a fraction as a percentage with two decimals, without the `%` sign.
 
     >>> percent(0.9721)
     '97.21'
@@ -32,20 +32,20 @@ def percent(fraction: float) -> str:
 
 
 def score(value: float, low: float, high: float) -> str:
-    """A score between `low` and `high`, precise to a hundredth of this range, with three digits or more.
+    """Format a score with at least three digits, and enough to resolve 1% of the range from `low` to `high`.
 
     >>> score(7.318, 0, 8), score(13.0127, 12.9, 13.1), score(1.234e-9, 0, 2e-9)
     ('7.32', '13.013', '1.23e-09')
     """
     digits = LEAST_DIGITS
     if math.isfinite(high - low) and high > low:
-        above, below = math.log10(max(abs(low), abs(high))), math.log10(high - low)
-        digits += min(max(math.floor(above) - math.floor(below), 0), MOST_DIGITS - LEAST_DIGITS)
+        log_magnitude, log_range = math.log10(max(abs(low), abs(high))), math.log10(high - low)
+        digits += min(max(math.floor(log_magnitude) - math.floor(log_range), 0), MOST_DIGITS - LEAST_DIGITS)
     return f"{value:.{digits}g}"
 
 
 def count(number: int, noun: str, plural: str = "") -> str:
-    """A number with its noun.
+    """Format a count with its noun in the singular or plural.
 
     >>> count(1, "video"), count(12000, "frame")
     ('1 video', '12,000 frames')
@@ -54,7 +54,7 @@ def count(number: int, noun: str, plural: str = "") -> str:
 
 
 def duration(seconds: float) -> str:
-    """Seconds as hours, minutes and seconds.
+    """Format a duration in hours, minutes and seconds.
 
     >>> duration(0.04), duration(12.3), duration(200), duration(7500)
     ('0.04 s', '12.3 s', '3 min 20 s', '2 h 05 min')
@@ -69,7 +69,7 @@ def duration(seconds: float) -> str:
 
 
 def roughly(seconds: float) -> str:
-    """Seconds in one unit, as people say them if no exact time matters.
+    """Format an approximate duration in a single unit.
 
     >>> roughly(0.7), roughly(48.3), roughly(2400), roughly(3600), roughly(100_000), roughly(400_000)
     ('1 second', '48 seconds', '40 minutes', '60 minutes', '28 hours', '5 days')
@@ -80,7 +80,7 @@ def roughly(seconds: float) -> str:
 
 
 def clock(seconds: float, digits: int = 1) -> str:
-    """A time in a video, as players show it, with `digits` after the point.
+    """Format a video timestamp as players show it, with `digits` decimals.
 
     >>> clock(7.24), clock(59.96), clock(3725.5), clock(90, digits=0)
     ('0:07.2', '1:00.0', '1:02:05.5', '1:30')
@@ -92,7 +92,7 @@ def clock(seconds: float, digits: int = 1) -> str:
 
 
 def size(number: float) -> str:
-    """Bytes in decimal units.
+    """Format a number of bytes in decimal units.
 
     >>> size(120), size(4_300_000)
     ('120 B', '4.3 MB')
@@ -102,7 +102,7 @@ def size(number: float) -> str:
 
 
 def bytes_unit(number: float) -> tuple[float, str]:
-    """The best decimal unit for a number of bytes: (bytes per unit, name)."""
+    """Choose a decimal unit for a number of bytes. Returns (bytes per unit, name)."""
     for divisor, unit in ((1e12, "TB"), (1e9, "GB"), (1e6, "MB"), (1e3, "kB")):
         if number >= 0.99995 * divisor:
             return divisor, unit
@@ -110,7 +110,7 @@ def bytes_unit(number: float) -> tuple[float, str]:
 
 
 def seconds_unit(number: float) -> tuple[float, str]:
-    """The best unit for a number of seconds: (seconds per unit, name)."""
+    """Choose a unit for a number of seconds. Returns (seconds per unit, name)."""
     for divisor, unit in ((7200.0, "h"), (120.0, "min")):
         if number >= divisor:
             return (3600.0, unit) if unit == "h" else (60.0, unit)

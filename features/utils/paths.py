@@ -1,4 +1,4 @@
-"""Paths as people type them: `~` is their home folder, and `$SCRATCH` the value of a variable. `$$` is a `$`."""
+"""Expansion of `~` and variables such as `$SCRATCH` in user-supplied paths. `$$` is a literal `$`."""
 
 import os
 import re
@@ -9,55 +9,56 @@ from typing import Any
 
 from features.errors import ConfigError
 
-# Options that are paths, but are kept as text: they may also be an address, or `all`.
+# Path options that are kept as strings, because they may also be a URL or `all`.
 TEXTS = ("store", "project")
 _VARIABLE = re.compile(r"\$(?:(\$)|([A-Za-z_]\w*)|\{([^{}]*)\})", re.ASCII)
-# How a path begins, or one word with a slash. Where other texts may stand, too, only this is a path.
-_SURELY_PATH = re.compile(r"[~$/.]|\S+/\S*$")
+# Starts like a path, or is one word with a slash. Used where a string may be something other than a path.
+_LOOKS_LIKE_PATH = re.compile(r"[~$/.]|\S+/\S*$")
 
 
 def typed_path(text: str) -> str:
-    """The path that a text means. Addresses such as `s3://bucket/store` stay as they are.
+    """Expand `~` and environment variables in a path. URLs such as `s3://bucket/store` are returned unchanged.
 
-    Raises ConfigError if a variable has no value, unless there is a file or a folder of that very name.
+    Raises ConfigError if a variable is unset, unless a file or folder has that literal name.
     """
     if "://" in text:
         return text
-    path = _VARIABLE.sub(_value, text)
+    path = _VARIABLE.sub(_variable_value, text)
     if path.startswith("~"):
         with suppress(RuntimeError):  # no user has this name
             return str(Path(path).expanduser())
     return path
 
 
-def _value(found: re.Match[str]) -> str:
-    """What stands for a variable in a path."""
-    before, behind = found.string[: found.end()], found.string[found.end() :]
-    value = "$" if found[1] else os.environ.get(found[2] or found[3])
-    # Folders may be called so. One in the current folder was more likely made when variables were not known.
-    if Path(before + behind.partition("/")[0]).exists() and (found.start() or not value):
-        return found[0]
+def _variable_value(match: re.Match[str]) -> str:
+    """Return the replacement for one variable in a path."""
+    before, after = match.string[: match.end()], match.string[match.end() :]
+    value = "$" if match[1] else os.environ.get(match[2] or match[3])
+    # An existing folder with this literal name wins. The exception is one in the current folder, which was more likely
+    # created by a program that did not expand the variable.
+    if Path(before + after.partition("/")[0]).exists() and (match.start() or not value):
+        return match[0]
     if not value:
-        raise ConfigError(f"{found.string}: the variable {found[0]} has no value; set it, or write the path itself")
+        raise ConfigError(f"{match.string}: the variable {match[0]} is not set; set it, or write out the path")
     return value
 
 
 def path_to_type(path: str) -> str:
-    """The text to write for a path, so that `typed_path` gives it again."""
+    """Escape a path so that `typed_path` returns it unchanged."""
     return path.replace("$", "$$") if _VARIABLE.search(path) else path
 
 
 def each_path(value: Any, change: Callable[[str], str], among_words: bool = False) -> Any:
-    """Nested values, with `change` applied to each path in them. `among_words`: not every text is a path."""
+    """Apply `change` to each path in nested values. With `among_words`, only to strings that look like paths."""
     if isinstance(value, Mapping):
         return {name: each_path(entry, change, among_words) for name, entry in value.items()}
     if isinstance(value, list | tuple):
         return type(value)(each_path(entry, change, among_words) for entry in value)
-    return change(value) if isinstance(value, str) and (not among_words or _SURELY_PATH.match(value)) else value
+    return change(value) if isinstance(value, str) and (not among_words or _LOOKS_LIKE_PATH.match(value)) else value
 
 
 def typed_option(name: str, value: Any) -> Any:
-    """The value of a command's option: a path, or several, as `typed_path` gives them. Anything else stays."""
+    """Apply `typed_path` to a command-line option that holds one or more paths. Other values pass through."""
     if isinstance(value, list):
         return [typed_option(name, entry) for entry in value]
     if value is None or not (isinstance(value, Path) or name in TEXTS) or Path(value).exists():

@@ -1,7 +1,7 @@
-"""Names as parts of commands, code, pages and tables.
+"""Quoting and escaping of names for shells, Python code, Markdown and CSV.
 
-People call their videos, folders and models as they like: with spaces, quotes, `$(...)` or line breaks. Wherever such a
-name stands in something that others run, read or open, it is quoted here.
+Names of videos, folders and models may contain spaces, quotes, `$(...)` or line breaks. Any name that ends up in
+something that is run, rendered or opened goes through this module.
 """
 
 import csv
@@ -13,9 +13,9 @@ from collections.abc import Collection, Iterable, Sequence
 
 from features.utils.formatting import printable
 
-# What Markdown could take for code, a link, HTML, emphasis, or the next cell of a table.
+# Characters that Markdown could parse as code, a link, HTML, emphasis or a table cell boundary.
 _MARKDOWN = re.compile(r"([\\`*\[\]<>|])")
-# How a cell begins that Excel and LibreOffice may take for a formula.
+# Leading characters that make Excel and LibreOffice treat a cell as a formula.
 _FORMULA = re.compile(r"[=+\-@\t\r]")
 # Names that spreadsheets or pandas would read as something other than text.
 _NOT_TEXT = re.compile(
@@ -33,35 +33,35 @@ _NOT_TEXT = re.compile(
 
 
 def command(begin: str, *names: str) -> str:
-    """A command for people to copy: its beginning as it stands, and names as words of a shell.
+    """Build a copyable shell command from the verbatim prefix `begin` and the quoted `names`.
 
     >>> command("features pull", "set", "My Videos"), command("features ls", "-1")
     ("features pull set 'My Videos'", 'features ls -- -1')
     """
-    first = next((place for place, name in enumerate(names) if name.startswith("-")), None)
-    words = [*names] if first is None else [*names[:first], "--", *names[first:]]  # else it would be an option
+    first = next((index for index, name in enumerate(names) if name.startswith("-")), None)
+    words = [*names] if first is None else [*names[:first], "--", *names[first:]]  # or it would be an option
     return " ".join([begin, *map(in_shell, words)])
 
 
 def in_shell(name: str) -> str:
-    """A name as one word of a shell. Characters that a terminal hides or obeys are written as numbers.
+    """Quote a name as one shell word. Control characters are written as octal escapes.
 
     >>> in_shell("a b"), in_shell("$(date)"), in_shell("a\\nb")
     ("'a b'", "'$(date)'", "$'a\\\\012b'")
     """
     if printable(name) == name:
         return shlex.quote(name)
-    return "$'" + "".join(map(_in_ansi, name)) + "'"
+    return "$'" + "".join(map(_ansi_c_escape, name)) + "'"
 
 
-def _in_ansi(char: str) -> str:
+def _ansi_c_escape(char: str) -> str:
     if char in "\\'":
         return f"\\{char}"
     return char if printable(char) == char else "".join(f"\\{byte:03o}" for byte in os.fsencode(char))
 
 
 def in_python(text: str) -> str:
-    """A text as Python code, in double quotes unless it holds some.
+    """Return a Python string literal, in double quotes unless the text contains one.
 
     >>> print(in_python("it's"), in_python("C:\\\\new"), in_python('a"b'))
     "it's" "C:\\\\new" 'a"b'
@@ -71,7 +71,7 @@ def in_python(text: str) -> str:
 
 
 def in_markdown(text: str) -> str:
-    """A text that stands in one line of Markdown as it is.
+    """Escape text so that it renders literally on one line of Markdown.
 
     >>> print(in_markdown("<b> & [a](b)"))
     \\<b\\> & \\[a\\](b)
@@ -80,13 +80,13 @@ def in_markdown(text: str) -> str:
 
 
 def fenced(text: str, language: str = "") -> str:
-    """A block of code in Markdown. Its fence is longer than any in the text."""
+    """Wrap text in a Markdown code block whose fence is longer than any run of backticks in the text."""
     fence = "`" * max(3, 1 + max(map(len, re.findall("`+", text)), default=0))
     return f"{fence}{language}\n{text.rstrip()}\n{fence}"
 
 
 def csv_line(*cells: object) -> str:
-    """A line of a CSV file for programs: texts stay as they are.
+    """Format one CSV line for programs to read, without spreadsheet escaping.
 
     >>> print(csv_line("a, b.npy", 3))
     "a, b.npy",3
@@ -97,7 +97,7 @@ def csv_line(*cells: object) -> str:
 
 
 def in_spreadsheet(text: str) -> str:
-    """A text as a cell of a CSV file that no spreadsheet takes for a formula. Numbers stay numbers.
+    """Escape a CSV cell so that spreadsheets do not run it as a formula. Numbers are left alone.
 
     >>> in_spreadsheet("=1+1"), in_spreadsheet("-1.5"), in_spreadsheet("flow")
     ("'=1+1", '-1.5', 'flow')
@@ -106,7 +106,7 @@ def in_spreadsheet(text: str) -> str:
 
 
 def escape_name(name: str) -> str:
-    """A name as a CSV cell that stays text: with an apostrophe in front if it looks like a formula, number or date.
+    """Prefix a CSV cell with an apostrophe if it looks like a formula, number or date, so that it stays text.
 
     A name that starts with an apostrophe gets another one, so removing one from every cell restores all names.
 
@@ -117,7 +117,7 @@ def escape_name(name: str) -> str:
 
 
 def unescape_name(cell: str) -> str:
-    """The inverse of `escape_name`. An apostrophe that it would not have written stays.
+    """Undo `escape_name`. An apostrophe that it would not have added is kept.
 
     >>> [unescape_name(cell) for cell in ("'=1+1", "''007", "007", "'tis")]
     ['=1+1', "'007", '007', "'tis"]
@@ -126,7 +126,7 @@ def unescape_name(cell: str) -> str:
 
 
 def csv_table(header: Sequence[str], rows: Iterable[Sequence[object]], names: Collection[str]) -> str:
-    """A CSV file for people and programs. The cells of the columns `names` stay text, see `escape_name`.
+    """Format a CSV table for spreadsheets and programs. The columns in `names` go through `escape_name`.
 
     >>> print(csv_table(["video", "frames"], [["1e5", 10], ["a, b", 20]], names=["video"]), end="")
     video,frames

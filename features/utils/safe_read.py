@@ -1,6 +1,6 @@
-"""Reading files that others made. Whatever goes wrong becomes one line that names the file.
+"""Error handling for untrusted input files: any failure becomes a one-line error that names the file.
 
-Every reader works inside `reading`. Parsers that a file can crash, or keep busy forever, also run in a subprocess:
+Every file reader runs inside `reading`. Parsers that a malformed file can crash or hang also run in a subprocess:
 `features.utils.subprocess_reader`.
 """
 
@@ -19,22 +19,29 @@ LOGGER = logging.getLogger("features")
 Place = TypeVar("Place")
 Record = TypeVar("Record")
 
-# Where a shell puts the pipe of `<(command)`. The user named it on purpose.
+# Shells put the pipe of `<(command)` here. The user passed it on purpose, so it is allowed.
 GIVEN = Path("/dev/fd")
 LONGEST_TEXT = 120
-# How each pointer of Git LFS begins, and its largest size (git-lfs/docs/spec.md).
+# The prefix and the maximum size of a Git LFS pointer file (git-lfs/docs/spec.md).
 POINTER = b"version https://git-lfs.github.com/spec/"
 LARGEST_POINTER = 1024
 
 
 @contextmanager
 def reading(
-    path: Path, expected: str, raises: type[FeaturesError] = SourceError, advice: str = "get it again"
+    path: Path, expected: str, raises: type[FeaturesError] = SourceError, advice: str = "download or copy it again"
 ) -> Iterator[None]:
-    """Turn any error of the block into one line: what the file should be, what is wrong, what to do.
+    """Convert any error raised while reading a file into a one-line error that names the file and a remedy.
 
-    Raises `raises`, also if the path is a pipe or a device, which may never end. If `raises` is SourceError, errors
-    of the machine (memory, rights, a disk) are raised as Transient.
+    Args:
+        path: The file that the block reads.
+        expected: What the file should be, without an article, such as "list of videos".
+        raises: The error class to raise.
+        advice: The remedy to suggest if the file is invalid.
+
+    Raises:
+        FeaturesError: An instance of `raises`, if the block fails or `path` is a pipe, a device or a Git LFS pointer.
+        Transient: If `raises` is SourceError and the cause is the system (memory, permissions, disk), not the file.
     """
     refuse_endless(path, raises)
     try:
@@ -47,14 +54,14 @@ def reading(
     except Exception as error:
         if is_transient(error):
             kind = Transient if raises is SourceError else raises
-            raise kind(f"{path}: {error_text(error)}; check the file, its rights and its disk") from error
-        raise raises(f"{path} is no {expected}, or damaged ({error_text(error)}); {advice}") from error
+            raise kind(f"{path}: {error_text(error)}; check the file, its permissions and its disk") from error
+        raise raises(f"{path} is not a valid {expected}, or is damaged ({error_text(error)}); {advice}") from error
 
 
 def readable(places: Iterable[Place], read: Callable[[Place], Record]) -> Iterator[Record]:
-    """Call `read` for each place. If one cannot be read, log a warning and go on with the next.
+    """Yield `read(place)` for each location, and skip unreadable ones with a warning.
 
-    Raises Unreachable if a server fails: what it holds is not damaged.
+    Raises Unreachable if a server fails, because that does not mean that its files are damaged.
     """
     for place in places:
         try:
@@ -65,44 +72,41 @@ def readable(places: Iterable[Place], read: Callable[[Place], Record]) -> Iterat
             LOGGER.warning("%s", error)
         except OSError as error:
             name, reason = error.filename or place, error.strerror or error
-            LOGGER.warning("%s cannot be read (%s); check the rights on it", redact(str(name)), redact(str(reason)))
+            LOGGER.warning("%s cannot be read (%s); check its permissions", redact(str(name)), redact(str(reason)))
 
 
 def from_record(kind: type[Record], found: Mapping[str, Any]) -> Record:
-    """A dataclass from its fields in a file that another version of this program may have written.
-
-    Fields that this version does not know are left out. So a later version can add some.
-    """
-    known = {each.name for each in fields(kind)}  # type: ignore[arg-type]
-    return kind(**{name: value for name, value in found.items() if name in known})
+    """Build a dataclass from a stored record, ignoring unknown fields so that later versions can add some."""
+    field_names = {each.name for each in fields(kind)}  # type: ignore[arg-type]
+    return kind(**{name: value for name, value in found.items() if name in field_names})
 
 
 def is_transient(error: Exception) -> bool:
-    """True if the machine (memory, rights, a disk) caused an error, not the bytes of the file."""
-    # Libraries raise OSError without a number for damaged files, and EINVAL for offsets that are not in the file.
-    of_system = isinstance(error, OSError) and error.errno not in (None, EINVAL)
-    return of_system or isinstance(error, MemoryError)
+    """Return whether an error was caused by the system (memory, permissions, disk) and not by the file's content."""
+    # Libraries raise OSError without an errno for damaged files, and EINVAL for offsets outside the file.
+    is_system_error = isinstance(error, OSError) and error.errno not in (None, EINVAL)
+    return is_system_error or isinstance(error, MemoryError)
 
 
 def refuse_endless(path: Path, raises: type[FeaturesError] = SourceError) -> None:
     """Raise `raises` if the path is a pipe or a device, for example a link to /dev/zero."""
     if path.exists() and not path.is_file() and not path.is_dir() and path.parent != GIVEN:
-        raise raises(f"{path} is no file but a pipe or a device, which may never end; remove it")
+        raise raises(f"{path} is a pipe or a device, not a regular file; remove it")
 
 
 def refuse_pointer(path: Path, raises: type[FeaturesError] = SourceError) -> None:
-    """Raise `raises` if the file is a Git LFS pointer: a clone without Git LFS has it in place of the real file."""
+    """Raise `raises` if the file is a Git LFS pointer, which a clone without Git LFS has instead of the real file."""
     if path.is_file() and path.stat().st_size < LARGEST_POINTER and path.read_bytes().startswith(POINTER):
         raise raises(f"{path} is a Git LFS pointer, not the file itself; run `git lfs pull` in its folder")
 
 
 def error_text(error: Exception) -> str:
-    """The message of an error, shortened. With the name of its class if the message alone does not explain it."""
+    """Return an error's message on one short line, with the class name if the message alone is unclear."""
     text = " ".join(redact(str(error)).split())
-    if "allow_pickle" in text:  # NumPy's message tells the user to allow them
-        text = "it holds Python objects, which are not opened"
+    if "allow_pickle" in text:  # NumPy's own message advises the user to enable pickles
+        text = "it contains pickled Python objects, which are not loaded"
     elif isinstance(error, MemoryError):
-        text = "it asks for more memory than there is"
+        text = "it needs more memory than is available"
     elif isinstance(error, OSError) and error.strerror:
         text = error.strerror
     elif not text or not isinstance(error, ValueError | OSError):

@@ -1,4 +1,4 @@
-"""Reads files whose parser may crash or run forever: in a subprocess, with little time and memory."""
+"""A subprocess with CPU time and memory limits, for parsers that a malformed file can crash or hang."""
 
 import atexit
 import json
@@ -28,11 +28,11 @@ from features.utils.system import (
 
 T = TypeVar("T")
 
-# Limits of processor time (seconds) and memory (bytes): a fixed part for any file, and more for each byte of it.
+# Limits on CPU time (seconds) and memory (bytes): a fixed allowance plus an amount per byte of the file.
 SECONDS, SECONDS_PER_BYTE = 9, 1e-7
 GIB = 1 << 30
 MEMORY, MEMORY_PER_BYTE = 3 * GIB // 2, 20
-# A subprocess that holds more than this after its answer is ended.
+# A subprocess that still holds more memory than this after a request is stopped.
 IDLE_MEMORY = GIB // 4
 START = (
     "import sys, json; sys.path[:] = json.loads(sys.argv[1]); "
@@ -51,16 +51,16 @@ def read_in_subprocess(read: Callable[..., T], path: Path, *more: Any) -> T:
     size = path.stat().st_size
     limits = round(SECONDS + size * SECONDS_PER_BYTE), MEMORY + size * MEMORY_PER_BYTE
     with _lock:
-        running = _running.get(os.getpid())
-        if running is None or not running.usable():
+        reader = _running.get(os.getpid())
+        if reader is None or not reader.usable():
             _end()
-            running = _running[os.getpid()] = _Subprocess()
-        found: T = running.answer(limits, read, path, *more)
-        return found
+            reader = _running[os.getpid()] = _Subprocess()
+        result: T = reader.answer(limits, read, path, *more)
+        return result
 
 
 class _Subprocess:
-    """The subprocess, seen from its parent. `inside` is true in the subprocess itself."""
+    """The parent's handle on the reader subprocess. `inside` is True in the subprocess itself."""
 
     inside = False
 
@@ -82,58 +82,58 @@ class _Subprocess:
     def answer(self, *request: Any) -> Any:
         try:
             self._connection.send(request)
-            found, error, memory = self._connection.recv()
+            result, error, memory = self._connection.recv()
         except (EOFError, ConnectionError):
-            raise Transient(f"{request[2]} {self._cause(request[0][1])}") from None
+            raise Transient(f"{request[2]} {self._describe_exit(request[0][1])}") from None
         if memory > IDLE_MEMORY:
             self.end()
         if error is not None:
             raise error
-        return found
+        return result
 
     def usable(self) -> bool:
-        """True if it runs, and in the folder in which this process is: else relative paths mean other files."""
+        """Return whether it is alive and has our working directory, so that relative paths mean the same files."""
         return self._process.poll() is None and self._folder == Path.cwd()
 
     def end(self) -> None:
-        """Kill the subprocess. It would end by itself only when the forks of this process have closed it, too."""
+        """Kill the subprocess. Closing the connection is not enough, because forks of this process keep it open."""
         self._process.kill()
         self._process.wait()
         self._connection.close()
         self._errors.close()
 
-    def _cause(self, memory: int) -> str:
-        """Why the subprocess ended, and what to do. It was meant to have `memory` bytes."""
+    def _describe_exit(self, memory: int) -> str:
+        """Describe why the subprocess died and what to do. `memory` is its intended limit in bytes."""
         code = self._process.wait()
         ending = signal.Signals(-code).name if code < 0 else f"status {code}"
         self._errors.seek(0)
         if died_of_memory(code, self._errors.read()[-1000:].decode(errors="replace"), memory):
             return f"could not be read, probably for lack of memory ({ending}); {memory_advice()}"
-        cause = "takes its reader too long" if code == -signal.SIGXCPU else f"crashes its reader ({ending})"
-        return f"{cause}; if it does so in every run, get it again"
+        cause = "takes too long to parse" if code == -signal.SIGXCPU else f"crashes the parser ({ending})"
+        return f"{cause}; if this happens in every run, download or copy it again"
 
 
 _lock = threading.Lock()
-# By the process that started it: a fork must leave its parent's alone.
+# Keyed by the PID of the owner, so that a fork leaves its parent's subprocess alone.
 _running: dict[int, _Subprocess] = {}
 
 
 @atexit.register
 def _end() -> None:
-    """End the subprocess of this process, if there is one."""
+    """Stop this process's reader subprocess, if it has one."""
     if running := _running.pop(os.getpid(), None):
         running.end()
 
 
 def main() -> None:
-    """In the subprocess: answer requests until the parent closes the connection."""
+    """Serve requests in the subprocess until the parent closes the connection."""
     _Subprocess.inside = True
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     disable_core_dumps()
     connection = Connection(int(sys.argv[2]))
-    _memory()  # imports what it needs before there are limits
+    _resident_bytes()  # import psutil before any limit applies
     while True:
-        limit_cpu_time(None)  # to import what the next request needs
+        limit_cpu_time(None)  # unpickling the next request may import modules
         try:
             (seconds, memory), read, *request = connection.recv()
         except EOFError:
@@ -141,13 +141,13 @@ def main() -> None:
         limit_cpu_time(seconds)
         limit_memory(memory)
         try:
-            connection.send((read(*request), None, _memory()))
-        except Exception as error:  # of `read`, or because its result does not pickle
-            connection.send((None, _portable(error), _memory()))
+            connection.send((read(*request), None, _resident_bytes()))
+        except Exception as error:  # raised by `read`, or because its result cannot be pickled
+            connection.send((None, _picklable_error(error), _resident_bytes()))
 
 
-def _portable(error: Exception) -> Exception:
-    """Return the error that the parent raises. Native libraries have their own classes for a lack of memory."""
+def _picklable_error(error: Exception) -> Exception:
+    """Convert an error for the parent to raise. Native libraries have their own out-of-memory classes."""
     if isinstance(error, FeaturesError | MemoryError):
         return error
     if reports_out_of_memory(str(error)):
@@ -155,8 +155,8 @@ def _portable(error: Exception) -> Exception:
     return error if isinstance(error, ImportError | OSError) else ValueError(error_text(error))
 
 
-def _memory() -> int:
-    """Bytes that this process holds."""
-    import psutil  # here: only the subprocess needs it
+def _resident_bytes() -> int:
+    """Return the resident memory of this process, in bytes."""
+    import psutil  # only the subprocess needs it
 
     return int(psutil.Process().memory_info().rss)

@@ -1,7 +1,7 @@
-"""Every call that differs between operating systems: cores, resource limits, shared memory, child processes.
+"""Platform-specific calls: cores, resource limits, shared memory and child processes.
 
-Linux has all of them. Elsewhere, and wherever the system rejects a limit, the limit is left out and the work goes on.
-This module imports only the standard library, because decoding processes load it at startup.
+Linux supports all of them. A limit that the system lacks or rejects is skipped. This module imports only the standard
+library, because decoder processes load it at startup.
 """
 
 import math
@@ -80,7 +80,7 @@ def limit_memory(size: int, threads: int = 0) -> bool:
 
 
 def limit_cpu_time(seconds: int | None) -> bool:
-    """Send SIGXCPU to this process after that many more CPU seconds; None lifts the limit. False if unsupported."""
+    """Limit this process to `seconds` more CPU seconds (SIGXCPU); None lifts it. Return False if unsupported."""
     used = resource.getrusage(resource.RUSAGE_SELF)
     total = None if seconds is None else round(used.ru_utime + used.ru_stime) + seconds
     return _set_soft_limit(resource.RLIMIT_CPU, total)
@@ -129,10 +129,10 @@ def memory_advice() -> str:
 
 
 def died_of_memory(status: int, output: str, budget: int) -> bool:
-    """Return whether lack of memory is the likely reason why a child process ended with this `Popen.returncode`.
+    """Return whether a child process with this `Popen.returncode` probably ran out of memory.
 
-    `output` is the end of its stderr, and `budget` the bytes that it was meant to have. The kernel's out-of-memory
-    killer sends SIGKILL. Native code often crashes without a message when an allocation fails.
+    `output` is the end of its stderr, and `budget` its intended memory in bytes. The kernel's OOM killer sends SIGKILL.
+    Native code often crashes without a message when an allocation fails.
     """
     limit = inherited_memory_limit()
     starved = status in (-signal.SIGSEGV, -signal.SIGABRT, -signal.SIGBUS) and limit is not None and limit < budget

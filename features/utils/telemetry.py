@@ -1,4 +1,4 @@
-"""Turns off the usage reporting that dependencies enable by default. See docs/install.md."""
+"""Opt-out of the usage reporting that dependencies enable by default. See docs/install.md."""
 
 import os
 

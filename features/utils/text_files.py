@@ -1,6 +1,6 @@
-"""Text files of people and of other programs: their characters, and JSON in which each key stands once.
+"""Readers for untrusted text files: encoding detection, and strict JSON without duplicate keys.
 
-Call these functions inside `features.utils.safe_read.reading`, which makes a line with the file's name of any error.
+Call them inside `features.utils.safe_read.reading`, which adds the file name to any error.
 """
 
 import json
@@ -10,26 +10,25 @@ from typing import Any, NoReturn
 
 
 def read_text(path: Path) -> str:
-    """The text of a file, see `decoded`."""
+    """Read a text file in any encoding that `decoded` detects."""
     return decoded(path.read_bytes())
 
 
 def read_json(path: Path, nan: bool = False) -> Any:
-    """The content of a JSON file, see `parse_json`."""
+    """Read a JSON file with `parse_json`."""
     return parse_json(read_text(path), nan)
 
 
 def decoded(data: bytes) -> str:
-    """A text in the encoding in which editors, spreadsheets and shells save it. Lines end with a line feed.
+    """Decode text as editors, spreadsheets and shells save it, and normalise line endings to line feeds.
 
-    That is UTF-8 with or without a mark at its beginning, UTF-16, or else Windows' code page 1252.
-
-    Raises ValueError if the bytes are no text.
+    Detects UTF-8 (with or without a BOM) and UTF-16, and falls back to Windows code page 1252. Raises ValueError for
+    binary data.
     """
-    if encoding := _wide(data):
+    if encoding := _detect_utf16(data):
         text = data.decode(encoding)
     elif b"\0" in data:
-        raise ValueError("it is no text")
+        raise ValueError("it is not text")
     else:
         try:
             text = data.decode("utf-8-sig")
@@ -38,29 +37,29 @@ def decoded(data: bytes) -> str:
     return text.replace("\r\n", "\n").replace("\r", "\n")
 
 
-def _wide(data: bytes) -> str:
-    """The encoding of a text with two bytes for each character; "" for another one. Not all have a mark."""
+def _detect_utf16(data: bytes) -> str:
+    """Return the UTF-16 variant of the data, which may lack a BOM, or "" if it is not UTF-16."""
     if data.startswith((BOM_UTF16_LE, BOM_UTF16_BE)):
         return "utf-16"
-    begin = data[:64]
-    if len(data) % 2 or b"\0" not in begin:
+    head = data[:64]
+    if len(data) % 2 or b"\0" not in head:
         return ""
-    return "utf-16-le" if not any(begin[1::2]) else "" if any(begin[::2]) else "utf-16-be"
+    return "utf-16-le" if not any(head[1::2]) else "" if any(head[::2]) else "utf-16-be"
 
 
 def parse_json(text: str, nan: bool = False) -> Any:
-    """The content of a JSON text. Raises ValueError also for a key that stands twice, and for NaN unless it may be."""
-    return json.loads(text, parse_constant=float if nan else _refuse, object_pairs_hook=_once)
+    """Parse JSON. Raises ValueError also for duplicate keys, and for NaN or Infinity unless `nan` is set."""
+    return json.loads(text, parse_constant=float if nan else _reject_constant, object_pairs_hook=_reject_duplicates)
 
 
-def _refuse(word: str) -> NoReturn:
-    raise ValueError(f"it holds {word}, which is no number")
+def _reject_constant(word: str) -> NoReturn:
+    raise ValueError(f"it contains {word}, which is not a finite number")
 
 
-def _once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
-    found = dict(pairs)
-    if len(found) != len(pairs):
+def _reject_duplicates(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+    mapping = dict(pairs)
+    if len(mapping) != len(pairs):
         names = [name for name, _ in pairs]
-        twice = next(name for name in names if names.count(name) > 1)
-        raise ValueError(f"{twice[:80]!r} is there twice in one object")
-    return found
+        duplicate = next(name for name in names if names.count(name) > 1)
+        raise ValueError(f"{duplicate[:80]!r} appears twice in one object")
+    return mapping

@@ -1,4 +1,4 @@
-"""How long to wait for another process: by the time in which it could work, so that a busy machine is no fault."""
+"""A timeout for another process that does not expire merely because the machine is busy."""
 
 import time
 
@@ -6,19 +6,19 @@ from features.utils.system import scheduler_statistics
 
 
 class Patience:
-    """Waits for a process for `seconds`. Time in which it is ready but gets no processor does not count."""
+    """A timeout of `seconds` that excludes the time in which the process is runnable but waiting for a CPU."""
 
     def __init__(self, process: int, seconds: float) -> None:
         self._statistics = scheduler_statistics(process)
-        self._until = time.monotonic() + seconds - self._queued()
+        self._deadline = time.monotonic() + seconds - self._run_queue_seconds()
 
     @property
     def left(self) -> float:
-        """Seconds that are left, 0 or more. It may be more than before: ask again when they have passed."""
-        return max(0.0, self._until + self._queued() - time.monotonic())
+        """The remaining seconds, at least 0. The value can grow, so check it again after waiting."""
+        return max(0.0, self._deadline + self._run_queue_seconds() - time.monotonic())
 
-    def _queued(self) -> float:
-        """Seconds in which the process has waited for a processor so far. 0 where the system does not tell."""
+    def _run_queue_seconds(self) -> float:
+        """Return the seconds that the process has spent waiting for a CPU, or 0 if the system does not report it."""
         try:
             return int(self._statistics.read_text(encoding="ascii").split()[1]) / 1e9
         except (OSError, IndexError):

@@ -1,4 +1,4 @@
-"""Removes credentials from URLs. Every message that may contain a URL goes through `redact`."""
+"""Redaction of credentials in URLs. Every message that may contain a URL goes through `redact`."""
 
 import re
 from collections.abc import Iterable, Iterator
@@ -44,7 +44,7 @@ def redact(text: str) -> str:
 
 
 def without_credentials(url: str) -> str:
-    """A URL for others to use: its login is removed, and any other credentials are masked.
+    """Return a shareable URL: remove its login and mask any other credentials.
 
     >>> without_credentials("https://ann:secret@example.org/store")
     'https://example.org/store'
@@ -58,7 +58,7 @@ def _redact_match(match: re.Match[str]) -> str:
 
 
 def _secret_spans(body: str) -> Iterator[Span]:
-    """Every span that is secret under some reading of a URL without its scheme. Spans may overlap."""
+    """Yield every span of a scheme-less URL that is secret under some way of parsing it. Spans may overlap."""
     last_at = body.rfind("@")
     # A URL may contain another one, as in `simplecache::https://...` or `/proxy/rtsp://...`.
     starts = (0, *(nested.end() for nested in re.finditer("://", body)))
@@ -70,7 +70,7 @@ def _secret_spans(body: str) -> Iterator[Span]:
 
 
 def _query_spans(body: str, host: int) -> Iterator[Span]:
-    """The values in the query and the fragment. A `?` or `#` before `host` counts only if `name=` follows it."""
+    """Yield the spans of query and fragment values. A `?` or `#` before `host` counts only if `name=` follows."""
     marks = (mark.end() for mark in re.finditer("[?#]", body))
     start = next((end for end in marks if _PARAMETER_NAME.match(body, end) or (end > host and body[end - 1] == "?")), 0)
     if not start:

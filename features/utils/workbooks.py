@@ -1,4 +1,4 @@
-"""Reads the cells of Excel and OpenDocument workbooks.
+"""A reader for the cells of Excel and OpenDocument workbooks.
 
 The parser allocates the whole rectangle between the first and the last used cell, and aborts the process if that
 fails. A file of 2 kB can ask for gigabytes, so it runs in a subprocess with limited memory and CPU time.
@@ -27,13 +27,13 @@ Rows = dict[int, list[Any]]
 
 
 def read_workbook(path: Path) -> dict[str, Rows]:
-    """The rows of each sheet. Raises DatasetError if the workbook is too large, or if python-calamine is missing."""
+    """Read the rows of each sheet. Raises DatasetError if the workbook is too large or python-calamine is missing."""
     from features.utils.subprocess_reader import read_in_subprocess
 
     try:
         import_module("python_calamine")
     except ImportError:
-        raise DatasetError(f"{path}: workbooks need python-calamine; save it as CSV, or install that") from None
+        raise DatasetError(f"{path}: workbooks need python-calamine; install it, or save the file as CSV") from None
     if zipfile.is_zipfile(path):
         _check_archive(path)
     try:
@@ -63,7 +63,7 @@ def _check_archive(path: Path) -> None:
 
 
 def _column_number(letters: str) -> int:
-    """1 for `A`, 27 for `AA`."""
+    """Convert column letters to a number: 1 for `A`, 27 for `AA`."""
     return sum((ord(letter) - ord("A") + 1) * 26**power for power, letter in enumerate(reversed(letters)))
 
 

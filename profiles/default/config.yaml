@@ -1,7 +1,7 @@
-# One machine. The store decides what is up to date, so of Snakemake's own triggers only mtime is left.
+# Profile for a single machine. The store decides what is up to date, so mtime is the only rerun trigger needed.
 rerun-triggers: [mtime]
 rerun-incomplete: true
-# Plans have folders of their own and artifacts are leased: a lock would only outlive a killed run.
+# Each plan has its own folder and artifacts have leases, so Snakemake's lock would only block runs after a killed one.
 nolock: true
 keep-going: true
 printshellcmds: false

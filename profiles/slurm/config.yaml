@@ -1,10 +1,10 @@
-# A SLURM cluster: snakemake --profile profiles/slurm
-# Copy this folder, and change the copy, if your cluster wants something else. docs/cluster.md explains each line.
+# Profile for a SLURM cluster: snakemake --profile profiles/slurm
+# To adapt it to your cluster, copy this folder and edit the copy. docs/cluster.md explains each line.
 executor: slurm
-jobs: 100  # at the same time
-retries: 2  # a job that failed gets more time and memory, and goes on where it was
-latency-wait: 60  # seconds after which a file of another node must be there
-slurm-requeue: true  # a job that was preempted starts again
+jobs: 100  # maximum number of concurrent jobs
+retries: 2  # a failed job gets more time and memory, and resumes where it stopped
+latency-wait: 60  # seconds to wait for a file written on another node
+slurm-requeue: true  # requeue preempted jobs
 slurm-init-seconds-before-status-checks: 10
 default-resources:
   mem_mb: 2000

@@ -91,7 +91,7 @@ def test_an_alarm_of_a_camera_is_named_by_its_picture(features: Run, tmp_path: P
 def test_a_model_that_nobody_can_tell_what_is_normal(features: Run, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(telling, "MODEL", "another")
     _, _, errors = features("normal", "bike", "0:04")
-    assert "nobody can tell the model unusual of lobby what is normal, only the model another" in errors
+    assert "the model unusual of lobby does not accept feedback, only the model another" in errors
     assert "nothing was called normal yet" in features("normal")[1]
 
 
@@ -110,12 +110,12 @@ def test_a_config_of_the_user_stays_as_it_is(features: Run, learned: Path) -> No
 @pytest.mark.parametrize(
     ("moment", "expected"),
     [
-        (("bik", "0:04"), "no video 'bik' was judged (did you mean 'bike'?); there are: bike, car"),
-        (("walk", "0:04"), "no video 'walk' was judged"),
+        (("bik", "0:04"), "no scored video is named 'bik' (did you mean 'bike'?); available: bike, car"),
+        (("walk", "0:04"), "no scored video is named 'walk'"),
         (("bike", "1:04"), "bike ends at 0:05.9; there is no 1:04.0"),
         (("bike",), "expected a video and a time, e.g. Test003 0:14; found bike"),
         (("bike", "soon"), "expected a video and a time, e.g. Test003 0:14; found bike soon"),
-        (("none.jpg",), "there is no none.json, which says what was seen in an alarm"),
+        (("none.jpg",), "the alarm record none.json does not exist"),
         (("bike", "0:04", "--model", "other"), "--model other: expected what was learned from; there are: lobby"),
         (("--undo", "bike", "0:04"), "nobody called bike 0:04 normal"),
     ],

@@ -104,7 +104,7 @@ def test_a_run_without_one_of_its_videos_is_not_all_right(
     for _ in range(2):  # the second run finds the first one's films below the folder
         status, said, _ = features("run", "..", "--cores", 1)
         assert status == 1
-        assert "data set normal" in said and "1 of 2" in said
+        assert "dataset normal" in said and "1 of 2" in said
 
 
 @pytest.mark.parametrize(

@@ -43,7 +43,7 @@ def test_a_sampled_folder_of_images(
     assert event and abs(int(event[1]) - 85) <= 8 and abs(int(event[2]) - 110) <= 8
     assert f"frames {event[1]} to {event[2]}" in Path("work/report.html").read_text(encoding="utf-8")
 
-    assert f"has no alarm at frame 10; it has some: frame {event[1]}" in features("normal", VIDEO, "frame", 10)[2]
+    assert f"has no alarm at frame 10; its alarms are frame {event[1]}" in features("normal", VIDEO, "frame", 10)[2]
     assert "ends at frame 124" in features("normal", VIDEO, "frame", 125)[2]
     assert f"{event[0]}  normal from now on" in features("normal", event[0])[1]
     assert event[0] in features("normal")[1]

@@ -73,7 +73,7 @@ def test_snakemake_ends_with_the_same_line(monkeypatch: pytest.MonkeyPatch) -> N
     run = SimpleNamespace(configfiles=[named], config_settings=settings, modifier=modifier)
     with pytest.raises(SystemExit, match=r"^features: .*'features' is there twice, in lines 3 and 6"):
         workflow_of({"dataset": "folder", "features": {"objects": "corrected"}}, main=True, run=run)
-    for name, message in {"tab": "line 5 begins with a tab", "utf16": "Snakemake reads nothing else; save it"}.items():
+    for name, message in {"tab": "line 5 begins with a tab", "utf16": "which Snakemake requires; save it"}.items():
         shutil.copy(FILES / f"config_{name}.yaml", "config.yaml")
         with pytest.raises(SystemExit, match=f"^features: config.yaml .*{message}"):
             default_file()
@@ -110,7 +110,7 @@ class TestPaths:
 
     def test_a_variable_without_a_value_is_refused_but_a_file_may_be_called_so(self) -> None:
         for text in ("$NOWHERE/store", "${NOWHERE}", "/data/${NOWHERE:-x}/y"):
-            with pytest.raises(ConfigError, match=r"the variable \$.?NOWHERE.* has no value"):
+            with pytest.raises(ConfigError, match=r"the variable \$.?NOWHERE.* is not set"):
                 typed_path(text)
         Path("a$NOWHERE").mkdir()
         assert typed_path("a$NOWHERE/new") == "a$NOWHERE/new"

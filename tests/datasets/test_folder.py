@@ -169,9 +169,9 @@ def test_labels_lie_beside_the_videos_by_id(tmp_path: Path, name: str, write: ob
 
 
 @pytest.mark.parametrize("name, content, reason", [
-    ("a.npy", b"text", "is no NumPy file of labels"),
-    ("a.txt", b"\xff\xfe\xfa", "is no table"),
-    ("a.csv", b"0\n\xe9\n", "line 2: column 1 is 'é', no number"),
+    ("a.npy", b"text", "is not a valid NumPy file of labels"),
+    ("a.txt", b"\xff\xfe\xfa", "is not a valid table"),
+    ("a.csv", b"0\n\xe9\n", "line 2: column 1 is 'é', not a number"),
     ("a.txt", b"0\n2\n0\n", "the label of frame 1 is 2; expected 1 abnormal, 0 normal, -1 unknown"),
     ("a.txt", b"0\n0.5\n0\n", "the label of frame 1 is 0.5"),
     ("a.csv", b"frame,label\n0,0\n2,1\n", "the label of frame 1 is missing"),
@@ -334,7 +334,8 @@ def test_a_list_of_objects_with_a_byte_order_mark() -> None:
 @pytest.mark.parametrize("name, text, problem", [
     ("a.mp4.txt", "0\n", r"labels of a\.mp4 and of a, one video; remove one"),
     ("c.txt", "0\n", r"labels of 1 videos that are not there, e\.g\. c"),
-    ("intervals.json", '{"videos": {}}', r"intervals\.json is no JSON file of intervals.*expected .*first_frame"),
+    ("intervals.json", '{"videos": {}}',
+     r"intervals\.json is not a valid JSON file of intervals.*expected .*first_frame"),
     ("intervals.json", '{"first_frame": 1, "last_included": 1, "videos": {"a": {"frames": 1e14, "abnormal": []}}}',
      r"a is said to have 100000000000000\.0 frames; expected a whole number"),
     ("intervals.json", '{"first_frame": 1, "last_included": 1, "videos": {"a": {"frames": 5, "abnormal": [[1, 6]]}}}',

@@ -123,7 +123,7 @@ def test_a_model_on_features_of_a_network_that_was_never_trained_is_told_of(
     annotate({**CATEGORIES, "4": "Fire", "5": NORMAL})
     models = [{"name": "arnet", "sample_size": 1, "epochs": 1}]
     lab.run(features={"clips": {"backend": "tiny", "weights": "random", **VIEW}}, models=models, protocols=["raw"])
-    assert any("arnet reads clips of a network that was never trained" in note for note in evaluated(lab).notes)
+    assert any("arnet reads clips from a network with random weights" in note for note in evaluated(lab).notes)
     page = (lab.folder / "work/report.html").read_text(encoding="utf-8")
     assert (
         '<span class="tag warn">untrained clips</span>' in page and "arnet on untrained clips has a micro AUC" in page

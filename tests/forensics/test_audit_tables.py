@@ -234,7 +234,7 @@ def test_what_features_export_writes(tmp_path: Path, truth: Path, ending: str) -
         (with_columns("video,frame,psnr", lambda v, f, s, _: f"{v},{f},{-s}"), "'psnr' seems to be high where all is"),
         (with_columns("video,frame,normality", lambda v, f, s, _: f"{v},{f},{-s}"), "'normality' seems to be high"),
         (text("0,1\n1,0\n1,1\n0,0\n"), "found '0,1'; expected the names of columns"),
-        (text('video,score\na,"[0.1, 0.2]"\n'), r"'score' is '\[0.1, 0.2\]', no number; write a row for each"),
+        (text('video,score\na,"[0.1, 0.2]"\n'), r"'score' is '\[0.1, 0.2\]', not a number; write one row per value"),
         (text("video,frame,score\n"), "s.csv is empty; expected one score for each frame"),
         (text(table(perfect(), first=1, end=1)), "--scores-from 1 if frame 0 has none, or --scores-from 0 if"),
     ],

@@ -190,7 +190,7 @@ def test_a_damaged_file_is_told_and_others_go_on(store: Store, files: Path, feat
     path.write_bytes(path.read_bytes()[:2000])
     code, out, _ = features("diff", "sht/clips", files)
     assert code == 1
-    assert "01_001_i3d.npy is no npy file of plain numbers, or damaged" in out
+    assert "01_001_i3d.npy is not a valid npy file of plain numbers, or is damaged" in out
     assert "1 video: equal: no number differs" in out
 
 

@@ -60,7 +60,7 @@ def library_not_mapped(path: Path) -> None:
 def test_a_reader_that_dies_of_memory_does_not_blame_the_file(read: object) -> None:
     with pytest.raises(Transient, match="lack of memory") as failure:
         read_in_subprocess(read, Path(__file__))
-    assert "get it again" not in str(failure.value)
+    assert "copy it again" not in str(failure.value)
 
 
 def test_a_library_that_does_not_fit_is_not_a_missing_package() -> None:

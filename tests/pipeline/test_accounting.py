@@ -81,7 +81,7 @@ def test_what_index_found_reaches_later_jobs_without_the_scan_cache(lab: Lab) ->
 
 def test_a_video_whose_artifact_is_lost_stops_the_step_and_is_named(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("features.pipeline.artifact_wait.LATE_SECONDS", 0)
-    with pytest.raises(StoreError, match=r"(walk|läufer|fußgänger).* has no cubes.*start snakemake again"):
+    with pytest.raises(StoreError, match=r"(walk|läufer|fußgänger).* has no cubes.*run snakemake again"):
         receipts_of(lab, {"train": lambda: [path.unlink() for path in kept(lab, "cubes")]})
 
 
@@ -206,7 +206,7 @@ def test_a_defect_at_one_video_leaves_the_others_done_and_the_job_failed(
     with pytest.raises(FeaturesError, match="test/läufer: not done"):
         receipts_of(lab, {}, **FLOW, batch=10)
     assert len(kept(lab, "flow")) == 3
-    assert "ZeroDivisionError" in caplog.text and "a defect of the program" in caplog.text
+    assert "ZeroDivisionError" in caplog.text and "internal error" in caplog.text
 
 
 def damage(path: Path) -> None:

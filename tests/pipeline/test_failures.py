@@ -95,9 +95,9 @@ def test_labels_for_another_number_of_frames_stop_the_run_before_the_first_featu
 
 def test_a_plan_that_cannot_fit_on_the_disk_is_refused(finished: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     usage = type("Usage", (), {"total": 10, "used": 9, "free": 1})
-    monkeypatch.setattr("features.pipeline.estimates.measurements.shutil.disk_usage", lambda path: usage)
+    monkeypatch.setattr("shutil.disk_usage", lambda path: usage)
     flow = next((finished.folder / "store" / "objects").glob("*/*.flow.zarr.zip"))
     flow.unlink()
-    with pytest.raises(NoSpace, match="say --config force=true"):
+    with pytest.raises(NoSpace, match="pass --config force=true"):
         make_plan(finished.config(), 2)
     assert planned(finished.plan(force=True)) == {"flow": 1}

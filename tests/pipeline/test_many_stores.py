@@ -61,14 +61,14 @@ def test_a_damaged_artifact_of_another_store_is_replaced_by_a_copy_of_ones_own(m
     assert (mine.folder / "mine" / "objects" / flow.parent.name / flow.name).exists()
     assert files(mine.folder / "lab") == before
     summary = (mine.folder / "work" / "summary.txt").read_text()
-    assert "was damaged in the store, and computed again" in summary
+    assert "was damaged in the store and has been recomputed" in summary
     assert planned(mine.plan(store=stores(mine))) == {}
 
 
 def test_damaged_scores_of_another_store_are_made_again_by_the_next_run(mine: Lab) -> None:
     (scores,) = (mine.folder / "lab" / "objects").glob("*/*.scores.*")
     scores.write_bytes(scores.read_bytes()[:-40])
-    with pytest.raises(StoreError, match="not used any more; start snakemake again"):
+    with pytest.raises(StoreError, match="has been discarded; run snakemake again"):
         mine.run(store=stores(mine))
     assert computed(mine.run(store=stores(mine))) == {"score": ["lbrspr"]}
     assert artifacts(mine.folder / "mine") == {"scores"}

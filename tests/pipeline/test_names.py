@@ -75,7 +75,7 @@ def test_a_folder_is_called_like_itself_or_as_the_config_says(
     assert library.key("lobby", "test/läufer", "boxes") in former
     assert library.key("yard", "test/läufer", "boxes") not in former
     assert "yard" in Path("work/report.html").read_text(encoding="utf-8")
-    assert "data set yard" in Path("work/summary.txt").read_text(encoding="utf-8")
+    assert "dataset yard" in Path("work/summary.txt").read_text(encoding="utf-8")
     assert [line.split()[0] for line in run("ls")[1].splitlines()[1:3]] == ["lobby", "yard"]
     assert run("show", "lobby/test/läufer/boxes")[0] == run("why", "yard/test/läufer/boxes")[0] == 0
 

@@ -46,4 +46,4 @@ def test_what_never_fits_names_the_setting_and_is_not_recorded(lab: Lab, monkeyp
     batch = run_flow(lab, monkeypatch, error, fits=0)
     assert len(batch.receipt.failed) == 4
     assert all(reason.startswith(f"{begins}; set the flow's size") for reason in batch.receipt.failed.values())
-    assert "defect" not in caplog.text and not list(lab.folder.glob("store/failed/**/*.json"))
+    assert "internal error" not in caplog.text and not list(lab.folder.glob("store/failed/**/*.json"))

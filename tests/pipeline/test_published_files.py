@@ -72,7 +72,7 @@ def test_of_two_equal_videos_with_other_poses_the_second_is_told_of_and_left_out
     write_poses(posed, "test/zwilling", 14, shift=7)
     posed.run(**asked(posed))
     summary = (posed.folder / "work" / "summary.txt").read_text(encoding="utf-8")
-    assert "test/zwilling has the same content as test/läufer and other published poses" in summary
+    assert "test/zwilling has the same content as test/läufer but different precomputed poses" in summary
     assert planned(posed.plan(**asked(posed))) == {}
 
 

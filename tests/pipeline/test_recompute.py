@@ -115,7 +115,7 @@ def test_an_artifact_that_is_named_is_computed_again_and_no_other(
 
 
 def test_where_there_is_nothing_to_compare_that_is_an_error(lab: Lab) -> None:
-    with pytest.raises(NotStored, match="nothing can be computed again; run the pipeline"):
+    with pytest.raises(NotStored, match="nothing to recompute; run the pipeline"):
         list(recompute(lab.config(), 1.0))
 
 

@@ -150,7 +150,7 @@ def test_forcing_what_the_store_has_is_refused_in_one_line(lab: Lab, words: list
     answer = snakemake(lab, *words, "--cores", "1")
     assert answer.returncode == 1
     assert answer.stderr.splitlines()[-1].startswith(
-        "features: --force, --forceall and --forcerun compute nothing again"
+        "features: --force, --forceall and --forcerun do not recompute anything"
     )
     assert "Traceback" not in answer.stderr
     assert not list((lab.folder / "store" / "objects").glob("*/*"))

@@ -37,4 +37,4 @@ def test_a_second_flow_beside_the_first_and_its_repair(finished: Lab) -> None:
     again = finished.run(features=both, models=[{"name": "lbrspr", "mode": "test", "epochs": 1, "batch": 4}])
     assert set(computed(again)["train"]) == {"lbrspr", "lbrspr-fast"}
     page = (finished.folder / "work" / "summary.txt").read_text(encoding="utf-8")
-    assert f"cubes-fast of {VIDEOS[0]} was damaged in the store, and computed again" in page
+    assert f"cubes-fast of {VIDEOS[0]} was damaged in the store and has been recomputed" in page

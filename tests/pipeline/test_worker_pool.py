@@ -10,7 +10,6 @@ import pytest
 
 from features.errors import NoSpace, SourceError, Transient
 from features.pipeline.job import _stop, look_up, sleep
-from features.pipeline.steps import extract as steps
 from features.pipeline.steps.extract import Workers, work_through
 
 VIDEOS = [f"video {number}" for number in range(8)]
@@ -51,7 +50,7 @@ def three_and_a_signal(monkeypatch: pytest.MonkeyPatch) -> Iterator[Barrier]:
         os.kill(os.getpid(), signal.SIGTERM)
         time.sleep(60)
 
-    monkeypatch.setattr(steps, "wait", wait)
+    monkeypatch.setattr(f"{Workers.__module__}.wait", wait)
     before = signal.signal(signal.SIGTERM, _stop)
     yield here
     signal.signal(signal.SIGTERM, before)

@@ -82,7 +82,9 @@ def test_page_and_summary_name_what_is_unusual(lab):
     page, summary = run(lab, {"backend": "red"})
     assert "a bicycle, " in summary.partition("Look here:")[2]
     assert "<h3>a bicycle, " in page and '<span class="told">a bicycle, ' in page
-    assert "The network red names what is unusual." in page and "the network red names what is unusual\n" in summary
+    assert (
+        "Objects are labelled by the detector red." in page and "objects are labelled by the detector red\n" in summary
+    )
 
 
 def test_a_page_that_is_made_again_asks_only_about_new_moments(lab, monkeypatch):
@@ -116,7 +118,7 @@ def test_a_detector_that_fails_leaves_the_words_as_they_were_and_is_tried_again(
     monkeypatch.setattr(Red, "refused", "the file lacks parameters")
     _, summary = run(lab, {"backend": "red"})
     assert summary.partition("Look here:")[2] == plain
-    assert "\nno names in 1, 0: the file lacks parameters\n" in summary
+    assert "\nno object labels in 1, 0: the file lacks parameters\n" in summary
     monkeypatch.setattr(Red, "refused", "")
     assert "a bicycle, " in run(lab, {"backend": "red"})[1]
 
@@ -177,9 +179,9 @@ def test_a_vehicle_that_no_normal_video_shows_is_told_so(lab):
     Red.looked.clear()
     page, summary = run(lab, {"backend": "red", "usual": PERSON, "moments": moments})
     looks = len(Red.looked) - moments
-    assert "a bicycle where none was seen, " in page and looks > 1
-    assert f"speaks of {looks} pictures of the normal videos" in summary
-    assert "where none was seen" not in run(lab, {"backend": "red"})[1]  # normal videos show one, too
+    assert "a bicycle not normally seen here, " in page and looks > 1
+    assert f"is based on the {looks} frames of normal footage" in summary
+    assert "not normally seen here" not in run(lab, {"backend": "red"})[1]  # normal videos show one, too
 
 
 def test_a_normal_video_that_cannot_be_read_any_more_costs_no_names(lab, monkeypatch):
@@ -194,4 +196,4 @@ def test_a_normal_video_that_cannot_be_read_any_more_costs_no_names(lab, monkeyp
 
     monkeypatch.setattr(Footage, "frames", only_test_videos)
     summary = run(lab, {"backend": "red"})[1]
-    assert "a bicycle, " in summary and "where none was seen" not in summary and "no names in" not in summary
+    assert "a bicycle, " in summary and "not normally seen here" not in summary and "no object labels in" not in summary

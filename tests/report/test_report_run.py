@@ -88,16 +88,16 @@ def test_an_odd_video_loses_its_film_and_not_the_page(lab, error, monkeypatch, c
     monkeypatch.setattr(films, "shoot", failing)
     write_report(Job(lab.plan(), "report", "report", 1))
     assert page(lab).count('aria-label="Video test/') == 2 and "test/images</bdi>" in page(lab)
-    assert "test/images has no picture on the page: " in caplog.text and str(error) in caplog.text
+    assert "test/images has no preview in the report: " in caplog.text and str(error) in caplog.text
 
 
 def test_where_scores_are_measured_only_what_stands_out_is_shown(monkeypatch):
     found = [Unusual(Moment(0, 9, 5, score), box=box) for score, box in ((8, BOX), (5, BOX), (3, BOX), (2, None))]
-    monkeypatch.setattr(films, "unusual_moments", lambda *_: found)
+    monkeypatch.setattr(f"{films.with_moments.__module__}.unusual_moments", lambda *_: found)
     found.insert(1, replace(found[0], common=True))
     for measured, limit, shown in ((True, 9.0, [8, 5]), (False, 9.0, [8, 8, 5]), (True, 1.0, [8, 8, 5, 3, 2])):
         scores = SimpleNamespace(measured=measured, threshold=Threshold(0.99, limit))
-        assert [each.moment.score for each in films._worth_showing(scores, "source", 10)] == shown
+        assert [each.moment.score for each in films._events_to_show(scores, "source", 10)] == shown
 
 
 @pytest.mark.parametrize(("seconds", "fps"), [(20, FPS), (7200, MOST / 7200)])

@@ -70,9 +70,9 @@ def test_after_an_error_the_old_file_stays(tmp_path: Path) -> None:
 
 
 def test_a_folder_that_is_there_is_not_replaced(tmp_path: Path) -> None:
-    with pytest.raises(ConfigError, match="a is there already; "), written_folder(tmp_path / "a"):
+    with pytest.raises(ConfigError, match="a already exists; "), written_folder(tmp_path / "a"):
         write_text(tmp_path / "a" / "theirs", "work of days")
-    with pytest.raises(ConfigError, match="a is there already; "), written_folder(tmp_path / "a"):
+    with pytest.raises(ConfigError, match="a already exists; "), written_folder(tmp_path / "a"):
         pass
     assert names(tmp_path) == {"a"} and names(tmp_path / "a") == {"theirs"}
 
@@ -84,7 +84,7 @@ def test_a_name_may_be_as_long_as_the_disk_allows(tmp_path: Path) -> None:
 
 def test_what_cannot_be_written_is_named_in_one_line(tmp_path: Path) -> None:
     (tmp_path / "a").touch()
-    with pytest.raises(Unwritable, match=r"^cannot write .*/a/b \(Not a directory\); check its disk and your rights"):
+    with pytest.raises(Unwritable, match=r"^cannot write .*/a/b \(Not a directory\); check the disk and your perm"):
         write_text(tmp_path / "a" / "b", "")
     with pytest.raises(FileNotFoundError, match="missing"), written(tmp_path / "b"):
         (tmp_path / "missing").read_bytes()

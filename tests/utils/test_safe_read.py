@@ -19,11 +19,21 @@ def test_a_long_message_keeps_its_beginning_and_its_end() -> None:
 @pytest.mark.parametrize(
     ("error", "raises", "raised", "message"),
     [
-        (KeyError("x"), SourceError, SourceError, r"a is no list, or damaged \(KeyError: 'x'\); get it again"),
-        (RecursionError("deep"), DatasetError, DatasetError, r"a is no list, or damaged \(RecursionError: deep\)"),
+        (
+            KeyError("x"),
+            SourceError,
+            SourceError,
+            r"a is not a valid list, or is damaged \(KeyError: 'x'\); download or copy it again",
+        ),
+        (
+            RecursionError("deep"),
+            DatasetError,
+            DatasetError,
+            r"a is not a valid list, or is damaged \(RecursionError: deep\)",
+        ),
         (PermissionError(13, "Permission denied"), SourceError, Transient, "a: Permission denied; check the file"),
         (PermissionError(13, "Permission denied"), DatasetError, DatasetError, "a: Permission denied"),
-        (MemoryError(), SourceError, Transient, "a: it asks for more memory than there is"),
+        (MemoryError(), SourceError, Transient, "a: it needs more memory than is available"),
         (SourceError("b is empty"), ConfigError, ConfigError, "b is empty"),
         (Transient("b is away"), SourceError, Transient, "b is away"),
     ],

@@ -56,8 +56,8 @@ def test_the_answer_comes_back_from_one_process_for_many_files(file: Path) -> No
 @pytest.mark.parametrize(
     ("read", "reason"),
     [
-        (crash, r"file crashes its reader \(SIGSEGV\)"),
-        (hang, "file takes its reader too long"),
+        (crash, r"file crashes the parser \(SIGSEGV\)"),
+        (hang, "file takes too long to parse"),
         (eat, "^$"),
         (sink, "RecursionError"),
     ],

@@ -78,19 +78,21 @@ def test_one_table_in_workbooks(tmp_path: Path, name: str) -> None:
     pytest.importorskip("python_calamine", reason="workbooks need python-calamine")
     sheet = read_sheet(WORKBOOKS / name, VIDEO, SCORE)
     assert values(sheet, VIDEO, FRAME, SCORE) == ROWS and sheet.where(0).endswith("line 4")
-    with pytest.raises(DatasetError, match=r"m\.xlsx is no table, or damaged .*; save it as CSV"):
+    with pytest.raises(DatasetError, match=r"m\.xlsx is not a valid table, or is damaged .*; save it as CSV"):
         read_sheet(saved(tmp_path, "PK", name="m.xlsx"), VIDEO)
 
 
 def test_a_workbook_with_two_tables_is_refused() -> None:
     pytest.importorskip("python_calamine", reason="workbooks need python-calamine")
-    with pytest.raises(DatasetError, match="one sheet with a table is expected, found 'Notes' and 'Scores'"):
+    with pytest.raises(DatasetError, match="expected one sheet with a table, found 'Notes' and 'Scores'"):
         read_sheet(WORKBOOKS / "scores.xlsx", SPLIT)
 
 
 def test_without_the_package_a_workbook_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "python_calamine", None)
-    with pytest.raises(DatasetError, match=r"scores\.xlsx: workbooks need python-calamine; save it as CSV, or install"):
+    with pytest.raises(
+        DatasetError, match=r"scores\.xlsx: workbooks need python-calamine; install it, or save the file as CSV"
+    ):
         read_sheet(WORKBOOKS / "scores.xlsx", VIDEO)
 
 
@@ -146,25 +148,25 @@ def test_a_missing_number_is_nan(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("text", "says"),
     [
-        ("video,frame,score\na,0,high\n", "line 2: 'score' is 'high', no number"),
-        ("video,frame,score\n\na,0,01_0014\n", "line 3: 'score' is '01_0014', no number"),
-        ("video,frame,score\na,1.5,1\n", "line 2: 'frame' is '1.5', no whole number"),
-        ("video,frame,score\na,,1\n", "line 2: 'frame' is '', no whole number"),
+        ("video,frame,score\na,0,high\n", "line 2: 'score' is 'high', not a number"),
+        ("video,frame,score\n\na,0,01_0014\n", "line 3: 'score' is '01_0014', not a number"),
+        ("video,frame,score\na,1.5,1\n", "line 2: 'frame' is '1.5', not a whole number"),
+        ("video,frame,score\na,,1\n", "line 2: 'frame' is '', not a whole number"),
         (
             "video,frame,score\na,0,0,1\n",
-            "line 2 has 4 cells, but 3 columns have a name; put a cell that has ',' in it",
+            "line 2 has 4 cells, but the header has 3 columns; quote cells that contain ','",
         ),
         (
             "video\tframe\tscore\na\t0\t1,234\na\t1\t12\n",
-            "line 2: the comma in '1,234' may be decimal, or for thousands",
+            "line 2: the comma in '1,234' could mark decimals or thousands",
         ),
-        ("video;frame;score\na;0;1.234\na;1;1,5\n", "line 3: the comma in '1,5' may be decimal, or for thousands"),
+        ("video;frame;score\na;0;1.234\na;1;1,5\n", "line 3: the comma in '1,5' could mark decimals or thousands"),
         (
             "video;frame;score\na;0;4,476\na;1;901\n",
-            "the comma in '4,476' may be decimal, or for thousands; write 4476, or",
+            "the comma in '4,476' could mark decimals or thousands; write 4476, or",
         ),
-        ("video;frame;score\na;0;4.476\na;1;901\n", "line 2: the point in '4.476' may be decimal, or for thousands"),
-        ("video,frame_no,frame_id,score\na,0,7,1\n", "'frame_no' and 'frame_id' may both be the column 'frame'"),
+        ("video;frame;score\na;0;4.476\na;1;901\n", "line 2: the point in '4.476' could mark decimals or thousands"),
+        ("video,frame_no,frame_id,score\na,0,7,1\n", "both 'frame_no' and 'frame_id' could be the 'frame' column"),
     ],
 )
 def test_what_could_be_read_wrongly_is_refused(tmp_path: Path, text: str, says: str) -> None:
@@ -176,5 +178,7 @@ def test_what_could_be_read_wrongly_is_refused(tmp_path: Path, text: str, says: 
 
 def test_bytes_are_no_table(tmp_path: Path) -> None:
     (tmp_path / "s.csv").write_bytes(b"\x93NUMPY\x01\x00v\x00")
-    with pytest.raises(DatasetError, match=r"s\.csv is no table, or damaged \(it is no text\); save it as CSV"):
+    with pytest.raises(
+        DatasetError, match=r"s\.csv is not a valid table, or is damaged \(it is not text\); save it as CSV"
+    ):
         read_sheet(tmp_path / "s.csv", VIDEO)

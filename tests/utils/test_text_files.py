@@ -14,7 +14,7 @@ def test_a_text_is_the_same_in_every_encoding(encoding: str, end: str) -> None:
 
 
 def test_bytes_of_an_array_are_no_text() -> None:
-    with pytest.raises(ValueError, match="it is no text"):
+    with pytest.raises(ValueError, match="it is not text"):
         decoded(b"\x93NUMPY\x01\x00v\x00{'descr': '<f4'}")
 
 

@@ -15,7 +15,7 @@ from features.utils.timeout import Patience
 def test_time_without_a_processor_does_not_count(monkeypatch: pytest.MonkeyPatch) -> None:
     now = {"time": 100.0, "queued": 3.0}
     monkeypatch.setattr(patience.time, "monotonic", lambda: now["time"])
-    monkeypatch.setattr(Patience, "_queued", lambda self: now["queued"])
+    monkeypatch.setattr(Patience, "_run_queue_seconds", lambda self: now["queued"])
     wait = Patience(os.getpid(), 10.0)
     for time_, queued, left in ((100, 3, 10), (108, 3, 2), (110, 9, 6), (116, 9, 0), (120, 9, 0)):
         now.update(time=time_, queued=queued)

@@ -60,7 +60,7 @@ def test_changing_a_frame_changes_it(folder: Path, change: str) -> None:
 def test_what_never_ends_is_refused(folder: Path, make: Callable[[Path], None], inside: bool) -> None:
     path = folder / "3.tif"
     make(path)
-    with pytest.raises(SourceError, match=r"3\.tif is no file but a pipe or a device, which may never end; remove it"):
+    with pytest.raises(SourceError, match=r"3\.tif is a pipe or a device, not a regular file; remove it"):
         source_digest(folder if inside else path)
 
 

@@ -1,4 +1,4 @@
-"""Finds all errors of a config in one pass, so that the user need not restart once for each."""
+"""Config validation that reports all errors at once, so that the user need not restart for each."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -12,7 +12,7 @@ from features.video.reading import require_reader
 
 
 def check_config(values: Mapping[str, Any], typed: bool = True) -> Config:
-    """Like `read_config`, but if a key is wrong, the error also lists what is wrong with the recipes and protocols."""
+    """Validate a config like `read_config`. If a key is invalid, also report invalid recipes and protocols."""
     config, errors = read_valid_keys(values, typed)
     for protocol in config.protocols:
         with collecting(errors):

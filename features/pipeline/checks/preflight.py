@@ -1,4 +1,4 @@
-"""Checks at planning time for jobs that would otherwise fail only after a wait in the queue, or after a long start."""
+"""Preflight checks for jobs that would otherwise fail only after queueing or a long startup."""
 
 import math
 from importlib.metadata import packages_distributions
@@ -11,31 +11,31 @@ from features.pipeline.plan import Plan
 from features.utils.formatting import size
 from features.utils.system import inherited_memory_limit
 
-# The most memory that one GPU has at present, in MB. A login node cannot ask which cards the jobs will get.
+# Memory of the largest current GPU, in MB. A login node cannot query the GPUs that jobs will get.
 LARGEST_GPU = 192_000
 
 
 def local_memory() -> float:
-    """The most memory that a job can get on this machine, in MB."""
+    """Return the most memory that a job can get on this machine, in MB."""
     import psutil
 
     return float(min(psutil.virtual_memory().total, inherited_memory_limit() or math.inf) / 1e6)
 
 
 def memory_problem(plan: Plan, rule: str, limit: float) -> str:
-    """Why a feature's largest frames cannot fit into `limit` megabytes; "" if they can."""
+    """Explain why a feature's largest frames do not fit into `limit` megabytes; "" if they do."""
     largest = max(plan.batches.get(rule, ()), key=lambda batch: batch.extra_memory, default=None)
     if largest is None or largest.extra_memory <= limit:
         return ""
     needed, available = size(largest.extra_memory * 1e6), size(limit * 1e6)
     return (
-        f"{rule} needs {needed} of memory for the frames of {largest.name}, and a job can get {available}; "
+        f"{rule} needs {needed} of memory for the frames of {largest.name}, but a job can get {available}; "
         f"{setting_for(plan.stages.feature(rule).kind)}"
     )
 
 
 def software_problem(plan: Plan, rule: str) -> str:
-    """Why this environment cannot run the jobs of a rule on a GPU; "" if it can."""
+    """Explain why this environment cannot run a rule's jobs on a GPU; "" if it can."""
     recipe = plan.stages.features.get(rule)
     networks = [backend for backend in (recipe.backends or [recipe] if recipe else []) if backend.uses_gpu]
     if any(isinstance(backend, OnnxFileRecipe) for backend in networks):
@@ -43,7 +43,7 @@ def software_problem(plan: Plan, rule: str) -> str:
             return ""
         return (
             f"{rule} would get a GPU, but onnxruntime here is built for CPUs; run make setup TORCH=cuda (with pip: "
-            "replace onnxruntime by onnxruntime-gpu), or set device: cpu"
+            "replace onnxruntime with onnxruntime-gpu), or set device: cpu"
         )
     if torch_uses_gpus():
         return ""
@@ -51,12 +51,12 @@ def software_problem(plan: Plan, rule: str) -> str:
 
 
 def gres_problem(resources: Any) -> str:
-    """Why SLURM would reject Snakemake's resource settings: rules ask for `--gpus`, which conflicts with a GPU gres."""
+    """Explain why SLURM would reject the resource settings: rules pass `--gpus`, which conflicts with a GPU gres."""
     from snakemake.resources import Resources
 
-    named = Resources.from_mapping(resources or {})
-    gres = str(named.get("gres").raw or "").strip("'\"")
-    if not gres.startswith("gpu:") or named.get("gpu").raw is not None:
+    settings = Resources.from_mapping(resources or {})
+    gres = str(settings.get("gres").raw or "").strip("'\"")
+    if not gres.startswith("gpu:") or settings.get("gpu").raw is not None:
         return ""
     model = gres.split(":")[1] if gres.count(":") > 1 else "TYPE"
     return f"gres: {gres} conflicts with the GPU that jobs already request; remove it, or set gpu_model: {model}"

@@ -1,4 +1,4 @@
-"""The weight files that a run needs and this machine lacks. What the store already holds needs none."""
+"""Model weights that a run needs but this machine lacks. Stored artifacts need no weights."""
 
 import json
 from collections.abc import Sequence
@@ -22,9 +22,10 @@ from features.recipe import Weights
 
 
 def required_weights(run: Run, if_unindexed: bool = False) -> list[Weights]:
-    """The missing weights of everything that the run still has to compute.
+    """Return the missing weights of everything that the run still has to compute.
 
-    `if_unindexed` includes those that are needed unless videos turn out to be copies of known ones.
+    With `if_unindexed`, also include weights that are needed unless unindexed videos turn out to be copies of known
+    ones.
     """
     with allow_missing_weights():
         required = missing_weights(namer(run.config))
@@ -40,16 +41,16 @@ def required_weights(run: Run, if_unindexed: bool = False) -> list[Weights]:
 
 
 def own_missing_weights(stages: Stages, name: str) -> list[Weights]:
-    """The missing weights that one feature loads. Its recipe also contains those of its inputs, which it does not."""
+    """Return the missing weights that one feature loads itself, excluding those of its inputs' nested recipes."""
     upstream = missing_weights([stages.recipes[read] for read in stages.reads(name).values()])
     return [weights for weights in missing_weights(stages.recipes[name]) if weights not in upstream]
 
 
 def _must_compute(run: Run, missing: np.ndarray, weights: Sequence[Weights]) -> bool:
-    """Whether it is certain that a feature must be computed for some of the `missing` videos.
+    """Return whether a feature certainly has to be computed for some of the `missing` videos.
 
-    A video that is not indexed yet may be a copy of one whose features are stored. If some project in the stores used
-    these weights, that is left to the survey, which runs after the index and before any network.
+    An unindexed video may be a copy of one whose features are stored. If any project in the stores has used these
+    weights, the decision is left to the survey, which runs after indexing and before any network.
     """
     if (missing & run.videos.known).any():
         return True
@@ -58,7 +59,7 @@ def _must_compute(run: Run, missing: np.ndarray, weights: Sequence[Weights]) -> 
 
 
 def describe(missing: Sequence[Weights], config: Config) -> str:
-    """One table of the missing files, and how to get them."""
+    """Format a table of the missing weight files, with instructions for getting them."""
     lines = ["these weight files are missing:", weights_table(missing)]
     if command := download_command(missing, config.weights):
         lines += ["Download them with:", f"  {command}", "Without network access, it prints which files to put where."]

@@ -1,4 +1,4 @@
-"""Checks at planning that each model can be trained on the dataset, and fits default sample sizes to it."""
+"""Planning-time checks that each model can be trained on the dataset, and default sample sizes that fit it."""
 
 import math
 from collections.abc import Sequence
@@ -9,7 +9,8 @@ from features.datasets.base import Dataset, Video
 from features.errors import ConfigError
 from features.models.base import BagModelRecipe, ModelRecipe
 from features.models.folds import FoldsRecipe
-from features.pipeline.estimates.measurements import MOST_ASKED, as_stated, expected_frames
+from features.pipeline.estimates.footage import MAX_HEADERS
+from features.pipeline.estimates.measurements import as_stated, expected_frames
 from features.pipeline.run import Run
 from features.utils.formatting import count
 
@@ -25,10 +26,10 @@ class UntrainableModels(ConfigError):
 
 
 def with_trainable_models(run: Run) -> Run:
-    """The run with the models that can be trained. With `missing_labels: skip`, the others go to `Stages.skipped`.
+    """Keep the models that can be trained. With `missing_labels: skip`, move the others to `Stages.skipped`.
 
     Raises one ConfigError for all models that lack labels or training videos (unless they are skipped), or whose
-    settings ask for more videos than there are.
+    settings require more videos than there are.
     """
     skip = run.config.missing_labels == "skip"
     models, skipped, errors = [], {}, []
@@ -52,12 +53,12 @@ def with_trainable_models(run: Run) -> Run:
     return replace(run, stages=replace(run.stages, models=tuple(models), skipped=skipped))
 
 
-def _unwrapped(stage: ModelStage) -> ModelRecipe:
+def _base_recipe(stage: ModelStage) -> ModelRecipe:
     return stage.recipe.model if isinstance(stage.recipe, FoldsRecipe) else stage.recipe
 
 
 def _missing_input(run: Run, stage: ModelStage, training: Sequence[Video]) -> str:
-    """What a model lacks for training and how to provide it, as a phrase after its name; "" if it lacks nothing."""
+    """Describe what a model lacks for training and the remedy, as a phrase to follow its name; "" if nothing."""
     splits = run.trained_splits(stage)
     if not splits:  # pretrained
         return ""
@@ -65,7 +66,7 @@ def _missing_input(run: Run, stage: ModelStage, training: Sequence[Video]) -> st
         return _missing_videos(run, stage.recipe, splits)
     if stage.recipe.taught not in ("videos", "frames"):
         return ""
-    recipe = _unwrapped(stage)
+    recipe = _base_recipe(stage)
     return missing_video_labels(training, run.dataset.own) or _missing_class_or_frames(recipe, training, run.dataset)
 
 
@@ -79,23 +80,23 @@ def _missing_videos(run: Run, recipe: ModelRecipe, splits: Sequence[str]) -> str
     if recipe.taught:
         remedy = f"{LABEL_VIDEOS}, and the videos to score into test/" if own else OTHER_DATASET
         return f"needs normal and abnormal training videos, and there are no training videos; {remedy}"
-    found = "all training videos are labelled abnormal" if present else "there are none"
+    problem = "all training videos are labelled abnormal" if present else "there are none"
     remedy = "put normal videos into train/ and the videos to score into test/" if own else "add the training split"
-    return f"needs normal training videos, and {found}; {remedy}"
+    return f"needs normal training videos, and {problem}; {remedy}"
 
 
 def missing_video_labels(training: Sequence[Video], own: bool = False) -> str:
-    """Why these videos cannot supervise a model, as a phrase after its name; "" if they can.
+    """Explain why these videos cannot supervise a model, as a phrase to follow its name; "" if they can.
 
-    `own` says that they are the user's videos, to which labels can be added.
+    `own` means that they are the user's own videos, to which labels can be added.
     """
     unlabelled = [video.id for video in training if video.annotation is None]
     if unlabelled:
-        found = f"{len(unlabelled):,} of {len(training):,} have no label, e.g. {unlabelled[0]}"
-        return f"needs a label for each training video, and {found}; {LABEL_VIDEOS if own else OTHER_DATASET}"
+        problem = f"{len(unlabelled):,} of {len(training):,} have no label, e.g. {unlabelled[0]}"
+        return f"needs a label for each training video, and {problem}; {LABEL_VIDEOS if own else OTHER_DATASET}"
     if not _class_sizes(training)[0]:
         remedy = "put videos with an anomaly into train/abnormal/" if own else OTHER_DATASET
-        return f"learns from abnormal training videos, and there are none; {remedy}"
+        return f"needs abnormal training videos, and there are none; {remedy}"
     return ""
 
 
@@ -116,11 +117,11 @@ def _missing_class_or_frames(recipe: ModelRecipe, training: Sequence[Video], dat
 
 
 def _too_short(run: Run, stage: ModelStage, rows: Sequence[int]) -> str:
-    """A phrase after the model's name if none of the user's training videos fills one of its windows; else ""."""
+    """Return a phrase to follow the model's name if no training video of the user fills one window; else ""."""
     window, videos = stage.recipe.window, run.videos
-    if window == 1 or not rows or not run.dataset.own or len(videos) > MOST_ASKED:
+    if window == 1 or not rows or not run.dataset.own or len(videos) > MAX_HEADERS:
         return ""
-    # A rate is only estimated before a video is read, so it must not decide.
+    # Before a video is indexed its frame rate is only an estimate, which must not cause a rejection.
     if run.stages.sampling.policy == "fps" and not videos.known.all():
         return ""
     longest = math.ceil(expected_frames(as_stated(videos), run.stages.sampling)[list(rows)].max())
@@ -139,22 +140,22 @@ def _missing_test_videos(run: Run, stage: ModelStage) -> str:
 
 
 def _class_sizes(videos: Sequence[Video]) -> tuple[int, int]:
-    """The numbers of abnormal and of normal videos."""
+    """Count the abnormal and the normal videos."""
     abnormal = sum(bool(video.annotation and video.annotation.abnormal) for video in videos)
     return abnormal, len(videos) - abnormal
 
 
 def _largest_sample(videos: Sequence[Video]) -> int:
-    """The size of the smaller class. A model that accepts a dataset without normal videos draws from all."""
+    """Return the size of the smaller class, or of the abnormal class if there are no normal videos."""
     abnormal, normal = _class_sizes(videos)
     return min(abnormal, normal or abnormal)
 
 
 def _impossible_setting(stage: ModelStage, training: Sequence[Video]) -> str:
-    """Which explicit setting asks for more videos than there are; "" if none does."""
+    """Describe an explicit setting that requires more videos than there are; "" if there is none."""
     if stage.learned:
         return ""
-    recipe, tested = _unwrapped(stage), sum(video.split == "test" for video in training)
+    recipe, tested = _base_recipe(stage), sum(video.split == "test" for video in training)
     if (folds := _folds(stage)) > tested:
         return f"folds is {folds}, but there are only {count(tested, 'labelled test video')}; lower folds"
     if isinstance(recipe, BagModelRecipe) and recipe.explicit_sample_size:
@@ -168,17 +169,17 @@ def _impossible_setting(stage: ModelStage, training: Sequence[Video]) -> str:
 
 
 def _folds(stage: ModelStage) -> int:
-    """The number of cross-validation folds; 0 without cross-validation."""
+    """Return the number of cross-validation folds; 0 without cross-validation."""
     return stage.recipe.folds if isinstance(stage.recipe, FoldsRecipe) and isinstance(stage.recipe.folds, int) else 0
 
 
 def _with_fitted_sample_size(run: Run, stage: ModelStage, rows: Sequence[int]) -> ModelStage:
-    """The stage with `fit_sample_size`, if the dataset is too small for the default `sample_size`.
+    """Enable `fit_sample_size` if the dataset is too small for the default `sample_size`.
 
-    The job chooses the size, because a video may still turn out to be unreadable. Larger datasets keep their recipe,
-    and so their keys.
+    The job chooses the actual size, because a video may still turn out to be unreadable. Larger datasets keep their
+    recipe, and therefore their keys.
     """
-    recipe = _unwrapped(stage)
+    recipe = _base_recipe(stage)
     if stage.learned or not isinstance(recipe, BagModelRecipe) or recipe.explicit_sample_size:
         return stage
     failed = run.trained_on(stage).failed

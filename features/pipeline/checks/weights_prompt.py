@@ -1,4 +1,4 @@
-"""Before a run: list the missing weight files once, and download them if the user agrees."""
+"""The prompt before a run that lists missing weight files and offers to download them."""
 
 import sys
 
@@ -9,9 +9,9 @@ from features.pipeline.run import Run
 
 
 def get_missing_weights(run: Run, agreed: bool) -> bool:
-    """Download what the run lacks, after one prompt unless the user has `agreed`. Returns whether anything was missing.
+    """Download missing weights, prompting once unless the user has `agreed`. Returns whether any were missing.
 
-    Raises WeightsUnavailable if files are still missing. Its message lists them, and how to get them.
+    Raises WeightsUnavailable, with a list of the files and how to get them, if they are not downloaded.
     """
     missing = required_weights(run, if_unindexed=agreed)
     if not missing:

@@ -1,4 +1,4 @@
-"""Measures how fast features are on this machine, with the first seconds of one video."""
+"""Calibration of feature speeds on this machine, using the first seconds of one video."""
 
 import json
 import os
@@ -27,11 +27,11 @@ from features.video.source import is_image_name
 
 SECONDS = 3.0
 IMAGES = 75  # three seconds at 25 frames a second
-MIN_FRAMES = 20 * IMAGES  # in a shorter run, measuring would take more than a twentieth of the time
+MIN_FRAMES = 20 * IMAGES  # in a shorter run, calibration would add more than 5% to the time
 
 
 def measure_if_worthwhile(run: Run) -> None:
-    """Measure speeds only if the run is far longer than the measurement, which loads every network once more."""
+    """Calibrate only if the run is much longer than the calibration, which loads every network an extra time."""
     forecast = Forecast(run, measured_rates(run.config.work, update_cache=False))
     pending = [name for name in run.stages.features if not forecast.measured(name)]
     frames = max((forecast.frames("index")[forecast.wanted[name]].sum() for name in pending), default=0)
@@ -40,10 +40,10 @@ def measure_if_worthwhile(run: Run) -> None:
 
 
 def measure(run: Run) -> bool:
-    """Compute all features of a short clip in a temporary store, if a missing one has never been measured.
+    """Time all features on a short clip in a temporary store, if a missing feature has never been measured.
 
-    Later plans read the times from the work folder. Returns False if there was nothing to measure, or no way to do it.
-    The networks run in a child process, so that their GPUs and memory are free again when the jobs start.
+    Later plans read the timings from the work folder. Returns False if there is nothing to measure or measuring fails.
+    The networks run in a child process, so that their GPUs and memory are released before the jobs start.
     """
     forecast = Forecast(run, measured_rates(run.config.work))
     unknown = [name for name in run.stages.features if forecast.wanted[name].any() and not forecast.measured(name)]
@@ -53,20 +53,20 @@ def measure(run: Run) -> bool:
     with tempfile.TemporaryDirectory(prefix="features-probe-") as folder:
         request = Path(folder, "request.json")
         config = {**run.config.model_dump(), "store": [Path(folder, "store")]}
-        asked = {"config": config, "stages": run.stages.frozen(), "video": video.path}
-        request.write_text(json.dumps(asked, default=os.fspath), encoding="utf-8")
+        payload = {"config": config, "stages": run.stages.frozen(), "video": video.path}
+        request.write_text(json.dumps(payload, default=os.fspath), encoding="utf-8")
         command = [sys.executable, "-P", "-m", __name__, str(request)]
-        done = subprocess.run(command, capture_output=True, text=True, errors="replace", check=False)
-    if done.returncode:  # the run reports a fault of the video or of a network itself, and continues with other videos
-        reason = done.stderr.strip().rpartition("\n")[2] or f"status {done.returncode}"
+        process = subprocess.run(command, capture_output=True, text=True, errors="replace", check=False)
+    if process.returncode:  # the run itself reports a faulty video or network, and continues with the other videos
+        reason = process.stderr.strip().rpartition("\n")[2] or f"status {process.returncode}"
         print(f"features: speeds could not be measured, so times are estimates: {reason}", file=sys.stderr)
-    return not done.returncode
+    return not process.returncode
 
 
 def _measure_in_child(request: Path) -> None:
-    asked = json.loads(request.read_text(encoding="utf-8"))
-    config, stages = read_config(asked["config"], typed=False), Stages.unfrozen(asked["stages"])
-    video = Video("probe", first_seconds(Path(asked["video"]), request.parent), "test")
+    payload = json.loads(request.read_text(encoding="utf-8"))
+    config, stages = read_config(payload["config"], typed=False), Stages.unfrozen(payload["stages"])
+    video = Video("probe", first_seconds(Path(payload["video"]), request.parent), "test")
     store = open_store(config)
     index = scans_for(config, store).make_index(video.path)
     run = opening.asked(
@@ -74,20 +74,20 @@ def _measure_in_child(request: Path) -> None:
     )
     forecast, receipts = Forecast(run, Rates([])), []
     for name, recipe in stages.features.items():
-        work = Extraction(config, stages, name, threads=1)
-        work.extractor  # noqa: B018 (loads the network, which takes the same time for any number of frames)
+        extraction = Extraction(config, stages, name, threads=1)
+        extraction.extractor  # noqa: B018 (loads the network, which takes the same time for any number of frames)
         start = time.perf_counter()
-        frames = work.write(video, index, store)
+        frames = extraction.write(video, index, store)
         seconds, cost = time.perf_counter() - start, float(forecast.modelled(name)[0]) / frames
-        facts = Receipt(name, "probe", frames=frames, seconds=seconds, recipe=recipe.digest, frame_cost=cost)
-        receipts.append(replace(facts, device=work.machine.device))
+        timing = Receipt(name, "probe", frames=frames, seconds=seconds, recipe=recipe.digest, frame_cost=cost)
+        receipts.append(replace(timing, device=extraction.machine.device))
     folder = new_folder(config.work)
     for receipt in receipts:
         write_into(folder, receipt)
 
 
 def first_seconds(path: Path, folder: Path) -> Path:
-    """The first three seconds of a video, as a file or a folder of images below `folder`. Nothing is encoded again."""
+    """Copy the first three seconds of a video, without re-encoding, to a file or image folder in `folder`."""
     clip = folder / "clip"
     if path.is_dir():
         clip.mkdir()

@@ -1,8 +1,8 @@
-"""A model of the CPU time and memory of decoding and of each feature, for recipes that no run has measured yet.
+"""A cost model for the CPU time and memory of decoding and of each feature, used until a run has measured them.
 
-The constants are CPU seconds on one server core, rounded from runs on street clips. They need to be right within a
-factor of two: a job asks for three times its estimate, and a measured rate replaces the model's level afterwards. A
-backend that is not listed gets a default.
+The constants are CPU seconds on one server core, rounded from runs on street footage. They only need to be right within
+a factor of two: a job requests three times its estimate, and measurements later rescale the model. Unlisted backends
+get a default.
 """
 
 import math
@@ -16,7 +16,7 @@ from features.extract.poses.recipe import USUAL_PERSONS
 # Decoding, per megapixel of a source frame, by FFmpeg's codec name.
 DECODING = {"h264": 0.0021, "mpeg4": 0.0012, "mpeg2video": 0.0012, "mjpeg": 0.004, "images": 0.012}
 OTHER_DECODING = 0.0036  # H.265, VP9, AV1, and any codec that is not known
-PER_FRAME = 0.0002  # whatever its size
+PER_FRAME = 0.0002  # independent of the frame size
 TO_RGB = 0.004  # per megapixel: converting and scaling a sampled frame
 READING_STORED = 0.008  # per megapixel of a stored frame
 WITHOUT_PIXELS = 0.002  # per frame, for features that only read tables
@@ -28,18 +28,18 @@ CLIP = 0.6  # one crop of 16 frames of 224 x 224
 
 
 def decoding_seconds(codec: str, megapixels: Any) -> Any:
-    """Seconds to decode one source frame. `megapixels` may be an array."""
+    """Estimate the seconds to decode one source frame. `megapixels` may be an array."""
     return PER_FRAME + DECODING.get(codec, OTHER_DECODING) * megapixels
 
 
 def computing_seconds(recipe: FeatureRecipe, height: int, width: int, on_gpu: bool = False) -> float:
-    """Seconds per sampled frame of this size, once it is decoded."""
+    """Estimate the seconds per sampled frame of this size, excluding decoding."""
     if not recipe.decodes:
         return WITHOUT_PIXELS
     network = _NETWORKS.get(recipe.kind, _any_network)(recipe, height, width)
-    # Flow is scaled to the frame size and compressed on the CPU, whatever computes it.
-    around = {"flow": 0.07, "frames": 0.012}.get(recipe.kind, 0.002) * height * width / 1e6
-    return around + network / (GPU_SPEEDUP if on_gpu else 1)
+    # Flow is resized to the frame size and compressed on the CPU, regardless of the backend.
+    overhead = {"flow": 0.07, "frames": 0.012}.get(recipe.kind, 0.002) * height * width / 1e6
+    return overhead + network / (GPU_SPEEDUP if on_gpu else 1)
 
 
 def _flow(recipe: Any, height: int, width: int) -> float:
@@ -92,7 +92,7 @@ _NETWORKS: dict[str, Callable[[Any, int, int], float]] = {
 
 
 def extra_bytes(recipe: Any, height: int, width: int) -> int:
-    """Memory that grows with the frame size, beyond the feature's usual request: RAFT's correlation pyramid.
+    """Estimate the memory beyond the feature's usual request that grows with frame size: RAFT's correlation pyramid.
 
     It holds a float32 for every pair of 8 x 8 cells, and a third more for its coarser levels.
     """

@@ -1,4 +1,4 @@
-"""The length, frame size and codec of videos for estimates, also of videos that were never indexed.
+"""Estimates of the length, frame size and codec of videos, including those that were never indexed.
 
 Only headers and file sizes are read, so this is safe on a login node.
 """
@@ -18,9 +18,9 @@ from features.pipeline.videos import Videos
 from features.video.header import Header
 from features.video.reading import read_header
 
-# Up to this many headers are read at even steps, and as many of the largest files.
+# Up to this many evenly spaced headers are read, plus those of as many of the largest files.
 MAX_HEADERS = 50
-# With more videos than this, file sizes are not read: a job then holds so many videos that their mean will do.
+# Above this many videos, file sizes are not read: each job then holds enough videos for the mean to be accurate.
 MAX_SIZES = 50_000
 # For a file that states no length, such as a raw H.264 stream: about 4 Mbit/s at 1080p and 25 frames per second.
 BYTES_PER_PIXEL = 0.01
@@ -29,7 +29,7 @@ UNKNOWN = Header(250, 360, 640, 25.0, "")
 
 @dataclass(frozen=True)
 class Footage:
-    """Videos whose `frames`, `heights`, `widths` and `rates` are all filled in.
+    """Videos with estimated `frames`, `heights`, `widths` and `rates` wherever the true values are unknown.
 
     decoding  float64 (videos,): modelled seconds to decode one frame of each
     """
@@ -41,14 +41,15 @@ class Footage:
 def footage_of(videos: Videos, wanted: np.ndarray, dataset: Dataset | None = None) -> Footage:
     """Estimate the `wanted` videos (bool mask) from a sample of their headers. Indexed videos keep their true values.
 
-    A video outside the sample resembles the sampled one with the same suffix that is closest in size, scaled by size.
+    A video outside the sample copies the sampled video with the same suffix and the closest file size, with its length
+    scaled by size.
     """
     rows = np.flatnonzero(wanted & videos.usable)
     sizes = {row: _size(videos[row].path) for row in rows.tolist()} if len(rows) <= MAX_SIZES else {}
     sample = dict.fromkeys([*rows[:: len(rows) // MAX_HEADERS + 1].tolist(), *_largest(sizes)])
     headers = {row: header for row in sample if (header := _header(videos, row, sizes.get(row, 0), dataset))}
-    usual = _mean(headers) if headers else UNKNOWN
-    columns = np.tile(np.array([*usual[:4], decoding_seconds(usual.codec, 1.0)]), (len(videos), 1))
+    typical = _mean(headers) if headers else UNKNOWN
+    columns = np.tile(np.array([*typical[:4], decoding_seconds(typical.codec, 1.0)]), (len(videos), 1))
     for row, header in (_extrapolated(videos, headers, sizes) | headers).items():
         columns[row] = (*header[:4], decoding_seconds(header.codec, 1.0))
     known = np.stack([videos.frames, videos.heights, videos.widths, np.abs(videos.rates)], axis=1)
@@ -60,7 +61,7 @@ def footage_of(videos: Videos, wanted: np.ndarray, dataset: Dataset | None = Non
 
 
 def _size(path: Path) -> int:
-    """Bytes of a file; 0 for a folder, and for what cannot be read."""
+    """Return the size of a file in bytes; 0 for a folder or an unreadable path."""
     try:
         return 0 if path.is_dir() else path.stat().st_size
     except OSError:
@@ -87,7 +88,7 @@ def _header(videos: Videos, row: int, size: int, dataset: Dataset | None) -> Hea
 
 
 def _mean(headers: Mapping[int, Header]) -> Header:
-    """The mean length, with the format of the median video by pixels."""
+    """Return the header of the median video by pixel count, with the mean length of all."""
     by_pixels = sorted(headers.values(), key=lambda header: header.height * header.width)
     return by_pixels[len(by_pixels) // 2]._replace(frames=round(np.mean([header.frames for header in by_pixels])))
 

@@ -1,4 +1,4 @@
-"""One estimate of a run's time, size and memory, for the plan's table and for the limits of its jobs."""
+"""The estimate of a run's time, size and memory, shared by `features plan` and the resource requests of jobs."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -15,14 +15,14 @@ from features.pipeline.run import Run
 
 @dataclass(frozen=True, eq=False)
 class Forecast:
-    """Estimates for each video of a run, for the rule `index` and for each feature by its name."""
+    """Per-video estimates for a run, for the rule `index` and for each feature."""
 
     run: Run
     rates: Rates
-    devices: Mapping[str, str] = field(default_factory=dict)  # of rules that do not use the config's
+    devices: Mapping[str, str] = field(default_factory=dict)  # overrides of the config's device, by rule
 
     def on_gpu(self, name: str) -> bool:
-        """Whether a feature runs on a GPU."""
+        """Return whether a feature runs on a GPU."""
         device = self.devices.get(name, self.run.config.device)
         return self.run.stages.feature(name).uses_gpu and resolves_to_gpu(device)
 
@@ -35,37 +35,37 @@ class Forecast:
 
     @cached_property
     def footage(self) -> Footage:
-        """The videos, with the values of their headers where they were never indexed."""
+        """The videos, with header estimates for those that were never indexed."""
         return footage_of(self.run.videos, np.logical_or.reduce([*self.wanted.values()]), self.run.dataset)
 
     def frames(self, rule: str) -> np.ndarray:
-        """int64 (videos,): the frames that a rule processes: all for the index, else the sampled ones."""
+        """Return int64 (videos,) frames that a rule processes: all for the index, else the sampled ones."""
         videos = self.footage.videos
         return videos.frames if rule == "index" else expected_frames(videos, self.run.stages.sampling)
 
     def modelled(self, rule: str) -> np.ndarray:
-        """float64 (videos,): seconds by the cost model alone."""
+        """Return float64 (videos,) seconds according to the cost model alone."""
         videos, stages = self.footage.videos, self.run.stages
         decoding = videos.frames * self.footage.decoding
         if rule == "index":
             return np.asarray(decoding)
-        recipe, (sizes, which) = stages.feature(rule), self._sizes
+        recipe, (sizes, size_index) = stages.feature(rule), self._sizes
         on_gpu = self.on_gpu(rule)
-        per_frame = np.array([costs.computing_seconds(recipe, h, w, on_gpu) for h, w in sizes.tolist()])[which]
+        per_frame = np.array([costs.computing_seconds(recipe, h, w, on_gpu) for h, w in sizes.tolist()])[size_index]
         if not recipe.decodes:
             decoding = 0.0
         elif rule != "frames" and "frames" in stages.features:
-            decoding, per_frame = 0.0, per_frame + costs.READING_STORED * sizes.prod(axis=1)[which] / 1e6
+            decoding, per_frame = 0.0, per_frame + costs.READING_STORED * sizes.prod(axis=1)[size_index] / 1e6
         else:
             per_frame = per_frame + costs.TO_RGB * videos.heights * videos.widths / 1e6
         return np.asarray(decoding + self.frames(rule) * per_frame)
 
     def seconds(self, rule: str) -> np.ndarray:
-        """float64 (videos,): seconds on one core or GPU. A measurement of the same recipe corrects the model."""
+        """Return float64 (videos,) seconds on one core or GPU, corrected by measurements of the same recipe."""
         return self.rates.corrected(*self._measurement(rule), self.frames(rule), self.modelled(rule))
 
     def measured(self, rule: str) -> bool:
-        """Whether an earlier run has measured this recipe on this kind of device."""
+        """Return whether an earlier run has measured this recipe on this kind of device."""
         name, device = self._measurement(rule)
         return self.rates.measured(rule, name, device)
 
@@ -76,17 +76,17 @@ class Forecast:
         return recipe.digest, "cuda" if self.on_gpu(rule) else "cpu"
 
     def stored_bytes(self, name: str) -> int:
-        """The size of the missing artifacts of a feature."""
+        """Estimate the size of a feature's missing artifacts."""
         stages = self.run.stages
         return feature_bytes(stages.feature(name), self.footage.videos, self.wanted[name], stages.sampling)
 
     def extra_bytes(self, name: str) -> np.ndarray:
-        """int64 (videos,): memory for a feature of each wanted video beyond the feature's usual request."""
-        sizes, which = self._sizes
+        """Return int64 (videos,) bytes of memory that each wanted video needs beyond the feature's usual request."""
+        sizes, size_index = self._sizes
         needed = np.array(
             [costs.extra_bytes(self.run.stages.feature(name), *size) for size in sizes.tolist()], np.int64
         )
-        return np.asarray(needed[which] * self.wanted[name])
+        return np.asarray(needed[size_index] * self.wanted[name])
 
     @cached_property
     def _sizes(self) -> tuple[np.ndarray, np.ndarray]:

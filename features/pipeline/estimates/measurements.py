@@ -1,4 +1,4 @@
-"""Expected time and size: measured in earlier runs on this machine, or else guessed."""
+"""Throughput measured in earlier runs, aggregated from their receipts."""
 
 import json
 import math
@@ -21,24 +21,24 @@ from features.pipeline.videos import Videos
 from features.utils.atomic import write_text
 from features.video.sampling import Sampling
 
-# Frames per second of a network on one core, if no earlier run has measured it. Only the order of magnitude is right.
+# Default frames per second of a network on one core. Only the order of magnitude is right.
 GUESSED_RATE = 10.0
-# The same for what only reads files: the index, and features that need no pictures.
+# Default for work that only reads files: the index, and features that decode no frames.
 READING_RATE = 1000.0
-# Share of the time in which a GPU should compute.
+# Target GPU utilisation.
 BUSY = 0.85
-# Frames (ten seconds at 25 fps) and size of a video that was never scanned.
+# Default length (ten seconds at 25 fps) and size of a video that was never scanned.
 GUESSED_FRAMES, GUESSED_FPS = 250, 25.0
 GUESSED_SIZE = (360, 640)
-MOST_ASKED = MAX_HEADERS  # its name until version 2d91940
+MOST_ASKED = MAX_HEADERS
 NATIVE = Sampling()
 
 
 class Rates:
-    """What earlier jobs measured: frames per second of one core or GPU, and the cores that keep a GPU busy.
+    """Measurements from earlier jobs: frames per second on one core or GPU, and the cores that keep a GPU busy.
 
-    A measurement holds for one recipe on one kind of device (`cpu` or `cuda`) only. A rule without a recipe, such as
-    `index`, goes by its name.
+    A measurement applies to one recipe on one kind of device (`cpu` or `cuda`). A rule without a recipe, such as
+    `index`, is keyed by its name.
     """
 
     def __init__(self, earlier: Iterable[Receipt]) -> None:
@@ -54,22 +54,22 @@ class Rates:
                 self._sums[key] += (receipt.frames, spent, *modelled, *on_gpu)
 
     def of(self, rule: str, recipe: str, guess: float = GUESSED_RATE, device: str = "cpu") -> float:
-        """Frames per second of a recipe (its digest), or the guess if it was never measured."""
+        """Return the frames per second of a recipe (by digest), or `guess` if it was never measured."""
         sums = self._sums.get((recipe or rule, device))
         return guess if sums is None else float(sums[0] / sums[1])
 
     def of_index(self) -> float:
-        """Frames per second of the index."""
+        """Return the frames per second of indexing."""
         return self.of("index", "", READING_RATE)
 
     def of_feature(self, recipe: FeatureRecipe) -> float:
-        """Frames per second of a feature on a CPU."""
+        """Return the frames per second of a feature on a CPU."""
         return self.of(recipe.kind, recipe.digest, GUESSED_RATE if recipe.decodes else READING_RATE)
 
     def corrected(self, recipe: str, device: str, frames: np.ndarray, modelled: np.ndarray) -> np.ndarray:
-        """Seconds for videos: the `modelled` ones, times the factor by which earlier jobs differed from the model.
+        """Scale the `modelled` seconds by the ratio of measured to modelled time in earlier jobs.
 
-        So a measurement on small frames also gives the time of large ones.
+        A measurement on small frames thus also predicts the time for large ones.
         """
         sums = self._sums.get((recipe, device))
         if sums is None:
@@ -77,12 +77,12 @@ class Rates:
         return np.asarray(modelled * sums[3] / sums[2] if sums[2] else frames * sums[1] / sums[0])
 
     def cores(self, recipe: FeatureRecipe) -> int:
-        """Number of cores that keep a GPU busy with a feature. 0 if it was never measured on a GPU."""
+        """Return the number of cores that keep a GPU busy with a feature; 0 if it was never measured on a GPU."""
         sums = self._sums.get((recipe.digest, "cuda"))
         return math.ceil(BUSY * sums[5] / sums[4]) if sums is not None and sums[4] else 0
 
     def measured(self, rule: str, recipe: str, device: str = "cpu") -> bool:
-        """True if an earlier run measured this recipe on this kind of device."""
+        """Return whether an earlier run measured this recipe on this kind of device."""
         return (recipe or rule, device) in self._sums
 
 
@@ -91,31 +91,31 @@ def _device_kind(receipt: Receipt) -> str:
 
 
 def measured_rates(work: Path, update_cache: bool = True) -> Rates:
-    """The rates measured by the runs whose plans lie in a work folder.
+    """Aggregate the rates measured by the runs in a work folder.
 
-    `rates.json` keeps the sums of each plan. So only the receipts of plans that have got new ones are read: a cluster
-    writes tens of thousands, and each is a file.
+    `rates.json` caches the sums of each plan, so only plans with new receipts are read again. A cluster run writes tens
+    of thousands of receipt files.
     """
     file = work / "rates.json"
-    known, found = _known_sums(file), dict[str, dict[str, Any]]()
+    cached, current = _read_cache(file), dict[str, dict[str, Any]]()
     for folder in sorted((work / "plans").glob("*/")):
-        count, jobs = len(receipt_files(folder)), known.get(folder.name)
-        same = jobs is not None and jobs["receipts"] == count
-        found[folder.name] = jobs if jobs and same else {"receipts": count, "jobs": _sums(receipts(folder))}
-    if update_cache and found != known:
-        write_text(file, json.dumps(found))
-    rows = (row for plan in found.values() for row in plan["jobs"])
+        count, jobs = len(receipt_files(folder)), cached.get(folder.name)
+        unchanged = jobs is not None and jobs["receipts"] == count
+        current[folder.name] = jobs if jobs and unchanged else {"receipts": count, "jobs": _sums(receipts(folder))}
+    if update_cache and current != cached:
+        write_text(file, json.dumps(current))
+    rows = (row for plan in current.values() for row in plan["jobs"])
     return Rates(_receipt(*row) for row in rows)
 
 
 def _receipt(rule: str, recipe: str, device: str, threads: int, frames: int, seconds: float, *sums: float) -> Receipt:
-    """One receipt for a row of `_sums`."""
+    """Build one aggregate receipt from a row of `_sums`."""
     receipt = Receipt(rule, "", frames=frames, seconds=seconds, device=device, recipe=recipe, threads=threads)
     return replace(receipt, busy=sums[0] / seconds, frame_cost=sums[1] / frames)
 
 
-def _known_sums(file: Path) -> dict[str, Any]:
-    """What the file says of each plan. Nothing if it is damaged or of another version: then it is written again."""
+def _read_cache(file: Path) -> dict[str, Any]:
+    """Read the cached sums of each plan. Empty if the file is damaged or from another version, so it is rebuilt."""
     try:
         return {
             plan: {"receipts": int(jobs["receipts"]), "jobs": [_row(*row) for row in jobs["jobs"]]}
@@ -131,18 +131,18 @@ def _row(rule: str, recipe: str, device: str, threads: int, frames: int, *second
 
 
 def _sums(earlier: Iterable[Receipt]) -> list[list[Any]]:
-    """For each kind of job: rule, recipe, device, threads; its frames, seconds, GPU seconds and modelled seconds."""
+    """Sum receipts into rows of rule, recipe, device, threads, frames, seconds, GPU seconds and modelled seconds."""
     sums: dict[tuple[str, str, str, int], list[float]] = defaultdict(lambda: [0, 0.0, 0.0, 0.0])
     for each in earlier:
         if each.frames and each.seconds:
-            numbers = each.frames, each.seconds, each.seconds * each.busy, each.frames * each.frame_cost
+            values = each.frames, each.seconds, each.seconds * each.busy, each.frames * each.frame_cost
             kind = each.rule, each.recipe, _device_kind(each), each.threads
-            sums[kind] = [sum(pair) for pair in zip(sums[kind], numbers, strict=True)]
-    return [[*names, *numbers] for names, numbers in sums.items()]
+            sums[kind] = [sum(pair) for pair in zip(sums[kind], values, strict=True)]
+    return [[*names, *values] for names, values in sums.items()]
 
 
 def expected_frames(videos: Videos, sampling: Sampling = NATIVE) -> np.ndarray:
-    """int64 (videos,): number of sampled frames, guessed for videos that were never scanned."""
+    """Return int64 (videos,) sampled frame counts, with a default for videos that were never scanned."""
     frames = np.where(videos.frames > 0, videos.frames, GUESSED_FRAMES)
     if sampling.fps:
         return np.ceil(frames * (sampling.fps / np.where(videos.rates > 0, videos.rates, GUESSED_FPS))).astype(np.int64)
@@ -150,17 +150,17 @@ def expected_frames(videos: Videos, sampling: Sampling = NATIVE) -> np.ndarray:
 
 
 def as_stated(videos: Videos) -> Videos:
-    """The videos for an estimate: those that were never indexed are as long and as large as their headers state."""
+    """Fill in the length and frame size of unindexed videos from their headers."""
     return footage_of(videos, ~videos.known).videos
 
 
 def feature_bytes(recipe: FeatureRecipe, videos: Videos, rows: np.ndarray, sampling: Sampling = NATIVE) -> int:
-    """Expected size in bytes of the artifacts of these rows, as the feature estimates it."""
+    """Estimate the size in bytes of a feature's artifacts for these rows."""
     frames = expected_frames(videos, sampling)
     heights = np.where(videos.heights > 0, videos.heights, GUESSED_SIZE[0])
     widths = np.where(videos.widths > 0, videos.widths, GUESSED_SIZE[1])
-    sizes, which = sampled_sizes(heights[rows], widths[rows], sampling)
-    counts = np.bincount(which, frames[rows], len(sizes))
+    sizes, size_index = sampled_sizes(heights[rows], widths[rows], sampling)
+    counts = np.bincount(size_index, frames[rows], len(sizes))
     return sum(
         int(recipe.estimated_bytes(int(total), height, width))
         for (height, width), total in zip(sizes.tolist(), counts, strict=True)
@@ -168,21 +168,21 @@ def feature_bytes(recipe: FeatureRecipe, videos: Videos, rows: np.ndarray, sampl
 
 
 def sampled_sizes(heights: np.ndarray, widths: np.ndarray, sampling: Sampling) -> tuple[np.ndarray, np.ndarray]:
-    """int64 (sizes, 2): the distinct frame sizes after scaling; and for each video, its row in that table.
+    """Return the distinct frame sizes after scaling, int64 (sizes, 2), and each video's row in that table.
 
-    Even a million videos have few sizes.
+    Even a million videos have few distinct sizes.
     """
-    # One number for both sides of a frame: rows of two numbers take ten times as long to sort.
-    packed, which = np.unique(heights << 32 | widths, return_inverse=True)
+    # Pack both sides into one integer: rows of two take ten times as long to sort.
+    packed, size_index = np.unique(heights << 32 | widths, return_inverse=True)
     sizes = np.stack([packed >> 32, packed & 0xFFFFFFFF], axis=1)
     if sampling.max_side:
         scale = np.minimum(1, sampling.max_side / np.maximum(1, sizes.max(axis=1, keepdims=True)))
         sizes = np.maximum(1, (sizes * scale).round()).astype(np.int64)
-    return sizes, which
+    return sizes, size_index
 
 
 def work_seconds(stages: Stages, videos: Videos, missing: Mapping[str, np.ndarray], rates: Rates) -> np.ndarray:
-    """float64 (videos,): estimated seconds for everything that a video still needs."""
+    """Estimate float64 (videos,) seconds for all the work that each video still needs."""
     frames = expected_frames(videos, stages.sampling)
     seconds = np.zeros(len(frames))
     for name, recipe in stages.features.items():
@@ -191,15 +191,15 @@ def work_seconds(stages: Stages, videos: Videos, missing: Mapping[str, np.ndarra
 
 
 def free_bytes(folder: Path) -> int:
-    """Free space on the disk that holds a folder, or will hold it."""
+    """Return the free space on the disk that holds, or will hold, a folder."""
     folder = folder.absolute()
     return shutil.disk_usage(next(path for path in (folder, *folder.parents) if path.exists())).free
 
 
 def refuse_if_full(run: Run) -> None:
-    """Check that the missing artifacts fit on the store's disk. Videos that were never read are not counted.
+    """Check that the missing artifacts fit on the store's disk, not counting unindexed videos.
 
-    Raises NoSpace with the needed and the free bytes, unless the config says `force`.
+    Raises NoSpace with the needed and the free bytes, unless the config sets `force`.
     """
     known = run.videos.known
     needed = sum(
@@ -209,6 +209,6 @@ def refuse_if_full(run: Run) -> None:
     store, free = run.config.store[0], free_bytes(run.config.store[0])
     if needed > free and not run.config.force:
         raise NoSpace(
-            f"what is missing needs about {needed / 1e6:,.0f} MB and {store} has {free / 1e6:,.0f} MB free; "
-            "make room, ask for fewer features, or say --config force=true"
+            f"the missing features need about {needed / 1e6:,.0f} MB, but {store} has {free / 1e6:,.0f} MB free; "
+            "free up disk space, request fewer features, or pass --config force=true"
         )

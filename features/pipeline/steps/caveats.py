@@ -1,4 +1,4 @@
-"""What limits the meaning of a run's results: random weights, ground-truth inputs, no detections, untracked poses."""
+"""Caveats on a run's results: random weights, ground-truth inputs, no detections and untracked poses."""
 
 from collections.abc import Iterable
 
@@ -19,39 +19,41 @@ from features.report.data import ModelInfo
 from features.utils.formatting import count
 
 MANY_UNTRACKED = 0.2  # fraction of poses
-SAMPLED_VIDEOS = 100  # whose tracks are counted
+SAMPLED_VIDEOS = 100  # videos whose tracks are counted
 BYTETRACK_ADVICE = "; to track less confident poses, lower track_activation_threshold and high_conf_det_threshold"
 
 
 def untrained_features(run: Run, names: Iterable[str]) -> tuple[str, ...]:
-    """Those of the features that come from a randomly initialised network, directly or through their inputs."""
+    """Return the features that come from a randomly initialised network, directly or through their inputs."""
     return tuple(name for name in names if any(recipe.untrained for recipe in run.stages.needed([name]).values()))
 
 
 def is_ground_truth(run: Run, name: str) -> bool:
-    """Whether a feature is imported from files that a synthetic dataset lists in `ground_truth_roles`."""
+    """Return whether a feature is imported from files that a synthetic dataset lists in `ground_truth_roles`."""
     return any(role in getattr(run.dataset, "ground_truth_roles", ()) for role in run.stages.recipes[name].roles)
 
 
 def ground_truth_inputs(run: Run, names: Iterable[str]) -> tuple[str, ...]:
-    """The ground-truth features among these features and their inputs."""
+    """Return the ground-truth features among these features and their inputs."""
     return tuple(name for name in run.stages.needed(names) if is_ground_truth(run, name))
 
 
 def baseline_infos(run: Run, evaluation: Evaluation) -> list[ModelInfo]:
-    """The untrained and ground-truth inputs of each evaluated baseline."""
+    """Return the untrained and ground-truth inputs of each evaluated baseline."""
     evaluated = {row.system for row in evaluation.rows if row.role == "baseline"}
     return [
         ModelInfo(
-            name, untrained=untrained_features(run, found.reads), ground_truth=ground_truth_inputs(run, found.reads)
+            name,
+            untrained=untrained_features(run, baseline.reads),
+            ground_truth=ground_truth_inputs(run, baseline.reads),
         )
-        for name, found in BASELINES.items()
+        for name, baseline in BASELINES.items()
         if name in evaluated
     ]
 
 
 def caveats(run: Run) -> list[str]:
-    """One sentence for each thing that a reader must know before trusting a result."""
+    """Return one message for each caveat that affects how far the results can be trusted."""
     return [
         *_untrained_caveats(run),
         *_ground_truth_caveats(run),
@@ -79,21 +81,21 @@ def _ground_truth_caveats(run: Run) -> list[str]:
 
 
 def _no_detection_caveats(run: Run) -> list[str]:
-    found = []
+    messages = []
     for name, recipe in run.stages.features.items():
         network = _detecting_network(recipe)
         stored = np.flatnonzero(run.present[name]).tolist() if network else []
         if network and stored and not any(_has_detections(run, name, row) for row in stored):
             weights = getattr(network, "weights", None)
-            found.append(
+            messages.append(
                 f"No detections: {weights.name if weights else network.backend} found nothing for {name} in "
                 f"{count(len(stored), 'video')}. {_no_detection_advice(network)}"
             )
-    return found
+    return messages
 
 
 def _detecting_network(recipe: FeatureRecipe) -> BackendRecipe | None:
-    """The trained backend of a feature that searches whole frames for objects or persons."""
+    """Return a feature's trained backend that detects objects or people in whole frames, if it has one."""
     if isinstance(recipe, BoxesRecipe | ThingsRecipe):
         detector = recipe.detector
         return detector if detector and detector.origin == DETECTOR and not detector.untrained else None
@@ -103,7 +105,7 @@ def _detecting_network(recipe: FeatureRecipe) -> BackendRecipe | None:
 
 
 def _has_detections(run: Run, name: str, row: int) -> bool:
-    """Reads metadata only. Boxes of motion do not count."""
+    """Return whether a video has any detection, not counting motion boxes. Reads only metadata."""
     with run.store.open(run.stages.features[name].kind, run.keys[name][row]) as artifact:
         notes = artifact.meta["statistics"]
     return bool(notes["boxes"]["detector"] if "boxes" in notes else notes.get("persons", notes.get("things", True)))
@@ -119,7 +121,7 @@ def _no_detection_advice(network: BackendRecipe) -> str:
 
 
 def _untracked_caveats(run: Run) -> list[str]:
-    found = []
+    messages = []
     for name, recipe in run.stages.features.items():
         if not isinstance(recipe, TracksRecipe) or recipe.rows.kind != POSES:
             continue
@@ -128,15 +130,15 @@ def _untracked_caveats(run: Run) -> list[str]:
         if total and untracked >= MANY_UNTRACKED * total:
             where = f" in the first {SAMPLED_VIDEOS} videos" if len(stored) > SAMPLED_VIDEOS else ""
             advice = BYTETRACK_ADVICE if recipe.tracker.backend == "bytetrack" else ""
-            found.append(
+            messages.append(
                 f"Poses without a track: {untracked:,} of {total:,}{where} ({untracked / total:.0%}) have no ID in "
                 f"{name}, so models that follow people ignore them{advice}."
             )
-    return found
+    return messages
 
 
 def _count_untracked(run: Run, name: str, rows: Iterable[int]) -> tuple[int, int]:
-    """The number of poses without a track, and of all poses. Reads metadata only."""
+    """Count the poses without a track, and all poses. Reads only metadata."""
     untracked = total = 0
     for row in rows:
         with run.store.open("tracks", run.keys[name][row]) as tracks:

@@ -1,4 +1,4 @@
-"""The step `evaluate`: judge every model and every baseline on the same videos, and store one evaluation."""
+"""The `evaluate` step: compute the metrics of every model and baseline on the same videos, and store them."""
 
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping
@@ -36,7 +36,7 @@ from features.pipeline.steps.extract_video import repairing
 from features.store.artifact import Artifact, ArtifactWriter
 from features.store.digest import artifact_key
 
-# Opens the artifact of a video id and a kind.
+# Opens an artifact, given a video ID and a kind.
 Reader = Callable[[str, str], Artifact]
 
 
@@ -51,16 +51,16 @@ def evaluate_scores(job: Job) -> Receipt:
     failed = require(run, videos, judged_features(recipe, run.stages))
     receipt = job.receipt(recipe=recipe.digest, failed=failed)
     start = time.perf_counter()
-    with artifact_lock(run.store, "evaluation", key) as ours:
-        if ours:
+    with artifact_lock(run.store, "evaluation", key) as must_compute:
+        if must_compute:
             names = [run.videos[row].id for row in videos.used]
             with run.store.create("evaluation", key, recipe=recipe, inputs=inputs, names=names) as out:
                 _evaluate(run, recipe, videos, out)
                 if evaluation_inputs(recipe, replace(run, dataset=open_dataset(run.config))) != inputs:
-                    raise StoreError("the labels changed while they were read; start snakemake again")
+                    raise StoreError("the labels changed while being read; run snakemake again")
             receipt.seconds = round(time.perf_counter() - start, 3)
             receipt.bytes = run.store.size("evaluation", key)
-    (receipt.computed if ours else receipt.reused).append(run.dataset.name)
+    (receipt.computed if must_compute else receipt.reused).append(run.dataset.name)
     return receipt
 
 
@@ -68,9 +68,9 @@ def _evaluate(run: Run, recipe: EvaluationRecipe, videos: Selection, out: Artifa
     rows = {run.videos[row].id: row for row in videos.used}
     frames = {video: run.frames(row) for video, row in rows.items()}
     labels = {video: labels_of(run, row) for video, row in rows.items()}
-    judged = {video: known for video, known in labels.items() if known is not None}
+    labelled = {video: video_labels for video, video_labels in labels.items() if video_labels is not None}
     protocols = find_protocols(run.config.protocols)
-    notes = [*run.dataset.notes(), *_left_out(run, videos.failed), *_untrained(run)]
+    notes = [*run.dataset.notes(), *_failure_notes(run, videos.failed), *_untrained_notes(run)]
     listed = [run.videos[row] for row in videos.used]
 
     def read(video: str, kind: str) -> Artifact:
@@ -82,23 +82,23 @@ def _evaluate(run: Run, recipe: EvaluationRecipe, videos: Selection, out: Artifa
             *(_baseline(name, frames, read) for name in recipe.baselines),
             *(_oracle(name, frames, labels) for name in recipe.oracles),
         ]
-        notes += [*_variants(run), *_remarks(run)]
+        notes += [*_variant_notes(run), *_remarks(run)]
         by_class = classes(listed) if annotated(run.videos.listed) else None
-        fps = {video: run.fps(rows[video]) for video in judged}
-        found = evaluate(systems, judged, protocols, notes, by_class, fps, cameras(listed))
-        places = judge_places(_masked(run, rows), systems)
-    for warning in found.warnings:
+        fps = {video: run.fps(rows[video]) for video in labelled}
+        evaluation = evaluate(systems, labelled, protocols, notes, by_class, fps, cameras(listed))
+        localisation = judge_places(_masked_videos(run, rows), systems)
+    for warning in evaluation.warnings:
         LOGGER.warning("%s", warning)
     write_curves(out, systems, labels, frames)
     out.note(
-        result=replace(found, places=places, places_note=HOW if places else "").to_json(),
+        result=replace(evaluation, places=localisation, places_note=HOW if localisation else "").to_json(),
         sources=[run.videos.digests[row] for row in videos.used],
         systems=[system.name for system in systems],
     )
 
 
 def _models(run: Run, rows: Mapping[str, int], stack: ExitStack, snapshots: bool) -> Iterator[System]:
-    """The models with their scores, which stay open as long as `stack`."""
+    """Yield the models with their scores, which stay open as long as `stack`."""
     sources = {video: run.videos.digests[row] for video, row in rows.items()}
     for stage in run.stages.models:
         scores = Scores(stack.enter_context(run.store.open("scores", run.scores_key(stage))))
@@ -133,31 +133,31 @@ def _baseline(name: str, frames: Mapping[str, int], read: Reader) -> System:
 
 
 def _oracle(name: str, frames: Mapping[str, int], labels: Mapping[str, np.ndarray | None]) -> System:
-    """An oracle: scores made from the labels. A video without labels is not judged; its labels count as unknown."""
-    known = {video: np.full(frames[video], UNKNOWN) if row is None else row for video, row in labels.items()}
-    return System(name, "oracle", {video: ORACLES[name].compute(row) for video, row in known.items()})
+    """Build an oracle, whose scores come from the labels. Videos without labels count as unknown."""
+    filled = {video: np.full(frames[video], UNKNOWN) if row is None else row for video, row in labels.items()}
+    return System(name, "oracle", {video: ORACLES[name].compute(row) for video, row in filled.items()})
 
 
-def _masked(run: Run, rows: Mapping[str, int]) -> dict[str, MaskedVideo]:
-    """The videos that have masks."""
-    found = {video: masks_of(run, row) for video, row in rows.items()}
-    return {video: MaskedVideo(masks, *run.size(rows[video])) for video, masks in found.items() if masks}
+def _masked_videos(run: Run, rows: Mapping[str, int]) -> dict[str, MaskedVideo]:
+    """Return the videos that have ground-truth masks."""
+    by_video = {video: masks_of(run, row) for video, row in rows.items()}
+    return {video: MaskedVideo(masks, *run.size(rows[video])) for video, masks in by_video.items() if masks}
 
 
-def _left_out(run: Run, failed: Collection[int]) -> list[str]:
-    """A note on the test videos that could not be judged."""
-    left = [run.videos[row].id for row in failed]
-    return [f"{len(left)} test videos failed and are not judged: {', '.join(left[:5])}"] if left else []
+def _failure_notes(run: Run, failed: Collection[int]) -> list[str]:
+    """Return a note on the test videos that could not be evaluated."""
+    ids = [run.videos[row].id for row in failed]
+    return [f"{len(ids)} test videos failed and are not evaluated: {', '.join(ids[:5])}"] if ids else []
 
 
-def _variants(run: Run) -> list[str]:
-    """A note for each model that reads other variants of features than the first ones."""
+def _variant_notes(run: Run) -> list[str]:
+    """Return a note for each model that reads a feature variant other than the first."""
     read = {stage.label: [name for kind, name in stage.reads.items() if name != kind] for stage in run.stages.models}
     return [f"{label} reads {' and '.join(names)}" for label, names in read.items() if names]
 
 
 def _remarks(run: Run) -> list[str]:
-    """What the models say of their own scores."""
+    """Return the models' remarks on their own scores."""
     remarks = []
     for stage in run.stages.models:
         with run.store.open("scores", run.scores_key(stage)) as scores:
@@ -165,10 +165,10 @@ def _remarks(run: Run) -> list[str]:
     return remarks
 
 
-def _untrained(run: Run) -> list[str]:
-    """A note for each model that reads features of a network with random weights."""
+def _untrained_notes(run: Run) -> list[str]:
+    """Return a note for each model that reads features from a network with random weights."""
     return [
-        f"{stage.label} reads {name} of a network that was never trained: its figures say nothing; "
+        f"{stage.label} reads {name} from a network with random weights, so its metrics are meaningless; "
         "replace `weights: random` in the config"
         for stage in run.stages.models
         for name in run.stages.untrained(stage)

@@ -1,6 +1,6 @@
-"""What is unusual gets a name: a detector looks at the moments that the page shows, and at nothing else.
+"""Object labels for anomalous events: a detector runs only on the events that the report shows.
 
-What it saw lies in a small file beside the page, so a page that is made again asks only about new moments.
+Its detections are cached in a small file next to the report, so a rebuilt report only processes new events.
 """
 
 import json
@@ -29,14 +29,14 @@ from features.store.digest import digest
 from features.utils.atomic import write_text
 from features.utils.formatting import count
 
-FILE = "names.json"  # in the work folder, beside the page: what the detector saw
-LISTED = 3  # videos without names; of more, their number
-VERSION = 1  # of what is kept; raise it if other things are kept of a picture
-MOST = 100  # moments that are looked at: some minutes of one core
-LOOKS = 30  # pictures of normal videos at most, if something has a name that is no person's
-APART = 2.0  # seconds between two of them
-NEW = "where none was seen"
-# Pixels of the longer side of the pictures. Models may have judged smaller ones, in which a detector finds less.
+FILE = "names.json"  # the detection cache, next to the report in the work folder
+LISTED = 3  # list up to this many videos without labels; above that, give their count
+VERSION = 1  # of the cache; increment it when the entries change
+MOST = 100  # events to label, which takes a few minutes on one core
+LOOKS = 30  # frames of normal videos to sample, if an event's label is not a person
+APART = 2.0  # minimum seconds between two such frames
+NEW = "not normally seen here"
+# Longer side of the detector's input, in pixels. Models may have scored smaller frames, in which it would find less.
 SEEN = 1280
 
 Place = tuple[int, tuple[float, float, float, float] | None]  # a frame and a box in it
@@ -44,11 +44,11 @@ Place = tuple[int, tuple[float, float, float, float] | None]  # a frame and a bo
 
 @dataclass(frozen=True)
 class Named:
-    """Videos whose moments have names, as far as a detector knows them.
+    """Videos whose events are labelled, as far as the detector recognised their objects.
 
-    said   what a reader must know of the names; "" if nothing
-    to_do  the command that gets a detector, if nobody has chosen one
-    whole  whether the detector could look at all that it was asked about
+    said   a note on the labels for the reader; "" if none
+    to_do  the command that downloads a detector, if none is configured
+    whole  whether the detector processed all requested events
     """
 
     videos: list[Video]
@@ -58,32 +58,32 @@ class Named:
 
 
 def named(run: Run, videos: Sequence[Video], scorers: Sequence[Scorer], work: Path) -> Named:
-    """The videos with names for what is unusual in them. The folder `work` keeps what the detector saw."""
-    moments: dict[str, list[Unusual]] = {}
-    for video, found in islice(told(videos, scorers), MOST):
-        moments.setdefault(video.id, []).append(found)
+    """Label the objects of the videos' events. Detections are cached in the folder `work`."""
+    events: dict[str, list[Unusual]] = {}
+    for video, event in islice(told(videos, scorers), MOST):
+        events.setdefault(video.id, []).append(event)
     recipe = namer(run.config)
-    if not moments or recipe is None:
-        advised = moments and not run.config.names and scorers[0].scores.measured
+    if not events or recipe is None:
+        advised = events and not run.config.names and scorers[0].scores.measured
         return Named([*videos], TO_LEARN, TO_GET) if advised else Named([*videos])
-    sights = Sights(run, recipe, read_sights(work / FILE), scorers)
+    labeler = Sights(run, recipe, read_sights(work / FILE), scorers)
     rows = {video.id: row for row, video in enumerate(run.videos)}
     names: dict[str, dict[Place, str]] = {}
-    troubles: dict[str, str] = {}
-    for name, listed in moments.items():
+    errors: dict[str, str] = {}
+    for name, listed in events.items():
         try:
-            names[name] = sights.names(rows[name], listed)
-        except Exception as error:  # the words of its moments are true without names
-            troubles[name] = _reason(name, error)
-    write_text(work / FILE, json.dumps(sights.used, indent=0))
-    done = [with_names(video, names.get(video.id, {})) for video in videos]
-    return Named(done, _said(called(recipe), names, troubles, sights.looks), whole=not troubles)
+            names[name] = labeler.names(rows[name], listed)
+        except Exception as error:  # the event descriptions still hold without labels
+            errors[name] = _error_reason(name, error)
+    write_text(work / FILE, json.dumps(labeler.used, indent=0))
+    labelled = [with_names(video, names.get(video.id, {})) for video in videos]
+    return Named(labelled, _labels_note(called(recipe), names, errors, labeler.looks), whole=not errors)
 
 
 def busiest(run: Run, scorers: Sequence[Scorer]) -> dict[int, list[int]]:
-    """Row -> frames of normal videos in which things are fastest: if vehicles are usual here, there they are.
+    """Return row -> the frames of normal videos with the fastest motion, where any usual vehicles would be.
 
-    There are none unless a model has learned from normal videos of this run, all of one camera.
+    Empty unless a model was trained on normal videos of this run, all from one camera.
     """
     stage = next((each.stage for each in scorers if each.scores.measured and not each.stage.learned), None)
     if stage is None or "motion" not in stage.reads:
@@ -93,68 +93,68 @@ def busiest(run: Run, scorers: Sequence[Scorer]) -> dict[int, list[int]]:
             return {}
     rows = [row for row in run.trained_on(stage).used if run.videos[row].split == "train"]
     speeds = {row: _highest_speeds(run, row, stage.feature("motion")) for row in rows}
-    apart = {row: APART * run.fps(row) for row in rows}
+    min_gap = {row: APART * run.fps(row) for row in rows}
     fastest = sorted((-speed, row, frame) for row in rows for frame, speed in enumerate(speeds[row]))
-    found: dict[int, list[int]] = {}
+    selected: dict[int, list[int]] = {}
     for _, row, frame in fastest:
-        if all(abs(frame - other) >= apart[row] for other in found.get(row, ())):
-            found.setdefault(row, []).append(frame)
-        if sum(map(len, found.values())) == LOOKS:
+        if all(abs(frame - other) >= min_gap[row] for other in selected.get(row, ())):
+            selected.setdefault(row, []).append(frame)
+        if sum(map(len, selected.values())) == LOOKS:
             break
-    return found
+    return selected
 
 
 def _highest_speeds(run: Run, row: int, feature: str) -> list[float]:
-    """The highest speed in each frame of a video."""
+    """Return the highest speed in each frame of a video."""
     with run.store.open("motion", run.keys[feature][row]) as artifact:
         stretches = stretches_of(artifact["motion"])
         return [speed for speeds, _ in stretches for speed in speeds.max(axis=(1, 2)).tolist()]
 
 
 def told(videos: Sequence[Video], scorers: Sequence[Scorer]) -> Iterator[tuple[Video, Unusual]]:
-    """The moments with an object that the page tells in words, the most striking first, each of them once.
+    """Yield the events with an object that the report describes, most prominent first, without duplicates.
 
-    Cards of videos that are too far down for a film are left out: to get there, each video must be decoded.
+    Videos ranked too low for a preview are skipped, because each would have to be decoded.
     """
     seen = set()
-    for video, found in _told(videos, [scorer.name for scorer in scorers]):
-        if found.box and (video.id, found) not in seen:
-            seen.add((video.id, found))
-            yield video, found
+    for video, event in _described_events(videos, [scorer.name for scorer in scorers]):
+        if event.box and (video.id, event) not in seen:
+            seen.add((video.id, event))
+            yield video, event
 
 
-def _told(videos: Sequence[Video], scorers: Sequence[str]) -> Iterator[tuple[Video, Unusual]]:
+def _described_events(videos: Sequence[Video], scorers: Sequence[str]) -> Iterator[tuple[Video, Unusual]]:
     for scorer in scorers:
         yield from striking(videos, scorer)
     seconds = 0.0
     for video in pictured(videos, scorers[0]) if scorers else ():
         if seconds <= FILMED_SECONDS:
-            yield from ((video, found) for found in video.moments.get(scorers[0], ())[:ON_A_CARD])
+            yield from ((video, event) for event in video.moments.get(scorers[0], ())[:ON_A_CARD])
         seconds += video.seconds or 0.0
 
 
 def with_names(video: Video, names: Mapping[Place, str]) -> Video:
-    """A video whose moments have the names of their places."""
-    moments = {
-        scorer: [found.called(names.get(place_of(found), "")) for found in listed]
+    """Return the video with its events labelled by their location."""
+    events = {
+        scorer: [event.called(names.get(place_of(event), "")) for event in listed]
         for scorer, listed in video.moments.items()
     }
-    return replace(video, moments=moments)
+    return replace(video, moments=events)
 
 
 def place_of(found: Unusual) -> Place:
-    """Where the object of a moment is."""
+    """Return the frame and box of an event's object."""
     return found.frame, found.box
 
 
 @dataclass
 class Sights:
-    """What a detector sees in single frames. It is loaded when a frame is new.
+    """Cached object detections in single frames. The detector is loaded only for a frame that is not cached.
 
-    known    key of a frame -> what was seen there, from earlier pages
-    scorers  they tell which videos are normal
-    used     as `known`, for the frames of this page
-    looks    pictures of normal videos that were looked at
+    known    frame key -> detections, from earlier reports
+    scorers  the models, which determine the normal videos
+    used     like `known`, for the frames of this report
+    looks    number of frames of normal videos that were inspected
     """
 
     run: Run
@@ -165,94 +165,106 @@ class Sights:
     looks: int = 0
 
     def names(self, row: int, moments: Sequence[Unusual]) -> dict[Place, str]:
-        """Place -> name of what is there, "" if nothing fits, for these moments of a video."""
+        """Return location -> object label for these events of a video; "" where no detection matches."""
         index = self.run.index(row)
-        if index.reader == "none":  # a recording has no pictures
+        if index.reader == "none":  # a pose-only recording has no frames
             return dict.fromkeys(map(place_of, moments), "")
         scale = self._footage(row).size()[1] / self.run.size(row)[1]
-        seen = self._seen(row, sorted({found.frame for found in moments}))
-        named = {found: name_of(_scaled(found.box, scale), seen[found.frame]) for found in moments if found.box}
+        detections = self._detect(row, sorted({event.frame for event in moments}))
+        labels = {
+            event: name_of(_scale_box(event.box, scale), detections[event.frame]) for event in moments if event.box
+        }
         return {
-            place_of(found): f"{name} {NEW}" if self._is_new(name, found) else name for found, name in named.items()
+            place_of(event): f"{name} {NEW}" if self._is_new(name, event) else name for event, name in labels.items()
         }
 
-    def _is_new(self, name: str, found: Unusual) -> bool:
-        """Whether it is a vehicle of a kind that the normal videos do not show. Before another camera nobody knows."""
+    def _is_new(self, name: str, event: Unusual) -> bool:
+        """Return whether this is a type of vehicle absent from the normal videos. False for an unseen camera."""
         kind = name.removeprefix("a ")
-        return kind not in ("", "person") and bool(found.rarity and self._usual) and kind not in self._usual
+        return (
+            kind not in ("", "person")
+            and bool(event.rarity and self._usual_classes)
+            and kind not in self._usual_classes
+        )
 
     @cached_property
-    def _usual(self) -> frozenset[str]:
-        """The kinds of things in normal videos. One that cannot be read any more is left out."""
+    def _usual_classes(self) -> frozenset[str]:
+        """The object classes in the normal videos, skipping videos that can no longer be read."""
         kinds = set()
         for row, frames in busiest(self.run, self.scorers).items():
             try:
-                seen = self._seen(row, sorted(frames))
+                detections = self._detect(row, sorted(frames))
             except SourceError as error:
-                LOGGER.warning("%s does not say what is usual: %s", self.run.videos[row].id, error)
+                LOGGER.warning("cannot check %s for usual objects: %s", self.run.videos[row].id, error)
                 continue
-            kinds |= {thing.name for things in seen.values() for thing in things}
-            self.looks += len(seen)
+            kinds |= {detection.name for in_frame in detections.values() for detection in in_frame}
+            self.looks += len(detections)
         return frozenset(kinds)
 
     def _footage(self, row: int) -> Footage:
         sampling = replace(self.run.stages.sampling, max_side=SEEN)
         return Footage(self.run.videos[row].path, self.run.index(row), sampling)
 
-    def _seen(self, row: int, frames: Sequence[int]) -> dict[int, list[Thing]]:
-        """Frame -> the things in it."""
+    def _detect(self, row: int, frames: Sequence[int]) -> dict[int, list[Thing]]:
+        """Return frame -> its detections."""
         footage, source = self._footage(row), self.run.videos.digests[row]
-        shown = [VERSION, self.recipe.digest, source, asdict(footage.sampling)]
-        keys = {frame: digest("sight", [*shown, frame])[:32] for frame in frames}
+        key_parts = [VERSION, self.recipe.digest, source, asdict(footage.sampling)]
+        keys = {frame: digest("sight", [*key_parts, frame])[:32] for frame in frames}
         missing = [frame for frame in frames if keys[frame] not in self.known]
-        found = {keys[frame]: self.known[keys[frame]] for frame in frames if frame not in missing}
-        # One picture at a time: in a batch, the last digits depend on the other pictures.
-        for frame, picture in zip(missing, footage.frames(missing) if missing else (), strict=True):
-            rows = self._detector.detect([picture])[0].tolist()
-            found[keys[frame]] = [
+        entries = {keys[frame]: self.known[keys[frame]] for frame in frames if frame not in missing}
+        # One frame at a time: in a batch, the last digits would depend on the other frames.
+        for frame, image in zip(missing, footage.frames(missing) if missing else (), strict=True):
+            rows = self._detector.detect([image])[0].tolist()
+            entries[keys[frame]] = [
                 [self.recipe.classes.get(int(label), ""), [round(side, 1) for side in box]]
                 for *box, score, label in rows
                 if score >= SURE
             ]
-        self.used |= found
-        wanted = {key: [Thing(name, tuple(box)) for name, box in rows if name in NAMED] for key, rows in found.items()}
+        self.used |= entries
+        wanted = {
+            key: [Thing(name, tuple(box)) for name, box in rows if name in NAMED] for key, rows in entries.items()
+        }
         return {frame: wanted[key] for frame, key in keys.items()}
 
     @cached_property
     def _detector(self) -> Any:
-        """The network, always on one core of the CPU: so the same video gets the same words everywhere."""
+        """The detector, always on one CPU core, so that a video gets the same labels on every machine."""
         return self.recipe.load(machine_for("cpu", 1))
 
 
 def read_sights(file: Path) -> dict[str, Any]:
-    """What earlier pages have seen; nothing if the file is missing or damaged, since it can be seen again."""
+    """Read the detection cache. Empty if the file is missing or damaged, since it can be rebuilt."""
     try:
         return dict(json.loads(file.read_text(encoding="utf-8")))
     except (OSError, ValueError):
         return {}
 
 
-def _scaled(box: Sequence[float], scale: float) -> tuple[float, float, float, float]:
+def _scale_box(box: Sequence[float], scale: float) -> tuple[float, float, float, float]:
     left, top, right, bottom = (side * scale for side in box)
     return left, top, right, bottom
 
 
-def _reason(video: str, error: Exception) -> str:
-    """Why a video gets no names, in one line. What is no message of ours is a defect, and the log gets its trace."""
+def _error_reason(video: str, error: Exception) -> str:
+    """Return one line on why a video has no labels. Unexpected errors are logged with their traceback."""
     if isinstance(error, FeaturesError):
         return str(error)
-    LOGGER.error("%s gets no names: a defect of the program, not of your data", video, exc_info=error)
+    LOGGER.error("cannot label the events of %s: internal error, not caused by your data", video, exc_info=error)
     return f"{type(error).__name__}, see the log"
 
 
-def _said(detector: str, names: Mapping[str, Mapping[Place, str]], troubles: Mapping[str, str], looks: int) -> str:
-    """Who names what is unusual, and which videos have no names for it, with the reason."""
-    about: dict[str, list[str]] = {}
-    for video, why in troubles.items():
-        about.setdefault(why, []).append(video)
-    which = {why: ", ".join(ids) if len(ids) <= LISTED else count(len(ids), "video") for why, ids in about.items()}
-    named = [f"the network {detector} names what is unusual"] if names else []
-    if any(name.endswith(NEW) for found in names.values() for name in found.values()):
-        pictures = count(looks, "picture")
-        named.append(f"'{NEW}' speaks of {pictures} of the normal videos, those with the fastest movement")
-    return "; ".join([*named, *(f"no names in {videos}: {why}" for why, videos in which.items())])
+def _labels_note(
+    detector: str, names: Mapping[str, Mapping[Place, str]], errors: Mapping[str, str], inspected: int
+) -> str:
+    """Describe which detector labelled the events, and which videos have no labels and why."""
+    by_reason: dict[str, list[str]] = {}
+    for video, reason in errors.items():
+        by_reason.setdefault(reason, []).append(video)
+    listed = {
+        reason: ", ".join(ids) if len(ids) <= LISTED else count(len(ids), "video") for reason, ids in by_reason.items()
+    }
+    notes = [f"objects are labelled by the detector {detector}"] if names else []
+    if any(name.endswith(NEW) for labels in names.values() for name in labels.values()):
+        frames = count(inspected, "frame")
+        notes.append(f"'{NEW}' is based on the {frames} of normal footage with the fastest movement")
+    return "; ".join([*notes, *(f"no object labels in {videos}: {reason}" for reason, videos in listed.items())])

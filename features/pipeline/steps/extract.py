@@ -1,9 +1,9 @@
-"""The step of every feature: load its network once, then compute and store the videos of a batch.
+"""The extraction step of every feature: load its network once, then compute and store the videos of a batch.
 
-A GPU gets work from several videos at once: while one is decoded or compressed, the network computes another. After a
-transient failure a video is tried once more.
+Several videos feed a GPU at once, so the network works on one while another is decoded or compressed. A video is
+retried once after a transient failure.
 
-Locks, failures and progress are here. `features.pipeline.steps.extract_video` computes one video.
+This module handles locks, failures and progress. `features.pipeline.steps.extract_video` computes one video.
 """
 
 import time
@@ -28,52 +28,50 @@ from features.pipeline.videos import Found, write_found
 from features.utils.formatting import count
 from features.video.index import interruptions, shortfall
 
-# Works on one video, by its row. False if the video has to wait for another job. The last attempt waits itself.
+# Processes one video, given its row and whether this is the last attempt. Returns False to defer a video that another
+# job holds; the last attempt waits instead.
 Work = Callable[[int, bool], bool]
 Refuse = Callable[[int, SourceError], None]
 
 
 class Workers:
-    """Threads that work on several videos at once.
-
-    at_once  number of videos
-    """
+    """A thread pool that processes `at_once` videos concurrently."""
 
     def __init__(self, at_once: int = 1) -> None:
         self.at_once = at_once
 
     def each(self, work: Callable[[int], bool], rows: Sequence[int]) -> list[bool]:
-        """The results of `work` for all rows. An error, or a signal to this process, stops all threads.
+        """Run `work` on all rows and return the results. An error or a signal cancels all threads.
 
-        They end as soon as they call `features.pipeline.job.look_up`.
+        They stop at their next call of `features.pipeline.job.look_up`.
         """
         if self.at_once == 1 or len(rows) < 2:
             return [work(row) for row in rows]
         with ThreadPoolExecutor(min(self.at_once, len(rows))) as pool:
             stopped.clear()
             try:
-                waiting = [pool.submit(work, row) for row in rows]
-                for finished in wait(waiting, return_when=FIRST_EXCEPTION).done:
+                futures = [pool.submit(work, row) for row in rows]
+                for finished in wait(futures, return_when=FIRST_EXCEPTION).done:
                     finished.result()
-                return [each.result() for each in waiting]
+                return [future.result() for future in futures]
             except BaseException:
-                pool.shutdown(wait=False, cancel_futures=True)  # first, or a thread that ends begins another row
+                pool.shutdown(wait=False, cancel_futures=True)  # first, or a freed thread starts another row
                 stopped.set()
                 raise
 
 
 def work_through(names: Sequence[str], work: Work, refuse: Refuse, workers: Workers | None = None) -> None:
-    """Do `work` on each video. `refuse` gets the videos that cannot be used.
+    """Run `work` on each video, and call `refuse` for those that are unusable.
 
-    An error with one video does not stop the others. After a transient failure the video is tried once more, when the
-    others are done. Only an error that concerns all videos, such as a full disk or a missing package, stops at once.
+    An error in one video does not stop the others. After a transient failure, the video is retried once at the end.
+    Only errors that affect all videos, such as a full disk or a missing package, stop the batch immediately.
 
     Raises FeaturesError at the end if something failed that is not a video's fault.
     """
     faults: list[str] = []
 
     def done(last: bool, row: int) -> bool:
-        """True if nothing is left to do for this video."""
+        """Return whether this video needs no further attempt."""
         try:
             return _attempt(row, names[row], last, work, refuse)
         except (Damaged, NotStored) as error:
@@ -81,7 +79,7 @@ def work_through(names: Sequence[str], work: Work, refuse: Refuse, workers: Work
         except FeaturesError:
             raise
         except Exception:
-            LOGGER.exception("%s: a defect of the program, not of your data", names[row])
+            LOGGER.exception("%s: internal error, not caused by your data", names[row])
         faults.append(names[row])
         return True
 
@@ -91,7 +89,7 @@ def work_through(names: Sequence[str], work: Work, refuse: Refuse, workers: Work
         rows = [row for row, finished in zip(rows, results, strict=True) if not finished]
     if faults:
         others = f" and {len(faults) - 1} more" if len(faults) > 1 else ""
-        raise FeaturesError(f"{faults[0]}{others}: not done, see the reason above; all other videos of this batch are")
+        raise FeaturesError(f"{faults[0]}{others}: failed, see the error above; the rest of this batch is done")
 
 
 def _attempt(row: int, name: str, last: bool, work: Work, refuse: Refuse) -> bool:
@@ -101,7 +99,7 @@ def _attempt(row: int, name: str, last: bool, work: Work, refuse: Refuse) -> boo
         if last:
             refuse(row, error)
         else:
-            LOGGER.warning("%s: %s; tried again when the others are done", name, error)
+            LOGGER.warning("%s: %s; retrying after the other videos", name, error)
         return last
     except SourceError as error:
         refuse(row, error)
@@ -109,7 +107,7 @@ def _attempt(row: int, name: str, last: bool, work: Work, refuse: Refuse) -> boo
 
 
 class Batch:
-    """The work of one job: the videos of one batch, for one feature. Rows count the videos of the batch."""
+    """One extraction job: one feature for the videos of one batch. Rows are numbered within the batch."""
 
     def __init__(self, job: Job, feature: str) -> None:
         self.run = batch_run_of(job)
@@ -124,36 +122,36 @@ class Batch:
         self.work.decoding = job.threads // max(1, self.workers.at_once)
         self._job, self._feature, self._kind = job, feature, self.work.recipe.kind
         self._retry = job.plan.config.retry == "failed"
-        self._noting, self._began, self._spent = Lock(), 0.0, 0.0
+        self._lock, self._start_time, self._spent = Lock(), 0.0, 0.0
 
     def work_on(self, row: int, last: bool) -> bool:
-        """Reuse or compute one video's artifact. False if another job computes it; the `last` attempt waits for it."""
+        """Reuse or compute one video's artifact. Return False if another job holds it; the `last` attempt waits."""
         store, key, video = self.work.store, self.run.keys[self._feature][row], self.run.videos[row]
-        if reason := self._hopeless(row):
+        if reason := self._skip_reason(row):
             self.receipt.failed[video.id] = reason
             self.progress.end(video.id)
             return True
         if last:
-            with artifact_lock(store, self._kind, key) as ours:
-                self._compute(row) if ours else self._settled(row)
+            with artifact_lock(store, self._kind, key) as acquired:
+                self._compute(row) if acquired else self._record_existing(row)
             return True
-        with store.lease(self._kind, key) as ours:
-            if not ours:
-                LOGGER.info("%s: another job computes it; looked at again when the batch is done", video.id)
+        with store.lease(self._kind, key) as acquired:
+            if not acquired:
+                LOGGER.info("%s: another job is computing it; checking again at the end of the batch", video.id)
             elif store.has(self._kind, key):
-                self._settled(row)
+                self._record_existing(row)
             else:
                 self._compute(row)
-            return ours
+            return acquired
 
-    def _hopeless(self, row: int) -> str:
-        """Why a video need not be tried: it is unreadable, lacks an input, or failed before; "" if it must be tried."""
+    def _skip_reason(self, row: int) -> str:
+        """Return why a video is skipped (unreadable, missing an input, or failed before); "" if it must be tried."""
         failure = self.run.failed[self._feature].get(row)
-        tried_again = failure is not None and self._retry and failure.kind == self._kind
-        return self.run.videos.problems[row] or ("" if failure is None or tried_again else failure.reason)
+        retry = failure is not None and self._retry and failure.kind == self._kind
+        return self.run.videos.problems[row] or ("" if failure is None or retry else failure.reason)
 
     def refuse(self, row: int, error: SourceError) -> None:
-        """Note that a video failed. The store records the failure only if the bytes of the video are the reason."""
+        """Record that a video failed. The store keeps the failure only if the video's content caused it."""
         video = self.run.videos[row]
         LOGGER.warning("%s: %s", video.id, error)
         if not isinstance(error, Transient):
@@ -162,8 +160,8 @@ class Batch:
         self.receipt.failed[video.id] = str(error)
         self.progress.end(video.id)
 
-    def _settled(self, row: int) -> None:
-        """Note the artifact or the failure that another job, or an earlier run, left for a video."""
+    def _record_existing(self, row: int) -> None:
+        """Record the artifact or failure that another job or an earlier run left for a video."""
         video, key = self.run.videos[row], self.run.keys[self._feature][row]
         failure = None if self.work.store.has(self._kind, key) else self.work.store.failure(self._kind, key)
         if failure:
@@ -173,36 +171,36 @@ class Batch:
         self.progress.end(video.id)
 
     def _compute(self, row: int) -> None:
-        """Compute one video. If a feature that it reads is damaged, compute that first."""
+        """Compute one video, first repairing any damaged feature that it reads."""
         video, key, start = self.run.videos[row], self.run.keys[self._feature][row], time.perf_counter()
         await_late(self.run, [(row, name) for name in self.run.stages.reads(self._feature).values()])
         index = self.run.index(row)
-        self._began = self._began or start
+        self._start_time = self._start_time or start
 
         def progress(frames: int) -> None:
             look_up()
             self.progress.count(video.id, index.frames, frames)
 
         write = partial(self.work.write, video, index, self.work.store, progress)
-        frames = self._within_memory(
+        frames = self._retry_on_oom(
             lambda: with_repairs(write, lambda: self.run, self._job.threads, self.receipt.repaired)
         )
         if not self.work.store.has(self._kind, key):
-            raise Transient(f"{video.id}: a published file of it changed since it was read; start snakemake again")
-        with self._noting:
+            raise Transient(f"{video.id}: a precomputed file changed after indexing; run snakemake again")
+        with self._lock:
             end = time.perf_counter()
             self._spent += end - start
             self.receipt.computed.append(video.id)
             self.receipt.frames += frames
-            self.receipt.seconds = round(end - self._began, 3)
+            self.receipt.seconds = round(end - self._start_time, 3)
             self.receipt.bytes += self.work.store.size(self._kind, key)
 
-    def _within_memory(self, compute: Callable[[], int]) -> int:
-        """Call `compute`. When the GPU runs out of memory, halve the batch and call it again.
+    def _retry_on_oom(self, compute: Callable[[], int]) -> int:
+        """Call `compute`, halving the batch size and retrying whenever the GPU runs out of memory.
 
-        The batch size is in no key: features agree across batch sizes up to floating-point rounding.
+        The batch size is not part of any key: features agree across batch sizes up to floating-point rounding.
 
-        Raises Transient, which names the setting to change, if one frame does not fit or the host's memory runs out.
+        Raises Transient, naming the setting to change, if a single frame does not fit or host memory runs out.
         """
         while True:
             machine = self.work.machine
@@ -215,22 +213,22 @@ class Batch:
                     raise
                 if not on_gpu(error) or machine.batch == 1:
                     raise Transient(explain(error, self._kind)) from None
-            with self._noting:
-                if self.work.machine is machine:  # else the thread of another video has halved it already
+            with self._lock:
+                if self.work.machine is machine:  # otherwise another video's thread has halved it already
                     LOGGER.warning("out of GPU memory; continuing with a batch of %d", machine.batch // 2)
                     self.work.machine = replace(machine, batch=machine.batch // 2)
-                    vars(self.work).pop("extractor", None)  # it is loaded again for the new batch size
+                    vars(self.work).pop("extractor", None)  # reloaded with the new batch size
 
     def tell(self, busy: float | None) -> None:
-        """Write into the log where the time went, and keep in the receipt how `busy` the GPU was (0 to 1)."""
+        """Log the time breakdown, and record the GPU utilisation `busy` (0 to 1) in the receipt."""
         if not self._spent:
             return
         network, storing = NETWORKS.seconds / self._spent, self.work.storing / self._spent
         LOGGER.info(
-            "%d frames in %.1f s: %.0f %% of the time for networks, %.0f %% for storing, %.0f %% for all else",
+            "%d frames in %.1f s: %.0f %% networks, %.0f %% storing, %.0f %% other",
             self.receipt.frames,
             self.receipt.seconds,
-            *(100 * share for share in (network, storing, 1 - network - storing)),
+            *(100 * fraction for fraction in (network, storing, 1 - network - storing)),
         )
         if self.run.stages.threaded(self._feature):
             self.receipt.threads = self._job.threads
@@ -240,7 +238,7 @@ class Batch:
 
 
 def extract_batch(job: Job, feature: str) -> Receipt:
-    """Compute one batch of one feature, by its name.
+    """Compute one batch of the named feature.
 
     Raises FeaturesError if a video could not be computed for a reason that is not its fault.
     """
@@ -254,7 +252,7 @@ def extract_batch(job: Job, feature: str) -> Receipt:
 
 
 class Indexing:
-    """The work of a job of `index`: it reads each video of its batch once, with its published files."""
+    """One `index` job: a single pass over each video of a batch and over its precomputed files."""
 
     def __init__(self, job: Job) -> None:
         members = job.plan.members(job.rule, job.batch)
@@ -265,18 +263,18 @@ class Indexing:
         self.found: dict[int, Found] = {}
 
     def work_on(self, number: int, last: bool) -> bool:
-        """Read one video."""
+        """Index one video."""
         video, start = self.videos[number], time.perf_counter()
-        known = index_of(self.scans, video)
-        index = known or make_index_of(self.scans, video)
+        cached = index_of(self.scans, video)
+        index = cached or make_index_of(self.scans, video)
         files = file_digests(self.scans, video, _roles(video))
         for remark in filter(None, (shortfall(index), interruptions(index))):
             LOGGER.warning("%s: %s", video.id, remark)
-        if index.correction and not known and self.scans.former(video.path):
-            LOGGER.info("%s: in an earlier version %s; its features are computed again", video.id, index.correction)
+        if index.correction and not cached and self.scans.former(video.path):
+            LOGGER.info("%s: in an earlier version %s; recomputing its features", video.id, index.correction)
         self.found[self.rows[number]] = Found(index.digest, index, files=files)
-        (self.receipt.reused if known else self.receipt.computed).append(video.id)
-        if not known:
+        (self.receipt.reused if cached else self.receipt.computed).append(video.id)
+        if not cached:
             self.receipt.frames += index.frames
             self.receipt.seconds = round(self.receipt.seconds + time.perf_counter() - start, 3)
             self.progress.count(video.id, index.frames, index.frames)
@@ -284,7 +282,7 @@ class Indexing:
         return True
 
     def refuse(self, number: int, error: SourceError) -> None:
-        """Note that a video cannot be used in this run."""
+        """Record that a video is unusable in this run."""
         video = self.videos[number]
         LOGGER.warning("%s: %s", video.id, error)
         self.found[self.rows[number]] = Found(self.scans.digest(video.path), None, str(error))
@@ -293,15 +291,12 @@ class Indexing:
 
 
 def _roles(video: Video) -> list[str]:
-    """The roles of a video's published files."""
+    """Return the roles of a video's precomputed files."""
     return list(dict.fromkeys(name.partition("/")[0] for name in video.files))
 
 
 def index_batch(job: Job) -> Receipt:
-    """Read every video of one batch once, and keep what was found for the rest of the run.
-
-    For a video that cannot be decoded, that is the reason.
-    """
+    """Index every video of one batch, and save the results, or why decoding failed, for the rest of the run."""
     work = Indexing(job)
     work_through([video.id for video in work.videos], work.work_on, work.refuse)
     write_found(job.plan, job.batch, work.found)

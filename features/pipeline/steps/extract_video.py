@@ -1,4 +1,4 @@
-"""Computes one feature of one video: reads the video and the store, computes, and stores the result."""
+"""Extraction of one feature for one video: read the video and the stored inputs, compute, and store the result."""
 
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack
@@ -32,15 +32,15 @@ from features.video.source import FileWatch, changed_while_read
 MAX_BLOCK_THREADS = 16
 
 
-def _silent(frames: int) -> None:
-    """Report no progress, but end if the job was stopped."""
+def _no_progress(frames: int) -> None:
+    """Report no progress, but raise if the job was cancelled."""
     look_up()
 
 
 class Extraction:
-    """One feature of a config. Its network is loaded once, when the first video needs it.
+    """The extraction of one configured feature. Its network is loaded once, when the first video needs it.
 
-    storing   seconds that threads spent with writing artifacts
+    storing   total seconds that threads spent writing artifacts
     decoding  number of threads that decode one video
     """
 
@@ -63,14 +63,14 @@ class Extraction:
         extractor: Extractor = self.recipe.load(self.machine)
         return extractor
 
-    def write(self, video: Video, index: Index, into: Store, progress: Callable[[int], None] = _silent) -> int:
-        """Compute one video from what this store has, and write the artifact `into` a store. Returns its frames.
+    def write(self, video: Video, index: Index, into: Store, progress: Callable[[int], None] = _no_progress) -> int:
+        """Compute one video from the inputs in this store, and write the artifact to `into`. Returns its frame count.
 
-        `progress` gets the number of source frames that are done.
+        `progress` receives the number of finished source frames.
 
-        Raises SourceError if the video cannot be used. Raises Transient, and writes nothing, if the video's files
-        differ from the index or change during the work: the key would name other content. The same holds for values
-        that break the feature's invariants.
+        Raises SourceError if the video is unusable. Raises Transient, and writes nothing, if the video's files differ
+        from the index or change during extraction, since the key would no longer match the content. The same applies to
+        values that violate the feature's invariants.
         """
         watch = FileWatch([video.path, *(path for role in self.recipe.roles for path in files_of(video.files, role))])
         if not is_content_of(self.scans, video, index.digest):
@@ -78,33 +78,33 @@ class Extraction:
         files = own_files(video, file_digests(self.scans, video, self.stages.roles))
         keys = self.stages.keys(index.digest, files, index.rate, bool(index.gaps))
         inputs = self.stages.inputs(self.name, index.digest, files, keys, index.rate, bool(index.gaps))
-        former = artifact_key(
-            self.recipe.digest, [found for role, found in inputs.items() if role not in ("times", "gaps")]
+        legacy_key = artifact_key(
+            self.recipe.digest, [key for role, key in inputs.items() if role not in ("times", "gaps")]
         )
-        if former != keys[self.name] and self.store.has(self.recipe.kind, former):
-            LOGGER.info("%s: an earlier version took wrong times for its %s; computed again", video.id, self.name)
+        if legacy_key != keys[self.name] and self.store.has(self.recipe.kind, legacy_key):
+            LOGGER.info("%s: an earlier version used wrong timestamps for its %s; recomputing", video.id, self.name)
         with self._lock:
             extractor = self.extractor
         with ExitStack() as stack:
-            seen = self._input(video, index, keys, stack)
+            source = self._input(video, index, keys, stack)
             out = stack.enter_context(
                 into.create(
                     self.recipe.kind,
                     keys[self.name],
                     recipe=self.recipe,
                     inputs=inputs,
-                    names=seen.names,
+                    names=source.names,
                     device=self.machine.device,
                     threads=self.threads,
                 )
             )
-            frame_side = max(index.height, index.width, seen.height, seen.width)
+            frame_side = max(index.height, index.width, source.height, source.width)
             checked = CheckedWriter(out, self.recipe.invariants, frame_side)
-            extractor.extract(seen, checked, lambda done: progress(done * index.frames // seen.frames))
+            extractor.extract(source, checked, lambda done: progress(done * index.frames // source.frames))
             watch.require_unchanged()
         with self._lock:
             self.storing += out.spent
-        return seen.frames
+        return source.frames
 
     def _input(self, video: Video, index: Index, keys: Mapping[str, str], stack: ExitStack) -> VideoInput:
         read = self.stages.reads(self.name).items()
@@ -128,7 +128,7 @@ Outcome = TypeVar("Outcome")
 
 
 def repairing(step: Callable[[Job], Outcome]) -> Callable[[Job], Outcome]:
-    """Make a step over all videos repair the damaged features that it reads, and then start again."""
+    """Decorate a dataset-wide step so that it repairs the damaged features that it reads, and then restarts."""
 
     @wraps(step)
     def run(job: Job) -> Outcome:
@@ -142,7 +142,7 @@ def repairing(step: Callable[[Job], Outcome]) -> Callable[[Job], Outcome]:
 
 
 def with_repairs(work: Callable[[], Outcome], look: Callable[[], Run], threads: int, repaired: list[str]) -> Outcome:
-    """Call `work`, repair each damaged artifact that it finds, and call it again. The repaired ones go to `repaired`.
+    """Call `work`, repairing each damaged artifact that it hits and retrying. Appends their names to `repaired`.
 
     Raises Damaged if the same artifact is damaged again.
     """
@@ -157,27 +157,25 @@ def with_repairs(work: Callable[[], Outcome], look: Callable[[], Run], threads: 
 
 
 def repair(run: Run, damaged: Damaged, threads: int) -> str:
-    """Compute a damaged feature again, with what it reads. Returns its name, e.g. `flow of test/01`.
+    """Recompute a damaged feature and any damaged inputs. Returns its name, such as `flow of test/01`.
 
-    Raises StoreError for other artifacts, such as models: the next run computes them.
+    Raises StoreError for other artifacts, such as models, which the next run recomputes.
     """
     kind, key = damaged.kind, damaged.key
     run.store.discard(kind, key, str(damaged))
     name = next((name for name, keys in run.keys.items() if kind_of(name) == kind and key in keys), None)
     if name is None:
-        raise StoreError(
-            f"{kind} {key[:12]} was damaged and is not used any more; start snakemake again, it makes another"
-        )
+        raise StoreError(f"{kind} {key[:12]} was damaged and has been discarded; run snakemake again to recompute it")
     row = run.keys[name].index(key)
-    called = f"{name} of {run.videos[row].id}"
-    LOGGER.warning("%s; %s is computed again", damaged, called)
-    with artifact_lock(run.store, kind, key) as ours:
-        if ours:
-            _compute(run, name, row, threads)
-    return called
+    label = f"{name} of {run.videos[row].id}"
+    LOGGER.warning("%s; recomputing %s", damaged, label)
+    with artifact_lock(run.store, kind, key) as must_compute:
+        if must_compute:
+            _recompute(run, name, row, threads)
+    return label
 
 
-def _compute(run: Run, name: str, row: int, threads: int) -> None:
+def _recompute(run: Run, name: str, row: int, threads: int) -> None:
     work = Extraction(run.config, run.stages, name, threads)
     write = partial(work.write, run.videos[row], run.index(row), run.store)
     with_repairs(write, lambda: run, threads, [])

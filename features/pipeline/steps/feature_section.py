@@ -1,4 +1,4 @@
-"""Builds the report's Features section from a run: the graph's nodes, and one instant of the first videos."""
+"""The report's Features section: the nodes of the graph, and one sample frame of each of the first videos."""
 
 import json
 from collections.abc import Sequence
@@ -18,7 +18,7 @@ SHOWN_VIDEOS = 20
 
 
 def feature_section(run: Run, work: Sequence[Work], receipts: Sequence[Receipt], folder: Path) -> FeatureSection:
-    """The section, with its images in `folder`. `work` begins with a row for each stored feature."""
+    """Build the section and write its images to `folder`. `work` starts with one row per stored feature."""
     status = {name: _status(row) for name, row in zip(run.stages.features, work, strict=False)}
     features = {name: feature_node(run, name, status.get(name, "not stored")) for name in _shown_features(run)}
     trained = {label for receipt in receipts if receipt.rule == "train" for label in receipt.computed}
@@ -30,7 +30,7 @@ def feature_section(run: Run, work: Sequence[Work], receipts: Sequence[Receipt],
 
 
 def _shown_features(run: Run) -> list[str]:
-    """The stored features, and the frames unless every feature is imported."""
+    """Return the stored features, plus the frames unless every feature is imported."""
     stored = run.stages.features
     decoded = not stored or any(recipe.decodes for recipe in stored.values())
     return [name for name in run.stages.recipes if name in stored or decoded]
@@ -38,11 +38,11 @@ def _shown_features(run: Run) -> list[str]:
 
 def _status(row: Work) -> str:
     counts = {"computed": row.computed, "reused": row.reused, "failed": row.failed}
-    return ", ".join(f"{what} {number:,}" for what, number in counts.items() if number)
+    return ", ".join(f"{outcome} {number:,}" for outcome, number in counts.items() if number)
 
 
 def feature_node(run: Run, name: str, status: str) -> Node:
-    """A feature with its backend, its weights and its inputs."""
+    """Build the graph node of a feature, with its backend, weights and inputs."""
     recipe = run.stages.recipes[name]
     if isinstance(recipe, FramesRecipe):
         return Node(name, recipe.codec if recipe.stored else "decoded on demand", "weight-free", status)
@@ -63,7 +63,7 @@ def _origin(run: Run, name: str, has_weights: bool) -> Origin:
 
 
 def model_node(run: Run, stage: ModelStage, trained: bool) -> Node:
-    """A model with its inputs. It counts as untrained if one of them is."""
+    """Build the graph node of a model. It counts as untrained if one of its inputs is."""
     inputs, weights = tuple(stage.reads.values()), tuple(weight_files(stage.recipe))
     origin: Origin = "untrained" if untrained_features(run, inputs) else "pretrained" if weights else "model"
     status = "reused" if not trained else "loaded" if weights else "trained"
@@ -71,11 +71,11 @@ def model_node(run: Run, stage: ModelStage, trained: bool) -> Node:
 
 
 def setup_code(run: Run) -> str:
-    """Python that opens the run's store, from the folder in which the run was started."""
+    """Return Python code that opens the run's store from the folder in which the run was started."""
     here = Path.cwd()
     paths = [str(path.relative_to(here) if path.is_relative_to(here) else path) for path in run.config.store]
     arguments = [json.dumps(paths if len(paths) > 1 else paths[0], ensure_ascii=False)]
-    if run.named:  # another config may give the same names other recipes
+    if run.named:  # another config may use the same names for other recipes
         arguments.append(f"config={json.dumps(run.named, ensure_ascii=False)}")
     frames = run.stages.features.get("frames")
     jpeg = isinstance(frames, FramesRecipe) and frames.codec == "jpeg"

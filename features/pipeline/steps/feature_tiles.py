@@ -1,6 +1,6 @@
-"""One instant of a video as tiles: an image of each feature, its arrays, a health statistic and the line that reads it.
+"""Report tiles for one frame of a video: each feature's image, arrays, health statistic and the code that reads it.
 
-Only frame offsets and the rows of that instant are read, so the cost does not grow with the length of a video.
+Only frame offsets and the rows of that frame are read, so the cost does not grow with the length of the video.
 """
 
 import json
@@ -34,12 +34,12 @@ from features.store.table import OFFSETS
 from features.utils.atomic import written
 from features.utils.formatting import count
 
-VERSION = 1  # of the images; raise it if they are drawn differently
+VERSION = 1  # of the images; increment it when the drawing changes
 JPEG_QUALITY = 82
-# Decoding starts at the first frame. Unless frames are stored, the instant is within this many source pixels of it:
-# 146 frames of 856x480, 7 of 4K.
+# Decoding starts at the first frame. Unless frames are stored, the shown frame is within this many decoded source
+# pixels: 146 frames of 856x480, or 7 of 4K.
 DECODED_PIXELS = 60_000_000
-SEARCHED_FRAMES = 100_000  # from the start, for an instant with people or boxes
+SEARCHED_FRAMES = 100_000  # from the start, searched for a frame with people or boxes
 SEARCHED_MOTION = 256  # frames; `motion` has far more values per frame
 HEAT_MAP_CLIPS = 32
 LISTED_ARRAYS = 3
@@ -48,11 +48,11 @@ BOOKKEEPING = (OFFSETS, "frame_numbers", "seconds", "offsets", "start", "stop", 
 
 @dataclass(frozen=True)
 class Preview:
-    """How a feature is shown.
+    """How a feature is shown in its tile.
 
-    code     Python that reads the values shown, with `{}` for the artifact
+    code     Python code that reads the values shown, with `{}` for the artifact
     health   see `ArtifactFacts`
-    draw     makes the image; None if there is none, and then `note` says why
+    draw     renders the image; None if there is none, in which case `note` explains why
     """
 
     code: str
@@ -63,7 +63,7 @@ class Preview:
 
 
 def instant_of(run: Run, row: int, nodes: Mapping[str, Node], folder: Path) -> Instant:
-    """The tiles of a video for the features `nodes`. Images that `folder` lacks are written there."""
+    """Build a video's tiles for the features `nodes`, and write any missing images to `folder`."""
     video = run.videos[row]
     if problem := run.videos.problems[row]:
         return Instant(video.id, video.split, problem=problem)
@@ -87,9 +87,9 @@ def instant_of(run: Run, row: int, nodes: Mapping[str, Node], folder: Path) -> I
 
 
 def representative_frame(amounts: np.ndarray) -> int:
-    """A busy frame, by an amount (frames,) such as the number of people; of equal ones, the nearest to the middle.
+    """Pick a busy frame by `amounts` (frames,), such as people per frame. Ties go to the frame nearest the middle.
 
-    It takes the 90th percentile of the frames that have any: the maximum is often a burst of false detections.
+    Uses the 90th percentile of the non-zero amounts, because the maximum is often a burst of false detections.
     """
     busy = amounts[amounts > 0]
     candidates = np.arange(len(amounts))
@@ -100,7 +100,7 @@ def representative_frame(amounts: np.ndarray) -> int:
 
 @dataclass(frozen=True)
 class Sample:
-    """A video of a run with its open artifacts by feature name, and the frame that the report shows of it."""
+    """A video with its open artifacts by feature name, and the frame that the report shows."""
 
     run: Run
     row: int
@@ -109,7 +109,7 @@ class Sample:
 
     @cached_property
     def frame(self) -> int:
-        """The frame that is shown: one with many tracks, or else many poses or boxes, or else much motion."""
+        """The frame to show: one with many tracks, or else many poses or boxes, or else strong motion."""
         reach = min(self._reach(), SEARCHED_FRAMES)
         if "tracks" in self.opened:
             offsets = self.opened["tracks"][OFFSETS][: reach + 1]
@@ -125,7 +125,7 @@ class Sample:
         return reach // 2
 
     def _reach(self) -> int:
-        """How many frames from the start are cheap to get."""
+        """Return how many frames from the start are cheap to read."""
         index = self.footage.index
         if "frames" in self.opened or index.reader in ("none", "images"):
             return self.footage.count
@@ -138,28 +138,28 @@ class Sample:
 
     @property
     def scale(self) -> float:
-        """From pixels of the features to pixels of the images."""
+        """The factor from feature coordinates to image pixels."""
         return self.size[1] / self.footage.size()[1]
 
     @cached_property
     def image(self) -> np.ndarray:
-        """The frame at the size of the images. Raises SourceError if it must be decoded and cannot be."""
+        """The frame, resized to the tile. Raises SourceError if it has to be decoded and that fails."""
         if "frames" in self.opened:
             return images.resized(StoredFrames(self.opened["frames"])[self.frame], self.size)
         (frame,) = self.footage.frames([self.frame], self.size[1])
         return images.resized(frame, self.size)
 
     def rows(self, table: Artifact) -> slice:
-        """The rows of the frame in a ragged table."""
+        """Return the rows of the shown frame in a ragged table."""
         return slice(*table[OFFSETS][self.frame : self.frame + 2].tolist())
 
     def tracks_for(self, name: str) -> str:
-        """The first tracks that were made from this feature, and share its tile; "" if there are none."""
+        """Return the first tracks feature built from this feature, which shares its tile; "" if there is none."""
         tracks = (each for each, artifact in self.opened.items() if artifact.kind == "tracks")
         return next((each for each in tracks if self.tracked(each) == name), "")
 
     def tracked(self, name: str) -> str:
-        """The feature whose rows these tracks identify."""
+        """Return the feature whose rows these tracks assign IDs to."""
         recipe = self.run.stages.recipes[name]
         assert isinstance(recipe, TracksRecipe)
         return self.run.stages.reads(name)[recipe.rows.kind]
@@ -187,13 +187,13 @@ def _flow(sample: Sample, name: str) -> Preview:
     row, step = min(sample.frame, len(array) - 1), max(1, array.shape[-1] // sample.size[1])
     flow = array[row, :, ::step, ::step]
     lengths = np.hypot(*flow)
-    known = lengths[np.isfinite(lengths)]
+    finite = lengths[np.isfinite(lengths)]
     unit, floor = ("px", max(1, array.shape[-1] / 300)) if kind == "flow" else ("sides/s", 0.05)
     health = (
-        f"median {np.median(known):.2f}, largest {known.max():.2f} {unit} here" if len(known) else "no valid values"
+        f"median {np.median(finite):.2f}, largest {finite.max():.2f} {unit} here" if len(finite) else "no valid values"
     )
     code = f'{{}}["{kind}"][{row}]'
-    return Preview(code, health, not len(known), lambda: images.flow_image(flow, sample.size, floor, unit))
+    return Preview(code, health, not len(finite), lambda: images.flow_image(flow, sample.size, floor, unit))
 
 
 def _per_frame(rows: int, frames: int, noun: str) -> str:
@@ -201,7 +201,7 @@ def _per_frame(rows: int, frames: int, noun: str) -> str:
 
 
 def _boxes(sample: Sample, name: str, tracks: str = "") -> Preview:
-    """Boxes, objects and things: their tables begin with the corners of a box."""
+    """Preview `boxes`, `objects` or `things`, whose tables all start with box corners."""
     artifact, tracks = sample.opened[name], tracks or sample.tracks_for(name)
     table = "things" if artifact.kind == "things" else "boxes"
 
@@ -250,8 +250,8 @@ def _cubes(sample: Sample, name: str) -> Preview:
     cubes = sample.opened[name]
     total, with_flow = len(cubes["cubes"]), "flow_cubes" in cubes.names
     health, rows = _per_frame(total, sample.footage.count, "cubes"), sample.rows(cubes)
-    most = images.cubes_per_image(sample.size, cubes["cubes"].shape[1], with_flow)
-    rows = slice(rows.start, min(rows.stop, rows.start + most))
+    max_cubes = images.cubes_per_image(sample.size, cubes["cubes"].shape[1], with_flow)
+    rows = slice(rows.start, min(rows.stop, rows.start + max_cubes))
     code = f'{{}}["cubes"][{rows.start}:{rows.stop}]'
     if rows.start == rows.stop:
         return Preview(code, health, not total, note="This frame has no boxes, so no cubes.")
@@ -276,7 +276,7 @@ def _clips(sample: Sample, name: str) -> Preview:
 
 
 def _other(sample: Sample, name: str) -> Preview:
-    """Any other kind, plug-ins included: its arrays are listed, and not drawn."""
+    """Preview any other kind, including plug-ins, by listing its arrays without an image."""
     arrays = _arrays(sample, name)
     return Preview(f"{{}}[{_literal(arrays[0][0])}][:1]" if arrays else "{}.meta", note="No preview for this feature.")
 
@@ -296,7 +296,7 @@ PREVIEWS: dict[str, Callable[[Sample, str], Preview]] = {
 
 
 def _tile(sample: Sample, name: str, nodes: Mapping[str, Node], folder: Path) -> Tile:
-    """The tile of a feature and of its tracks. A defect in a preview costs the tile, not the report."""
+    """Build the tile of a feature and its tracks. A bug in a preview loses only the tile, not the report."""
     run = sample.run
     if name in run.stages.features and name not in sample.opened:
         failure = run.failed[name].get(sample.row)
@@ -312,7 +312,7 @@ def _tile(sample: Sample, name: str, nodes: Mapping[str, Node], folder: Path) ->
         return Tile(facts, _cached_image(sample, [nodes[each] for each in names], previews[0].draw, folder))
     except SourceError as error:
         return Tile(facts, note=f"The frame cannot be decoded: {error}")
-    except FeaturesError:  # about the store: the report step repairs a damaged artifact and starts again
+    except FeaturesError:  # a store error: the report step repairs the damaged artifact and restarts
         raise
     except Exception:
         LOGGER.exception("cannot draw %s of %s for the report", name, run.videos[sample.row].id)
@@ -329,12 +329,12 @@ def _facts(sample: Sample, node: Node, preview: Preview) -> ArtifactFacts:
 
 
 def _literal(text: str) -> str:
-    """A Python string literal, with escapes only where the page could not show the text."""
+    """Return a Python string literal, with escapes only if the text is not printable."""
     return json.dumps(text, ensure_ascii=False) if text.isprintable() else ascii(text)
 
 
 def _arrays(sample: Sample, name: str) -> list[tuple[str, tuple[int, ...], str]]:
-    """Name, shape and dtype of a feature's main arrays, as a reader gets them."""
+    """Return the name, shape and dtype of a feature's main arrays, as they are when read."""
     if name == "frames":
         return [("frames", (sample.footage.count, *sample.footage.size(), 3), "uint8")]
     artifact = sample.opened[name]
@@ -343,12 +343,12 @@ def _arrays(sample: Sample, name: str) -> list[tuple[str, tuple[int, ...], str]]
 
 
 def _cached_image(sample: Sample, nodes: list[Node], draw: Callable[[], np.ndarray], folder: Path) -> str:
-    """The path of an image relative to the page. Its name is a digest of its content, so it is drawn only once."""
+    """Return an image's path relative to the report. It is named by a digest of its inputs, so it is drawn once."""
     keys = [sample.opened[node.name].key if node.name in sample.opened else node.name for node in nodes]
-    shown = [VERSION, sample.footage.index.digest, asdict(sample.footage.sampling), keys, sample.frame]
-    path = folder / f"{digest('feature image', shown)[:32]}.jpg"
+    key_parts = [VERSION, sample.footage.index.digest, asdict(sample.footage.sampling), keys, sample.frame]
+    path = folder / f"{digest('feature image', key_parts)[:32]}.jpg"
     if path.exists():
-        with suppress(OSError):  # a recent file is safe from the clean-up of another run; it may be another user's
+        with suppress(OSError):  # a fresh mtime protects it from another run's cleanup; the file may be another user's
             os.utime(path)
     else:
         image = images.marked_untrained(draw()) if any(node.origin == "untrained" for node in nodes) else draw()

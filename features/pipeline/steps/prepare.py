@@ -1,4 +1,4 @@
-"""The steps before the first feature: create the data set's videos if necessary, and compare them with the labels."""
+"""The steps before feature extraction: `prepare` renders synthetic videos, and `survey` validates the dataset."""
 
 from features.datasets.precomputed.boxes import check_boxes
 from features.errors import SourceError
@@ -17,7 +17,7 @@ from features.utils.formatting import count
 
 
 def prepare(job: Job) -> Receipt:
-    """Create the videos of a data set that makes its own."""
+    """Render the videos of a synthetic dataset, unless they exist."""
     dataset = open_dataset(job.plan.config)
     if dataset.ready():
         return job.receipt(reused=[dataset.name])
@@ -26,17 +26,17 @@ def prepare(job: Job) -> Receipt:
 
 
 def survey(job: Job) -> Receipt:
-    """Look at all videos, and write the root. Raises the errors of `look_over`."""
+    """Validate all videos and write the manifest. Raises the errors of `look_over`."""
     run, receipt = look_over(job)
     write_root(run, "", facts_of(run))
     return receipt
 
 
 def look_over(job: Job) -> tuple[Run, Receipt]:
-    """Write what is known of all videos for later jobs, compare frames with labels and the plan with the disk.
+    """Write the video table for later jobs, and check frame counts against the labels and sizes against the disk.
 
-    Raises DatasetError if a video's labels have another number of frames, NoSpace, and StoreError if no video can be
-    used.
+    Raises DatasetError if a video's labels have a different number of frames, NoSpace, and StoreError if no video is
+    usable.
     """
     gather(job.plan)
     run = run_of(job)
@@ -60,7 +60,7 @@ def look_over(job: Job) -> tuple[Run, Receipt]:
 
 
 def tidy(store: Store, older: float = DAY) -> None:
-    """Delete what killed jobs left in the store. What cannot be deleted ends no run: others may have put it there."""
+    """Delete what killed jobs left in the store. Failure is only a warning, since the files may be another user's."""
     try:
         store.sweep(older)
     except OSError as error:

@@ -1,4 +1,4 @@
-"""What models found in each video, and the films of it: one of each video, and one of each moment at the page's top."""
+"""Preview videos for the report: an overview of each video, and a clip of each event at the top of the page."""
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
@@ -25,21 +25,21 @@ from features.report.data import Video
 from features.report.previews import Footage, ScoredPersons, Take, shoot
 from features.store.digest import digest
 
-VERSION = 3  # of the films; raise it if they are drawn in another way
-FPS = 5  # pictures per second in the film of a whole video
-MOST = 600  # pictures in it, without those of moments; so long videos have fewer per second
-MARGIN_SECONDS = 1.0  # before and after a moment
-REACH_SECONDS = 4.0  # on each side of the peak of a long moment
-HIGHEST = 3  # moments of each video that are shown even if they are no alarms
-BESIDE = 0.5  # of the highest score that the other ones need
-MOST_MOMENTS = 100  # of each video
-# The videos with the highest scores get films until these are so long together. All others get their first frame.
+VERSION = 3  # of the previews; increment it when the drawing changes
+FPS = 5  # frame rate of a video's overview
+MOST = 600  # frames in an overview, not counting events, so long videos get a lower rate
+MARGIN_SECONDS = 1.0  # before and after an event
+REACH_SECONDS = 4.0  # on each side of the peak of a long event
+HIGHEST = 3  # events per video that are shown even if they are not alarms
+BESIDE = 0.5  # fraction of the top event's score that the other events need
+MOST_MOMENTS = 100  # per video
+# The highest-scoring videos get previews up to this total duration. The rest get only their first frame.
 FILMED_SECONDS = 2 * 3600.0
 
 
 @dataclass(frozen=True)
 class Scorer:
-    """A model with its scores of the videos with these `sources`. `persons` is None if it does not score persons."""
+    """A model with its scores for the videos with these `sources`. `persons` is None unless it scores people."""
 
     stage: ModelStage
     key: str
@@ -55,96 +55,96 @@ class Scorer:
 
 @contextmanager
 def open_scorers(run: Run) -> Iterator[list[Scorer]]:
-    """The models of the config, the first one first, with their scores open."""
+    """Open the scores of the config's models, in config order."""
     with ExitStack() as stack:
-        found = []
+        scorers = []
         for stage in run.stages.models:
             key = run.scores_key(stage)
             scores = Scores(stack.enter_context(run.store.open("scores", key)))
             persons = ScoredPersons(scores) if scores.identified and "poses" in run.keys else None
-            found.append(Scorer(stage, key, frozenset(scores.sources), scores, persons))
-        yield found
+            scorers.append(Scorer(stage, key, frozenset(scores.sources), scores, persons))
+        yield scorers
 
 
 def with_moments(run: Run, videos: Sequence[Video], scorers: Sequence[Scorer]) -> list[Video]:
-    """The videos with the moments that models found in them, and the persons that the first such model scored.
+    """Add each model's events to the videos, with the first model's remarks and the first per-person scores.
 
-    The first model also says what a reader must know of each video.
-
-    Curves become the steady scores, in which moments are found. A video that was not evaluated has the curves of the
-    models that scored it.
+    Score curves are replaced by the smoothed ones in which events are detected. A video that was not evaluated gets the
+    curves of the models that scored it.
     """
     rows = {video.id: row for row, video in enumerate(run.videos)}
-    found = []
+    updated = []
     for video in videos:
         source, fps = run.videos.digests[rows[video.id]], run.fps(rows[video.id])
-        mine = [scorer for scorer in scorers if source in scorer.sources]
-        moments = {scorer.name: _worth_showing(scorer.scores, source, fps) for scorer in mine}
-        curves = video.curves or {scorer.name: scorer.scores.frames(source) for scorer in mine}
+        scored_by = [scorer for scorer in scorers if source in scorer.sources]
+        events = {scorer.name: _events_to_show(scorer.scores, source, fps) for scorer in scored_by}
+        curves = video.curves or {scorer.name: scorer.scores.frames(source) for scorer in scored_by}
         curves = {name: np.where(np.isfinite(curve), steady(curve, fps), np.nan) for name, curve in curves.items()}
-        persons = next((scorer.persons.timelines(source) for scorer in mine if scorer.persons), [])
-        remarks = _remarks(run, mine[0].scores, source) if mine else ()
-        found.append(replace(video, curves=curves, moments=moments, persons=persons, remarks=remarks))
-    return found
+        persons = next((scorer.persons.timelines(source) for scorer in scored_by if scorer.persons), [])
+        remarks = _video_remarks(run, scored_by[0].scores, source) if scored_by else ()
+        updated.append(replace(video, curves=curves, moments=events, persons=persons, remarks=remarks))
+    return updated
 
 
-def _remarks(run: Run, scores: Scores, source: str) -> tuple[str, ...]:
-    """What a reader must know of a video. Where motion shows nothing, that is also how to find people otherwise."""
-    said = scores.remarks_of(source)
-    more = how_to_see_more(run.config.weights) if said and not len(scores.objects(source)) else ""
-    return (*said, more) if more else said
+def _video_remarks(run: Run, scores: Scores, source: str) -> tuple[str, ...]:
+    """Return the remarks on a video. If motion found no objects, add advice on other ways to detect people."""
+    remarks = scores.remarks_of(source)
+    advice = how_to_see_more(run.config.weights) if remarks and not len(scores.objects(source)) else ""
+    return (*remarks, advice) if advice else remarks
 
 
-def _worth_showing(scores: Scores, source: str, fps: float) -> list[Unusual]:
-    """The highest moments of a video, and all others that are alarms."""
-    limit = scores.threshold.value if scores.threshold else np.inf
-    found = unusual_moments(scores, source, fps, MOST_MOMENTS)
-    highest = _unlike_the_rest(found[:HIGHEST]) if scores.measured else found[:HIGHEST]
-    return [each for each in found if each in highest or each.moment.score > limit]
+def _events_to_show(scores: Scores, source: str, fps: float) -> list[Unusual]:
+    """Return a video's top events, and all other events that are alarms."""
+    threshold = scores.threshold.value if scores.threshold else np.inf
+    events = unusual_moments(scores, source, fps, MOST_MOMENTS)
+    highest = _prominent_events(events[:HIGHEST]) if scores.measured else events[:HIGHEST]
+    return [event for event in events if event in highest or event.moment.score > threshold]
 
 
-def _unlike_the_rest(found: Sequence[Unusual]) -> list[Unusual]:
-    """The highest moment, and others that are nearly as high and not common, if there is an object to see in them."""
-    least = BESIDE * found[0].moment.score if found else 0.0
-    others = [each for each in found[1:] if each.moment.score >= least and not each.common]
-    return [each for each in (*found[:1], *others) if each.box]
+def _prominent_events(events: Sequence[Unusual]) -> list[Unusual]:
+    """Keep the top event and uncommon ones that score nearly as high, provided that they have an object."""
+    min_score = BESIDE * events[0].moment.score if events else 0.0
+    others = [event for event in events[1:] if event.moment.score >= min_score and not event.common]
+    return [event for event in (*events[:1], *others) if event.box]
 
 
 def filmed(run: Run, videos: Sequence[Video], scorers: Sequence[Scorer], folder: Path, threads: int = 1) -> list[Video]:
-    """All videos. Those that the page shows have films, which lie in `folder`. Each video is decoded once at most."""
+    """Render previews into `folder` for the videos that the report shows. Each video is decoded at most once."""
     rows = {video.id: row for row, video in enumerate(run.videos)}
-    moments = [(scorer, video, found) for scorer in scorers for video, found in striking(videos, scorer.name)]
+    events = [(scorer, video, event) for scorer in scorers for video, event in striking(videos, scorer.name)]
     shown = pictured(videos, scorers[0].name if scorers else "")
     progress = Progress({video.id: video.frames for video in shown})
-    done: dict[str, Video] = {}
+    rendered: dict[str, Video] = {}
     seconds = 0.0
     for video in shown:
-        filming = Filming(run, rows[video.id], threads)
-        clips = [(scorer, found) for scorer, where, found in moments if where.id == video.id]
-        takes = [filming.whole(video, scorers[:1], short=seconds > FILMED_SECONDS)]
-        takes += [filming.moment(scorer, found) for scorer, found in clips]
+        builder = Filming(run, rows[video.id], threads)
+        clips = [(scorer, event) for scorer, source, event in events if source.id == video.id]
+        takes = [builder.whole(video, scorers[:1], short=seconds > FILMED_SECONDS)]
+        takes += [builder.moment(scorer, event) for scorer, event in clips]
         try:
-            whole, *parts = shoot(filming.footage, takes, folder)
+            whole, *parts = shoot(builder.footage, takes, folder)
         except SourceError as error:
-            LOGGER.warning("%s has no picture on the page: %s", video.id, error)
+            LOGGER.warning("%s has no preview in the report: %s", video.id, error)
             progress.end(video.id)
             continue
-        except FeaturesError:  # about the store, not about this video
+        except FeaturesError:  # a store error, not specific to this video
             raise
         except Exception:
-            LOGGER.exception("%s has no picture on the page: a defect of the program, not of your data", video.id)
+            LOGGER.exception("%s has no preview in the report: internal error, not caused by your data", video.id)
             progress.end(video.id)
             continue
-        named = {(scorer.name, found.moment.peak): part for (scorer, found), part in zip(clips, parts, strict=True)}
-        done[video.id] = replace(video, film=whole, clips=named)
+        event_clips = {
+            (scorer.name, event.moment.peak): part for (scorer, event), part in zip(clips, parts, strict=True)
+        }
+        rendered[video.id] = replace(video, film=whole, clips=event_clips)
         seconds += whole.seconds
         progress.count(video.id, video.frames, video.frames)
-    return [done.get(video.id, video) for video in videos]
+    return [rendered.get(video.id, video) for video in videos]
 
 
 @dataclass(frozen=True)
 class Filming:
-    """The films of one video, which is in this row of the state."""
+    """The builder of the previews for the video in one row of a run."""
 
     run: Run
     row: int
@@ -157,22 +157,22 @@ class Filming:
         return Footage(video.path, index, self.run.stages.sampling, self.threads)
 
     def whole(self, video: Video, scorers: Sequence[Scorer], short: bool) -> Take:
-        """The whole video with what the first of these models saw; if `short`, its first frame alone."""
+        """Specify the overview of a video with the first model's overlays; only its first frame if `short`."""
         scorer = next((each for each in scorers if self._source in each.sources), None)
-        moments = [found.moment for found in video.moments.get(scorer.name, ())] if scorer else []
-        numbers = np.zeros(1, np.int64) if short else overview(self.footage.played, moments)
-        poster = moments[0].peak if moments and not short else 0
-        return self._take("whole", scorer, numbers, poster, partial(self._seen, scorer, numbers.tolist()))
+        events = [event.moment for event in video.moments.get(scorer.name, ())] if scorer else []
+        numbers = np.zeros(1, np.int64) if short else overview(self.footage.played, events)
+        poster = events[0].peak if events and not short else 0
+        return self._take("whole", scorer, numbers, poster, partial(self._overlay, scorer, numbers.tolist()))
 
     def moment(self, scorer: Scorer, found: Unusual) -> Take:
-        """One moment in full rate, with its unusual object."""
+        """Specify the clip of one event at the full frame rate, with its anomalous object highlighted."""
         numbers = around(found.moment, self.footage.fps, self.footage.count)
 
         def drawing() -> marks.Draw:
             if scorer.scores.has_cells:
-                return self._seen(scorer, numbers)
-            below = self._seen(scorer, numbers) if scorer.persons else None
-            return marks.unusual(scorer.scores.objects(self._source), found, below)
+                return self._overlay(scorer, numbers)
+            background = self._overlay(scorer, numbers) if scorer.persons else None
+            return marks.unusual(scorer.scores.objects(self._source), found, background)
 
         poster = found.frame if found.box else found.moment.peak
         return self._take("moment", scorer, np.array(numbers), poster, drawing)
@@ -182,15 +182,15 @@ class Filming:
         return self.run.videos.digests[self.row]
 
     def _take(
-        self, what: str, scorer: Scorer | None, numbers: np.ndarray, poster: int, drawing: Callable[[], marks.Draw]
+        self, kind: str, scorer: Scorer | None, numbers: np.ndarray, poster: int, drawing: Callable[[], marks.Draw]
     ) -> Take:
         listed, key = numbers.tolist(), scorer.key if scorer else ""
-        shown = [VERSION, what, self._source, asdict(self.footage.sampling), key, listed, poster]
-        looks = scorer is not None and scorer.scores.has_attention
-        return Take(digest("film", shown)[:32], listed, poster, drawing, panels=1 + looks)
+        key_parts = [VERSION, kind, self._source, asdict(self.footage.sampling), key, listed, poster]
+        has_attention = scorer is not None and scorer.scores.has_attention
+        return Take(digest("film", key_parts)[:32], listed, poster, drawing, panels=1 + has_attention)
 
-    def _seen(self, scorer: Scorer | None, numbers: Sequence[int]) -> marks.Draw:
-        """Draws what a model saw in these frames: places, skeletons coloured by their scores, or else scored boxes."""
+    def _overlay(self, scorer: Scorer | None, numbers: Sequence[int]) -> marks.Draw:
+        """Return the overlay of a model's output: anomaly maps, skeletons coloured by score, or scored boxes."""
         if scorer is None:
             return marks.boxes(np.zeros((0, 6)))
         if scorer.scores.has_cells:
@@ -200,37 +200,37 @@ class Filming:
         return marks.boxes(scorer.scores.objects(self._source))
 
     def _masks(self, numbers: Sequence[int]) -> dict[int, np.ndarray]:
-        """The published masks of these frames; none if there are no masks."""
+        """Return the ground-truth masks of these frames; empty if the video has none."""
         masks = masks_of(self.run, self.row)
         wanted = set(numbers)
         return {number: mask for number, mask in enumerate(masks() if masks else ()) if number in wanted}
 
 
 def overview(times: np.ndarray, moments: Sequence[Moment]) -> np.ndarray:
-    """int64: frames that show a whole video: up to `FPS` in a second, fewer if it is long, but never in its moments.
+    """Select int64 frames for an overview: up to `FPS` per second, and fewer in a long video except in its events.
 
     `times` (frames,) are in seconds.
     """
-    dense = _spaced(times, 1 / FPS)
-    near = [dense[(dense >= moment.first) & (dense <= moment.last)] for moment in moments]
-    peaks = np.array([moment.peak for moment in moments], np.int64)
-    return np.unique(np.concatenate([_spaced(times, max(1 / FPS, float(times[-1]) / MOST)), *near, peaks]))
+    dense = _subsample(times, 1 / FPS)
+    near = [dense[(dense >= event.first) & (dense <= event.last)] for event in moments]
+    peaks = np.array([event.peak for event in moments], np.int64)
+    return np.unique(np.concatenate([_subsample(times, max(1 / FPS, float(times[-1]) / MOST)), *near, peaks]))
 
 
-def _spaced(times: np.ndarray, seconds: float) -> np.ndarray:
-    """The first frame of each stretch of so many seconds."""
+def _subsample(times: np.ndarray, seconds: float) -> np.ndarray:
+    """Return the first frame of each interval of this many seconds."""
     return np.unique(np.floor(times / seconds + 1e-6), return_index=True)[1]
 
 
 def around(moment: Moment, fps: float, count: int) -> range:
-    """The frames of a moment with some before and after it; of a long one, those around the peak."""
+    """Return the frames of an event with a margin; for a long event, only those around its peak."""
     margin, reach = (max(1, round(seconds * fps)) for seconds in (MARGIN_SECONDS, REACH_SECONDS))
     first = max(0, moment.first - margin, moment.peak - reach)
     return range(first, min(count, moment.last + margin + 1, moment.peak + reach + 1))
 
 
 def people_of(run: Run, row: int, stage: ModelStage) -> People:
-    """The persons of a video as a model sees them. They have ids if the tracks were made from poses."""
+    """Read the people of a video as a model sees them. They have IDs if the tracks were built from poses."""
     keys = {kind: run.keys.get(stage.feature(kind)) for kind in ("poses", "tracks")}
     assert keys["poses"] is not None
     with ExitStack() as stack:

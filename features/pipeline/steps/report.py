@@ -1,4 +1,4 @@
-"""The step `report`: one page and one summary of what a run left in the store and in its receipts."""
+"""The `report` step: an HTML page and a text summary, built from the store and the run's receipts."""
 
 import platform
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
@@ -38,37 +38,39 @@ from features.utils.atomic import write_text
 from features.utils.system import usable_cores
 from features.video.index import Index, interruptions, shortfall
 
-FILMS = "films"  # the folder of films beside the page
+FILMS = "films"  # the folder of previews, next to the report
 
 
 @repairing
 def write_report(job: Job) -> Receipt:
     """Write `report.html` and `summary.txt` into the work folder, and log the summary.
 
-    The receipt names all videos that lack a feature, also those that failed in earlier runs.
+    The receipt lists all videos that lack a feature, including those that failed in earlier runs.
     """
-    if job.progress:  # films and names take a while
+    if job.progress:  # previews and event labels take a while
         job.progress.write_text("0 1", encoding="ascii")
     run = run_without_failed_models(job)
     key = evaluation_key(run)
     write_root(run, key)
     if not run.store.has("evaluation", key):
-        raise StoreError("labels or videos changed since they were evaluated; start snakemake again")
-    done = list(receipts(job.plan.folder))
-    work, failures = work_rows(run, done, key), recorded_failures(run)
+        raise StoreError("labels or videos changed after the evaluation; run snakemake again")
+    run_receipts = list(receipts(job.plan.folder))
+    work, failures = work_rows(run, run_receipts, key), recorded_failures(run)
     folder = job.plan.config.work
     with run.store.open("evaluation", key) as evaluation:
         data = report_data(run, evaluation, folder / FILMS, job.threads)
-    data = replace(data, work=work, failures=failures, features=feature_section(run, work, done, folder / FILMS))
+    data = replace(
+        data, work=work, failures=failures, features=feature_section(run, work, run_receipts, folder / FILMS)
+    )
     write(folder / "report.html", replace(data, files=embedded(folder / FILMS, media_paths(data))))
     remove_others(folder / FILMS, media_paths(data))
-    repaired = [name for receipt in done for name in receipt.repaired]
+    repaired = [name for receipt in run_receipts for name in receipt.repaired]
     gaps = [f"{video}: {text}" for video, index in _indexes(run).items() if (text := interruptions(index))]
-    repairs = [f"{name} was damaged in the store, and computed again" for name in repaired]
+    repairs = [f"{name} was damaged in the store and has been recomputed" for name in repaired]
     notes = [*run.dataset.notes(), *images_left_out(video.path for video in run.videos), *gaps, *repairs]
     notes += [*start_time_notes(run), *remarks_in_words(data)]
-    said = summary(
-        f"data set {job.plan.called}",
+    summary_text = summary(
+        f"dataset {job.plan.called}",
         work,
         failures,
         notes,
@@ -78,29 +80,29 @@ def write_report(job: Job) -> Receipt:
         data.failed_models,
         closing_lines(data, getattr(run.dataset, "next_step", ())),
     )
-    write_text(folder / "summary.txt", said)
-    LOGGER.info("\n%s", said)
+    write_text(folder / "summary.txt", summary_text)
+    LOGGER.info("\n%s", summary_text)
     LOGGER.info("open %s", folder / "report.html")
     failed = [pair for failures in run.failed.values() for pair in failures.items()]
     return job.receipt(failed={run.videos[row].id: failure.reason for row, failure in failed})
 
 
 def closing_lines(data: ReportData, next_step: Sequence[str]) -> list[str]:
-    """The end of the summary: the AUC of each model after the first, the caveats, and what to try next."""
+    """Return the end of the summary: the AUC of each model after the first, the caveats, and what to try next."""
     others = (figure_in_words(data, model.name) for model in data.models[1:])
     return [*filter(None, others), *data.caveats, *(["", *next_step] if next_step else [])]
 
 
 def report_data(run: Run, artifact: Artifact, films: Path, threads: int = 1) -> ReportData:
-    """Everything on the page except the work of this run and its features. Films are made in the folder `films`."""
+    """Collect the report's content, except the work table and the Features section. Renders previews into `films`."""
     evaluation = Evaluation.from_json(artifact.meta["statistics"]["result"])
     infos = [model_info(run, stage) for stage in run.stages.models]
     shown = curves_to_show(evaluation, infos) or list(artifact.meta["statistics"]["systems"][:1])
     with open_scorers(run) as scorers:
-        judged = {video.id: video for video in evaluated_videos(run, artifact, evaluation, shown)}
-        videos = with_moments(run, [*judged.values(), *unjudged_videos(run, judged)], scorers)
+        evaluated = {video.id: video for video in evaluated_videos(run, artifact, evaluation, shown)}
+        videos = with_moments(run, [*evaluated.values(), *unjudged_videos(run, evaluated)], scorers)
         names = named(run, videos, scorers, films.parent)
-        # Without a model, the page shows features in place of films.
+        # Without a model, the report shows features instead of previews.
         videos = filmed(run, names.videos, scorers, films, threads) if scorers else list(names.videos)
         persons = next((scorer for scorer in scorers if scorer.persons), None)
         ids = {source: video.id for source, video in zip(run.videos.digests, run.videos, strict=True)}
@@ -108,13 +110,13 @@ def report_data(run: Run, artifact: Artifact, films: Path, threads: int = 1) -> 
             dataset=run.called,
             config=run.named or run.config.dataset_name,
             when=f"{datetime.now(UTC):%Y-%m-%d %H:%M} UTC",
-            # A page that lacks names or a model is written again by the next run.
+            # A report that lacks event labels or a model is rewritten by the next run.
             shows=report_digest(run) if names.whole and not run.stages.failed else "",
             videos=videos,
             evaluation=evaluation,
             models=infos,
             scorers=[info.name for info in infos] or shown[:1],
-            thresholds={scorer.name: found for scorer in scorers if (found := scorer.scores.threshold)},
+            thresholds={scorer.name: threshold for scorer in scorers if (threshold := scorer.scores.threshold)},
             remarks={scorer.name: scorer.scores.remarks for scorer in scorers if scorer.scores.measured},
             names=names.said,
             to_name=names.to_do,
@@ -123,7 +125,7 @@ def report_data(run: Run, artifact: Artifact, films: Path, threads: int = 1) -> 
             persons=persons.name if persons else "",
             places=any(scorer.scores.has_cells for scorer in scorers[:1]),
             heat=persons.persons.scale if persons and persons.persons else (0.0, 1.0),
-            days=[camera_day(noted, ids) for scorer in scorers[:1] for noted in scorer.scores.days],
+            days=[camera_day(day, ids) for scorer in scorers[:1] for day in scorer.scores.days],
             provenance=provenance(run, artifact),
             software=software(),
             machine={"system": platform.platform(), "processors": str(usable_cores())},
@@ -135,10 +137,10 @@ def report_data(run: Run, artifact: Artifact, films: Path, threads: int = 1) -> 
 
 
 def model_info(run: Run, stage: ModelStage) -> ModelInfo:
-    """What the page says about a model, except its figures."""
+    """Return what the report shows about a model, apart from its metrics."""
     with run.store.open("model", run.model_key(stage)) as model:
-        noted = model.meta["statistics"]
-    rule, differences = str(noted.get("rule", "")), tuple(map(str, noted.get("differences", ())))
+        statistics = model.meta["statistics"]
+    rule, differences = str(statistics.get("rule", "")), tuple(map(str, statistics.get("differences", ())))
     family = family_of(stage.recipe.unseeded, stage.variants)
     reads = stage.reads.values()
     return ModelInfo(
@@ -147,17 +149,17 @@ def model_info(run: Run, stage: ModelStage) -> ModelInfo:
 
 
 def evaluated_videos(run: Run, artifact: Artifact, evaluation: Evaluation, shown: Sequence[str]) -> Iterator[Video]:
-    """The evaluated videos, with the curves of the systems `shown`, and the AUC of the first of these."""
+    """Yield the evaluated videos, with the curves of the systems `shown` and the AUC of the first one."""
     rows = {video.id: row for row, video in enumerate(run.videos)}
-    judged = next((row.video_auc for row in evaluation.rows if row.system in shown[:1]), {})
+    video_aucs = next((row.video_auc for row in evaluation.rows if row.system in shown[:1]), {})
     for video, curves in read_curves(artifact, shown).items():
-        why = "no ground truth" if curves.labels is None else "not judged"
-        auc = judged.get(video, Figure(None, why))
+        reason = "no ground truth" if curves.labels is None else "not evaluated"
+        auc = video_aucs.get(video, Figure(None, reason))
         yield replace(listed_video(run, rows[video]), labels=curves.labels, curves=curves.scores, auc=auc)
 
 
 def unjudged_videos(run: Run, judged: Collection[str]) -> Iterator[Video]:
-    """The test videos that can be read but lack a feature, so that they were left out of the evaluation."""
+    """Yield the readable test videos that were left out of the evaluation because they lack a feature."""
     recipe = evaluation_recipe(run.config, run.stages, run.videos.listed)
     for row, reason in judged_videos(recipe, run).failed.items():
         if not run.videos.problems[row] and run.videos[row].id not in judged:
@@ -165,39 +167,39 @@ def unjudged_videos(run: Run, judged: Collection[str]) -> Iterator[Video]:
 
 
 def listed_video(run: Run, row: int) -> Video:
-    """A test video with its times, before anything is known of its scores."""
+    """Build the report entry of a test video, with timestamps but no scores."""
     index, numbers = run.index(row), run.frame_numbers(row)
     seconds, times = None, None
     if index.clock != "none":
-        shown_at = np.array(index.seconds)
-        seconds, times = index.length + 1 / index.fps, shown_at[numbers]
+        timestamps = np.array(index.seconds)
+        seconds, times = index.length + 1 / index.fps, timestamps[numbers]
     return Video(run.videos[row].id, len(numbers), "test", seconds, times, numbers=index.whole[numbers])
 
 
 def work_rows(run: Run, done: Sequence[Receipt], evaluation: str) -> list[Work]:
-    """One row for each feature and step: what this run computed, by its receipts, and what the store had already."""
+    """Return one row per feature and step: what this run computed according to its receipts, and what it reused."""
     rows = []
     for name, recipe in run.stages.features.items():
-        there = np.flatnonzero(run.present[name]).tolist()
-        keys = [run.keys[name][row] for row in there]
-        selection = Selection(there, {row: failure.reason for row, failure in run.failed[name].items()})
-        work = _work(run, done, name, recipe.kind, keys, [selection])
+        stored = np.flatnonzero(run.present[name]).tolist()
+        keys = [run.keys[name][row] for row in stored]
+        selection = Selection(stored, {row: failure.reason for row, failure in run.failed[name].items()})
+        work = _work_row(run, done, name, recipe.kind, keys, [selection])
         rows.append(replace(work, feature=f"{name}, untrained") if untrained_features(run, [name]) else work)
     if models := run.stages.models:
         trained, scored = map(run.trained_on, models), map(run.scored, models)
-        rows.append(_work(run, done, "train", "model", {run.model_key(stage) for stage in models}, trained))
-        rows.append(_work(run, done, "score", "scores", {run.scores_key(stage) for stage in models}, scored))
-    judged = judged_videos(evaluation_recipe(run.config, run.stages, run.videos.listed), run)
-    return [*rows, _work(run, done, "evaluate", "evaluation", [evaluation], [judged])]
+        rows.append(_work_row(run, done, "train", "model", {run.model_key(stage) for stage in models}, trained))
+        rows.append(_work_row(run, done, "score", "scores", {run.scores_key(stage) for stage in models}, scored))
+    evaluated = judged_videos(evaluation_recipe(run.config, run.stages, run.videos.listed), run)
+    return [*rows, _work_row(run, done, "evaluate", "evaluation", [evaluation], [evaluated])]
 
 
-def _work(
+def _work_row(
     run: Run, done: Sequence[Receipt], rule: str, kind: str, keys: Collection[str], selections: Iterable[Selection]
 ) -> Work:
-    """The row of a feature or a step. A video counts as used if it failed in none of the selections."""
-    mine = [receipt for receipt in done if receipt.rule == rule]
-    computed = sum(len(receipt.computed) for receipt in mine)
-    seconds = sum(receipt.seconds for receipt in mine)
+    """Build the row of a feature or step. A video counts as used if it failed in none of the selections."""
+    rule_receipts = [receipt for receipt in done if receipt.rule == rule]
+    computed = sum(len(receipt.computed) for receipt in rule_receipts)
+    seconds = sum(receipt.seconds for receipt in rule_receipts)
     size = sum(run.store.size(kind, key) for key in set(keys))
     listed = list(selections)
     failed = {row for selection in listed for row in selection.failed}
@@ -207,28 +209,28 @@ def _work(
 
 
 def recorded_failures(run: Run) -> list[Failure]:
-    """Every video that lacks a feature, with the reason. A reason that is the same for several features comes once."""
-    found: dict[tuple[str, str], Failure] = {}
+    """List every video that lacks a feature, with the reason. A reason shared by several features appears once."""
+    failures: dict[tuple[str, str], Failure] = {}
     for name in run.stages.features:
         for row, failure in sorted(run.failed[name].items()):
             video = run.videos[row].id
-            found.setdefault((video, failure.reason), Failure(video, failure.where or name, failure.reason))
-    return [*found.values(), *_used_in_part(run)]
+            failures.setdefault((video, failure.reason), Failure(video, failure.where or name, failure.reason))
+    return [*failures.values(), *_partial_videos(run)]
 
 
-def _used_in_part(run: Run) -> list[Failure]:
-    """Videos that are cut short or damaged, so that only their good frames were used."""
+def _partial_videos(run: Run) -> list[Failure]:
+    """List the truncated or damaged videos of which only the intact frames were used."""
     return [Failure(video, "index", text) for video, index in _indexes(run).items() if (text := shortfall(index))]
 
 
 def _indexes(run: Run) -> dict[str, Index]:
-    """Video id -> index of the videos that can be used; not more than the page lists."""
+    """Return video ID -> index for the usable videos among those that the report lists."""
     listed = range(min(len(run.videos), LISTED_VIDEOS))
     return {run.videos[row].id: run.index(row) for row in listed if not run.videos.problems[row]}
 
 
 def provenance(run: Run, evaluation: Artifact) -> list[Provenance]:
-    """How each kind of artifact was made."""
+    """Return the provenance of each feature, each model and the evaluation."""
     entries = [
         Provenance(name, recipe.content(), recipe.digest, _keys(run, name))
         for name, recipe in run.stages.features.items()
@@ -237,8 +239,8 @@ def provenance(run: Run, evaluation: Artifact) -> list[Provenance]:
         key = run.model_key(stage)
         with run.store.open("model", key) as model:
             facts = {"device": str(model.meta["device"]), "seconds": str(model.meta["seconds"])}
-        named = {stage.label: key, f"scores of {stage.label}": run.scores_key(stage)}
-        entries.append(Provenance(f"model {stage.label}", stage.recipe.content(), stage.recipe.digest, named, facts))
+        keys = {stage.label: key, f"scores of {stage.label}": run.scores_key(stage)}
+        entries.append(Provenance(f"model {stage.label}", stage.recipe.content(), stage.recipe.digest, keys, facts))
     meta = evaluation.meta
     entries.append(Provenance("evaluation", meta["recipe"], meta["recipe_digest"], {run.called: evaluation.key}))
     return entries

@@ -1,4 +1,4 @@
-"""The steps `train` and `score`: train a model, score with it, and store both results."""
+"""The `train` and `score` steps: train a model, score videos with it, and store both results."""
 
 import shutil
 import time
@@ -27,10 +27,10 @@ Work = Callable[[Model[Any], Sequence[Features], ArtifactWriter], None]
 
 @dataclass(frozen=True)
 class Output:
-    """One artifact made from many videos.
+    """One artifact that is computed from many videos.
 
-    more    its inputs, except the features of these videos
-    taught  True if the model gets the annotations of the videos
+    more    its inputs other than the features of these videos
+    taught  True if the model gets the videos' annotations
     """
 
     kind: str
@@ -43,7 +43,7 @@ class Output:
 
 @repairing
 def train_model(job: Job) -> Receipt:
-    """Train the job's model, unless the store has it. Training continues after its last finished epoch."""
+    """Train the job's model, unless the store has it. An interrupted training resumes after its last epoch."""
     run = run_of(job)
     stage = run.stages.model(job.name)
     key = run.model_key(stage)
@@ -56,9 +56,9 @@ def train_model(job: Job) -> Receipt:
     selection = run.trained_on(stage)
     _require_any(selection, run.trained_splits(stage), stage.recipe.taught == "pixels")
     labels = {"annotations": run.annotations_digest(stage, selection.used)} if stage.recipe.taught else {}
-    told = {**labels, **_told(run, stage, selection)}
-    output = Output("model", key, stage.recipe, selection, told, taught=bool(labels))
-    receipt = _make(job, run, stage, output, train)
+    metadata = {**labels, **_metadata_inputs(run, stage, selection)}
+    output = Output("model", key, stage.recipe, selection, metadata, taught=bool(labels))
+    receipt = _compute_output(job, run, stage, output, train)
     shutil.rmtree(resume, ignore_errors=True)
     return receipt
 
@@ -76,37 +76,37 @@ def score_model(job: Job) -> Receipt:
         with run.store.open("model", model_key) as trained:
             model.score(trained, videos, out, LOGGER.info)
 
-    more: dict[str, str | list[str]] = {"model": model_key, **_told(run, stage, selection)}
+    more: dict[str, str | list[str]] = {"model": model_key, **_metadata_inputs(run, stage, selection)}
     output = Output("scores", run.scores_key(stage), stage.scores, selection, more)
-    return _make(job, run, stage, output, score)
+    return _compute_output(job, run, stage, output, score)
 
 
-def _told(run: Run, stage: ModelStage, videos: Selection) -> dict[str, list[str]]:
-    """Which videos one camera made, and when they began, as inputs; none for a model that does not ask for them."""
-    cameras, began = (digest(stage, videos.used) for digest in (run.cameras_digest, run.began_digest))
-    return {name: found for name, found in (("cameras", cameras), ("began", began)) if found}
+def _metadata_inputs(run: Run, stage: ModelStage, videos: Selection) -> dict[str, list[str]]:
+    """Return the digests of cameras and start times as inputs, for a model that uses them."""
+    cameras, start_times = (digest(stage, videos.used) for digest in (run.cameras_digest, run.began_digest))
+    return {name: digests for name, digests in (("cameras", cameras), ("began", start_times)) if digests}
 
 
 def _require_any(videos: Selection, splits: Sequence[str], labelled: bool = False) -> None:
-    """Raise StoreError if the data set has no video of these splits. Published weights need none."""
+    """Raise StoreError if the dataset has no video in these splits. A pretrained model needs none."""
     if splits and not videos.total:
-        what, advice = ("labelled video", "; to learn from test videos, say folds: 4") if labelled else ("video", "")
-        raise StoreError(f"no {what} of {' and '.join(splits)} is in this data set{advice}")
+        noun, advice = ("labelled video", "; to train on test videos, set folds: 4") if labelled else ("video", "")
+        raise StoreError(f"this dataset has no {noun} in {' or '.join(splits)}{advice}")
 
 
-def _make(job: Job, run: Run, stage: ModelStage, output: Output, work: Work) -> Receipt:
-    """Call `work` and store its result, unless the store has it. Only one job at a time does this."""
+def _compute_output(job: Job, run: Run, stage: ModelStage, output: Output, work: Work) -> Receipt:
+    """Run `work` under the artifact's lock and store its result, unless the store already has it."""
     receipt = job.receipt(recipe=output.recipe.digest, failed=require(run, output.videos, stage.reads.values()))
     start = time.perf_counter()
-    with artifact_lock(run.store, output.kind, output.key) as ours:
-        if ours:
+    with artifact_lock(run.store, output.kind, output.key) as must_compute:
+        if must_compute:
             machine = machine_for(job.config.device if stage.recipe.uses_gpu else "cpu", job.threads)
             cameras = run.cameras(stage)
             videos = [
                 replace(_features(run, row, stage, output.taught), camera=cameras.get(row, ""))
                 for row in output.videos.used
             ]
-            if output.kind == "model" and run.trains_on_labelled_test(stage):  # they stand in for a training split
+            if output.kind == "model" and run.trains_on_labelled_test(stage):  # they serve as the training split
                 videos = [replace(video, split="train") for video in videos]
             with run.store.create(
                 output.kind,
@@ -120,8 +120,8 @@ def _make(job: Job, run: Run, stage: ModelStage, output: Output, work: Work) -> 
             receipt.device = machine.device
             receipt.frames = sum(video.frames for video in videos)
             receipt.seconds = round(time.perf_counter() - start, 3)
-    (receipt.computed if ours else receipt.reused).append(stage.label)
-    receipt.bytes = run.store.size(output.kind, output.key) if ours else 0
+    (receipt.computed if must_compute else receipt.reused).append(stage.label)
+    receipt.bytes = run.store.size(output.kind, output.key) if must_compute else 0
     return receipt
 
 
@@ -130,7 +130,7 @@ def _inputs(run: Run, stage: ModelStage, rows: Sequence[int]) -> dict[str, list[
 
 
 def _features(run: Run, row: int, stage: ModelStage, taught: bool) -> Features:
-    """The features of a video. With `taught`, they include what this model may know of the annotation."""
+    """Open a video's features. With `taught`, include the part of the annotation that this model may see."""
     keys = {kind: run.keys[name][row] for kind, name in stage.reads.items()}
 
     def open_kind(keys: Mapping[str, str], kind: str) -> object:

@@ -168,7 +168,7 @@ def test_the_rule_of_xml_labels_is_noted(tmp_path: Path) -> None:
     (("<frames>300</frames>", ""), "header/frames is missing"),
     (("00:00:10.0", "00:00:00"), "division by zero"),
     (("00:00:04.5", "00:00:14.5"), "abnormal from frame 435"),
-    (("</annotation>", ""), "is no XML file"),
+    (("</annotation>", ""), "is not a valid XML file"),
     (("<annotation>", '<!DOCTYPE a [<!ENTITY b "c">]><annotation>'), "declares a document type"),
 ])  # fmt: skip
 def test_xml_labels_that_make_no_sense_are_named(tmp_path: Path, change: tuple[str, str], problem: str) -> None:
@@ -183,9 +183,9 @@ def test_times_are_hours_minutes_and_seconds(text: str, expected: float) -> None
 
 
 @pytest.mark.parametrize("content, problem", [
-    ("{}", "is no JSON file of blocks, or damaged .KeyError"),
+    ("{}", "is not a valid JSON file of blocks, or is damaged .KeyError"),
     ('{"file": []}', "IndexError.*expected file.0.*block_detail"),
-    ("[", "is no JSON file of blocks"),
+    ("[", "is not a valid JSON file of blocks"),
 ])  # fmt: skip
 def test_json_without_blocks_is_named(tmp_path: Path, content: str, problem: str) -> None:
     (tmp_path / "a.json").write_text(content)

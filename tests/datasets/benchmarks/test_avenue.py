@@ -52,7 +52,7 @@ def test_a_clip_without_masks_is_named(official: Path) -> None:
 def test_a_file_that_is_no_matlab_file_is_named(official: Path) -> None:
     path = official / "Avenue Dataset" / "ground_truth_demo" / "testing_label_mask" / "2_label.mat"
     path.write_bytes(b"<html>not found</html>" * 20)
-    with pytest.raises(DatasetError, match=r"2_label\.mat is no MATLAB v5 file"):
+    with pytest.raises(DatasetError, match=r"2_label\.mat is not a valid MATLAB v5 file"):
         Avenue(official, official / "work").labels("testing/02")
 
 

@@ -168,7 +168,8 @@ def test_the_digest_of_labels_changes_with_what_they_say_and_for_how_many_frames
 
 
 @pytest.mark.parametrize("content, problem", [
-    ("{", "is no JSON"), ("[]", "expected lists train and"), ('{"train": [1], "test": []}', "expected lists train and"),
+    ("{", "is not a valid JSON"), ("[]", "expected lists train and"),
+    ('{"train": [1], "test": []}', "expected lists train and"),
 ])  # fmt: skip
 def test_a_damaged_split_is_named(tree: Path, content: str, problem: str) -> None:
     (tree / "weak_split.json").write_text(content)

@@ -117,7 +117,7 @@ def test_it_fails_where_its_poses_are_imported_and_the_others_go_on(
     failure, *again = [receipt.failed for receipt in receipts(plan.folder) if receipt.failed]
     assert all(later == failure for later in again)
     assert list(failure) == ["training/01_001"]
-    assert f"{broken} is no table of numbers" in failure["training/01_001"]
+    assert f"{broken} is not a valid table of numbers" in failure["training/01_001"]
     broken.unlink()
     assert computed(Lab(tree).run(**asked))["poses"] == ["training/01_001"]
 

@@ -90,7 +90,9 @@ def test_an_abnormal_test_video_needs_intervals(tree: Path) -> None:
 @pytest.mark.parametrize("content", ["[]", '{"train": []}'])
 def test_damaged_lists_are_named(tree: Path, content: str) -> None:
     (tree / "video_lists.json").write_text(content)
-    with pytest.raises(DatasetError, match=r"video_lists\.json is no JSON file of videos.* expected lists of names"):
+    with pytest.raises(
+        DatasetError, match=r"video_lists\.json is not a valid JSON file of videos.* expected lists of names"
+    ):
         opened(tree).videos()
 
 

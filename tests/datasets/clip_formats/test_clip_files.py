@@ -112,7 +112,7 @@ class TestNpy:
     def test_files_that_are_none_are_refused(self, content: bytes, tmp_path: Path) -> None:
         path = tmp_path / "v.npy"
         path.write_bytes(content)
-        with pytest.raises(SourceError, match=r"v\.npy is no npy file of plain numbers, or damaged"):
+        with pytest.raises(SourceError, match=r"v\.npy is not a valid npy file of plain numbers, or is damaged"):
             clip_format("rtfm").load([path], "v")
 
     def test_pickled_and_truncated_arrays_are_refused(self, tmp_path: Path) -> None:
@@ -121,7 +121,7 @@ class TestNpy:
         with pytest.raises(SourceError, match="Python objects"):
             clip_format("rtfm").load([path], "v")
         saved(path, np.zeros((5, 6))).write_bytes(path.read_bytes()[:-8])
-        with pytest.raises(SourceError, match="or damaged"):
+        with pytest.raises(SourceError, match="or is damaged"):
             clip_format("rtfm").load([path], "v")
 
     def test_a_missing_file_is_named(self, tmp_path: Path) -> None:
@@ -181,7 +181,7 @@ class TestSultani:
     def test_what_is_no_table_is_refused(self, text: str, tmp_path: Path) -> None:
         path = tmp_path / "v_C.txt"
         path.write_text(text, encoding="utf-8")
-        with pytest.raises(SourceError, match=r"v_C\.txt is no text of numbers, as many on each line"):
+        with pytest.raises(SourceError, match=r"v_C\.txt is not a valid text of numbers, as many on each line"):
             clip_format("sultani").load([path], "v")
 
     def test_an_empty_text_is_refused(self, tmp_path: Path) -> None:
@@ -249,7 +249,7 @@ class TestMist:
     def test_what_is_no_hdf5_is_refused(self, tmp_path: Path) -> None:
         path = tmp_path / "v.h5"
         path.write_bytes(b"nothing")
-        with pytest.raises(SourceError, match=r"v\.h5 is no HDF5 file, or damaged"):
+        with pytest.raises(SourceError, match=r"v\.h5 is not a valid HDF5 file, or is damaged"):
             clip_format("mist").load([path], "v")
 
 

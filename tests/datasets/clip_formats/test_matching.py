@@ -105,7 +105,7 @@ class TestOneFileForAll:
 
     def test_a_damaged_one_is_told(self, path: Path) -> None:
         path.write_bytes(b"nothing")
-        with pytest.raises(SourceError, match=r"all\.h5 is no HDF5 file"):
+        with pytest.raises(SourceError, match=r"all\.h5 is not a valid HDF5 file"):
             found(path.parent, "01_001")
 
 

@@ -171,7 +171,7 @@ def nested(times: int, depth: int) -> bytes:
 
 @pytest.mark.parametrize(
     ("data", "reason"),
-    [(nested(2, 60), "takes its reader too long"), (nested(1, 200_000), r"crashes its reader \(SIGSEGV\)")],
+    [(nested(2, 60), "takes too long to parse"), (nested(1, 200_000), r"crashes the parser \(SIGSEGV\)")],
     ids=["shared 60 deep", "nested 200,000 deep"],
 )
 def test_a_key_that_python_cannot_look_up_is_refused(
@@ -179,7 +179,9 @@ def test_a_key_that_python_cannot_look_up_is_refused(
 ) -> None:
     monkeypatch.setattr(subprocess_reader, "SECONDS", 1)
     (tmp_path / "clip.pkl").write_bytes(data)
-    with pytest.raises(SourceError, match=f"clip.pkl {reason}; if it does so in every run, get it again"):
+    with pytest.raises(
+        SourceError, match=f"clip.pkl {reason}; if this happens in every run, download or copy it again"
+    ):
         read_plain(tmp_path / "clip.pkl")
 
 

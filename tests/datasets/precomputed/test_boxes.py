@@ -65,7 +65,7 @@ def test_what_is_not_there_or_no_such_file_is_refused_before_anything_is_read(tm
     with pytest.raises(ConfigError, match="has no boxes; name a file, or a folder with files such as bboxes_test"):
         files_by_split(tmp_path)
     (tmp_path / "bboxes_test.npy").write_bytes(b"PK")
-    with pytest.raises(SourceError, match=r"bboxes_test\.npy is no npy file"):
+    with pytest.raises(SourceError, match=r"bboxes_test\.npy is not a valid npy file"):
         files_by_split(tmp_path)
 
 

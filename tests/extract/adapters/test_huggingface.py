@@ -149,7 +149,7 @@ def test_the_code_of_a_model_does_not_run(tmp_path: Path) -> None:
     stated = json.loads((place / "config.json").read_text())
     own = {"AutoConfig": "own.Config", "AutoModelForObjectDetection": "own.Net"}
     (place / "config.json").write_text(json.dumps({**stated, "model_type": "own", "auto_map": own}))
-    assert "tiny/detr is no model for AutoModelForObjectDetection" in refusal(tmp_path)
+    assert "tiny/detr is not a valid model for AutoModelForObjectDetection" in refusal(tmp_path)
     assert not ran.exists()
 
 
@@ -165,7 +165,7 @@ def test_files_that_changed_after_the_plan_are_refused(tmp_path: Path) -> None:
 
 def test_a_damaged_config_is_named(tmp_path: Path) -> None:
     (saved(tmp_path, "detr") / "config.json").write_text("{")
-    assert "config.json is no config.json of a model, or damaged" in refusal(tmp_path)
+    assert "config.json is not a valid config.json of a model, or is damaged" in refusal(tmp_path)
 
 
 def test_the_names_of_classes_are_those_that_somebody_gave(tmp_path: Path) -> None:

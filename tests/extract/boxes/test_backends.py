@@ -147,7 +147,7 @@ class TestImport:
     def test_no_zip_file_at_all(self, tmp_path):
         (tmp_path / "odd.npz").write_bytes(b"no boxes here")
         recipe = ImportRecipe.configured({"files": ["odd.npz"]}, context(tmp_path))
-        with pytest.raises(WeightsError, match=r"odd\.npz is no npz file"):
+        with pytest.raises(WeightsError, match=r"odd\.npz is not a valid npz file"):
             recipe.load(Machine())
 
     def test_another_file_is_another_recipe_and_another_name_is_not(self, tmp_path):
@@ -243,7 +243,7 @@ class TestOnnx(BoxesConformance):
 
 def test_what_is_no_network_is_refused(tmp_path):
     (tmp_path / "x.onnx").write_bytes(b"no network")
-    with pytest.raises(WeightsError, match=r"x\.onnx is no ONNX file"):
+    with pytest.raises(WeightsError, match=r"x\.onnx is not a valid ONNX file"):
         detector(tmp_path, "x.onnx").load(Machine())
 
 

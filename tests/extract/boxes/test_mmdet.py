@@ -121,7 +121,7 @@ def test_weights_of_another_network_are_refused(folder):
         ({"config": YOLOX}, "needs weights.* for an untrained network set weights: random"),
         ({"config": "yolox_nano_8xb8-300e_coca", "weights": "random"}, rf"mmdet has no config .*mean '{YOLOX}'"),
         ({"config": "mine.py", "weights": "random"}, "config 'mine.py' is in none of"),
-        ({"config": "odd.py", "weights": "random"}, "odd.py is no config in Python"),
+        ({"config": "odd.py", "weights": "random"}, "odd.py is not a valid config in Python"),
         ({"config": YOLOX, "weights": "random", "flor": 1}, "no parameter 'flor'"),
     ],
 )

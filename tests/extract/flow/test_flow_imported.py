@@ -129,8 +129,11 @@ def cut_off(path: Path) -> None:
         (lambda folder: remove(folder, "flow_y_00002.png"), "flow picture y 2 is missing"),
         (lambda folder: remove(folder, "flow_x_00001.png", "flow_y_00001.png"), "flow picture x 1 is missing"),
         (lambda folder: remove(folder, "flow_x_00004.png", "flow_y_00004.png"), "4 pairs of flow pictures, expected 5"),
-        (lambda folder: cut_off(folder / "flow_x_00003.png"), "flow_x_00003.png is no picture, or damaged"),
-        (lambda folder: (folder / "flow_x_00000.png").write_bytes(b""), "flow_x_00000.png is no picture, or damaged"),
+        (lambda folder: cut_off(folder / "flow_x_00003.png"), "flow_x_00003.png is not a valid picture, or is damaged"),
+        (
+            lambda folder: (folder / "flow_x_00000.png").write_bytes(b""),
+            "flow_x_00000.png is not a valid picture, or is damaged",
+        ),
         (lambda folder: (folder / "flow_x_3.png").touch(), "two flow pictures of one number"),
         (lambda folder: remove(folder, *[f"flow_{c}_{n:05d}.png" for c in "xy" for n in range(5)]), "no flow pictures"),
         (

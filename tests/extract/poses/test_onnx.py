@@ -238,9 +238,9 @@ class TestOtherNetworks:
             (
                 lambda path: path.write_bytes(b"no network"),
                 {},
-                "net.onnx is no ONNX file that onnxruntime can load",
+                "net.onnx is not a valid ONNX file that onnxruntime can load",
             ),
-            (lambda path: path.write_bytes(b""), {}, "net.onnx is no ONNX file that onnxruntime can load"),
+            (lambda path: path.write_bytes(b""), {}, "net.onnx is not a valid ONNX file that onnxruntime can load"),
         ],
         ids=["18 joints", "another size", "NaN", "y before x", "two splits", "no maps", "rows", "damaged", "empty"],
     )

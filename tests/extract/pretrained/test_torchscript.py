@@ -56,7 +56,9 @@ def test_parameters_are_those_of_the_network(tmp_path: Path) -> None:
 def test_code_in_it_is_not_run(tmp_path: Path) -> None:
     write_program(tmp_path / "n.pt")
     rewritten(tmp_path / "n.pt", "/data.pkl", f"cos\nsystem\n(S'touch {tmp_path}/ran'\ntR.".encode())
-    with pytest.raises(WeightsError, match=r"n\.pt is no TorchScript file of a network.*os\.system is no part of a"):
+    with pytest.raises(
+        WeightsError, match=r"n\.pt is not a valid TorchScript file of a network.*os\.system is no part of a"
+    ):
         load_torch(find_weights("n.pt", [tmp_path]))
     assert not (tmp_path / "ran").exists()
 
@@ -64,5 +66,5 @@ def test_code_in_it_is_not_run(tmp_path: Path) -> None:
 def test_numbers_that_are_missing_are_told(tmp_path: Path) -> None:
     write_program(tmp_path / "n.pt")
     rewritten(tmp_path / "n.pt", "/data/1", b"\0\0")
-    with pytest.raises(WeightsError, match=r"n\.pt is no TorchScript file of a network, or damaged"):
+    with pytest.raises(WeightsError, match=r"n\.pt is not a valid TorchScript file of a network, or is damaged"):
         load_torch(find_weights("n.pt", [tmp_path]))

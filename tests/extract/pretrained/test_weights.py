@@ -157,8 +157,11 @@ def test_half_precision_changes_the_last_digits():
 @pytest.mark.parametrize(
     ("content", "reason"),
     [
-        (nested(1, 200_000), r"net.pth crashes its reader \(SIGSEGV\)"),
-        (opcodes("GLOBAL", b"torch\n" + b"x" * 100_000 + b"\n", "STOP"), "net.pth is no torch file.*a name of 100,000"),
+        (nested(1, 200_000), r"net.pth crashes the parser \(SIGSEGV\)"),
+        (
+            opcodes("GLOBAL", b"torch\n" + b"x" * 100_000 + b"\n", "STOP"),
+            "net.pth is not a valid torch file.*a name of 100,000",
+        ),
     ],
     ids=["nested 200,000 deep", "a name without end"],
 )

@@ -190,7 +190,7 @@ def test_the_work_of_a_video_is_the_sum_of_what_it_lacks(stages: Stages) -> None
 def test_what_cannot_fit_is_refused_with_what_is_needed_and_what_is_free(
     stages: Stages, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(estimate.shutil, "disk_usage", lambda path: type("Usage", (), {"free": 2_000_000_000}))
+    monkeypatch.setattr("shutil.disk_usage", lambda path: type("Usage", (), {"free": 2_000_000_000}))
 
     def asked(frames: list[int], **config: bool) -> Run:
         keys, store = {kind: ["cd" * 32] for kind in stages.features}, Store(tmp_path / "store", create=True)

@@ -32,7 +32,7 @@ def listed(features: dict[str, Any], **more: Any) -> list[Video]:
 
 
 def test_a_role_that_no_feature_reads_is_refused() -> None:
-    with pytest.raises(ConfigError, match=r"no feature of the config reads 'pose' \(did you mean 'poses'"):
+    with pytest.raises(ConfigError, match=r"no configured feature reads 'pose' \(did you mean 'poses'"):
         listed({"poses": "import"}, published={"pose": "/poses"})
 
 
@@ -41,7 +41,7 @@ def test_a_role_that_no_feature_reads_is_refused() -> None:
     [({"flow": "dis"}, "flow"), ({"boxes": "motion"}, "boxes"), ({"poses": "import", "tracks": "botsort"}, "tracks")],
 )
 def test_features_of_pictures_are_refused_where_there_are_none(features: dict[str, Any], kind: str) -> None:
-    with pytest.raises(ConfigError, match=f"{kind} needs pictures, and skeletons was published without them"):
+    with pytest.raises(ConfigError, match=f"{kind} needs frames, but skeletons provides only poses"):
         listed(features)
 
 
@@ -61,6 +61,6 @@ def test_a_model_that_learns_what_is_abnormal_needs_videos_that_say_it(model: st
         config = read_config({"dataset": dataset, "work": tmp_path, "features": clips, "models": model})
         return list_videos(config, open_dataset(config), resolve(config, "plaza"))
 
-    with pytest.raises(ConfigError, match=f"model {model} learns from abnormal training videos, and there are none"):
+    with pytest.raises(ConfigError, match=f"model {model} needs abnormal training videos, and there are none"):
         plan("plaza")
     assert plan({"name": "plaza", "abnormal": 1})

@@ -113,7 +113,7 @@ def test_a_plan_folder_that_vanished_is_one_clear_line(tmp_path: Path, ask: obje
     plan = plan_in(new_folder(tmp_path))
     freeze(plan, listed(1), {("flow", "one"): [0]})
     shutil.rmtree(plan.folder)
-    with pytest.raises(ConfigError, match="start snakemake again, it makes a new one") as caught:
+    with pytest.raises(ConfigError, match="run snakemake again to create a new one") as caught:
         ask(plan)  # type: ignore[operator]
     assert "\n" not in str(caught.value)
 
@@ -121,12 +121,12 @@ def test_a_plan_folder_that_vanished_is_one_clear_line(tmp_path: Path, ask: obje
 def test_a_job_without_its_plan_ends_in_one_line(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(*LARGE_PAGES)
     monkeypatch.setenv(PLAN_VARIABLE, str(tmp_path / "gone"))
-    with pytest.raises(SystemExit, match=r"features: no plan in .*gone; start snakemake again"):
+    with pytest.raises(SystemExit, match=r"features: no plan in .*gone; run snakemake again"):
         workflow_of({}, main=False)
 
 
 def test_a_snakefile_in_a_folder_with_braces_is_refused_in_words() -> None:
-    with pytest.raises(SystemExit, match=r"features: the Snakefile lies in /home/\{lab\}, .* wildcard; rename it"):
+    with pytest.raises(SystemExit, match=r"features: the Snakefile is in /home/\{lab\}, .* wildcard; rename it"):
         workflow_of({}, main=True, folder="/home/{lab}")
 
 

@@ -12,7 +12,6 @@ from hypothesis import strategies as st
 
 from features.config.schema import read_config
 from features.errors import SourceError
-from features.pipeline import job as jobs
 from features.pipeline.job import LOGGER, Job, Progress, logging_to, run
 from features.pipeline.plan import Batch, Plan, freeze
 from features.pipeline.receipts import Receipt, receipts, write_receipt
@@ -78,7 +77,7 @@ def test_a_defect_ends_the_job_with_its_trace_in_the_log(tmp_path: Path) -> None
     plan = plan_in(tmp_path)
     with pytest.raises(SystemExit, match="1"):
         run(snakemake(plan), lambda job: 1 // 0)  # type: ignore[arg-type,return-value]
-    assert "a defect of the program, not of your data" in log_of(plan)
+    assert "internal error, not caused by your data" in log_of(plan)
     assert "ZeroDivisionError" in log_of(plan)
 
 
@@ -87,11 +86,11 @@ def test_a_job_whose_plan_vanished_ends_in_one_line(tmp_path: Path, capsys: pyte
     (tmp_path / "plan.zip").unlink()
     with pytest.raises(SystemExit, match="1"):
         run(snakemake(plan), lambda job: None)
-    assert capsys.readouterr().err == f"flow: no plan in {tmp_path}; start snakemake again, it makes a new one\n"
+    assert capsys.readouterr().err == f"flow: no plan in {tmp_path}; run snakemake again to create a new one\n"
 
 
 def test_a_log_takes_names_that_are_no_valid_unicode(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(jobs.sys, "stderr", io.StringIO())
+    monkeypatch.setattr("sys.stderr", io.StringIO())
     monkeypatch.setattr(LOGGER, "propagate", False)  # the test runner's workers cannot report such names
     with logging_to(tmp_path / "a.log", "index"):
         LOGGER.warning("%s", "b\udcff.mp4: cannot be read")
@@ -136,8 +135,8 @@ def test_logs_have_a_line_a_minute_and_not_one_per_frame(
     monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     now = [0.0]
-    monkeypatch.setattr(jobs.time, "monotonic", lambda: now[0])
-    monkeypatch.setattr(jobs.sys.stderr, "isatty", lambda: False, raising=False)
+    monkeypatch.setattr("time.monotonic", lambda: now[0])
+    monkeypatch.setattr("sys.stderr.isatty", lambda: False, raising=False)
     with caplog.at_level(logging.INFO, "features"):
         progress = Progress({"a": 1800})
         for second in range(1, 181):
@@ -156,8 +155,8 @@ def test_on_a_terminal_one_line_renews_itself_and_the_log_has_a_line_a_minute(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     now, terminal = [0.0], Terminal()
-    monkeypatch.setattr(jobs.time, "monotonic", lambda: now[0])
-    monkeypatch.setattr(jobs.sys, "stderr", terminal)
+    monkeypatch.setattr("time.monotonic", lambda: now[0])
+    monkeypatch.setattr("sys.stderr", terminal)
     with logging_to(tmp_path / "a.log", "flow"):
         progress = Progress({"a": 1800})
         for second in range(1, 91):

@@ -39,4 +39,4 @@ def test_scripts_hold_no_logic(project: Path) -> None:
 def test_a_target_that_the_config_lacks_says_so_once(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     ask = Workflow(plan_in(tmp_path), Resources("cpu", 1, 1, 0)).all("clips")
     assert ask(None) == ask(None) == []
-    assert capsys.readouterr().err.count("nothing to do for clips: the config does not have it") == 1
+    assert capsys.readouterr().err.count("nothing to do for clips: it is not listed under 'features'") == 1

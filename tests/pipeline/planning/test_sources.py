@@ -80,7 +80,7 @@ def test_of_two_videos_of_one_content_with_other_files_the_second_is_refused(tmp
     ]
     first, second = scan_of(scans, videos, ["poses"]).problems
     assert first == ""
-    assert second == "d has the same content as c and other published poses; keep one of the two videos"
+    assert second == "d has the same content as c but different precomputed poses; keep one of the two videos"
     assert scan_of(scans, videos, []).problems == ["", ""]
 
 

@@ -1,0 +1,141 @@
+"""The resources that a plan's jobs request from Snakemake: time, memory, cores, GPUs and conda environments."""
+
+import math
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from features.cluster.resources import VIDEO_MEMORY, Resources
+from features.config.schema import OFF
+from features.pipeline.checks.preflight import LARGEST_GPU, gres_problem, local_memory, memory_problem, software_problem
+from features.pipeline.plan import Batch, Plan
+
+Wildcards = Any
+
+
+class JobResources:
+    """The resource functions of the rules, and checks that the requests can be met.
+
+    resources  default resources of the plan's jobs
+    run        Snakemake's workflow object in the main process; None in jobs
+    by_rule    feature or step -> resources, where they differ from the default
+    """
+
+    def __init__(self, plan: Plan, resources: Resources, run: Any, by_rule: Mapping[str, Resources]) -> None:
+        self.plan = plan
+        self.resources = resources
+        self._run = run
+        self._by_rule = by_rule
+
+    def minutes(self, rule: str, unknown: int = 10) -> Callable[..., int]:
+        """Return a resource function for the run time in minutes: 3 times the estimate, or `unknown`, per attempt.
+
+        It is capped at the cluster's limit, since a job that requests more would never start. A job that times out
+        resumes where it stopped.
+        """
+
+        def runtime(wildcards: Wildcards, attempt: int) -> int:
+            seconds = self.plan.batch(rule, wildcards.batch).seconds
+            requested = max(10, round(3 * seconds / 60)) if seconds else unknown
+            return int(min(requested * attempt, self._resources(rule).minutes))
+
+        return runtime
+
+    def memory(self, megabytes: int, kind: str = "") -> Callable[..., int]:
+        """Return a resource function for the memory in MB, which grows with each attempt up to the node's limit.
+
+        A batch of the feature `kind` that feeds a GPU processes one video per core at a time.
+        """
+        resources = self._resources(kind)
+
+        def mem_mb(wildcards: Wildcards, attempt: int, threads: int) -> int:
+            needed = megabytes
+            if kind and self.gpus(kind):
+                needed += VIDEO_MEMORY * (threads - 1)
+            elif kind in self.plan.batches and kind in self.plan.stages.features:
+                needed += self.plan.batch(kind, wildcards.batch).extra_memory
+            return int(min(needed * attempt + resources.overhead, resources.memory))
+
+        return mem_mb
+
+    def threads(self, kind: str) -> int:
+        """Return the cores for a batch: enough to feed its GPU, or else one plus those that no other batch needs."""
+        resources = self._resources(kind)
+        if self.gpus(kind):
+            return max(resources.feeding, min(self.plan.gpus[kind], resources.most))
+        return max(resources.plain, self.plan.spare_cores(kind, resources.groups))
+
+    @property
+    def cores(self) -> int:
+        """Number of cores of a job that trains or scores."""
+        return self.resources.cores
+
+    def gpus(self, kind: str) -> int:
+        """Return the number of GPUs that a feature's batch requests."""
+        return min(self._resources(kind).gpus, int(self.uses_gpu(kind)))
+
+    def gpus_of_model(self, rule: str) -> Callable[..., int]:
+        """Return a resource function for the number of GPUs to train a model or score with it."""
+        return lambda wildcards: self._gpus_of_model(rule, self.plan.batch(rule, wildcards.batch))
+
+    def _gpus_of_model(self, rule: str, batch: Batch) -> int:
+        return min(self._resources(rule).gpus, int(self.plan.stages.model(batch.name).recipe.uses_gpu))
+
+    def refusal(self) -> str:
+        """Explain why the cluster would reject this plan's jobs; "" if it would not."""
+        overrides = (self._run.resource_settings.overwrite_resources or {}) if self._run else {}
+        overridden = {rule.rpartition("_")[0] for rule, resources in overrides.items() if "gpu" in resources}
+        reasons = (self._resources(rule).refusal for rule in self._gpu_rules() if rule not in overridden)
+        return next(filter(None, reasons), "")
+
+    def notes(self) -> list[str]:
+        """Return notices about the resources of the planned jobs that could use a GPU."""
+        models = ("train", "score") if any(stage.recipe.uses_gpu for stage in self.plan.stages.models) else ()
+        rules = [rule for rule in (*self.plan.gpus, *models) if rule in self.plan.batches]
+        return sorted({self._resources(rule).note for rule in rules} - {""})
+
+    def _gpu_rules(self) -> list[str]:
+        """Return the planned rules that have a job with a GPU."""
+
+        def gpus(rule: str, batch: Batch) -> int:
+            return self._gpus_of_model(rule, batch) if rule in ("train", "score") else self.gpus(rule)
+
+        return [rule for rule, batches in self.plan.batches.items() if any(gpus(rule, each) for each in batches)]
+
+    def _preflight(self) -> str:
+        """Explain why a job of this plan is certain to fail once it starts; "" if none is."""
+        settings, problems = self._run.resource_settings, []
+        for rule in self.plan.stages.features:
+            resources = self._resources(rule)
+            host = (resources.memory or math.inf) if resources.overhead else local_memory()
+            problems.append(memory_problem(self.plan, rule, LARGEST_GPU if self.gpus(rule) else host))
+        for rule in self._gpu_rules():
+            # With conda or a container, jobs get an environment that matches their device.
+            if self.plan.device(rule).startswith("cuda") and not self._run.deployment_settings.deployment_method:
+                problems.append(software_problem(self.plan, rule))
+        for resources in (settings.default_resources, *(settings.overwrite_resources or {}).values()):
+            problems.append(gres_problem(resources) if self._gpu_rules() else "")
+        return next(filter(None, problems), "")
+
+    def _resources(self, name: str) -> Resources:
+        """Return the resources of a feature or step."""
+        return self._by_rule.get(name, self.resources)
+
+    def uses_gpu(self, kind: str) -> bool:
+        """Return whether the configured recipe of a feature uses a GPU."""
+        return kind in self.plan.gpus
+
+    @property
+    def network(self) -> str:
+        """The conda environment for jobs with a network: `cuda` if the device is a GPU, else `torch`."""
+        return "cuda" if self.plan.config.device.startswith("cuda") else "torch"
+
+    def environment(self, rule: str) -> str:
+        """Return the conda environment of one feature or step, which may run in its own partition."""
+        if rule not in ("train", "score") and not self.uses_gpu(rule):
+            return "core"
+        return "cuda" if self._resources(rule).gpus or self.plan.device(rule).startswith("cuda") else "torch"
+
+    @property
+    def page(self) -> str:
+        """The conda environment of the report job. It needs torch if a detector labels the events."""
+        return self.network if self.plan.config.names not in ("", OFF) else "core"
