@@ -1,4 +1,7 @@
-"""VAD features: computed once, kept under the digest of how they were made, read by everyone."""
+"""A feature store for video anomaly detection: features are computed once and stored under content-based keys.
+
+This module, `features.torch`, `features.errors` and `features.plugin` are the public API.
+"""
 
 from typing import TYPE_CHECKING, Any
 
@@ -7,21 +10,44 @@ from features._compat import install as _install_aliases
 if TYPE_CHECKING:
     from os import PathLike
 
+    from features.evaluate.scores import Scores
     from features.store.artifact import Artifact
+    from features.store.lazy import LazyArray
     from features.store.library import Library
+    from features.store.table import Table
 
-__all__ = ["__version__", "compute", "open"]
+    __version__: str
+
+__all__ = ["Artifact", "LazyArray", "Library", "Scores", "Table", "__version__", "compute", "open"]
+
+# Imported on first use, because every decoder subprocess imports this package and needs none of them.
+_LAZY_EXPORTS = {
+    "Artifact": "features.store.artifact",
+    "LazyArray": "features.store.lazy",
+    "Library": "features.store.library",
+    "Scores": "features.evaluate.scores",
+    "Table": "features.store.table",
+}
 
 _install_aliases()
 
 
-def __getattr__(name: str) -> Any:
-    """The version, when somebody asks: to look it up takes a fifth of the start of a decoding process."""
-    if name != "__version__":
-        raise AttributeError(f"module 'features' has no attribute {name!r}")
-    from importlib.metadata import version
+def _load_export(name: str) -> Any:
+    from importlib import import_module
 
-    return version("vad-features")
+    if name == "__version__":
+        return import_module("importlib.metadata").version("vad-features")
+    if name in _LAZY_EXPORTS:
+        return getattr(import_module(_LAZY_EXPORTS[name]), name)
+    raise AttributeError(f"module 'features' has no attribute {name!r}", name=name)
+
+
+if not TYPE_CHECKING:  # type checkers would otherwise accept any attribute
+    __getattr__ = _load_export
+
+
+def __dir__() -> list[str]:
+    return sorted({*globals(), *__all__})
 
 
 def open(path: Any, project: Any = None, config: Any = None) -> "Library":

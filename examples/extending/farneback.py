@@ -10,8 +10,7 @@ import cv2
 import numpy as np
 from pydantic import Field
 
-from features.extract.flow.backend import PairBackend
-from features.extract.flow.recipe import FlowRecipe
+from features.plugin import FlowRecipe, PairBackend
 
 
 class FarnebackRecipe(FlowRecipe):

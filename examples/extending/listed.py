@@ -13,10 +13,8 @@ from collections.abc import Sequence
 from functools import cached_property
 from typing import Any
 
-from features.datasets.annotations.labels import FrameLabels, IntervalLabels
-from features.datasets.base import Dataset, Video
 from features.errors import DatasetError
-from features.utils.safe_read import reading
+from features.plugin import Dataset, FrameLabels, IntervalLabels, Video, reading
 
 COLUMNS = {"path", "split", "frames", "first", "last"}
 

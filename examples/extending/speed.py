@@ -6,12 +6,18 @@ from typing import Any, ClassVar
 import numpy as np
 from pydantic import Field
 
-from features.extract.feature import Extractor, FeatureRecipe, PlainRecipe, Progress, VideoInput
-from features.extract.parameters import checked
-from features.recipe import Context
-from features.store.arrays import ArraySpec
-from features.store.artifact import ArtifactWriter
-from features.validation import only_known
+from features.plugin import (
+    ArraySpec,
+    ArtifactWriter,
+    Context,
+    Extractor,
+    FeatureRecipe,
+    PlainRecipe,
+    Progress,
+    VideoInput,
+    checked,
+    only_known,
+)
 
 
 class SpeedRecipe(PlainRecipe, FeatureRecipe, Extractor):

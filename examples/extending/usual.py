@@ -8,10 +8,7 @@ import numpy as np
 from pydantic import Field
 
 from features.errors import DatasetError
-from features.models.base import Features, Model, ModelRecipe, Say
-from features.models.scores import ScoresWriter
-from features.store.arrays import ArraySpec
-from features.store.artifact import Artifact, ArtifactWriter
+from features.plugin import ArraySpec, Artifact, ArtifactWriter, Features, Model, ModelRecipe, Say, ScoresWriter
 
 
 class UsualRecipe(ModelRecipe):

@@ -26,6 +26,9 @@ class AliasFinder:
         """Return the spec of a `features` submodule, or None for any other module."""
         if not name.startswith(PREFIX) or name.startswith(__name__):
             return None
+        parent = name.rpartition(".")[0]
+        if getattr(sys.modules.get(parent), "__name__", parent) != parent:
+            return _alias_spec(name)  # a search of a moved package's folder would load its files a second time
         specs = (finder.find_spec(name, path, target) for finder in sys.meta_path if _is_other_finder(finder))
         spec = next(filter(None, specs), None)
         # A folder that an upgrade left behind with only `__pycache__` in it is found as a namespace package.
@@ -48,9 +51,11 @@ class AliasingModule(ModuleType):
         raise AttributeError(f"module {self.__name__!r} has no attribute {name!r}", name=name, obj=self)
 
     def __setattr__(self, name: str, value: object) -> None:
-        # The import system binds submodules this way; they must not replace a function of the same old name.
-        successor = None if isinstance(value, ModuleType) else _successor(self, name)
-        if successor:
+        if isinstance(value, ModuleType):
+            # The import system binds submodules this way. An old path must not replace a function of the same name.
+            if not (callable(vars(self).get(name)) and _alias_spec(f"{self.__name__}.{name}")):
+                super().__setattr__(name, value)
+        elif successor := _successor(self, name):
             setattr(*successor, value)
         else:
             super().__setattr__(name, value)
