@@ -1,4 +1,4 @@
-# Two commands on a fresh machine: `make demo` and `make test`.
+# On a fresh machine, `make demo` and `make test` set everything up.
 
 SHELL := bash
 .DEFAULT_GOAL := help
@@ -8,9 +8,9 @@ DEVICE ?= cuda
 BIN := .venv/bin
 READY := .venv/ready
 LOCKS := $(addprefix requirements/,base.lock dev.lock torch-cpu.lock torch-cuda.lock torch-cuda12.lock openmmlab.lock)
-# The build of torch: auto, cpu, cuda, cuda12 or cuda13. See docs/install.md.
+# The build of torch: auto, cpu, cuda, cuda12 or cuda13. See docs/guides/install.md.
 TORCH ?= auto
-# A build that is asked for takes the place of the one that is there.
+# An explicit TORCH replaces the installed build.
 ifeq ($(origin TORCH),command line)
 .PHONY: $(READY)
 endif
@@ -18,52 +18,58 @@ endif
 SLURM := munge slurmctld slurmd slurm-client slurm-wlm-basic-plugins slurmdbd slurm-wlm-mysql-plugin mariadb-server \
 	bindfs fuse3
 
-.PHONY: help setup demo test test-full test-gpu test-slurm check format docs lock bench clean
+.PHONY: help setup demo test-fast test test-full test-gpu test-slurm check format docs site lock bench clean
 
-help: ## what there is
+help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 12
 
-setup: $(READY) ## the environment .venv, from the lock files
+setup: $(READY) ## create .venv from the lock files
 
 $(READY): $(LOCKS) pyproject.toml
-	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || { echo "make: Python 3.11 or newer is needed; say PYTHON=..."; exit 2; }
+	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || { echo "make: Python 3.11 or newer is needed; set PYTHON=..."; exit 2; }
 	@$(PYTHON) -m venv .venv
 	@$(BIN)/python requirements/install.py "$(TORCH)"
 	@touch $@
 
-demo: $(READY) ## from rendered videos to a scored report, no data or weights needed
+demo: $(READY) ## run every stage on synthetic videos and write a report; needs no data or weights
 	@$(BIN)/features run --cores $(CORES)
 
-test: check ## all checks and tests
+test-fast: $(READY) ## the unit tests, in about two minutes
+	@$(BIN)/python -m pytest -n $(CORES) --dist worksteal -m "not slow and not integration"
+
+test: check ## all checks, unit tests and integration tests
 	@$(BIN)/python -m pytest -n $(CORES) --dist worksteal -m "not slow"
 
-test-full: check ## the same with the long proofs
+test-full: check ## the same, plus the slow tests
 	@$(BIN)/python -m pytest -n $(CORES) --dist worksteal
 
 test-gpu: $(READY) ## compare each network on a GPU with its CPU result, and print throughput
 	@$(BIN)/python -m tests.compare_devices --device $(DEVICE)
 
-test-slurm: $(READY) ## whole runs on a SLURM cluster of two nodes on this computer; needs root and Debian
+test-slurm: $(READY) ## run on a local two-node SLURM cluster; needs root and Debian
 	@dpkg -s $(SLURM) >/dev/null 2>&1 || apt-get install -y --no-install-recommends $(SLURM)
 	@$(BIN)/python -m pytest tests/slurm
 
-check: $(READY) ## format, lint, types, imports, Snakemake's lint
+check: site ## check formatting, lint, types, import layers, the workflow and the manual
 	@$(BIN)/ruff format --check --quiet . && $(BIN)/ruff check --quiet .
 	@$(BIN)/mypy
 	@$(BIN)/snakefmt --check --compact-diff Snakefile rules workflow examples
 	@$(BIN)/python -m pytest -q -p no:cacheprovider tests/project/test_layers.py
 	@$(BIN)/snakemake --lint
 
-format: $(READY) ## put the code into shape
+format: $(READY) ## format the code
 	@$(BIN)/ruff format --quiet . && $(BIN)/ruff check --quiet --fix . && $(BIN)/snakefmt Snakefile rules workflow examples
 
-docs: $(READY) ## write the generated tables of docs/, config/schema.json and envs/
-	@$(BIN)/python -m docs.reference
+docs: $(READY) ## regenerate the tables in docs/, config/schema.json and envs/
+	@$(BIN)/python -m docs.tools.generate
 
-lock: ## renew the lock files from requirements/*.in (needs uv); then `make docs`
+site: $(READY) ## build the manual into build/site, in strict mode
+	@$(BIN)/mkdocs build
+
+lock: ## update the lock files from requirements/*.in (needs uv); then `make docs`
 	@requirements/lock
 
-bench: $(READY) ## every benchmark against its baseline; results in bench/results
+bench: $(READY) ## run every benchmark against its baseline; results go to bench/results
 	@for script in $(filter-out bench/machine.py,$(wildcard bench/*.py)); do $(BIN)/python -m bench.$$(basename $$script .py) || exit 1; done
 
 clean: ## remove the demo's store and work folder

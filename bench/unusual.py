@@ -31,7 +31,7 @@ from features.store.library import Library
 PROJECT = Path(__file__).resolve().parent.parent
 PROTOCOLS = ["raw", "gaussian-per-video"]
 ALL = float("inf")
-# What `attributes` reads (docs/attributes.md), beside the frames that own videos have.
+# What `attributes` reads (docs/models/attributes.md), beside the frames that own videos have.
 OBJECTS = {"flow": {"backend": "dis", "size": 480}, "boxes": "motion", "objects": "corrected"}
 SKELETONS = {"poses": "import", "tracks": "import"}
 LEARNED = ("train", "score")

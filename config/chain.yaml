@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=schema.json
-# The whole chain with full-size networks, for a GPU or a cluster. See docs/chain.md.
+# The whole chain with full-size networks, for a GPU or a cluster. See docs/guides/chain.md.
 #   features run /my/videos --config-file chain
 #   snakemake --cores 4 --configfile config/chain.yaml --config root=/my/videos
 dataset: folder

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=schema.json
-# STG-NF on the skeletons of HR-ShanghaiTech as CSV files (docs/datasets.md, trajectories): both window rules with three
+# STG-NF on the skeletons of HR-ShanghaiTech as CSV files (docs/reference/datasets.md, trajectories): both window rules with three
 # seeds each, and the published checkpoint, beside baselines that need no training.
 #   snakemake --cores 2 --configfile config/hr-shanghaitech.yaml --config root=/data/HR-ShanghaiTech weights=/data/weights
 dataset: trajectories

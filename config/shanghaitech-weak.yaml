@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=schema.json
 # AR-Net and RTFM on ShanghaiTech's weak split, from published features of 32 segments a video, beside baselines that need
-# no training; and the network of LAD2000, which is told which frames of training videos are abnormal (docs/datasets.md).
+# no training; and the network of LAD2000, which is told which frames of training videos are abnormal (docs/reference/datasets.md).
 #   python examples/segments_from_npz.py shanghaitech-weak ARCHIVES /data/ShanghaiTech-I3D
 #   snakemake --cores 2 --configfile config/shanghaitech-weak.yaml --config root=/data/ShanghaiTech-I3D
 dataset: {name: shanghaitech-weak, supervised: true}

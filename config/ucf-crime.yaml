@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=schema.json
 # AR-Net and RTFM on UCF-Crime from published features of clips or segments, beside baselines that need no training. The
-# class of a video is known in training, when something happens is not (docs/datasets.md).
+# class of a video is known in training, when something happens is not (docs/reference/datasets.md).
 #   snakemake --cores 2 --configfile config/ucf-crime.yaml --config root=/data/UCF-Crime
 # Of I3D features of ten crops by RTFM, instead of C3D segments: features: {clips: {backend: import, provenance: rtfm-ucf}}
 dataset: ucf_crime

@@ -3,7 +3,7 @@
 # from the masks of test clips, so each clip is scored by a model that has not seen it.
 #   snakemake --cores 2 --configfile config/ucsdped2-places.yaml --config root=/data/UCSD_Anomaly_Dataset.v1p2 weights=/data/weights
 # ResNet-18 instead of MobileNetV2: maps: {backend: timm, model: resnet18.a1_in1k}
-# The figures in docs/places.md were measured with weights: mobilenet_v2_imagenet.pt.
+# The figures in docs/models/localization.md were measured with weights: mobilenet_v2_imagenet.pt.
 dataset: {name: ucsd, part: ped2}
 store: store
 work: work/ucsdped2-places

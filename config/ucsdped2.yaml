@@ -3,7 +3,7 @@
 # FlowNet2's flow, YOLOX-nano for YOLOv3's boxes.
 #   snakemake --cores 2 --configfile config/ucsdped2.yaml --config root=/data/UCSD_Anomaly_Dataset.v1p2 weights=/data/weights
 # RAFT instead of DIS: flow: {preset: lbrspr, backend: raft, model: small, weights: raft_small_C_T_V2-01064c6d.pth}
-# DETR instead of YOLOX-nano (docs/boxes.md#transformers), as large a detector as YOLOv3, and as slow:
+# DETR instead of YOLOX-nano (docs/features/boxes.md#transformers), as large a detector as YOLOv3, and as slow:
 #   boxes: {preset: lbrspr, score: 0.7, detector: {backend: transformers, model: facebook/detr-resnet-50, side: 480}}
 dataset: {name: ucsd, part: ped2}
 store: store

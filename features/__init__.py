@@ -103,7 +103,7 @@ def compute(
         SourceError: The video cannot be used. Features that were finished stay in the store.
         StoreError: The store cannot be opened or written.
 
-    Example:
+    Examples:
         >>> clip = features.compute("clip.mp4", flow="raft", boxes="yolo", store="store")  # doctest: +SKIP
         >>> flow = clip["flow"]["flow"][:8]  # doctest: +SKIP
     """

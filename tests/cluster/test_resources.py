@@ -44,7 +44,7 @@ def program(path: Path, says: str) -> None:
 
 
 def profile(folder: Path, text: str) -> ResourceSettings:
-    """Snakemake's settings for a profile with these lines, as in docs/cluster.md."""
+    """Snakemake's settings for a profile with these lines, as in docs/guides/slurm.md."""
     (folder / "config.yaml").write_text(f"executor: slurm\njobs: 100\n{text}\n", encoding="utf-8")
     _, args = parse_args(["--profile", str(folder)])
     return ResourceSettings(

@@ -11,7 +11,7 @@ from pathlib import Path
 from features.cli import COMMANDS
 from tests.support.paths import PROJECT
 
-PAGES = [PROJECT / "README.md", *sorted((PROJECT / "docs").glob("*.md"))]
+PAGES = [PROJECT / "README.md", *sorted((PROJECT / "docs").rglob("*.md"))]
 # A fence without a language holds commands. What a program prints stands in a fence of `text`.
 FENCE = re.compile(r"^```(\w*)\n(.*?)^```", re.MULTILINE | re.DOTALL)
 CODE = re.compile(r"`((?:features|snakemake|make|python|pip) [^`\n]+)`")
@@ -20,14 +20,14 @@ PROGRAM = re.compile(r"^(?:#|    ) *((?:features|snakemake|python|pip|make) .+)$
 
 @dataclass(frozen=True)
 class Example:
-    """What a page shows: one command, one config or one block of Python. `place` is `docs/flow.md:13`."""
+    """What a page shows: one command, one config or one block of Python. `place` is `docs/features/flow.md:13`."""
 
     place: str
     text: str
 
     @property
     def page(self) -> str:
-        """`docs/flow.md`"""
+        """`docs/features/flow.md`"""
         return self.place.rpartition(":")[0]
 
     @property

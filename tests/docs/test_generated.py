@@ -8,13 +8,18 @@ import jsonschema
 import pytest
 import yaml
 
-from docs.options import PARTS, descriptions, named, options
-from docs.reference import generated
+from docs.tools.generate import generated
+from docs.tools.options import PARTS, descriptions, named, options
 from features.config.schema import Config
 from features.registry import BUILTIN
 from tests.support.paths import PROJECT
 
-PAGES = [PROJECT / "README.md", PROJECT / "CONTRIBUTING.md", *sorted((PROJECT / "docs").glob("*.md"))]
+PAGES = [
+    PROJECT / "README.md",
+    PROJECT / "CONTRIBUTING.md",
+    PROJECT / "CHANGELOG.md",
+    *sorted((PROJECT / "docs").rglob("*.md")),
+]
 CONFIGS = [PROJECT / "config.yaml", *sorted((PROJECT / "config").glob("*.yaml"))]
 
 
@@ -42,8 +47,18 @@ def test_every_link_leads_somewhere(page: Path) -> None:
 
 def test_the_map_names_every_page() -> None:
     text = (PROJECT / "docs/README.md").read_text(encoding="utf-8")
-    pages = {page.name for page in (PROJECT / "docs").glob("*.md")} - {"README.md"}
-    assert pages <= set(re.findall(r"\(([\w-]+\.md)\)", text))
+    pages = {page.relative_to(PROJECT / "docs").as_posix() for page in (PROJECT / "docs").rglob("*.md")}
+    assert pages - {"README.md"} <= set(re.findall(r"\(([\w/-]+\.md)\)", text))
+
+
+def test_every_page_that_the_code_refers_to_exists() -> None:
+    folders = ("features", "rules", "config", "profiles", "examples", "bench")
+    files = [path for folder in folders for path in (PROJECT / folder).rglob("*.*") if path.suffix != ".pyc"]
+    texts = [path.read_text(encoding="utf-8") for path in [*files, PROJECT / "Snakefile", PROJECT / "Makefile"]]
+    references = {match for text in texts for match in re.findall(r"(?<![\w/])(docs/[\w/-]+\.md)(?:#([\w-]+))?", text)}
+    assert len(references) > 10
+    for page, anchor in references:
+        assert (PROJECT / page).is_file() and (not anchor or anchor in anchors(PROJECT / page)), (page, anchor)
 
 
 def test_every_key_has_a_description() -> None:

@@ -232,7 +232,7 @@ def test_labels_of_clips_go_on_beyond_the_video_as_the_last_one_does() -> None:
 
 
 def test_the_docs_name_every_check(project: Path, labels: Scores, sound: Scores) -> None:
-    text = (project / "docs/audit.md").read_text(encoding="utf-8")
+    text = (project / "docs/guides/audit.md").read_text(encoding="utf-8")
     assert re.findall(r"^\| ([a-z ]+) \| ", text.split("## Checks")[1], re.MULTILINE)[1:] == [
         check.name for check in audit(sound, labels).checks
     ]

@@ -14,7 +14,7 @@ from features.forensics.match_recipes import CHANGES
 
 @pytest.fixture
 def text(project) -> str:
-    return (project / "docs" / "match.md").read_text(encoding="utf-8")
+    return (project / "docs/guides/match.md").read_text(encoding="utf-8")
 
 
 def test_every_kind_and_order_is_there(text: str) -> None:

@@ -155,7 +155,7 @@ class TestCounts:
     @pytest.mark.parametrize(
         ("frames", "clips", "best"),
         [
-            # Clips of real videos as published: see the table of `docs/clips.md`.
+            # Clips of real videos as published: see the table of `docs/features/clips.md`.
             ({"01_001": 764, "01_047": 1056}, (48, 67), "repeat-extra"),
             ({"Assault006": 8096, "Abuse": 100}, (506, 7), "repeat"),
             ({"a": 481, "b": 480}, (30, 29), "drop-last"),

@@ -1,4 +1,4 @@
-"""The examples of docs/extending.md run, registered and named in a config as that page says."""
+"""The examples of docs/development/plugins.md run, registered and named in a config as that page says."""
 
 import re
 import tomllib
@@ -25,7 +25,7 @@ walk 3.mp4,test,14,,
 
 def block(project: Path, language: str) -> str:
     """The only code block of a language on the page."""
-    (found,) = re.findall(rf"```{language}\n(.*?)```", (project / "docs" / "extending.md").read_text(), re.DOTALL)
+    (found,) = re.findall(rf"```{language}\n(.*?)```", (project / "docs/development/plugins.md").read_text(), re.DOTALL)
     return str(found)
 
 

@@ -116,9 +116,10 @@ def keep_programs(folder: Path) -> None:
     shutil.copytree(PROJECT / "examples", folder / "examples", ignore=shutil.ignore_patterns("__pycache__"))
     shutil.copytree(PROJECT / "config", folder / "config", ignore=shutil.ignore_patterns("*.json", "*.md"))
     (folder / "docs").mkdir()
-    for page in [PROJECT / "README.md", *sorted((PROJECT / "docs").glob("*.md"))]:
+    for page in [PROJECT / "README.md", *sorted((PROJECT / "docs").rglob("*.md"))]:
         if blocks := [block for block in BLOCK.findall(page.read_text(encoding="utf-8")) if _is_program(block)]:
-            (folder / "docs" / f"{page.stem}.py").write_text("\n# %%\n".join(blocks), encoding="utf-8")
+            name = "-".join(page.relative_to(PROJECT).with_suffix(".py").parts[-2:])
+            (folder / "docs" / name).write_text("\n# %%\n".join(blocks), encoding="utf-8")
 
 
 def _is_program(block: str) -> bool:
@@ -138,7 +139,7 @@ def surface() -> dict[str, Any]:
         module = importlib.import_module(f"features.cli.{name}{'_' if keyword.iskeyword(name) else ''}")
         module.add_arguments(parser)
         commands |= _options(parser, name)
-    pages = [PROJECT / "README.md", *(PROJECT / "docs").glob("*.md"), *(PROJECT / "examples").rglob("*.py")]
+    pages = [PROJECT / "README.md", *(PROJECT / "docs").rglob("*.md"), *(PROJECT / "examples").rglob("*.py")]
     imports = {
         f"{module}:{name.strip()}"
         for page in pages

@@ -20,7 +20,7 @@ Signature = list[str]
 def public_names() -> dict[str, dict[str, Signature | None]]:
     """Module -> `name` or `Class.member` -> its signature, or None if it is not callable."""
     recorded = {}
-    for path in sorted(PACKAGE.rglob("*.py")):
+    for path in sorted(set(PACKAGE.rglob("*.py")) - set(PACKAGE.glob("_compat/*.py"))):
         name = ".".join(path.relative_to(PACKAGE.parent).with_suffix("").parts).removesuffix(".__init__")
         module = importlib.import_module(name)
         defined = {*_defined_names(path), *getattr(module, "__all__", ())}

@@ -144,7 +144,7 @@ def test_an_evaluation_of_a_later_version_stops_nobody(
 
 
 def test_earlier_versions_read_what_is_written_now(lab: Lab) -> None:
-    """Version 3f63f9d refuses a root or a failure with one more field, as docs/store-format.md says."""
+    """Version 3f63f9d refuses a root or a failure with one more field, as docs/reference/store-format.md says."""
     (former,) = (RELEASES / "3f63f9d" / "lobby" / "store" / "roots").glob("*.json")
     lab.run(**VIDEOS_ASKED)
     Store("store").fail("flow", "ab" * 32, "no frames", name="test/run")

@@ -273,7 +273,7 @@ def cut(source: Path, target: Path, first: int) -> None:
 @pytest.mark.slow
 def test_another_plugin_learns_of_a_killed_job(shared: Path, local: dict[str, np.ndarray]) -> None:
     run = Run(shared, "generic")
-    manual = (ROOT / "docs" / "cluster.md").read_text(encoding="utf-8")
+    manual = (ROOT / "docs/guides/slurm.md").read_text(encoding="utf-8")
     documented = re.search(r"^snakemake (--executor cluster-generic .*?)^```", manual, re.MULTILINE | re.DOTALL)
     assert documented is not None
     words = shlex.split(documented[1].replace("\\\n", " ").replace("my.yaml", "config.yaml"))

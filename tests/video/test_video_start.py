@@ -9,7 +9,7 @@ import pytest
 from features.datasets.discovery.videos import begins_like_a_video, is_beginning
 from tests.video.numbered import numbered
 
-# Each format that docs/video.md names, with a codec that it holds.
+# Each format that docs/features/frames.md names, with a codec that it holds.
 FORMATS = {
     **{"mp4": "mpeg4", "mov": "mpeg4", "matroska": "mpeg4", "webm": "libvpx", "avi": "mpeg4", "asf": "mpeg4"},
     **{"mpeg": "mpeg2video", "vob": "mpeg2video", "mpegts": "mpeg2video", "mxf": "mpeg2video", "flv": "flv"},

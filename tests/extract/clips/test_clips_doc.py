@@ -14,7 +14,7 @@ from features.registry import BUILTIN
 
 @pytest.fixture
 def text(project: Path) -> str:
-    return (project / "docs" / "clips.md").read_text(encoding="utf-8")
+    return (project / "docs/features/clips.md").read_text(encoding="utf-8")
 
 
 def test_every_backend_is_named(text: str) -> None:

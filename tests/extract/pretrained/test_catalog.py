@@ -53,7 +53,8 @@ def test_a_file_in_an_archive_and_what_to_know_of_it_are_said() -> None:
 
 
 def test_the_manual_names_only_files_of_the_catalogue_and_all_that_were_measured(project: Path) -> None:
-    pages = [project / "docs" / f"{name}.md" for name in ("weights", "flow", "boxes", "poses", "clips")]
+    pages = [project / "docs/guides/weights.md"]
+    pages += [project / f"docs/features/{name}.md" for name in ("flow", "boxes", "poses", "clips")]
     texts = [page.read_text(encoding="utf-8") for page in pages]
     named = {name for text in texts for name in re.findall(r"[\w-]+\.(?:onnx|pth\.tar|pth|pt|pkl)\b", text)}
     own = {"mine.pth", "my_i3d.pt", "best.pt", "model.onnx", "yolo11n-pose.onnx", "yolo11n-pose.pt"}

@@ -91,7 +91,7 @@ class Noise:
     false: float = 0.0
 
 
-# What a fair detector does; stated in docs/poses.md.
+# What a fair detector does; stated in docs/features/poses.md.
 FAIR = Noise(missed=0.1, jitter=0.03, false=0.2)
 LEAST_VISIBLE = 0.3
 

@@ -19,7 +19,7 @@ from features.store.arrays import ArraySpec
 from features.store.artifact import read_artifact
 from tests.store.formats.format_samples import KEY, Write
 
-# zarr-python says of pcodec that other implementations may not have it; docs/store-format.md says so too.
+# zarr-python says of pcodec that other implementations may not have it; docs/reference/store-format.md says so too.
 pytestmark = pytest.mark.filterwarnings("ignore:Numcodecs codecs are not in the Zarr version 3")
 
 
@@ -119,7 +119,7 @@ def test_zarr_python_counts_as_many_chunks_as_there_are(sound: Path) -> None:
 
 
 def test_a_reader_can_be_built_from_the_page(project: Path) -> None:
-    """docs/store-format.md in forty lines, with nothing of this package: seal, chunks, leaves, digests."""
+    """docs/reference/store-format.md in forty lines, with nothing of this package: seal, chunks, leaves, digests."""
     path = project / "tests/golden/store/v1-portable.zarr.zip"
     whole = path.read_bytes()
     assert whole[-71:] == b"sha256:" + hashlib.sha256(whole[:-71]).hexdigest().encode()

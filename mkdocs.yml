@@ -1,0 +1,107 @@
+# The manual. `make site` builds it into build/site; `mkdocs serve` previews it.
+site_name: VAD features
+site_description: A Snakemake pipeline and feature store for video anomaly detection
+site_dir: build/site
+strict: true
+exclude_docs: tools/
+
+validation:
+  omitted_files: warn
+  absolute_links: warn
+  unrecognized_links: warn
+  anchors: warn
+
+theme:
+  name: readthedocs
+  highlightjs: false
+  navigation_depth: 3
+
+plugins:
+  - search
+  - mkdocstrings:
+      handlers:
+        python:
+          options:
+            docstring_style: google
+            docstring_section_style: list
+            filters: ["!^_"]
+            heading_level: 3
+            members_order: source
+            merge_init_into_class: true
+            show_root_heading: true
+            show_root_toc_entry: true
+            show_source: false
+
+markdown_extensions:
+  - tables
+  - toc:
+      permalink: true
+      # The same anchors as on GitHub, so that links work in both places.
+      slugify: !!python/object/apply:pymdownx.slugs.slugify {kwds: {case: lower}}
+  - pymdownx.superfences
+  - pymdownx.highlight:
+      noclasses: true
+
+nav:
+  - Home: README.md
+  - Guides:
+      - guides/getting-started.md
+      - guides/install.md
+      - guides/chain.md
+      - guides/own-videos.md
+      - guides/live.md
+      - guides/snakemake.md
+      - guides/slurm.md
+      - guides/weights.md
+      - guides/store.md
+      - guides/pytorch.md
+      - guides/import-export.md
+      - guides/search.md
+      - guides/reports.md
+      - guides/audit.md
+      - guides/match.md
+      - guides/privacy.md
+  - Features:
+      - features/frames.md
+      - features/flow.md
+      - features/motion.md
+      - features/boxes.md
+      - features/poses.md
+      - features/tracks.md
+      - features/cubes.md
+      - features/clips.md
+      - features/objects.md
+      - features/maps.md
+  - Models:
+      - models/index.md
+      - Trained on normal video:
+          - models/unusual.md
+          - models/lbrspr.md
+          - models/stgnf.md
+          - models/attributes.md
+      - Weakly supervised:
+          - models/arnet.md
+          - models/rtfm.md
+      - Fully supervised:
+          - models/lad.md
+          - models/localization.md
+      - Zero-shot:
+          - models/sentences.md
+  - Reference:
+      - reference/cli.md
+      - reference/config.md
+      - reference/api.md
+      - reference/datasets.md
+      - reference/metrics.md
+      - reference/store-format.md
+      - reference/glossary.md
+      - reference/limitations.md
+  - Benchmarks:
+      - benchmarks/accuracy.md
+      - benchmarks/performance.md
+  - Development:
+      - development/architecture.md
+      - development/plugins.md
+      - development/testing.md
+      - development/compatibility.md
+      - development/third-party-data.md
