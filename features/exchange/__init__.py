@@ -1,1 +1,1 @@
-"""Files that others wrote into the store, and features from the store as files and pictures."""
+"""Importing, exporting, publishing, viewing and searching stored features."""

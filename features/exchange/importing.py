@@ -1,4 +1,4 @@
-"""Import published poses, clip features or boxes: plan a run that only imports, and do its jobs here."""
+"""Import of precomputed poses, clip features or boxes, by running an import-only plan in this process."""
 
 import logging
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -27,12 +27,12 @@ from features.store.store import Store
 
 @dataclass(frozen=True)
 class Imported:
-    """The result for one kind of artifact.
+    """The result of importing one feature.
 
     videos    number of videos
-    imported  number of artifacts that this import made
-    there     number of artifacts that the store has now
-    failed    video -> why it has none
+    imported  number of artifacts that this import created
+    there     number of artifacts now in the store
+    failed    video ID -> reason for the failure
     """
 
     kind: str
@@ -43,14 +43,14 @@ class Imported:
 
 
 class Remarks(logging.Handler):
-    """Collects remarks on imported files while the context lasts. Failures are reported in `Imported`."""
+    """A context manager that collects logged remarks about imported files. Failures are reported in `Imported`."""
 
     def __init__(self) -> None:
         super().__init__()
         self.lines: list[str] = []
 
     def emit(self, record: logging.LogRecord) -> None:
-        """Keep the message if it is a remark."""
+        """Record the message if it comes from a remarks logger."""
         if record.name.endswith(".remarks"):
             self.lines.append(record.getMessage())
 
@@ -65,12 +65,17 @@ class Remarks(logging.Handler):
 def import_config(
     config: Config, kind: str, folder: Path, parameters: Mapping[str, Any], tracks: str | None = None
 ) -> tuple[Config, tuple[str, ...]]:
-    """The config that imports one kind from a folder, and the kinds that it makes.
+    """Return the config that imports one feature from a folder, and the features that it produces.
 
-    `parameters` are those of the backend `import`. With poses come `tracks`: by default imported, too, or `off`.
+    `parameters` go to the `import` backend. Poses come with `tracks`, which are imported too by default; `off` disables
+    them.
     """
-    former = config.features.get(kind)
-    kept = former if isinstance(former, dict) and former.get("backend") == "import" and "files" not in former else {}
+    previous = config.features.get(kind)
+    kept = (
+        previous
+        if isinstance(previous, dict) and previous.get("backend") == "import" and "files" not in previous
+        else {}
+    )
     features: dict[str, Any] = {**config.features, kind: {**kept, "backend": "import", **parameters}}
     published = {**config.published, kind: folder}
     kinds: tuple[str, ...] = (kind,)
@@ -78,12 +83,12 @@ def import_config(
         features.pop("tracks", None)
         if tracks != "off":
             features["tracks"], kinds = tracks or "import", (kind, "tracks")
-    whole = read_config({**config.model_dump(), "features": features, "published": published, "models": []})
-    return _only(whole, kinds), kinds
+    full_config = read_config({**config.model_dump(), "features": features, "published": published, "models": []})
+    return _restrict_config(full_config, kinds), kinds
 
 
-def _only(config: Config, kinds: Sequence[str]) -> Config:
-    """The config with these kinds and those that they read, and no others."""
+def _restrict_config(config: Config, kinds: Sequence[str]) -> Config:
+    """Restrict a config to these features and their dependencies."""
     wanted, roles = resolve(config, open_dataset(config).name).to_make(kinds)
     kept = {kind: choice for kind, choice in config.features.items() if kind in wanted}
     published = {role: folder for role, folder in config.published.items() if role in roles}
@@ -91,16 +96,18 @@ def _only(config: Config, kinds: Sequence[str]) -> Config:
 
 
 def import_all(config: Config, kinds: Sequence[str], named: str) -> list[Imported]:
-    """Plan the config, do its jobs, and say what the store has then. `named` is the config's name in the store.
+    """Plan the config, run its jobs and report the result per feature. `named` is the config's name in the store.
 
-    The names come last, so an import that is interrupted leaves none.
+    The manifest is written last, so an interrupted import leaves none.
     """
     plan = make_plan(config, cores=1, named=named)
-    work: dict[str, Callable[[Job], Receipt]] = {"prepare": prepare, "index": index_batch, "survey": _looked_over}
+    work: dict[str, Callable[[Job], Receipt]] = {"prepare": prepare, "index": index_batch, "survey": _survey}
     work |= {kind: partial(extract_batch, feature=kind) for kind in plan.stages.features}
-    computed = {rule: sum(len(receipt.computed) for receipt in _do(plan, rule, job)) for rule, job in work.items()}
+    computed = {
+        rule: sum(len(receipt.computed) for receipt in _run_batches(plan, rule, job)) for rule, job in work.items()
+    }
     run = open_run(config)
-    _name(run_of(Job(plan, "survey", "", 1)))
+    _write_manifest(run_of(Job(plan, "survey", "", 1)))
     return [
         Imported(
             kind,
@@ -113,43 +120,43 @@ def import_all(config: Config, kinds: Sequence[str], named: str) -> list[Importe
     ]
 
 
-def _looked_over(job: Job) -> Receipt:
+def _survey(job: Job) -> Receipt:
     return look_over(job)[1]
 
 
-def _do(plan: Plan, rule: str, work: Callable[[Job], Receipt]) -> Iterator[Receipt]:
+def _run_batches(plan: Plan, rule: str, work: Callable[[Job], Receipt]) -> Iterator[Receipt]:
     for batch in plan.batches.get(rule, ()):
         receipt = work(Job(plan, rule, batch.id, 1))
         write_receipt(plan, receipt)
         yield receipt
 
 
-def _name(run: Run) -> None:
-    """Give names to what was imported, unless other configs of the project name nothing else.
+def _write_manifest(run: Run) -> None:
+    """Write the import's manifest, unless the project's other configs already list all of its artifacts.
 
-    So a failed import, and one of what is there already, give no name a second meaning. Of a video that failed, the
-    artifact of another config stays the only one.
+    A failed or redundant import therefore never makes a name ambiguous. For a video that failed, another config's
+    artifact remains the only one.
     """
-    root, former = root_of(run, ""), former_root(run)
-    others = [other.features.get(run.called, {}) for other in _others(run.store, root)]
-    there = {key for name, keys in run.keys.items() for key in compress(keys, run.present[name])}
+    manifest, previous = root_of(run, ""), former_root(run)
+    others = [other.features.get(run.called, {}) for other in _other_manifests(run.store, manifest)]
+    stored = {key for name, keys in run.keys.items() for key in compress(keys, run.present[name])}
     kept: dict[str, dict[str, str]] = {}
-    new = False
-    for name, keys in root.features[run.called].items():
-        known = [other[name] for other in others if name in other]
-        named = {source: {other.get(source) for other in known} - {None} for source in keys}
-        kept[name] = {source: key for source, key in keys.items() if key in there or not named[source]}
-        new = new or any(key in there and key not in named[source] for source, key in keys.items())
-    if new:
+    has_new = False
+    for name, keys in manifest.features[run.called].items():
+        other_keys = [other[name] for other in others if name in other]
+        listed = {source: {other.get(source) for other in other_keys} - {None} for source in keys}
+        kept[name] = {source: key for source, key in keys.items() if key in stored or not listed[source]}
+        has_new = has_new or any(key in stored and key not in listed[source] for source, key in keys.items())
+    if has_new:
         facts = {run.called: facts_of(run)}
-        replace_root(run.store, former, replace(root, features={run.called: kept}, facts=facts))
-    elif former and (there or not any(starmap(run.store.has, former.keys()))):
-        if there:  # as for a config that has changed
-            run.store.write_root(former.earlier_name, former)
-        delete(run.store.path / root_path(former.name))
+        replace_root(run.store, previous, replace(manifest, features={run.called: kept}, facts=facts))
+    elif previous and (stored or not any(starmap(run.store.has, previous.keys()))):
+        if stored:  # archive the previous manifest, as for a changed config
+            run.store.write_root(previous.earlier_name, previous)
+        delete(run.store.path / root_path(previous.name))
 
 
-def _others(store: Store, root: Root) -> list[Root]:
-    """What the other configs of the project name now."""
-    names = [name for name in store.root_names() if project_of(name) == root.project and name != root.name]
+def _other_manifests(store: Store, manifest: Root) -> list[Root]:
+    """Return the current manifests of the project's other configs."""
+    names = [name for name in store.root_names() if project_of(name) == manifest.project and name != manifest.name]
     return read_all(store.root, [name for name in names if not is_earlier(name) and not is_pin(name)])

@@ -1,4 +1,4 @@
-"""Searches videos in words: compares a sentence with the vectors of stored `things`."""
+"""Text search in videos: ranks the stored `things` embeddings by their similarity to a sentence."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
@@ -16,20 +16,25 @@ from features.recipe import recipe_digest
 from features.store.facts import VideoFacts
 from features.store.library import Library
 
-# A moment goes on where a detector misses the thing for one step.
+# Longest gap within an event, in sampling steps. It bridges one missed detection.
 MISSED = 2.5
 
 
 @dataclass(frozen=True)
 class Moment:
-    """A stretch of a video that shows what a sentence says, more or less.
+    """A segment of a video that matches the query.
 
-    value        the cosine between the sentence and the nearest picture
-    seconds      when that is shown
-    first, last  from when to when there are pictures at least half as near, counted from the usual value
-    kind         what the detector calls the thing, e.g. `person`
-    box          x1, y1, x2, y2 in pixels of the frames that features see
-    picture      a small JPEG file
+    Attributes:
+        dataset: Dataset name.
+        video: Video ID.
+        value: Cosine similarity between the query and the best-matching crop.
+        seconds: Time of that crop, in seconds.
+        first: Start of the segment, in seconds. The segment covers the adjacent crops whose similarity is at least
+            halfway from the median to `value`.
+        last: End of the segment, in seconds.
+        kind: The detector's class name, such as `person`.
+        box: x1, y1, x2, y2 in pixels of the sampled frames.
+        picture: A JPEG thumbnail of the crop.
     """
 
     dataset: str
@@ -45,12 +50,13 @@ class Moment:
 
 @dataclass(frozen=True)
 class Found:
-    """What a search has found.
+    """The result of a text search.
 
-    moments   the nearest first. There are always some, whether a video shows it or not
-    usual     the median value of all pictures
-    pictures  their number
-    left_out  videos without stored `things`
+    Attributes:
+        moments: The matches, best first. The closest segments are returned even if no video shows the query.
+        usual: Median similarity of all crops.
+        pictures: Number of crops searched.
+        left_out: Videos that were skipped because they have no stored `things`.
     """
 
     moments: list[Moment]
@@ -60,8 +66,8 @@ class Found:
 
 
 @dataclass(frozen=True)
-class _Values:
-    """The values (n,) of the n things of a video, and when each is shown. `step` is the time between two looks."""
+class _Similarities:
+    """The similarities (n,) and times of a video's n detections. `step` is the sampling interval in seconds."""
 
     dataset: str
     video: str
@@ -72,7 +78,7 @@ class _Values:
 
 
 def searchable(library: Library, datasets: Iterable[str] = ()) -> list[tuple[str, str]]:
-    """(data set, video) for each video of these data sets, or of all that have `things`."""
+    """Return (dataset, video) for each video of these datasets; by default, of all datasets that have `things`."""
     chosen = [*datasets] or [name for name in library.datasets() if THINGS in library.kinds(name)]
     return [(dataset, video) for dataset in chosen for video in library.videos(dataset)]
 
@@ -84,100 +90,112 @@ def search(
     most: int = 10,
     weights: Sequence[Path] = (Path("weights"),),
 ) -> Found:
-    """The `most` moments that are nearest to a sentence.
+    """Find the video segments that best match a text query.
 
-    videos   (data set, video) for each; None: all that are `searchable`
-    weights  folders with the network that described the pictures, if it is not where it was then
+    Args:
+        library: The store, from `features.open`.
+        sentence: The query, such as "a person on a bicycle".
+        videos: The (dataset, video) pairs to search. None searches all datasets that have `things`.
+        most: Maximum number of matches.
+        weights: Directories to search for the embedding model if it has moved since extraction.
 
-    Raises NotStored if no video has `things`, ConfigError if several networks described them, MissingWeights.
+    Returns:
+        The matches, best first, with statistics of the search.
+
+    Raises:
+        NotStored: None of the videos has the `things` feature.
+        ConfigError: The videos were embedded with different models.
+        MissingWeights: The embedding model was not found.
     """
-    asked = searchable(library) if videos is None else videos
-    there, left_out = dict[str, tuple[str, str]](), list[str]()
-    for dataset, video in asked:
+    requested = searchable(library) if videos is None else videos
+    by_key, left_out = dict[str, tuple[str, str]](), list[str]()
+    for dataset, video in requested:
         key = library.key(dataset, video, THINGS)
         if key and library.store.has(THINGS, key):
-            there.setdefault(key, (dataset, video))  # a video may have several names
+            by_key.setdefault(key, (dataset, video))  # a video may have several names
         else:
             left_out.append(f"{dataset}/{video}")
-    if not there:
+    if not by_key:
         raise NotStored(
-            "no video here can be searched yet; say features run VIDEOS --search, or write things: siglip below "
+            "no video can be searched yet; run features run VIDEOS --search, or add things: siglip under "
             "'features' in the config"
         )
-    network = _network(library, next(iter(there)), weights)
-    words = unit_length(network.sentence_vectors([sentence], "cpu"))[0]
-    facts = {dataset: library.dataset(dataset) for dataset, _ in there.values()}
-    found = [
-        _values(library, key, facts[dataset][video], dataset, network, words) for key, (dataset, video) in there.items()
+    network = _embedding_model(library, next(iter(by_key)), weights)
+    query = unit_length(network.sentence_vectors([sentence], "cpu"))[0]
+    facts = {dataset: library.dataset(dataset) for dataset, _ in by_key.values()}
+    similarities = [
+        _similarities(library, key, facts[dataset][video], dataset, network, query)
+        for key, (dataset, video) in by_key.items()
     ]
-    values = np.concatenate([each.values for each in found])
-    usual = float(np.median(values)) if len(values) else 0.0
-    return Found([*_moments(library, found, usual, most)], usual, len(values), left_out)
+    values = np.concatenate([each.values for each in similarities])
+    median = float(np.median(values)) if len(values) else 0.0
+    return Found([*_best_matches(library, similarities, median, most)], median, len(values), left_out)
 
 
-def _network(library: Library, key: str, weights: Sequence[Path]) -> NetworkRecipe:
-    """The network that described the things of an artifact, with the place of its files."""
+def _embedding_model(library: Library, key: str, weights: Sequence[Path]) -> NetworkRecipe:
+    """Return the recipe of the model that embedded an artifact's detections, with its weights located."""
     with library.store.open(THINGS, key) as artifact:
-        look = artifact.meta["recipe"]["parameters"][LOOK]
-    places = (known for known in _known_networks(library) if unfrozen(known).digest == recipe_digest(look))
-    network: NetworkRecipe = unfrozen(with_weights(next(places, look), weights))
+        embedder = artifact.meta["recipe"]["parameters"][LOOK]
+    candidates = (recipe for recipe in _recorded_models(library) if unfrozen(recipe).digest == recipe_digest(embedder))
+    network: NetworkRecipe = unfrozen(with_weights(next(candidates, embedder), weights))
     return network
 
 
-def _known_networks(library: Library) -> Iterator[Any]:
-    """The networks that configs name for `things`, with the places where their runs found them."""
+def _recorded_models(library: Library) -> Iterator[Any]:
+    """Yield the embedding recipes of `things` in all manifests, with the weights paths that their runs used."""
     for recipe in (recipe for root in library.roots for recipe in root.frozen.get("features", ())):
         if recipe["kind"] == THINGS:
             yield recipe["parameters"][LOOK]
 
 
-def _values(
-    library: Library, key: str, video: VideoFacts, dataset: str, network: NetworkRecipe, words: np.ndarray
-) -> _Values:
-    """How near each thing of a video is to a sentence's vector.
+def _similarities(
+    library: Library, key: str, video: VideoFacts, dataset: str, network: NetworkRecipe, query: np.ndarray
+) -> _Similarities:
+    """Compute the cosine similarity between the query embedding and each detection of a video.
 
-    Raises ConfigError if another network has described them.
+    Raises ConfigError if the video was embedded with another model.
     """
     with library.store.open(THINGS, key) as artifact:
         parameters, table = artifact.meta["recipe"]["parameters"], artifact.table(THINGS)
         if recipe_digest(parameters[LOOK]) != network.digest:
-            raise ConfigError(f"another network has described {dataset}/{video.id}; search it by itself")
-        looks = artifact[LOOK][:].astype(np.float32) if len(table) else np.zeros((0, len(words)), np.float32)
+            raise ConfigError(f"{dataset}/{video.id} was embedded with another model; search it separately")
+        embeddings = artifact[LOOK][:].astype(np.float32) if len(table) else np.zeros((0, len(query)), np.float32)
     seconds = video.seconds[table.frame_numbers()]
-    return _Values(dataset, video.id, key, 1 / parameters["fps"], looks @ words, seconds)
+    return _Similarities(dataset, video.id, key, 1 / parameters["fps"], embeddings @ query, seconds)
 
 
-def _moments(library: Library, found: Sequence[_Values], usual: float, most: int) -> Iterator[Moment]:
-    """The best moments: the nearest picture, and all that are at least half as near, without a break.
+def _best_matches(library: Library, videos: Sequence[_Similarities], median: float, limit: int) -> Iterator[Moment]:
+    """Yield the best matches by greedy temporal non-maximum suppression.
 
-    What is beside a moment is no other one.
+    Each match grows from the best remaining crop over the adjacent crops that score at least halfway from the median to
+    it. The segment and a margin around it are then suppressed.
     """
-    left = [each.values.astype(np.float64) for each in found]
-    for _ in range(most):
-        tops = [values.max(initial=-np.inf) for values in left]
-        if max(tops) < usual or np.isneginf(max(tops)):
+    remaining = [video.values.astype(np.float64) for video in videos]
+    for _ in range(limit):
+        peaks = [values.max(initial=-np.inf) for values in remaining]
+        if max(peaks) < median or np.isneginf(max(peaks)):
             return
-        place = int(np.argmax(tops))
-        each, best, apart = found[place], int(np.argmax(left[place])), MISSED * found[place].step
-        near = np.unique(each.seconds[left[place] >= (tops[place] + usual) / 2])
-        parts = np.split(near, np.flatnonzero(np.diff(near) > apart) + 1)
-        first, last = next((float(part[0]), float(part[-1])) for part in parts if each.seconds[best] in part)
-        yield _moment(library, each, best, first, last)
-        left[place][(each.seconds >= first - apart) & (each.seconds <= last + apart)] = -np.inf
+        index = int(np.argmax(peaks))
+        video, best, max_gap = videos[index], int(np.argmax(remaining[index])), MISSED * videos[index].step
+        times = np.unique(video.seconds[remaining[index] >= (peaks[index] + median) / 2])
+        parts = np.split(times, np.flatnonzero(np.diff(times) > max_gap) + 1)
+        first, last = next((float(part[0]), float(part[-1])) for part in parts if video.seconds[best] in part)
+        yield _read_match(library, video, best, first, last)
+        remaining[index][(video.seconds >= first - max_gap) & (video.seconds <= last + max_gap)] = -np.inf
 
 
-def _moment(library: Library, each: _Values, row: int, first: float, last: float) -> Moment:
-    with library.store.open(THINGS, each.key) as artifact:
-        thing, picture = artifact[THINGS][row], artifact[PICTURE][row]
-        kind = artifact.meta["statistics"]["classes"].get(str(int(thing[5])), "")
+def _read_match(library: Library, video: _Similarities, row: int, first: float, last: float) -> Moment:
+    with library.store.open(THINGS, video.key) as artifact:
+        detection, thumbnail = artifact[THINGS][row], artifact[PICTURE][row]
+        kind = artifact.meta["statistics"]["classes"].get(str(int(detection[5])), "")
     return Moment(
-        each.dataset,
-        each.video,
-        float(each.values[row]),
-        float(each.seconds[row]),
+        video.dataset,
+        video.video,
+        float(video.values[row]),
+        float(video.seconds[row]),
         first,
         last,
         kind,
-        tuple(thing[:4].tolist()),
-        picture.tobytes().rstrip(b"\0"),
+        tuple(detection[:4].tolist()),
+        thumbnail.tobytes().rstrip(b"\0"),
     )

@@ -1,1 +1,1 @@
-"""Features of videos: one folder for each feature, one file for each backend."""
+"""Feature extraction: one package per feature, one module per backend."""

@@ -1,4 +1,4 @@
-"""Checks a feature's invariants while an extractor writes it, so that nothing implausible is committed."""
+"""Validation of a feature's invariants during extraction, so that implausible values are never committed."""
 
 from collections.abc import Sequence
 from typing import Any
@@ -12,7 +12,7 @@ from features.store.invariants import FRAME_SIDE, Invariant, find_violation
 
 
 class CheckedWriter(ArtifactWriter):
-    """Passes everything on to another writer, and checks the rows first."""
+    """An `ArtifactWriter` wrapper that checks appended rows against invariants."""
 
     def __init__(self, writer: ArtifactWriter, invariants: Sequence[Invariant], frame_side: int) -> None:
         self._writer, self._invariants, self._frame_side = writer, invariants, frame_side
@@ -24,22 +24,23 @@ class CheckedWriter(ArtifactWriter):
         return getattr(self._writer, name)
 
     def add(self, spec: ArraySpec) -> None:
-        """Begin an array."""
+        """Declare a new array."""
         self._writer.add(spec)
         self._specs[spec.name] = spec
 
     def append(self, name: str, rows: Array) -> None:
         """Append rows to an array.
 
-        Raises Transient if they break an invariant. The video is not at fault, so the store does not record it.
+        Raises Transient if they violate an invariant. The video is not at fault, so the store does not record the
+        failure.
         """
         self._writer.append(name, rows)  # first, since it rejects wrong names, shapes and types
         if violation := find_violation(self._invariants, self._specs[name], np.asarray(rows), self._frame_side):
             raise Transient(
                 f"implausible {self.kind} were not stored: in array {name!r}, {violation}; check the weights and "
-                f"options of {self.kind}, or the file that they are imported from"
+                f"options of {self.kind}, or the imported file"
             )
 
     def note(self, **facts: Any) -> None:
-        """Add facts to the metadata."""
+        """Add entries to the artifact's metadata."""
         self._writer.note(**facts)

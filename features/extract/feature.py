@@ -1,4 +1,4 @@
-"""What a feature is: a recipe that says what it needs, and an extractor that computes it for a video."""
+"""Base classes for features: recipes declare parameters and dependencies, extractors do the computation."""
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -29,11 +29,12 @@ _SPLIT_AT_GAPS = digest("split at gaps", None)
 
 @dataclass(frozen=True)
 class Machine:
-    """Where to compute. Never part of a recipe.
+    """The compute resources of a job. They are never part of a recipe or a key.
 
     device    `cpu` or `cuda:N`
-    batch     frames in a forward pass
-    required  the user named the device. If not, what cannot use it computes on the CPU, and says so
+    batch     number of frames per forward pass
+    required  whether the user chose the device explicitly. If not, a backend that cannot use it falls back to the CPU
+              with a warning
     """
 
     device: str = "cpu"
@@ -42,131 +43,175 @@ class Machine:
 
 
 class BackendRecipe(Recipe):
-    """The recipe of one way to compute a feature. It says what the backend needs.
+    """The parameters and dependencies of one method of computing a feature.
 
-    Each backend has a file of its own. Its recipe is registered in the group of its kind. It states what never changes
-    as a class variable: `uses_gpu: ClassVar[bool] = True`.
+    Each backend has its own module, and its recipe is registered in the group of its kind. Override a property that is
+    constant with a class variable: `uses_gpu: ClassVar[bool] = True`.
     """
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
-        """The recipe for the parameters of a config entry. A subclass may fill in missing ones.
+        """Build the recipe from the parameters of a config entry.
 
-        Raises ConfigError (with the nearest valid name) or WeightsError (with the folders that were searched).
+        Override this to fill in defaults or to locate weights.
+
+        Args:
+            parameters: The entry's parameters, without `backend` and `preset`.
+            context: The dataset name, the weights directories and the recipes resolved so far.
+
+        Returns:
+            The validated recipe.
+
+        Raises:
+            ConfigError: A parameter is unknown or invalid. The message suggests the closest valid name.
+            WeightsError: A weights file was not found. The message lists the directories searched.
         """
         return checked(cls, f"{cls.kind} backend {cls.backend!r}", parameters)
 
     @property
     def reads(self) -> tuple[str, ...]:
-        """The kinds of artifact that it reads, e.g. `("flow",)`. It can always read the video itself."""
+        """The upstream features that the backend reads, such as `("flow",)`. The video itself is always available."""
         return ()
 
     @property
     def roles(self) -> tuple[str, ...]:
-        """The roles of the published files that it reads, e.g. `("poses",)`. A video may lack them."""
+        """The roles of the precomputed files that the backend reads, such as `("poses",)`. A video may lack them."""
         return ()
 
     @property
     def decodes(self) -> bool:
-        """True if it reads the video's pictures. If not, it also works for recordings without pictures."""
+        """Whether the backend needs the video's frames. If not, it also works on recordings without frames."""
         return True
 
     @property
     def uses_gpu(self) -> bool:
-        """True if its jobs need a GPU."""
+        """Whether the backend's jobs request a GPU."""
         return False
 
 
 class PlainRecipe(BackendRecipe):
-    """A recipe without a network. There is nothing to load, so it does the work itself."""
+    """A recipe that has no network to load and acts as its own worker.
+
+    For a simple feature, inherit from `PlainRecipe`, `FeatureRecipe` and `Extractor`, and implement `resolve` and
+    `extract`.
+    """
 
     def load(self, machine: Machine) -> Self:
-        """The recipe itself."""
+        """Return the recipe itself as the worker."""
         return self
 
 
 class FeatureRecipe(BackendRecipe):
-    """The recipe of a feature: one artifact for each video.
+    """Base class for the recipe of a feature, which yields one artifact per video.
 
-    memory  megabytes that a job asks for in its first attempt
+    Subclasses set the class variables `kind` and `backend`, declare their parameters as pydantic fields and implement
+    `resolve`.
+
+    memory  memory that a job requests on its first attempt, in MB
     """
 
     memory: ClassVar[int] = 2000
 
     @property
     def backends(self) -> tuple[BackendRecipe, ...]:
-        """The recipes of its backends: parameters that are no features. The feature needs what they need."""
+        """The nested backend recipes, excluding upstream features. The feature inherits their dependencies."""
         parts = (getattr(self, name) for name in type(self).model_fields)
         return tuple(part for part in parts if isinstance(part, BackendRecipe) and not isinstance(part, FeatureRecipe))
 
     @property
     def reads(self) -> tuple[str, ...]:
-        """What its backends read."""
+        """The upstream features that are read, such as `("flow",)`. Defaults to those of the backends."""
         return tuple(kind for backend in self.backends for kind in backend.reads)
 
     @property
     def roles(self) -> tuple[str, ...]:
-        """The roles that its backends read."""
+        """The roles of the precomputed files that are read. Defaults to those of the backends."""
         return tuple(role for backend in self.backends for role in backend.roles)
 
     @property
     def decodes(self) -> bool:
-        """True if a backend decodes. A feature without separate backends always does."""
+        """Whether any backend needs the video's frames. Defaults to True for a feature without nested backends."""
         return not self.backends or any(backend.decodes for backend in self.backends)
 
     @property
     def uses_gpu(self) -> bool:
-        """True if a backend uses a GPU."""
+        """Whether any backend uses a GPU."""
         return any(backend.uses_gpu for backend in self.backends)
 
     @classmethod
     @abstractmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "FeatureRecipe":
-        """The recipe for a config entry: the name of a preset or backend, or a mapping with one and parameters.
+        """Build the recipe from the feature's config entry.
 
-        Raises ConfigError (with the nearest valid name) or WeightsError (with the folders that were searched).
+        Args:
+            choice: A preset name, a backend name, or a mapping with one of them and parameters.
+            context: The dataset name, the weights directories and the recipes resolved so far.
+
+        Returns:
+            The validated recipe.
+
+        Raises:
+            ConfigError: A name or parameter is unknown or invalid. The message suggests the closest valid name.
+            WeightsError: A weights file was not found. The message lists the directories searched.
         """
 
     def times(self, rate: float) -> dict[str, str]:
-        """An input beside the video, if earlier versions took wrong frames or times of a video with this rate.
+        """Return an extra key input if earlier releases computed wrong frames or timestamps at this frame rate.
 
-        So such features have new keys, and all others keep theirs. `rate`: see `features.video.rate.steady_rate`.
+        Only the affected artifacts get new keys. `rate` is defined by `features.video.rate.steady_rate`.
         """
         return {"times": TRUE_TIMES} if self.mistimed(rate) else {}
 
     def mistimed(self, rate: float) -> bool:
-        """True if earlier versions took wrong frames or times of a video with this rate."""
+        """Return whether earlier releases computed wrong frames or timestamps at this frame rate."""
         return False
 
     @property
     def splits_at_gaps(self) -> bool:
-        """True if released versions ignored recording gaps, so that videos with gaps need new keys."""
+        """Whether earlier releases ignored recording gaps for this feature, so that videos with gaps need new keys."""
         return False
 
     def gap_input(self, has_gaps: bool) -> dict[str, str]:
-        """The input that gives such a video its new key; all other videos keep theirs."""
+        """Return an extra key input for a video with recording gaps. Other videos keep their keys."""
         return {"gaps": _SPLIT_AT_GAPS} if has_gaps and self.splits_at_gaps else {}
 
     @property
     def stored(self) -> bool:
-        """True if the feature has artifacts. `frames` without a codec has none."""
+        """Whether the feature is stored as artifacts. `frames` without a codec is not."""
         return True
 
     @property
     def invariants(self) -> tuple[Invariant, ...]:
-        """What its values must satisfy to be committed, and to pass `features verify`. By default none is infinite."""
+        """The conditions checked before an artifact is committed and by `features verify`. Default: no infinities."""
         return (NO_INFINITY,)
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
-        """Roughly the size of an artifact in bytes."""
+        """Estimate the size of one artifact for the disk space check.
+
+        Args:
+            frames: Number of sampled frames.
+            height: Frame height in pixels.
+            width: Frame width in pixels.
+
+        Returns:
+            The approximate size in bytes.
+        """
         return frames * height * width // 10
 
 
 @dataclass(frozen=True)
 class VideoInput:
-    """One video, for an extractor. Frames are decoded, chosen and scaled as the `frames` recipe says.
+    """One video as an extractor receives it. Frames are decoded, sampled and resized according to the `frames` recipe.
 
-    Several `threads` may decode it. `reader` and `checksum_cache` are passed to `read_blocks`.
+    Attributes:
+        video: The dataset's entry for the video.
+        index: Frame count, timestamps and size of the source.
+        sampling: The frame sampling and resizing policy.
+        upstream: The artifacts of the features in the recipe's `reads`, by feature name.
+        stored: The `frames` artifact, or None if frames are decoded from the source.
+        threads: Number of decoding threads.
+        reader: Passed to `read_blocks`.
+        checksum_cache: Passed to `read_blocks`.
     """
 
     video: Video
@@ -180,53 +225,60 @@ class VideoInput:
 
     @property
     def names(self) -> Sequence[str]:
-        """The name of the source, for the artifact."""
+        """The video ID, as a one-element sequence for the artifact's metadata."""
         return (self.video.id,)
 
     @property
     def path(self) -> Path:
-        """The file, or the folder of images."""
+        """The path of the video file or image folder."""
         return self.video.path
 
     @property
     def files(self) -> Mapping[str, Path]:
-        """The video's published files, by role."""
+        """The video's precomputed files, by role."""
         return self.video.files
 
     @property
     def before(self) -> Mapping[str, int]:
-        """Role -> number of entries before this video's, in a published file of many videos."""
+        """The offset of this video's entries in each precomputed file that covers many videos, by role."""
         return self.video.before
 
     @cached_property
     def numbers(self) -> np.ndarray:
-        """int64 (frames,): numbers of the source's frames that the sampling policy keeps."""
+        """The source indices of the sampled frames, int64 (frames,)."""
         return sampled_frames(self.index, self.sampling)
 
     @property
     def frames(self) -> int:
-        """Number of frames that the sampling policy keeps."""
+        """The number of sampled frames."""
         return len(self.numbers)
 
     @property
     def height(self) -> int:
-        """Height of a frame in pixels, after scaling."""
+        """The frame height in pixels, after resizing."""
         return frame_size(self.index, self.sampling)[0]
 
     @property
     def width(self) -> int:
-        """Width of a frame in pixels, after scaling."""
+        """The frame width in pixels, after resizing."""
         return frame_size(self.index, self.sampling)[1]
 
     def blocks(self, rows: int) -> Iterator[np.ndarray]:
-        """uint8 (up to `rows`, height, width, 3) RGB, from the stored frames or, if there are none, from the decoder.
+        """Iterate over the sampled frames in blocks.
 
-        Raises SourceError if there are no pictures.
+        Stored frames are used if available; otherwise the video is decoded.
+
+        Args:
+            rows: Maximum number of frames per block.
+
+        Returns:
+            An iterator of RGB arrays, uint8 (up to `rows`, height, width, 3).
+
+        Raises:
+            SourceError: The source is a recording without frames.
         """
         if self.video.recording is not None:
-            raise SourceError(
-                f"{self.video.path} was published without pictures; ask only for features that are imported"
-            )
+            raise SourceError(f"{self.video.path} was published without frames; request only imported features")
         if self.stored is not None:
             return StoredFrames(self.stored).blocks(rows)
         limits = replace(LIMITS, threads=self.threads)
@@ -242,32 +294,41 @@ class VideoInput:
 
 
 def published_files(video: VideoInput, role: str, example: str) -> list[Path]:
-    """The published files of a role. For a recording, the source itself is the file.
+    """Return a video's precomputed files for a role. For a recording, that is the source itself.
 
-    Raises SourceError if there are none. `example` is what such a file is called after the name of the clip.
+    Raises SourceError if there are none. `example` is the suffix of a typical file name, for the message.
     """
-    if found := files_of(video.files, role):
-        return found
+    if paths := files_of(video.files, role):
+        return paths
     if video.index.reader == "none":
         return [video.path]
     name = video.names[0]
     raise SourceError(
-        f"{name} has no published {role}; put e.g. {name.rsplit('/', 1)[-1]}{example} into the folder that the config "
-        f"names below 'published' as {role}"
+        f"{name} has no precomputed {role}; put a file such as {name.rsplit('/', 1)[-1]}{example} in the folder set as "
+        f"{role} under 'published' in the config"
     )
 
 
 def block_rows(height: int, width: int, batch: int) -> int:
-    """Frames in a block: 16, or a forward pass if that is more. Never more than 64 MB, but at least one frame."""
+    """Return the number of frames per block: 16 or one batch if that is larger, capped at 64 MB, and at least 1."""
     return max(1, min(max(16, batch), BLOCK_BYTES // (height * width * 3)))
 
 
 class Extractor(ABC):
-    """Computes a feature, one video after the other."""
+    """Base class for the worker that computes a feature, one video at a time.
+
+    A job creates it once with `recipe.load(machine)`, so load networks in the constructor.
+    """
 
     @abstractmethod
     def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:
-        """Compute one video into `out`, in bounded memory. Call `progress(frames done)` now and then.
+        """Compute the feature for one video, in bounded memory.
 
-        Raises SourceError if this video cannot be used. Any other error is a defect of the program.
+        Args:
+            video: The video's frames, upstream artifacts and precomputed files.
+            out: The writer that receives the arrays.
+            progress: Call this periodically with the number of frames processed so far.
+
+        Raises:
+            SourceError: The video cannot be used. Any other exception is treated as a bug.
         """

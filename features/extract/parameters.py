@@ -1,4 +1,4 @@
-"""Reads and checks a config entry."""
+"""Parsing and validation of a feature's config entry."""
 
 from collections.abc import Iterable, Mapping
 from typing import Any, TypeVar
@@ -13,15 +13,15 @@ Checked = TypeVar("Checked", bound=BaseModel)
 
 
 class Part(BaseModel):
-    """A part of a recipe."""
+    """Base class for an immutable group of parameters nested in a recipe."""
 
     model_config = ConfigDict(frozen=True, extra="forbid")
 
 
 def entry_of(kind: str, choice: str | Mapping[str, Any], presets: Iterable[str]) -> dict[str, Any]:
-    """The config entry of a feature as a mapping. A lone word names a preset or a backend.
+    """Normalise a feature's config entry to a mapping. A plain string names a preset or a backend.
 
-    Raises ConfigError with the nearest valid name.
+    Raises ConfigError for an unknown name, and suggests the closest valid one.
     """
     if not isinstance(choice, str):
         return dict(choice)
@@ -30,14 +30,23 @@ def entry_of(kind: str, choice: str | Mapping[str, Any], presets: Iterable[str])
 
 
 def checked(kind: type[Checked], what: str, parameters: Mapping[str, Any]) -> Checked:
-    """The recipe, or a part of it, with these parameters. `what` is its name in messages, e.g. `flow backend 'dis'`.
+    """Build a recipe or a group of parameters from config values, with readable validation errors.
 
-    Raises ConfigError with the wrong parameter and, if it is unknown, the nearest valid one.
+    Args:
+        kind: The pydantic class to instantiate.
+        what: Its name in error messages, such as `flow backend 'dis'`.
+        parameters: The values from the config.
+
+    Returns:
+        The validated instance.
+
+    Raises:
+        ConfigError: A parameter is invalid or unknown. The message suggests the closest valid name.
     """
     only_known(what, parameters, kind.model_fields)
     try:
-        made = kind(**parameters)
+        instance = kind(**parameters)
     except ValidationError as error:
-        raise ConfigErrors.of([ConfigError(f"{what}: {each}") for each in refusals(error, kind)]) from None
-    refuse_switches(what, parameters, made)
-    return made
+        raise ConfigErrors.of([ConfigError(f"{what}: {message}") for message in refusals(error, kind)]) from None
+    refuse_switches(what, parameters, instance)
+    return instance

@@ -1,4 +1,4 @@
-"""What artifacts hold of some frames of a video, read again and again: for trainings."""
+"""Cached random access to frame ranges of artifacts, for training data loaders."""
 
 from functools import lru_cache
 from pathlib import Path
@@ -12,11 +12,11 @@ from features.store.library import Library
 from features.store.table import OFFSETS
 from features.store.unpacked import Unpacked
 
-# Each process keeps so many files open.
+# Maximum number of open artifacts per process.
 OPEN_FILES = 256
-# Each process keeps short tables in memory, up to so many bytes. In a file, a table is one large chunk.
+# Per-process cache size, and the largest table to cache. On disk a table is one large chunk, so partial reads are slow.
 KEPT_BYTES, SHORT_BYTES = 256 * 2**20, 16 * 2**20
-# Kinds with a value for each row of another kind's table.
+# Features whose rows correspond to the rows of another feature's table.
 ROWS_OF = {"person_labels": "poses"}
 
 Address = Path | str
@@ -24,7 +24,7 @@ Rows = np.ndarray | dict[str, np.ndarray]
 
 
 def files_of(library: Library, artifact: Artifact) -> tuple[Address, Address]:
-    """Where an artifact is, and where the table is that says which rows belong to a frame: mostly itself."""
+    """Return the locations of an artifact and of the table that maps its rows to frames (usually itself)."""
     with artifact:
         if artifact.kind not in ROWS_OF:
             return artifact.address, artifact.address
@@ -34,42 +34,42 @@ def files_of(library: Library, artifact: Artifact) -> tuple[Address, Address]:
 
 @lru_cache(OPEN_FILES)
 def opened(address: Address, unpacked: Path | None) -> Artifact:
-    """An artifact, which stays open in this process. `unpacked` is the folder for `Unpacked`."""
+    """Open an artifact and keep it open in this process. `unpacked` is the cache directory for `Unpacked`."""
     return Artifact(address) if unpacked is None else Unpacked(address, unpacked)
 
 
 def rows_of(artifact: Artifact, table: Artifact, start: int, stop: int, frames: int, raw: bool = False) -> Rows:
-    """What an artifact holds of the frames start .. stop - 1, in arrays of its own.
+    """Return a copy of an artifact's data for frames `start` to `stop - 1`.
 
-    An array with a row for each frame, or a mapping of columns: `frame` says to which frame, from 0, a row belongs.
-    `table` has the rows' `frame_offsets`, and `frames` is the number of frames of the video. `raw` gives an array with
-    a row for each frame as it is stored, without its scale.
+    The result is an array with one row per frame, or a mapping of columns in which `frame` gives each row's frame
+    relative to `start`. `table` holds the `frame_offsets` of the rows, and `frames` is the length of the video. With
+    `raw`, a per-frame array is returned as stored, without applying its scale factor.
 
-    Raises StoreError if the artifact has no row for each frame and no table.
+    Raises StoreError if the artifact is neither a per-frame array nor a table.
     """
     kind, names = artifact.kind, [name for name in artifact.names if name != OFFSETS]
     if OFFSETS in table.names:
-        offsets = _cut(table, OFFSETS, start, stop + 1)
-        columns = {name: _cut(artifact, name, offsets[0], offsets[-1]) for name in names}
+        offsets = _read_rows(table, OFFSETS, start, stop + 1)
+        columns = {name: _read_rows(artifact, name, offsets[0], offsets[-1]) for name in names}
         return columns | {"frame": np.repeat(np.arange(stop - start), np.diff(offsets))}
     if "start" in names:
-        begins = _cut(artifact, "start", 0, len(artifact["start"]))
-        first, last = np.searchsorted(begins, (start, stop))
-        return {name: _cut(artifact, name, first, last) for name in names} | {"frame": begins[first:last] - start}
+        starts = _read_rows(artifact, "start", 0, len(artifact["start"]))
+        first, last = np.searchsorted(starts, (start, stop))
+        return {name: _read_rows(artifact, name, first, last) for name in names} | {"frame": starts[first:last] - start}
     if kind == "frames":
-        return _pictures(artifact, start, stop)
+        return _read_frames(artifact, start, stop)
     if kind == "maps":
         return read_maps(artifact, start, stop)
     if kind not in names or len(artifact[kind]) < frames - 1:
-        raise StoreError(f"{kind} has no row for each frame (it has {', '.join(names)}); read it by Library.read")
+        raise StoreError(f"{kind} has no per-frame array (it has {', '.join(names)}); use Library.read")
     array = artifact.raw(kind) if raw else artifact[kind]
     values = array[min(start, len(array) - 1) : stop]
     # Flow has no row for the last frame.
     return values if len(values) == stop - start else np.concatenate([values, values[-1:]])
 
 
-def _pictures(frames: Artifact, start: int, stop: int) -> np.ndarray:
-    """uint8 (n, height, width, 3) RGB. Raises PackageMissing if they are JPEG files and OpenCV is not installed."""
+def _read_frames(frames: Artifact, start: int, stop: int) -> np.ndarray:
+    """Read RGB frames, uint8 (n, height, width, 3). Raises PackageMissing for JPEG frames without OpenCV."""
     if "frames" in frames.names:
         return frames["frames"][start:stop]
     try:
@@ -80,31 +80,31 @@ def _pictures(frames: Artifact, start: int, stop: int) -> np.ndarray:
     return StoredFrames(frames).rows(start, stop)
 
 
-def _cut(artifact: Artifact, name: str, start: int, stop: int) -> np.ndarray:
-    """Some rows of a table."""
+def _read_rows(artifact: Artifact, name: str, start: int, stop: int) -> np.ndarray:
+    """Read a range of rows, from the in-memory cache if the table is small."""
     array = artifact[name]
     if isinstance(artifact, Unpacked) or array.size * array.dtype.itemsize > SHORT_BYTES:
         return array[start:stop]
-    return _kept.get(artifact, name)[start:stop].copy()
+    return _cache.get(artifact, name)[start:stop].copy()
 
 
-class _Kept:
-    """The arrays that were used last, in memory."""
+class _ArrayCache:
+    """A least-recently-used cache of whole arrays."""
 
     def __init__(self) -> None:
         self._arrays: dict[tuple[Address, str], np.ndarray] = {}
         self._bytes = 0
 
     def get(self, artifact: Artifact, name: str) -> np.ndarray:
-        """A whole array."""
-        found = self._arrays.pop((artifact.address, name), None)
-        if found is None:
-            found = artifact[name][:]
-            self._bytes += found.nbytes
-        self._arrays[artifact.address, name] = found  # it is the newest now
+        """Return a whole array, reading it on a cache miss."""
+        array = self._arrays.pop((artifact.address, name), None)
+        if array is None:
+            array = artifact[name][:]
+            self._bytes += array.nbytes
+        self._arrays[artifact.address, name] = array  # reinsert as the most recently used
         while self._bytes > KEPT_BYTES:
             self._bytes -= self._arrays.pop(next(iter(self._arrays))).nbytes
-        return found
+        return array
 
 
-_kept = _Kept()
+_cache = _ArrayCache()

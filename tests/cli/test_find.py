@@ -43,7 +43,7 @@ def test_before_there_is_anything_to_search_it_says_what_to_do(features: Run) ->
     features("run", "lobby", "--cores", 1)
     for names in ((), ("lobby",)):
         status, _, errors = features("find", "a dog", *names)
-        assert status == 2 and "say features run VIDEOS --search" in errors
+        assert status == 2 and "run features run VIDEOS --search" in errors
 
 
 def test_a_search_ranks_moments_and_shows_them(features: Run, tmp_path: Path) -> None:

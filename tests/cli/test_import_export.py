@@ -55,7 +55,10 @@ class TestImport:
         assert (poses["kind"], poses["videos"], poses["imported"], poses["there"]) == ("poses", 3, 2, 2)
         assert (tracks["kind"], tracks["there"]) == ("tracks", 2)
         assert list(poses["failed"]) == ["test/3"]
-        assert "test/3 has no published poses; put e.g. 3_alphapose_tracked_person.json" in poses["failed"]["test/3"]
+        assert (
+            "test/3 has no precomputed poses; put a file such as 3_alphapose_tracked_person.json"
+            in poses["failed"]["test/3"]
+        )
 
     def test_the_summary_is_a_table_with_failures_and_remarks(self, project: Path, features: Run) -> None:
         pose_format("tracked-person").write(People.nobody(), project / "published" / "3.json")
@@ -240,7 +243,7 @@ def test_videos_that_would_be_one_file_are_refused(project: Path, features: Run)
     features("import", "poses", "published")
     code, _, err = features("export", "poses", "videos", "--out", "out")
     assert code == 2
-    assert "train/1 and test/1 would be one file, 1; export them to two folders" in err
+    assert "train/1 and test/1 would both be written to 1; export them separately" in err
 
 
 class TestExportLabels:
@@ -273,4 +276,4 @@ class TestExportLabels:
     def test_a_data_set_without_labels_is_told(self, features: Run) -> None:
         code, _, err = features("export", "labels", "--out", "gt")
         assert code == 2
-        assert "folder has no frame labels of test videos" in err
+        assert "folder has no frame labels for test videos" in err

@@ -135,5 +135,5 @@ def test_weights_files_may_lie_elsewhere_when_a_model_is_used_again(tmp_path: Pa
     frozen = {"models": {"mine": [{"name": "net.pt", "sha256": sha256, "path": "/gone/net.pt"}]}, "features": []}
     (found,) = with_weights(frozen, [tmp_path])["models"]["mine"]
     assert found == {"name": "net.pt", "sha256": sha256, "path": tmp_path / "net.pt"}
-    with pytest.raises(MissingWeights, match=r"'net.pt' are in none of"):
+    with pytest.raises(MissingWeights, match=r"'net.pt' not found in"):
         with_weights(frozen, [tmp_path / "empty"])

@@ -114,9 +114,9 @@ def test_without_a_name_the_picture_is_named_after_the_video(place, tmp_path, mo
     [
         (["--kind", "cubes", "--out", "x.mp4"], "cubes are one picture, x.mp4 is none"),
         (["--config-file", "none.yaml"], "/test/walk lies; say --source PATH, or its config: --config-file FILE"),
-        (["--source", "{walk}", "--frames", "99:"], "--frames 99: leaves none of the 8 frames"),
+        (["--source", "{walk}", "--frames", "99:"], "--frames 99: selects none of the 8 frames"),
         (["--source", "{walk}", "--out", "x.avi"], "expected a name that ends in .mp4, .gif, .png"),
-        (["--source", "{other}"], "is not the video square/test/walk that the store knows"),
+        (["--source", "{other}"], "differs from the video stored as square/test/walk"),
     ],
 )
 def test_mistakes_are_one_line(place, tmp_path, capsys, monkeypatch, words, message):
@@ -170,7 +170,7 @@ def test_a_folder_that_is_not_there_is_named_before_anything_is_decoded(place, t
     ("named", "message"),
     [
         ({}, "no scores 'square'"),
-        ({"square/a": "a" * 64, "square/b": "b" * 64}, "several models (a, b); say --model NAME"),
+        ({"square/a": "a" * 64, "square/b": "b" * 64}, "several models (a, b); pass --model NAME"),
     ],
 )
 def test_whose_scores_are_meant_has_to_be_said(tmp_path, capsys, place, named, message):

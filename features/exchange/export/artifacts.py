@@ -1,4 +1,4 @@
-"""Any artifact of a video, and the scores of models, as files for pandas, MATLAB and other programs."""
+"""Export of any artifact, and of model scores, as files for pandas, MATLAB and other tools."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack
@@ -27,11 +27,9 @@ from features.store.lazy import LazyArray
 from features.store.library import Library
 from features.store.table import OFFSETS
 
-# The scores of a video by all models, as a table.
-
 
 def score_table(library: Library, dataset: str, video: str) -> Columns:
-    """A row for each frame: frame, seconds, label (1 abnormal, 0 normal, -1 unknown), and the score by each model.
+    """Build a per-frame table: frame, seconds, label (1 abnormal, 0 normal, -1 unknown) and each model's score.
 
     Raises NotStored if no model has scored the video.
     """
@@ -55,12 +53,10 @@ def score_table(library: Library, dataset: str, video: str) -> Columns:
     return table
 
 
-# What an artifact holds, as other programs read it: a table with named columns, and arrays in decoded units.
-
 BLOCK_BYTES = 64 << 20
-# Axes with the numbers of a pixel. They go last, as in OpenCV and in files of flow.
+# Per-pixel axes. They are moved last, as in OpenCV and in flow files.
 OF_PIXELS = ("component", "channel")
-# Columns of arrays that do not name them.
+# Column names for arrays that do not store their own.
 NAMES: Mapping[str, tuple[str, ...]] = {
     VELOCITY: tuple(f"speed_{360 // DIRECTIONS * number}" for number in range(DIRECTIONS)),
     POSTURE: tuple(f"{joint}_{axis}" for joint in COCO17 for axis in "xy"),
@@ -71,8 +67,8 @@ NAMES: Mapping[str, tuple[str, ...]] = {
 class Dense:
     """An array that is read in blocks of rows.
 
-    axes  their names; () if the artifact does not name them
-    read  the rows `start` to `stop - 1`
+    axes  axis names; () if the artifact has none
+    read  returns rows `start` to `stop - 1`
     """
 
     shape: tuple[int, ...]
@@ -81,7 +77,7 @@ class Dense:
     read: Callable[[int, int], np.ndarray]
 
     def blocks(self) -> Iterator[np.ndarray]:
-        """All rows, at most 64 MB at a time, but at least one row."""
+        """Yield all rows in blocks of at most 64 MB, but at least one row."""
         rows = max(1, BLOCK_BYTES // max(1, prod(self.shape[1:]) * self.dtype.itemsize))
         for start in range(0, self.shape[0], rows):
             yield self.read(start, min(start + rows, self.shape[0]))
@@ -89,9 +85,9 @@ class Dense:
 
 @dataclass(frozen=True)
 class Contents:
-    """A table, empty if there is none, and arrays by name. If there are both, row k of an array is row k of the table.
+    """An artifact as a table, which may be empty, and named arrays. Row k of an array matches row k of the table.
 
-    The first column of the table says to which frame a row belongs; or, if rows are no frames, its number.
+    The table's first column is the frame index of each row, or the row index if rows do not belong to frames.
     """
 
     table: Columns = field(default_factory=dict)
@@ -99,15 +95,15 @@ class Contents:
 
 
 def contents(library: Library, artifact: Artifact) -> Contents:
-    """What an artifact of one video holds. Tracks get the boxes that they follow.
+    """Convert a video's artifact to a table and arrays. Tracks are joined with their boxes.
 
-    Raises NotStored if these boxes are not in the store any more.
+    Raises NotStored if those boxes have been deleted from the store.
     """
-    return SPECIAL.get(artifact.kind, _plain)(library, artifact)
+    return SPECIAL.get(artifact.kind, _generic_contents)(library, artifact)
 
 
-def _plain(_: Library, artifact: Artifact) -> Contents:
-    """Vectors and arrays with named columns are the table; all others stay arrays."""
+def _generic_contents(_: Library, artifact: Artifact) -> Contents:
+    """Put 1D arrays and arrays with named columns in the table, and keep the others as arrays."""
     table: dict[str, np.ndarray] = {}
     arrays: dict[str, Dense] = {}
     for array in (artifact[name] for name in artifact.names if name != OFFSETS):
@@ -117,12 +113,12 @@ def _plain(_: Library, artifact: Artifact) -> Contents:
         elif array.ndim == 2 and columns:
             table |= dict(zip(columns, array[:].T, strict=True))
         else:
-            arrays[array.name] = _dense(array)
-    return Contents(_numbered(artifact, table) if table else table, arrays)
+            arrays[array.name] = _block_array(array)
+    return Contents(_with_index_column(artifact, table) if table else table, arrays)
 
 
-def _numbered(artifact: Artifact, table: Columns) -> Columns:
-    """The table with its first column."""
+def _with_index_column(artifact: Artifact, table: Columns) -> Columns:
+    """Prepend the frame or row index column to a table."""
     if OFFSETS in artifact.names:
         counts = np.diff(artifact[OFFSETS][:])
         return {"frame": np.repeat(np.arange(len(counts)), counts), **table}
@@ -130,7 +126,7 @@ def _numbered(artifact: Artifact, table: Columns) -> Columns:
     return {(first.dims or ("row",))[0]: np.arange(len(first)), **table}
 
 
-def _dense(array: LazyArray) -> Dense:
+def _block_array(array: LazyArray) -> Dense:
     last = [axis for axis, name in enumerate(array.dims) if name in OF_PIXELS]
     order = [*(axis for axis in range(array.ndim) if axis not in last), *last]
     return Dense(
@@ -141,26 +137,26 @@ def _dense(array: LazyArray) -> Dense:
     )
 
 
-def _tracks(library: Library, artifact: Artifact) -> Contents:
-    """The boxes that were followed, with their ids; -1 for none."""
+def _track_contents(library: Library, artifact: Artifact) -> Contents:
+    """Return the tracked boxes with their track IDs; -1 means untracked."""
     kind = str(artifact.meta["recipe"]["parameters"]["rows"]["kind"])
-    with library.store.open(kind, artifact.meta["inputs"][kind]) as followed:
-        found = detections_of(followed)
-    corners = dict(zip(("x1", "y1", "x2", "y2"), found.boxes.T, strict=True))
-    return Contents({"frame": found.frames, "id": artifact[IDS][:], **corners, "score": found.scores})
+    with library.store.open(kind, artifact.meta["inputs"][kind]) as upstream:
+        detections = detections_of(upstream)
+    corners = dict(zip(("x1", "y1", "x2", "y2"), detections.boxes.T, strict=True))
+    return Contents({"frame": detections.frames, "id": artifact[IDS][:], **corners, "score": detections.scores})
 
 
-def _frames(_: Library, artifact: Artifact) -> Contents:
-    """The pictures, for any codec, with their numbers in the video and their times."""
+def _frame_contents(_: Library, artifact: Artifact) -> Contents:
+    """Return the decoded frames with their source frame indices and timestamps."""
     frames = StoredFrames(artifact)
     shape = (len(frames), *(frames[0].shape if len(frames) else (0, 0, 3)))
-    pictures = Dense(shape, np.dtype(np.uint8), ("frame", "y", "x", "channel"), frames.rows)
+    images = Dense(shape, np.dtype(np.uint8), ("frame", "y", "x", "channel"), frames.rows)
     table = {"frame": np.arange(len(frames)), **{name: artifact[name][:] for name in ("frame_numbers", "seconds")}}
-    return Contents(table, {"frames": pictures})
+    return Contents(table, {"frames": images})
 
 
-def _maps(_: Library, artifact: Artifact) -> Contents:
-    """The maps as float32; stored are int8."""
+def _map_contents(_: Library, artifact: Artifact) -> Contents:
+    """Return the feature maps, dequantised from int8 to float32."""
     frames, channels, rows, columns = artifact["maps"].shape
     return Contents(
         arrays={
@@ -174,7 +170,11 @@ def _maps(_: Library, artifact: Artifact) -> Contents:
     )
 
 
-SPECIAL: Mapping[str, Callable[[Library, Artifact], Contents]] = {"tracks": _tracks, "frames": _frames, "maps": _maps}
+SPECIAL: Mapping[str, Callable[[Library, Artifact], Contents]] = {
+    "tracks": _track_contents,
+    "frames": _frame_contents,
+    "maps": _map_contents,
+}
 
 
 def export_artifacts(
@@ -185,11 +185,12 @@ def export_artifacts(
     format_name: str,
     replace: bool = False,
 ) -> tuple[list[str], list[str]]:
-    """Write the artifacts of a feature (`flow`, `flow-raft`), or the `scores`, of each (data set, video).
+    """Export a feature (`flow`, `flow-raft`) or the `scores` of each (dataset, video).
 
-    A table becomes `<video>_<kind>` in the format, each array `<video>_<array>.npy`.
-    Returns a line for each file, and a line for each video without such an artifact.
-    Raises ConfigError if a file would be replaced that may not be (`placed`).
+    The table is written to `<video>_<kind>` in the given format, and each array to `<video>_<array>.npy`. Returns one
+    line per file and one line per video that lacks the artifact.
+
+    Raises ConfigError if an existing file would be overwritten without `replace`.
     """
     require_format(format_name)
     names = file_names([video for _, video in videos])
@@ -200,28 +201,28 @@ def export_artifacts(
             with ExitStack() as stack:
                 try:
                     if kind == "scores":
-                        found = Contents(score_table(library, dataset, video))
+                        exported = Contents(score_table(library, dataset, video))
                     else:
-                        found = contents(library, stack.enter_context(library.read(dataset, video, kind)))
+                        exported = contents(library, stack.enter_context(library.read(dataset, video, kind)))
                 except NotStored as error:
                     missing.append(f"  {error}")
                     continue
-                files = _write(found, folder / names[video], kind, format_name)
-            if found.arrays and not replace:  # they take long: it is told after the first video, not after the last
+                files = _write_contents(exported, folder / names[video], kind, format_name)
+            if exported.arrays and not replace:  # arrays are slow to write, so report conflicts early
                 refuse_replaced(folder, out, [*files])
-            written += [f"{out / path.name}: {said}" for path, said in files.items()]
+            written += [f"{out / path.name}: {summary}" for path, summary in files.items()]
     return written, missing
 
 
-def _write(found: Contents, video: Path, kind: str, format_name: str) -> dict[Path, str]:
-    """Write the files of a video; what is said about each."""
+def _write_contents(exported: Contents, video: Path, kind: str, format_name: str) -> dict[Path, str]:
+    """Write a video's files, and return a summary of each."""
     files = {}
-    if found.table:
-        path = write_table(video.with_name(f"{video.name}_{kind}"), found.table, format_name)
-        columns = list(found.table)
+    if exported.table:
+        path = write_table(video.with_name(f"{video.name}_{kind}"), exported.table, format_name)
+        columns = list(exported.table)
         listed = ", ".join(columns[:8]) + (f", ... ({len(columns)} columns)" if len(columns) > 8 else "")
-        files[path] = f"{len(found.table[columns[0]])} rows; {listed}"
-    for name, array in found.arrays.items():
+        files[path] = f"{len(exported.table[columns[0]])} rows; {listed}"
+    for name, array in exported.arrays.items():
         variant = kind.removeprefix(kind_of(kind))  # `-raft` of `flow-raft`
         path = video.with_name(f"{video.name}_{name}{variant}.npy")
         write_blocks(path, array.shape, array.dtype, array.blocks())

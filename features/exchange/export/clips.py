@@ -1,4 +1,4 @@
-"""Clip features from the store as files; for a trainer also with the lists and the ground truth that it reads."""
+"""Export of clip features, optionally with the video lists and ground truth that a reference trainer reads."""
 
 import dataclasses
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -28,11 +28,11 @@ CLIP_FRAMES = 16
 
 @dataclass(frozen=True)
 class StoredClips:
-    """The clips of one video in the store.
+    """A summary of one video's stored clip features.
 
-    segments   whether rows are segments already
-    aligned    whether row k is the clip of frames 16 k to 16 k + 15 of the source
-    untrained  whether a network with random weights made them
+    segments   whether the rows are already pooled into segments
+    aligned    whether row k covers source frames 16 k to 16 k + 15
+    untrained  whether they come from a network with random weights
     """
 
     dataset: str
@@ -52,102 +52,107 @@ def export_clips(
     crop: int | None,
     replace: bool = False,
 ) -> tuple[list[str], list[str]]:
-    """Write the features of each (data set, video). Names of files say if a network was untrained.
+    """Export the clip features of each (dataset, video). File names mark features from an untrained network.
 
-    Returns a line for each file, and a line for each video without clips.
-    Raises ConfigError for untrained features if the format does not leave the names of files free, and if a file would
-    be replaced that may not be (`placed`).
+    Returns one line per file and one line per video without clips.
+
+    Raises ConfigError for untrained features if the format has fixed file names, and if an existing file would be
+    overwritten without `replace`.
     """
-    chosen = clip_format(format_name)
-    stored, missing = _find(library, videos)
-    if not chosen.by_video:
-        _refuse_untrained(stored, f"format {chosen.name!r}")
+    file_format = clip_format(format_name)
+    stored, missing = _find_clips(library, videos)
+    if not file_format.by_video:
+        _reject_untrained(stored, f"format {file_format.name!r}")
     names = file_names([each.video for each in stored])
     names |= {each.video: names[each.video] + UNTRAINED for each in stored if each.untrained}
     with placed(out, replace) as folder:
-        features = ((names[each.video], clips) for each, clips in _read(library, stored, crop))
-        files = _moved(chosen.write(folder, features), folder, out)
-    return [_written(each, files[names[each.video]]) for each in stored], missing
+        features = ((names[each.video], clips) for each, clips in _read_clips(library, stored, crop))
+        files = _final_paths(file_format.write(folder, features), folder, out)
+    return [_summary_line(each, files[names[each.video]]) for each in stored], missing
 
 
-def _moved(files: Mapping[str, Sequence[Path]], folder: Path, out: Path) -> dict[str, list[Path]]:
-    """The files of a folder when they have their places below `out`."""
+def _final_paths(files: Mapping[str, Sequence[Path]], folder: Path, out: Path) -> dict[str, list[Path]]:
+    """Map staged paths in `folder` to their final paths under `out`."""
     return {video: [out / path.relative_to(folder) for path in paths] for video, paths in files.items()}
 
 
-def _written(stored: StoredClips, paths: Sequence[Path]) -> str:
+def _summary_line(stored: StoredClips, paths: Sequence[Path]) -> str:
     others = f" and {len(paths) - 1} more" if len(paths) > 1 else ""
     return f"{paths[0]}{others}: {stored.rows} {'segments' if stored.segments else 'clips'}"
 
 
-def _refuse_untrained(stored: Sequence[StoredClips], layout: str) -> None:
-    """Raise ConfigError for features of an untrained network: in this layout nothing would say so."""
-    found = next((each for each in stored if each.untrained), None)
-    if found is not None:
+def _reject_untrained(stored: Sequence[StoredClips], layout: str) -> None:
+    """Raise ConfigError for features from an untrained network, which this layout cannot mark as such."""
+    untrained = next((each for each in stored if each.untrained), None)
+    if untrained is not None:
         raise ConfigError(
-            f"clips of {found.dataset}/{found.video} are by an untrained network, and the names of files cannot say so "
-            f"in {layout}; name weights below clips in the config, or export with --format rtfm"
+            f"clips of {untrained.dataset}/{untrained.video} come from an untrained network, which file names "
+            f"cannot show in {layout}; set weights under clips in the config, or export with --format rtfm"
         )
 
 
 def export_for_trainer(
     library: Library, config: Config, out: Path, layout: str, modality: str, crop: int | None, replace: bool = False
 ) -> tuple[list[str], list[str]]:
-    """Write the features of the config's data set with the lists and the ground truth that a trainer reads.
+    """Export the clip features of the config's dataset with the lists and ground truth that a trainer reads.
 
-    Returns lines about what was written, and a line for each video without clips.
-    Raises ConfigError if the trainer cannot use them, or if a file would be replaced that may not be (`placed`).
+    Returns summary lines and one line per video without clips.
+
+    Raises ConfigError if the trainer cannot use the features, or if an existing file would be overwritten without
+    `replace`.
     """
     chosen, dataset = trainer(layout), open_dataset(config)
-    called = config.called(dataset.name)
+    dataset_name = config.called(dataset.name)
     listed = {video.id: video for video in dataset.videos()}
-    stored, missing = _find(library, [(called, video) for video in listed])
-    _refuse_untrained(stored, f"layout {layout!r}")
+    stored, missing = _find_clips(library, [(dataset_name, video) for video in listed])
+    _reject_untrained(stored, f"layout {layout!r}")
     names = file_names([each.video for each in stored], together=True)
     videos = [_clip_video(dataset, listed[each.video], names[each.video], each, library) for each in stored]
     chosen.check(videos)
     features = Path(chosen.features.format(modality))
-    places = {each.video: chosen.place(video) for each, video in zip(stored, videos, strict=True)}
+    stems = {each.video: chosen.place(video) for each, video in zip(stored, videos, strict=True)}
     with placed(out, replace) as folder:
-        # Lists come first: if one of them would replace another, that is told before features are written for hours.
-        files = _moved(_named(chosen.format, folder, stored, places, crop), folder, out.absolute() / features)
+        # Write the lists first, so that a conflict is reported before hours are spent on the features.
+        files = _final_paths(
+            _predict_paths(chosen.format, folder, stored, stems, crop), folder, out.absolute() / features
+        )
         by_name = {names[each.video]: files[each.video] for each in stored}
-        remarks = chosen.finish(Export(folder, videos, by_name, called.replace("/", "-"), dataset.classes))
+        remarks = chosen.finish(Export(folder, videos, by_name, dataset_name.replace("/", "-"), dataset.classes))
         if not replace:
             refuse_replaced(folder, out)
         clips = (
-            (places[each.video], _segments(found, each) if chosen.segments else found)
-            for each, found in _read(library, stored, crop)
+            (stems[each.video], _to_segments(clip_file, each) if chosen.segments else clip_file)
+            for each, clip_file in _read_clips(library, stored, crop)
         )
         chosen.format.write(folder / features, clips)
     return [f"{out / features}: features of {len(videos)} videos", *remarks], missing
 
 
-def _named(
-    chosen: ClipFormat, folder: Path, stored: Sequence[StoredClips], places: Mapping[str, str], crop: int | None
+def _predict_paths(
+    file_format: ClipFormat, folder: Path, stored: Sequence[StoredClips], stems: Mapping[str, str], crop: int | None
 ) -> dict[str, list[Path]]:
-    """The files that each video will have. The first of each number of crops is written empty, and deleted.
+    """Predict each video's file paths by writing, then deleting, one empty sample per crop count.
 
-    Raises ConfigError if the format holds one view, and there are several crops.
+    Raises ConfigError if the format holds a single view and there are several crops.
     """
-    endings: dict[int, list[str]] = {}
-    found = {}
+    suffixes: dict[int, list[str]] = {}
+    paths = {}
     for each in stored:
-        begin, crops = "" if chosen.holds_many else places[each.video], 1 if crop is not None else each.crops
-        if crops not in endings:
+        prefix, crops = "" if file_format.holds_many else stems[each.video], 1 if crop is not None else each.crops
+        if crops not in suffixes:
             empty = ClipFile(each.video, 0, crops, 1, lambda first, after: np.empty(0))
-            made = chosen.write(folder, [(places[each.video], empty)])[places[each.video]]
-            endings[crops] = [str(path.relative_to(folder)).removeprefix(begin) for path in made]
-            for path in made:
+            samples = file_format.write(folder, [(stems[each.video], empty)])[stems[each.video]]
+            suffixes[crops] = [str(path.relative_to(folder)).removeprefix(prefix) for path in samples]
+            for path in samples:
                 path.unlink()
-        found[each.video] = [folder / f"{begin}{ending}" for ending in endings[crops]]
-    return found
+        paths[each.video] = [folder / f"{prefix}{suffix}" for suffix in suffixes[crops]]
+    return paths
 
 
 def _clip_video(dataset: Dataset, video: Video, name: str, stored: StoredClips, library: Library) -> ClipVideo:
-    """What a trainer's lists say of a video. If labels are intervals, the video itself says how long it is.
+    """Build a video's entry for a trainer's lists. Interval labels are expanded using the video's frame count.
 
-    Where a data set has labels of frames and no list of abnormal stretches, these are found in the labels.
+    If the dataset has frame labels but no abnormal intervals, the intervals are derived from the labels.
     """
     labels = dataset.labels(video.id)
     if labels is None:
@@ -159,53 +164,55 @@ def _clip_video(dataset: Dataset, video: Video, name: str, stored: StoredClips, 
 
 
 def _annotation(video: Video, labels: np.ndarray | None) -> Annotation:
-    """The category of a video that its data set does not annotate: from its labels. Training videos are normal."""
+    """Derive the category of an unannotated video from its frame labels. Unlabelled training videos are normal."""
     if (labels is None or (labels < 0).all()) and video.split == "test":
-        raise ConfigError(f"{video.id} has no label, which lists of trainers need; leave --layout out")
+        raise ConfigError(f"{video.id} has no label, which the trainer's lists require; omit --layout")
     abnormal = labels is not None and bool((labels == 1).any())
     return Annotation(ABNORMAL if abnormal else NORMAL)
 
 
-def _find(library: Library, videos: Iterable[tuple[str, str]]) -> tuple[list[StoredClips], list[str]]:
-    """The clips of videos that are in the store, and a line for each video without clips.
+def _find_clips(library: Library, videos: Iterable[tuple[str, str]]) -> tuple[list[StoredClips], list[str]]:
+    """Return the stored clips of these videos, and one line per video without clips.
 
     Raises NotStored if no video has clips.
     """
-    found: list[StoredClips] = []
+    stored: list[StoredClips] = []
     missing: list[str] = []
     for dataset, video in videos:
         try:
             with library.read(dataset, video, "clips") as artifact:
-                found.append(_describe(dataset, video, artifact))
+                stored.append(_describe(dataset, video, artifact))
         except NotStored as error:
             missing.append(f"  {error}")
-    if not found:
+    if not stored:
         raise NotStored(missing[0].strip() if missing else "no videos; check the config")
-    return found, missing
+    return stored, missing
 
 
 def _describe(dataset: str, video: str, artifact: Artifact) -> StoredClips:
     clips, recipe = read_clips(artifact), artifact.meta["recipe"]["parameters"]
     segments = recipe["source"]["parameters"].get("layout") == "segments"
     native = recipe["frames"]["parameters"]["policy"] == "native"
-    in_row = (clips.start[:-1] == CLIP_FRAMES * np.arange(len(clips) - 1)).all()
-    aligned = native and not segments and bool(in_row) and bool((clips.stop - clips.start).max() <= CLIP_FRAMES)
+    consecutive = (clips.start[:-1] == CLIP_FRAMES * np.arange(len(clips) - 1)).all()
+    aligned = native and not segments and bool(consecutive) and bool((clips.stop - clips.start).max() <= CLIP_FRAMES)
     return StoredClips(dataset, video, len(clips), clips.features.shape[1], segments, aligned, artifact.untrained)
 
 
-def _read(library: Library, stored: Sequence[StoredClips], crop: int | None) -> Iterator[tuple[StoredClips, ClipFile]]:
-    """The features of one video after the other, each open until the next; only one crop if `crop` is set."""
+def _read_clips(
+    library: Library, stored: Sequence[StoredClips], crop: int | None
+) -> Iterator[tuple[StoredClips, ClipFile]]:
+    """Yield each video's features, which stay open until the next one. `crop` selects a single crop."""
     for each in stored:
         with library.read(each.dataset, each.video, "clips") as artifact:
-            found = of_array(each.video, read_clips(artifact).features)
-            if crop is not None and not 0 <= crop < found.crops:
-                raise ConfigError(f"{each.video} has {found.crops} crops, so there is no --crop {crop}")
-            yield each, found if crop is None else found.crop(crop)
+            clip_file = of_array(each.video, read_clips(artifact).features)
+            if crop is not None and not 0 <= crop < clip_file.crops:
+                raise ConfigError(f"{each.video} has {clip_file.crops} crops, so --crop {crop} is out of range")
+            yield each, clip_file if crop is None else clip_file.crop(crop)
 
 
-def _segments(found: ClipFile, stored: StoredClips) -> ClipFile:
-    """32 segments of unit length by Sultani's rule; rows that are segments already stay as they are."""
+def _to_segments(clip_file: ClipFile, stored: StoredClips) -> ClipFile:
+    """Pool clips into 32 L2-normalised segments, as in Sultani et al. Existing segments are returned unchanged."""
     if stored.segments:
-        return found
-    found.one_view(stored.video, "the trainer")
-    return of_array(found.name, unit_length(sultani_segments(found.read(0, found.rows))), segments=True)
+        return clip_file
+    clip_file.one_view(stored.video, "the trainer")
+    return of_array(clip_file.name, unit_length(sultani_segments(clip_file.read(0, clip_file.rows))), segments=True)

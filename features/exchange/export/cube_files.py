@@ -1,4 +1,4 @@
-"""Cubes as LBR-SPR and HF2-VAD read them: a file for each cube and frame, or samples in large pickles.
+"""Writers for the cube and label files of LBR-SPR (a file per cube and frame) and HF2-VAD (chunked pickles).
 
 yuguangnudt/LBR_SPR @256e04a: extract_stc.py. LiUzHiAn/hf2vad @b378d4f: pre_process/extract_samples.py.
 """
@@ -25,18 +25,18 @@ from features.store.artifact import Artifact
 from features.store.table import OFFSETS
 from features.utils.atomic import written, written_folder
 
-FRAMES = 64  # whose cubes are read at a time
+FRAMES = 64  # frames whose cubes are read at a time
 CUBE = (5, 32, 32)  # frames, height, width
-MATLAB = b"MATLAB 5.0 MAT-file".ljust(116)  # what a file begins with
+MATLAB = b"MATLAB 5.0 MAT-file".ljust(116)  # the text header of a MAT-file
 
 
 @dataclass(frozen=True)
 class Place:
-    """Where a trainer looks for a data set.
+    """The paths at which a trainer expects a dataset.
 
-    name    of the data set, as the trainer's commands take it
-    train, test   the folder of each split
-    suffix  of images
+    name         the dataset's name on the trainer's command line
+    train, test  the folder of each split
+    suffix       the image file suffix
     """
 
     name: str
@@ -45,7 +45,7 @@ class Place:
     suffix: str = ".jpg"
 
     def folder(self, split: Split) -> str:
-        """The folder of a split."""
+        """Return the folder of a split."""
         return self.train if split == "train" else self.test
 
 
@@ -64,7 +64,7 @@ class FrameCubes:
 
 
 def frame_cubes(cubes: Artifact) -> Iterator[FrameCubes]:
-    """The cubes of each frame of a video, also of frames without any."""
+    """Yield the cubes of each frame of a video, including frames that have none."""
     grid = cubes.meta["statistics"]["flow_grid"]
     factors = np.array([grid["x"], grid["y"]], np.float32)
     offsets = cubes[OFFSETS][:]
@@ -78,8 +78,8 @@ def frame_cubes(cubes: Artifact) -> Iterator[FrameCubes]:
 
 
 def lbrspr_cubes(out: Path, place: Place, split: Split, frames: Iterable[FrameCubes], size: tuple[int, int]) -> int:
-    """A file for each cube, to train on; and one for each frame, to test on. Both are cut into blocks of the frame."""
-    from features.models.lbrspr.network import block_of  # it needs torch
+    """Write LBR-SPR's files, one per cube for training and one per frame for testing, grouped by spatial block."""
+    from features.models.lbrspr.network import block_of  # imports torch
 
     blocks = PRESETS.get(place.name.lower(), {}).get("blocks", (1, 1))
     data, total = out / "data", 0
@@ -92,34 +92,34 @@ def lbrspr_cubes(out: Path, place: Place, split: Split, frames: Iterable[FrameCu
             for part in ("raw", "of"):
                 (training / "block_{}_{}".format(*block) / part).mkdir(parents=True)
                 (testing / part).mkdir(exist_ok=True)
-        for number, found in enumerate(frames):
-            cells = block_of(found.boxes, *size, blocks)
-            for cell, *cube in zip(cells.tolist(), found.images, found.flow, strict=True):
+        for number, cubes in enumerate(frames):
+            cells = block_of(cubes.boxes, *size, blocks)
+            for cell, *cube in zip(cells.tolist(), cubes.images, cubes.flow, strict=True):
                 for part, values in zip(("raw", "of"), cube, strict=True):
                     np.save(training / "block_{}_{}".format(*cell) / part / f"{total}.npy", values)
                 total += 1
-            for part, values in (("raw", found.images), ("of", found.flow)):
+            for part, values in (("raw", cubes.images), ("of", cubes.flow)):
                 if blocks == (1, 1):
                     np.save(testing / part / f"{number}.npy", values[None, None])
                 else:
                     write_objects(testing / part / f"{number}.npy", _by_block(values, cells, blocks))
-            boxes.append(_by_block(found.boxes, cells, blocks))
+            boxes.append(_by_block(cubes.boxes, cells, blocks))
         write_objects(testing / "foreground_bbox.npy", boxes)
     return total
 
 
 def _by_block(values: np.ndarray, cells: np.ndarray, blocks: tuple[int, int]) -> list[list[np.ndarray]]:
-    """The rows of each block: [row][column]."""
+    """Group rows by spatial block, as nested lists [row][column]."""
     rows, columns = blocks
     return [[values[(cells == (row, column)).all(axis=1)] for column in range(columns)] for row in range(rows)]
 
 
-# Samples in a file to train on. All samples to test on are in one file: the evaluation reads no other.
+# Samples per training file. Test samples all go in one file, because HF2-VAD's evaluation reads only one.
 CHUNKS = {"ped2": 100_000, "avenue": 20_000, "shanghaitech": 100_000}
 
 
 def hf2vad_cubes(out: Path, place: Place, split: Split, frames: Iterable[FrameCubes], size: tuple[int, int]) -> int:
-    """`chunked_samples_00.pkl` and so on."""
+    """Write HF2-VAD's `chunked_samples_00.pkl`, ... and return the number of cubes."""
     numbered = enumerate(frames)
     limit = CHUNKS[place.name] if split == "train" else sys.maxsize
     total = 0
@@ -133,25 +133,25 @@ def hf2vad_cubes(out: Path, place: Place, split: Split, frames: Iterable[FrameCu
 
 
 def _write_chunk(path: Path, frames: Iterator[tuple[int, FrameCubes]], first: int, limit: int) -> int:
-    """Write the samples of the next frames, until there are `limit` or more; returns their number.
+    """Write the samples of the next frames until there are at least `limit`, and return their number.
 
-    `first` is the number of the first sample. Pictures and flow wait on the disk: a chunk can have 6 GB.
+    `first` is the ID of the first sample. Images and flow are buffered on disk, since a chunk can reach 6 GB.
     """
     numbers: list[int] = []
     boxes: list[np.ndarray] = []
     with tempfile.TemporaryFile(dir=path.parent) as appearance, tempfile.TemporaryFile(dir=path.parent) as motion:
-        for number, found in frames:
-            appearance.write(np.ascontiguousarray(found.images).data)
-            motion.write(np.ascontiguousarray(found.flow, np.float32).data)
-            numbers += [number] * len(found.boxes)
-            boxes.append(found.boxes)
+        for number, cubes in frames:
+            appearance.write(np.ascontiguousarray(cubes.images).data)
+            motion.write(np.ascontiguousarray(cubes.flow, np.float32).data)
+            numbers += [number] * len(cubes.boxes)
+            boxes.append(cubes.boxes)
             if len(numbers) >= limit:
                 break
         if numbers:
             samples = {
                 "sample_id": np.arange(first, first + len(numbers)),
-                "appearance": _mapped(appearance, np.uint8, (len(numbers), *CUBE, 3)),
-                "motion": _mapped(motion, np.float32, (len(numbers), *CUBE, 2)),
+                "appearance": _memory_map(appearance, np.uint8, (len(numbers), *CUBE, 3)),
+                "motion": _memory_map(motion, np.float32, (len(numbers), *CUBE, 2)),
                 "bbox": np.concatenate(boxes),
                 "pred_frame": np.array(numbers)[:, None],
             }
@@ -160,69 +160,67 @@ def _write_chunk(path: Path, frames: Iterator[tuple[int, FrameCubes]], first: in
     return len(numbers)
 
 
-def _mapped(file: IO[bytes], dtype: type, shape: tuple[int, ...]) -> np.ndarray:
+def _memory_map(file: IO[bytes], dtype: type, shape: tuple[int, ...]) -> np.ndarray:
     file.flush()
     return np.asarray(np.memmap(file, dtype, "r", shape=shape))
 
 
 def lbrspr_labels(out: Path, place: Place, labels: Mapping[str, np.ndarray]) -> Path:
-    """Avenue's `1_label.mat`, ...: a mask for each frame. The trainer asks for its largest value, so one pixel will do.
+    """Write Avenue's `1_label.mat`, ... with a 1x1 mask per frame; LBR-SPR only uses each mask's maximum.
 
-    Raises ConfigError for the other data sets: their masks were published beside the frames, as the trainer reads them.
+    Raises ConfigError for other datasets, whose original masks LBR-SPR reads from next to the frames.
     """
     if place.name != "avenue":
-        raise ConfigError(f"lbrspr reads the masks of {place.name} as they were published; copy them beside the frames")
+        raise ConfigError(f"lbrspr reads the original masks of {place.name}; copy them next to the frames")
     path = out / "raw_datasets" / place.name / "ground_truth_demo/testing_label_mask"
     with written_folder(path) as folder:
-        for number, found in enumerate(labels.values(), start=1):
-            masks = np.empty((1, len(found)), object)
-            masks[0] = list(found.astype(np.uint8)[:, None, None])
+        for number, frame_labels in enumerate(labels.values(), start=1):
+            masks = np.empty((1, len(frame_labels)), object)
+            masks[0] = list(frame_labels.astype(np.uint8)[:, None, None])
             savemat(content := io.BytesIO(), {"volLabel": masks}, do_compression=True)
-            # It begins with the time. Without that, the same labels make the same file.
+            # The header contains a timestamp; replace it to make the file reproducible.
             (folder / f"{number}_label.mat").write_bytes(MATLAB + content.getvalue()[len(MATLAB) :])
     return path
 
 
 def hf2vad_labels(out: Path, place: Place, labels: Mapping[str, np.ndarray]) -> Path:
-    """`gt_label.json`, which is a pickle: video -> labels."""
+    """Write HF2-VAD's `gt_label.json`, which despite its name is a pickle of video -> labels."""
     path = out / "data" / place.name / "ground_truth_demo/gt_label.json"
     with written(path) as partial:
-        partial.write_bytes(pickled({name: found.astype(np.uint8) for name, found in labels.items()}))
+        partial.write_bytes(pickled({name: values.astype(np.uint8) for name, values in labels.items()}))
     return path
 
 
 class Unaligned(io.FileIO):
-    """A file that does not say where it is. So joblib leaves out padding, which its versions before 1.2 cannot read."""
+    """A file without `tell`, so that joblib omits the alignment padding that versions before 1.2 cannot read."""
 
     def tell(self) -> int:
-        """Not supported."""
+        """Raise `io.UnsupportedOperation`."""
         raise io.UnsupportedOperation
 
 
-# How LBR-SPR and HF2-VAD lay out the frames, flow, boxes and cubes of a data set.
-#
-# yuguangnudt/LBR_SPR @256e04a: vad_datasets.py, calc_optical_flow.py, extract_stc.py. LiUzHiAn/hf2vad @5d1c76b:
-# datasets/dataset.py, pre_process/extract_flows.py. Both join boxes, cubes and labels by the place of a frame among all
-# frames of a split. Videos are sorted by name.
-
-# Writes the labels of the test videos, 1 abnormal, by the names of their folders in order; returns what was written.
+# Writes the test labels (1 is abnormal), given in order by video folder name, and returns the path written.
 WriteLabels = Callable[[Path, Place, Mapping[str, np.ndarray]], Path]
-# Writes the cubes of all frames of a split below a folder, for frames of (height, width); returns their number.
+# Writes the cubes of a split under a folder, given the frame (height, width), and returns their number.
 WriteCubes = Callable[[Path, Place, Split, Iterable[FrameCubes], tuple[int, int]], int]
 
 
 @dataclass(frozen=True)
 class CubeTrainer:
-    """The layout of a trainer. In paths `{name}` and `{folder}` are those of the `Place`.
+    """The directory layout of a cube-based trainer. `{name}` and `{folder}` in paths come from the `Place`.
 
-    places   our name of a data set -> its place; any other data set takes that of Avenue
-    of_flow  the name of a file of flow; `{frame}` is the frame's, `{suffix}` that of images
-    boxes    the file with the boxes of a split
-    folders  what is exported -> the folders that are written whole
-    splits   whose boxes and cubes it reads
-    pairing  of the flow that it was published with
-    cubes    `context` and `border` of its cubes
-    lengths  where its code holds the numbers of frames of test videos; "" if it does not
+    Both trainers align boxes, cubes and labels by a frame's index within the split, with videos sorted by name.
+    Sources: yuguangnudt/LBR_SPR @256e04a (vad_datasets.py, calc_optical_flow.py, extract_stc.py) and LiUzHiAn/hf2vad
+    @5d1c76b (datasets/dataset.py, pre_process/extract_flows.py).
+
+    places   dataset name -> the trainer's paths; other datasets use Avenue's
+    of_flow  flow file name; `{frame}` is the frame name and `{suffix}` the image suffix
+    boxes    path of the file with a split's boxes
+    folders  exported kind -> the folders that are written as a whole
+    splits   the splits whose boxes and cubes the trainer reads
+    pairing  the flow pairing of the reference code
+    cubes    the cube parameters that it requires
+    lengths  where its code hard-codes the lengths of the test videos; "" if it does not
     """
 
     places: Mapping[str, Place]
@@ -237,7 +235,7 @@ class CubeTrainer:
     lengths: str = ""
 
     def place(self, dataset: str) -> Place:
-        """Where the trainer looks for a data set."""
+        """Return the paths at which the trainer expects a dataset."""
         return self.places.get(dataset, self.places["avenue"])
 
 
@@ -288,7 +286,7 @@ TRAINERS = {
 
 
 def cube_trainer(name: str) -> CubeTrainer:
-    """The trainer of a name. Raises ConfigError naming the nearest known name."""
+    """Look up a cube trainer. Raises ConfigError for an unknown name, and suggests the closest one."""
     if name not in TRAINERS:
-        raise ConfigError(f"{name!r} is no trainer of cubes{nearest(name, TRAINERS)}; there are: {', '.join(TRAINERS)}")
+        raise ConfigError(f"unknown cube trainer {name!r}{nearest(name, TRAINERS)}; choose from: {', '.join(TRAINERS)}")
     return TRAINERS[name]

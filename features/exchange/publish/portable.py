@@ -1,4 +1,4 @@
-"""Artifacts in a form that every reader of zarr 3 opens. Keys and contents stay."""
+"""Conversion of artifacts to a portable form that any Zarr 3 reader opens. Keys and contents are unchanged."""
 
 import json
 from collections.abc import Collection, Mapping
@@ -21,18 +21,16 @@ from features.store.zipped import ZipReader
 from features.utils.quoting import in_python
 from features.utils.system import usable_cores
 
-# How published files are read without this package.
-
 ZARR, HDF5 = frozenset({"zarr"}), frozenset({"h5py"})
 
 
 def packages(address: Path | str) -> frozenset[str]:
-    """The Python packages that read an artifact's file: `ZARR` if every reader of zarr 3 does, `HDF5`, or more."""
+    """Return the Python packages needed to read an artifact: `HDF5`, or `ZARR` plus any extra codec package."""
     return ZARR | ({"pcodec"} if PCODEC in codecs(address) else set()) if _is_zarr(address) else HDF5
 
 
 def codecs(address: Path | str) -> set[str]:
-    """The names of all codecs in a file of the zarr form."""
+    """Return the names of all codecs used in a Zarr artifact."""
     ranges = open_ranges(address)
     try:
         archive = ZipReader(ranges, str(address))
@@ -47,13 +45,13 @@ def _is_zarr(address: Path | str) -> bool:
 
 
 def reading_code(file: str, array: str, needed: Collection[str]) -> str:
-    """Code that reads an array of a file with these packages."""
+    """Return example code that reads an array from a file without this package."""
     template = ZARR_CODE if _is_zarr(file) else HDF5_CODE
     return template.format(file=in_python(file), array=in_python(array), packages=" ".join(in_order(needed)))
 
 
 def in_order(needed: Collection[str]) -> list[str]:
-    """The packages, those that all files of a form need first.
+    """Sort package names, with the container format's package first.
 
     >>> in_order({"pcodec", "zarr"})
     ['zarr', 'pcodec']
@@ -75,36 +73,36 @@ values = stored[:] * stored.attrs.get("scale_factor", 1) + stored.attrs.get("add
 
 
 def require_form(target: Store | RemoteStore, files: Mapping[tuple[str, str], Path], portable: bool) -> None:
-    """Raise StoreError if a store has one of these artifacts (kind, key) in another form than it would get now.
+    """Raise StoreError if the target already has one of these (kind, key) artifacts in a different format.
 
-    It would stay as it is. `files` are those that would be copied, before they are made portable.
+    Existing artifacts are never rewritten. `files` are the source files, before any conversion to the portable form.
     """
     remote = isinstance(target, RemoteStore)
     if not remote and not portable:
-        return  # what lies in a folder is described as it is
-    listed = {artifact for begin in {key[:2] for _, key in files} for artifact in target.matching(begin)}
-    there = listed.intersection(files)
-    # Behind an address one of each kind must do: every look is a request.
-    for kind, key in dict(there).items() if remote else there:
+        return  # the files in a local folder are described as they are
+    listed = {artifact for prefix in {key[:2] for _, key in files} for artifact in target.matching(prefix)}
+    existing = listed.intersection(files)
+    # Each remote check costs a request, so check only one artifact per kind.
+    for kind, key in dict(existing).items() if remote else existing:
         with target.open(kind, key) as artifact:
             if packages(artifact.address) != (ZARR if portable else packages(files[kind, key])):
-                advice = "say --portable if you said it before, and only then, or publish to a place of its own"
-                raise StoreError(f"{target} has {kind} {key[:12]} in another form; {advice}")
+                advice = "pass --portable only if you did before, or publish to a new location"
+                raise StoreError(f"{target} has {kind} {key[:12]} in another format; {advice}")
 
 
 class PortableStore(Store):
-    """A store whose artifacts open in the portable form. Those that have another one are copied to a `folder` first.
+    """A view of a store that opens artifacts in the portable form, converting them into `folder` if necessary.
 
-    keep  keep these copies. Else there is one at a time
+    keep  whether to keep all converted copies; otherwise only the latest is kept
     """
 
     def __init__(self, store: Store | RemoteStore, folder: Path, keep: bool) -> None:
-        assert isinstance(store, Store)  # who has an address only says `features pull` first
+        assert isinstance(store, Store)  # a remote store must be pulled first
         super().__init__(store.path, store.format, others=[other.path for other in store.others])
         self._folder, self._keep = folder, keep
 
     def open(self, kind: str, key: str) -> Artifact:
-        """An artifact in the portable form. Raises what `Store.open` does."""
+        """Open an artifact in the portable form. Raises the same errors as `Store.open`."""
         artifact = super().open(kind, key)
         if packages(artifact.address) == ZARR:
             return artifact
@@ -119,9 +117,9 @@ class PortableStore(Store):
 
 
 def write_portable(artifact: Artifact, path: Path) -> None:
-    """Write a local artifact to a new file, with codecs that every reader of zarr 3 knows.
+    """Rewrite a local artifact to a new file, using only codecs that every Zarr 3 reader supports.
 
-    Raises Damaged if the artifact is not what was committed.
+    Raises Damaged if the artifact fails its checksum.
     """
     with Path(artifact.address).open("rb") as file:
         require_seal(file, artifact.address)

@@ -1,4 +1,4 @@
-"""The table of a published set, with a row for each video, and its description for programs."""
+"""The video table (`videos.csv`) of a published dataset, with one row per video."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from datetime import UTC, datetime
@@ -13,19 +13,19 @@ from features.store.library import Library
 from features.store.manifest import Root
 from features.utils.quoting import csv_table
 
-# Column -> its type for Croissant, and what it holds.
+# Column -> its Croissant type and description.
 COLUMNS = {
-    "dataset": ("sc:Text", "data set"),
-    "video": ("sc:Text", "id of the video in its data set"),
+    "dataset": ("sc:Text", "dataset name"),
+    "video": ("sc:Text", "video ID within the dataset"),
     "split": ("sc:Text", "train or test"),
-    "category": ("sc:Text", "normal, or what happens; empty if that is not published"),
+    "category": ("sc:Text", "normal, or the type of anomaly; empty if not annotated"),
     "frames": ("sc:Integer", "number of frames that the features were computed from"),
     "fps": ("sc:Float", "frames per second"),
-    "height": ("sc:Integer", "pixels of a frame"),
-    "width": ("sc:Integer", "pixels of a frame"),
+    "height": ("sc:Integer", "frame height in pixels"),
+    "width": ("sc:Integer", "frame width in pixels"),
     "abnormal": (
         "sc:Text",
-        "abnormal frames, e.g. 12-40 88-90, counted from 0, last included; empty if unknown or none",
+        "abnormal frame ranges, e.g. 12-40 88-90, zero-based and inclusive; empty if unknown or none",
     ),
 }
 
@@ -33,67 +33,65 @@ COLUMNS = {
 def videos(
     library: Library, files: Mapping[Artifact, Path], roots: Sequence[Root] | None = None
 ) -> Iterator[dict[str, Any]]:
-    """A row for each video that has one of these artifacts: `COLUMNS`, and feature -> its file in the store.
+    """Yield a row for each video that has one of these artifacts: `COLUMNS`, plus each feature's path in the store.
 
-    Only the videos and features that `roots` name are listed; the default is all roots of the library.
+    Only the videos and features in the manifests `roots` are listed; the default is all of the library's.
 
-    Raises NotStored if nothing is known of one of these videos.
+    Raises NotStored if a video has no metadata in the store.
     """
     roots = library.roots if roots is None else roots
-    wanted = _wanted(roots, files)
-    known = {dataset for root in library.roots for dataset, facts in root.facts.items() if facts}
-    described = {artifact for dataset in known & wanted.keys() for artifact in chain(*wanted[dataset].values())}
-    for dataset, mine in wanted.items():
-        if dataset not in known and described.issuperset(chain(*mine.values())):
-            continue  # an earlier version ran the same videos by another name
+    wanted = _group_artifacts(roots, files)
+    with_metadata = {dataset for root in library.roots for dataset, facts in root.facts.items() if facts}
+    covered = {artifact for dataset in with_metadata & wanted.keys() for artifact in chain(*wanted[dataset].values())}
+    for dataset, by_feature in wanted.items():
+        if dataset not in with_metadata and covered.issuperset(chain(*by_feature.values())):
+            continue  # an earlier release stored the same videos under another dataset name
         for video in library.dataset(dataset).videos:
-            named = [name for name in mine if any(root.key(dataset, video.id, name) for root in roots)]
-            found = {name: (kind_of(name), library.key(dataset, video.id, name) or "") for name in named}
-            there = {name: placed(files[artifact]) for name, artifact in found.items() if artifact in files}
-            if there:
+            feature_names = [name for name in by_feature if any(root.key(dataset, video.id, name) for root in roots)]
+            artifacts = {name: (kind_of(name), library.key(dataset, video.id, name) or "") for name in feature_names}
+            paths = {name: placed(files[artifact]) for name, artifact in artifacts.items() if artifact in files}
+            if paths:
                 facts = {name: getattr(video, name) for name in ("split", "category", "frames", "height", "width")}
                 row = {"dataset": dataset, "video": video.id, **facts, "fps": round(video.fps, 3)}
-                yield {**row, "abnormal": stretches(video.labels), **there}
+                yield {**row, "abnormal": stretches(video.labels), **paths}
 
 
-def _wanted(roots: Sequence[Root], files: Collection[Artifact]) -> dict[str, dict[str, set[Artifact]]]:
-    """Data set -> feature -> its artifacts that are among these."""
-    found: dict[str, dict[str, set[Artifact]]] = {}
+def _group_artifacts(roots: Sequence[Root], files: Collection[Artifact]) -> dict[str, dict[str, set[Artifact]]]:
+    """Group these artifacts by dataset and feature."""
+    grouped: dict[str, dict[str, set[Artifact]]] = {}
     for root in roots:
         for dataset, listed in root.features.items():
             for name, keys in listed.items():
-                if mine := {(kind_of(name), key) for key in keys.values()}.intersection(files):
-                    found.setdefault(dataset, {}).setdefault(name, set()).update(mine)
-    return dict(sorted(found.items()))
+                if selected := {(kind_of(name), key) for key in keys.values()}.intersection(files):
+                    grouped.setdefault(dataset, {}).setdefault(name, set()).update(selected)
+    return dict(sorted(grouped.items()))
 
 
 def placed(file: Path) -> str:
-    """The path of an artifact's file, relative to its store."""
+    """Return the path of an artifact's file relative to its store."""
     return "/".join(file.parts[-3:])
 
 
 def stretches(labels: Any) -> str:
-    """Abnormal frames in words.
+    """Format the abnormal frames as inclusive ranges.
 
     >>> stretches([0, 1, 1, 0, 1]), stretches(None)
     ('1-2 4-4', '')
     """
-    found: list[list[int]] = []
+    ranges: list[list[int]] = []
     for frame, label in enumerate([] if labels is None else labels):
-        if label == 1 and found and found[-1][1] == frame - 1:
-            found[-1][1] = frame
+        if label == 1 and ranges and ranges[-1][1] == frame - 1:
+            ranges[-1][1] = frame
         elif label == 1:
-            found.append([frame, frame])
-    return " ".join(f"{first}-{last}" for first, last in found)
+            ranges.append([frame, frame])
+    return " ".join(f"{first}-{last}" for first, last in ranges)
 
 
 def table(rows: Sequence[Mapping[str, Any]], kinds: Sequence[str]) -> str:
-    """The rows as CSV."""
+    """Format the rows as CSV."""
     header = [*COLUMNS, *kinds]
     return csv_table(header, ([row.get(name, "") for name in header] for row in rows), ("dataset", "video", "category"))
 
-
-# The description is Croissant 1.1 (https://mlcommons.org/croissant).
 
 RECORDS = "videos"
 MEDIA = {SUFFIXES["zarr"]: "application/zip", SUFFIXES["hdf5"]: "application/x-hdf5"}
@@ -106,19 +104,19 @@ def described(
     text: str,
     about: Description,
 ) -> dict[str, Any]:
-    """The description of a folder with a CSV table and a store.
+    """Build the Croissant metadata of a folder with a video table and a store.
 
-    rows     those of the table
-    columns  name -> type and meaning
+    rows     the rows of the table
+    columns  name -> type and description
     table    `contentUrl` and `sha256` of the table
     """
-    listed = {
-        **{"@type": "cr:FileObject", "@id": TABLE, "name": TABLE, "description": "a row for each video"},
+    table_file = {
+        **{"@type": "cr:FileObject", "@id": TABLE, "name": TABLE, "description": "one row per video"},
         **{"encodingFormat": "text/csv", **table},
     }
     artifacts = {
         **{"@type": "cr:FileSet", "@id": "artifacts", "name": "artifacts"},
-        "description": f"zarr arrays in zip archives, or HDF5; {TABLE} names them",
+        "description": f"zarr arrays in zip archives, or HDF5; listed in {TABLE}",
         "encodingFormat": [*MEDIA.values()],
         "includes": [f"objects/*/*{ending}" for ending in MEDIA],
     }
@@ -135,13 +133,13 @@ def described(
         "version": "1.0.0",
         "citeAs": about.cite or ", ".join(filter(None, [about.creator, about.title, about.url])),
         **({"url": about.url} if about.url else {}),
-        "distribution": [listed, artifacts],
-        "recordSet": [_records(rows, columns)],
+        "distribution": [table_file, artifacts],
+        "recordSet": [_record_set(rows, columns)],
     }
 
 
-def _records(rows: Sequence[Mapping[str, Any]], columns: Mapping[str, tuple[str, str]]) -> dict[str, Any]:
-    """The rows themselves, not where they are: readers find no file beside a description that comes from the web."""
+def _record_set(rows: Sequence[Mapping[str, Any]], columns: Mapping[str, tuple[str, str]]) -> dict[str, Any]:
+    """Build a record set with the rows inlined: readers cannot resolve files relative to a remote description."""
     return {
         **{"@type": "cr:RecordSet", "@id": RECORDS, "name": RECORDS, "description": f"the rows of {TABLE}"},
         "key": [{"@id": f"{RECORDS}/{name}"} for name in ("dataset", "video")],
@@ -153,7 +151,7 @@ def _records(rows: Sequence[Mapping[str, Any]], columns: Mapping[str, tuple[str,
     }
 
 
-# As the reference library writes it for version 1.1.
+# The JSON-LD context that the reference library writes for version 1.1.
 CONTEXT: dict[str, Any] = {
     "@language": "en",
     "@vocab": "https://schema.org/",

@@ -1,4 +1,4 @@
-"""Stored features drawn over the frames that they were computed from."""
+"""Rendering of stored features as overlays on their frames."""
 
 from bisect import bisect_left
 from collections.abc import Callable, Mapping
@@ -23,7 +23,7 @@ from features.store.artifact import Artifact
 from features.store.library import Library
 
 ALL, ALARMS = "overlay", "alarms"
-# What is drawn -> the artifacts that it needs. `ALL` draws whatever there is. So does `ALARMS`, with a model's scores.
+# Overlay type -> the artifacts that it needs. `ALL` draws whatever is available; `ALARMS` adds a model's scores.
 DRAWN = {
     ALL: ("boxes", "poses", "tracks", "flow"),
     "boxes": ("boxes",),
@@ -31,18 +31,18 @@ DRAWN = {
     "scores": ("poses", "tracks"),
     "flow": ("flow",),
 }
-# A PNG file shows about so many frames, evenly spread.
+# Approximate number of evenly spaced frames in a PNG contact sheet.
 STILLS = 12
 
 
 @dataclass(frozen=True)
 class Drawing:
-    """What is drawn of a video.
+    """A request to render overlays on a video.
 
     what    a key of `DRAWN`, or `ALARMS`
-    frames  `A:B`: frames A to B - 1 of the source
-    joints  joints with a lower score are left out; None: the usual limit
-    model   whose scores; None: those of the first model that scored the video
+    frames  `A:B` selects source frames A to B - 1
+    joints  minimum keypoint confidence; None uses the default
+    model   the model whose scores are shown; None uses the first model that scored the video
     """
 
     library: Library
@@ -54,9 +54,9 @@ class Drawing:
     model: str | None = None
 
     def write(self, out: Path, source: Callable[[], Video]) -> None:
-        """Write the frames with what is drawn on them as .mp4, .gif or .png. `source` finds the video file.
+        """Render the frames with their overlays to .mp4, .gif or .png. `source` locates the video file.
 
-        Raises NotStored if the store lacks an artifact, ConfigError if the file is not the video that the store knows.
+        Raises NotStored if an artifact is missing, and ConfigError if the file differs from the stored video.
         """
         with ExitStack() as stack:
             footage, layers = (self._alarms if self.what == ALARMS else self._features)(stack, source)
@@ -65,34 +65,32 @@ class Drawing:
             view.write_clip(out, view.overlays(footage.frames(numbers), numbers, layers), footage.fps)
 
     def _alarms(self, stack: ExitStack, source: Callable[[], Video]) -> tuple[Footage, list[view.Layer]]:
-        """The frames, and one layer with all that is known of them."""
+        """Return the frames and a single layer with all annotations and scores."""
         name = scorer(self.library, self.dataset, self.video, self.model)
-        known = open_video(self.library, self.dataset, self.video, name, source, stack)
-        return known.footage, [lambda picture, number: annotated(picture, known.facts.at(number), self._limit)]
+        stored = open_video(self.library, self.dataset, self.video, name, source, stack)
+        return stored.footage, [lambda image, number: annotated(image, stored.facts.at(number), self._min_joint_score)]
 
     def _features(self, stack: ExitStack, source: Callable[[], Video]) -> tuple[Footage, list[view.Layer]]:
-        """The frames, and a layer for each feature."""
+        """Return the frames and one layer per feature."""
         opened = self._open(stack)
         layers = self._layers(opened)
         return footage_of(self.library, self.dataset, self.video, opened, source), layers
 
     @property
-    def _limit(self) -> float:
+    def _min_joint_score(self) -> float:
         return JOINT_SCORE if self.joints is None else self.joints
 
     def _open(self, stack: ExitStack) -> dict[str, Artifact]:
-        """The artifacts by kind. Tracks may be missing; for `ALL` any of them."""
+        """Open the required artifacts, by kind. Tracks are optional, and for `ALL` every kind is."""
         optional = DRAWN[ALL] if self.what == ALL else ("tracks",)
         planned = self.library.kinds(self.dataset)
         kinds = [kind for kind in DRAWN[self.what] if kind in planned or kind not in optional]
         if not kinds:
-            raise NotStored(
-                f"{self.dataset} has neither boxes, poses nor flow; add them below 'features' in the config"
-            )
+            raise NotStored(f"{self.dataset} has no boxes, poses or flow; add them under 'features' in the config")
         return {kind: stack.enter_context(self.library.read(self.dataset, self.video, kind)) for kind in kinds}
 
     def _layers(self, opened: Mapping[str, Artifact]) -> list[view.Layer]:
-        """Boxes, people on top of them, and the flow beside the picture."""
+        """Build the layers: boxes, poses on top of them, and flow next to the frame."""
         layers: list[view.Layer] = []
         if "boxes" in opened:
             layers.append(view.boxes_layer(opened["boxes"]))
@@ -102,7 +100,7 @@ class Drawing:
             if self.what == "scores":
                 layers.append(self._scores_layer(people, poses.meta["inputs"]["source"]))
             else:
-                layers.append(view.people_layer(people, self._limit))
+                layers.append(view.people_layer(people, self._min_joint_score))
         if "flow" in opened:
             layers.append(view.flow_layer(opened["flow"]))
         return layers
@@ -112,22 +110,22 @@ class Drawing:
         with self.library.read_named(name, "scores") as artifact:
             scores = Scores(artifact)
             values = person_scores(people, scores.objects(source), scores.ids(source))
-            return view.scores_layer(people, values, score_scale(scores.object_scores()), self._limit)
+            return view.scores_layer(people, values, score_scale(scores.object_scores()), self._min_joint_score)
 
 
 def frame_range(wish: str, count: int, stills: int | None, source_numbers: np.ndarray | None = None) -> range:
-    """The frames `A:B` of a video with `count` frames; if `stills` is set, about so many of them, evenly spread.
+    """Parse the range `A:B` for a video of `count` frames. `stills` thins it to about that many, evenly spaced.
 
-    A and B count source frames, if `source_numbers` (count,) gives the number of each sampled frame.
+    If `source_numbers` (count,) gives the source index of each sampled frame, A and B refer to source frames.
 
-    Raises ConfigError for any other form, and if no frame is left.
+    Raises ConfigError if the range is malformed or empty.
     """
     first, colon, last = wish.partition(":")
     if not colon or not all(part.isdigit() or not part for part in (first, last)):
-        raise ConfigError(f"--frames takes A:B, found {wish!r}")
+        raise ConfigError(f"--frames expects A:B, got {wish!r}")
     source = range(count) if source_numbers is None else source_numbers.tolist()
     numbers = range(bisect_left(source, int(first or 0)), bisect_left(source, int(last)) if last else count)
     if not numbers:
         sampled = f", which were sampled from frames 0 to {source[-1]}" if count and source[-1] != count - 1 else ""
-        raise ConfigError(f"--frames {wish} leaves none of the {count} frames{sampled}")
+        raise ConfigError(f"--frames {wish} selects none of the {count} frames{sampled}")
     return numbers[:: max(1, -(-len(numbers) // stills))] if stills else numbers

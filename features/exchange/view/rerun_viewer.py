@@ -1,4 +1,4 @@
-"""A video with all that a store knows of it, for the viewer Rerun: everything on one timeline."""
+"""Display of a video with its features and scores on one timeline in the Rerun viewer."""
 
 import os
 import shutil
@@ -23,15 +23,15 @@ from features.report.overlays import HIGHEST, OTHERS
 from features.report.predictions import Verdict
 from features.report.view import clip_limit, flow_picture
 
-QUALITY = 80  # of JPEG pictures
-TRAIL_SECONDS = 2.0  # the way of each track that is drawn behind it
-VIDEO, FLOW, SCORES, MOMENTS = "video", "flow", "scores", "moments"  # entities
+QUALITY = 80
+TRAIL_SECONDS = 2.0  # length of the trail drawn behind each track
+VIDEO, FLOW, SCORES, MOMENTS = "video", "flow", "scores", "moments"  # entity paths
 
 
 def explore(known: KnownVideo, numbers: range, name: str, save: Path | None) -> None:
-    """Open the viewer with the frames `numbers` of a video; or write them into the file `save`.
+    """Show the frames `numbers` of a video in the viewer, or save the recording to the file `save`.
 
-    One frame after the other is read and sent, so a long video does not fill the memory.
+    Frames are streamed one at a time, so memory use does not grow with the video's length.
     """
     with rr.RecordingStream("features", recording_id=name) as recording:
         recording.set_log_time_enabled(False)
@@ -39,8 +39,8 @@ def explore(known: KnownVideo, numbers: range, name: str, save: Path | None) -> 
         if save:
             recording.save(save, default_blueprint=layout(known))
         else:
-            beside = [str(Path(sys.executable).parent), os.environ.get("PATH", "")]
-            viewer = shutil.which("rerun", path=os.pathsep.join(beside))
+            search_path = [str(Path(sys.executable).parent), os.environ.get("PATH", "")]
+            viewer = shutil.which("rerun", path=os.pathsep.join(search_path))
             rr.spawn(recording=recording, executable_path=viewer, default_blueprint=layout(known))
         if known.facts.verdict:
             send_verdict(recording, known.facts.verdict, known.facts.seconds, numbers)
@@ -48,95 +48,95 @@ def explore(known: KnownVideo, numbers: range, name: str, save: Path | None) -> 
 
 
 def layout(known: KnownVideo) -> rrb.Blueprint:
-    """The video beside the flow, the scores below them. What is not known has no view."""
+    """Build the viewer layout: video and flow side by side, with the scores below. Missing data gets no view."""
     views = [rrb.Spatial2DView(origin=VIDEO, name="video")]
     if FLOW in known.opened:
         views.append(rrb.Spatial2DView(origin=FLOW, name="flow"))
     rows = [rrb.Horizontal(*views)]
     if known.facts.verdict:
         curves = rrb.TimeSeriesView(origin=SCORES, name="scores")
-        moments = rrb.TextLogView(
+        events = rrb.TextLogView(
             origin=MOMENTS,
-            name="unusual moments",
+            name="unusual events",
             columns=rrb.TextLogColumns(text_log_columns=[rrb.encodings.TextLogColumn("Body")]),
         )
-        rows.append(rrb.Horizontal(curves, moments, column_shares=[3, 1]))
+        rows.append(rrb.Horizontal(curves, events, column_shares=[3, 1]))
     time = rrb.TimePanel(timeline="time", state="collapsed")
     return rrb.Blueprint(rrb.Vertical(*rows, row_shares=[3, 1][: len(rows)]), time, collapse_panels=True)
 
 
 def send_verdict(recording: rr.RecordingStream, verdict: Verdict, seconds: np.ndarray, numbers: range) -> None:
-    """Send the curve of the scores with its threshold, and a line of text for each unusual moment."""
+    """Log the score curve with its threshold, and a text entry for each unusual event."""
     rows = np.asarray(numbers)
     curves: dict[str, tuple[np.ndarray, Colour]] = {verdict.model: (verdict.curve.scores[rows], OTHERS)}
     if verdict.threshold is not None:
         curves["threshold"] = (np.full(len(rows), verdict.threshold), HIGHEST)
     times = [rr.TimeColumn("time", duration=seconds[rows]), rr.TimeColumn("frame", sequence=rows)]
     for name, (values, colour) in curves.items():
-        place = rr.new_entity_path([SCORES, name])
-        recording.log(place, rr.SeriesLines(names=name, colors=colour), static=True)
-        recording.send_columns(place, times, rr.Scalars.columns(scalars=values))
+        entity = rr.new_entity_path([SCORES, name])
+        recording.log(entity, rr.SeriesLines(names=name, colors=colour), static=True)
+        recording.send_columns(entity, times, rr.Scalars.columns(scalars=values))
     for peak in (unusual.moment.peak for unusual in verdict.moments):
         if peak in numbers and verdict.unusual(peak):
-            _at(recording, seconds, peak)
+            _set_time(recording, seconds, peak)
             recording.log(MOMENTS, rr.TextLog(verdict.reason(peak) or "unusual"))
 
 
 def send_frames(recording: rr.RecordingStream, known: KnownVideo, numbers: range) -> None:
-    """Send the pictures, with the boxes, skeletons and tracks on them, and the flow."""
+    """Log the frames with their boxes, skeletons and tracks, and the flow."""
     flow = known.opened.get(FLOW)
     limit = clip_limit(flow) if flow else 0.0
     length = max(2, round(TRAIL_SECONDS * known.footage.fps / numbers.step))
     trails: dict[int, deque[Sequence[float]]] = defaultdict(partial(deque, maxlen=length))
     for number, frame in zip(numbers, known.footage.frames(numbers), strict=True):
-        _at(recording, known.facts.seconds, number)
-        recording.log(VIDEO, _picture(frame))
-        things = known.facts.things(number)
-        recording.log(f"{VIDEO}/boxes", boxes(things))
-        recording.log(f"{VIDEO}/skeletons", skeletons(things))
-        recording.log(f"{VIDEO}/tracks", tracks(things, trails))
+        _set_time(recording, known.facts.seconds, number)
+        recording.log(VIDEO, _encode_image(frame))
+        detections = known.facts.things(number)
+        recording.log(f"{VIDEO}/boxes", boxes(detections))
+        recording.log(f"{VIDEO}/skeletons", skeletons(detections))
+        recording.log(f"{VIDEO}/tracks", tracks(detections, trails))
         if flow:
-            recording.log(FLOW, _picture(flow_picture(flow, number, limit)))
+            recording.log(FLOW, _encode_image(flow_picture(flow, number, limit)))
 
 
-def _at(recording: rr.RecordingStream, seconds: np.ndarray, frame: int) -> None:
+def _set_time(recording: rr.RecordingStream, seconds: np.ndarray, frame: int) -> None:
     recording.set_time("time", duration=float(seconds[frame]))
     recording.set_time("frame", sequence=frame)
 
 
-def _picture(picture: np.ndarray) -> rr.EncodedImage:
-    return rr.EncodedImage(contents=encode_jpeg(picture, QUALITY).tobytes(), media_type="image/jpeg")
+def _encode_image(image: np.ndarray) -> rr.EncodedImage:
+    return rr.EncodedImage(contents=encode_jpeg(image, QUALITY).tobytes(), media_type="image/jpeg")
 
 
 def boxes(things: Sequence[Thing]) -> rr.Boxes2D:
-    """The boxes of a frame, with their names, reasons and scores."""
-    boxed = [thing for thing in things if thing.box is not None]
-    corners = np.array([thing.box for thing in boxed], np.float32).reshape(-1, 4)
+    """Convert a frame's boxes, labelled with class, reason and score."""
+    boxed = [detection for detection in things if detection.box is not None]
+    corners = np.array([detection.box for detection in boxed], np.float32).reshape(-1, 4)
     return rr.Boxes2D(
         array=corners,
         array_format=rr.Box2DFormat.XYXY,
-        colors=[colour_of(thing) for thing in boxed],
-        labels=[label(thing, 0.0, 1.0) for thing in boxed],
+        colors=[colour_of(detection) for detection in boxed],
+        labels=[label(detection, 0.0, 1.0) for detection in boxed],
     )
 
 
 def skeletons(things: Sequence[Thing]) -> rr.LineStrips2D:
-    """The bones of a frame's persons."""
+    """Convert the skeletons of the people in a frame to line strips."""
     strips, colours = [], []
-    for thing in things:
-        if thing.joints is not None:
-            there = joints_there(thing.joints)
-            bones = [thing.joints[list(bone), :2] for bone in BONES if there[list(bone)].all()]
+    for detection in things:
+        if detection.joints is not None:
+            visible = joints_there(detection.joints)
+            bones = [detection.joints[list(bone), :2] for bone in BONES if visible[list(bone)].all()]
             strips += bones
-            colours += [colour_of(thing)] * len(bones)
+            colours += [colour_of(detection)] * len(bones)
     return rr.LineStrips2D(strips, colors=colours)
 
 
 def tracks(things: Sequence[Thing], trails: dict[int, deque[Sequence[float]]]) -> rr.LineStrips2D:
-    """The way that each track of a frame came. `trails` has the latest places of all tracks, and gets the new ones."""
-    followed = [thing for thing in things if thing.track != NOBODY and thing.box is not None]
-    for thing in followed:
-        x1, _, x2, y2 = thing.box or (0.0,) * 4
-        trails[thing.track].append(((x1 + x2) / 2, y2))
-    ways = [np.array(trails[thing.track]) for thing in followed]
-    return rr.LineStrips2D(ways, colors=[colour_of(thing) for thing in followed])
+    """Append each track's position to `trails`, and return the trails of this frame's tracks as line strips."""
+    tracked = [detection for detection in things if detection.track != NOBODY and detection.box is not None]
+    for detection in tracked:
+        x1, _, x2, y2 = detection.box or (0.0,) * 4
+        trails[detection.track].append(((x1 + x2) / 2, y2))
+    strips = [np.array(trails[detection.track]) for detection in tracked]
+    return rr.LineStrips2D(strips, colors=[colour_of(detection) for detection in tracked])

@@ -1,4 +1,4 @@
-"""Videos of a store: their files, their artifacts, and what a model says of them."""
+"""Look-up of a stored video's source file, artifacts and model predictions."""
 
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack
@@ -28,16 +28,16 @@ from features.video.source import source_digest
 
 
 def listed_video(config: Config, dataset: str, video: str) -> Video | None:
-    """A video as the config's data set lists it; None if the data set has another name, or no such video."""
+    """Find a video in the config's dataset. Return None if the dataset name differs or the video is not listed."""
     listing = open_dataset(config)
-    # Earlier versions called each folder of own videos `folder`.
+    # Earlier releases named every folder dataset `folder`.
     if dataset not in (config.called(listing.name), config.given_name or listing.name):
         return None
-    return next((known for known in listing.videos() if known.id == video), None)
+    return next((entry for entry in listing.videos() if entry.id == video), None)
 
 
 def known_index(library: Library, video: Video) -> Index | None:
-    """The index of a video, if the store's scan cache has it."""
+    """Return a video's index from the store's scan cache, or None."""
     return scanned_index(scan_cache(library.store), video)
 
 
@@ -48,12 +48,12 @@ def stored_index(library: Library, dataset: str, video: Video) -> Index | None:
 
 
 def index_of(library: Library, video: Video) -> Index:
-    """The index of a video: from the scan cache, or else by reading the video.
+    """Return a video's index from the scan cache, or else by reading the video.
 
-    Raises SourceError if it cannot be read.
+    Raises SourceError if the video cannot be read.
     """
-    if known := known_index(library, video):
-        return known
+    if cached := known_index(library, video):
+        return cached
     if video.recording is not None:
         return recorded_index(source_digest(video.path), video.recording)
     return make_index(video.path)
@@ -61,9 +61,9 @@ def index_of(library: Library, video: Video) -> Index:
 
 @dataclass(frozen=True)
 class KnownVideo:
-    """A video and what a store knows of it.
+    """A video with its stored features and predictions.
 
-    opened  kind -> artifact, for all features that the store holds
+    opened  kind -> artifact, for every stored feature
     """
 
     footage: Footage
@@ -74,59 +74,60 @@ class KnownVideo:
 def open_video(
     library: Library, dataset: str, video: str, scores: str | None, source: Callable[[], Video], stack: ExitStack
 ) -> KnownVideo:
-    """A video with its features, in the variants that a model saw, and with what it says. `stack` closes the artifacts.
+    """Open a video with a model's predictions and the feature variants that the model used.
 
-    scores  the name of the model's scores in the store, `DATASET/MODEL`; None if no model is asked
-    source  finds the video file
+    scores  the name of the model's scores in the store, `DATASET/MODEL`; None for no predictions
+    source  locates the video file
+    stack   closes the artifacts
 
-    Raises NotStored if the store has no such scores, or none of this video.
+    Raises NotStored if these scores are not stored or do not cover the video.
     """
     model = (scores or "")[len(dataset) + 1 :]
-    roots = [root for root in library.roots_of(dataset) if scores in root.named.get("scores", {})]
+    manifests = [root for root in library.roots_of(dataset) if scores in root.named.get("scores", {})]
     kinds = dict.fromkeys(map(kind_of, library.kinds(dataset)))
-    names = {kind: roots[0].feature(model, kind) if roots else kind for kind in kinds}
+    names = {kind: manifests[0].feature(model, kind) if manifests else kind for kind in kinds}
     keys = {kind: library.key(dataset, video, name) for kind, name in names.items()}
     opened = {
         kind: stack.enter_context(library.store.open(kind, key))
         for kind, key in keys.items()
         if key and library.store.has(kind, key)
     }
-    said = Scores(stack.enter_context(library.read_named(scores, "scores"))) if scores else None
+    model_scores = Scores(stack.enter_context(library.read_named(scores, "scores"))) if scores else None
     footage = footage_of(library, dataset, video, opened, source)
-    verdict = read_verdict(said, footage.index.digest, model, footage.fps) if said else None
-    return KnownVideo(footage, read_facts(opened, footage, verdict), opened)
+    predictions = read_verdict(model_scores, footage.index.digest, model, footage.fps) if model_scores else None
+    return KnownVideo(footage, read_facts(opened, footage, predictions), opened)
 
 
 def scorers(library: Library, dataset: str, video: str) -> list[str]:
-    """The models that scored a video, by their names in the store, `DATASET/MODEL`."""
+    """Return the models that scored a video, as `DATASET/MODEL`."""
     source = library.source(dataset, video)
-    named = {name: library.named_key(name, "scores") for name in _names(library, dataset)}
-    found = []
-    for name, key in named.items():
+    keys = {name: library.named_key(name, "scores") for name in _score_names(library, dataset)}
+    models = []
+    for name, key in keys.items():
         if key and library.store.has("scores", key):
             with library.store.open("scores", key) as artifact:
-                found += [name] if source in Scores(artifact).sources else []
-    return found
+                models += [name] if source in Scores(artifact).sources else []
+    return models
 
 
 def scorer(library: Library, dataset: str, video: str, model: str | None) -> str:
-    """The name of a model's scores in the store; `model` None means the first model that scored the video.
+    """Return the name of a model's scores in the store. With `model` None, use the first that scored the video.
 
-    Raises ConfigError if there are several models, and none has scored it.
+    Raises ConfigError if there are several models and none has scored it.
     """
     if model:
         return f"{dataset}/{model}"
-    if found := scorers(library, dataset, video):
-        return found[0]
-    named = _names(library, dataset)
-    if len(named) > 1:
-        listed = ", ".join(name[len(dataset) + 1 :] for name in named)
-        raise ConfigError(f"{video} was scored by none of several models ({listed}); say --model NAME to learn why")
-    return named[0] if named else dataset
+    if models := scorers(library, dataset, video):
+        return models[0]
+    names = _score_names(library, dataset)
+    if len(names) > 1:
+        listed = ", ".join(name[len(dataset) + 1 :] for name in names)
+        raise ConfigError(f"{video} was scored by none of several models ({listed}); pass --model NAME to see why")
+    return names[0] if names else dataset
 
 
-def _names(library: Library, dataset: str) -> list[str]:
-    """The names of a dataset's scores: those of the newest config first, each config's in its own order."""
+def _score_names(library: Library, dataset: str) -> list[str]:
+    """Return the names of a dataset's scores, newest config first, and in config order within each."""
     names = dict.fromkeys(name for root in library.roots for name in root.named.get("scores", ()))
     return [name for name in names if name.startswith(f"{dataset}/")]
 
@@ -134,49 +135,51 @@ def _names(library: Library, dataset: str) -> list[str]:
 def footage_of(
     library: Library, dataset: str, video: str, opened: Mapping[str, Artifact], source: Callable[[], Video]
 ) -> Footage:
-    """The frames that the `opened` artifacts of a video were computed from. `source` finds the video file.
+    """Return the frames from which a video's `opened` artifacts were computed. `source` locates the video file.
 
-    Raises ConfigError if the file is not the video that the store knows, NotStored if nothing is opened.
+    Raises ConfigError if the file differs from the stored video, and NotStored if `opened` has no frame-based feature.
     """
-    shown = source()
-    index = index_of(library, shown)
+    source_video = source()
+    index = index_of(library, source_video)
     if index.as_stored().digest == library.source(dataset, video):
         index = index.as_stored()
     if index.digest != library.source(dataset, video):
-        raise ConfigError(f"{shown.path} is not the video {dataset}/{video} that the store knows; name that one")
+        raise ConfigError(
+            f"{source_video.path} differs from the video stored as {dataset}/{video}; pass the original file"
+        )
     recipes = (artifact.meta["recipe"]["parameters"] for artifact in opened.values())
     frames = next((recipe["frames"]["parameters"] for recipe in recipes if "frames" in recipe), None)
     if frames is None:
-        raise NotStored(f"the store holds no feature of {dataset}/{video}; run the pipeline again")
+        raise NotStored(f"the store has no features for {dataset}/{video}; run the pipeline again")
     sampling = Sampling(**{name: frames[name] for name in ("policy", "every", "fps", "max_side")})
-    return Footage(shown.path, index, sampling)
+    return Footage(source_video.path, index, sampling)
 
 
 def read_facts(opened: Mapping[str, Artifact], footage: Footage, verdict: Verdict | None = None) -> Facts:
-    """What the boxes, poses and tracks of a video say, and a model's verdict."""
+    """Collect a video's boxes, poses, tracks and predictions for drawing."""
     boxes, poses = opened.get("boxes"), opened.get("poses")
-    of_boxes, of_poses = _tracks(opened, boxes), _tracks(opened, poses)
+    box_tracks, pose_tracks = _matching_tracks(opened, boxes), _matching_tracks(opened, poses)
     return Facts(
         np.asarray(footage.index.seconds)[sampled_frames(footage.index, footage.sampling)],
         boxes.table("boxes") if boxes else None,
-        np.asarray(of_boxes[IDS][:]) if of_boxes else None,
-        read_people(poses, of_poses) if poses else People.nobody(),
+        np.asarray(box_tracks[IDS][:]) if box_tracks else None,
+        read_people(poses, pose_tracks) if poses else People.nobody(),
         verdict,
         classes_in(boxes) if boxes else None,
         footage.source_numbers if footage.index.clock == "none" else None,
     )
 
 
-def _tracks(opened: Mapping[str, Artifact], table: Artifact | None) -> Artifact | None:
-    """The tracks, if they are those of this table of boxes or poses."""
+def _matching_tracks(opened: Mapping[str, Artifact], table: Artifact | None) -> Artifact | None:
+    """Return the tracks artifact if it was computed from this table of boxes or poses."""
     tracks = opened.get("tracks")
     return tracks if tracks and table and tracks.meta["inputs"].get(table.kind) == table.key else None
 
 
 def read_verdict(scores: Scores, source: str, model: str, fps: float) -> Verdict:
-    """What a model says of a video with the sha256 `source` and `fps` scored frames per second.
+    """Read a model's predictions for the video with sha256 `source`, scored at `fps` frames per second.
 
-    Raises NotStored if it did not score the video.
+    Raises NotStored if the model did not score the video.
     """
     return Verdict(
         model,

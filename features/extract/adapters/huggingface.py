@@ -1,7 +1,7 @@
-"""Networks of Hugging Face's hub, as its library `transformers` builds them: boxes, poses, vectors of pictures.
+"""Adapter for Hugging Face `transformers` models: object detection, pose estimation and image embeddings.
 
-A model is a folder below `weights`, as `features weights get hf-hub:OWNER/NAME` makes it, or a snapshot in
-`HF_HOME`. Nothing is downloaded here, and no code of a model runs, neither Python nor compiled.
+A model is a folder in a `weights` directory, as created by `features weights get hf-hub:OWNER/NAME`, or a snapshot in
+`HF_HOME`. This module downloads nothing and never runs a model's own code, whether Python or compiled.
 """
 
 import json
@@ -36,20 +36,20 @@ from features.utils.safe_read import reading
 
 CONFIG, WEIGHTS = HUB_CONFIG, HUB_WEIGHTS
 READERS = PREPROCESSORS
-# With the package `peft`, the library applies an adapter that it finds next to a model.
+# If `peft` is installed, `transformers` applies any adapter that it finds next to a model.
 ADAPTER_FILES = ("adapter_config.json", "adapter_model.safetensors")
 TOKENIZER_FILES = ("*token*", "*vocab*", "*.model", "merges.txt", "*.codes", "chat_template.*")
-PLACEHOLDER = "LABEL_"  # how the classes of a network are called that has none, or whose classes have no names
+PLACEHOLDER = "LABEL_"  # prefix of the default labels of a model without class names
 
 
 class HubRecipe(BackendRecipe):
-    """The recipe of a network of Hugging Face's hub, built by `transformers`. It sees pictures as its own files say.
+    """Base class for the recipe of a `transformers` model. Preprocessing follows the model's own config files.
 
-    model    OWNER/NAME on the hub, or another folder below `weights`
-    weights  by default the model's own; `random`: `seed` draws them, to try a pipeline, and the results mean nothing
-    seed     draws random weights
+    model    OWNER/NAME on the Hugging Face Hub, or a folder in a `weights` directory
+    weights  defaults to the model's pretrained weights; `random` initialises them randomly, for testing a pipeline only
+    seed     seed for random weights
 
-    task  what the network does, as the library calls it: `ObjectDetection`
+    task  the task suffix of the `transformers` auto class, such as `ObjectDetection`
     """
 
     task: ClassVar[str]
@@ -62,39 +62,39 @@ class HubRecipe(BackendRecipe):
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
-        """The recipe, with the model by name. Raises MissingWeights if it is in none of the folders."""
-        what = f"{cls.kind} backend {cls.backend!r}"
-        found = described(what, parameters, context.weights)
-        require_task(what, found["model"], (cls.task,))
-        return super().configured({**parameters, **found}, context)
+        """Build the recipe, resolving the model name. Raises MissingWeights if the model is not found."""
+        label = f"{cls.kind} backend {cls.backend!r}"
+        fields = described(label, parameters, context.weights)
+        require_task(label, fields["model"], (cls.task,))
+        return super().configured({**parameters, **fields}, context)
 
     @property
     def untrained(self) -> bool:
-        """True if the weights are random, or those of a recipe that it stands on."""
+        """Whether this recipe or an upstream recipe has random weights."""
         return self.weights is None or super().untrained
 
     def built(self) -> Any:
-        """The network, in evaluation mode on the CPU."""
+        """Build the network in evaluation mode on the CPU."""
         return built(f"AutoModelFor{self.task}", self.model, self.weights, self.seed)
 
 
 class Described(TypedDict):
-    """The fields of a recipe that its parameters `model` and `weights` give."""
+    """The resolved `model` and `weights` fields of a recipe."""
 
     model: Weights
     weights: Weights | None
 
 
 def described(what: str, parameters: Mapping[str, Any], folders: Sequence[Path]) -> Described:
-    """The fields `model` and `weights` of a recipe. `what` names the backend in messages.
+    """Resolve the `model` and `weights` parameters of a recipe. `what` names the backend in messages.
 
-    Raises ConfigError without a model, MissingWeights if it is in none of the folders.
+    Raises ConfigError if `model` is not set, and MissingWeights if it is not found.
     """
     name, chosen = parameters.get("model"), parameters.get("weights")
     if not isinstance(name, str) or not name:
-        raise ConfigError(f"{what} needs model: a name of Hugging Face's hub, e.g. facebook/detr-resnet-50")
+        raise ConfigError(f"{what} needs model: a Hugging Face Hub name, e.g. facebook/detr-resnet-50")
     if chosen not in (None, RANDOM):
-        raise ConfigError(f"{what}: weights is {chosen!r}; leave it out, or set {RANDOM}: the model has its own")
+        raise ConfigError(f"{what}: weights is {chosen!r}; remove it to use the model's own, or set {RANDOM}")
     name = name.removeprefix(HUB)
     if missing_allowed() and _needs_download(name, folders, with_weights=not chosen):
         absent = placeholder(name if Path(name).is_absolute() else HUB + name)
@@ -103,91 +103,94 @@ def described(what: str, parameters: Mapping[str, Any], folders: Sequence[Path])
         folder = find_model(name, folders)
     except MissingWeights as error:
         raise MissingWeights(f"{what}: {error}", error.name) from None
-    return {"model": _identified(folder, name), "weights": None if chosen else _weights(folder, name, folders)}
+    return {
+        "model": _identify_model(folder, name),
+        "weights": None if chosen else _find_model_weights(folder, name, folders),
+    }
 
 
 def _needs_download(name: str, folders: Sequence[Path], with_weights: bool) -> bool:
-    """Whether a model is absent, or its download was interrupted. A sharded model is complete, and rejected later."""
+    """Return whether a model is missing or partly downloaded. A sharded model counts as complete here."""
     for folder in islice(_model_folders(name, folders), 1):
         return with_weights and not (folder / WEIGHTS).is_file() and not (folder / SHARD_INDEX).is_file()
     return True
 
 
 def _model_folders(name: str, folders: Sequence[Path]) -> Iterator[Path]:
-    """Every folder that has the config.json of a model, in the order of the search."""
-    yield from (place / name for place in (*folders, installation.WEIGHTS) if (place / name / CONFIG).is_file())
+    """Yield every folder that has the model's config.json, in search order."""
+    yield from (folder / name for folder in (*folders, installation.WEIGHTS) if (folder / name / CONFIG).is_file())
     if snapshot := cached_model(name):
         yield snapshot
 
 
 def require_task(what: str, model: Weights, tasks: Sequence[str]) -> None:
-    """Raise ConfigError for a model whose config.json names a network for none of these tasks.
+    """Raise ConfigError if the architecture in a model's config.json is not for one of these tasks.
 
-    A network without a task, such as `Dinov2Model`, describes pictures. If it names none, the library decides.
+    The task of a backbone, such as `Dinov2Model`, is "". If no architecture is listed, `transformers` decides.
     """
-    named = next(iter(stated(model)["architectures"]), "")
-    task = named.partition("For")[2]
-    if named and task not in tasks:
-        wanted = " or ".join(f"...For{each}" if each else "...Model" for each in tasks[:2])
-        raise ConfigError(f"{what}: {model.name} is a {named}, which does something else; name a {wanted}")
+    architecture = next(iter(stated(model)["architectures"]), "")
+    task = architecture.partition("For")[2]
+    if architecture and task not in tasks:
+        expected = " or ".join(f"...For{each}" if each else "...Model" for each in tasks[:2])
+        raise ConfigError(f"{what}: {model.name} is a {architecture}, which is for another task; choose a {expected}")
 
 
 def find_model(name: str, folders: Sequence[Path]) -> Path:
-    """Where the model OWNER/NAME lies. Raises MissingWeights if it is in none of the folders."""
+    """Return the folder of the model OWNER/NAME. Raises MissingWeights if it is not found."""
     for folder in _model_folders(name, folders):
         return folder
     searched = ", ".join(map(str, folders)) or "."
     raise MissingWeights(
-        f"{name} (from {hub_page(name)}) is in none of {searched}; run {command_to_get(HUB + name, folders)}",
+        f"{name} (from {hub_page(name)}) not found in {searched}; run {command_to_get(HUB + name, folders)}",
         HUB + name,
     )
 
 
 def has_model(name: str, folders: Sequence[Path]) -> bool:
-    """Whether `find_model` finds it, with its weights: a download may have been interrupted."""
+    """Return whether `find_model` finds the model with its weights; a download may have been interrupted."""
     with suppress(MissingWeights):
         return (find_model(name, folders) / WEIGHTS).is_file()
     return False
 
 
 def find_again(name: str, folders: Sequence[Path]) -> Weights:
-    """A model, or a weights file of any kind, by the name that a recipe has of it. Raises MissingWeights."""
+    """Locate a model or any weights file by the name recorded in a recipe. Raises MissingWeights."""
     model, at, _ = name.partition("@")
     if missing_allowed() and at and _needs_download(model, folders, with_weights=False):
         return placeholder(HUB + name)
     if at or has_model(model, folders):
-        return _identified(find_model(model, folders), model)
+        return _identify_model(find_model(model, folders), model)
     if name.endswith(f"/{WEIGHTS}") and not missing_allowed():
-        find_model(name.removesuffix(f"/{WEIGHTS}"), folders)  # its message says how to get the whole model
+        find_model(name.removesuffix(f"/{WEIGHTS}"), folders)  # its error explains how to download the whole model
     return find_weights(name, folders)
 
 
-def _identified(folder: Path, name: str) -> Weights:
-    """A model by what its network and its pictures depend on, beside the weights. Its name tells the revision."""
+def _identify_model(folder: Path, name: str) -> Weights:
+    """Identify a model by the digest of its config, preprocessor and adapter files. The name gets the commit."""
     files = [folder / file for file in (CONFIG, *READERS, *ADAPTER_FILES) if (folder / file).is_file()]
-    known = revision(folder)
+    commit = revision(folder)
     return Weights(
-        name=(folder.name if Path(name).is_absolute() else name) + (f"@{known}" if known else ""),
+        name=(folder.name if Path(name).is_absolute() else name) + (f"@{commit}" if commit else ""),
         sha256=digest("hub model", {file.name: file_digest(file) for file in files}),
         path=folder.absolute(),
     )
 
 
 def tokenizer_digest(model: Weights) -> str:
-    """The digest of a model's tokenizer files, for the keys of results that depend on text; "" if it is missing."""
+    """Compute the digest of a model's tokenizer files, for keys that depend on text; "" if the model is missing."""
     if model.path is None:
         return ""
     files = {file for pattern in TOKENIZER_FILES for file in model.path.glob(pattern) if file.is_file()}
     return digest("tokenizer", {file.name: file_digest(file) for file in files})
 
 
-def _weights(folder: Path, name: str, folders: Sequence[Path]) -> Weights:
+def _find_model_weights(folder: Path, name: str, folders: Sequence[Path]) -> Weights:
     if not (folder / WEIGHTS).is_file():
         if (folder / SHARD_INDEX).is_file():
             raise WeightsError(f"{folder} {SHARDED}")
         raise WeightsError(
-            f"{folder} has no {WEIGHTS}, the only form that is read: other forms may hold code; "
-            "get the model again, or name another one"
+            f"{folder} has no {WEIGHTS}, and other weight formats can contain code; "
+            "download the model again, or choose another one"
         )
     weights = find_weights(f"{name}/{WEIGHTS}", folders)
     if weights.path == (folder / WEIGHTS).absolute():
@@ -197,78 +200,78 @@ def _weights(folder: Path, name: str, folders: Sequence[Path]) -> Weights:
 
 
 def revision(folder: Path) -> str:
-    """The commit of the hub that a downloaded model is of; "" if nobody knows."""
+    """Return the Hub commit of a downloaded model; "" if it is unknown."""
     return commit_of(folder)
 
 
 def stated(model: Weights) -> dict[str, Any]:
-    """What a model's config.json says of its network. `architectures` and `id2label` are there, perhaps empty."""
+    """Read a model's config.json. `architectures` and `id2label` are always present, but may be empty."""
     if is_placeholder(model):
         return {"architectures": [], "id2label": {}}
-    path = _folder(model) / CONFIG
-    with reading(path, "config.json of a model", WeightsError):
-        found = dict(json.loads(path.read_text(encoding="utf-8")))
-        named = {int(number): str(name) for number, name in dict(found.get("id2label") or {}).items()}
-        return {**found, "architectures": list(map(str, found.get("architectures") or ())), "id2label": named}
+    path = _verified_folder(model) / CONFIG
+    with reading(path, "model config.json", WeightsError):
+        config = dict(json.loads(path.read_text(encoding="utf-8")))
+        labels = {int(number): str(name) for number, name in dict(config.get("id2label") or {}).items()}
+        return {**config, "architectures": list(map(str, config.get("architectures") or ())), "id2label": labels}
 
 
 def picture_rule(model: Weights) -> dict[str, Any]:
-    """How a model wants its pictures, as the first of its files says that does; {} if none does."""
-    for path in (_folder(model) / file for file in READERS):
+    """Read a model's image preprocessing settings from its first preprocessor file; {} if it has none."""
+    for path in (_verified_folder(model) / file for file in READERS):
         if path.is_file():
-            with reading(path, "file of a model's picture rule", WeightsError):
-                found = json.loads(path.read_text(encoding="utf-8"))
-                # The last of these files has rules for text, too.
-                return dict(found.get("image_processor") or found.get("video_processor") or found)
+            with reading(path, "preprocessor config", WeightsError):
+                config = json.loads(path.read_text(encoding="utf-8"))
+                # processor_config.json also has text settings, so the image settings are nested.
+                return dict(config.get("image_processor") or config.get("video_processor") or config)
     return {}
 
 
 def classes(model: Weights) -> dict[int, str]:
-    """Number -> name of what a network can find; {} if it names nothing."""
-    named: dict[int, str] = stated(model)["id2label"]
-    return {} if all(name == f"{PLACEHOLDER}{number}" for number, name in named.items()) else named
+    """Return a model's class names by index; {} if it has only default labels."""
+    labels: dict[int, str] = stated(model)["id2label"]
+    return {} if all(name == f"{PLACEHOLDER}{number}" for number, name in labels.items()) else labels
 
 
-def _folder(model: Weights) -> Path:
-    """Where a model lies. Raises WeightsError where its files are not those that were found."""
-    if model.path is None or not model.path.is_dir() or _identified(model.path, "").sha256 != model.sha256:
+def _verified_folder(model: Weights) -> Path:
+    """Return a model's folder. Raises WeightsError if its files have changed since planning."""
+    if model.path is None or not model.path.is_dir() or _identify_model(model.path, "").sha256 != model.sha256:
         raise WeightsError(f"the model {model.path or model.name} has changed since the plan was made; start again")
     return model.path
 
 
 def built(task: str, model: Weights, weights: Weights | None, seed: int) -> Any:
-    """The network for a task, such as `AutoModelForObjectDetection`, in evaluation mode on the CPU.
+    """Build a network with an auto class, such as `AutoModelForObjectDetection`, in evaluation mode on the CPU.
 
-    Raises WeightsError for a model that does something else, or whose file lacks parameters.
+    Raises WeightsError if the model is for another task or its weights do not match its config.
     """
     from features.extract.runtime.networks import drawn
 
-    auto, folder = getattr(package(), task), _folder(model)
-    safe = {"local_files_only": True, "trust_remote_code": False}
-    with reading(folder, f"model for {task}", WeightsError, "name another model"):
+    auto, folder = getattr(package(), task), _verified_folder(model)
+    options = {"local_files_only": True, "trust_remote_code": False}
+    with reading(folder, f"model for {task}", WeightsError, "choose another model"):
         if weights is None:
-            config = package().AutoConfig.from_pretrained(folder, **safe)
+            config = package().AutoConfig.from_pretrained(folder, **options)
             return drawn(lambda: auto.from_config(config), seed)
         weights_path(weights)
         if (other := stated(model).get("transformers_weights", WEIGHTS)) != WEIGHTS:
             raise WeightsError(f"{folder / CONFIG} names {other} as its weights; only {WEIGHTS} is read, so rename it")
-        safe |= {"use_safetensors": True, "use_kernels": False}
-        safe |= {"output_loading_info": True, "ignore_mismatched_sizes": True}  # what is wrong is said below
-        network, found = auto.from_pretrained(folder, dtype=import_module("torch").float32, **safe)
-        lacking = {name for name in found["missing_keys"] if not name.startswith("pooler.")}
-        if wrong := sorted(lacking | {name for name, *_ in found["mismatched_keys"]}):
-            raise WeightsError(f"{folder} has no fitting parameters for {', '.join(wrong[:3])}; get the model again")
-        if surplus := sorted(surplus_blocks(found["unexpected_keys"], network.state_dict())):
-            raise WeightsError(f"{folder} has more layers than its {CONFIG}, e.g. {surplus[0]}; get the model again")
-        if lacking != found["missing_keys"]:
-            network.pooler = None  # classifiers are published without this layer; it would hold random numbers
+        options |= {"use_safetensors": True, "use_kernels": False}
+        options |= {"output_loading_info": True, "ignore_mismatched_sizes": True}  # mismatches are reported below
+        network, info = auto.from_pretrained(folder, dtype=import_module("torch").float32, **options)
+        missing = {name for name in info["missing_keys"] if not name.startswith("pooler.")}
+        if wrong := sorted(missing | {name for name, *_ in info["mismatched_keys"]}):
+            raise WeightsError(f"{folder} has no matching parameters for {', '.join(wrong[:3])}; download it again")
+        if surplus := sorted(surplus_blocks(info["unexpected_keys"], network.state_dict())):
+            raise WeightsError(f"{folder} has more layers than its {CONFIG}, e.g. {surplus[0]}; download it again")
+        if missing != info["missing_keys"]:
+            network.pooler = None  # classifiers are published without a pooler, so its weights would be random
     return network.eval()
 
 
 def picture_reader(model: Weights) -> Any:
-    """What prepares pictures for a network, and reads its results. Always Pillow's: others differ by a grey level."""
-    folder = _folder(model)
-    with reading(folder, "model that reads pictures", WeightsError, "name another model"):
+    """Load a model's image processor. It always uses the Pillow backend: others differ by one grey level."""
+    folder = _verified_folder(model)
+    with reading(folder, "model with an image processor", WeightsError, "choose another model"):
         return package().AutoImageProcessor.from_pretrained(
             folder, backend="pil", local_files_only=True, trust_remote_code=False
         )
@@ -276,13 +279,13 @@ def picture_reader(model: Weights) -> Any:
 
 @cache
 def package() -> Any:
-    """The package. Importing it takes seconds. Raises PackageMissing if it is not installed."""
+    """Import `transformers`, which takes seconds. Raises PackageMissing if it is not installed."""
     if find_spec("transformers") is None:
         raise PackageMissing("transformers is not installed; install it: pip install transformers sentencepiece")
     from features.extract.runtime.torchvision_shim import torchvision
 
-    torchvision()  # transformers imports it, which by itself fails where its extension does not load
-    os.environ["USE_HUB_KERNELS"] = "0"  # read at the import; it would replace layers by compiled code of the hub
+    torchvision()  # transformers imports torchvision, which needs the shim if its extension does not load
+    os.environ["USE_HUB_KERNELS"] = "0"  # read at import time; Hub kernels would replace layers with compiled code
     transformers = import_module("transformers")
     transformers.utils.logging.set_verbosity_error()
     transformers.utils.logging.disable_progress_bar()

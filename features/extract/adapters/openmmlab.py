@@ -1,4 +1,4 @@
-"""Configs of OpenMMLab's packages (mmdet, mmpose), found and identified without importing the packages."""
+"""Look-up and identification of OpenMMLab (mmdet, mmpose) configs, without importing the packages."""
 
 import ast
 from collections.abc import Mapping, Sequence
@@ -25,11 +25,13 @@ __all__ = ["CONFIGS", "INSTALL", "OpenMMLabRecipe", "config_path", "find_config"
 
 
 class OpenMMLabRecipe(BackendRecipe):
-    """The recipe of a network. The backend has the name of its package. Sizes and colours are those of the config.
+    """Base class for the recipe of an OpenMMLab model. The backend is named after the package.
 
-    config   the name of one of the package's configs, without `.py`; or a `.py` file in the folders `weights`
-    weights  its checkpoint; `random`: `seed` draws one, to try a pipeline, and the results mean nothing
-    seed     draws random weights
+    The input size and colour order come from the model's config.
+
+    config   name of one of the package's configs, without `.py`, or a `.py` file in a `weights` directory
+    weights  checkpoint file; `random` initialises the network randomly, for testing a pipeline only
+    seed     seed for random weights
     """
 
     uses_gpu: ClassVar[bool] = True
@@ -40,7 +42,7 @@ class OpenMMLabRecipe(BackendRecipe):
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
-        """The recipe, with `config` and `weights` by name. Raises PackageMissing without the package."""
+        """Build the recipe, resolving `config` and `weights`. Raises PackageMissing if the package is not installed."""
         if missing := [name for name in ("config", "weights") if name not in parameters]:
             raise ConfigError(
                 f"{cls.kind} backend {cls.backend!r} needs {missing[0]}: config is the name of one of {cls.backend}'s "
@@ -52,44 +54,46 @@ class OpenMMLabRecipe(BackendRecipe):
 
     @property
     def untrained(self) -> bool:
-        """True if the weights are random, or those of a recipe that it stands on."""
+        """Whether this recipe or an upstream recipe has random weights."""
         return self.weights is None or super().untrained
 
 
 def find_config(name: Any, package: str, folders: Sequence[Path]) -> Weights:
-    """A config with the digest of all files that it stands on: a `.py` file in one of the folders, or a package's own.
+    """Find a config, either a `.py` file in `folders` or one of the package's, and hash it with its dependencies.
 
-    Raises ConfigError where there is none of this name, PackageMissing without the package.
+    Raises ConfigError if it is not found, and PackageMissing if the package is not installed.
     """
-    own = package_folder(package) / CONFIGS
+    configs_dir = package_folder(package) / CONFIGS
     if isinstance(name, str) and name.endswith(".py"):
         path = next((folder / name for folder in folders or [Path()] if (folder / name).is_file()), None)
         if path is None:
-            raise ConfigError(f"config {name!r} is in none of {', '.join(map(str, folders)) or '.'}; put it there")
+            raise ConfigError(f"config {name!r} not found in {', '.join(map(str, folders)) or '.'}; put it there")
     else:
-        known = {path.stem: path for path in own.glob("*/**/*.py") if "_base_" not in path.parts}
-        path = known.get(str(name))
+        builtin = {path.stem: path for path in configs_dir.glob("*/**/*.py") if "_base_" not in path.parts}
+        path = builtin.get(str(name))
         if path is None:
-            raise ConfigError(f"{package} has no config {name!r}{nearest(str(name), known)}; name one, or a .py file")
+            raise ConfigError(
+                f"{package} has no config {name!r}{nearest(str(name), builtin)}; use a config name or a .py file"
+            )
     return Weights(name=str(name), sha256=_digest(path), path=path.absolute())
 
 
 def config_path(config: Weights) -> Path:
-    """Where the config lies. Raises WeightsError where it has changed since it was found."""
+    """Return a config's path. Raises WeightsError if it has changed since planning."""
     if config.path is None or not config.path.is_file() or _digest(config.path) != config.sha256:
         raise WeightsError(f"config {config.path or config.name} has changed since the plan was made; start again")
     return config.path
 
 
 def model_type(path: Path) -> str:
-    """The class of the config's model, e.g. `YOLOX`, as the file itself or the next one that it stands on says."""
+    """Return the model class, such as `YOLOX`, from a config or the nearest config that it inherits from."""
     for file in inherited_files(path):
         for node in syntax_tree(file).body:
             if isinstance(node, ast.Assign) and isinstance(node.value, ast.Call) and target(node) == "model":
                 for keyword in node.value.keywords:
                     if keyword.arg == "type":
                         return ast.unparse(keyword.value).strip("'").rpartition(".")[2]
-    raise ConfigError(f"config {path} does not say the type of its model; add model = dict(type=...)")
+    raise ConfigError(f"config {path} does not specify a model type; add model = dict(type=...)")
 
 
 def _digest(path: Path) -> str:

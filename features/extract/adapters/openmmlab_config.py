@@ -1,4 +1,4 @@
-"""Reads OpenMMLab configs without running them: the files that they depend on, and the classes that they declare."""
+"""Static analysis of OpenMMLab configs: the files that they depend on and the classes that they declare."""
 
 import ast
 import sys
@@ -14,14 +14,14 @@ import yaml
 from features.errors import ConfigError, PackageMissing
 from features.utils.safe_read import reading
 
-# Where the packages have their configs.
+# Location of the bundled configs within each package.
 CONFIGS = ".mim/configs"
 INSTALL = 'pip install --no-deps -r "$(features workflow)/requirements/openmmlab.lock"'
 DATA_SUFFIXES = (".json", ".yaml", ".yml")  # mmengine also inherits from these
 
 
 def package_folder(package: str) -> Path:
-    """Where a package is installed. Raises PackageMissing if it is not."""
+    """Return a package's directory. Raises PackageMissing if it is not installed."""
     spec = find_spec(package)
     if spec is None or spec.origin is None:
         raise PackageMissing(f"{package} is not installed; {INSTALL}")
@@ -29,7 +29,7 @@ def package_folder(package: str) -> Path:
 
 
 def inherited_files(path: Path, children: tuple[Path, ...] = ()) -> Iterator[Path]:
-    """The config and all configs that it inherits from, depth first. Raises ConfigError for a cycle."""
+    """Yield a config and all configs that it inherits from, depth first. Raises ConfigError for a cycle."""
     if path.resolve() in children:
         raise ConfigError(f"config {path} inherits from itself; correct its _base_")
     yield path
@@ -38,12 +38,12 @@ def inherited_files(path: Path, children: tuple[Path, ...] = ()) -> Iterator[Pat
 
 
 def files_read(path: Path) -> list[Path]:
-    """Every file that loading a config reads: inherited configs, then the user's modules and `from_file` metainfo.
+    """Return every file that loading a config reads: base configs, the user's modules and `from_file` metainfo.
 
-    Installed packages are software, not inputs, and are left out.
+    Installed packages count as software rather than inputs, and are excluded.
     """
     files = list(inherited_files(path))
-    for file in files:  # grows while it is read
+    for file in files:  # the list grows during iteration
         for referenced in _referenced_files(file):
             if referenced not in files:
                 files += inherited_files(referenced)
@@ -51,38 +51,38 @@ def files_read(path: Path) -> list[Path]:
 
 
 def declared_classes(path: Path) -> tuple[str, ...]:
-    """The class names in the `metainfo` of a config or of the nearest one it inherits from; () if there are none."""
+    """Return the `metainfo` class names of a config or its nearest base config; () if there are none."""
     for file in inherited_files(path):
         tree = syntax_tree(file)
         variables = {name: node.value for node in tree.body if isinstance(node, ast.Assign) and (name := target(node))}
-        candidates = [variables.get("metainfo"), *_settings(tree, "metainfo")]
+        candidates = [variables.get("metainfo"), *_values_of_key(tree, "metainfo")]
         for metainfo in filter(None, candidates):
-            for classes in _settings(_resolved(metainfo, variables), "classes"):
-                names = _literal(_resolved(classes, variables))
+            for classes in _values_of_key(_resolve_variable(metainfo, variables), "classes"):
+                names = _literal(_resolve_variable(classes, variables))
                 if isinstance(names, str | list | tuple):
                     return (names,) if isinstance(names, str) else tuple(map(str, names))
     return ()
 
 
 def syntax_tree(path: Path) -> ast.Module:
-    """The statements of a config; none for one in JSON or YAML."""
-    with reading(path, "config in Python", ConfigError, "name another"):
+    """Parse a Python config. The tree is empty for a JSON or YAML config."""
+    with reading(path, "Python config", ConfigError, "choose another config"):
         return ast.parse("" if path.suffix in DATA_SUFFIXES else path.read_text(encoding="utf-8"))
 
 
 def target(node: ast.Assign) -> str:
-    """The variable that is assigned; "" for anything else."""
+    """Return the name of the assigned variable; "" if the target is not a plain name."""
     return node.targets[0].id if isinstance(node.targets[0], ast.Name) else ""
 
 
 def _bases(path: Path) -> Iterator[Path]:
-    """What a config names as `_base_`, or imports below `with read_base():`."""
+    """Yield the configs listed in `_base_` or imported under `with read_base():`."""
     if path.suffix in DATA_SUFFIXES:
-        with reading(path, "config in JSON or YAML", ConfigError, "name another"):
+        with reading(path, "JSON or YAML config", ConfigError, "choose another config"):
             yield from _base_paths(path, yaml.safe_load(path.read_text(encoding="utf-8")).get("_base_", ()))
     for node in syntax_tree(path).body:
         if isinstance(node, ast.Assign) and target(node) == "_base_":
-            with reading(path, "config with a plain _base_", ConfigError, "name its files as text"):
+            with reading(path, "config with a literal _base_", ConfigError, "list its files as strings"):
                 yield from _base_paths(path, ast.literal_eval(node.value))
         elif isinstance(node, ast.With):
             for entry in node.body:
@@ -100,7 +100,7 @@ def _base_paths(path: Path, bases: Any) -> Iterator[Path]:
 
 def _referenced_files(path: Path) -> Iterator[Path]:
     tree = syntax_tree(path)
-    for name in map(_literal, _settings(tree, "from_file")):
+    for name in map(_literal, _values_of_key(tree, "from_file")):
         # mmpose looks in the working directory first, and then among its own files.
         if isinstance(name, str) and Path(name).is_file():
             yield Path(name).absolute()
@@ -108,7 +108,7 @@ def _referenced_files(path: Path) -> Iterator[Path]:
 
 
 def _imported_files(path: Path, tree: ast.Module) -> Iterator[Path]:
-    for names in map(_literal, _settings(tree, "imports")):  # of `custom_imports`
+    for names in map(_literal, _values_of_key(tree, "imports")):  # of `custom_imports`
         for name in names if isinstance(names, list | tuple) else [names]:
             yield from _module_files(str(name))
     for node in ast.walk(tree):
@@ -121,11 +121,11 @@ def _imported_files(path: Path, tree: ast.Module) -> Iterator[Path]:
 
 
 def _module_files(name: str, folder: Path | None = None) -> list[Path]:
-    """The source files that importing a module runs, outermost package first. Nothing is imported."""
+    """Return the source files that importing a module would run, outermost package first, without importing it."""
     parts = name.split(".")
     for root in [folder] if folder else _import_roots(parts[0]):
-        places = [root.joinpath(*parts[: depth + 1]) for depth in range(len(parts))]
-        candidates = [file for place in places for file in (place / "__init__.py", Path(f"{place}.py"))]
+        stems = [root.joinpath(*parts[: depth + 1]) for depth in range(len(parts))]
+        candidates = [file for stem in stems for file in (stem / "__init__.py", Path(f"{stem}.py"))]
         if files := [file for file in candidates if file.is_file()]:
             return files
     return []
@@ -140,8 +140,8 @@ def _is_installed(file: Path) -> bool:
     return not installed.isdisjoint(file.parents) or not {"site-packages", "dist-packages"}.isdisjoint(file.parts)
 
 
-def _settings(tree: ast.AST, name: str) -> Iterator[ast.expr]:
-    """Every value of `dict(name=...)` and `{"name": ...}` below a node."""
+def _values_of_key(tree: ast.AST, name: str) -> Iterator[ast.expr]:
+    """Yield every value of `dict(name=...)` and `{"name": ...}` under a node."""
     for node in ast.walk(tree):
         if isinstance(node, ast.keyword) and node.arg == name:
             yield node.value
@@ -150,7 +150,7 @@ def _settings(tree: ast.AST, name: str) -> Iterator[ast.expr]:
             yield from (value for key, value in pairs if isinstance(key, ast.Constant) and key.value == name)
 
 
-def _resolved(node: ast.expr, variables: dict[str, ast.expr]) -> ast.expr:
+def _resolve_variable(node: ast.expr, variables: dict[str, ast.expr]) -> ast.expr:
     return variables.get(node.id, node) if isinstance(node, ast.Name) else node
 
 

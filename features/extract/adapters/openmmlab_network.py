@@ -1,8 +1,7 @@
-"""Networks of OpenMMLab's packages: built from a config, with weights from our own reader, on any PyTorch.
+"""OpenMMLab networks, built from a config and loaded with the safe weights reader, on any PyTorch version.
 
-The packages are made for mmcv with compiled operators, which no package index has. Where `mmcv._ext` cannot be
-imported a stand-in takes its place. It has the one operator that one-stage networks need: the suppression of
-overlapping boxes.
+The packages expect mmcv with compiled operators, which is not available from package indexes. If `mmcv._ext` cannot be
+imported, a fallback module provides the only operator that one-stage networks need: non-maximum suppression.
 """
 
 import importlib
@@ -34,13 +33,13 @@ from features.utils.safe_read import error_text
 
 
 class OpenMMLabNetwork:
-    """A network with its own preparation of pictures.
+    """An OpenMMLab network with its preprocessing pipeline.
 
     package   `mmdet` or `mmpose`
-    settings  the whole config, as mmengine reads it
+    settings  the full mmengine config
 
-    Raises WeightsError where the package cannot build it or the weights are of another network, PackageMissing where
-    the package is not installed.
+    Raises WeightsError if the network cannot be built or the weights do not match, and PackageMissing if the package is
+    not installed.
     """
 
     def __init__(self, package: str, config: Weights, weights: Weights | None, seed: int, device: str) -> None:
@@ -49,44 +48,44 @@ class OpenMMLabNetwork:
         with self.explained("build"):
             registry = packages(package)
             self.settings = importlib.import_module("mmengine.config").Config.fromfile(path)
-            _forget_downloads(self.settings.model)
+            _remove_init_cfg(self.settings.model)
             with _scope(package):
                 model = drawn(lambda: registry.MODELS.build(self.settings.model), seed)
             model = importlib.import_module("mmengine.model").revert_sync_batchnorm(model)
         if weights is not None:
-            _fill(model, weights, config.name)
+            _load_checkpoint(model, weights, config.name)
         self.model: nn.Module = model.to(device).eval()
 
     def preparation(self, load: str) -> Callable[[Mapping[str, Any]], dict[str, Any]]:
-        """What the config does with a test picture. `load` is the step that takes an array in place of a file."""
+        """Build the config's test-time preprocessing. `load` is the transform that takes an array instead of a file."""
         dataset = self.settings.test_dataloader.dataset
-        while "pipeline" not in dataset:  # a wrapper of data sets
+        while "pipeline" not in dataset:  # a dataset wrapper
             dataset = dataset.dataset if "dataset" in dataset else dataset.datasets[0]
         steps = [{"type": load}, *dataset.pipeline[1:]]
-        with self.explained("prepare pictures for"), _scope(self.package):
+        with self.explained("build the preprocessing for"), _scope(self.package):
             datasets = importlib.import_module("mmengine.dataset")
             prepare: Callable[[Mapping[str, Any]], dict[str, Any]] = datasets.Compose(steps)
         return prepare
 
     def run(self, pictures: Sequence[Mapping[str, Any]]) -> list[dict[str, np.ndarray]]:
-        """What is found in each prepared picture, by the package's names. All go through the network together."""
-        batch = {key: [picture[key] for picture in pictures] for key in ("inputs", "data_samples")}
+        """Run a batch of preprocessed images and return the `pred_instances` fields of each."""
+        batch = {key: [image[key] for image in pictures] for key in ("inputs", "data_samples")}
         with inference(self.device), self.explained("run"):
-            found = [sample.pred_instances for sample in self.model.test_step(batch)]  # type: ignore[operator]
-        return [{name: _array(values) for name, values in instances.items()} for instances in found]
+            predictions = [sample.pred_instances for sample in self.model.test_step(batch)]  # type: ignore[operator]
+        return [{name: _to_array(values) for name, values in instances.items()} for instances in predictions]
 
     def joints(self) -> dict[str, Any]:
-        """What mmpose knows of the joints that the network gives: names, mirror images, sigmas."""
-        with self.explained("find the joints of"):
+        """Return mmpose's keypoint metadata for the network: names, flip pairs and sigmas."""
+        with self.explained("read the keypoint metadata of"):
             inference = importlib.import_module("mmpose.apis.inference")
-            known: dict[str, Any] = inference.dataset_meta_from_config(self.settings)
-        return known
+            metadata: dict[str, Any] = inference.dataset_meta_from_config(self.settings)
+        return metadata
 
     @contextmanager
     def explained(self, what: str) -> Iterator[None]:
-        """Turn errors of the packages into one line: that they cannot do `what`, and why.
+        """Convert errors of the packages to a one-line message. `what` is the action that failed.
 
-        The packages also warn of torch's future, and print what they lack. Both is left out.
+        Their deprecation warnings and printed notices are suppressed.
         """
         try:
             with warnings.catch_warnings(), redirect_stdout(io.StringIO()):
@@ -100,15 +99,15 @@ class OpenMMLabNetwork:
 
 @cache
 def packages(package: str) -> ModuleType:
-    """`mmdet.registry` or `mmpose.registry`, with everything registered.
+    """Import and return `mmdet.registry` or `mmpose.registry`, with all models and transforms registered.
 
-    Raises PackageMissing where a package is not installed.
+    Raises PackageMissing if a package is not installed.
     """
     torchvision()
     try:
-        _compiled_or_not()
+        _import_mmcv()
         if package == "mmpose":
-            _coco_tools()
+            _import_coco_tools()
         for part in ("models", "datasets.transforms"):
             importlib.import_module(f"{package}.{part}")
         return importlib.import_module(f"{package}.registry")
@@ -116,26 +115,27 @@ def packages(package: str) -> ModuleType:
         raise PackageMissing(f"needs {error.name or error}, which is not installed; {INSTALL}") from error
 
 
-def _array(values: Any) -> np.ndarray:
-    """Results come as tensors or arrays, depending on the network."""
+def _to_array(values: Any) -> np.ndarray:
+    """Convert a prediction to an array. Some networks return tensors and others arrays."""
     return values.float().cpu().numpy() if isinstance(values, Tensor) else np.asarray(values)
 
 
 def suppress(boxes: Tensor, scores: Tensor, iou_threshold: float, offset: int) -> Tensor:
-    """int64 (kept,): the rows that greedy suppression leaves of boxes (n, 4: x1, y1, x2, y2), best score first.
+    """Apply greedy non-maximum suppression to boxes (n, 4: x1, y1, x2, y2).
 
-    `offset` 1 counts both border pixels (mmcv/ops/nms.py).
+    Returns the int64 indices of the kept boxes, by descending score. With `offset` 1, box sizes include both border
+    pixels (mmcv/ops/nms.py).
     """
     order = torch.argsort(scores, descending=True, stable=True).cpu()
     corners = boxes.cpu().double()[order]
-    places = torch.cat([corners[:, :2], corners[:, 2:] - corners[:, :2] + offset], dim=1).tolist()
-    # OpenCV sorts by score itself: ranks keep the order of equal ones.
-    kept = cv2.dnn.NMSBoxes(places, list(range(len(places), 0, -1)), 0.0, iou_threshold) if places else []
+    xywh = torch.cat([corners[:, :2], corners[:, 2:] - corners[:, :2] + offset], dim=1).tolist()
+    # OpenCV sorts by score again; passing ranks keeps ties in a stable order.
+    kept = cv2.dnn.NMSBoxes(xywh, list(range(len(xywh), 0, -1)), 0.0, iou_threshold) if xywh else []
     return order[torch.as_tensor(np.asarray(kept, np.int64))].to(boxes.device)
 
 
-class _Operators(ModuleType):
-    """Stands for `mmcv._ext`. mmcv asks for the names of all its operators, but calls few."""
+class _FallbackOperators(ModuleType):
+    """A fallback for `mmcv._ext`. mmcv looks up all of its operators at import time, but calls few of them."""
 
     nms = staticmethod(suppress)
 
@@ -145,25 +145,25 @@ class _Operators(ModuleType):
 
         def missing(*_: Any, **__: Any) -> Any:
             raise PackageMissing(
-                f"needs mmcv's compiled operator {name}, as two-stage networks do; compile mmcv, or name another"
+                f"needs mmcv's compiled operator {name}, like all two-stage networks; compile mmcv, or use another"
             )
 
         return missing
 
 
-def _compiled_or_not() -> None:
-    """Import mmcv with its compiled operators, or with the stand-in."""
+def _import_mmcv() -> None:
+    """Import mmcv, installing the fallback if its compiled operators are unavailable."""
     importlib.import_module("mmcv")
     try:
         importlib.import_module("mmcv._ext")
     except ImportError:
-        operators = _Operators("mmcv._ext")
+        operators = _FallbackOperators("mmcv._ext")
         operators.__spec__ = ModuleSpec("mmcv._ext", None)  # mmengine looks for it
         sys.modules["mmcv._ext"] = operators
 
 
-def _coco_tools() -> None:
-    """mmpose imports xtcocotools, whose wheels are for numpy 1. pycocotools has what it needs."""
+def _import_coco_tools() -> None:
+    """Substitute pycocotools if xtcocotools, which mmpose imports, fails: its wheels are built for NumPy 1."""
     try:
         importlib.import_module("xtcocotools.mask")
     except (ImportError, ValueError):
@@ -172,22 +172,22 @@ def _coco_tools() -> None:
 
 
 def _scope(package: str) -> Any:
-    """Names in the config are those of this package."""
+    """Return a context in which the config's type names resolve in this package's registry."""
     return importlib.import_module("mmengine.registry").DefaultScope.overwrite_default_scope(package)
 
 
-def _forget_downloads(settings: Any) -> None:
-    """Take the addresses of pretrained parts out of a model's config."""
+def _remove_init_cfg(settings: Any) -> None:
+    """Remove `init_cfg` from a model config recursively, so that no pretrained backbone is downloaded."""
     if isinstance(settings, dict):
         settings.pop("init_cfg", None)
         for value in settings.values():
-            _forget_downloads(value)
+            _remove_init_cfg(value)
     elif isinstance(settings, list | tuple):
         for value in settings:
-            _forget_downloads(value)
+            _remove_init_cfg(value)
 
 
-def _fill(model: nn.Module, weights: Weights, config: str) -> None:
+def _load_checkpoint(model: nn.Module, weights: Weights, config: str) -> None:
     """Load the checkpoint. Tensors that only training uses, such as moving averages, are ignored.
 
     Raises WeightsError if parameters are missing, have other shapes, or belong to layers that the network lacks.
@@ -200,6 +200,6 @@ def _fill(model: nn.Module, weights: Weights, config: str) -> None:
     for problem, names in (("missing", missing), ("unused", surplus_parameters(unexpected))):
         if names:
             raise WeightsError(
-                f"{weights.name} is not of the network {config}: {len(names)} {problem}, e.g. {names[0]}; name the "
+                f"{weights.name} does not match {config}: {len(names)} {problem}, e.g. {names[0]}; use the "
                 "config that it was trained with"
             )

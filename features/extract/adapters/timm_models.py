@@ -1,7 +1,7 @@
-"""Networks of timm: found by name or in a folder, described without importing torch, and built with their weights.
+"""Adapter for timm models: look-up by name or folder without importing torch, and construction with weights.
 
-A model lies in a folder as Hugging Face's hub has it: `config.json`, which states its architecture and its picture
-rule, and `model.safetensors`. Where there is no such folder, timm is asked, in a process of its own: it imports torch.
+A model folder has the Hugging Face Hub layout: `config.json` (architecture and preprocessing) and `model.safetensors`.
+Without such a folder, timm is queried in a subprocess, because it imports torch.
 """
 
 import json
@@ -28,7 +28,7 @@ from features.utils.safe_read import reading
 
 CONFIG, WEIGHTS = HUB_CONFIG, HUB_WEIGHTS
 
-# timm/data/constants.py and config.py: what holds where a model states nothing.
+# timm's default preprocessing, from timm/data/constants.py and config.py.
 USUAL = {
     "input_size": (3, 224, 224),
     "interpolation": "bicubic",
@@ -40,26 +40,27 @@ USUAL = {
 
 
 def described(what: str, parameters: Mapping[str, Any], context: Context) -> tuple[dict[str, Any], dict[str, Any]]:
-    """The fields of a recipe that its parameter `model` gives, and the picture rule that this model states.
+    """Resolve the `model` parameter. Return the recipe fields and the model's preprocessing settings.
 
-    The fields are `model`, `arguments`, `release`, `weights`, and `mean` and `std` of values from 0 to 255. `what`
-    names the backend in messages. Raises ConfigError and WeightsError as `found`, and without a `model`.
+    The fields are `model`, `arguments`, `release`, `weights`, and `mean` and `std` on a 0 to 255 scale. `what` names
+    the backend in messages. Raises ConfigError if `model` is missing or unknown, and WeightsError if its weights are
+    missing.
     """
     name = parameters.get("model")
     if not isinstance(name, str) or not name:
-        raise ConfigError(f"{what} needs model: a name as timm has it, e.g. resnet50.a1_in1k, or a folder")
-    folder, stated = found(name.removeprefix(HUB), parameters.get("weights") is None, context.weights)
-    rule = USUAL | {name: value for name, value in stated["pretrained_cfg"].items() if value is not None}
-    own = {"model": stated["architecture"], "arguments": stated.get("model_args") or {}, "release": release()}
-    # timm states them for values from 0 to 1.
-    values = {name: tuple(round(255 * value, 6) for value in rule[name]) for name in ("mean", "std")}
-    return {"weights": f"{folder}/{WEIGHTS}", **values, **parameters, **own}, rule
+        raise ConfigError(f"{what} needs model: a timm model name, e.g. resnet50.a1_in1k, or a folder")
+    folder, config = found(name.removeprefix(HUB), parameters.get("weights") is None, context.weights)
+    preprocessing = USUAL | {name: value for name, value in config["pretrained_cfg"].items() if value is not None}
+    fields = {"model": config["architecture"], "arguments": config.get("model_args") or {}, "release": release()}
+    # timm gives mean and std on a 0 to 1 scale.
+    normalization = {name: tuple(round(255 * value, 6) for value in preprocessing[name]) for name in ("mean", "std")}
+    return {"weights": f"{folder}/{WEIGHTS}", **normalization, **parameters, **fields}, preprocessing
 
 
 def built(model: str, arguments: Mapping[str, Any], weights: Weights | None, seed: int, recorded: str) -> Any:
-    """The whole network, trained or, without weights, drawn from `seed`.
+    """Build the full network, pretrained or, if `weights` is None, randomly initialised from `seed`.
 
-    Raises WeightsError unless this is the `recorded` release of timm, or if the file is of another network.
+    Raises WeightsError if the installed timm is not the `recorded` version, or if the weights do not match.
     """
     from features.extract.runtime.networks import drawn
 
@@ -70,97 +71,97 @@ def built(model: str, arguments: Mapping[str, Any], weights: Weights | None, see
 
 
 def trained(model: str, arguments: Mapping[str, Any], weights: Weights) -> Any:
-    """The whole network with the parameters of the file, in evaluation mode. timm renames those of older files.
+    """Build the full network with pretrained weights, in evaluation mode. timm remaps the names in older files.
 
-    Raises WeightsError if the file is of another network.
+    Raises WeightsError if the weights do not match the architecture.
     """
     from features.extract.pretrained.weights import load_torch
 
     timm = package()
     parameters = load_torch(weights)
-    stated = timm.get_pretrained_cfg(model) or timm.models.PretrainedCfg()
-    last = parameters.get(f"{stated.classifier}.weight")
-    classes = stated.num_classes if last is None else len(last)
+    config = timm.get_pretrained_cfg(model) or timm.models.PretrainedCfg()
+    classifier_weight = parameters.get(f"{config.classifier}.weight")
+    classes = config.num_classes if classifier_weight is None else len(classifier_weight)
     overlay = {"state_dict": parameters, "num_classes": classes, "label_offset": 0}
     try:
-        made = timm.create_model(
+        network = timm.create_model(
             model, pretrained=True, pretrained_cfg_overlay=overlay, **{**arguments, "num_classes": classes}
         )
     except (RuntimeError, KeyError) as error:
         reason = " ".join(str(error).split())[:200]
         raise WeightsError(f"{weights.name} is not timm's {model}: {reason}") from None
-    return made.eval()
+    return network.eval()
 
 
 def found(name: str, weights: bool, folders: Sequence[Path]) -> tuple[str, dict[str, Any]]:
-    """The folder of a model, as a path below one of `folders`, and what its config.json, or timm, states.
+    """Return a model's folder, relative to one of `folders`, and its config from config.json or from timm.
 
-    Raises ConfigError if timm has no such model, WeightsError if `weights` are wanted and missing.
+    Raises ConfigError if timm has no such model, and WeightsError if `weights` are required but missing.
     """
-    for place in (name, f"timm/{name}"):
+    for repo in (name, f"timm/{name}"):
         for folder in (*folders, installation.WEIGHTS):
-            if (folder / place / CONFIG).is_file() and (not weights or (folder / place / WEIGHTS).is_file()):
-                return place, _stated(folder / place / CONFIG)
+            if (folder / repo / CONFIG).is_file() and (not weights or (folder / repo / WEIGHTS).is_file()):
+                return repo, _read_config(folder / repo / CONFIG)
     if weights and "/" in name and (snapshot := cached_model(name)):
-        return name, _stated(snapshot / CONFIG)
-    stated = _asked(name)
-    place = stated["pretrained_cfg"].get("hf_hub_id") or ""
-    if not weights or (place and any((folder / place / WEIGHTS).is_file() for folder in folders)):
-        return place, stated
-    if place and (snapshot := cached_model(place)):
-        return place, _stated(snapshot / CONFIG)
-    if place and missing_allowed():
-        return place, stated
-    facts = f"{stated['size']} MB, {stated['pretrained_cfg'].get('license') or 'licence not stated'}"
+        return name, _read_config(snapshot / CONFIG)
+    config = _query_config(name)
+    repo = config["pretrained_cfg"].get("hf_hub_id") or ""
+    if not weights or (repo and any((folder / repo / WEIGHTS).is_file() for folder in folders)):
+        return repo, config
+    if repo and (snapshot := cached_model(repo)):
+        return repo, _read_config(snapshot / CONFIG)
+    if repo and missing_allowed():
+        return repo, config
+    details = f"{config['size']} MB, {config['pretrained_cfg'].get('license') or 'licence not stated'}"
     searched = ", ".join(map(str, folders)) or "."
-    if not place:
-        url = stated["pretrained_cfg"].get("url") or "nowhere"
-        raise WeightsError(f"timm: {name} is published at {url} ({facts}); get it, and name the file by weights")
+    if not repo:
+        url = config["pretrained_cfg"].get("url") or "an unknown URL"
+        raise WeightsError(f"timm: {name} is published at {url} ({details}); download it, and set weights to the file")
     raise MissingWeights(
-        f"timm: {place} ({facts}, from {hub_page(place)}) is in none of {searched}; run "
-        f"{command_to_get(HUB + place, folders)}; or, for an untrained network, set weights: random",
-        HUB + place,
+        f"timm: {repo} ({details}, from {hub_page(repo)}) not found in {searched}; run "
+        f"{command_to_get(HUB + repo, folders)}; or, for an untrained network, set weights: random",
+        HUB + repo,
     )
 
 
-def _stated(path: Path) -> dict[str, Any]:
-    """What a config.json says: `architecture`, `pretrained_cfg` (the picture rule, among others), `model_args`."""
-    with reading(path, "config.json of a timm model", WeightsError):
-        stated = json.loads(path.read_text(encoding="utf-8"))
-        # Older files have no part of its own for the rule.
-        return {"pretrained_cfg": stated, **stated, "architecture": str(stated["architecture"])}
+def _read_config(path: Path) -> dict[str, Any]:
+    """Read a config.json: `architecture`, `pretrained_cfg` (which includes preprocessing) and `model_args`."""
+    with reading(path, "timm config.json", WeightsError):
+        config = json.loads(path.read_text(encoding="utf-8"))
+        # Older files have the preprocessing settings at the top level.
+        return {"pretrained_cfg": config, **config, "architecture": str(config["architecture"])}
 
 
-def _asked(name: str) -> dict[str, Any]:
-    """The same of a model that timm knows by name, and the `size` of its weights in MB.
+def _query_config(name: str) -> dict[str, Any]:
+    """Query timm for a model's config and the `size` of its weights in MB.
 
-    Importing timm takes seconds, so the answer is kept in the user's cache folder.
+    Importing timm takes seconds, so the result is cached in the user's cache directory.
     """
     caches = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
-    kept = caches / "vad-features" / f"timm-{release()}" / f"{quote(name, safe='')}.json"
+    cache_file = caches / "vad-features" / f"timm-{release()}" / f"{quote(name, safe='')}.json"
     with suppress(OSError, ValueError):
-        return dict(json.loads(kept.read_text(encoding="utf-8")))
-    answer = _answer_of_subprocess(name)
-    if isinstance(answer, list):
-        raise ConfigError(f"timm has no model {name!r}{nearest(name, answer)}, and there is no such folder")
+        return dict(json.loads(cache_file.read_text(encoding="utf-8")))
+    config = _query_subprocess(name)
+    if isinstance(config, list):
+        raise ConfigError(f"timm has no model {name!r}{nearest(name, config)}, and there is no such folder")
     with suppress(OSError):
-        write_text(kept, json.dumps(answer))
-    return answer
+        write_text(cache_file, json.dumps(config))
+    return config
 
 
-def _answer_of_subprocess(name: str) -> dict[str, Any] | list[str]:
-    code = f"from {__name__} import _answer; _answer({name!r})"
+def _query_subprocess(name: str) -> dict[str, Any] | list[str]:
+    code = f"from {__name__} import _print_config; _print_config({name!r})"
     environment = {**os.environ, "PYTHONPATH": os.pathsep.join(filter(None, sys.path))}
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, env=environment, check=False)
-    if done.returncode:
-        reason = (done.stderr.strip().splitlines() or ["no reason given"])[-1]
-        raise ConfigError(f"timm cannot describe {name!r} ({reason}); does `import timm` work?")
-    answer: dict[str, Any] | list[str] = json.loads(done.stdout.splitlines()[-1])
-    return answer
+    process = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, env=environment, check=False)
+    if process.returncode:
+        reason = (process.stderr.strip().splitlines() or ["no reason given"])[-1]
+        raise ConfigError(f"timm cannot describe {name!r} ({reason}); check that `import timm` works")
+    result: dict[str, Any] | list[str] = json.loads(process.stdout.splitlines()[-1])
+    return result
 
 
-def _answer(name: str) -> None:
-    """Print what `_asked` returns, or all names where timm does not know this one. It runs in the subprocess."""
+def _print_config(name: str) -> None:
+    """Print a model's config as JSON, or all model names if timm does not know it. Runs in the subprocess."""
     import torch
 
     timm = package()
@@ -168,23 +169,23 @@ def _answer(name: str) -> None:
     if name not in names:
         print(json.dumps(sorted(names)))
         return
-    with torch.device("meta"):  # parameters without memory
+    with torch.device("meta"):  # allocates no memory for parameters
         size = sum(value.numel() for value in timm.create_model(name).parameters()) * 4 // 10**6
-    stated = timm.get_pretrained_cfg(name)
-    rule = stated.to_dict() if stated else {}
-    print(json.dumps({"architecture": name.partition(".")[0], "pretrained_cfg": rule, "size": size}))
+    config = timm.get_pretrained_cfg(name)
+    pretrained_cfg = config.to_dict() if config else {}
+    print(json.dumps({"architecture": name.partition(".")[0], "pretrained_cfg": pretrained_cfg, "size": size}))
 
 
 def package() -> Any:
-    """The package. Importing it takes seconds."""
+    """Import `timm`, which takes seconds."""
     from features.extract.runtime.torchvision_shim import torchvision
 
-    torchvision()  # timm imports it, which by itself fails where its extension does not load
+    torchvision()  # timm imports torchvision, which needs the shim if its extension does not load
     return import_module("timm")
 
 
 def release() -> str:
-    """timm's version. Raises PackageMissing without timm."""
+    """Return the installed timm version. Raises PackageMissing if timm is not installed."""
     try:
         return version("timm")
     except PackageNotFoundError:
@@ -192,6 +193,6 @@ def release() -> str:
 
 
 def require_release(recorded: str) -> None:
-    """Raise WeightsError unless this version of timm is installed: another may build another network."""
+    """Raise WeightsError unless this timm version is installed: another version may build a different network."""
     if recorded != release():
-        raise WeightsError(f"this needs timm {recorded}, installed is {release()}; start the run again")
+        raise WeightsError(f"the recipe needs timm {recorded}, but {release()} is installed; start the run again")

@@ -1,1 +1,1 @@
-"""Optical flow: the motion of each pixel from one frame to another."""
+"""The `flow` feature: dense optical flow between pairs of frames."""

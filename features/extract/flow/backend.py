@@ -1,4 +1,4 @@
-"""What a flow backend is, and how flow is stored and read."""
+"""Base classes for optical flow backends, and the stored flow format."""
 
 from abc import abstractmethod
 from collections import deque
@@ -18,24 +18,30 @@ from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
 from features.store.lazy import LazyArray
 
-FILL = -32768  # stored for missing numbers
-LONGEST = 32_766  # pixels of a side: OpenCV warps no larger pictures
+FILL = -32768  # stored in place of missing values
+LONGEST = 32_766  # pixels per side: the limit of OpenCV's warping
 Found = TypeVar("Found")
 
 
 class FlowBackend(Extractor):
-    """One way to get flow. Each backend has a file of its own, with its recipe."""
+    """Base class for optical flow extractors. Each backend has its own module and recipe."""
 
     def __init__(self, recipe: FlowRecipe, machine: Machine) -> None:
         self.recipe, self.machine = recipe, machine
 
     @abstractmethod
     def rows(self, video: VideoInput) -> Iterator[tuple[np.ndarray, int]]:
-        """(float32 (k, 2, height, width), frames done) until all rows of the video are there, in bounded memory.
+        """Compute the flow of a video block by block, in bounded memory.
 
-        Vectors (x, y) are in pixels of the video's frames as `VideoInput` gives them.
+        Args:
+            video: The video to process.
 
-        Raises SourceError if this video cannot be used.
+        Yields:
+            The next flow fields, float32 (k, 2, height, width), and the number of frames processed so far. Vectors are
+                (x, y) in pixels of the frames that `video` provides.
+
+        Raises:
+            SourceError: The video cannot be used.
         """
 
     def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:
@@ -48,8 +54,10 @@ class FlowBackend(Extractor):
 
 @dataclass(frozen=True)
 class Working:
-    """The working size for frames of `height` x `width`. They are scaled to (`inner_height`, `inner_width`), then
-    padded by repeating the border. An odd line is added right and below, as in RAFT's InputPadder.
+    """The mapping between the frame size (`height`, `width`) and the size at which flow is computed.
+
+    Frames are resized to (`inner_height`, `inner_width`), then padded by edge replication. An odd remainder goes to the
+    right and bottom, as in RAFT's InputPadder.
     """
 
     height: int
@@ -59,19 +67,19 @@ class Working:
     padding: tuple[tuple[int, int], tuple[int, int]]
 
     def frames(self, frames: np.ndarray) -> np.ndarray:
-        """uint8 (n, H, W, 3) for the backend, from uint8 (n, height, width, 3), with OpenCV's bilinear scaling."""
+        """Resize (OpenCV bilinear) and pad uint8 frames from (n, height, width, 3) to (n, H, W, 3)."""
         if (self.inner_height, self.inner_width) != (self.height, self.width):
             size = (self.inner_width, self.inner_height)
             frames = np.stack([cv2.resize(frame, size, interpolation=cv2.INTER_LINEAR) for frame in frames])
         return np.pad(frames, ((0, 0), *self.padding, (0, 0)), mode="edge") if np.any(self.padding) else frames
 
     def inner(self, flow: np.ndarray) -> np.ndarray:
-        """float32 (n, 2, inner_height, inner_width): the backend's vectors (n, 2, H, W) without the padding."""
+        """Crop the padding from flow (n, 2, H, W), giving float32 (n, 2, inner_height, inner_width)."""
         (top, _), (left, _) = self.padding
         return flow[:, :, top : top + self.inner_height, left : left + self.inner_width]
 
     def vectors(self, flow: np.ndarray) -> np.ndarray:
-        """float32 (n, 2, height, width) in pixels of the frame, from the backend's (n, 2, H, W)."""
+        """Crop and rescale flow (n, 2, H, W) to float32 (n, 2, height, width), in pixels of the frame."""
         flow = self.inner(flow)
         if (self.inner_height, self.inner_width) == (self.height, self.width):
             return flow
@@ -82,7 +90,7 @@ class Working:
 
 
 def working(height: int, width: int, size: tuple[int, int] | None, min_side: int, multiple: int) -> Working:
-    """The working size for frames of `height` x `width`; `size` is the recipe's (width, height)."""
+    """Compute the resizing and padding for frames of `height` x `width`. `size` is the recipe's (width, height)."""
     inner_width, inner_height = size or (width, height)
     padding = _padding(inner_height, min_side, multiple), _padding(inner_width, min_side, multiple)
     return Working(height, width, inner_height, inner_width, padding)
@@ -94,36 +102,55 @@ def _padding(side: int, min_side: int, multiple: int) -> tuple[int, int]:
 
 
 class PairBackend(FlowBackend):
-    """Flow that is computed from pairs of frames. This class makes blocks and pairs, and scales frames and vectors.
+    """Base class for backends that compute flow from pairs of frames.
 
-    A frame belongs to two pairs. So there are two functions of arrays: `encode` computes once what `match` needs of a
-    frame, and `match` computes the flow of pairs.
+    This class handles batching, pairing, resizing and padding. Subclasses implement `encode` and `match`. Each frame
+    belongs to two pairs, so per-frame work goes in `encode`, which runs once per frame.
+
+    Args:
+        recipe: The backend's recipe, available as `self.recipe`.
+        machine: The device and batch size, available as `self.machine`.
     """
 
     min_side: ClassVar[int] = 1
-    """Smaller frames are enlarged to this side by repeating their border. Their vectors are cut out again."""
+    """Minimum side length. Smaller frames are padded by edge replication, and the flow is cropped afterwards."""
 
     multiple: ClassVar[int] = 1
-    """Sides are rounded up to a multiple of this in the same way."""
+    """Side lengths are padded to a multiple of this value in the same way."""
 
     @abstractmethod
     def encode(self, frames: np.ndarray) -> Sequence[Any]:
-        """What `match` needs of each of the frames, uint8 (n, height, width, 3) RGB."""
+        """Compute the per-frame representation that `match` needs.
+
+        Args:
+            frames: RGB frames, uint8 (n, height, width, 3), already resized and padded.
+
+        Returns:
+            One value per frame, such as a greyscale image or a feature map.
+        """
 
     @abstractmethod
     def match(self, first: Sequence[Any], second: Sequence[Any]) -> np.ndarray:
-        """float32 (n, 2, height, width): the vectors (x, y) in pixels from each first frame to its second."""
+        """Compute the flow from each first frame to the corresponding second frame.
+
+        Args:
+            first: The results of `encode` for the first frame of each pair.
+            second: The results of `encode` for the second frame of each pair.
+
+        Returns:
+            The (x, y) displacements in pixels, float32 (n, 2, height, width).
+        """
 
     def pairs(self, first: np.ndarray, second: np.ndarray) -> np.ndarray:
-        """float32 (n, 2, height, width) for two stacks of frames, uint8 (n, height, width, 3) RGB."""
+        """Compute flow, float32 (n, 2, height, width), between two RGB stacks, uint8 (n, height, width, 3)."""
         return self.match(self.encode(first), self.encode(second))
 
     def in_order(self, tasks: Iterable[Callable[[], Found]]) -> Iterator[Found]:
-        """The results of `tasks`, in order. If threads change no number, as many are computed side by side.
+        """Yield the results of `tasks` in order, running them in parallel if the recipe is `threaded`.
 
-        OpenCV's own threads make DIS hardly faster. Tasks are taken when they can begin, so memory is bounded.
+        OpenCV's own threading barely speeds up DIS. Tasks are consumed lazily, so memory stays bounded.
         """
-        threads = cv2.getNumThreads() if self.recipe.threaded else 1  # those of the job
+        threads = cv2.getNumThreads() if self.recipe.threaded else 1  # the job's thread count
         if threads == 1:
             yield from (task() for task in tasks)
             return
@@ -137,67 +164,67 @@ class PairBackend(FlowBackend):
                 yield running.popleft().result()
 
     def rows(self, video: VideoInput) -> Iterator[tuple[np.ndarray, int]]:
-        """Read each frame once. Each thread has two blocks of frames in memory at most, with what `encode` returned."""
-        return self.in_order(self._blocks(video))
+        """Yield flow blocks, reading each frame once. Each thread holds at most two blocks and their encodings."""
+        return self.in_order(self._block_tasks(video))
 
-    def _blocks(self, video: VideoInput) -> Iterator[Callable[[], tuple[np.ndarray, int]]]:
-        """A task for each block of frames that completes a pair."""
-        seen = self.recipe.seen(video.height, video.width)
-        if max(seen) > LONGEST:
+    def _block_tasks(self, video: VideoInput) -> Iterator[Callable[[], tuple[np.ndarray, int]]]:
+        """Yield a task for each block of frames that completes a pair."""
+        flow_size = self.recipe.seen(video.height, video.width)
+        if max(flow_size) > LONGEST:
             raise SourceError(
-                f"frames of {video.width} x {video.height} pixels would be {seen[0]} x {seen[1]} for flow, "
-                f"which takes {LONGEST:,} a side; leave the video out"
+                f"frames of {video.width} x {video.height} pixels would be {flow_size[0]} x {flow_size[1]} for flow, "
+                f"above the limit of {LONGEST:,} per side; exclude the video"
             )
-        size = working(video.height, video.width, seen, self.min_side, self.multiple)
-        waiting = pairs(self.recipe.pairing, video.frames)
-        known: dict[int, Any] = {}
+        size = working(video.height, video.width, flow_size, self.min_side, self.multiple)
+        pending = pairs(self.recipe.pairing, video.frames)
+        encodings: dict[int, Any] = {}
         done = 0
         for block in video.blocks(self.machine.batch):
             encoded = self.encode(size.frames(block))
-            # The last frame is the first one of the next block's first pair.
-            known = dict([*known.items()][-1:]) | dict(enumerate(encoded, start=done))
+            # Keep the previous block's last frame: it starts this block's first pair.
+            encodings = dict([*encodings.items()][-1:]) | dict(enumerate(encoded, start=done))
             done += len(block)
-            ready = int(np.searchsorted(waiting[:, 1], done))
+            ready = int(np.searchsorted(pending[:, 1], done))
             if ready:
-                yield partial(self._computed, waiting[:ready], known, size, done)
-            waiting = waiting[ready:]
+                yield partial(self._compute_pairs, pending[:ready], encodings, size, done)
+            pending = pending[ready:]
 
-    def _computed(
-        self, wanted: np.ndarray, known: Mapping[int, Any], size: Working, done: int
+    def _compute_pairs(
+        self, frame_pairs: np.ndarray, encodings: Mapping[int, Any], size: Working, done: int
     ) -> tuple[np.ndarray, int]:
-        """The vectors of the wanted pairs, and `done`. A pair that comes twice is computed once."""
-        distinct, places = np.unique(wanted, axis=0, return_inverse=True)
-        first: Sequence[Any] = [known[number] for number in distinct[:, 0].tolist()]
-        second: Sequence[Any] = [known[number] for number in distinct[:, 1].tolist()]
-        return size.vectors(self.match(first, second))[places.reshape(-1)], done
+        """Return the flow of the given pairs, and `done`. Duplicate pairs are computed once."""
+        distinct, inverse = np.unique(frame_pairs, axis=0, return_inverse=True)
+        first: Sequence[Any] = [encodings[number] for number in distinct[:, 0].tolist()]
+        second: Sequence[Any] = [encodings[number] for number in distinct[:, 1].tolist()]
+        return size.vectors(self.match(first, second))[inverse.reshape(-1)], done
 
 
 class GrayBackend(PairBackend):
-    """Flow by an algorithm of OpenCV. It sees gray frames (ITU-R BT.601 luma, as OpenCV makes it)."""
+    """Base class for OpenCV flow algorithms, which take greyscale frames (ITU-R BT.601 luma)."""
 
     @abstractmethod
     def algorithm(self) -> Any:
-        """A new instance, for one pair: an old one could start from its last result."""
+        """Create a new instance for one pair. A reused instance could start from its previous result."""
 
     def encode(self, frames: np.ndarray) -> Sequence[np.ndarray]:
-        """The frames in gray, uint8 (height, width) each."""
+        """Convert each frame to greyscale, uint8 (height, width)."""
         return [cv2.cvtColor(frame, cv2.COLOR_RGB2GRAY) for frame in frames]
 
     def match(self, first: Sequence[np.ndarray], second: Sequence[np.ndarray]) -> np.ndarray:
-        """float32 (n, 2, height, width)."""
-        found = [self.algorithm().calc(one, other, None) for one, other in zip(first, second, strict=True)]
-        return np.stack([flow.transpose(2, 0, 1) for flow in found])
+        """Compute the flow of each pair, float32 (n, 2, height, width)."""
+        flows = [self.algorithm().calc(one, other, None) for one, other in zip(first, second, strict=True)]
+        return np.stack([flow.transpose(2, 0, 1) for flow in flows])
 
 
 def pairs(pairing: Pairing, frames: int) -> np.ndarray:
-    """int64 (rows, 2): the numbers of first and second frame of each row, for a video of `frames` frames.
+    """Return the (first, second) frame indices of each flow row, int64 (rows, 2), for a video of `frames` frames.
 
-    forward  row i is (i, i + 1); there is one row less than frames
-    lbrspr   row i is (i, i + 1), but row 0 is frame 0 with itself, and the last row repeats the one before it, as in
-             LBR-SPR's calc_optical_flow.py; one row for each frame
-    hf2vad   row i is (i - 1, i), but row 0 is frame 0 with itself, as in HF2-VAD; one row for each frame
+    forward  row i is (i, i + 1); one row fewer than frames
+    lbrspr   row i is (i, i + 1), but row 0 pairs frame 0 with itself and the last row repeats the previous one, as in
+             LBR-SPR's calc_optical_flow.py; one row per frame
+    hf2vad   row i is (i - 1, i), but row 0 pairs frame 0 with itself, as in HF2-VAD; one row per frame
 
-    The second frames never decrease, so rows can be computed while frames are read.
+    The second index never decreases, so rows can be computed while the video is being read.
 
     >>> pairs("lbrspr", 4).tolist()
     [[0, 0], [1, 2], [2, 3], [2, 3]]
@@ -214,7 +241,7 @@ def pairs(pairing: Pairing, frames: int) -> np.ndarray:
 
 
 def flow_array(height: int, width: int, steps_per_pixel: int) -> ArraySpec:
-    """The array of an artifact: int16 (rows, 2, height, width), in steps of 1 / steps_per_pixel px."""
+    """Return the spec of the stored flow array: int16 (rows, 2, height, width), in steps of 1 / steps_per_pixel px."""
     return ArraySpec(
         "flow",
         "int16",
@@ -227,10 +254,10 @@ def flow_array(height: int, width: int, steps_per_pixel: int) -> ArraySpec:
 
 
 def frame_flows(flow: LazyArray, frames: Iterable[int]) -> Iterator[np.ndarray]:
-    """float32 (height, width, 2) for each of these frames: x and y in pixels of the frame. Rows are read one by one.
+    """Yield the (x, y) flow of each given frame in pixels, float32 (height, width, 2), reading one row at a time.
 
-    With forward pairs, the last frame has no row, and gets that of the frame before it, as in LBR-SPR. The flow of a
-    video with one frame is zero.
+    With forward pairing the last frame has no row and reuses the previous one, as in LBR-SPR. A single-frame video has
+    zero flow.
     """
     rows, _, height, width = flow.shape
     for frame in frames:

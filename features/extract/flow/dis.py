@@ -12,9 +12,9 @@ from features.extract.flow.recipe import FlowRecipe
 
 
 class DisRecipe(FlowRecipe):
-    """OpenCV's DISOpticalFlow.
+    """OpenCV's DIS (dense inverse search) optical flow.
 
-    quality  its preset: `ultrafast`, `fast` or `medium`
+    quality  OpenCV preset: `ultrafast`, `fast` or `medium`
     """
 
     backend: ClassVar[str] = "dis"
@@ -25,12 +25,12 @@ class DisRecipe(FlowRecipe):
 
 
 class Dis(GrayBackend):
-    """Flow by `cv2.DISOpticalFlow`."""
+    """The backend that runs `cv2.DISOpticalFlow`."""
 
     recipe: DisRecipe
     min_side: ClassVar[int] = 32
     """OpenCV's patches (8 px on a pyramid of at least two levels) do not fit into smaller frames."""
 
     def algorithm(self) -> Any:
-        """OpenCV's DISOpticalFlow with the recipe's preset."""
+        """Create a `DISOpticalFlow` with the recipe's preset."""
         return cv2.DISOpticalFlow.create(getattr(cv2, f"DISOPTICAL_FLOW_PRESET_{self.recipe.quality.upper()}"))

@@ -1,4 +1,4 @@
-"""FlowNet2, the flow of LBR-SPR and HF2-VAD."""
+"""The recipe for FlowNet2, the optical flow used by LBR-SPR and HF2-VAD."""
 
 from collections.abc import Mapping
 from typing import Any, ClassVar, Literal, Self
@@ -12,15 +12,16 @@ PUBLISHED = "FlowNet2_checkpoint.pth.tar"
 
 
 class FlowNet2Recipe(FlowRecipe):
-    """A FlowNet2 network.
+    """FlowNet2 optical flow.
 
-    colour         order of the colours: `rgb` as the network was trained, `bgr` as published systems show it
-    align_corners  how flow is enlarged between its networks: True as in torch 0.3, for which it was written; False as
-                   in later versions
-    precision      of the layers' products: `float32`; `float16` is for GPUs, and gives other numbers
-    weights        a file in the folders `weights`, by default the published one; `random`: `seed` draws them, and the
-                   flow means nothing
-    seed           draws random weights
+    colour         channel order of the input: `rgb` as in training, or `bgr` as in the LBR-SPR and HF2-VAD reference
+                   code
+    align_corners  upsampling between the subnetworks: True matches torch 0.3, for which FlowNet2 was written; False
+                   matches later versions
+    precision      `float32`, or `float16` autocast, which is for GPUs and changes the results
+    weights        file in a `weights` directory; defaults to the official checkpoint. `random` initialises the network
+                   randomly, for testing a pipeline only
+    seed           seed for random weights
     """
 
     backend: ClassVar[str] = "flownet2"
@@ -35,12 +36,12 @@ class FlowNet2Recipe(FlowRecipe):
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
-        """The recipe for the parameters above, with a file's name as `weights`, and for those of all flow backends."""
+        """Build the recipe, resolving the file name in `weights`."""
         name = parameters.get("weights") or PUBLISHED
         weights = None if name == RANDOM else find_weights(name, context.weights)
         return super().configured({**parameters, "weights": weights}, context)
 
     @property
     def untrained(self) -> bool:
-        """True if the weights are random."""
+        """Whether the weights are random."""
         return self.weights is None

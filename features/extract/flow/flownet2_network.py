@@ -1,8 +1,8 @@
-"""FlowNet2 in plain PyTorch: five networks, each of which corrects the flow of the ones before it.
+"""FlowNet2 in plain PyTorch: a stack of five subnetworks that refine and fuse flow estimates.
 
-Ilg et al., "FlowNet 2.0: Evolution of Optical Flow Estimation with Deep Networks" (CVPR 2017), as in
-NVIDIA/flownet2-pytorch @bce69c88. Parameters have the names of its published checkpoint. Its three compiled operators
-(correlation, warping, norm) are written with torch operations here.
+Ilg et al., "FlowNet 2.0: Evolution of Optical Flow Estimation with Deep Networks" (CVPR 2017), following
+NVIDIA/flownet2-pytorch @bce69c88. Parameter names match its checkpoint. Its three compiled operators (correlation,
+warping, channel norm) are implemented with torch operations.
 """
 
 from collections.abc import Sequence
@@ -21,14 +21,14 @@ from features.extract.runtime.devices import inference
 from features.extract.runtime.networks import grid, loaded, read_back
 
 MULTIPLE = 64  # the sides of a frame must be multiples of this
-FLOW_SCALE = 20.0  # the networks give flow in twentieths of a pixel at a quarter of the resolution
-REACH = 10  # the correlation looks 10 steps of 2 cells in each direction
-# Level -> number of channels of the maps that the decoder reads again there, and of those from the level below.
+FLOW_SCALE = 20.0  # the subnetworks predict flow in units of 20 pixels, at quarter resolution
+REACH = 10  # correlation search radius, in steps of 2 cells
+# Decoder level -> channels of the skip connection, and channels upsampled from the coarser level.
 LEVELS = {5: (512, 512), 4: (512, 256), 3: (256, 128), 2: (128, 64)}
 
 
 class FlowNet2(nn.Module):
-    """The whole network. `align_corners` says how flow is enlarged: True as in torch 0.3, which LBR-SPR names."""
+    """The full network. `align_corners=True` upsamples flow as in torch 0.3, the version that LBR-SPR specifies."""
 
     def __init__(self, align_corners: bool = True) -> None:
         super().__init__()
@@ -40,76 +40,81 @@ class FlowNet2(nn.Module):
         self.flownetfusion = FlowNetFusion()
 
     def forward(self, first: Tensor, second: Tensor) -> Tensor:
-        """float32 (n, 2, h, w): the flow in pixels from `first` to `second`, (n, 3, h, w) in 0..255."""
+        """Compute flow in pixels, float32 (n, 2, h, w), from `first` to `second`, both (n, 3, h, w) in 0..255."""
         mean = torch.stack([first, second]).mean(dim=(0, 3, 4))[..., None, None]
         first, second = (first - mean) / 255, (second - mean) / 255
         both = torch.cat([first, second], dim=1)
-        flow = self._enlarged(self.flownetc(both))
-        for correction in (self.flownets_1, self.flownets_2):
+        flow = self._upsample(self.flownetc(both))
+        for refiner in (self.flownets_1, self.flownets_2):
             warped = warp(second, flow)
-            seen = torch.cat([both, warped, flow / FLOW_SCALE, norm(first - warped)], dim=1)
-            small = correction(seen)
-            flow = self._enlarged(small)
-        large = functional.interpolate(small * FLOW_SCALE, scale_factor=4, mode="nearest")
-        # This network was trained on small motion, and gives twenty times the flow.
-        subtle = functional.interpolate(self.flownets_d(both) / FLOW_SCALE, scale_factor=4, mode="nearest")
-        errors = [norm(first - warp(second, each)) for each in (subtle, large)]
-        fused: Tensor = self.flownetfusion(torch.cat([first, subtle, large, norm(subtle), norm(large), *errors], dim=1))
+            inputs = torch.cat([both, warped, flow / FLOW_SCALE, norm(first - warped)], dim=1)
+            low_res = refiner(inputs)
+            flow = self._upsample(low_res)
+        large_motion = functional.interpolate(low_res * FLOW_SCALE, scale_factor=4, mode="nearest")
+        # FlowNetSD is trained on small displacements and predicts flow multiplied by 20.
+        small_motion = functional.interpolate(self.flownets_d(both) / FLOW_SCALE, scale_factor=4, mode="nearest")
+        errors = [norm(first - warp(second, each)) for each in (small_motion, large_motion)]
+        fused: Tensor = self.flownetfusion(
+            torch.cat([first, small_motion, large_motion, norm(small_motion), norm(large_motion), *errors], dim=1)
+        )
         return fused
 
-    def _enlarged(self, flow: Tensor) -> Tensor:
-        """Flow in pixels, at the full resolution."""
+    def _upsample(self, flow: Tensor) -> Tensor:
+        """Upsample a subnetwork's output to full resolution, in pixels."""
         return functional.interpolate(
             flow * FLOW_SCALE, scale_factor=4, mode="bilinear", align_corners=self.align_corners
         )
 
 
 def correlate(first: Tensor, second: Tensor) -> Tensor:
-    """float32 (n, 441, h, w): the mean product of each cell with 21 x 21 cells of `second`, two cells apart.
+    """Compute the cost volume, float32 (n, 441, h, w): each cell against 21 x 21 cells of `second`, at stride 2.
 
-    Channel 21 (j + 10) + i + 10 is for the cell 2 j rows and 2 i columns away. Outside the maps are zeros.
+    Products are averaged over channels. Channel 21 (j + 10) + i + 10 is the displacement of 2 j rows and 2 i columns.
+    `second` is zero-padded.
     """
     n, channels, h, w = first.shape
     margin = 2 * REACH
     rows = functional.pad(second, (margin, margin, margin, margin)).permute(0, 2, 3, 1)
     cells = first.permute(0, 2, 3, 1) / channels
-    found = []
+    costs = []
     for j in range(0, 2 * margin + 1, 2):
-        # One matrix has all products of two rows. The wanted ones lie on its diagonals.
+        # One matmul gives all products between two rows; the required ones are on its diagonals.
         products = (cells @ rows[:, j : j + h].transpose(2, 3)).contiguous()
-        wide = w + 2 * margin
-        found.append(products.as_strided((n, h, w, 2 * REACH + 1), (h * w * wide, w * wide, wide + 1, 2)))
-    return torch.cat(found, dim=3).permute(0, 3, 1, 2)
+        padded_width = w + 2 * margin
+        costs.append(
+            products.as_strided((n, h, w, 2 * REACH + 1), (h * w * padded_width, w * padded_width, padded_width + 1, 2))
+        )
+    return torch.cat(costs, dim=3).permute(0, 3, 1, 2)
 
 
 def warp(image: Tensor, flow: Tensor) -> Tensor:
-    """The image (n, channels, h, w), moved back by the flow (n, 2, h, w). Outside, the border is repeated."""
+    """Backward-warp an image (n, channels, h, w) by flow (n, 2, h, w), with border replication."""
     h, w = image.shape[2:]
     x, y = (grid(h, w, flow.device) + flow).unbind(1)
-    places = torch.stack([x * 2 / max(w - 1, 1) - 1, y * 2 / max(h - 1, 1) - 1], dim=3)
-    return functional.grid_sample(image.float(), places, padding_mode="border", align_corners=True)
+    coordinates = torch.stack([x * 2 / max(w - 1, 1) - 1, y * 2 / max(h - 1, 1) - 1], dim=3)
+    return functional.grid_sample(image.float(), coordinates, padding_mode="border", align_corners=True)
 
 
 def norm(values: Tensor) -> Tensor:
-    """(n, 1, h, w): the length of the vector of channels at each place."""
+    """Compute the L2 norm over channels, (n, 1, h, w)."""
     return values.square().sum(dim=1, keepdim=True).sqrt()
 
 
 def conv(before: int, after: int, kernel: int = 3, stride: int = 1) -> nn.Sequential:
-    """A convolution with its activation."""
+    """Build a convolution with LeakyReLU."""
     return nn.Sequential(nn.Conv2d(before, after, kernel, stride, kernel // 2), nn.LeakyReLU(0.1))
 
 
 def deconv(before: int, after: int) -> nn.Sequential:
-    """Twice the resolution, with its activation."""
+    """Build a 2x upsampling transposed convolution with LeakyReLU."""
     return nn.Sequential(nn.ConvTranspose2d(before, after, 4, 2, 1), nn.LeakyReLU(0.1))
 
 
 class Pyramid(nn.Module):
-    """What three of the networks have in common: maps down to 1/64 of the resolution, and flow up to 1/4 of it.
+    """The encoder-decoder shared by FlowNetC, FlowNetS and FlowNetSD: down to 1/64 resolution, with flow at 1/4.
 
-    smooth  True if there is a convolution without activation before each correction
-    bias    True if the layers that enlarge the flow have a bias
+    smooth  whether a convolution without activation precedes each flow prediction
+    bias    whether the flow upsampling layers have a bias
     """
 
     conv3_1: nn.Module
@@ -132,26 +137,26 @@ class Pyramid(nn.Module):
             before = joined
 
     def coarse(self, seen: Tensor) -> list[Tensor]:
-        """The maps of the levels 6 to 3, from the input of `conv3_1`."""
+        """Return the feature maps of levels 6 to 3, given the input of `conv3_1`."""
         third = self.conv3_1(seen)
         fourth = self.conv4_1(self.conv4(third))
         fifth = self.conv5_1(self.conv5(fourth))
         return [self.conv6_1(self.conv6(fifth)), fifth, fourth, third]
 
     def flow(self, maps: Sequence[Tensor]) -> Tensor:
-        """(n, 2, h / 4, w / 4) from the maps of the levels 6 to 2."""
-        seen, *finer = maps
-        flow: Tensor = self.predict_flow6(seen)
-        for level, skipped in zip(LEVELS, finer, strict=True):
-            enlarged = getattr(self, f"upsampled_flow{level + 1}_to_{level}")(flow)
-            seen = torch.cat([skipped, getattr(self, f"deconv{level}")(seen), enlarged], dim=1)
-            smooth = getattr(self, f"inter_conv{level}")(seen) if self._smooth else seen
+        """Decode flow (n, 2, h / 4, w / 4) from the feature maps of levels 6 to 2."""
+        decoded, *finer = maps
+        flow: Tensor = self.predict_flow6(decoded)
+        for level, skip in zip(LEVELS, finer, strict=True):
+            upsampled = getattr(self, f"upsampled_flow{level + 1}_to_{level}")(flow)
+            decoded = torch.cat([skip, getattr(self, f"deconv{level}")(decoded), upsampled], dim=1)
+            smooth = getattr(self, f"inter_conv{level}")(decoded) if self._smooth else decoded
             flow = getattr(self, f"predict_flow{level}")(smooth)
         return flow
 
 
 class FlowNetC(Pyramid):
-    """Finds large motion. It correlates maps of the two images."""
+    """The large-displacement subnetwork, which correlates the feature maps of the two images."""
 
     def __init__(self) -> None:
         super().__init__(smooth=False, bias=True)
@@ -160,15 +165,15 @@ class FlowNetC(Pyramid):
         self.conv3_1 = conv(32 + (2 * REACH + 1) ** 2, 256)
 
     def forward(self, both: Tensor) -> Tensor:
-        """Flow (n, 2, h / 4, w / 4) for the joined channels of two images, (n, 6, h, w)."""
+        """Predict flow (n, 2, h / 4, w / 4) from two concatenated images (n, 6, h, w)."""
         second = [self.conv2(self.conv1(image)) for image in both.chunk(2, dim=1)]
         first, other = (self.conv3(maps) for maps in second)
-        related = functional.leaky_relu(correlate(first, other), 0.1)
-        return self.flow([*self.coarse(torch.cat([self.conv_redir(first), related], dim=1)), second[0]])
+        correlation = functional.leaky_relu(correlate(first, other), 0.1)
+        return self.flow([*self.coarse(torch.cat([self.conv_redir(first), correlation], dim=1)), second[0]])
 
 
 class FlowNetS(Pyramid):
-    """Corrects a flow. Its input: both images, the second one warped by the flow, the flow, and the remaining error."""
+    """The refinement subnetwork. Input: both images, the warped second image, the flow and the brightness error."""
 
     def __init__(self, channels: int = 12) -> None:
         super().__init__(smooth=False, bias=False)
@@ -176,13 +181,13 @@ class FlowNetS(Pyramid):
         self.conv3_1 = conv(256, 256)
 
     def forward(self, seen: Tensor) -> Tensor:
-        """Flow (n, 2, h / 4, w / 4) for (n, channels, h, w)."""
+        """Predict flow (n, 2, h / 4, w / 4) from the stacked input (n, channels, h, w)."""
         second = self.conv2(self.conv1(seen))
         return self.flow([*self.coarse(self.conv3(second)), second])
 
 
 class FlowNetSD(Pyramid):
-    """Finds small motion: its kernels are small."""
+    """The small-displacement subnetwork, with 3x3 kernels only."""
 
     def __init__(self) -> None:
         super().__init__(smooth=True, bias=True)
@@ -192,13 +197,13 @@ class FlowNetSD(Pyramid):
         self.conv3, self.conv3_1 = conv(128, 256, stride=2), conv(256, 256)
 
     def forward(self, both: Tensor) -> Tensor:
-        """Twenty times the flow, (n, 2, h / 4, w / 4), for the joined channels of two images, (n, 6, h, w)."""
+        """Predict 20 times the flow, (n, 2, h / 4, w / 4), from two concatenated images (n, 6, h, w)."""
         second = self.conv2_1(self.conv2(self.conv1_1(self.conv1(self.conv0(both)))))
         return self.flow([*self.coarse(self.conv3(second)), second])
 
 
 class FlowNetFusion(nn.Module):
-    """Chooses between two flows at each place."""
+    """The subnetwork that fuses the large- and small-displacement flows."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -214,20 +219,20 @@ class FlowNetFusion(nn.Module):
         self.upsampled_flow1_to_0 = nn.ConvTranspose2d(2, 2, 4, 2, 1)
 
     def forward(self, seen: Tensor) -> Tensor:
-        """Flow (n, 2, h, w) in pixels for (n, 11, h, w)."""
-        whole = self.conv0(seen)
-        half = self.conv1_1(self.conv1(whole))
+        """Predict flow in pixels (n, 2, h, w) from the stacked input (n, 11, h, w)."""
+        full = self.conv0(seen)
+        half = self.conv1_1(self.conv1(full))
         quarter = self.conv2_1(self.conv2(half))
         flow = self.upsampled_flow2_to_1(self.predict_flow2(quarter))
         half = torch.cat([half, self.deconv1(quarter), flow], dim=1)
         flow = self.upsampled_flow1_to_0(self.predict_flow1(self.inter_conv1(half)))
-        whole = torch.cat([whole, self.deconv0(half), flow], dim=1)
-        found: Tensor = self.predict_flow0(self.inter_conv0(whole))
-        return found
+        full = torch.cat([full, self.deconv0(half), flow], dim=1)
+        fused: Tensor = self.predict_flow0(self.inter_conv0(full))
+        return fused
 
 
 class FlowNet2Backend(PairBackend):
-    """Flow of a FlowNet2 network. Its first layer already needs both frames, so nothing is computed once per frame."""
+    """The FlowNet2 backend. The first layer takes both frames, so there is no per-frame computation to reuse."""
 
     min_side: ClassVar[int] = MULTIPLE
     multiple: ClassVar[int] = MULTIPLE
@@ -240,11 +245,11 @@ class FlowNet2Backend(PairBackend):
         self.network = accelerated(network.to(self.device))
 
     def encode(self, frames: np.ndarray) -> Sequence[np.ndarray]:
-        """The frames with their channels in the recipe's order."""
+        """Reorder the channels of the frames according to the recipe."""
         return list(frames[..., ::-1] if self.colour == "bgr" else frames)
 
     def match(self, first: Sequence[np.ndarray], second: Sequence[np.ndarray]) -> np.ndarray:
-        """float32 (n, 2, height, width)."""
+        """Compute the flow of each pair, float32 (n, 2, height, width)."""
         return np.concatenate([self._flow(one, other) for one, other in zip(first, second, strict=True)])
 
     def _flow(self, first: np.ndarray, second: np.ndarray) -> np.ndarray:

@@ -1,4 +1,4 @@
-"""Flow from pictures, as denseflow writes them: a folder for each video, with two pictures for each pair of frames."""
+"""Import of precomputed flow images in denseflow's layout: one folder per video, two images per frame pair."""
 
 import re
 from collections.abc import Iterator, Mapping
@@ -24,11 +24,12 @@ CHARADES = re.compile(r".*-(?P<number>\d+)(?P<component>[xy])\.\w+", re.IGNORECA
 
 
 class ImportRecipe(FlowRecipe):
-    """Pictures of grey levels, one for x and one for y.
+    """Precomputed flow, stored as one greyscale image for x and one for y.
 
-    yjxiong/dense_flow and open-mmlab/denseflow, src/common.cpp: 255 (f + bound) / (2 bound), with a bound of 20.
+    The encoding is 255 (f + bound) / (2 bound), as in src/common.cpp of yjxiong/dense_flow and open-mmlab/denseflow,
+    which use a bound of 20.
 
-    bound  longest motion in pixels: level 0 is -bound, level 255 is +bound
+    bound  maximum displacement in pixels: grey level 0 is -bound and 255 is +bound
     """
 
     backend: ClassVar[str] = "import"
@@ -42,89 +43,91 @@ class ImportRecipe(FlowRecipe):
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
-        """The recipe for `bound` and `steps_per_pixel`.
+        """Build the recipe from `bound` and `steps_per_pixel`.
 
-        Raises ConfigError if the config leaves frames out: the pictures have the flow from each frame to the next.
+        Raises ConfigError if the config subsamples frames, since the images hold flow between consecutive frames.
         """
-        found = super().configured(parameters, context)
-        if found.frames.policy != "native":
+        recipe = super().configured(parameters, context)
+        if recipe.frames.policy != "native":
             raise ConfigError(
-                "flow backend 'import' has flow from each frame to the next, and frames policy "
-                f"{found.frames.policy!r} leaves frames out; set frames: native, or compute the flow"
+                "flow backend 'import' provides flow between consecutive frames, but frames policy "
+                f"{recipe.frames.policy!r} skips frames; set frames: native, or compute the flow"
             )
-        return found
+        return recipe
 
 
 class Imported(FlowBackend):
-    """The pictures of each video as vectors. Row i comes from the i-th pair of pictures."""
+    """The backend that decodes flow images. Row i comes from the i-th pair of images."""
 
     recipe: ImportRecipe
 
     def rows(self, video: VideoInput) -> Iterator[tuple[np.ndarray, int]]:
-        """The vectors in the pictures, a few rows at a time."""
+        """Yield the decoded flow, one batch of rows at a time."""
         name, batch = video.names[0], self.machine.batch
         if "flow" not in video.files:
             raise SourceError(
-                f"{name} has no flow pictures; put them as {name.rsplit('/', 1)[-1]}/flow_x_00001.jpg, ... into the "
-                "folder that the config names below 'published' as flow"
+                f"{name} has no flow images; put {name.rsplit('/', 1)[-1]}/flow_x_00001.jpg, ... in the folder set as "
+                "flow under 'published' in the config"
             )
         folder = video.files["flow"]
-        found = flow_pictures(folder)
-        if len(found) != video.frames - 1:
+        image_pairs = flow_pictures(folder)
+        if len(image_pairs) != video.frames - 1:
             raise SourceError(
-                f"{folder}: {len(found)} pairs of flow pictures, expected {video.frames - 1} for the {video.frames} "
-                f"frames of {name}; they are of another version of the video, or some are missing"
+                f"{folder}: {len(image_pairs)} pairs of flow images, expected {video.frames - 1} for the "
+                f"{video.frames} frames of {name}; they are from another version of the video, or some are missing"
             )
-        for start in range(0, len(found), batch):
-            some = found[start : start + batch]
-            flows = [_aligned(vectors(_pair(pair, video), self.recipe.bound), video) for pair in some]
-            yield np.stack(flows), start + len(some) + 1
+        for start in range(0, len(image_pairs), batch):
+            block = image_pairs[start : start + batch]
+            flows = [_align_flow(vectors(_read_pair(pair, video), self.recipe.bound), video) for pair in block]
+            yield np.stack(flows), start + len(block) + 1
 
 
 def vectors(levels: np.ndarray, bound: float) -> np.ndarray:
-    """float32 vectors in pixels for uint8 grey levels of the same shape. No level is exactly 0 pixels."""
+    """Convert uint8 grey levels to float32 displacements in pixels. No level maps to exactly 0."""
     step = np.float32(2 * bound / 255)
     return np.asarray(levels.astype(np.float32) * step - np.float32(bound))
 
 
 def flow_pictures(folder: Path) -> list[tuple[Path, Path]]:
-    """(x, y) of each pair of frames, in order of their numbers. These may begin anywhere, but have no gap.
+    """Return the (x, y) image paths of each frame pair, in order. Numbering may start anywhere but has no gaps.
 
-    The names are `flow_x_00001.jpg`, as denseflow writes them, or `<video>-000001x.jpg`, as for Charades.
+    Names follow denseflow (`flow_x_00001.jpg`) or Charades (`<video>-000001x.jpg`).
 
-    Raises SourceError if there are none, or if one is missing.
+    Raises SourceError if there are no images or one is missing.
     """
     images = image_files(folder)
     for pattern in (FLOW_PICTURE, CHARADES):
-        named = [(match, path) for path in images if (match := pattern.fullmatch(path.name))]
-        if named:
-            return _pairs(folder, {(m["component"].lower(), int(m["number"])): path for m, path in named}, len(named))
+        matches = [(match, path) for path in images if (match := pattern.fullmatch(path.name))]
+        if matches:
+            return _pair_images(
+                folder, {(m["component"].lower(), int(m["number"])): path for m, path in matches}, len(matches)
+            )
     raise SourceError(
-        f"{folder}: no flow pictures, expected flow_x_00001.jpg and flow_y_00001.jpg, and so on; check the path"
+        f"{folder}: no flow images, expected flow_x_00001.jpg and flow_y_00001.jpg, and so on; check the path"
     )
 
 
-def _pairs(folder: Path, found: Mapping[tuple[str, int], Path], count: int) -> list[tuple[Path, Path]]:
-    if len(found) < count:
-        raise SourceError(f"{folder}: two flow pictures of one number (flow_x_1 and flow_x_01?); keep one of them")
-    numbers = sorted({number for _, number in found})
+def _pair_images(folder: Path, images: Mapping[tuple[str, int], Path], count: int) -> list[tuple[Path, Path]]:
+    if len(images) < count:
+        raise SourceError(f"{folder}: two flow images have the same number (flow_x_1 and flow_x_01?); keep only one")
+    numbers = sorted({number for _, number in images})
     for number in range(numbers[0], numbers[-1] + 1):
         for component in "xy":
-            if (component, number) not in found:
-                raise SourceError(f"{folder}: flow picture {component} {number} is missing; compute the folder again")
-    return [(found["x", number], found["y", number]) for number in numbers]
+            if (component, number) not in images:
+                raise SourceError(f"{folder}: flow image {component} {number} is missing; regenerate the folder")
+    return [(images["x", number], images["y", number]) for number in numbers]
 
 
-def _pair(images: tuple[Path, Path], video: VideoInput) -> np.ndarray:
-    """uint8 (2, height, width): the levels of x and y."""
-    x, y = (_levels(image, video) for image in images)
+def _read_pair(images: tuple[Path, Path], video: VideoInput) -> np.ndarray:
+    """Read the x and y images of a pair, uint8 (2, height, width)."""
+    x, y = (_read_levels(image, video) for image in images)
     if x.shape != y.shape:
-        raise SourceError(f"{images[0]} and {images[1].name} differ in size; compute the folder again")
+        raise SourceError(f"{images[0]} and {images[1].name} differ in size; regenerate the folder")
     return np.stack([x, y])
 
 
-def _aligned(flow: np.ndarray, video: VideoInput) -> np.ndarray:
-    """Return vectors (2, height, width) in the video's frames. Those of the stored frames are rotated or stretched."""
+def _align_flow(flow: np.ndarray, video: VideoInput) -> np.ndarray:
+    """Rotate and rescale flow (2, height, width) from the stored frame geometry to that of the video's frames."""
     _, height, width = flow.shape
     if (height, width) == (video.height, video.width):
         return flow
@@ -138,15 +141,15 @@ def _aligned(flow: np.ndarray, video: VideoInput) -> np.ndarray:
     return np.asarray(resized * scale).transpose(2, 0, 1)
 
 
-def _levels(picture: Path, video: VideoInput) -> np.ndarray:
-    """uint8 (height, width) of a gray picture."""
-    with reading(picture, "picture"):
-        found = read_image(picture)[..., 0]
-    height, width = found.shape
+def _read_levels(path: Path, video: VideoInput) -> np.ndarray:
+    """Read a greyscale flow image, uint8 (height, width), and check its size."""
+    with reading(path, "image"):
+        levels = read_image(path)[..., 0]
+    height, width = levels.shape
     stored_size = frame_size(video.index.as_stored(), video.sampling)[:2] if video.index.display else None
     if (height, width) not in ((video.height, video.width), stored_size):
         raise SourceError(
-            f"{picture}: {width}x{height} pixels, the frames are {video.width}x{video.height}; vectors of another size "
-            f"are not scaled: set frames: {{max_side: {max(height, width)}}} if the pictures are smaller"
+            f"{path}: {width}x{height} pixels, but the frames are {video.width}x{video.height} and imported flow is "
+            f"not resized; set frames: {{max_side: {max(height, width)}}} if the images are smaller"
         )
-    return found
+    return levels

@@ -1,4 +1,4 @@
-"""RAFT, small and large, with torchvision's or the authors' weights."""
+"""The recipe for RAFT, small or large, with torchvision's or the authors' weights."""
 
 from collections.abc import Mapping
 from typing import Any, ClassVar, Literal, Self
@@ -9,17 +9,18 @@ from features.extract.flow.recipe import FlowRecipe
 from features.extract.pretrained.weights import find_weights
 from features.recipe import Context, Weights
 
-# The files that are used if the config names none: the authors' small network, torchvision's large one.
+# The authors' small model and torchvision's large model.
 DEFAULT_WEIGHTS = {"small": "raft-small.pth", "large": "raft_large_C_T_SKHT_V2-ff5fadd5.pth"}
 
 
 class RaftRecipe(FlowRecipe):
-    """A RAFT network.
+    """RAFT optical flow.
 
     model       `large` (5.3 M parameters) or `small` (1.0 M)
-    iterations  updates of the flow; 12 as in the published default and in torchvision (the authors' demo: 20)
-    colour      order of the colours: `rgb` as the network was trained, `bgr` as published systems show it
-    weights     a file in the folders `weights`, by default the published one of this `model`
+    iterations  number of flow updates; 12 is the default of the reference code and torchvision (the authors' demo uses
+                20)
+    colour      channel order of the input: `rgb` as in training, or `bgr` as in the LBR-SPR and HF2-VAD reference code
+    weights     file in a `weights` directory; defaults to the pretrained weights of `model`
     """
 
     backend: ClassVar[str] = "raft"
@@ -33,8 +34,8 @@ class RaftRecipe(FlowRecipe):
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
-        """The recipe for the parameters above, with a file's name as `weights`, and for those of all flow backends."""
+        """Build the recipe, resolving the file name in `weights`."""
         name = parameters.get("weights") or DEFAULT_WEIGHTS.get(str(parameters.get("model", "large")))
-        # For an unknown model there is no file to look for. The check below reports the model.
+        # An unknown model has no default weights; validation below reports it.
         weights = find_weights(name, context.weights) if name else None
         return super().configured({**parameters, "weights": weights}, context)

@@ -1,16 +1,16 @@
-"""RAFT for video. What depends on one frame is computed once for each frame.
+"""RAFT optimised for video: everything that depends on a single frame is computed once.
 
 Teed & Deng, "RAFT: Recurrent All-Pairs Field Transforms for Optical Flow" (ECCV 2020), with torchvision's modules and
-parameters. There are four differences to calling torchvision's model for each pair:
+parameters. It differs from calling torchvision's model on each pair in four ways:
 
-- The feature encoder gets each frame once, although a frame belongs to two pairs.
-- The part of the recurrent unit that reads the context is computed once for each frame, not in each iteration. (A
-  convolution of joined channels is the sum of the convolutions of the parts.)
-- Correlations at coarser levels come from averaged features. (The mean of correlations is the correlation with the
-  mean.) One small matrix product computes all places of a look-up.
+- The feature encoder runs once per frame, although each frame belongs to two pairs.
+- The GRU's context term is computed once per frame rather than in every iteration. (A convolution of concatenated
+  channels is the sum of the convolutions of the parts.)
+- Coarser correlation levels are computed from pooled features. (The mean of correlations is the correlation with the
+  mean.) One small matrix multiplication gives all look-up coordinates.
 - The flow is upsampled only after the last iteration.
 
-The numbers differ from those of torchvision's model only by rounding.
+The results equal torchvision's up to rounding.
 """
 
 from collections.abc import Mapping, Sequence
@@ -33,18 +33,18 @@ from features.recipe import Weights
 
 STRIDE = 8  # a cell of the feature maps is 8 x 8 pixels of the input
 LEVELS = 4
-# The coarsest of the four levels needs two cells in each direction, or torchvision's CorrBlock refuses: 16 * 8 pixels.
+# torchvision's CorrBlock needs at least 2 x 2 cells at the coarsest of the four levels: 16 * 8 pixels.
 MIN_SIDE = STRIDE * 2**LEVELS
-# Memory for the correlations of pairs that are computed together. One pair of large frames may need more.
+# Memory budget for the correlation volumes of a batch. A single pair of large frames may exceed it.
 CORRELATION_BYTES = 512 * 2**20
 
 
 class Encoded(NamedTuple):
-    """What the network computes from single frames. Axis 0 is the frame, (h, w) an eighth of the input.
+    """Per-frame encoder outputs. Axis 0 is the frame, and (h, w) is 1/8 of the input size.
 
-    features  float32 (n, channels, h, w): the feature encoder's maps
-    hidden    float32 (n, hidden, h, w): the recurrent unit's first state, if the frame is the first of a pair
-    terms     one float32 (n, 3 hidden, h, w) for each recurrent unit: the part of its gates that the context gives
+    features  float32 (n, channels, h, w): output of the feature encoder
+    hidden    float32 (n, hidden, h, w): initial GRU state, used when the frame is the first of a pair
+    terms     one float32 (n, 3 hidden, h, w) per GRU: the context's contribution to its gates
     """
 
     features: Tensor
@@ -52,13 +52,13 @@ class Encoded(NamedTuple):
     terms: tuple[Tensor, ...]
 
     def split(self) -> list["Encoded"]:
-        """One entry for each frame."""
+        """Split the batch into single frames."""
         parts = zip(*(torch.split(entry, 1) for entry in (self.features, self.hidden, *self.terms)), strict=True)
         return [Encoded(features, hidden, tuple(terms)) for features, hidden, *terms in parts]
 
     @staticmethod
     def join(frames: Sequence["Encoded"]) -> "Encoded":
-        """The entries of several frames as one."""
+        """Concatenate frames into a batch."""
         terms = zip(*(frame.terms for frame in frames), strict=True)
         return Encoded(
             torch.cat([frame.features for frame in frames]),
@@ -68,9 +68,9 @@ class Encoded(NamedTuple):
 
 
 class Raft(nn.Module):
-    """RAFT over encoded frames. `size` is `small` or `large`; without `weights` the parameters are random.
+    """RAFT on encoded frames. `size` is `small` or `large`; without `weights` it is randomly initialised.
 
-    Raises WeightsError if the file belongs to another network.
+    Raises WeightsError if the weights do not match the architecture.
     """
 
     def __init__(self, size: str, weights: Weights | None = None) -> None:
@@ -98,9 +98,9 @@ class Raft(nn.Module):
         return Encoded(features, hidden, tuple(unit.terms(context) for unit in self.units))
 
     def forward(self, first: Encoded, second: Tensor, iterations: int) -> Tensor:
-        """Flow from the first frames to the second: float32 (n, 2, H, W), (x, y) in pixels of the input.
+        """Compute (x, y) flow in input pixels, float32 (n, 2, H, W), from the first frames to the second.
 
-        `second` has the features of the second frames.
+        `second` holds the feature maps of the second frames.
         """
         _, _, h, w = second.shape
         pyramid = Pyramid(first.features, second, self.model.corr_block.radius)
@@ -113,10 +113,10 @@ class Raft(nn.Module):
             for unit, terms in zip(self.units, first.terms, strict=True):
                 hidden = unit(hidden, motion, terms)
             flow = flow + block.flow_head(hidden)
-        return self._upsampled(flow, hidden)
+        return self._upsample(flow, hidden)
 
-    def _upsampled(self, flow: Tensor, hidden: Tensor) -> Tensor:
-        """Flow at the input's size. The small network scales bilinearly, the large one by learned weights."""
+    def _upsample(self, flow: Tensor, hidden: Tensor) -> Tensor:
+        """Upsample flow to the input size: bilinearly for the small model, by convex upsampling for the large one."""
         utils = torchvision("torchvision.models.optical_flow._utils")
         predictor = self.model.mask_predictor
         mask = None if predictor is None else predictor(hidden).contiguous()
@@ -125,10 +125,10 @@ class Raft(nn.Module):
 
 
 class SplitGru(nn.Module):
-    """A convolutional gated recurrent unit. The part that reads the context is computed before the iterations."""
+    """A convolutional GRU whose context term is precomputed before the iterations."""
 
     def __init__(self, unit: Any, motion: int) -> None:
-        """`unit` is torchvision's ConvGRU over channels (hidden, context, motion), `motion` the number of the last."""
+        """Split torchvision's ConvGRU `unit`. Its input is (hidden, context, motion), with `motion` channels last."""
         super().__init__()
         convs = (unit.convz, unit.convr, unit.convq)
         size = unit.convz.out_channels
@@ -141,12 +141,12 @@ class SplitGru(nn.Module):
         self.candidate = _convolution(recurrent[2 * size :], None, unit)
 
     def terms(self, context: Tensor) -> Tensor:
-        """The part of update gate, reset gate and candidate that the context gives: (n, 3 hidden, h, w)."""
+        """Compute the context's contribution to the update gate, reset gate and candidate, (n, 3 hidden, h, w)."""
         terms: Tensor = self.context(context)
         return terms
 
     def forward(self, hidden: Tensor, motion: Tensor, terms: Tensor) -> Tensor:
-        """The next hidden state."""
+        """Compute the next hidden state."""
         gates = self.gates(torch.cat([hidden, motion], 1)) + terms[:, : 2 * self.size]
         update, reset = torch.sigmoid(gates).chunk(2, 1)
         candidate = self.candidate(torch.cat([reset * hidden, motion], 1)) + terms[:, 2 * self.size :]
@@ -154,7 +154,7 @@ class SplitGru(nn.Module):
 
 
 def _convolution(weight: Tensor, bias: Tensor | None, unit: Any) -> nn.Conv2d:
-    """A convolution with these parameters and the padding of a recurrent unit."""
+    """Build a convolution with these parameters and the padding of a GRU."""
     out_channels, in_channels, *kernel = weight.shape
     conv = nn.Conv2d(
         in_channels, out_channels, (kernel[0], kernel[1]), padding=unit.convz.padding, bias=bias is not None
@@ -166,10 +166,10 @@ def _convolution(weight: Tensor, bias: Tensor | None, unit: Any) -> nn.Conv2d:
 
 
 class Pyramid:
-    """Correlations of every cell of the first maps with all cells of the second, at four resolutions."""
+    """The all-pairs correlation pyramid between two feature maps, at four resolutions."""
 
     def __init__(self, first: Tensor, second: Tensor, radius: int) -> None:
-        """Both maps float32 (n, channels, h, w)."""
+        """Build the pyramid from two feature maps, float32 (n, channels, h, w)."""
         self.h, self.w = first.shape[2:]
         rows = (first / first.shape[1] ** 0.5).flatten(2).transpose(1, 2)
         columns = second
@@ -182,27 +182,27 @@ class Pyramid:
             columns = functional.avg_pool2d(columns, 2)
 
     def look_up(self, centres: Tensor) -> Tensor:
-        """Bilinear samples around the centres (n, 2, h, w): (n, levels * side * side, h, w), side = 2 radius + 1."""
+        """Sample bilinearly around centres (n, 2, h, w), giving (n, levels * (2 radius + 1) ** 2, h, w)."""
         cells = centres.permute(0, 2, 3, 1).reshape(-1, 2)
         samples = []
         for level, (scale, offset) in zip(self.levels, self.grids, strict=True):
             side = round((offset.numel() / 2) ** 0.5)
-            places = torch.addmm(offset, cells, scale).view(-1, side, side, 2)
-            samples.append(functional.grid_sample(level, places, align_corners=True).flatten(1))
-        # The samples of a cell lie together in memory, so a tensor (n, samples, h, w) is channels-last without a copy.
+            coordinates = torch.addmm(offset, cells, scale).view(-1, side, side, 2)
+            samples.append(functional.grid_sample(level, coordinates, align_corners=True).flatten(1))
+        # Each cell's samples are contiguous, so the result is channels-last without a copy.
         return torch.cat(samples, 1).view(len(centres), self.h, self.w, -1).permute(0, 3, 1, 2)
 
 
 def sampling(h: int, w: int, level: int, radius: int, device: torch.device) -> tuple[Tensor, Tensor]:
-    """(scale, offset): `offset + cells @ scale` are the places to sample around cells (n, 2) of level 0.
+    """Return (scale, offset) such that `offset + cells @ scale` is the look-up grid around level-0 cells (n, 2).
 
-    Places are (x, y) of all offsets up to the radius, in the coordinates of `grid_sample` on a map of h x w at this
-    level. The first axis of the offsets belongs to x, because the published network orders its channels so.
+    The grid holds (x, y) for all offsets up to `radius`, in `grid_sample` coordinates of the h x w map at this level.
+    The first offset axis is x, to match the channel order of the pretrained weights.
     """
-    reach = torch.arange(-radius, radius + 1, dtype=torch.float32, device=device)
+    steps = torch.arange(-radius, radius + 1, dtype=torch.float32, device=device)
     size = torch.tensor([w - 1, h - 1], dtype=torch.float32, device=device)
-    offsets = torch.stack(torch.meshgrid(reach, reach, indexing="ij"), -1)
-    scale = torch.diag(2 / size / 2**level).repeat(1, len(reach) ** 2)
+    offsets = torch.stack(torch.meshgrid(steps, steps, indexing="ij"), -1)
+    scale = torch.diag(2 / size / 2**level).repeat(1, len(steps) ** 2)
     return scale, (offsets * 2 / size - 1).flatten()
 
 
@@ -231,12 +231,12 @@ _RULES = (
 
 
 def torchvision_names(parameters: Mapping[str, Entry]) -> dict[str, Entry]:
-    """The same entries under torchvision's names. Those of torchvision's own files are not changed."""
+    """Rename the authors' parameter names to torchvision's. Names that are already torchvision's are unchanged."""
     return {renamed(name, _RULES): entry for name, entry in parameters.items() if ".norm3." not in name}
 
 
 class RaftBackend(PairBackend):
-    """Flow of a RAFT network."""
+    """The RAFT backend."""
 
     min_side: ClassVar[int] = MIN_SIDE
     multiple: ClassVar[int] = STRIDE
@@ -248,7 +248,7 @@ class RaftBackend(PairBackend):
         self.network = accelerated(Raft(recipe.model, recipe.weights).to(self.device))
 
     def encode(self, frames: np.ndarray) -> Sequence[Encoded]:
-        """The network's maps of each frame."""
+        """Run the feature and context encoders on each frame."""
         channels = frames[..., ::-1] if self.colour == "bgr" else frames
         images = torch.from_numpy(np.ascontiguousarray(channels)).to(self.device).permute(0, 3, 1, 2)
         with inference(self.device.type):
@@ -256,15 +256,15 @@ class RaftBackend(PairBackend):
         return encoded.split()
 
     def match(self, first: Sequence[Encoded], second: Sequence[Encoded]) -> np.ndarray:
-        """float32 (n, 2, height, width)."""
+        """Compute the flow of each pair, float32 (n, 2, height, width)."""
         _, _, h, w = second[0].features.shape
-        # Four bytes for each correlation. Each level needs a quarter of the one before it.
-        at_a_time = max(1, CORRELATION_BYTES // ((h * w) ** 2 * 4 * 4 // 3))
+        # Four bytes per correlation; each level is a quarter of the size of the previous one.
+        batch_size = max(1, CORRELATION_BYTES // ((h * w) ** 2 * 4 * 4 // 3))
         flows = []
-        for start in range(0, len(first), at_a_time):
-            some = slice(start, start + at_a_time)
+        for start in range(0, len(first), batch_size):
+            batch = slice(start, start + batch_size)
             with inference(self.device.type):
-                features = torch.cat([frame.features for frame in second[some]])
-                flow = self.network(Encoded.join(first[some]), features, self.iterations)
+                features = torch.cat([frame.features for frame in second[batch]])
+                flow = self.network(Encoded.join(first[batch]), features, self.iterations)
             flows.append(read_back(flow))
         return np.concatenate(flows)

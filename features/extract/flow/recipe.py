@@ -1,4 +1,4 @@
-"""The recipe of `flow`: which pairs of frames, at which size, by which backend."""
+"""The recipe of the `flow` feature: backend, working size and frame pairing."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Literal, Self
@@ -17,12 +17,15 @@ Pairing = Literal["forward", "lbrspr", "hf2vad"]
 
 
 class FlowRecipe(OnFrames):
-    """What all backends share; their recipes add their own parameters.
+    """Base class for the recipes of optical flow backends.
 
-    size             at which the backend sees the frames: `[width, height]`, or the length of the shorter side, the
-                     other rounded down; None: as they are
-    pairing          which pair of frames each row belongs to: `forward`, `lbrspr` or `hf2vad`
-    steps_per_pixel  vectors are stored in steps of one pixel divided by this number; the largest error is half a step
+    A subclass sets the class variables `backend` (its name in configs) and `worker` (its extractor, as `module:Class`),
+    and adds its own parameters as pydantic fields.
+
+    size             size at which flow is computed: `[width, height]`, or the length of the shorter side (the other is
+                     rounded down); None keeps the frame size
+    pairing          which two frames each flow field is computed from: `forward`, `lbrspr` or `hf2vad`
+    steps_per_pixel  quantisation of the stored flow, in steps per pixel; the maximum error is half a step
     """
 
     kind: ClassVar[str] = "flow"
@@ -34,38 +37,38 @@ class FlowRecipe(OnFrames):
 
     @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "FlowRecipe":
-        """The recipe for a config entry: a preset, a backend, or a mapping such as `{preset: lbrspr, backend: dis}`."""
+        """Build the recipe from a preset, a backend name, or a mapping such as `{preset: lbrspr, backend: dis}`."""
         entry = entry_of("flow", choice, PRESETS)
         preset = entry.pop("preset", None)
-        parameters = {**_published(preset, context.dataset), **entry}
+        parameters = {**_preset_parameters(preset, context.dataset), **entry}
         if "backend" not in parameters:
-            raise ConfigError(f"flow: no backend named; there are: {', '.join(sorted(names('flow')))}")
+            raise ConfigError(f"flow: no backend specified; choose from: {', '.join(sorted(names('flow')))}")
         backend: type[FlowRecipe] = find("flow", str(parameters.pop("backend")))
         if preset in BGR_PRESETS and "colour" in backend.model_fields:
             parameters.setdefault("colour", "bgr")
         return backend.configured(parameters | {"frames": pixels_of(context)}, context)
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
-        """A fifteenth of float32; measured 1/16 to 1/28 on gray and colour video of people (`bench/flow_bytes.py`)."""
+        """Estimate 1/15 of the float32 size. Measured: 1/16 to 1/28 on videos of people (`bench/flow_bytes.py`)."""
         return frames * 2 * height * width * 4 // 15
 
     @model_validator(mode="after")
-    def _usable(self) -> Self:
+    def _check_size(self) -> Self:
         if self.size is not None and min(self.seen(1, 1)) < 16:
             raise ValueError(f"size {self.size}: width and height must be 16 or more")
         return self
 
     def seen(self, height: int, width: int) -> tuple[int, int]:
-        """(width, height) at which the backend sees frames of this size."""
+        """Return the (width, height) at which flow is computed for frames of this size."""
         return working_size(self.size, height, width)
 
     def scale(self, height: int, width: int) -> np.ndarray:
-        """float32 (2,): see `working_scale`."""
+        """Return the (x, y) factors from frame pixels to working-size pixels, float32 (2,). See `working_scale`."""
         return working_scale(self.size, height, width)
 
 
 def working_size(size: Sequence[int] | int | None, height: int, width: int) -> tuple[int, int]:
-    """(width, height) at which a backend sees frames of this size; `size` is that of a recipe."""
+    """Return the (width, height) at which flow is computed for frames of this size, given a recipe's `size`."""
     if isinstance(size, Sequence):
         return size[0], size[1]
     shorter = min(height, width)
@@ -74,15 +77,15 @@ def working_size(size: Sequence[int] | int | None, height: int, width: int) -> t
 
 
 def working_scale(size: Sequence[int] | int | None, height: int, width: int) -> np.ndarray:
-    """float32 (2,): factors for x and y from pixels of frames of this size to pixels of the working size.
+    """Return the (x, y) factors from frame pixels to working-size pixels, float32 (2,).
 
-    Published code measures flow in pixels of the working size: LBR-SPR does not rescale the vectors of its network.
+    Reference code measures flow in working-size pixels: LBR-SPR does not rescale its network's output.
     """
     columns, rows = working_size(size, height, width)
     return np.array([columns / width, rows / height], np.float32)
 
 
-# `lbrspr` (CVPR 2022) and `hf2vad` (ICCV 2021) are as published. The others only select a network.
+# `lbrspr` (CVPR 2022) and `hf2vad` (ICCV 2021) follow the reference code. The others only select a network.
 PRESETS: dict[str, dict[str, Any]] = {
     "lbrspr": {"backend": "flownet2", "size": (512, 384), "pairing": "lbrspr"},
     "hf2vad": {"backend": "flownet2", "size": (1024, 768), "pairing": "hf2vad"},
@@ -93,11 +96,11 @@ PRESETS: dict[str, dict[str, Any]] = {
 }
 # HF2-VAD's working size where it is not 1024 x 768.
 HF2VAD_SIZES = {"shanghaitech": (1024, 640), "shanghaitech-hr": (1024, 640)}
-# Published systems feed frames as OpenCV reads them; only networks that see colour have this parameter.
+# The reference code feeds frames in OpenCV's BGR order. Only backends that use colour have this parameter.
 BGR_PRESETS = ("lbrspr", "hf2vad")
 
 
-def _published(preset: Any, dataset: str) -> dict[str, Any]:
+def _preset_parameters(preset: Any, dataset: str) -> dict[str, Any]:
     if preset is None:
         return {}
     only_known("flow", [preset], PRESETS, "preset")

@@ -1,4 +1,4 @@
-"""TV-L1: total variation with an L1 data term, by OpenCV's contributed modules, on the CPU and without weights.
+"""TV-L1: total variation with an L1 data term, from OpenCV's contrib modules, on the CPU and without weights.
 
 Zach, Pock, Bischof, "A Duality Based Approach for Realtime TV-L1 Optical Flow" (DAGM 2007), as implemented by Sánchez,
 Meinhardt-Llopis, Facciolo (IPOL 2013). Flow networks of the Kinetics family were trained on it.
@@ -18,7 +18,7 @@ PACKAGE = "opencv-contrib-python-headless"
 
 
 class Tvl1Recipe(FlowRecipe):
-    """All parameters are OpenCV's defaults: tau 0.25, lambda 0.15, theta 0.3, 5 scales, 5 warps, epsilon 0.01."""
+    """TV-L1 optical flow with OpenCV's defaults: tau 0.25, lambda 0.15, theta 0.3, 5 scales, 5 warps, epsilon 0.01."""
 
     backend: ClassVar[str] = "tvl1"
     worker: ClassVar[str] = "features.extract.flow.tvl1:Tvl1"
@@ -26,21 +26,21 @@ class Tvl1Recipe(FlowRecipe):
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
-        """The recipe for the parameters of all backends.
+        """Build the recipe from the common flow parameters.
 
-        Raises PackageMissing if OpenCV was installed without its contributed modules.
+        Raises PackageMissing if OpenCV was installed without its contrib modules.
         """
         recipe = super().configured(parameters, context)
         if not hasattr(cv2, "optflow"):
-            raise PackageMissing(f"flow backend 'tvl1' needs OpenCV's contributed modules; pip install {PACKAGE}")
+            raise PackageMissing(f"flow backend 'tvl1' needs OpenCV's contrib modules; pip install {PACKAGE}")
         return recipe
 
 
 class Tvl1(GrayBackend):
-    """Flow by `cv2.optflow.DualTVL1OpticalFlow`."""
+    """The backend that runs `cv2.optflow.DualTVL1OpticalFlow`."""
 
     min_side: ClassVar[int] = 16
 
     def algorithm(self) -> Any:
-        """OpenCV's DualTVL1OpticalFlow."""
+        """Create a `DualTVL1OpticalFlow`."""
         return cv2.optflow.DualTVL1OpticalFlow.create()

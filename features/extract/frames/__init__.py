@@ -1,1 +1,1 @@
-"""Frames: which frames of a video features use, how large, and whether they are stored."""
+"""The `frames` feature: frame sampling, resizing and optional storage."""

@@ -1,4 +1,4 @@
-"""Aligns imported coordinates and masks with the frames of images that have an EXIF orientation.
+"""Alignment of imported coordinates and masks with images that have an EXIF orientation.
 
 OpenCV, browsers and most annotation tools apply the orientation. Pillow and torchvision do not, unless asked to. So a
 file may refer to either the upright or the stored image.
@@ -15,7 +15,7 @@ from features.video.index import Index
 
 Coordinates = Literal["auto", "upright", "stored"]
 LOGGER = logging.getLogger("features")
-# Estimators place joints and corners a little outside the image. This is a share of its size.
+# Estimators put keypoints and box corners slightly outside the image. This is the tolerated fraction of its size.
 MARGIN = 0.05
 
 
@@ -37,18 +37,18 @@ def position_to_apply(points: np.ndarray, index: Index, coordinates: Coordinates
             )
         return position
     size = np.array([index.width, index.height])
-    if position and position.swapped and _outside(points, size[::-1]) < _outside(points, size):
-        LOGGER.info("%s: the imported coordinates fit the stored images, and get their EXIF orientation", name)
+    if position and position.swapped and _count_outside(points, size[::-1]) < _count_outside(points, size):
+        LOGGER.info("%s: the imported coordinates fit the stored images; applying the EXIF orientation", name)
         return position
     LOGGER.warning(
-        "%s: the imported coordinates are taken to be those of the upright images; if their tool ignored EXIF "
+        "%s: the imported coordinates are assumed to refer to the upright images; if their tool ignored EXIF "
         "orientation, set coordinates: stored",
         name,
     )
     return Position()
 
 
-def _outside(points: np.ndarray, size: np.ndarray) -> int:
+def _count_outside(points: np.ndarray, size: np.ndarray) -> int:
     return int((points > (1 + MARGIN) * size).any(axis=-1).sum())
 
 
@@ -61,7 +61,7 @@ def upright_boxes(boxes: np.ndarray, position: Position, index: Index) -> np.nda
 
 
 def position_of_image(height: int, width: int, index: Index) -> Position:
-    """Return the transform that makes a mask or a flow image of this size upright. Only its shape can tell."""
+    """Return the transform that makes a mask or flow image upright, inferred from its shape alone."""
     position = index.display.position
     if position and position.swapped and (height - width) * (index.height - index.width) < 0:
         return position

@@ -1,4 +1,4 @@
-"""The feature `frames`: which frames of a video are used, how large, and how they are stored."""
+"""The recipe of the `frames` feature: frame sampling, resizing and storage."""
 
 from collections.abc import Mapping
 from typing import Any, ClassVar, Literal, Self
@@ -21,7 +21,7 @@ DATA_ROWS = 2**20  # bytes of JPEG files per chunk
 TABLE_ROWS = 4096
 
 
-# The JPEG quality if a config says only `jpeg`.
+# Default JPEG quality.
 QUALITY = 95
 
 PRESETS: dict[str, dict[str, Any]] = {
@@ -32,15 +32,15 @@ PRESETS: dict[str, dict[str, Any]] = {
 
 
 class FramesRecipe(PlainRecipe, FeatureRecipe, Extractor):
-    """Which frames are used, at which size, and how they are stored.
+    """Frame sampling, resizing and storage.
 
-    policy    `native`: every frame; `every`: frames 0, n, 2n, ...; `fps`: a constant rate by true timestamps. `every`
-              and `fps` imply theirs
-    every     n of the policy `every`
-    fps       frames per second of the policy `fps`, at most 1000
-    max_side  frames with a longer side are scaled down to this many pixels; None: none are
-    codec     `none`: nothing is stored, and later features decode the video; `lossless`; `jpeg`
-    quality   of `jpeg`, from 1 to 100; 95 if nothing is said
+    policy    `native` keeps every frame, `every` keeps frames 0, n, 2n, ..., and `fps` resamples to a constant rate
+              using the true timestamps. Setting `every` or `fps` implies the policy
+    every     frame stride n for the `every` policy
+    fps       frame rate for the `fps` policy, at most 1000
+    max_side  frames whose longer side exceeds this many pixels are downscaled; None disables resizing
+    codec     `lossless`, `jpeg`, or `none` to store nothing and let later features decode the video
+    quality   JPEG quality from 1 to 100; 95 by default
     """
 
     kind: ClassVar[str] = "frames"
@@ -54,21 +54,21 @@ class FramesRecipe(PlainRecipe, FeatureRecipe, Extractor):
     quality: int | None = Field(None, ge=1, le=100)
 
     @model_validator(mode="after")
-    def _agrees(self) -> Self:
-        """Refuse parameters that have no effect: they would give the same frames another key."""
+    def _check_consistency(self) -> Self:
+        """Reject parameters that have no effect: they would give identical frames a different key."""
         if (self.every != 1) != (self.policy == "every"):
-            raise ValueError("'every' belongs to policy 'every', with 2 or more")
+            raise ValueError("'every' and policy 'every' must be used together, with a value of 2 or more")
         if (self.fps is not None) != (self.policy == "fps"):
-            raise ValueError("'fps' belongs to policy 'fps', which needs it")
+            raise ValueError("'fps' and policy 'fps' must be used together")
         if (self.quality is not None) != (self.codec == "jpeg"):
-            raise ValueError("'quality' belongs to codec 'jpeg', which needs it")
+            raise ValueError("'quality' and codec 'jpeg' must be used together")
         return self
 
     @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context | None = None) -> "FramesRecipe":
-        """The recipe for a config entry: `native`, `lossless`, `jpeg`, or a mapping such as `{fps: 5, max_side: 640}`.
+        """Build the recipe from `native`, `lossless`, `jpeg`, or a mapping such as `{fps: 5, max_side: 640}`.
 
-        `every` and `fps` imply their policy, `jpeg` a quality of 95.
+        `every` and `fps` imply their policy, and `jpeg` implies a quality of 95.
         """
         entry = {"preset": choice} if isinstance(choice, str) else dict(choice)
         preset = entry.pop("preset", "native")
@@ -83,18 +83,18 @@ class FramesRecipe(PlainRecipe, FeatureRecipe, Extractor):
 
     @property
     def stored(self) -> bool:
-        """True for every codec except `none`."""
+        """Whether frames are stored, which is the case for every codec except `none`."""
         return self.codec != "none"
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
-        """Measured on camera video: of each pixel's 3 bytes zstd leaves about half, JPEG at 95 about 0.4 bytes."""
+        """Estimate the size as measured on camera video: 1.5 bytes per pixel with zstd, 0.4 with JPEG quality 95."""
         per_pixel = {"none": 0.0, "lossless": 1.5, "jpeg": 0.4}[self.codec]
         return int(frames * height * width * per_pixel)
 
     def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:
-        """Write `frames` (n, h, w, 3) without loss, or JPEG files; with them `frame_numbers` and `seconds`.
+        """Write `frame_numbers`, `seconds`, and either lossless `frames` (n, h, w, 3) or JPEG data.
 
-        JPEG files lie one after the other: file i is `data[offsets[i] : offsets[i + 1]]`.
+        JPEG files are concatenated: file i is `data[offsets[i] : offsets[i + 1]]`.
         """
         numbers = sampled_frames(video.index, self.sampling)
         out.add(ArraySpec("frame_numbers", "int64", (), TABLE_ROWS, ("frame",)))
@@ -123,47 +123,47 @@ class FramesRecipe(PlainRecipe, FeatureRecipe, Extractor):
 
     @property
     def sampling(self) -> Sampling:
-        """What the decoder must do."""
+        """The sampling and resizing policy for the decoder."""
         return Sampling(self.policy, self.every, self.fps, self.max_side)
 
     def mistimed(self, rate: float) -> bool:
-        """True if earlier versions sampled other frames, since they did not know what the video's clock rounds."""
+        """Return whether earlier releases sampled different frames because they ignored timestamp rounding."""
         return self.fps is not None and rounding_matters(rate, self.fps)
 
     @property
     def needed(self) -> tuple[str, ...]:
-        """The kinds that later features read to get these pixels. Only JPEG frames differ from the video's own."""
+        """The features that downstream features must read to get these pixels. Only JPEG differs from the source."""
         return ("frames",) if self.codec == "jpeg" else ()
 
     def pixels(self) -> "FramesRecipe":
-        """The frames that later features depend on. Frames stored without loss count as the video's own."""
+        """Return the recipe that downstream keys depend on. Lossless storage is equivalent to decoding the video."""
         if self.codec != "lossless":
             return self
         return FramesRecipe(**self.model_dump(exclude={"codec"}))
 
 
 class OnFrames(FeatureRecipe):
-    """The recipe of a feature that is computed from `frames`."""
+    """Base class for the recipe of a feature that is computed from `frames`."""
 
     frames: FramesRecipe
 
     @property
     def reads(self) -> tuple[str, ...]:
-        """What its backends read. Stored frames are added if the video itself does not give the same pixels."""
+        """The upstream features of the backends, plus `frames` if the stored pixels differ from the video's."""
         return (*self.frames.needed, *super().reads)
 
     @property
     def threaded(self) -> bool:
-        """True if more threads make it faster and change no number. Its jobs get cores that no other job needs."""
+        """Whether extra threads speed it up without changing the results. If so, its jobs get the spare cores."""
         return False
 
     def mistimed(self, rate: float) -> bool:
-        """As of its frames."""
+        """Return whether the `frames` recipe is affected at this frame rate."""
         return self.frames.mistimed(rate)
 
 
 def pixels_of(context: Context) -> FramesRecipe:
-    """The frames from which the features of this config are computed."""
+    """Return the `frames` recipe that this config's features are computed from."""
     frames = context.recipes["frames"]
     assert isinstance(frames, FramesRecipe)
     return frames.pixels()

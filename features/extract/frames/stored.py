@@ -1,4 +1,4 @@
-"""Reads stored frames, and frames as JPEG files."""
+"""Reading of stored frames, and JPEG encoding and decoding."""
 
 from collections.abc import Iterator
 
@@ -8,10 +8,14 @@ from features.store.artifact import Artifact
 
 
 class StoredFrames:
-    """The frames of a `frames` artifact, for any codec.
+    """Random access to the frames of a `frames` artifact, whatever its codec.
 
-    >>> StoredFrames(artifact)[10].shape  # doctest: +SKIP
-    (240, 360, 3)
+    Args:
+        artifact: An open `frames` artifact.
+
+    Examples:
+        >>> StoredFrames(artifact)[10].shape  # doctest: +SKIP
+        (240, 360, 3)
     """
 
     def __init__(self, artifact: Artifact) -> None:
@@ -19,21 +23,46 @@ class StoredFrames:
         self._offsets = np.asarray(artifact["offsets"][:]) if "data" in artifact.names else None
 
     def __len__(self) -> int:
-        """The number of frames."""
+        """Return the number of frames."""
         return int(self._artifact["frame_numbers"].shape[0])
 
     def __getitem__(self, number: int) -> np.ndarray:
-        """uint8 (h, w, 3) RGB of one frame. Numbers start at 0; those below 0 count from the end."""
-        at = range(len(self))[number]
-        return np.asarray(self.rows(at, at + 1)[0])
+        """Read one frame.
+
+        Args:
+            number: Zero-based frame index. Negative indices count from the end.
+
+        Returns:
+            An RGB image, uint8 (h, w, 3).
+
+        Raises:
+            IndexError: The index is out of range.
+        """
+        index = range(len(self))[number]
+        return np.asarray(self.rows(index, index + 1)[0])
 
     def blocks(self, rows: int) -> Iterator[np.ndarray]:
-        """uint8 (up to `rows`, h, w, 3) RGB, in order, from the first frame to the last."""
+        """Iterate over all frames in blocks.
+
+        Args:
+            rows: Maximum number of frames per block.
+
+        Yields:
+            RGB frames, uint8 (up to `rows`, h, w, 3).
+        """
         for start in range(0, len(self), rows):
             yield self.rows(start, min(start + rows, len(self)))
 
     def rows(self, start: int, stop: int) -> np.ndarray:
-        """uint8 (stop - start, h, w, 3) RGB: the frames `start` to `stop - 1`."""
+        """Read a range of frames.
+
+        Args:
+            start: Index of the first frame.
+            stop: Index after the last frame.
+
+        Returns:
+            RGB frames, uint8 (stop - start, h, w, 3).
+        """
         if self._offsets is None:
             return np.asarray(self._artifact["frames"][start:stop])
         ends = self._offsets[start : stop + 1]
@@ -43,17 +72,17 @@ class StoredFrames:
 
 
 def encode_jpeg(frame: np.ndarray, quality: int) -> np.ndarray:
-    """The JPEG file (uint8 vector) of a frame, uint8 (h, w, 3) RGB. OpenCV halves the resolution of the colours."""
-    import cv2  # here: every job imports this module, and few have such files
+    """Encode an RGB frame, uint8 (h, w, 3), as JPEG bytes (a uint8 vector) with 4:2:0 chroma subsampling."""
+    import cv2  # imported lazily: every job imports this module, but few use JPEG
 
-    done, data = cv2.imencode(".jpg", frame[:, :, ::-1], [cv2.IMWRITE_JPEG_QUALITY, quality])
-    if not done:
+    ok, data = cv2.imencode(".jpg", frame[:, :, ::-1], [cv2.IMWRITE_JPEG_QUALITY, quality])
+    if not ok:
         raise ValueError(f"OpenCV cannot encode a frame of shape {frame.shape} as JPEG")
     return np.asarray(data, dtype=np.uint8).reshape(-1)
 
 
 def decode_jpeg(data: np.ndarray) -> np.ndarray:
-    """uint8 (h, w, 3) RGB from a JPEG file's bytes (uint8 vector)."""
+    """Decode JPEG bytes (a uint8 vector) to an RGB frame, uint8 (h, w, 3)."""
     import cv2
 
     frame = cv2.imdecode(data, cv2.IMREAD_COLOR)

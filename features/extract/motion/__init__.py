@@ -1,1 +1,1 @@
-"""The feature `motion`: how fast, and where to, everything moves in cells of a frame."""
+"""The `motion` feature: mean velocity on a coarse grid of cells."""

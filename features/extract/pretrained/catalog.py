@@ -1,4 +1,4 @@
-"""What is known of published weights files: where to get them, how large they are, under which licence."""
+"""The catalog of pretrained weights: sources, sizes, licences and digests."""
 
 import os
 import re
@@ -12,15 +12,15 @@ from pydantic import BaseModel, ConfigDict
 from features.registry import nearest
 from features.utils.urls import redact
 
-# How a name begins that stands for a model of Hugging Face's hub, as in timm.
+# Prefix of a Hugging Face Hub model name, as in timm.
 HUB = "hf-hub:"
-# The files of such a model that are downloaded; README.md states its licence. Other forms of weights may hold code.
+# The files downloaded for a Hub model; README.md states its licence. Other weight formats can contain code.
 HUB_CONFIG, HUB_WEIGHTS = "config.json", "model.safetensors"
 HUB_FILES = ("*.json", HUB_WEIGHTS, "*.txt", "*.model", "README.md")
 
 
 class KnownWeights(BaseModel):
-    """One published file. `catalog.yaml` explains the fields; what is empty is not known."""
+    """A catalog entry. `catalog.yaml` documents the fields; an empty field is unknown."""
 
     model_config = ConfigDict(frozen=True, extra="forbid")
 
@@ -40,25 +40,25 @@ class KnownWeights(BaseModel):
 
     @property
     def size_bytes(self) -> float:
-        """`size` as a number, such as 110e6 for `over 110 MB`; 0 if it is unknown."""
-        found = re.search(r"([\d.]+) (kB|MB|GB)$", self.size)
-        return float(found[1]) * {"kB": 1e3, "MB": 1e6, "GB": 1e9}[found[2]] if found else 0
+        """`size` in bytes, such as 110e6 for `over 110 MB`; 0 if it is unknown."""
+        match = re.search(r"([\d.]+) (kB|MB|GB)$", self.size)
+        return float(match[1]) * {"kB": 1e3, "MB": 1e6, "GB": 1e9}[match[2]] if match else 0
 
     @property
     def full_digest(self) -> str:
-        """The sha256 if all of its 64 digits are known, else ""."""
+        """The sha256 if all 64 digits are known, else ""."""
         return self.sha256 if len(self.sha256) == 64 else ""
 
     @property
     def place(self) -> str:
-        """Where to get the file: an address or a Python package, with its name in there."""
-        place = f"the Python package {self.package}" if self.package else redact(self.url)
-        return f"{self.member} in {place}" if self.member else place
+        """The download source: a URL or a Python package, with the archive member if there is one."""
+        source = f"the Python package {self.package}" if self.package else redact(self.url)
+        return f"{self.member} in {source}" if self.member else source
 
     def __str__(self) -> str:
-        """`51 MB, MIT, from https://...`, and the note."""
-        facts = f"{self.size or 'size unknown'}, {self.licence or 'licence not stated'}, from {self.place}"
-        return f"{facts}; {self.note}" if self.note else facts
+        """Format the entry as `51 MB, MIT, from https://...`, followed by the note."""
+        summary = f"{self.size or 'size unknown'}, {self.licence or 'licence not stated'}, from {self.place}"
+        return f"{summary}; {self.note}" if self.note else summary
 
 
 # Hub models that are defaults, pinned to a commit (`revision`). `sha256` is that of their model.safetensors.
@@ -84,22 +84,22 @@ HUB_MODELS = {
 
 @cache
 def known_weights() -> Mapping[str, KnownWeights]:
-    """Name of the file, as configs look for it -> what is known of it."""
+    """Return the catalog, indexed by the file name used in configs."""
     text = Path(__file__).with_suffix(".yaml").read_text(encoding="utf-8")
-    return {name: KnownWeights(**facts) for name, facts in yaml.safe_load(text).items()}
+    return {name: KnownWeights(**fields) for name, fields in yaml.safe_load(text).items()}
 
 
 def catalogue_entry(name: str) -> KnownWeights | None:
-    """The entry for a file as a config names it, with or without folders, or for `hf-hub:OWNER/NAME`."""
+    """Look up a file name, with or without directories, or `hf-hub:OWNER/NAME` in the catalog."""
     if name.startswith(HUB):
         return HUB_MODELS.get(name.removeprefix(HUB).partition("@")[0])
     return known_weights().get(PurePath(name).name)
 
 
 def suggest(name: str, catalogue: Collection[str] = ()) -> str:
-    """` (did you mean 'x'?)` with the most similar file of the catalogue, or "" if none is similar.
+    """Return ` (did you mean 'x'?)` with the most similar catalog name, or "" if none is similar.
 
-    Published names are long, so a name that begins with the given stem beats one with a similar spelling.
+    Catalog names are long, so a prefix match is preferred to a similar spelling.
     """
     file, catalogue = PurePath(name), catalogue or known_weights()
     stem = file.stem.lower().replace("-", "_")
@@ -111,5 +111,5 @@ def suggest(name: str, catalogue: Collection[str] = ()) -> str:
 
 
 def hub_page(model: str) -> str:
-    """The address of a model of Hugging Face's hub, or of the mirror that HF_ENDPOINT names."""
+    """Return the URL of a model on the Hugging Face Hub, or on the mirror set in HF_ENDPOINT."""
     return redact(f"{os.environ.get('HF_ENDPOINT') or 'https://huggingface.co'}/{model}")

@@ -1,4 +1,4 @@
-"""Finds a network's parameters in a training checkpoint, and tells which of them do not belong to a network."""
+"""Extraction of a state dict from a training checkpoint, and detection of unexpected parameters."""
 
 import re
 from collections.abc import Iterable, Iterator, Mapping
@@ -19,27 +19,27 @@ MAX_DEPTH = 3
 
 
 def find_state_dicts(content: Any, depth: int = MAX_DEPTH) -> dict[str, Mapping[Any, Any]]:
-    """The mappings of tensors that may be the network, by their path in the checkpoint. A usual key wins alone."""
+    """Return the candidate state dicts by their path in a checkpoint. A match in `STATE_KEYS` takes precedence."""
     import torch
 
     if not isinstance(content, Mapping):
         return {}
     if content and all(isinstance(value, torch.Tensor) for value in content.values()):
         return {"": content}
-    found: dict[str, Mapping[Any, Any]] = {}
-    usual = [key for key in STATE_KEYS if key in content]
-    others = [key for key in content if key not in usual and not TRAINING_STATE.search(str(key))]
-    for key in [*usual, *others] if depth else []:
+    candidates: dict[str, Mapping[Any, Any]] = {}
+    standard = [key for key in STATE_KEYS if key in content]
+    others = [key for key in content if key not in standard and not TRAINING_STATE.search(str(key))]
+    for key in [*standard, *others] if depth else []:
         nested = find_state_dicts(content[key], depth - 1)
-        below = {f"{key}/{path}".rstrip("/"): state for path, state in nested.items()}
-        if below and key in usual:
-            return below
-        found |= below
-    return found
+        children = {f"{key}/{path}".rstrip("/"): state for path, state in nested.items()}
+        if children and key in standard:
+            return children
+        candidates |= children
+    return candidates
 
 
 def strip_wrappers(state: Mapping[Any, Any]) -> dict[str, Any]:
-    """The parameters under the network's own names, without the prefixes of wrapping modules.
+    """Remove the prefixes that wrapper modules add to parameter names.
 
     >>> strip_wrappers({"module._orig_mod.model.conv.weight": 1, "module._orig_mod.loss_fn.weight": 2})
     {'conv.weight': 1}
@@ -54,27 +54,27 @@ def strip_wrappers(state: Mapping[Any, Any]) -> dict[str, Any]:
 
 
 def surplus_parameters(unexpected: Iterable[str]) -> list[str]:
-    """Those of a checkpoint's unused tensors that show that it was trained with another architecture."""
+    """Return the unexpected keys that indicate a different architecture, ignoring training-only tensors."""
     return [name for name in unexpected if not TRAINING_ONLY.search(name)]
 
 
 def surplus_blocks(unexpected: Iterable[str], own: Iterable[str]) -> Iterator[str]:
-    """Unused tensors that are further blocks of a network with these parameters. Other tasks' heads are not.
+    """Yield the unexpected keys that belong to extra blocks of the network, ignoring the heads of other tasks.
 
     >>> list(surplus_blocks(["vit.layer.2.weight", "classifier.weight", "decoder.layer.0.weight"], ["layer.1.weight"]))
     ['vit.layer.2.weight']
     """
-    known = set(own)
-    patterns = {_without_indices(name) for name in known}
+    expected = set(own)
+    patterns = {_without_indices(name) for name in expected}
     for name in unexpected:
-        prefix, _, below = name.partition(".")  # a task's model has the base model below one attribute
-        spellings = [name] if prefix == "decoder" else [name, below]
-        if any(each not in known and _without_indices(each) in patterns for each in spellings):
+        prefix, _, rest = name.partition(".")  # a task model nests the base model under one attribute
+        spellings = [name] if prefix == "decoder" else [name, rest]
+        if any(each not in expected and _without_indices(each) in patterns for each in spellings):
             yield name
 
 
 def _is_below(name: str, prefix: str) -> bool:
-    """Whether a tensor is in a submodule of a wrapper, as opposed to a layer that is called like one."""
+    """Return whether a tensor is inside a wrapper module, as opposed to a layer with the same name."""
     return name.startswith(prefix) and "." in name.removeprefix(prefix)
 
 

@@ -1,4 +1,4 @@
-"""Rejects a PyTorch checkpoint where an ONNX file is needed, with the command that exports it."""
+"""Errors for a PyTorch checkpoint given where an ONNX file is required, with the export command."""
 
 import shlex
 from collections.abc import Mapping
@@ -9,12 +9,12 @@ from features.registry import names
 
 
 def export_command(checkpoint: str) -> str:
-    """The command of Ultralytics that exports a checkpoint to ONNX."""
+    """Return the Ultralytics command that exports a checkpoint to ONNX."""
     return f"yolo export model={shlex.quote(checkpoint)} format=onnx"
 
 
 def reject_checkpoint(kind: str, name: Any) -> None:
-    """Raise ConfigError if `name` is that of a `.pt` file."""
+    """Raise ConfigError if `name` is a `.pt` file."""
     if isinstance(name, str) and name.lower().endswith(".pt"):
         raise ConfigError(
             f"{kind}: {name} is a PyTorch checkpoint; export it to ONNX (Ultralytics: {export_command(name)}) and set "

@@ -1,4 +1,4 @@
-"""Downloads a model of Hugging Face's hub into a plain folder."""
+"""Downloads of Hugging Face Hub models to a plain folder."""
 
 import logging
 import shutil
@@ -25,27 +25,27 @@ LOGGER = logging.getLogger(__name__)
 
 
 def get_from_hub(model: str, folder: Path) -> Path:
-    """Download the missing files of `OWNER/NAME` or `OWNER/NAME@REVISION` below a folder, and return its folder.
+    """Download the missing files of `OWNER/NAME` or `OWNER/NAME@REVISION` under `folder`; return the model folder.
 
-    Without a revision, a model of the catalogue is taken at its pinned commit. If the hub cannot be reached, a complete
-    copy in the folder or in the client's cache (`HF_HOME`) is used.
+    A catalog model defaults to its pinned commit. If the Hub is unreachable, a complete copy in the folder or in the
+    client's cache (`HF_HOME`) is used.
 
-    Raises WeightsError if a file cannot be downloaded, or if the weights are not in a form that can be read.
+    Raises WeightsError if a file cannot be downloaded or the weights format is unsupported.
     """
     name, _, revision = model.partition("@")
-    place = folder / name
+    model_dir = folder / name
     make_folder(folder)
     try:
-        _fetch(name, revision, place)
+        _fetch(name, revision, model_dir)
     except Exception as error:  # the client and its HTTP library have many exception types
         raise WeightsError(redact(f"{hub_page(name)} {_explain(error, revision)}")) from None
-    for path in (place, *place.rglob("*")):
+    for path in (model_dir, *model_dir.rglob("*")):
         share(path)
-    _require_weights(name, place)
-    return place
+    _require_weights(name, model_dir)
+    return model_dir
 
 
-def _fetch(name: str, revision: str, place: Path) -> None:
+def _fetch(name: str, revision: str, model_dir: Path) -> None:
     from huggingface_hub import HfApi, snapshot_download
     from huggingface_hub.utils.tqdm import disable_progress_bars
 
@@ -56,47 +56,47 @@ def _fetch(name: str, revision: str, place: Path) -> None:
         # Without a commit, the client accepts any folder as the model when it cannot reach the hub.
         commit = str(HfApi().model_info(name, revision=revision or pinned).sha)
     except Exception as error:
-        if _is_refusal(error) or not _use_local_copy(name, revision, place):
+        if _is_permanent_error(error) or not _use_local_copy(name, revision, model_dir):
             raise
-        LOGGER.warning("%s cannot be reached; using the copy on this machine", hub_page(name))
+        LOGGER.warning("%s cannot be reached; using the local copy", hub_page(name))
         return
-    snapshot_download(name, revision=commit, local_dir=place, allow_patterns=[*HUB_FILES], ignore_patterns=["*/*"])
+    snapshot_download(name, revision=commit, local_dir=model_dir, allow_patterns=[*HUB_FILES], ignore_patterns=["*/*"])
 
 
-def _use_local_copy(name: str, revision: str, place: Path) -> bool:
-    """Whether `place` has the complete model, if necessary after copying it from the client's cache."""
-    if is_complete(place) and commit_of(place).startswith(revision):
+def _use_local_copy(name: str, revision: str, model_dir: Path) -> bool:
+    """Return whether `model_dir` holds the complete model, copying it from the client's cache if necessary."""
+    if is_complete(model_dir) and commit_of(model_dir).startswith(revision):
         return True
     snapshot = cached_model(name, revision)
     # Files of two commits must not be mixed.
-    if snapshot is None or commit_of(place) not in ("", snapshot.name):
+    if snapshot is None or commit_of(model_dir) not in ("", snapshot.name):
         return False
-    make_folder(place)
-    write_text(place / COMMIT_FILE, snapshot.name)
+    make_folder(model_dir)
+    write_text(model_dir / COMMIT_FILE, snapshot.name)
     files = [file for file in snapshot.iterdir() if any(fnmatch(file.name, pattern) for pattern in HUB_FILES)]
     # The weights come last, so an interrupted copy is not complete.
     for file in sorted(files, key=lambda file: file.name == HUB_WEIGHTS):
-        with written(place / file.name) as temporary:
+        with written(model_dir / file.name) as temporary:
             shutil.copyfile(file, temporary)
     return True
 
 
-def _require_weights(name: str, place: Path) -> None:
-    path, entry = place / HUB_WEIGHTS, HUB_MODELS.get(name)
+def _require_weights(name: str, model_dir: Path) -> None:
+    path, entry = model_dir / HUB_WEIGHTS, HUB_MODELS.get(name)
     if not path.is_file():
-        pickled = f"has no {HUB_WEIGHTS}, and other forms of weights may hold code; name another model"
-        raise WeightsError(f"{hub_page(name)} {SHARDED if (place / SHARD_INDEX).is_file() else pickled}")
-    if entry and entry.revision == commit_of(place) and (result := check_file(path, entry)).status == "wrong":
+        pickled = f"has no {HUB_WEIGHTS}, and other weight formats can contain code; choose another model"
+        raise WeightsError(f"{hub_page(name)} {SHARDED if (model_dir / SHARD_INDEX).is_file() else pickled}")
+    if entry and entry.revision == commit_of(model_dir) and (result := check_file(path, entry)).status == "wrong":
         raise WeightsError(f"{path}: {result.reason}; delete it, then run the command again")
 
 
-def _is_refusal(error: Exception) -> bool:
-    """Whether the hub answered, and will answer the same next time."""
+def _is_permanent_error(error: Exception) -> bool:
+    """Return whether the Hub responded with a client error that a retry will not fix."""
     return 400 <= status_of(error) < 500 and status_of(error) not in BUSY
 
 
 def _explain(error: Exception, revision: str) -> str:
-    """Why a model cannot be downloaded, and what to do."""
+    """Explain why a model cannot be downloaded, with the remedy."""
     from huggingface_hub.errors import (
         GatedRepoError,
         OfflineModeIsEnabled,
@@ -110,11 +110,13 @@ def _explain(error: Exception, revision: str) -> str:
         return "does not exist, or is private; check its name"
     if isinstance(error, RevisionNotFoundError):
         if not revision:
-            return "does not have the commit that the catalogue pins; append @main to the name"
-        return f"has no revision {revision!r}; its page lists them below Files and versions"
+            return "does not have the commit pinned in the catalog; append @main to the name"
+        return f"has no revision {revision!r}; its page lists them under Files and versions"
     if isinstance(error, OfflineModeIsEnabled):
         return "is not on this machine, and HF_HUB_OFFLINE is set; unset it, or copy the model's files here"
-    if _is_refusal(error):
-        return f"cannot be downloaded: the server refuses it ({status_of(error)}); get its files by hand"
+    if _is_permanent_error(error):
+        return (
+            f"cannot be downloaded: the server rejected the request ({status_of(error)}); download its files manually"
+        )
     reason = " ".join(redact(str(error.__cause__ or error)).split())[:200]
     return f"cannot be downloaded ({reason}); run the command again to resume"

@@ -1,4 +1,4 @@
-"""Checks a weights file against what is published about it. A file is `verified`, `wrong` or `unknown`."""
+"""Verification of a weights file against its catalog entry. The result is `verified`, `wrong` or `unknown`."""
 
 import hashlib
 import re
@@ -14,7 +14,7 @@ _MARKUP = re.compile(rb"(\xef\xbb\xbf)?\s*<(!doctype|!--|\?xml|(html|head|body|m
 
 
 class Integrity(NamedTuple):
-    """The result of a check, and why."""
+    """The result of a verification, with the reason."""
 
     status: Literal["verified", "wrong", "unknown"]
     reason: str = ""
@@ -25,7 +25,7 @@ def check_file(path: Path, entry: KnownWeights, downloaded: str = "") -> Integri
 
     Args:
         path: The file.
-        entry: What is published about it.
+        entry: Its published size and digests.
         downloaded: The sha256 that the file had when it was downloaded, if that was recorded. It can show that a file
             has changed, but never verifies one.
     """
@@ -35,17 +35,17 @@ def check_file(path: Path, entry: KnownWeights, downloaded: str = "") -> Integri
         return _compare("git blob ID", git_blob_id(path), entry.git_blob)
     if not entry.sha256 and not downloaded:
         return Integrity("unknown", "no digest is known")
-    found = file_digest(path)
+    actual = file_digest(path)
     if not entry.sha256:
         unchanged = Integrity("unknown", "no digest is known; unchanged since its download")
-        return unchanged if found == downloaded else _compare("sha256", found, downloaded)
-    if entry.unconfirmed and found == downloaded and not found.startswith(entry.sha256):
-        return Integrity("unknown", "unchanged since its download, but unlike the unconfirmed digits in its name")
-    return _compare("sha256", found, entry.sha256)
+        return unchanged if actual == downloaded else _compare("sha256", actual, downloaded)
+    if entry.unconfirmed and actual == downloaded and not actual.startswith(entry.sha256):
+        return Integrity("unknown", "unchanged since its download, but differs from the unconfirmed digest in its name")
+    return _compare("sha256", actual, entry.sha256)
 
 
 def implausible(path: Path, entry: KnownWeights) -> str:
-    """Why a file cannot be these weights, whatever its digest; "" if it may be."""
+    """Run checks that need no digest (empty file, HTML, LFS pointer, size). Return the problem, or ""."""
     with path.open("rb") as file:
         head = file.read(1024)
     if not head:
@@ -56,18 +56,18 @@ def implausible(path: Path, entry: KnownWeights) -> str:
         return "it is a Git LFS pointer"
     # Some published sizes are estimates from the number of parameters, so only a gross shortfall counts.
     if path.stat().st_size < entry.size_bytes / 2:
-        return f"it has {size(path.stat().st_size)}, expected {entry.size}"
+        return f"its size is {size(path.stat().st_size)}, expected {entry.size}"
     return ""
 
 
 def git_blob_id(path: Path) -> str:
-    """What `git hash-object` prints for the file."""
+    """Compute the file's blob ID, as `git hash-object` does."""
     header = b"blob %d\0" % path.stat().st_size
     with path.open("rb") as file:
         return hashlib.file_digest(file, lambda: hashlib.sha1(header, usedforsecurity=False)).hexdigest()
 
 
-def _compare(kind: str, found: str, expected: str) -> Integrity:
-    if found.startswith(expected):
+def _compare(kind: str, actual: str, expected: str) -> Integrity:
+    if actual.startswith(expected):
         return Integrity("verified")
-    return Integrity("wrong", f"its {kind} is {found[:16]}..., expected {expected[:16]}...")
+    return Integrity("wrong", f"its {kind} is {actual[:16]}..., expected {expected[:16]}...")

@@ -1,7 +1,7 @@
-"""Weights that recipes need and this machine lacks: list them, describe them, download them.
+"""Listing, describing and downloading the weights that recipes need but this machine lacks.
 
-Recipes with missing weights come from `weights.allow_missing_weights`. Every function here accepts
-duplicates, so the lists of several recipes can be concatenated.
+Recipes with missing weights come from `weights.allow_missing_weights`. All functions here accept duplicates, so the
+lists of several recipes can be concatenated.
 """
 
 import re
@@ -30,20 +30,20 @@ UNKNOWN = "unknown"
 
 
 def missing_weights(recipe: Any) -> list[Weights]:
-    """Every absent weights file of a recipe and of the recipes nested in it. Also accepts a list of recipes.
+    """Return the missing weights of a recipe, or a list of recipes, including nested recipes.
 
-    Each `name` is an argument for `features weights get`: a hub model is listed once, as `hf-hub:OWNER/NAME`.
+    Each `name` is a valid argument for `features weights get`. A Hub model is listed once, as `hf-hub:OWNER/NAME`.
     """
     return _unique(weights for weights in _all_weights(recipe) if not is_present(weights))
 
 
 def can_download(weights: Weights) -> bool:
-    """Whether `download_all` knows a source for these weights."""
+    """Return whether `download_all` knows a source for these weights."""
     return _download_name(weights).startswith(HUB) or catalogue_entry(weights.name) is not None
 
 
 def weights_table(missing: Iterable[Weights]) -> str:
-    """One table of the files with their size, licence and publisher, and their total size."""
+    """Format a table of the files with their size, licence and publisher, followed by the total size."""
     entries = {weights.name: _describe(weights.name) for weights in _unique(missing)}
     rows = [("file", "size", "licence", "publisher")]
     rows += [
@@ -56,13 +56,13 @@ def weights_table(missing: Iterable[Weights]) -> str:
 
 
 def download_command(missing: Iterable[Weights], folders: Sequence[Path]) -> str:
-    """One shell command that downloads the files into the first folder; "" if none of them can be downloaded."""
+    """Return a shell command that downloads the files to the first folder; "" if none can be downloaded."""
     names = [weights.name for weights in _unique(missing) if can_download(weights)]
     return command_to_get_all(names, folders) if names else ""
 
 
 def offline_instructions(missing: Iterable[Weights], folders: Sequence[Path]) -> str:
-    """Which files to put where, and where each is published."""
+    """Return manual installation instructions: the destination and the sources of each file."""
     lines = ["Put these files in place, then run the command again:"]
     for weights in _unique(missing):
         lines.append(f"  {(_first(folders) / _relative_path(weights.name)).absolute()}")
@@ -107,15 +107,18 @@ def _all_weights(value: Any) -> Iterator[Weights]:
 
 
 def _unique(missing: Iterable[Weights]) -> list[Weights]:
-    found: dict[str, Weights] = {}
+    by_name: dict[str, Weights] = {}
     for weights in missing:
         name = _download_name(weights)
-        found.setdefault(canonical_name(name).partition("@")[0], weights.model_copy(update={"name": name}))
-    return list(found.values())
+        by_name.setdefault(canonical_name(name).partition("@")[0], weights.model_copy(update={"name": name}))
+    return list(by_name.values())
 
 
 def _download_name(weights: Weights) -> str:
-    """A recipe names a hub model as `OWNER/NAME@COMMIT`, and its parameters as `OWNER/NAME/model.safetensors`."""
+    """Return the name to download.
+
+    Recipes store a Hub model as `OWNER/NAME@COMMIT` or `OWNER/NAME/model.safetensors`.
+    """
     model = re.fullmatch(rf"(\w[\w.-]*/[\w.-]+)(?:(@[0-9a-f]{{40}})|/{re.escape(HUB_WEIGHTS)})", weights.name)
     return f"{HUB}{model[1]}{model[2] or ''}" if model else weights.name
 
@@ -140,7 +143,7 @@ def _sources(name: str) -> list[str]:
         return [f"a folder with {HUB_WEIGHTS}, {HUB_CONFIG} and the other .json, .txt and .model files of {page}"]
     entry = catalogue_entry(name)
     if entry is None:
-        return [f"not in the catalogue of features weights ls{suggest(name)}; use your own copy, or correct the config"]
+        return [f"not listed by features weights ls{suggest(name)}; use your own copy, or correct the config"]
     return [f"from {entry.place}", *(f"or {redact(mirror)}" for mirror in entry.mirrors)]
 
 

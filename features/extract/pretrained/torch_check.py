@@ -1,6 +1,6 @@
-"""Checks a torch file before torch reads it. A bad file could crash torch's reader, or keep it busy for ever.
+"""Safety check of a torch file before torch reads it. A malformed file can crash or hang torch's loader.
 
-This runs in a process of its own. It unpickles the file with harmless classes in place of the real ones.
+The check runs in a subprocess and unpickles the file with inert stubs in place of the real classes.
 """
 
 import pickle
@@ -10,43 +10,43 @@ from collections import OrderedDict
 from pathlib import Path
 from typing import IO, Any, Literal
 
-# Longest name of a class. If a name has 100,000 characters, torch needs more than a minute for its error message.
+# Maximum length of a class name. For 100,000 characters, torch takes over a minute to build its error message.
 LONGEST_NAME = 200
-# Number of objects before the parameters in files from before torch 1.6: a magic number, a protocol, sizes of numbers.
+# Pickles that precede the parameters in files from before torch 1.6: magic number, protocol and type sizes.
 BEFORE = 3
 
 Use = Literal["object", "mapping", "list"]
 
 
 def check_torch_file(path: Path) -> set[str]:
-    """Unpickle the structure of a torch file, without its numbers. Returns the classes and functions that it names.
+    """Unpickle a torch file without its tensor data, and return the classes and functions that it references.
 
-    Simple errors are left to torch, which reports them.
+    Ordinary errors are left for torch to report.
 
-    Raises NameError if the name of a class is too long to be real, and MemoryError if the check cannot finish.
+    Raises NameError for an implausibly long class name, and MemoryError if the check runs out of memory.
     """
     return set(pickled_globals(path))
 
 
 def pickled_globals(path: Path) -> dict[str, Use]:
-    """The same check. Returns each class or function with what the file uses it as."""
-    named: dict[str, Use] = {}
+    """Run the same check as `check_torch_file`, and return how the file uses each class or function."""
+    uses: dict[str, Use] = {}
     if not zipfile.is_zipfile(path):
         with path.open("rb") as file:
-            _load(file, BEFORE + 1, named)
-        return named
+            _load(file, BEFORE + 1, uses)
+        return uses
     with zipfile.ZipFile(path) as archive:
         for name in archive.namelist():
             if name.endswith("data.pkl"):
                 with archive.open(name) as file:
-                    _load(file, 1, named)
-    return named
+                    _load(file, 1, uses)
+    return uses
 
 
-def _load(file: IO[bytes], times: int, named: dict[str, Use]) -> None:
+def _load(file: IO[bytes], count: int, uses: dict[str, Use]) -> None:
     try:
-        for _ in range(times):
-            _Unpickler(file, named).load()
+        for _ in range(count):
+            _Unpickler(file, uses).load()
     except (NameError, MemoryError):
         raise
     except Exception:  # torch reports it
@@ -54,7 +54,7 @@ def _load(file: IO[bytes], times: int, named: dict[str, Use]) -> None:
 
 
 class Anything:
-    """Replaces any class and any function of a file. It does nothing."""
+    """An inert stub for any pickled class or function."""
 
     def __init__(self, *_: Any, **__: Any) -> None: ...
 
@@ -62,14 +62,14 @@ class Anything:
 
 
 class _AnyMapping:
-    """Replaces a `defaultdict` or another subclass of dict: torch fills only plain containers."""
+    """A stub for `defaultdict` and other dict subclasses: torch only fills plain containers."""
 
     def __new__(cls, *_: Any, **__: Any) -> Any:
         return OrderedDict()
 
 
 class _AnyList:
-    """Replaces a `deque` or a subclass of list."""
+    """A stub for `deque` and list subclasses."""
 
     def __new__(cls, *_: Any, **__: Any) -> Any:
         return []
@@ -78,15 +78,15 @@ class _AnyList:
 STAND_INS: dict[Use, Any] = {"object": Anything, "mapping": _AnyMapping, "list": _AnyList}
 
 
-def _recorder(name: str, named: dict[str, Use]) -> type:
-    """A stand-in that records in `named` whether the file fills its instances."""
+def _recorder(name: str, uses: dict[str, Use]) -> type:
+    """Return a stub class that records in `uses` whether the file fills it as a mapping or a list."""
 
     class Recorder(Anything):
         def __setitem__(self, key: Any, value: Any) -> None:
-            named[name] = "mapping"
+            uses[name] = "mapping"
 
         def append(self, value: Any) -> None:
-            named[name] = "list"
+            uses[name] = "list"
 
     return Recorder
 
@@ -94,15 +94,15 @@ def _recorder(name: str, named: dict[str, Use]) -> type:
 class _Unpickler(pickle.Unpickler):
     def __init__(self, file: IO[bytes], named: dict[str, Use]) -> None:
         super().__init__(file, encoding="latin1")
-        self._named = named
+        self._uses = named
 
     def find_class(self, module: str, name: str) -> Any:
         if len(module) + len(name) > LONGEST_NAME:
-            raise NameError(f"a class with a name of {len(name):,} letters")
-        # Names of Python 2, which torch writes, in those of Python 3.
+            raise NameError(f"a class name of {len(name):,} characters")
+        # torch writes Python 2 names; map them to Python 3.
         module, name = NAME_MAPPING.get((module, name), (IMPORT_MAPPING.get(module, module), name))
-        self._named.setdefault(f"{module}.{name}", "object")
-        return OrderedDict if name == "OrderedDict" else _recorder(f"{module}.{name}", self._named)
+        self._uses.setdefault(f"{module}.{name}", "object")
+        return OrderedDict if name == "OrderedDict" else _recorder(f"{module}.{name}", self._uses)
 
     def persistent_load(self, pid: Any) -> Any:
         return Anything()

@@ -1,7 +1,7 @@
-"""Reads the parameters of a TorchScript file, such as OpenAI's CLIP. The program in the file is neither loaded nor run.
+"""A reader for the parameters of a TorchScript file, such as OpenAI's CLIP. Its code is never loaded or run.
 
-Such a file is a ZIP archive. `data.pkl` has the modules as objects with their attributes, `data/0`, `data/1`, ... have
-the numbers. Only the few classes that tensors need are allowed; everything else is refused.
+The file is a ZIP archive: `data.pkl` holds the modules and their attributes, and `data/0`, `data/1`, ... hold the
+tensor data. Only the few classes needed to rebuild tensors are allowed.
 """
 
 import math
@@ -15,8 +15,8 @@ import numpy as np
 import torch
 from torch import Tensor
 
-# torch's classes of storage -> the type of their numbers.
-_NUMBERS = {
+# torch storage class -> NumPy dtype.
+_STORAGE_DTYPES = {
     "HalfStorage": np.float16,
     "FloatStorage": np.float32,
     "DoubleStorage": np.float64,
@@ -27,30 +27,30 @@ _NUMBERS = {
 
 
 def is_torchscript(path: Path) -> bool:
-    """True if the file is a TorchScript archive. These contain code."""
+    """Return whether the file is a TorchScript archive, which contains code."""
     try:
         with zipfile.ZipFile(path) as archive:
             return any("/code/" in name for name in archive.namelist())
-    except Exception:  # no archive, or a damaged one: torch reports it
+    except Exception:  # not an archive, or a damaged one: torch reports it
         return False
 
 
 def read_parameters(path: Path) -> dict[str, Tensor]:
-    """All parameters and buffers by name, on the CPU, with the names of the network's `state_dict`.
+    """Return all parameters and buffers on the CPU, named as in the network's `state_dict`.
 
-    Raises ValueError or pickle.UnpicklingError if the file has anything else.
+    Raises ValueError or pickle.UnpicklingError if the file contains anything else.
     """
     with zipfile.ZipFile(path) as archive:
         (name,) = [name for name in archive.namelist() if name.endswith("/data.pkl") and name.count("/") == 1]
         with archive.open(name) as file:
-            whole = _Unpickler(file, archive, name.removesuffix(".pkl")).load()
-    if not isinstance(whole, _Module):
-        raise ValueError("it holds no network")
-    return dict(_tensors(whole, "", set()))
+            root = _Unpickler(file, archive, name.removesuffix(".pkl")).load()
+    if not isinstance(root, _Module):
+        raise ValueError("it contains no network")
+    return dict(_named_tensors(root, "", set()))
 
 
 class _Module:
-    """Replaces any module. It has only the module's attributes."""
+    """A stub for any module that keeps only its attributes."""
 
     def __init__(self) -> None:
         self.attributes: dict[str, Any] = {}
@@ -59,22 +59,22 @@ class _Module:
         self.attributes = dict(state)
 
 
-def _tensors(module: _Module, before: str, seen: set[int]) -> Iterator[tuple[str, Tensor]]:
-    """(name, tensor) of a module and its parts. Repeated parts are refused: there could be endlessly many."""
+def _named_tensors(module: _Module, prefix: str, seen: set[int]) -> Iterator[tuple[str, Tensor]]:
+    """Yield (name, tensor) recursively. A repeated submodule is rejected, since it could form a cycle."""
     if id(module) in seen:
-        raise ValueError(f"{before} stands in it twice")
+        raise ValueError(f"{prefix} occurs twice")
     seen.add(id(module))
     for name, value in module.attributes.items():
         if isinstance(value, Tensor):
-            yield f"{before}{name}", value
+            yield f"{prefix}{name}", value
         elif isinstance(value, _Module):
-            yield from _tensors(value, f"{before}{name}.", seen)
+            yield from _named_tensors(value, f"{prefix}{name}.", seen)
 
 
-def _tensor(storage: Tensor, offset: int, size: tuple[int, ...], stride: tuple[int, ...], *_: Any) -> Tensor:
-    """A view of the stored numbers. torch refuses a view that goes beyond them."""
+def _rebuild_tensor(storage: Tensor, offset: int, size: tuple[int, ...], stride: tuple[int, ...], *_: Any) -> Tensor:
+    """Rebuild a tensor as a view of its storage. torch rejects views that are out of bounds."""
     if math.prod(size) > len(storage):
-        raise ValueError(f"a tensor of {size} has only {len(storage)} numbers")
+        raise ValueError(f"a tensor of shape {size} has only {len(storage)} values")
     return torch.as_strided(storage, size, stride, offset)
 
 
@@ -86,16 +86,16 @@ class _Unpickler(pickle.Unpickler):
     def find_class(self, module: str, name: str) -> Any:
         if module.startswith("__torch__"):
             return _Module
-        if module == "torch" and name in _NUMBERS:
-            return _NUMBERS[name]
-        known = {("torch._utils", "_rebuild_tensor_v2"): _tensor, ("collections", "OrderedDict"): dict}
-        if (module, name) not in known:
-            raise pickle.UnpicklingError(f"{module}.{name} is no part of a network")
-        return known[module, name]
+        if module == "torch" and name in _STORAGE_DTYPES:
+            return _STORAGE_DTYPES[name]
+        allowed = {("torch._utils", "_rebuild_tensor_v2"): _rebuild_tensor, ("collections", "OrderedDict"): dict}
+        if (module, name) not in allowed:
+            raise pickle.UnpicklingError(f"{module}.{name} is not allowed in a weights file")
+        return allowed[module, name]
 
     def persistent_load(self, pid: Any) -> Tensor:
         _, kind, key, *_ = pid
         entry = self._archive.getinfo(f"{self._folder}/{key}")
         if entry.compress_type != zipfile.ZIP_STORED:
-            raise ValueError("its numbers are compressed")
+            raise ValueError("its tensor data is compressed")
         return torch.from_numpy(np.frombuffer(bytearray(self._archive.read(entry)), kind))

@@ -1,4 +1,4 @@
-"""Weights files: found by name in the config's folders, known by their digest, loaded without running their code."""
+"""Weights files: look-up by name, identification by digest, and loading without executing their code."""
 
 import pickle
 import shlex
@@ -25,9 +25,9 @@ from features.utils.safe_read import reading, refuse_pointer
 from features.utils.subprocess_reader import read_in_subprocess
 from features.utils.system import memory_advice, reports_out_of_memory
 
-# What a config says in place of a file's name for a network whose weights are drawn by chance.
+# The config value of `weights` that requests a randomly initialised network.
 RANDOM = "random"
-# File suffix -> a subfolder that a config, or a folder of weights, may leave out.
+# File suffix -> a subfolder that is optional, both in configs and on disk.
 OPTIONAL_SUBFOLDERS = {".onnx": "onnx", ".tar": "stgnf"}
 
 _ULTRALYTICS_MODELS = ("ultralytics.nn.tasks.", "models.yolo.")
@@ -40,8 +40,8 @@ _MISSING_ALLOWED = ContextVar("missing_weights_allowed", default=False)
 def allow_missing_weights() -> Iterator[None]:
     """Let recipes resolve without their weights files, for planning.
 
-    A file that is not found becomes `Weights(path=None)`. Its digest is the catalogue's if that is complete, so keys
-    are the true keys. Otherwise it is a placeholder that matches no stored key: resolve again once the file is there.
+    A missing file becomes `Weights(path=None)`. If the catalog has its full digest, the keys are final. Otherwise the
+    digest is a placeholder that matches no stored key, and the recipe must be resolved again once the file exists.
     `features.extract.pretrained.missing` lists such files.
     """
     token = _MISSING_ALLOWED.set(True)
@@ -52,27 +52,27 @@ def allow_missing_weights() -> Iterator[None]:
 
 
 def missing_allowed() -> bool:
-    """Whether the caller runs inside `allow_missing_weights`."""
+    """Return whether the caller runs inside `allow_missing_weights`."""
     return _MISSING_ALLOWED.get()
 
 
 def placeholder(name: str) -> Weights:
-    """Missing weights whose digest is unknown."""
+    """Return a placeholder for missing weights whose digest is unknown."""
     return Weights(name=name, sha256=f"{_PLACEHOLDER}{canonical_name(name)}")
 
 
 def is_placeholder(weights: Weights) -> bool:
-    """Whether these weights are missing and their digest is unknown, so that keys made from them are provisional."""
+    """Return whether the weights are a placeholder, which makes keys derived from them provisional."""
     return weights.sha256.startswith(_PLACEHOLDER)
 
 
 def is_present(weights: Weights) -> bool:
-    """Whether this machine has the file, or the folder of a hub model. The content is not read."""
+    """Return whether the file or Hub model folder exists on this machine, without reading it."""
     return weights.path is not None and (weights.path.exists() or (installation.WEIGHTS / weights.name).exists())
 
 
 def canonical_name(name: str) -> str:
-    """A name without its optional subfolder.
+    """Strip the optional subfolder from a weights name.
 
     >>> canonical_name("onnx/yolox_s.onnx"), canonical_name("finetuned/yolox_s.onnx")
     ('yolox_s.onnx', 'finetuned/yolox_s.onnx')
@@ -82,35 +82,35 @@ def canonical_name(name: str) -> str:
 
 
 def find_weights(name: str, folders: Sequence[Path]) -> Weights:
-    """Find a weights file by its path below one of the folders, or by an absolute path, and compute its digest.
+    """Find a weights file by an absolute path or a path relative to one of `folders`, and compute its digest.
 
-    The first folder that has it wins; the installation's own folder comes last. If none has it, the same is tried with
-    or without the optional subfolder (`onnx/`, `stgnf/`). The weights of a hub model are also found in `HF_HOME`.
+    The first match wins, and the installation's weights directory is searched last. The search is then repeated with or
+    without the optional subfolder (`onnx/`, `stgnf/`). Hub model weights are also found in `HF_HOME`.
 
     Raises ConfigError if `name` is not a file name, and MissingWeights outside `allow_missing_weights`.
     """
     if not isinstance(name, str) or not name:
-        raise ConfigError(f"weights is {name!r}, expected the name of a file; name one, or leave weights out")
+        raise ConfigError(f"weights is {name!r}, expected a file name; set one, or remove weights")
     for spelling, path in _candidates(name, folders):
         if path.is_file():
             refuse_pointer(path, WeightsError)
-            # A recipe travels with its artifacts, so it must not contain folders of this machine.
+            # Recipes are shared with their artifacts, so they must not contain local directories.
             recorded = path.name if Path(spelling).is_absolute() else spelling
             return Weights(name=recorded, sha256=_digest(path), path=path.absolute())
     if missing_allowed():
-        # In any other folder, a file with a published name may be a fine-tuned one.
+        # In any other subfolder, a file with a catalog name may be a fine-tuned version.
         published = known_weights().get(canonical_name(name))
         return Weights(name=name, sha256=published.sha256) if published and published.full_digest else placeholder(name)
-    searched, known = ", ".join(map(str, folders)) or ".", catalogue_entry(name)
-    # What to do comes last: a long message loses its middle.
-    facts, advice = (
-        (f" ({known})", f"run {command_to_get(name, folders)}") if known else ("", f"put them there{suggest(name)}")
+    searched, entry = ", ".join(map(str, folders)) or ".", catalogue_entry(name)
+    # The remedy comes last, because long messages are truncated in the middle.
+    details, advice = (
+        (f" ({entry})", f"run {command_to_get(name, folders)}") if entry else ("", f"put them there{suggest(name)}")
     )
-    raise MissingWeights(f"weights {name!r}{facts} are in none of {searched}; {advice}", name)
+    raise MissingWeights(f"weights {name!r}{details} not found in {searched}; {advice}", name)
 
 
 def _candidates(name: str, folders: Sequence[Path]) -> Iterator[tuple[str, Path]]:
-    """(name to record, path) of each place where a file may be, in the order of the search."""
+    """Yield (name to record, path) for each candidate location, in search order."""
     for spelling, folder in product(_spellings(name), (*(folders or [Path()]), installation.WEIGHTS)):
         yield spelling, Path(folder) / spelling
     if name.endswith(f"/{HUB_WEIGHTS}") and (snapshot := cached_model(name.removesuffix(f"/{HUB_WEIGHTS}"))):
@@ -118,7 +118,7 @@ def _candidates(name: str, folders: Sequence[Path]) -> Iterator[tuple[str, Path]
 
 
 def _spellings(name: str) -> list[str]:
-    """The name itself, then its equivalent with or without the optional subfolder."""
+    """Return the name, followed by its variants with and without the optional subfolder."""
     bare, subfolder = canonical_name(name), OPTIONAL_SUBFOLDERS.get(PurePath(name).suffix)
     if subfolder is None or bare != PurePath(name).name:
         return [name]
@@ -126,47 +126,46 @@ def _spellings(name: str) -> list[str]:
 
 
 def command_to_get(name: str, folders: Sequence[Path]) -> str:
-    """The command that downloads a published file to where it is looked for: below the first of the folders."""
+    """Return the command that downloads a catalog file to the first of `folders`."""
     return command_to_get_all([name], folders)
 
 
 def command_to_get_all(names: Sequence[str], folders: Sequence[Path]) -> str:
-    """The same for several files."""
+    """Return the command that downloads several catalog files to the first of `folders`."""
     folder = Path(folders[0]) if folders else Path()
     default = folder.absolute() == Path("weights").absolute() or all(Path(name).is_absolute() for name in names)
     return shlex.join(["features", "weights", "get", *names, *([] if default else ["--weights", str(folder)])])
 
 
 def weights_path(weights: Weights) -> Path:
-    """The path of the file: where it was found, or else in the installation's own folder.
+    """Return the verified path of a weights file: its recorded path, or else the installation's copy.
 
-    A trained model records the path of its weights, and the environment of that time may be gone.
+    A trained model records the path of its weights, which may belong to an environment that has been removed.
 
-    Raises MissingWeights if the file was never found, and WeightsError if it has changed since.
+    Raises MissingWeights if the file was never found, and WeightsError if it has changed.
     """
-    known = catalogue_entry(weights.name)
+    entry = catalogue_entry(weights.name)
     if weights.path is None:
-        advice = f"run features weights get {shlex.quote(weights.name)}, or " if known else ""
+        advice = f"run features weights get {shlex.quote(weights.name)}, or " if entry else ""
         raise MissingWeights(
-            f"weights {weights.name!r} are needed but were not found when the run was planned; {advice}name their "
-            "folder under 'weights', then start the run again",
+            f"weights {weights.name!r} are needed but were not found when the run was planned; {advice}add their "
+            "folder to 'weights', then start the run again",
             weights.name,
         )
     for path in (weights.path, installation.WEIGHTS / weights.name):
         if path.is_file() and _digest(path) == weights.sha256:
             return path
-    advice = f", or run features weights get {weights.name} --everywhere" if known else ""
+    advice = f", or run features weights get {weights.name} --everywhere" if entry else ""
     raise WeightsError(f"weights {weights.path} have changed since the plan was made; start the run again{advice}")
 
 
 def load_torch(weights: Weights) -> dict[str, Any]:
-    """The parameters in a torch or safetensors file, by name, on the CPU.
+    """Load the state dict of a torch, TorchScript or safetensors file on the CPU.
 
-    They may be nested in a training checkpoint, and have the prefixes of DataParallel, torch.compile or Lightning.
+    The state dict may be nested in a training checkpoint and have DataParallel, torch.compile or Lightning prefixes.
+    Only the parameters of a TorchScript file, such as OpenAI's CLIP, are read.
 
-    Of a TorchScript file, such as OpenAI's of CLIP, only the parameters are read.
-
-    Raises WeightsError for a file of anything else.
+    Raises WeightsError for any other file.
     """
     from features.extract.pretrained.torchscript import is_torchscript, read_parameters
 
@@ -186,41 +185,41 @@ def load_torch(weights: Weights) -> dict[str, Any]:
 
 
 def state_dict_of(content: Any, path: Path) -> dict[str, Any]:
-    """The parameters in what a checkpoint holds, by the network's own names.
+    """Extract the state dict from a loaded checkpoint and strip wrapper prefixes.
 
-    Raises WeightsError unless it holds one network.
+    Raises WeightsError unless the checkpoint contains exactly one network.
     """
     candidates = find_state_dicts(content)
     if len(candidates) > 1:
-        raise WeightsError(f"{path} holds several networks ({', '.join(candidates)}); save one as 'state_dict'")
+        raise WeightsError(f"{path} contains several networks ({', '.join(candidates)}); save one as 'state_dict'")
     if not candidates:
-        raise WeightsError(f"{path} does not hold tensors by name; export the network's state_dict")
+        raise WeightsError(f"{path} contains no named tensors; export the network's state_dict")
     return strip_wrappers(*candidates.values())
 
 
 def torch_content(path: Path) -> Any:
-    """What a torch file holds, tensors on the CPU. Only tensors and plain containers are unpickled.
+    """Load a torch file on the CPU, unpickling only tensors and plain containers.
 
-    Checkpoints hold more beside them: the command line, statistics of the training. In place of each other class or
-    function that the file names stands one that does nothing, so no code of the file runs.
+    Checkpoints often include other objects, such as command-line arguments or training statistics. Their classes and
+    functions are replaced with inert stubs, so no code from the file runs.
 
-    Raises WeightsError, in words of our own, for a file of anything else, and for a damaged one.
+    Raises WeightsError for an unsupported or damaged file.
     """
     import torch
 
     with reading(path, "torch file", WeightsError):
-        named = read_in_subprocess(pickled_globals, path)
-    if any(name.startswith(_ULTRALYTICS_MODELS) for name in named):
-        raise WeightsError(f"{path} is a checkpoint of Ultralytics; use its ONNX export: {export_command(str(path))}")
+        uses = read_in_subprocess(pickled_globals, path)
+    if any(name.startswith(_ULTRALYTICS_MODELS) for name in uses):
+        raise WeightsError(f"{path} is an Ultralytics checkpoint; use its ONNX export: {export_command(str(path))}")
     try:
         # torch still uses its own classes for tensors and containers, not these replacements.
-        with torch.serialization.safe_globals([(STAND_INS[use], name) for name, use in named.items()]):
+        with torch.serialization.safe_globals([(STAND_INS[use], name) for name, use in uses.items()]):
             return torch.load(path, map_location="cpu", weights_only=True)
-    except Exception as error:  # damaged bytes make the unpickler stumble over anything: struct.error, IndexError, ...
+    except Exception as error:  # damaged bytes can raise almost anything: struct.error, IndexError, ...
         if isinstance(error, MemoryError) or reports_out_of_memory(str(error)):
             reason = f"does not fit into memory; {memory_advice()}"
         elif isinstance(error, pickle.UnpicklingError) and zipfile.is_zipfile(path):
-            reason = "holds more than tensors and settings, and was not opened; export its state_dict"
+            reason = "holds more than tensors and settings, and was not loaded; export its state_dict"
         else:
             reason = (
                 "is not a torch file that can be read safely, or is damaged; get it again, or export its state_dict"
@@ -229,7 +228,7 @@ def torch_content(path: Path) -> Any:
 
 
 def _digest(path: Path) -> str:
-    """The sha256 of a file; for an ONNX file with external data, a digest of all its files."""
+    """Compute a file's sha256, or a combined digest for an ONNX file with external data."""
     external = {name: _single_digest(_external_file(path, name)) for name in _external_names(path)}
     return digest("onnx model", [_single_digest(path), external]) if external else _single_digest(path)
 
@@ -240,20 +239,20 @@ def _external_names(path: Path) -> tuple[str, ...]:
 
 def _external_file(model: Path, name: str) -> Path:
     if PurePath(name).is_absolute() or ".." in PurePath(name).parts:
-        raise WeightsError(f"{model} keeps tensors in {name!r}, outside its folder; export it again")
+        raise WeightsError(f"{model} stores tensors in {name!r}, outside its folder; export it again")
     path = model.parent / name
     if not path.is_file():
-        raise WeightsError(f"{model} keeps tensors in {name!r}, which is missing; copy that file next to it")
+        raise WeightsError(f"{model} stores tensors in {name!r}, which is missing; copy that file next to it")
     refuse_pointer(path, WeightsError)
     return path
 
 
 def _single_digest(path: Path) -> str:
     stat = path.stat()
-    return _digest_of(path, stat.st_size, stat.st_mtime_ns, stat.st_ino)
+    return _cached_digest(path, stat.st_size, stat.st_mtime_ns, stat.st_ino)
 
 
 @lru_cache(maxsize=256)
-def _digest_of(path: Path, size: int, mtime_ns: int, inode: int) -> str:
-    """The digest of a file that size, time and inode say is unchanged."""
+def _cached_digest(path: Path, size: int, mtime_ns: int, inode: int) -> str:
+    """Compute a file's digest, cached by its size, modification time and inode."""
     return file_digest(path)

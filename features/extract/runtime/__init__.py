@@ -1,1 +1,1 @@
-"""Runs networks: devices, precision, ONNX Runtime and CPU acceleration."""
+"""Inference runtime: devices, precision, ONNX Runtime and CPU acceleration."""

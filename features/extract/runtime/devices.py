@@ -1,4 +1,4 @@
-"""The device of a job: a CPU or a GPU, the number of threads, and the precision of its networks."""
+"""Device selection, thread count and numerical precision of a job."""
 
 import fcntl
 import logging
@@ -21,23 +21,23 @@ from features.extract.feature import Machine
 from features.extract.runtime.gpu_check import DRIVERS, cuda_problem, device_problem
 from features.utils.system import NVIDIA_GPUS
 
-# Frames in a forward pass. A GPU needs many to be busy. On a CPU more than a few do not fit into its caches.
+# Frames per forward pass. A GPU needs large batches to stay busy; on a CPU, more than a few overflow the caches.
 BATCH = {"cpu": 4, "cuda": 16}
 
 LOGGER = logging.getLogger(__name__)
-# Of a network's products. `float16` is for GPUs, and gives other numbers.
+# Precision of matrix multiplications and convolutions. `float16` is for GPUs and changes the results.
 Precision = Literal["float32", "float16"]
 
 
 def machine_for(device: str, threads: int) -> Machine:
-    """The machine for a config's `device` (auto, cpu, cuda, cuda:N). Numeric libraries use this number of `threads`.
+    """Select the device for a config's `device` (auto, cpu, cuda, cuda:N) and set the number of `threads`.
 
-    `auto` is a GPU if there is one, else the CPU. If there are several GPUs, `auto` and `cuda` take one that no other
-    job on this host uses.
+    `auto` uses a GPU if there is one, else the CPU. With several GPUs, `auto` and `cuda` pick one that no other job on
+    this host uses. The GPU must pass a test computation.
 
-    A GPU must pass a test computation. Raises ConfigError if there is no such device, or if one that was named fails.
+    Raises ConfigError if the device does not exist, or if an explicitly requested GPU fails the test.
     """
-    chosen = _chosen(device)
+    chosen = _select_device(device)
     use_threads(threads)
     machine = Machine(chosen, BATCH[chosen.partition(":")[0]], required=device != "auto")
     if chosen != "cpu" and (problem := device_problem(chosen)):
@@ -47,21 +47,21 @@ def machine_for(device: str, threads: int) -> Machine:
 
 
 def cannot_use(machine: Machine, problem: str, remedy: str) -> None:
-    """Log that something computes on the CPU, though the machine has a GPU: what the `problem` is, and its `remedy`.
+    """Warn that a backend falls back to the CPU, stating the `problem` with the GPU and its `remedy`.
 
-    Raises ConfigError with the same words if the user named the device.
+    Raises ConfigError instead if the user requested the device explicitly.
     """
     if machine.required:
-        raise ConfigError(f"device {machine.device}: {problem}; {remedy}, or say device: cpu")
-    LOGGER.warning("%s, so this runs on the CPU; %s", problem, remedy)
+        raise ConfigError(f"device {machine.device}: {problem}; {remedy}, or set device: cpu")
+    LOGGER.warning("%s, falling back to the CPU; %s", problem, remedy)
 
 
-def _chosen(device: str) -> str:
+def _select_device(device: str) -> str:
     if device == "cpu":
         return device
     kind, _, number = device.partition(":")
     if device != "auto" and (kind != "cuda" or not (number.isdigit() or device == "cuda")):
-        raise ConfigError(f"device {device!r} is not known; there are: auto, cpu, cuda, cuda:N")
+        raise ConfigError(f"unknown device {device!r}; choose from: auto, cpu, cuda, cuda:N")
     count = gpu_count()
     if device == "auto" and not count:
         return "cpu"
@@ -72,7 +72,7 @@ def _chosen(device: str) -> str:
 
 
 def gpu_count() -> int:
-    """Number of GPUs that torch can use. Without a driver the answer is 0 at once: importing torch takes seconds."""
+    """Return the number of GPUs available to torch. Without a driver, return 0 and skip the slow torch import."""
     if not any(Path(name).exists() for name in DRIVERS):
         return 0
     import torch
@@ -84,10 +84,10 @@ def gpu_count() -> int:
 
 
 def free_gpu(count: int, files: Sequence[Path] | None = None) -> int:
-    """The number of the GPU with the most free memory among those that no other job holds. It is held until exit.
+    """Lock the unlocked GPU with the most free memory until the process exits, and return its index.
 
-    Snakemake does not give local jobs GPUs of their own. The device file of a GPU is its lock, so users need no folder
-    that all of them can write. If all GPUs are in use, jobs share them, by process number.
+    Snakemake does not assign GPUs to local jobs. The GPU's device file is the lock, so no shared writable directory is
+    needed. If all GPUs are locked, jobs share them by process ID.
     """
     if count == 1:
         return 0
@@ -105,18 +105,23 @@ def free_gpu(count: int, files: Sequence[Path] | None = None) -> int:
 
 
 def _free_memory(device: str) -> int:
-    """Free MiB of a GPU according to `nvidia-smi`, which also sees other programs; 0 if it does not answer."""
-    ask = ["nvidia-smi", "--query-gpu=memory.free", "--format=csv,noheader,nounits", f"--id={_name(device)}"]
+    """Return a GPU's free memory in MiB from `nvidia-smi`, which also sees other programs; 0 on failure."""
+    command = [
+        "nvidia-smi",
+        "--query-gpu=memory.free",
+        "--format=csv,noheader,nounits",
+        f"--id={_nvidia_smi_id(device)}",
+    ]
     try:
-        answer = subprocess.run(ask, capture_output=True, text=True, timeout=30, check=False).stdout.strip()
+        output = subprocess.run(command, capture_output=True, text=True, timeout=30, check=False).stdout.strip()
     except (OSError, subprocess.TimeoutExpired):
         return 0
-    return int(answer) if answer.isdigit() else 0
+    return int(output) if output.isdigit() else 0
 
 
 def use_threads(threads: int) -> None:
-    """Set the number of threads for this process's numeric libraries, also for those that are loaded later."""
-    import cv2  # here: not every job of a run computes
+    """Set the thread count of this process's numerical libraries, including those loaded later."""
+    import cv2  # imported lazily: many jobs do not need it
 
     for name in ("OMP_NUM_THREADS", "MKL_NUM_THREADS"):
         os.environ[name] = str(threads)
@@ -126,7 +131,7 @@ def use_threads(threads: int) -> None:
 
 
 class Stopwatch:
-    """Sums the seconds that threads spend in its blocks."""
+    """A thread-safe accumulator of elapsed time."""
 
     def __init__(self) -> None:
         self.seconds = 0.0
@@ -134,7 +139,7 @@ class Stopwatch:
 
     @contextmanager
     def running(self) -> Iterator[None]:
-        """Count the seconds of the block."""
+        """Add the duration of the `with` block to `seconds`."""
         start = time.perf_counter()
         try:
             yield
@@ -143,27 +148,27 @@ class Stopwatch:
                 self.seconds += time.perf_counter() - start
 
 
-# What this process spends with networks, on any device.
+# Time that this process spends on inference, on any device.
 NETWORKS = Stopwatch()
-_turn = threading.RLock()
+_inference_lock = threading.RLock()
 
 
 @contextmanager
 def exact() -> Iterator[None]:
-    """Networks compute in full float32, and their convolutions always give the same bits, also on a GPU.
+    """Use full float32 precision and deterministic convolutions, also on a GPU.
 
-    TF32 keeps only 10 bits of the mantissa. It is the default for convolutions, and for all products where the
-    environment says so, as in NVIDIA's containers. These settings are the process's, so one thread at a time has them.
+    TF32 keeps only 10 mantissa bits. It is the default for convolutions, and some environments, such as NVIDIA's
+    containers, enable it for all matrix multiplications. These settings are process-wide, so the block holds a lock.
     """
     import torch
 
     deterministic = torch.backends.cudnn.flags(enabled=True, benchmark=False, deterministic=True, allow_tf32=False)
-    with _turn, _without_tf32_products(), deterministic:
+    with _inference_lock, _disable_tf32_matmul(), deterministic:
         yield
 
 
 @contextmanager
-def _without_tf32_products() -> Iterator[None]:
+def _disable_tf32_matmul() -> Iterator[None]:
     import torch
 
     backends: list[Any] = [torch.backends.cuda.matmul, torch.backends.mkldnn.matmul]  # type: ignore[attr-defined]
@@ -183,38 +188,36 @@ def _without_tf32_products() -> Iterator[None]:
 
 @contextmanager
 def inference(device: str, precision: Precision = "float32") -> Iterator[None]:
-    """Run a network without gradients, in full float32 or with its products in float16.
+    """Run a network without gradients, in full float32 or with float16 autocast.
 
-    One thread at a time gives work to the device. So several videos at once need the device's memory for one batch
-    only. Read the results back after the block: the next thread's work then follows without a pause.
+    Only one thread at a time submits work, so concurrent videos need device memory for a single batch. Copy results to
+    the host after the block, so that the next thread can submit work without a gap.
     """
     import torch
 
-    half = torch.autocast(device.partition(":")[0], torch.float16, enabled=precision == "float16")
-    with NETWORKS.running(), exact(), torch.inference_mode(), half:
+    autocast = torch.autocast(device.partition(":")[0], torch.float16, enabled=precision == "float16")
+    with NETWORKS.running(), exact(), torch.inference_mode(), autocast:
         yield
 
-
-# Which GPUs there are, told without torch: importing it takes seconds.
 
 DEVICES = Path("/dev")
 DRIVER_GPUS = NVIDIA_GPUS
 
 
 def gpu_files(devices: Path = DEVICES) -> list[Path]:
-    """The device files of the GPUs that this process may use; [] if torch is built for CPUs, or if there is none."""
+    """Return the device files of the GPUs visible to this process; [] if there are none or torch is CPU-only."""
     if not torch_uses_gpus():
         return []
     files = sorted(
         (path for path in devices.glob("nvidia*") if re.fullmatch(r"nvidia\d+", path.name)),
         key=lambda path: int(path.name.removeprefix("nvidia")),
     )
-    # Windows' Linux has one file for all GPUs.
+    # WSL has a single device file for all GPUs.
     files = files or [path for path in [devices / "dxg"] if path.exists()]
     allowed = os.environ.get("CUDA_VISIBLE_DEVICES")
     if allowed is None:
         return files
-    # CUDA ignores all that follows a wrong name: "-1" is how users say that there is no GPU.
+    # CUDA ignores everything after an invalid entry; "-1" is the usual way to hide all GPUs.
     names = [*takewhile(lambda name: name.strip() not in ("", "-1"), allowed.split(","))]
     if all(name.strip().isdigit() and int(name) < len(files) for name in names):
         return [files[int(name)] for name in names]
@@ -224,7 +227,7 @@ def gpu_files(devices: Path = DEVICES) -> list[Path]:
 
 
 def _file_of_uuid(name: str, devices: Path) -> Path | None:
-    """The device file of the GPU whose UUID begins with `name`, as the driver lists it."""
+    """Return the device file of the GPU whose UUID starts with `name`, according to the driver."""
     for information in DRIVER_GPUS.glob("*/information") if name.startswith("GPU-") else ():
         text = information.read_text(encoding="utf-8", errors="replace")
         if name in text and (minor := re.search(r"Device Minor:\s*(\d+)", text)):
@@ -233,40 +236,43 @@ def _file_of_uuid(name: str, devices: Path) -> Path | None:
 
 
 def resolves_to_gpu(device: str) -> bool:
-    """Whether a config's `device` means a GPU: it names one, or it is `auto` and this machine has one."""
+    """Return whether a config's `device` selects a GPU, either explicitly or through `auto`."""
     return device.startswith("cuda") or (device == "auto" and bool(gpu_files()))
 
 
 def torch_uses_gpus() -> bool:
-    """True if the installed torch is built for CUDA."""
+    """Return whether the installed torch is a CUDA build."""
     torch = find_spec("torch")
     return bool(torch and torch.origin and (Path(torch.origin).parent / "lib" / "libtorch_cuda.so").exists())
 
 
 class Usage:
-    """Watches how busy a GPU is, by asking its driver's `nvidia-smi` once a second."""
+    """A monitor of GPU utilisation that samples `nvidia-smi` once per second."""
 
     def __init__(self, device: str) -> None:
         self._process: subprocess.Popen[str] | None = None
         if device.startswith("cuda") and which("nvidia-smi"):
-            ask = ["nvidia-smi", "--query-gpu=utilization.gpu", "--format=csv,noheader,nounits", "--loop=1"]
-            # It writes into a pipe: if this process is killed, it ends by itself.
+            command = ["nvidia-smi", "--query-gpu=utilization.gpu", "--format=csv,noheader,nounits", "--loop=1"]
+            # It writes to a pipe, so it exits by itself if this process is killed.
             self._process = subprocess.Popen(
-                [*ask, f"--id={_name(device)}"], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True
+                [*command, f"--id={_nvidia_smi_id(device)}"],
+                stdout=subprocess.PIPE,
+                stderr=subprocess.DEVNULL,
+                text=True,
             )
 
     def end(self) -> float | None:
-        """The mean share of the time in which the GPU computed, 0 to 1. None if nobody knows."""
+        """Stop monitoring and return the mean utilisation from 0 to 1, or None if it is unknown."""
         if self._process is None:
             return None
         self._process.kill()
-        said, _ = self._process.communicate()
-        shares = [int(line) / 100 for line in said.split() if line.isdigit()]
-        return sum(shares) / len(shares) if shares else None
+        output, _ = self._process.communicate()
+        samples = [int(line) / 100 for line in output.split() if line.isdigit()]
+        return sum(samples) / len(samples) if samples else None
 
 
-def _name(device: str) -> str:
-    """What `nvidia-smi` calls the device `cuda:N`: CUDA numbers only the GPUs that a process may use."""
+def _nvidia_smi_id(device: str) -> str:
+    """Return the `nvidia-smi` ID of `cuda:N`. CUDA numbers only the GPUs that are visible to the process."""
     number = int(device.partition(":")[2] or 0)
     allowed = [name.strip() for name in os.environ.get("CUDA_VISIBLE_DEVICES", "").split(",")]
     return allowed[number] if number < len(allowed) and allowed[number] else str(number)

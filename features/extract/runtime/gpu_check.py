@@ -1,4 +1,4 @@
-"""Whether a GPU really works. A card that torch lists may still be too old for its build, or its driver may be."""
+"""GPU health checks. torch may list a card although the card or its driver is too old for the build."""
 
 import re
 import warnings
@@ -13,13 +13,13 @@ OLDER_BUILD = "install the CUDA 12 build: make setup TORCH=cuda12"
 
 
 def cuda_problem(drivers: tuple[str, ...] = DRIVERS) -> str:
-    """Why torch sees no GPU although this machine has a driver, with the remedy; "" if it sees one or there is none."""
+    """Explain why torch sees no GPU despite a driver, with the remedy; "" if it sees one or there is none."""
     if not any(Path(name).exists() for name in drivers):
         return ""
     import torch
 
     if torch.version.cuda is None:
-        return "this machine has a GPU driver, but its torch is made for CPUs only; install torch for CUDA"
+        return "this machine has a GPU driver, but torch is a CPU-only build; install a CUDA build of torch"
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
         if torch.cuda.is_available():
@@ -34,12 +34,12 @@ def cuda_problem(drivers: tuple[str, ...] = DRIVERS) -> str:
 
 
 def device_problem(device: str) -> str:
-    """Run a matrix product and a convolution on a device. Returns why that fails, with the remedy, or ""."""
+    """Test a device with a matrix multiplication and a convolution. Return the failure and its remedy, or ""."""
     import torch
 
     try:
         with warnings.catch_warnings():
-            warnings.simplefilter("ignore")  # torch's own, several lines long, about an unsupported card
+            warnings.simplefilter("ignore")  # torch prints a multi-line warning for an unsupported card
             ones = torch.ones(1, 4, 8, 8, device=device)
             results = [(ones @ ones).mean().item(), torch.conv2d(ones, ones[..., :2, :2]).mean().item()]
     except (RuntimeError, AssertionError) as error:  # a build without CUDA raises AssertionError
@@ -49,10 +49,10 @@ def device_problem(device: str) -> str:
         if re.search("no kernel image|ARCH_MISMATCH|unable to find an engine", reason):
             return f"this build of torch does not support the card ({reason}); for a V100 or older, {OLDER_BUILD}"
         return f"a test computation failed ({reason}); run features doctor on this machine"
-    return "" if results == [8.0, 16.0] else f"a test computation gave {results}, not [8, 16]; check the card"
+    return "" if results == [8.0, 16.0] else f"a test computation returned {results}, expected [8, 16]; check the card"
 
 
 def check_device(device: str) -> None:
-    """Raise ConfigError, with the remedy, if a device cannot compute."""
+    """Raise ConfigError, with the remedy, if a device fails the test computation."""
     if problem := device_problem(device):
         raise ConfigError(f"device {device}: {problem}")

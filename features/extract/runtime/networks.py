@@ -1,4 +1,4 @@
-"""What all torch networks need: parameters from a file or from a seed, and functions of arrays."""
+"""Helpers for torch networks: loading weights, random initialisation and NumPy wrappers."""
 
 import re
 from collections.abc import Callable, Iterable, Mapping
@@ -25,21 +25,19 @@ def loaded(
     what: str,
     read: Callable[[Weights], Parameters] = load_torch,
 ) -> AnyNetwork:
-    """A network in evaluation mode, with the parameters of a file, or with random ones from the seed if there is none.
+    """Build a network in evaluation mode with pretrained `weights`, or randomly initialised from `seed` if None.
 
-    `what` is the network's name in messages.
-
-    Raises WeightsError if the file belongs to another network.
+    `what` names the network in messages. Raises WeightsError if the weights do not match the architecture.
     """
     return drawn(make, seed) if weights is None else filled(make(), read(weights), weights.name, what)
 
 
 def filled(network: AnyNetwork, parameters: Parameters, name: str, what: str) -> AnyNetwork:
-    """The network in evaluation mode with these parameters, which have the network's own names.
+    """Load a state dict strictly and return the network in evaluation mode.
 
-    BatchNorm's counters may be missing: they change no result.
+    BatchNorm's `num_batches_tracked` may be missing, since it does not affect the output.
 
-    Raises WeightsError if other names or shapes differ. `name` is the file's name, `what` the network's.
+    Raises WeightsError if other names or shapes differ. `name` is the file name and `what` the network name.
     """
     counters = {key: value for key, value in network.state_dict().items() if key.endswith("num_batches_tracked")}
     try:
@@ -51,9 +49,9 @@ def filled(network: AnyNetwork, parameters: Parameters, name: str, what: str) ->
 
 
 def renamed(name: str, rules: Iterable[tuple[str, str]]) -> str:
-    """A parameter's name after the first rule (pattern, replacement) that matches its beginning.
+    """Rename a parameter with the first (pattern, replacement) rule that matches its prefix.
 
-    Other names are not changed, so that a strict loader refuses them.
+    Other names are returned unchanged, so that strict loading rejects them.
     """
     for pattern, replacement in rules:
         if re.match(pattern, name):
@@ -62,9 +60,9 @@ def renamed(name: str, rules: Iterable[tuple[str, str]]) -> str:
 
 
 def drawn(make: Callable[[], AnyNetwork], seed: int) -> AnyNetwork:
-    """An untrained network in evaluation mode. The same seed gives the same network.
+    """Build a randomly initialised network in evaluation mode, reproducibly from `seed`.
 
-    Convolutions are initialised as in He et al. (ICCV 2015), so that activations neither vanish nor explode.
+    3D convolutions use He initialisation (He et al., ICCV 2015), so that activations neither vanish nor explode.
     """
     with torch.random.fork_rng(devices=[]):
         torch.manual_seed(seed)
@@ -76,9 +74,9 @@ def drawn(make: Callable[[], AnyNetwork], seed: int) -> AnyNetwork:
 
 
 def over_pictures(encoder: Callable[[Tensor], Tensor]) -> Callable[[Tensor], Tensor]:
-    """A network for pictures (n, 3, height, width) as one for clips (n, 3, length, height, width).
+    """Turn an image encoder (n, 3, height, width) into a clip encoder (n, 3, length, height, width).
 
-    The vector of a clip is the mean of its pictures' vectors.
+    A clip's embedding is the mean of its frame embeddings.
     """
 
     def embed(clips: Tensor) -> Tensor:
@@ -89,29 +87,29 @@ def over_pictures(encoder: Callable[[Tensor], Tensor]) -> Callable[[Tensor], Ten
 
 
 def grid(h: int, w: int, device: torch.device) -> Tensor:
-    """The coordinates of the cells of a map, float32 (1, 2, h, w): (x, y)."""
+    """Return the (x, y) coordinates of each position of a feature map, float32 (1, 2, h, w)."""
     y, x = torch.meshgrid(torch.arange(h, device=device), torch.arange(w, device=device), indexing="ij")
     return torch.stack([x, y])[None].float().contiguous(memory_format=torch.channels_last)
 
 
 def read_back(found: Tensor) -> np.ndarray:
-    """A network's results as a float32 array. Waits until the device has computed them."""
+    """Copy a tensor to a float32 NumPy array, waiting for the device to finish."""
     with NETWORKS.running():
         array: np.ndarray = found.float().cpu().numpy()
     return array
 
 
 class Running:
-    """Turns a function of tensors on a device into a function of arrays."""
+    """A wrapper that runs a tensor function on a device, with NumPy input and output."""
 
     def __init__(self, function: Callable[[Tensor], Tensor], device: str, precision: Precision = "float32") -> None:
         self.function, self.device, self.precision = function, torch.device(device), precision
 
     def __call__(self, clips: np.ndarray) -> np.ndarray:
-        """float32 results for float32 input."""
-        given = torch.from_numpy(np.ascontiguousarray(clips, np.float32))
+        """Run the function on a batch. Input and output are float32."""
+        batch = torch.from_numpy(np.ascontiguousarray(clips, np.float32))
         if self.device.type == "cuda":
-            given = given.pin_memory()  # the device copies from it while it computes
+            batch = batch.pin_memory()  # lets the copy overlap with computation
         with inference(self.device.type, self.precision):
-            found = self.function(given.to(self.device, non_blocking=True))
-        return read_back(found)
+            output = self.function(batch.to(self.device, non_blocking=True))
+        return read_back(output)

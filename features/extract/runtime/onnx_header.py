@@ -1,7 +1,7 @@
-"""Reads the structure of an ONNX file without its tensor data: metadata, shapes, nodes and external data files.
+"""A parser for the structure of an ONNX file: metadata, shapes, nodes and external data files.
 
-Planning needs these for keys. The `onnx` package would load all weights into memory, so this walks the protobuf wire
-format and skips them. Field numbers are those of onnx/onnx.proto.
+Planning needs these to compute keys. The `onnx` package would load all weights into memory, so this module walks the
+protobuf wire format and skips the tensor data. Field numbers follow onnx/onnx.proto.
 """
 
 import ast
@@ -55,19 +55,19 @@ class OnnxHeader:
 
 
 def read_onnx_header(path: Path) -> OnnxHeader:
-    """The structure of a file. It is empty if the file is not ONNX: onnxruntime reports that when a job loads it."""
+    """Parse an ONNX file's structure. It is empty for an invalid file, which onnxruntime reports at load time."""
     stat = path.stat()
     return _read_header(path, stat.st_size, stat.st_mtime_ns, stat.st_ino)
 
 
 def external_data_files(path: Path) -> tuple[str, ...]:
-    """The files that hold an ONNX file's tensor data, relative to its folder; () for any other file."""
+    """Return an ONNX file's external data files, relative to its directory; () if it has none or is not ONNX."""
     stat = path.stat()
     return _external_data_files(path, stat.st_size, stat.st_mtime_ns, stat.st_ino)
 
 
 def metadata_value(metadata: Mapping[str, str], key: str) -> Any:
-    """A metadata value that the exporter wrote as a Python literal or as JSON; None if it is absent or neither.
+    """Parse a metadata value written as a Python literal or JSON. Return None if it is absent or invalid.
 
     >>> metadata_value({"imgsz": "[640, 480]"}, "imgsz"), metadata_value({}, "imgsz")
     ([640, 480], None)
@@ -126,12 +126,12 @@ class _Message:
             position += value
 
     def messages(self, *numbers: int) -> list["_Message"]:
-        """The values of a field. Further numbers descend into them."""
+        """Return the length-delimited values of a field. Additional field numbers select nested fields."""
         values = [value for number, value in self.fields() if number == numbers[0] and isinstance(value, _Message)]
         return [inner for value in values for inner in value.messages(*numbers[1:])] if numbers[1:] else values
 
     def integers(self, wanted: int) -> list[int]:
-        """The values of an integer field, packed or not."""
+        """Return the values of an integer field, packed or not."""
         values = [value for number, value in self.fields() if number == wanted]
         return [each for value in values for each in ([value] if isinstance(value, int) else value._packed())]
 

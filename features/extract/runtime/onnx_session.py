@@ -1,4 +1,4 @@
-"""Networks in ONNX files. onnxruntime runs them on the job's device, with the job's threads."""
+"""Inference of ONNX models with onnxruntime, on the job's device and with its thread count."""
 
 import os
 from collections.abc import Mapping, Sequence
@@ -20,20 +20,19 @@ from features.utils.system import usable_cores
 from features.utils.telemetry import disable_telemetry
 
 Size = tuple[int, int]
-# Full float32 as on a CPU, and algorithms that are not chosen by how fast they were in a trial: equal keys mean equal
-# numbers.
+# Disable TF32 and benchmark-based algorithm selection, so that equal keys imply equal results.
 EXACT = {"use_tf32": 0, "cudnn_conv_algo_search": "HEURISTIC"}
 FLOAT_INPUTS = {"tensor(float)": np.float32, "tensor(float16)": np.float16}
-INSTALL_GPU_BUILD = "install onnxruntime-gpu in its place (make setup TORCH=cuda does that)"
+INSTALL_GPU_BUILD = "install onnxruntime-gpu instead (make setup TORCH=cuda does this)"
 
 
 class OnnxFileRecipe(BackendRecipe):
-    """The recipe of a network in an ONNX file.
+    """Base class for the recipe of an ONNX model.
 
-    example  the name of such a file, for messages
+    example  a typical file name, for error messages
 
-    weights  an ONNX file in the folders `weights`
-    size     height and width of its input, if the file takes any; None: what is usual
+    weights  ONNX file, searched for in the `weights` directories
+    size     input height and width, for a model with a dynamic input size; None uses the model family's default
     """
 
     uses_gpu: ClassVar[bool] = True
@@ -44,7 +43,7 @@ class OnnxFileRecipe(BackendRecipe):
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
-        """The recipe for `weights` (a file's name) and what else `parameters` say."""
+        """Build the recipe, resolving the file name in `weights`."""
         reject_checkpoint(cls.kind, parameters.get("weights", parameters.get("model")))
         if "weights" not in parameters:
             raise ConfigError(
@@ -54,19 +53,23 @@ class OnnxFileRecipe(BackendRecipe):
         return super().configured({**parameters, "weights": weights}, context)
 
     def input_size(self, stated: Sequence[Any], usual: Size, pictures: str) -> Size:
-        """Height and width of the input, of which the file has `stated` numbers or names. Both sizes must agree."""
-        own = (stated[0], stated[1]) if all(isinstance(side, int) for side in stated) else None
-        if own and self.size and own != self.size:
+        """Return the input (height, width): the recipe's `size`, else the file's fixed size, else `usual`.
+
+        `stated` holds the dimensions that the file declares, as integers or symbolic names. `pictures` names the inputs
+        in messages. Raises WeightsError if `size` conflicts with a fixed size.
+        """
+        fixed = (stated[0], stated[1]) if all(isinstance(side, int) for side in stated) else None
+        if fixed and self.size and fixed != self.size:
             raise WeightsError(
-                f"{self.weights.name} takes {pictures} of {own} only, the recipe says {self.size}; leave 'size' out"
+                f"{self.weights.name} only accepts {pictures} of size {fixed}, but 'size' is {self.size}; remove 'size'"
             )
-        return self.size or own or usual
+        return self.size or fixed or usual
 
 
 def header_of(weights: Weights) -> OnnxHeader:
-    """The header of a user's ONNX file; empty for a missing file and for a file of the catalogue.
+    """Return the header of a user's ONNX file; empty if the file is missing or is in the catalog.
 
-    A catalogue file has its key before it is downloaded, so its recipe must not depend on its header.
+    The key of a catalog file is known before it is downloaded, so its recipe must not depend on its header.
     """
     if weights.path is None or any(entry.full_digest == weights.sha256 for entry in known_weights().values()):
         return OnnxHeader()
@@ -74,12 +77,12 @@ def header_of(weights: Weights) -> OnnxHeader:
 
 
 def open_session(path: str, name: str, machine: Machine) -> Any:
-    """An onnxruntime session for a file. `name` is its name in messages.
+    """Create an onnxruntime session. `name` identifies the file in messages.
 
-    Raises WeightsError if onnxruntime cannot load the file, PackageMissing if there is no onnxruntime, ConfigError if
-    it cannot use the GPU that the user named.
+    Raises WeightsError if the file cannot be loaded, PackageMissing if onnxruntime is not installed, and ConfigError if
+    it cannot use an explicitly requested GPU.
     """
-    onnxruntime = _onnxruntime(name)
+    onnxruntime = _import_onnxruntime(name)
     options = onnxruntime.SessionOptions()
     options.intra_op_num_threads = threads()
     options.log_severity_level = 3
@@ -87,20 +90,20 @@ def open_session(path: str, name: str, machine: Machine) -> Any:
     with reading(Path(path), "ONNX file that onnxruntime can load", WeightsError):
         session = onnxruntime.InferenceSession(path, options, providers=providers)
     if len(session.get_providers()) < len(providers):
-        problem = f"onnxruntime has CUDA but cannot load it for {name}"
+        problem = f"onnxruntime supports CUDA but failed to load it for {name}"
         cannot_use(machine, problem, "install the versions of CUDA and cuDNN that onnxruntime-gpu needs")
-    # Otherwise it would go on with the CPU if the GPU fails later.
+    # Otherwise a later GPU failure would silently fall back to the CPU.
     session.disable_fallback()
     return session
 
 
 def run_session(session: Any, name: str, inputs: dict[str, Any]) -> list[Any]:
-    """All outputs of a session for these inputs.
+    """Run a session and return all outputs.
 
-    Raises WeightsError if the network does not accept them.
+    Raises WeightsError if the model rejects the inputs.
     """
-    # The exceptions of onnxruntime have no common base class of their own.
-    state = _onnxruntime(name).capi.onnxruntime_pybind11_state
+    # onnxruntime's exceptions have no common base class.
+    state = _import_onnxruntime(name).capi.onnxruntime_pybind11_state
     names = (
         "Fail",
         "EPFail",
@@ -116,16 +119,16 @@ def run_session(session: Any, name: str, inputs: dict[str, Any]) -> list[Any]:
     except tuple(getattr(state, name) for name in names) as error:
         shapes = ", ".join(str(value.shape) for value in inputs.values())
         reason = str(error).strip().partition("\n")[0]
-        raise WeightsError(f"{name} cannot compute an input of shape {shapes}: {reason}") from None
+        raise WeightsError(f"{name} failed on an input of shape {shapes}: {reason}") from None
     return outputs
 
 
 def run_padded(session: Any, name: str, images: np.ndarray) -> list[np.ndarray]:
-    """The outputs of a single-input network, one row per image; float16 outputs become float32.
+    """Run a single-input model and return its outputs, one row per image. float16 outputs become float32.
 
-    The images are cast to the input's type and padded to its batch size, if that is fixed.
+    The images are cast to the input type and zero-padded to the batch size, if that is fixed.
 
-    Raises WeightsError if the network does not accept them, or if an output has no row for each.
+    Raises WeightsError if the model rejects them, or if an output does not have one row per image.
     """
     (declared,) = session.get_inputs()
     batch = images.astype(FLOAT_INPUTS.get(declared.type, images.dtype), copy=False)
@@ -134,17 +137,17 @@ def run_padded(session: Any, name: str, images: np.ndarray) -> list[np.ndarray]:
     outputs = [np.asarray(output) for output in run_session(session, name, {declared.name: batch})]
     for output in outputs:
         if output.shape[:1] != batch.shape[:1]:
-            raise WeightsError(f"{name} gives {output.shape} for {len(batch)} images, expected a row for each")
+            raise WeightsError(f"{name} returned {output.shape} for {len(batch)} images, expected one row per image")
     return [(output.astype(np.float32) if output.dtype == np.float16 else output)[: len(images)] for output in outputs]
 
 
 def threads() -> int:
-    """Number of threads of a session: OMP_NUM_THREADS, which Snakemake sets for a job, else the usable cores."""
+    """Return a session's thread count: OMP_NUM_THREADS, which Snakemake sets per job, else the usable cores."""
     outermost = os.environ.get("OMP_NUM_THREADS", "").partition(",")[0].strip()  # OpenMP allows a list: "4,2"
     return (int(outermost) if outermost.isdecimal() else 0) or usable_cores()
 
 
-def _onnxruntime(name: str) -> Any:
+def _import_onnxruntime(name: str) -> Any:
     disable_telemetry()
     try:
         import onnxruntime
@@ -154,11 +157,11 @@ def _onnxruntime(name: str) -> Any:
 
 
 def _providers(onnxruntime: Any, name: str, machine: Machine) -> list[Any]:
-    """What computes, the best first: CUDA if the machine has a GPU, and the CPU for what CUDA lacks."""
+    """Return the execution providers in order of preference: CUDA for a GPU device, then the CPU."""
     kind, _, number = machine.device.partition(":")
     if kind != "cuda":
         return ["CPUExecutionProvider"]
     if "CUDAExecutionProvider" not in onnxruntime.get_available_providers():
-        cannot_use(machine, f"this onnxruntime has no CUDA for {name}", INSTALL_GPU_BUILD)
+        cannot_use(machine, f"onnxruntime has no CUDA support for {name}", INSTALL_GPU_BUILD)
         return ["CPUExecutionProvider"]
     return [("CUDAExecutionProvider", {"device_id": int(number or 0), **EXACT}), "CPUExecutionProvider"]

@@ -1,9 +1,9 @@
-"""Makes torchvision work if its C++ extension cannot be loaded.
+"""A workaround for importing torchvision when its C++ extension cannot be loaded.
 
-The Linux wheel of torchvision on the package index is a CUDA build. With a CPU build of torch, its extension cannot be
-loaded, and `import torchvision` fails with "operator torchvision::nms does not exist": it describes two operators that
-only the extension defines. It is enough to declare their schemas first, because networks, transforms and image models
-need no compiled operator. If the extension loads, nothing is declared, because the two declarations would conflict.
+torchvision's default Linux wheel is a CUDA build. With a CPU build of torch its extension does not load, and `import
+torchvision` fails with "operator torchvision::nms does not exist", because it registers meta kernels for two operators
+that only the extension defines. Declaring their schemas first is enough: models and transforms need no compiled
+operator. If the extension loads, nothing is declared, since the declarations would conflict.
 """
 
 import importlib
@@ -20,9 +20,9 @@ from features.installation import install_pipeline
 
 @cache
 def torchvision(module: str = "torchvision") -> ModuleType:
-    """Import `torchvision` or one of its modules (`torchvision.models`), also if its extension cannot be loaded.
+    """Import `torchvision` or a submodule (`torchvision.models`), even if its extension cannot be loaded.
 
-    Compiled operators (`torchvision.ops.nms`) still need the extension, and raise an error without it.
+    Compiled operators (`torchvision.ops.nms`) still fail without the extension.
 
     Raises PackageMissing if torchvision is not installed.
     """
@@ -30,15 +30,15 @@ def torchvision(module: str = "torchvision") -> ModuleType:
     if spec is None or spec.origin is None:
         raise PackageMissing(f"torchvision is not installed; {install_pipeline()}")
     if not extension_loads(Path(spec.origin).parent):
-        _declare()
+        _declare_operators()
     return importlib.import_module(module)
 
 
 @cache
 def extension_loads(folder: Path) -> bool:
-    """True if the C++ extension in torchvision's folder can be loaded into this torch.
+    """Return whether the C++ extension in torchvision's directory loads into the installed torch.
 
-    This tries it, because `torch.cuda.is_available()` does not tell: a CPU build of torchvision loads without a GPU.
+    `torch.cuda.is_available()` is not a substitute for trying: a CPU build of torchvision loads without a GPU.
     """
     libraries = [*folder.glob("_C*.so"), *folder.glob("_C*.pyd")]
     try:
@@ -50,10 +50,10 @@ def extension_loads(folder: Path) -> bool:
 
 
 @cache
-def _declare() -> torch.library.Library:
-    """Declare the operators that torchvision 0.28 describes without defining them (its _meta_registrations.py), once.
+def _declare_operators() -> torch.library.Library:
+    """Declare the operators that torchvision 0.28 expects in its _meta_registrations.py, once.
 
-    They exist as long as the returned library.
+    The declarations last as long as the returned library object.
     """
     library = torch.library.Library("torchvision", "FRAGMENT")  # type: ignore[no-untyped-call]
     for name in ("nms", "qnms"):

@@ -172,8 +172,8 @@ class TestExport:
             (["clips", "videos", "--layout", "rtfm"], "leave out the videos"),
             (["clips", "--layout", "rtmf"], "did you mean 'rtfm'"),
             (["clips", "videos", "--format", "rtmf"], "did you mean 'rtfm'"),
-            (["clips", "videos", "--crop", "10"], "has 10 crops, so there is no --crop 10"),
-            (["labels", "--layout", "rtfm"], "labels have no layout 'rtfm'"),
+            (["clips", "videos", "--crop", "10"], "has 10 crops, so --crop 10 is out of range"),
+            (["labels", "--layout", "rtfm"], "unknown label layout 'rtfm'"),
         ],
     )
     def test_mistakes_are_one_line(self, words: list[str], message: str, features: Run) -> None:

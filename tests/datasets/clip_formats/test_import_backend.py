@@ -131,7 +131,7 @@ def test_of_a_video_with_pictures_a_named_rule_holds(store: Store, tmp_path: Pat
 
 def test_without_a_file_it_is_said_where_to_put_one(store: Store) -> None:
     with pytest.raises(
-        SourceError, match=r"test/01_0014 has no published clips; put e.g. 01_0014\.npy into the folder"
+        SourceError, match=r"test/01_0014 has no precomputed clips; put a file such as 01_0014\.npy in the folder"
     ):
         imported(store, PublishedVideo({}))
 

@@ -164,7 +164,9 @@ def test_remarks_are_said_with_the_video(store: Store, tmp_path: Path, caplog: p
 
 
 def test_without_a_file_it_is_said_where_to_put_one(store: Store) -> None:
-    with pytest.raises(SourceError, match=r"test/01_0014 has no published poses; put e.g. 01_0014_alphapose_tracked"):
+    with pytest.raises(
+        SourceError, match=r"test/01_0014 has no precomputed poses; put a file such as 01_0014_alphapose_tracked"
+    ):
         imported(store, PublishedVideo({}))
 
 

@@ -101,7 +101,7 @@ def test_files_of_others_are_replaced_only_if_that_is_said(
 def test_videos_that_lie_together_have_names_of_their_own() -> None:
     assert file_names(["train/1", "test/2"], together=True) == {"train/1": "1", "test/2": "2"}
     assert file_names(["train/1", "test/1"], together=True) == {"train/1": "train_1", "test/1": "test_1"}
-    with pytest.raises(ConfigError, match="would be one file"):
+    with pytest.raises(ConfigError, match="would both be written to"):
         file_names(["a/1", "a_1", "b/1"], together=True)
 
 
@@ -185,7 +185,7 @@ class TestClipsWithOtherNames:
         theirs.parent.mkdir(parents=True)
         theirs.touch()
         assert export() == 2
-        assert "has 01_0014.npy, and STG-NF reads all that is there" in capsys.readouterr().err
+        assert "contains 01_0014.npy, which STG-NF would also read" in capsys.readouterr().err
         assert [path for path in Path("code").rglob("*") if path.is_file()] == [theirs]
 
 
@@ -210,7 +210,7 @@ class TestTrainersOfCubes:
                 library = Library(lab.folder / "store", config=f"{name}.yaml")
                 for kind in ("frames", "flow", "boxes", "cubes", "labels"):
                     written, missing = export_for_cubes(library, config, kind, lab.folder / name, name)
-                    assert (written[-1], missing) == ("the trainer's name of this data set: avenue", [])
+                    assert (written[-1], missing) == ("dataset name for the trainer: avenue", [])
                     if (name, kind) == ("hf2vad", "labels"):
                         assert written[-2].endswith(
                             "ml_memAE_sc_eval.py: testing_video_num 2, testing_frames_cnt [14, 14]"
@@ -266,7 +266,7 @@ class TestTrainersOfCubes:
         theirs = next((tmp_path / "out").rglob("testing/frames/läufer/000003*"))
         theirs.write_bytes(b"published")
         for replace in (False, True):
-            with pytest.raises(ConfigError, match=r"testing/frames/läufer is there already, with other files; delete"):
+            with pytest.raises(ConfigError, match=r"testing/frames/läufer already exists with different files; delete"):
                 export_for_cubes(library, config, "frames", tmp_path / "out", layout, replace)
         assert theirs.read_bytes() == b"published"
 
@@ -279,11 +279,11 @@ class TestTrainersOfCubes:
 
         with pytest.raises(
             ConfigError,
-            match=r"flow of videos/.* has pairing 'lbrspr', and hf2vad needs 'hf2vad'; set flow: .pairing: hf2vad",
+            match=r"flow of videos/.* has pairing 'lbrspr', but hf2vad needs 'hf2vad'; set flow: .pairing: hf2vad",
         ):
             export("flow", "lbrspr.yaml", "new", "hf2vad")
         with pytest.raises(
-            ConfigError, match=r"cubes of videos/.* has context 4, and lbrspr needs 2; set cubes: lbrspr "
+            ConfigError, match=r"cubes of videos/.* has context 4, but lbrspr needs 2; set cubes: lbrspr "
         ):
             export("cubes", "hf2vad.yaml", "new", "lbrspr")
         (exported / "half/data/avenue/testing/flows").mkdir(parents=True)

@@ -152,7 +152,7 @@ def test_other_content_is_replaced_only_if_that_is_said(kind: str, file: str, fe
     (tmp_path / file).write_bytes(b"edited")
     code, _, err = features(*words)
     assert (code, (tmp_path / file).read_bytes()) == (2, b"edited")
-    assert f"1 file would be replaced, e.g. {tmp_path / file}; choose another folder, or say --replace" in err
+    assert f"1 file would be replaced, e.g. {tmp_path / file}; choose another folder, or pass --replace" in err
     assert (features(*words, "--replace"), (tmp_path / file).read_bytes()) == (first, ours)
 
 
@@ -184,4 +184,4 @@ class TestFormats:
     def test_unknown_formats_are_one_line(self, features: Run, tmp_path: Path) -> None:
         code, _, err = features("export", "boxes", VIDEO, "--format", "cvs", "--out", tmp_path)
         assert (code, err.count("\n")) == (2, 1)
-        assert "tables have no format 'cvs' (did you mean 'csv'?); there are: csv, parquet, npy" in err
+        assert "unknown table format 'cvs' (did you mean 'csv'?); choose from: csv, parquet, npy" in err

@@ -59,7 +59,7 @@ def test_portable_files_have_the_same_content_under_the_same_keys(run: Run, temp
     assert run("verify", "--store", tmp_path / "set")[0] == 0
     subprocess.run(["sha256sum", "--quiet", "-c", "SHA256SUMS"], cwd=tmp_path / "set", check=True)
     card = (tmp_path / "set" / "README.md").read_text(encoding="utf-8")
-    assert "pcodec" not in card and "`flow`, `boxes`: every reader of zarr 3 opens the files" in card
+    assert "pcodec" not in card and "`flow`, `boxes`: readable by any Zarr 3 implementation" in card
 
 
 @pytest.mark.parametrize("options", [[], ["--portable"]])
@@ -84,7 +84,7 @@ def test_hdf5_is_published_as_it_is_or_portable(run: Run, template: Lab, tmp_pat
         as_hdf5(mine, kind, key)
     assert run("publish", tmp_path / "plain", "videos/flow", "--store", mine.path)[0] == 0
     card = (tmp_path / "plain" / "README.md").read_text(encoding="utf-8")
-    assert "| `h5py` |" in card and "import h5py" in card and "zarr 3" not in card
+    assert "| `h5py` |" in card and "import h5py" in card and "Zarr 3" not in card
     assert run("publish", tmp_path / "set", "videos/flow", "--portable", "--store", mine.path)[0] == 0
     assert same(store, tmp_path / "set") and codecs(tmp_path / "set") <= KNOWN
 
@@ -128,7 +128,7 @@ def test_a_set_keeps_the_form_that_it_began_with(
     words = ["videos/flow", "--store", template.folder / "store"]
     assert run("publish", address, *words, *before)[0] == 0
     code, _, errors = run("publish", address, *words, *after)
-    assert code == 2 and "in another form; say --portable if you said it before, and only then" in errors
+    assert code == 2 and "in another format; pass --portable only if you did before" in errors
     assert run("publish", address, *words, *before)[0] == 0
 
 

@@ -111,7 +111,7 @@ def test_a_part_of_a_data_set_names_no_other_videos(template: Lab, tmp_path: Pat
 def test_nothing_is_published_into_a_store_in_use(template: Lab, capsys: pytest.CaptureFixture[str]) -> None:
     store = str(template.folder / "store")
     assert main(["publish", store, "videos/flow", "--store", store]) == 2
-    assert "is a store that somebody works with; publish into a folder of its own" in capsys.readouterr().err
+    assert "is a working store; publish to a separate folder" in capsys.readouterr().err
 
 
 def test_match_names_its_recipes_and_what_differs_from_the_users_config(
@@ -184,7 +184,7 @@ def test_croissant_has_what_its_specification_requires(published: Path) -> None:
 
 
 def test_what_means_nothing_leaves_no_folder(template: Lab, tmp_path: Path) -> None:
-    with pytest.raises(NotStored, match="lobby: no features of videos are stored under this name"):
+    with pytest.raises(NotStored, match="lobby: no video features are stored under this name"):
         publish(
             features.open(template.folder / "store"), ["lobby"], tmp_path / "new", Description("x"), lambda done: None
         )

@@ -36,9 +36,7 @@ def hub() -> Iterator[type[ModelHub]]:
 def test_a_missing_model_is_had_by_the_name_that_its_message_says(hub: type[ModelHub], tmp_path: Path) -> None:
     commit = hub.add("owner/detr", saved(tmp_path, "detr"), README__md=b"license: mit", pytorch_model__bin=b"pickle")
     weights = tmp_path / "weights"
-    with pytest.raises(
-        MissingWeights, match=r"owner/detr \(from http.*\) is in none of .*; run features weights"
-    ) as no:
+    with pytest.raises(MissingWeights, match=r"owner/detr \(from http.*\) not found in .*; run features weights") as no:
         recipe(weights, "owner/detr")
     assert get_shown(no.value.name, weights) == weights / "owner/detr"
     names = {path.name for path in (weights / "owner/detr").iterdir()} - {".cache"}
@@ -66,8 +64,11 @@ def test_a_revision_is_the_model_as_it_was(hub: type[ModelHub], tmp_path: Path) 
             r"/owner/gated is gated; accept its terms there, run hf auth login, then run the command again$",
         ),
         ("owner/nothing", r"/owner/nothing does not exist, or is private; check its name$"),
-        ("owner/pickled", r"/owner/pickled has no model\.safetensors, and other forms of weights may hold code; name"),
-        ("owner/gated@feed", r"/owner/gated has no revision 'feed'; its page lists them below Files and versions$"),
+        (
+            "owner/pickled",
+            r"/owner/pickled has no model\.safetensors, and other weight formats can contain code; choose",
+        ),
+        ("owner/gated@feed", r"/owner/gated has no revision 'feed'; its page lists them under Files and versions$"),
     ],
 )
 def test_what_cannot_be_had_is_said_in_a_line(hub: type[ModelHub], tmp_path: Path, name: str, message: str) -> None:
@@ -87,7 +88,7 @@ def test_a_download_that_broke_off_is_no_model_and_goes_on(
     weights, address = tmp_path / "weights", hub_models.hub_page("")
     with pytest.raises(WeightsError, match=r"cannot be downloaded \(.*\); run the command again to resume"):
         get_shown("hf-hub:owner/detr", weights)
-    with pytest.raises(WeightsError, match=r"has no model\.safetensors, the only form that is read"):
+    with pytest.raises(WeightsError, match=r"has no model\.safetensors, and other weight formats can contain code"):
         recipe(weights, "owner/detr")
     client = sys.modules["huggingface_hub.constants"]
     monkeypatch.setattr(client, "ENDPOINT", "http://127.0.0.1:9")  # nobody answers
@@ -104,9 +105,9 @@ def test_a_download_that_broke_off_is_no_model_and_goes_on(
 @pytest.mark.parametrize(
     ("given", "message"),
     [
-        ({"model": None}, "boxes backend 'transformers' needs model: a name of Hugging Face's hub, e.g. facebook/detr"),
-        ({"weights": "mine.pth"}, "weights is 'mine.pth'; leave it out, or set random: the model has its own"),
-        ({"model": "tiny/dinov2"}, "tiny/dinov2 is a Dinov2Model, which does something else; name a ...ForObjectDet"),
+        ({"model": None}, "boxes backend 'transformers' needs model: a Hugging Face Hub name, e.g. facebook/detr"),
+        ({"weights": "mine.pth"}, "weights is 'mine.pth'; remove it to use the model's own, or set random"),
+        ({"model": "tiny/dinov2"}, "tiny/dinov2 is a Dinov2Model, which is for another task; choose a ...ForObjectDet"),
         ({"floor": 2}, "floor"),
     ],
 )
@@ -130,16 +131,16 @@ def test_a_file_that_lacks_parameters_is_refused(tmp_path: Path) -> None:
     file = saved(tmp_path, "detr") / "model.safetensors"
     whole = load_file(file)
     save_file({name: value for name, value in whole.items() if "bbox_predictor" not in name}, file, {"format": "pt"})
-    assert "tiny/detr has no fitting parameters for bbox_predictor" in refusal(tmp_path)
+    assert "tiny/detr has no matching parameters for bbox_predictor" in refusal(tmp_path)
     save_file(whole | {"class_labels_classifier.weight": torch.ones(9, 16)}, file, {"format": "pt"})
-    assert "no fitting parameters for class_labels_classifier.weight; get the model again" in refusal(tmp_path)
+    assert "no matching parameters for class_labels_classifier.weight; download it again" in refusal(tmp_path)
 
 
 def test_pickled_weights_are_refused(tmp_path: Path) -> None:
     place = saved(tmp_path, "detr")
     torch.save(load_file(place / "model.safetensors"), place / "pytorch_model.bin")
     (place / "model.safetensors").unlink()
-    assert "tiny/detr has no model.safetensors, the only form that is read: other forms may hold" in refusal(tmp_path)
+    assert "tiny/detr has no model.safetensors, and other weight formats can contain code" in refusal(tmp_path)
 
 
 def test_the_code_of_a_model_does_not_run(tmp_path: Path) -> None:
@@ -165,7 +166,7 @@ def test_files_that_changed_after_the_plan_are_refused(tmp_path: Path) -> None:
 
 def test_a_damaged_config_is_named(tmp_path: Path) -> None:
     (saved(tmp_path, "detr") / "config.json").write_text("{")
-    assert "config.json is not a valid config.json of a model, or is damaged" in refusal(tmp_path)
+    assert "config.json is not a valid model config.json, or is damaged" in refusal(tmp_path)
 
 
 def test_the_names_of_classes_are_those_that_somebody_gave(tmp_path: Path) -> None:

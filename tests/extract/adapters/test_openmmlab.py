@@ -66,6 +66,6 @@ def test_a_checkpoint_that_calls_the_system_is_refused(trained, tmp_path, monkey
     name, parameters = trained
     monkeypatch.chdir(tmp_path)
     torch.save({"meta": Harmful(os.mkdir, "harm-was-done"), "state_dict": parameters}, "harmful.pth")
-    with pytest.raises(WeightsError, match="holds more than tensors and settings, and was not opened"):
+    with pytest.raises(WeightsError, match="holds more than tensors and settings, and was not loaded"):
         load(name, tmp_path, "harmful.pth")
     assert not (tmp_path / "harm-was-done").exists()

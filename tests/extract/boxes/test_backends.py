@@ -222,7 +222,7 @@ class TestNetworks:
 
     def test_another_size_than_the_files_own_is_refused(self, shared):
         recipe = detector(shared / "weights/onnx", "yolox_nano.onnx", size=(320, 320))
-        with pytest.raises(WeightsError, match=r"takes frames of \(416, 416\) only, the recipe says \(320, 320\)"):
+        with pytest.raises(WeightsError, match=r"only accepts frames of size \(416, 416\), but 'size' is \(320, 320\)"):
             recipe.load(Machine())
 
     def test_a_network_for_something_else_is_refused(self, shared):

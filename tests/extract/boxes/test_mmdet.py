@@ -104,13 +104,15 @@ def test_two_stages_need_compiled_operators_and_say_so(folder):
         pytest.skip("mmcv has its compiled operators here")
     small = NANO[NANO.index("test_pipeline") :].replace("320", "64")
     (folder / "two.py").write_text("_base_ = 'mmdet::faster_rcnn/faster-rcnn_r50_fpn_1x_coco.py'\n" + small)
-    with pytest.raises(PackageMissing, match=r"two\.py needs mmcv's compiled operator roi_align_forward, as two-stage"):
+    with pytest.raises(
+        PackageMissing, match=r"two\.py needs mmcv's compiled operator roi_align_forward, like all two-"
+    ):
         recipe(folder, config="two.py", weights="random").load(Machine())
 
 
 def test_weights_of_another_network_are_refused(folder):
     torch.save({"state_dict": {"backbone.stem.0.conv.weight": torch.ones(3)}}, folder / "other.pth")
-    with pytest.raises(WeightsError, match=r"other\.pth is not of the network rtmdet_nano\.py: .*missing"):
+    with pytest.raises(WeightsError, match=r"other\.pth does not match rtmdet_nano\.py: .*missing"):
         recipe(folder, config="rtmdet_nano.py", weights="other.pth").load(Machine())
 
 
@@ -120,8 +122,8 @@ def test_weights_of_another_network_are_refused(folder):
         ({"weights": "random"}, "boxes backend 'mmdet' needs config"),
         ({"config": YOLOX}, "needs weights.* for an untrained network set weights: random"),
         ({"config": "yolox_nano_8xb8-300e_coca", "weights": "random"}, rf"mmdet has no config .*mean '{YOLOX}'"),
-        ({"config": "mine.py", "weights": "random"}, "config 'mine.py' is in none of"),
-        ({"config": "odd.py", "weights": "random"}, "odd.py is not a valid config in Python"),
+        ({"config": "mine.py", "weights": "random"}, "config 'mine.py' not found in"),
+        ({"config": "odd.py", "weights": "random"}, "odd.py is not a valid Python config"),
         ({"config": YOLOX, "weights": "random", "flor": 1}, "no parameter 'flor'"),
     ],
 )
@@ -160,13 +162,13 @@ def test_the_stand_in_suppresses_as_the_other_detectors_do(threshold):
 
 
 def test_a_deeper_checkpoint_is_rejected_and_moving_averages_are_not(folder):
-    from features.extract.adapters.openmmlab_network import _fill
+    from features.extract.adapters.openmmlab_network import _load_checkpoint
     from features.extract.pretrained.weights import find_weights
 
     network = torch.nn.Sequential(torch.nn.Linear(1, 1))
     torch.save(network.state_dict() | {"ema_0_weight": torch.ones(1), "1.weight": torch.ones(1)}, folder / "deep.pth")
-    with pytest.raises(WeightsError, match=r"deep\.pth is not of the network small: 1 unused, e\.g\. 1\.weight"):
-        _fill(network, find_weights("deep.pth", [folder]), "small")
+    with pytest.raises(WeightsError, match=r"deep\.pth does not match small: 1 unused, e\.g\. 1\.weight"):
+        _load_checkpoint(network, find_weights("deep.pth", [folder]), "small")
 
 
 @pytest.mark.parametrize(

@@ -140,7 +140,7 @@ class TestTelling:
     )
     def test_where_names_are_fixed_nothing_is_exported(self, features: Run, tmp_path: Path, layout: list[str]) -> None:
         code, _, err = features("export", "clips", *layout, "--out", "out")
-        assert code == 2 and "are by an untrained network, and the names of files cannot say so" in err
+        assert code == 2 and "come from an untrained network, which file names cannot show" in err
         assert not (tmp_path / "out").exists()
 
     def test_match_finds_no_recipe_for_them(self, features: Run) -> None:

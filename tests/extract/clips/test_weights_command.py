@@ -57,7 +57,7 @@ def test_another_number_of_clips_is_said(reference, capsys):
     ("name", "lost", "error", "message"),
     [
         ("tinny", None, ConfigError, r"no reference for weights 'tinny' \(did you mean 'tiny'\?\)"),
-        ("tiny", "tiny.pt", WeightsError, "weights 'tiny.pt' are in none of"),
+        ("tiny", "tiny.pt", WeightsError, "weights 'tiny.pt' not found in"),
         ("tiny", VIDEO, ConfigError, f"{VIDEO} is not there; name the folder of the reference features"),
         ("tiny", "tiny.npz", ConfigError, "tiny.npz is not there"),
     ],

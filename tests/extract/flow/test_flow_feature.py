@@ -46,7 +46,7 @@ def test_pairs_can_be_computed_while_frames_are_read(pairing, frames):
 
 def test_frames_that_are_too_narrow_are_an_error_of_their_video():
     ribbon = ArrayVideo(np.zeros((2, 1, 200, 3), np.uint8))
-    with pytest.raises(SourceError, match="200 x 1 pixels would be 96000 x 480 for flow, which takes 32,766 a side"):
+    with pytest.raises(SourceError, match="200 x 1 pixels would be 96000 x 480 for flow, above the limit of 32,766"):
         next(DisRecipe(frames=FramesRecipe(), size=480).load(Machine()).rows(ribbon))
 
 
@@ -212,7 +212,7 @@ def test_hf2vad_works_at_another_size_on_shanghaitech(weights):
     [
         ("disk", r"flow has no preset or backend 'disk' \(did you mean 'dis'\?\)"),
         ({"preset": "lbrsp", "backend": "dis"}, r"no preset 'lbrsp' \(did you mean 'lbrspr'\?\)"),
-        ({"pairing": "forward"}, "flow: no backend named; there are: .*dis, .*raft"),
+        ({"pairing": "forward"}, "flow: no backend specified; choose from: .*dis, .*raft"),
         ({"backend": "dis", "qualty": "fast"}, r"no parameter 'qualty' \(did you mean 'quality'\?\)"),
         ({"backend": "dis", "quality": "slow"}, "flow backend 'dis': quality: .*'medium'.*found 'slow'"),
         ({"backend": "dis", "size": [8, 8]}, "width and height must be 16 or more"),
@@ -226,7 +226,7 @@ def test_a_wrong_choice_is_refused_with_the_nearest_right_one(choice, message):
 
 
 def test_missing_weights_say_where_they_were_looked_for(tmp_path):
-    with pytest.raises(WeightsError, match=rf"'raft-small.pth' .* are in none of {tmp_path}"):
+    with pytest.raises(WeightsError, match=rf"'raft-small.pth' .* not found in {tmp_path}"):
         FlowRecipe.resolve("raft-small", context(weights=[tmp_path]))
 
 

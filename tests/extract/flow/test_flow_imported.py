@@ -126,19 +126,19 @@ def cut_off(path: Path) -> None:
 @pytest.mark.parametrize(
     ("damage", "message"),
     [
-        (lambda folder: remove(folder, "flow_y_00002.png"), "flow picture y 2 is missing"),
-        (lambda folder: remove(folder, "flow_x_00001.png", "flow_y_00001.png"), "flow picture x 1 is missing"),
-        (lambda folder: remove(folder, "flow_x_00004.png", "flow_y_00004.png"), "4 pairs of flow pictures, expected 5"),
-        (lambda folder: cut_off(folder / "flow_x_00003.png"), "flow_x_00003.png is not a valid picture, or is damaged"),
+        (lambda folder: remove(folder, "flow_y_00002.png"), "flow image y 2 is missing"),
+        (lambda folder: remove(folder, "flow_x_00001.png", "flow_y_00001.png"), "flow image x 1 is missing"),
+        (lambda folder: remove(folder, "flow_x_00004.png", "flow_y_00004.png"), "4 pairs of flow images, expected 5"),
+        (lambda folder: cut_off(folder / "flow_x_00003.png"), "flow_x_00003.png is not a valid image, or is damaged"),
         (
             lambda folder: (folder / "flow_x_00000.png").write_bytes(b""),
-            "flow_x_00000.png is not a valid picture, or is damaged",
+            "flow_x_00000.png is not a valid image, or is damaged",
         ),
-        (lambda folder: (folder / "flow_x_3.png").touch(), "two flow pictures of one number"),
-        (lambda folder: remove(folder, *[f"flow_{c}_{n:05d}.png" for c in "xy" for n in range(5)]), "no flow pictures"),
+        (lambda folder: (folder / "flow_x_3.png").touch(), "two flow images have the same number"),
+        (lambda folder: remove(folder, *[f"flow_{c}_{n:05d}.png" for c in "xy" for n in range(5)]), "no flow images"),
         (
             lambda folder: Image.new("L", (16, 12)).save(folder / "flow_y_00001.png"),
-            r"16x12 pixels, the frames are 32x24.*set frames: {max_side: 16}",
+            r"16x12 pixels, but the frames are 32x24.*set frames: {max_side: 16}",
         ),
     ],
 )
@@ -150,15 +150,15 @@ def test_a_folder_that_does_not_fit_is_refused(tmp_path, damage, message):
 
 
 def test_a_video_without_pictures_is_refused(tmp_path):
-    with pytest.raises(SourceError, match=r"test/Test001 has no flow pictures; put them as Test001/flow_x_00001.jpg"):
+    with pytest.raises(SourceError, match=r"test/Test001 has no flow images; put Test001/flow_x_00001.jpg"):
         stored(tmp_path, video(6, None))
 
 
 @pytest.mark.parametrize(
     ("parameters", "frames", "message"),
     [
-        ({}, {"every": 2}, "flow from each frame to the next, and frames policy 'every' leaves frames out"),
-        ({}, {"fps": 5}, "frames policy 'fps' leaves frames out"),
+        ({}, {"every": 2}, "flow between consecutive frames, but frames policy 'every' skips frames"),
+        ({}, {"fps": 5}, "frames policy 'fps' skips frames"),
         ({"bound": 0}, "native", "bound: expected greater than 0"),
         ({"pairing": "lbrspr"}, "native", "pairing: expected 'forward'"),
         ({"size": [64, 48]}, "native", "size: expected nothing"),

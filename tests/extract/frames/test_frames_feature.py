@@ -52,9 +52,9 @@ def test_a_config_entry_says_only_what_differs(choice, expected):
         ("lossles", r"no preset 'lossles' \(did you mean 'lossless'\?\)"),
         ({"max_sid": 3}, r"no parameter 'max_sid' \(did you mean 'max_side'\?\)"),
         ({"max_side": 4}, "frames: max_side: .*greater than or equal to 16; found 4"),
-        ({"codec": "lossless", "quality": 90}, "frames: 'quality' belongs to codec 'jpeg'"),
-        ({"policy": "fps"}, "'fps' belongs to policy 'fps', which needs it"),
-        ({"policy": "native", "every": 2}, "'every' belongs to policy 'every'"),
+        ({"codec": "lossless", "quality": 90}, "frames: 'quality' and codec 'jpeg' must be used together"),
+        ({"policy": "fps"}, "'fps' and policy 'fps' must be used together"),
+        ({"policy": "native", "every": 2}, "'every' and policy 'every' must be used together"),
     ],
 )
 def test_a_wrong_entry_is_refused(choice, message):

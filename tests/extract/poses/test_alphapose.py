@@ -258,7 +258,7 @@ class TestRecipe:
 
     def test_weights_that_the_tracker_lacks_are_named(self, checkout):
         tracker(checkout).unlink()
-        with pytest.raises(WeightsError, match=r"weights 'trackers/weights/osnet_ain.pth' are in none of .*Alpha Pose"):
+        with pytest.raises(WeightsError, match=r"weights 'trackers/weights/osnet_ain.pth' not found in .*Alpha Pose"):
             recipe(checkout)
         assert recipe(checkout, track=False).own
 
@@ -278,8 +278,8 @@ class TestRecipe:
             ({"timeout": 0}, ConfigError, "timeout is 0, expected seconds above 0"),
             ({"detector": "rcnn"}, ConfigError, "detector: .* found 'rcnn'"),
             ({"detectr": "yolo"}, ConfigError, r"no parameter 'detectr' \(did you mean 'detector'\?\)"),
-            ({"cfg": None}, ConfigError, "weights is None, expected the name of a file"),
-            ({"checkpoint": "fast.pth"}, WeightsError, "weights 'fast.pth' are in none of .*Alpha Pose"),
+            ({"cfg": None}, ConfigError, "weights is None, expected a file name"),
+            ({"checkpoint": "fast.pth"}, WeightsError, "weights 'fast.pth' not found in .*Alpha Pose"),
         ],
     )
     def test_what_is_not_there_is_said_before_anything_runs(self, checkout, parameters, error, message):

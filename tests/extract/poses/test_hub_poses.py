@@ -106,7 +106,7 @@ def test_mistakes_in_a_config_entry(folder: Path) -> None:
     for boxes, given, message in (
         (None, {}, "poses stands on boxes; add it below 'features'"),
         (MOVED, {}, "poses backend 'transformers': origins: no box comes from detector; boxes are motion"),
-        (DETECTED, {"model": "tiny/detr"}, "tiny/detr is a DetrForObjectDetection, which does something else; name a"),
+        (DETECTED, {"model": "tiny/detr"}, "tiny/detr is a DetrForObjectDetection, which is for another task; choose"),
         (DETECTED, {"min_scor": 1}, "no parameter 'min_scor'"),
     ):
         with pytest.raises(ConfigError, match=message):

@@ -225,7 +225,7 @@ class TestOtherNetworks:
         ("make", "parameters", "message"),
         [
             (lambda path: heatmap_net(path, joints=18), {}, r"gives \[\(18, 16, 12\)\] per person, expected 17 joints"),
-            (heatmap_net, {"size": (32, 32)}, r"takes images of \(64, 48\) only, the recipe says \(32, 32\)"),
+            (heatmap_net, {"size": (32, 32)}, r"only accepts images of size \(64, 48\), but 'size' is \(32, 32\)"),
             (lambda path: heatmap_net(path, gain=np.nan), {}, "numbers that are not finite; export it again"),
             (lambda path: simcc_net(path, turned=True), {}, "neither heat maps .* nor SimCC"),
             (
@@ -234,7 +234,7 @@ class TestOtherNetworks:
                 "neither heat maps .* nor SimCC",
             ),
             (lambda path: constant_net(path, {"joints": np.zeros((1, 17, 3))}), {}, "neither heat maps"),
-            (lambda path: constant_net(path, {"maps": np.zeros((5, 17, 3, 3))}), {}, "expected a row for each"),
+            (lambda path: constant_net(path, {"maps": np.zeros((5, 17, 3, 3))}), {}, "expected one row per image"),
             (
                 lambda path: path.write_bytes(b"no network"),
                 {},
@@ -258,7 +258,7 @@ class TestOtherNetworks:
     def test_what_it_cannot_compute_is_said(self, tmp_path):
         """Its file says any size, but its insides know only one."""
         simcc_net(tmp_path / "net.onnx", inner=(64, 48), size=("height", "width"))
-        with pytest.raises(WeightsError, match=r"cannot compute an input of shape \(1, 3, 250, 190\)"):
+        with pytest.raises(WeightsError, match=r"failed on an input of shape \(1, 3, 250, 190\)"):
             estimator(tmp_path, size=(250, 190))
 
 

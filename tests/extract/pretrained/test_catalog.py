@@ -40,8 +40,8 @@ def test_files_that_presets_look_for_are_known(name: str) -> None:
 
 def test_a_missing_file_is_described_with_the_command_that_gets_it() -> None:
     expected = (
-        r"weights 'onnx/yolox_nano\.onnx' \(3\.7 MB, Apache-2\.0, from https://github\.com/.*/yolox_nano\.onnx\) are "
-        r"in none of there; run features weights get onnx/yolox_nano\.onnx --weights there$"
+        r"weights 'onnx/yolox_nano\.onnx' \(3\.7 MB, Apache-2\.0, from https://github\.com/.*/yolox_nano\.onnx\) "
+        r"not found in there; run features weights get onnx/yolox_nano\.onnx --weights there$"
     )
     with pytest.raises(WeightsError, match=expected):
         find_weights("onnx/yolox_nano.onnx", [Path("there")])
@@ -49,7 +49,7 @@ def test_a_missing_file_is_described_with_the_command_that_gets_it() -> None:
 
 def test_a_file_in_an_archive_and_what_to_know_of_it_are_said() -> None:
     said = str(known_weights()["raft-sintel.pth"])
-    assert re.search(r"from models/raft-sintel\.pth in https://.*/models\.zip; the archive has 79 MB", said)
+    assert re.search(r"from models/raft-sintel\.pth in https://.*/models\.zip; the archive is 79 MB", said)
 
 
 def test_the_manual_names_only_files_of_the_catalogue_and_all_that_were_measured(project: Path) -> None:

@@ -166,7 +166,7 @@ def test_a_git_blob_id_is_checked(web: Web, tmp_path: Path) -> None:
 def test_a_file_unlike_unconfirmed_digits_is_kept_for_the_user_to_accept(web: Web, tmp_path: Path) -> None:
     web.put(web.entry(YOLOV3, sha256="139f5633").url, CONTENT)
     held = tmp_path / f"{YOLOV3}.unverified"
-    with pytest.raises(WeightsError, match=f"remove the ending .unverified from {re.escape(str(held))}$"):
+    with pytest.raises(WeightsError, match=f"remove the suffix .unverified from {re.escape(str(held))}$"):
         downloads.get(YOLOV3, tmp_path)
     assert not (tmp_path / YOLOV3).exists()
     path = held.rename(tmp_path / YOLOV3)

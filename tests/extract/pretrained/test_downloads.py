@@ -125,13 +125,13 @@ def test_one_process_downloads_for_all(server: type[Server], tmp_path: Path) -> 
 @pytest.mark.parametrize(
     ("name", "message"),
     [
-        ("gone.pt", r"the server refuses it \(404\); get the file by hand"),
+        ("gone.pt", r"the server rejected the request \(404\); download it manually"),
         ("later.pt", r"later is busy \(429 .*\); wait 2 hours, then run the command again"),
-        ("page.pt", "is a web page, not a file; get it with a browser"),
-        ("other.pt", r"other\.pt: its sha256 is .*, expected .*; the file from http.*/other was not kept"),
-        ("lies.pt", r"lies\.pt: its sha256 is .*, expected .*; the file from http.*/lies was not kept"),
+        ("page.pt", "is a web page, not a file; download it with a browser"),
+        ("other.pt", r"other\.pt: its sha256 is .*, expected .*; the file from http.*/other was discarded"),
+        ("lies.pt", r"lies\.pt: its sha256 is .*, expected .*; the file from http.*/lies was discarded"),
         ("astray.pt", r"no outside/net\.pt in the archive"),
-        ("hole.pt", r"no weights 'hole\.pt' are known \(did you mean 'whole\.pt'\?\)"),
+        ("hole.pt", r"unknown weights 'hole\.pt' \(did you mean 'whole\.pt'\?\)"),
     ],
 )
 def test_what_is_not_the_file_is_refused_in_one_line(

@@ -163,7 +163,7 @@ def test_offline_instructions_name_each_place_and_source(tmp_path: Path) -> None
     places = [line.strip() for line in text.splitlines() if line.startswith("  /")]
     assert places == [str(tmp_path / name) for name in ("yolox_s.onnx", "own.pth", "rgb_imagenet.pt", "a/b")]
     entry = known_weights()["yolox_s.onnx"]
-    assert all(part in text for part in (entry.url, *entry.mirrors, "not in the catalogue", "/a/b"))
+    assert all(part in text for part in (entry.url, *entry.mirrors, "not listed by", "/a/b"))
 
 
 def test_a_failed_download_does_not_stop_the_others(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

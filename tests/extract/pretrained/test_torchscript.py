@@ -57,7 +57,7 @@ def test_code_in_it_is_not_run(tmp_path: Path) -> None:
     write_program(tmp_path / "n.pt")
     rewritten(tmp_path / "n.pt", "/data.pkl", f"cos\nsystem\n(S'touch {tmp_path}/ran'\ntR.".encode())
     with pytest.raises(
-        WeightsError, match=r"n\.pt is not a valid TorchScript file of a network.*os\.system is no part of a"
+        WeightsError, match=r"n\.pt is not a valid TorchScript file of a network.*os\.system is not allowed"
     ):
         load_torch(find_weights("n.pt", [tmp_path]))
     assert not (tmp_path / "ran").exists()

@@ -60,14 +60,14 @@ def test_a_file_of_the_installation_need_not_be_in_a_folder_of_the_config(tmp_pa
 
 
 def test_a_file_that_is_nowhere_is_an_error_that_says_where_it_was_looked_for(tmp_path):
-    with pytest.raises(MissingWeights, match=r"in none of .*x, .*y; put them there") as caught:
+    with pytest.raises(MissingWeights, match=r"not found in .*x, .*y; put them there") as caught:
         find_weights("net.pth", [tmp_path / "x", tmp_path / "y"])
     assert caught.value.name == "net.pth"
 
 
 @pytest.mark.parametrize("name", [None, 3, "", ["net.pth"]])
 def test_what_is_no_name_is_an_error_of_the_config(tmp_path, name):
-    with pytest.raises(ConfigError, match="expected the name of a file; name one, or leave weights out"):
+    with pytest.raises(ConfigError, match="expected a file name; set one, or remove weights"):
         find_weights(name, [tmp_path])
 
 
@@ -95,7 +95,7 @@ def test_code_in_a_weights_file_is_not_run(tmp_path, monkeypatch):
     (tmp_path / "net.pth").write_bytes(pickle.dumps(Harmful()))
     with pytest.raises(WeightsError, match="is not a torch file that can be read safely, or is damaged; get it again"):
         load_torch(find_weights("net.pth", [tmp_path]))
-    with pytest.raises(WeightsError, match="holds more than tensors and settings, and was not opened; export") as said:
+    with pytest.raises(WeightsError, match="holds more than tensors and settings, and was not loaded; export") as said:
         load_torch(saved(tmp_path, {"a": Harmful()}))
     assert "weights_only" not in str(said.value)
     assert not (tmp_path / "harm-was-done").exists()
@@ -109,7 +109,7 @@ def test_what_is_no_torch_file_is_refused(tmp_path, content):
 
 
 def test_what_holds_no_tensors_is_refused(tmp_path):
-    with pytest.raises(WeightsError, match="does not hold tensors by name"):
+    with pytest.raises(WeightsError, match="contains no named tensors"):
         load_torch(saved(tmp_path, {"epoch": 3}))
 
 
@@ -127,7 +127,7 @@ def test_a_job_keeps_to_its_threads(threads):
     assert (machine.device, torch.get_num_threads(), os.environ["OMP_NUM_THREADS"]) == ("cpu", 1, "1")
 
 
-@pytest.mark.parametrize(("device", "message"), [("tpu", "there are: auto, cpu, cuda"), ("cuda:99", "finds .* GPUs")])
+@pytest.mark.parametrize(("device", "message"), [("tpu", "choose from: auto, cpu, cuda"), ("cuda:99", "finds .* GPUs")])
 def test_a_device_that_is_not_there_is_an_error(device, message):
     with pytest.raises(ConfigError, match=message):
         machine_for(device, 1)
@@ -160,7 +160,7 @@ def test_half_precision_changes_the_last_digits():
         (nested(1, 200_000), r"net.pth crashes the parser \(SIGSEGV\)"),
         (
             opcodes("GLOBAL", b"torch\n" + b"x" * 100_000 + b"\n", "STOP"),
-            "net.pth is not a valid torch file.*a name of 100,000",
+            "net.pth is not a valid torch file.*class name of 100,000",
         ),
     ],
     ids=["nested 200,000 deep", "a name without end"],

@@ -110,7 +110,7 @@ def test_a_gpu_that_torch_was_not_made_for_leaves_a_line_in_the_log(
     monkeypatch.setattr("torch.cuda.is_available", lambda: False)
     assert machine_for("auto", 1).device == "cpu"
     assert caplog.messages == [
-        "this machine has a GPU driver, but its torch is made for CPUs only; install torch for CUDA"
+        "this machine has a GPU driver, but torch is a CPU-only build; install a CUDA build of torch"
     ]
 
 

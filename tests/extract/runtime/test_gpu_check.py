@@ -30,7 +30,7 @@ def test_a_card_that_the_build_lacks_is_rejected_if_named_and_else_avoided(monke
         with pytest.raises(ConfigError, match=r"device cuda:0: this build of torch does not support .*TORCH=cuda12"):
             start()
     assert machine_for("auto", 1).device == "cpu"
-    assert "so this runs on the CPU" in caplog.text and "TORCH=cuda12" in caplog.text
+    assert "falling back to the CPU" in caplog.text and "TORCH=cuda12" in caplog.text
 
 
 def test_an_old_driver_is_named(monkeypatch, caplog) -> None:

@@ -12,8 +12,11 @@ from tests.extract.poses.nets import heatmap_net
 CUDA, CPU = "CUDAExecutionProvider", "CPUExecutionProvider"
 # What onnxruntime says that it has -> the reason why a session gets the CPU alone.
 WITHOUT_GPU = {
-    (CPU,): "this onnxruntime has no CUDA for net.onnx; install onnxruntime-gpu in its place",
-    (CUDA, CPU): "onnxruntime has CUDA but cannot load it for net.onnx; install the versions of CUDA and cuDNN that",
+    (CPU,): "onnxruntime has no CUDA support for net.onnx; install onnxruntime-gpu instead",
+    (
+        CUDA,
+        CPU,
+    ): "onnxruntime supports CUDA but failed to load it for net.onnx; install the versions of CUDA and cuDNN that",
 }
 
 
@@ -28,7 +31,7 @@ def test_a_gpu_that_the_user_named_and_onnxruntime_cannot_use_is_an_error(tmp_pa
     with pytest.raises(ConfigError) as raised:
         open_session(str(heatmap_net(tmp_path / "net.onnx")), "net.onnx", Machine("cuda:0"))
     assert str(raised.value).startswith(f"device cuda:0: {reason}")
-    assert str(raised.value).endswith(", or say device: cpu")
+    assert str(raised.value).endswith(", or set device: cpu")
 
 
 @pytest.mark.filterwarnings("ignore:Specified provider")
@@ -37,7 +40,7 @@ def test_a_gpu_that_was_found_and_onnxruntime_cannot_use_leaves_one_line_in_the_
     assert session.get_providers() == [CPU]
     (line,) = caplog.messages
     problem, remedy = reason.split("; ")
-    assert line.startswith(f"{problem}, so this runs on the CPU; {remedy}")
+    assert line.startswith(f"{problem}, falling back to the CPU; {remedy}")
 
 
 def test_it_uses_the_jobs_threads(tmp_path, monkeypatch):
@@ -48,7 +51,7 @@ def test_it_uses_the_jobs_threads(tmp_path, monkeypatch):
 
 def test_an_input_of_another_shape_is_refused_in_one_line(tmp_path):
     session = open_session(str(heatmap_net(tmp_path / "net.onnx")), "net.onnx", Machine())
-    with pytest.raises(WeightsError, match=r"net\.onnx cannot compute an input of shape \(1, 3, 5, 5\): ") as raised:
+    with pytest.raises(WeightsError, match=r"net\.onnx failed on an input of shape \(1, 3, 5, 5\): ") as raised:
         run_session(session, "net.onnx", {"image": np.zeros((1, 3, 5, 5), np.float32)})
     assert "\n" not in str(raised.value)
 

@@ -118,7 +118,7 @@ def test_a_checkpoint_that_is_not_there_is_refused(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("weights", [None, 3])
 def test_weights_without_a_name_are_refused(tmp_path: Path, weights: Any) -> None:
-    with pytest.raises(ConfigError, match=f"weights is {weights}, expected the name of a file"):
+    with pytest.raises(ConfigError, match=f"weights is {weights}, expected a file name"):
         recipe({"weights": weights}, weights=tmp_path)
 
 

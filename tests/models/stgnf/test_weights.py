@@ -81,7 +81,7 @@ WRONG = {
     "pickled.npz": (lambda path: np.savez(path, a=np.array([Hostile()], object)), "no npz file"),
     "hostile.tar": (lambda path: torch.save({"state_dict": Hostile()}, path), "holds more than tensors and settings"),
     "plain.tar": (lambda path: path.write_bytes(pickle.dumps(Hostile())), "not a torch file"),
-    "list.pt": (lambda path: torch.save([1, 2], path), "does not hold tensors by name"),
+    "list.pt": (lambda path: torch.save([1, 2], path), "contains no named tensors"),
     "other.pt": (lambda path: torch.save({"a": torch.ones(2)}, path), "holds no parameters of STG-NF"),
 }
 

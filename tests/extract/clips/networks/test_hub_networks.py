@@ -187,11 +187,11 @@ def test_the_artifact_and_the_log_say_how_much_a_crop_hides(tmp_path: Path, capl
         ("vjepa2", {"length": 7}, "this network sees a multiple of 2 frames of a clip, not 7; change length or shown"),
         ("videomae", {"length": 8}, "this network sees 16 frames of a clip, not 8"),
         ("vjepa2", {"side": 16}, "this network sees 32 x 32 pixels; leave out resize and side"),
-        ("detr", {}, "tiny/detr is a DetrForObjectDetection, which does something else; name a ...Model or"),
+        ("detr", {}, "tiny/detr is a DetrForObjectDetection, which is for another task; choose a ...Model or"),
         (
             "siglip",
             {"weights": "mine.pth"},
-            "weights is 'mine.pth'; leave it out, or set random: the model has its own",
+            "weights is 'mine.pth'; remove it to use the model's own, or set random",
         ),
         ("siglip", {"modle": 1}, "no parameter 'modle'"),
         ("siglip", {"stream": "flow"}, "sees rgb only, not flow"),

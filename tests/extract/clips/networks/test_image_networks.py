@@ -106,7 +106,7 @@ def test_the_file_the_rule_and_timms_release_are_the_identity(tmp_path: Path, mo
     monkeypatch.setattr(timm_models, "release", lambda: "0.9")
     others.append(recipe(choice, tmp_path))
     assert len({made.digest, *(other.digest for other in others)}) == 4
-    with pytest.raises(WeightsError, match=r"this needs timm 1\..*, installed is 0\.9; start the run again"):
+    with pytest.raises(WeightsError, match=r"the recipe needs timm 1\..*, but 0\.9 is installed; start the run again"):
         made.source.load(Machine())
 
 
@@ -116,10 +116,10 @@ def asked(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
 
     def answer(name: str) -> Any:
         with contextlib.redirect_stdout(io.StringIO()) as said:
-            timm_models._answer(name)
+            timm_models._print_config(name)
         return json.loads(said.getvalue())
 
-    monkeypatch.setattr(timm_models, "_answer_of_subprocess", answer)
+    monkeypatch.setattr(timm_models, "_query_subprocess", answer)
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
 
 
@@ -127,11 +127,11 @@ def asked(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("model", "expected"),
     [
-        ("resnet50", r"timm/resnet50\.a1_in1k \(102 MB, apache-2\.0, from https://huggingface\.co/timm/resnet50.*\) is "
-         r"in none of .*; run features weights get hf-hub:timm/resnet50\.a1_in1k --weights .*; or.*weights: random$"),
+        ("resnet50", r"timm/resnet50\.a1_in1k \(102 MB, apache-2\.0, from https://huggingface\.co/timm/resnet50.*\) "
+         r"not found in .*; run features weights get hf-hub:timm/resnet50\.a1_in1k --weights .*; or.*weights: random$"),
         ("resnet5O", r"timm has no model 'resnet5O' \(did you mean 'resnet50'\?\), and there is no such folder"),
-        ("gcvit_tiny", r"published at https://.*gcvit_tiny.* \(112 MB, apache-2\.0\); get it, and name the file"),
-        (None, "needs model: a name as timm has it"),
+        ("gcvit_tiny", r"published at https://.*gcvit_tiny.* \(112 MB, apache-2\.0\); download it, and set weights"),
+        (None, "needs model: a timm model name"),
     ],
 )  # fmt: skip
 def test_a_model_that_is_not_there_is_described(tmp_path: Path, model: str | None, expected: str) -> None:
@@ -159,7 +159,7 @@ def test_an_untrained_model_is_marked_and_timm_is_asked_in_a_process_of_its_own(
 ) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     made = recipe({"backend": "timm", "model": "test_vit", "weights": "random"})
-    monkeypatch.setattr(timm_models, "_answer_of_subprocess", lambda name: pytest.fail("the answer was not kept"))
+    monkeypatch.setattr(timm_models, "_query_subprocess", lambda name: pytest.fail("the answer was not kept"))
     assert recipe({"backend": "timm", "model": "test_vit", "weights": "random"}) == made
     assert made.untrained and made.source.load(Machine()).remarks()["untrained"] is True
 

@@ -170,7 +170,7 @@ def test_clip_says_that_open_clip_is_missing(monkeypatch: pytest.MonkeyPatch) ->
 
 
 def test_missing_weights_are_said_when_the_recipe_is_made(tmp_path: Path) -> None:
-    with pytest.raises(WeightsError, match=r"'i3d_rgb\.pt' .*are in none of"):
+    with pytest.raises(WeightsError, match=r"'i3d_rgb\.pt' .*not found in"):
         recipe({"preset": "urdmu", "weights": "i3d_rgb.pt"}, tmp_path)
 
 
