@@ -1,1 +1,1 @@
-"""Data sets: where videos and labels lie in the official layouts. One file for each."""
+"""Datasets: readers of videos, labels and precomputed features in their official layouts."""

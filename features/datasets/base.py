@@ -1,4 +1,4 @@
-"""What a data set is: its videos, their splits and labels. It is read from the official layout and never written."""
+"""The dataset interface: videos, splits and labels. A dataset's folder is only read, never written."""
 
 import hashlib
 from abc import ABC, abstractmethod
@@ -26,10 +26,10 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class Recording:
-    """A video of which only other files were published: what is known of its pictures.
+    """Frame metadata of a video that is available only as precomputed features, such as poses.
 
-    frames          how many there were
-    height, width   pixels of a frame
+    frames          number of frames
+    height, width   frame size in pixels
     fps             frames per second
     """
 
@@ -41,10 +41,10 @@ class Recording:
 
 @dataclass(frozen=True)
 class Annotation:
-    """What is published of what happens in a video. Supervised models learn from it; figures by class need it.
+    """The video-level ground truth, used by supervised models and by per-class metrics.
 
-    category  `NORMAL`, or the name of the anomaly, e.g. `Fighting`; `ABNORMAL` where it has no name
-    runs      abnormal stretches of frames, (first, one after the last); None where they are not published
+    category  `NORMAL`, or the anomaly class, e.g. `Fighting`; `ABNORMAL` if the class is unknown
+    runs      half-open intervals (start, stop) of abnormal frames; None if they are not annotated
     """
 
     category: str
@@ -52,33 +52,34 @@ class Annotation:
 
     @property
     def abnormal(self) -> bool:
-        """Whether anything abnormal happens."""
+        """Whether the video contains an anomaly."""
         return self.category != NORMAL
 
     def labels(self, frames: int) -> np.ndarray:
-        """int8 (frames,): 1 abnormal, 0 normal; all -1 where the abnormal frames of an abnormal video are unknown."""
+        """Return int8 (frames,): 1 abnormal, 0 normal; all -1 for an abnormal video without frame labels."""
         if self.abnormal and self.runs is None:
             return np.full(frames, -1, np.int8)
         return IntervalLabels(frames, self.runs or ()).read()
 
 
-# Nobody changes a video. It is not frozen since that takes four times as long, and there may be millions.
+# Treat as immutable. A frozen dataclass takes four times as long to create, and there may be millions of videos.
 @dataclass
 class Video:
-    """One video of a data set.
+    """One video of a dataset.
 
-    id          its name in the data set, e.g. `Test/Test001`: any Unicode, with `/` on every system
-    path        the file, or the folder of images; for a recording, the published file
-    split       `train` or `test`
-    files       role (`poses`, `masks`, ...) -> the file or folder that was published beside the video. Where a role has
-                several files, the others are called `clips/1`, `clips/2`, ... (`files_of`)
-    recording   what is known of the pictures; None where they are there
-    annotation  what happens in it; None where nothing is published
-    truth       digest of its labels and masks, if a model learns from pixels
-    before      role -> number of frames of other videos that stand before its own in a file of many videos; it is known
-                when all lengths are (`features.datasets.precomputed.boxes`)
-    camera      the camera that made it; "" where the data set does not say
-    began       the local time at which it began, such as `2026-12-24T08:53:00`, if a model asks for it; "" if not known
+    Attributes:
+        id: Name within the dataset, such as `Test/Test001`. Any Unicode; the separator is `/` on every system.
+        path: Video file or folder of images. For a recording, the file of precomputed features.
+        split: `train` or `test`.
+        files: Role (`poses`, `masks`, ...) -> accompanying file or folder. Further files of the same role have the
+            keys `clips/1`, `clips/2`, ...; see `files_of`.
+        recording: Frame metadata if the frames themselves are not available, otherwise None.
+        annotation: Video-level ground truth, or None if there is none.
+        before: Role -> frame offset of this video in a file that concatenates many videos. Set once all video
+            lengths are known; see `features.datasets.precomputed.boxes`.
+        truth: Digest of the labels and masks, set if a model is trained with pixel-level supervision.
+        camera: Camera name, or "" if the dataset does not provide one.
+        began: Local start time, such as `2026-12-24T08:53:00`, set if a model needs it; "" if unknown.
     """
 
     id: str
@@ -94,21 +95,21 @@ class Video:
 
 
 def files_of(files: Mapping[str, Path], role: str) -> list[Path]:
-    """All files of a role in order, from `Video.files`."""
-    found = [files[role]] if role in files else []
-    while (further := f"{role}/{len(found)}") in files:
-        found.append(files[further])
-    return found
+    """Return all files of one role from `Video.files`, in order."""
+    paths = [files[role]] if role in files else []
+    while (key := f"{role}/{len(paths)}") in files:
+        paths.append(files[key])
+    return paths
 
 
 def numbered_files(role: str, paths: Sequence[Path]) -> dict[str, Path]:
-    """The files of one role as `Video.files` has them: `{"clips": ..., "clips/1": ..., ...}`."""
+    """Return the `Video.files` entries of one role: `{"clips": ..., "clips/1": ..., ...}`."""
     return {f"{role}/{number}" if number else role: path for number, path in enumerate(paths)}
 
 
 @dataclass(frozen=True)
 class Totals:
-    """Published numbers of a benchmark: clips or videos of each split, test frames, abnormal ones (0: not known)."""
+    """Official counts of a benchmark: videos per split, test frames and abnormal frames (0 if unknown)."""
 
     train: int
     test: int
@@ -116,35 +117,40 @@ class Totals:
     abnormal: int = 0
 
     def compare(self, title: str, labels: Sequence[np.ndarray]) -> list[str]:
-        """A note where the labels of all test videos have other sums."""
-        frames, abnormal = sum(map(len, labels)), sum(int((found == 1).sum()) for found in labels)
+        """Return a note if the labels of all test videos do not add up to the official counts."""
+        frames, abnormal = sum(map(len, labels)), sum(int((video == 1).sum()) for video in labels)
         if (frames, abnormal) == (self.frames, self.abnormal):
             return []
         return [
-            f"{title}: labels hold {frames} frames, {abnormal} of them abnormal; published are {self.frames} and "
-            f"{self.abnormal}"
+            f"{title}: the labels cover {frames} frames, {abnormal} of them abnormal; the official counts are "
+            f"{self.frames} and {self.abnormal}"
         ]
 
 
 class Options(BaseModel):
-    """The options of one data set, as a config writes them beside its `name`. Each has a default."""
+    """Base class for a dataset's options, which a config lists next to `name`. Every option has a default."""
 
     model_config = ConfigDict(frozen=True, extra="forbid")
 
 
-# Width and height in pixels: a list, or a text such as `320x240`.
+# Width and height in pixels, as a list or a string such as `320x240`.
 Size = Annotated[tuple[int, int], BeforeValidator(lambda size: size.split("x") if isinstance(size, str) else size)]
 
 
 class Dataset(ABC):
-    """A data set below one folder. A subclass reads one official layout.
+    """Base class for datasets. A subclass reads one folder layout.
 
-    name        the data set with its part, e.g. `ucsdped2`; presets choose their published settings by it
-    title       its usual name, for messages
-    offers      the type of its options
-    own         whether these are the user's own videos; the data set is then called like their folder
-    classes     names of its anomalies in their published order, by which trainers number them
-    open_ended  whether labels may end before their video does; the frames after them are then unknown
+    A subclass must set `name` and implement `videos()`. To support evaluation, it also overrides
+    `published_labels()`.
+
+    Attributes:
+        name: Dataset name including its subset, such as `ucsdped2`. Presets select their reference settings by it.
+        title: Display name for messages.
+        offers: The class that declares the dataset's options.
+        own: Whether these are the user's own videos. If so, the dataset is named after their folder.
+        classes: Anomaly class names in the official order, which determines their indices in training code.
+        open_ended: Whether labels may end before the video does. The remaining frames are then unlabelled.
+        options: The validated options.
     """
 
     name: str
@@ -156,42 +162,48 @@ class Dataset(ABC):
     options: Options
 
     def __init__(self, root: Path | None, work: Path, **options: Any) -> None:
-        """`root` is the data set's folder, `work` a folder for what the data set itself has to make.
+        """Validate the options. No files are read yet.
 
-        Raises ConfigError for an option that the data set does not have, or a wrong value.
+        Args:
+            root: The dataset's folder, or None if the config does not set one.
+            work: A folder for files that the dataset generates or caches.
+            **options: Values for the options that `offers` declares.
+
+        Raises:
+            ConfigError: An option is unknown or has an invalid value.
         """
         self.root = root
         self.work = work
         self.options = self._read_options(options)
 
-    def _read_options(self, given: Mapping[str, Any]) -> Options:
-        only_known(f"dataset {self.name!r}", given, self.offers.model_fields, "option")
+    def _read_options(self, values: Mapping[str, Any]) -> Options:
+        only_known(f"dataset {self.name!r}", values, self.offers.model_fields, "option")
         try:
-            options = self.offers.model_validate(dict(given))
+            options = self.offers.model_validate(dict(values))
         except ValidationError as error:
-            where, what = refusal(error, self.offers)
-            raise ConfigError(f"option {where!r} of dataset {self.name!r}: {what}") from None
-        refuse_switches(f"dataset {self.name!r}", given, options)
+            option, problem = refusal(error, self.offers)
+            raise ConfigError(f"option {option!r} of dataset {self.name!r}: {problem}") from None
+        refuse_switches(f"dataset {self.name!r}", values, options)
         return options
 
     @property
     def folder(self) -> Path:
-        """The root, checked. Raises ConfigError where the config names none, DatasetError where it is no folder."""
+        """The root folder. Raises ConfigError if it is not set, and DatasetError if it is not a folder."""
         if self.root is None:
             raise ConfigError(f"dataset {self.name!r} needs root, the folder of {self.title}; set root: FOLDER")
         if not self.root.is_dir():
-            raise DatasetError(f"dataset {self.name!r}: {self.root} is no folder; check root")
+            raise DatasetError(f"dataset {self.name!r}: {self.root} is not a folder; check root")
         return self.root
 
     def option_folder(self, option: str) -> Path | None:
-        """The folder that an option names, or None. Raises DatasetError where it is no folder."""
-        chosen: Path | None = getattr(self.options, option)
-        if chosen is not None and not chosen.is_dir():
-            raise DatasetError(f"dataset {self.name!r}: {chosen} is no folder; check the option {option}")
-        return chosen
+        """Return the folder that an option names, or None. Raises DatasetError if it is not a folder."""
+        path: Path | None = getattr(self.options, option)
+        if path is not None and not path.is_dir():
+            raise DatasetError(f"dataset {self.name!r}: {path} is not a folder; check the option {option}")
+        return path
 
     def entry(self, video_id: str, known: Mapping[str, T]) -> T:
-        """The entry of a video. Raises DatasetError naming the nearest id where there is none."""
+        """Return `known[video_id]`. Raises DatasetError with the closest ID if the video is unknown."""
         if video_id not in known:
             raise DatasetError(
                 f"dataset {self.name!r} has no video {video_id!r}{nearest(video_id, known)}; check the id"
@@ -200,106 +212,124 @@ class Dataset(ABC):
 
     @abstractmethod
     def videos(self) -> Sequence[Video]:
-        """All videos in the field's order: training before testing, then by name or number.
+        """List all videos of the dataset.
 
-        Raises DatasetError saying what was expected, what was found, and what is missing.
+        Returns:
+            The videos in the conventional order: training before test, then by name or number.
+
+        Raises:
+            DatasetError: The layout is wrong. The message should state what was expected and what was found.
         """
 
     def ready(self) -> bool:
-        """Whether the videos are there; False only for a data set that makes its own."""
+        """Return whether the videos exist. Only a dataset that generates its videos returns False."""
         return True
 
-    def prepare(self) -> None:  # noqa: B027  (most data sets have nothing to make)
-        """Make the videos, where the data set makes its own."""
+    def prepare(self) -> None:  # noqa: B027  (most datasets have nothing to generate)
+        """Generate the videos of a synthetic dataset. Does nothing by default."""
 
     def published_labels(self, video_id: str) -> FrameLabels | None:
-        """The labels of a video, with their masks; None where nothing is published."""
+        """Return the frame-level ground truth of a video.
+
+        Args:
+            video_id: The ID of one of `videos()`.
+
+        Returns:
+            The frame labels with any pixel masks, or None if the video has no labels (the default).
+        """
         return None
 
     def labels(self, video_id: str) -> np.ndarray | None:
-        """int8 (frames,): 1 abnormal, 0 normal, -1 unknown; None where nothing is published."""
-        published = self.published_labels(video_id)
-        return None if published is None else published.read()
+        """Return the frame labels, int8 (frames,): 1 abnormal, 0 normal, -1 unknown; None if there are none."""
+        source = self.published_labels(video_id)
+        return None if source is None else source.read()
 
     def labels_for(self, video_id: str, frames: int) -> np.ndarray | None:
-        """The labels of a video that has so many frames, int8 (frames,); -1 after the end of open-ended labels."""
-        found = self.labels(video_id)
-        if found is None or not self.open_ended:
-            return found
-        return np.concatenate([found, np.full(max(0, frames - len(found)), -1, np.int8)])
+        """Return the frame labels, int8 (frames,). Open-ended labels are padded with -1 to length `frames`."""
+        labels = self.labels(video_id)
+        if labels is None or not self.open_ended:
+            return labels
+        return np.concatenate([labels, np.full(max(0, frames - len(labels)), -1, np.int8)])
 
     def label_frames(self, video_id: str) -> int | None:
-        """The number of labels, found cheaply; None where nothing is published."""
-        published = self.published_labels(video_id)
-        return None if published is None else published.frames()
+        """Return the number of frame labels, without reading them if possible; None if there are none."""
+        source = self.published_labels(video_id)
+        return None if source is None else source.frames()
 
     def check_frames(self, frames: Mapping[str, int], fits: Callable[[str, int], bool] = lambda *_: False) -> None:
-        """Compare the frames of videos, by id, with their labels. Open-ended labels may be fewer, never more.
+        """Check that each video has one label per frame. Open-ended labels may be shorter, but never longer.
 
-        `fits(id, labels)` says whether so many labels fit a video all the same, e.g. because it is damaged.
+        Args:
+            frames: Video ID -> number of frames.
+            fits: Called with a video ID and its number of labels. Returns True to accept a mismatch, for example
+                because the video is damaged.
 
-        Raises DatasetError naming the first video that differs, both counts, and how many others differ.
+        Raises:
+            DatasetError: The counts differ. The message names the first such video and both counts.
         """
         labelled = {video_id: self.label_frames(video_id) for video_id in frames}
-        wrong = [
+        mismatched = [
             name
             for name, count in labelled.items()
             if count is not None and (count > frames[name] or (count < frames[name] and not self.open_ended))
             if not fits(name, count)
         ]
-        if wrong:
-            first, others = wrong[0], f" (and {len(wrong) - 1} more videos differ)" if len(wrong) > 1 else ""
+        if mismatched:
+            first, others = (
+                mismatched[0],
+                f" (and {len(mismatched) - 1} more videos differ)" if len(mismatched) > 1 else "",
+            )
             raise DatasetError(
                 f"dataset {self.name!r}: {first} has {frames[first]} frames but its labels have "
                 f"{labelled[first]}{others}; check the video and its labels, or set labels: none"
             )
 
     def masks(self, video_id: str) -> Iterator[np.ndarray] | None:
-        """For each frame bool (height, width), True where abnormal, read one by one; None where none are published."""
-        published = self.published_labels(video_id)
-        return None if published is None else published.masks()
+        """Iterate over the pixel masks, bool (height, width), True where abnormal; None if there are none."""
+        source = self.published_labels(video_id)
+        return None if source is None else source.masks()
 
     def annotation(self, video: Video) -> Annotation | None:
-        """The annotation of any video. A dataset may leave those of test videos out of `videos()`."""
+        """Return the annotation of any video. A dataset may omit those of test videos from `videos()`."""
         return video.annotation
 
     def trains_on_test(self) -> bool:
-        """Whether models may train on the test videos: they have video-level labels, and no split is given."""
+        """Return whether models may train on the test videos: they have video-level labels and no split."""
         return False
 
     def began(self, video: Video) -> str:
-        """When a video began, see `Video.began`; "" if that is not known."""
+        """Return the local start time of a video (see `Video.began`), or "" if it is unknown."""
         return ""
 
     def labelling(self) -> str:
-        """How to give labels to test videos without labels, as an instruction."""
-        return "take labels: none out of the data set's options"
+        """Return instructions for adding labels to unlabelled test videos."""
+        return "remove labels: none from the dataset's options"
 
     def notes(self) -> list[str]:
-        """What a reader of the results must know: only a part of the videos is there, a choice of labels, ..."""
+        """Return caveats to show with the results, such as missing videos or the choice of labels."""
         return []
 
     def truth_digest(self, video_id: str) -> str:
-        """sha256 over the labels and mask files of a video; "" if nothing is published."""
-        return "" if self.labels(video_id) is None else hashlib.sha256(self._truth(video_id)).hexdigest()
+        """Return the SHA-256 of a video's labels and mask files, or "" if it has no labels."""
+        return "" if self.labels(video_id) is None else hashlib.sha256(self._ground_truth_bytes(video_id)).hexdigest()
 
     def labels_digest(self, video_ids: Sequence[str]) -> str:
-        """sha256 over the names, labels and mask files of these videos: what an evaluation depends on."""
-        whole = hashlib.sha256(b"labels\0")
+        """Return the SHA-256 of these videos' IDs, labels and mask files, for the evaluation key."""
+        hasher = hashlib.sha256(b"labels\0")
         for video_id in video_ids:
             name = video_id.encode("utf-8", "surrogateescape")
-            whole.update(b"%d %s %s" % (len(name), name, self._truth(video_id)))
-        return whole.hexdigest()
+            hasher.update(b"%d %s %s" % (len(name), name, self._ground_truth_bytes(video_id)))
+        return hasher.hexdigest()
 
-    def _truth(self, video_id: str) -> bytes:
-        """The number of labels of a video, its labels, and the digests of its mask files."""
-        found, published = self.labels(video_id), self.published_labels(video_id)
-        whole = b"-1 " if found is None else b"%d %s" % (len(found), np.ascontiguousarray(found, np.int8).tobytes())
-        if published and (files := published.mask_files()):
-            whole += remembered(self.work / "masks", files, partial(_digests, files)).tobytes()
-        return whole
+    def _ground_truth_bytes(self, video_id: str) -> bytes:
+        """Serialise a video's label count, labels and mask file digests for hashing."""
+        labels, source = self.labels(video_id), self.published_labels(video_id)
+        data = b"-1 " if labels is None else b"%d %s" % (len(labels), np.ascontiguousarray(labels, np.int8).tobytes())
+        if source and (files := source.mask_files()):
+            data += remembered(self.work / "masks", files, partial(_file_digests, files)).tobytes()
+        return data
 
 
-def _digests(files: Sequence[Path]) -> np.ndarray:
-    """uint8 (64 * files,): the digests of files, as text."""
+def _file_digests(files: Sequence[Path]) -> np.ndarray:
+    """Return the concatenated hex digests of the files as uint8 (64 * files,)."""
     return np.frombuffer("".join(map(file_digest, files)).encode(), np.uint8)

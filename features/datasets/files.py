@@ -1,4 +1,4 @@
-"""Arrays as npy files, and numbers that are remembered instead of read again."""
+"""Atomic writing of npy files, and a disk cache for arrays that are slow to read."""
 
 import hashlib
 from collections.abc import Callable, Iterable, Sequence
@@ -13,13 +13,13 @@ from features.utils.atomic import written
 
 
 def write_array(path: Path, array: np.ndarray) -> None:
-    """Write an npy file, whatever its suffix."""
+    """Write an npy file atomically, keeping the suffix of `path`."""
     with written(path) as partial, partial.open("wb") as file:
         np.save(file, array)
 
 
 def write_blocks(path: Path, shape: tuple[int, ...], kind: np.dtype[Any], blocks: Iterable[np.ndarray]) -> None:
-    """Write an npy file of this shape from blocks of rows. Only one block is in memory."""
+    """Write an npy file from blocks of rows, holding only one block in memory."""
     kind = kind.newbyteorder("<")
     with written(path) as partial, partial.open("wb") as file:
         np.lib.format.write_array_header_1_0(file, {"descr": kind.str, "fortran_order": False, "shape": shape})
@@ -28,25 +28,25 @@ def write_blocks(path: Path, shape: tuple[int, ...], kind: np.dtype[Any], blocks
 
 
 def remembered(folder: Path, sources: Sequence[Path], read: Callable[[], np.ndarray]) -> np.ndarray:
-    """What `read` returns. It is kept in the folder and read only once for the same files (path, size, times).
+    """Return `read()`, cached in `folder` and keyed by the path, size and times of the source files.
 
-    Reading all masks of a benchmark takes up to a minute; a plan must not. The folder may be removed at any time. Where
-    it cannot be written, the files are read each time.
+    Reading all masks of a benchmark takes up to a minute, which is too slow for planning. The cache may be deleted at
+    any time. If it is not writable, the files are read on every call.
     """
-    known = folder / f"{_signature(sources)}.npy"
+    cache_file = folder / f"{_signature(sources)}.npy"
     with suppress(OSError, ValueError, EOFError):
-        found: np.ndarray = np.load(known, allow_pickle=False)
-        return found
-    made = read()
+        cached: np.ndarray = np.load(cache_file, allow_pickle=False)
+        return cached
+    array = read()
     with suppress(OSError):
-        write_array(known, made)
-    return made
+        write_array(cache_file, array)
+    return array
 
 
 def remembered_count(folder: Path | None, sources: Iterable[Path], count: Callable[[], int]) -> int:
-    """What `count` returns, remembered in the folder, if there is one; 1 where the files cannot be read.
+    """Return `count()`, cached in `folder` if one is given, or 1 if the files cannot be read.
 
-    So a video with a damaged file is listed, and the error names this video alone when the file is imported.
+    The fallback keeps a video with a damaged file in the listing, so that only this video fails on import.
     """
     try:
         return count() if folder is None else int(remembered(folder, list(sources), lambda: np.array([count()]))[0])
@@ -55,9 +55,9 @@ def remembered_count(folder: Path | None, sources: Iterable[Path], count: Callab
 
 
 def _signature(sources: Sequence[Path]) -> str:
-    seen = hashlib.sha256()
+    hasher = hashlib.sha256()
     for path in sources:
         status = path.stat()
         line = (str(path.absolute()), status.st_size, status.st_mtime_ns, status.st_ctime_ns, status.st_ino)
-        seen.update(f"{line}\n".encode("utf-8", "backslashreplace"))
-    return seen.hexdigest()
+        hasher.update(f"{line}\n".encode("utf-8", "backslashreplace"))
+    return hasher.hexdigest()

@@ -1,11 +1,11 @@
-"""Any folder of videos, with a split and labels where there are some.
+"""The `folder` dataset: any folder of videos, with an optional split and labels.
 
-Labels lie in `labels/` below the root and are joined with the videos by id. For the video `test/a b` one of
+Frame labels are in `labels/` under the root and are matched to videos by ID. For the video `test/a b`, use one of
 
     labels/test/a b.npy          (frames,) of 1, 0, -1; or masks (frames, height, width), read frame by frame
-    labels/test/a b.txt, .csv    one label in a line, or a table with the columns `frame` and `label`
+    labels/test/a b.txt, .csv    one label per line, or a table with the columns `frame` and `label`
 
-or, for many videos at once, `labels/intervals.json`, which says how it counts:
+or, for many videos at once, `labels/intervals.json`, which states its own frame numbering:
 
     {"first_frame": 1, "last_included": true, "videos": {"test/a b": {"frames": 180, "abnormal": [[61, 180]]}}}
 
@@ -13,8 +13,8 @@ With `"unit": "seconds", "fps": 25` the intervals are in seconds.
 
 Video-level labels come from folder names (`normal/`, `abnormal/`, categories) or from a column of the split file.
 
-`finding` looks for the videos, `folder_labels` reads frame labels, `video_labels` video-level ones, and
-`folder_annotations` combines both for training.
+`discovery.videos` finds the videos, `folder_labels` reads frame labels, `video_labels` reads video-level labels, and
+`folder_annotations` combines the two for training.
 """
 
 import re
@@ -55,20 +55,20 @@ from features.utils.tables import SPLIT, TABLES, VIDEO, WORKBOOKS, Sheet, normal
 from features.video.frame_names import in_natural_order
 
 SPLITS: tuple[Split, ...] = ("train", "test")
-# Where people look for labels first.
+# Names that users commonly give to label files. These are not read, so a note points to `labels/`.
 OTHER_LABELS = r"label|labels?\.(csv|txt|tsv|xlsx|ods|npy|npz|json)"
 
 
 class FolderOptions(Options):
-    """Options of `folder`."""
+    """Options of the `folder` dataset."""
 
     split: Path | None = Field(
         None,
-        description="table with a line `id,train` or `id,test` for each video, and optionally its label; by default "
-        "`split.csv`, or another table `split`, in `root`",
+        description="table with one line `id,train` or `id,test` per video, optionally with its label; defaults to "
+        "`split.csv`, or another table named `split`, in `root`",
     )
     normal: Path | None = Field(
-        None, description="another folder, or a video, in which nothing unusual happens: its videos are for training"
+        None, description="a separate folder or video with only normal footage, used for training"
     )
     labels: Literal["auto", "none"] = Field(
         "auto", description="`none` ignores all labels: files, folder names, columns"
@@ -80,17 +80,18 @@ class FolderOptions(Options):
 
 
 class Folder(Dataset):
-    """All videos below `root`, or the one video that it is: a file, or the images in it. Options: `FolderOptions`.
+    """All videos under `root`, which may also be a single video file or folder of images.
 
-    A video is a file, or a folder of images without other videos in it. Its id is its path below the root without the
-    suffix, in Unicode's composed form (NFC): `train/été/clip 1`; with the suffix where two files would share an id.
+    A video is a file, or a folder of images that contains no other videos. Its ID is its path relative to the root,
+    without the suffix and normalised to Unicode NFC: `train/été/clip 1`. The suffix is kept if two files would
+    otherwise share an ID.
 
-    The split file says which videos are for training. Without it the folder does: `train` or `test` (`training`,
-    `testing`, in any case). Without either all videos are test videos.
+    The split comes from the split file, or else from the top-level folder: `train` or `test` (also `training` and
+    `testing`, case-insensitive). With neither, all videos are test videos.
 
-    The ids of videos from the option `normal` begin with `normal/`.
+    IDs of videos from the option `normal` start with `normal/`. See `FolderOptions` for all options.
 
-    `unreadable` says of videos why their labels cannot be read, once somebody has asked for them.
+    `unreadable` maps video IDs to the reason why their labels cannot be read. It is filled as labels are opened.
     """
 
     name = "folder"
@@ -107,9 +108,9 @@ class Folder(Dataset):
         self.unreadable: dict[str, str] = {}
 
     def videos(self) -> Sequence[Video]:
-        """Training videos, then test videos, each in natural order: `clip 9` before `clip 10`.
+        """List training videos, then test videos, each in natural order (`clip 9` before `clip 10`).
 
-        Raises DatasetError where there are none, the split file does not fit, or labels contradict each other.
+        Raises DatasetError if there are no videos, the split file does not match them, or labels conflict.
         """
         return self._annotated
 
@@ -122,7 +123,7 @@ class Folder(Dataset):
         labelled = self._video_labels.keys() | (self._labels or {}).keys()
         for video in videos:
             if video.id in self._video_labels or (video.split == "train" and video.id in labelled):
-                annotation = self.annotation(video)  # for each of them: it rejects contradictions
+                annotation = self.annotation(video)  # always called, since it rejects conflicting labels
                 video.annotation = annotation if video.split == "train" or self._annotates_test else None
         if unlabelled := implicitly_normal([video for video in videos if video.split == "train"], labelled):
             for video in unlabelled:
@@ -147,11 +148,11 @@ class Folder(Dataset):
         )
 
     def annotation(self, video: Video) -> Annotation | None:
-        """The annotation of a video, from all its labels. Raises DatasetError if they contradict each other."""
+        """Combine all labels of a video into its annotation. Raises DatasetError if they conflict."""
         return video.annotation or annotation_from(video.id, self._video_labels.get(video.id), self.labels(video.id))
 
     def trains_on_test(self) -> bool:
-        """Whether the videos have video-level labels, but no split."""
+        """Return whether the videos have video-level labels but no split."""
         return bool(self._video_labels) and self._unsplit
 
     @cached_property
@@ -160,86 +161,89 @@ class Folder(Dataset):
         videos = self._videos
         if self.options.labels == "none":
             return {}
-        labels = labels_from_folders(self._found)
+        labels = labels_from_folders(self._paths)
         for video, label in self._table_labels.items():
             labels[video] = merge_labels(video, labels.get(video), label)
         if self.options.normal is not None:
             normal = VideoLabel(NORMAL, "the option normal")
-            labels |= {video.id: normal for video in videos if self._found.get(video.id) != video.path}
+            labels |= {video.id: normal for video in videos if self._paths.get(video.id) != video.path}
         return {video.id: labels[video.id] for video in videos if video.id in labels} if labels else {}
 
     @property
     def folder(self) -> Path:
-        """The root: a folder, or a video file. Raises ConfigError if the config names none."""
+        """The root, which is a folder or a video file. Raises ConfigError if it is not set."""
         return self.root if self.root is not None and self.root.is_file() else super().folder
 
     @cached_property
-    def _found(self) -> dict[str, Path]:
-        """Id -> path of all videos below the root, also of those without a split."""
-        return self._without_normal(_below(self.folder, self._split_notes))
+    def _paths(self) -> dict[str, Path]:
+        """ID -> path of all videos under the root, including those without a split."""
+        return self._without_normal(_require_videos(self.folder, self._split_notes))
 
     @cached_property
     def _videos(self) -> list[Video]:
-        found = self._found
-        splits = self._splits(found)
+        paths = self._paths
+        splits = self._splits(paths)
         if self.options.normal is not None:
-            normal = {f"{NORMAL}/{name}": path for name, path in _below(self.options.normal, self._split_notes).items()}
-            if twice := next((name for name in normal if name in splits), ""):
-                raise DatasetError(f"{self.root} has a video {twice}, too; rename its folder {NORMAL}")
-            found, splits = found | normal, splits | dict.fromkeys(normal, "train")
+            normal = {
+                f"{NORMAL}/{name}": path
+                for name, path in _require_videos(self.options.normal, self._split_notes).items()
+            }
+            if duplicate := next((name for name in normal if name in splits), ""):
+                raise DatasetError(f"{self.root} also has a video {duplicate}; rename its folder {NORMAL}")
+            paths, splits = paths | normal, splits | dict.fromkeys(normal, "train")
         order = in_natural_order(splits)
-        return [Video(name, found[name], split) for split in SPLITS for name in order if splits[name] == split]
+        return [Video(name, paths[name], split) for split in SPLITS for name in order if splits[name] == split]
 
-    def _without_normal(self, found: dict[str, Path]) -> dict[str, Path]:
-        """The videos without those that the option `normal` names: it may be a folder below the root."""
+    def _without_normal(self, paths: dict[str, Path]) -> dict[str, Path]:
+        """Remove the videos of the option `normal`, which may name a folder under the root."""
         normal = self.options.normal and self.options.normal.resolve()
         if normal is None or not normal.is_relative_to(self.folder.resolve()):
-            return found
-        others = {name: path for name, path in found.items() if not path.resolve().is_relative_to(normal)}
+            return paths
+        others = {name: path for name, path in paths.items() if not path.resolve().is_relative_to(normal)}
         if not others:
             raise DatasetError(
-                f"{self.root} has no videos besides the normal ones; name other videos to look at, or no normal ones: "
-                "then each video is judged by all others"
+                f"{self.root} has no videos besides the normal ones; add videos to score, or omit the normal ones to "
+                "score each video against all the others"
             )
         return others
 
-    def _splits(self, found: Mapping[str, Path]) -> dict[str, Split]:
-        """The split of each video that has one."""
+    def _splits(self, paths: Mapping[str, Path]) -> dict[str, Split]:
+        """Return video ID -> split for the videos that have one."""
         file = self.options.split or self._split_file()
         if file is not None:
-            splits, why = self._from_file(file, found), f"are not named in {file.name}"
+            splits, reason = self._splits_from_file(file, paths), f"are not listed in {file.name}"
         else:
-            tops = {f"{folder}/": split for folder, split in SPLIT_FOLDERS.items()}
-            splits = {name: split for name in found if (split := tops.get(name[: name.find("/") + 1].lower()))}
-            why = "lie outside train/ and test/"
+            prefixes = {f"{folder}/": split for folder, split in SPLIT_FOLDERS.items()}
+            splits = {name: split for name in paths if (split := prefixes.get(name[: name.find("/") + 1].lower()))}
+            reason = "are outside train/ and test/"
         if file is None and not splits:
             self._unsplit = self.options.normal is None
-            if len(found) > 1 and self.options.normal is None:
-                self._split_notes.append(f"no split is given: all {len(found)} videos are test videos")
-            return dict.fromkeys(found, "test")
-        if ignored := len(found) - len(splits):
-            first = next(name for name in found if name not in splits)
-            self._split_notes.append(f"{ignored} videos {why} and are left out, e.g. {first}")
+            if len(paths) > 1 and self.options.normal is None:
+                self._split_notes.append(f"no split is given: all {len(paths)} videos are test videos")
+            return dict.fromkeys(paths, "test")
+        if ignored := len(paths) - len(splits):
+            first = next(name for name in paths if name not in splits)
+            self._split_notes.append(f"{ignored} videos {reason} and are skipped, e.g. {first}")
         return splits
 
     def _split_file(self) -> Path | None:
-        """The table `split.csv` in the root, in any letter case and with any suffix of a table."""
-        called = [path for path in _entries(self.folder) if re.match(r"(\w*[-_ ])?splits?\.", path.name.lower())]
-        tables = [path for suffix in (*TABLES, *WORKBOOKS) for path in called if path.name.lower().endswith(suffix)]
-        found = [path for path in tables if path.name.lower().startswith("split.")]
-        if not found:
-            others = [path.name for path in called if path.is_file() and not is_video_name(path.name)]
-            self._split_notes += [f"{name} is not read; write the split into split.csv" for name in others]
-        return next(iter(found), None)
+        """Find the split file in the root: `split.csv` or another table format, case-insensitive."""
+        candidates = [path for path in _entries(self.folder) if re.match(r"(\w*[-_ ])?splits?\.", path.name.lower())]
+        tables = [path for suffix in (*TABLES, *WORKBOOKS) for path in candidates if path.name.lower().endswith(suffix)]
+        matches = [path for path in tables if path.name.lower().startswith("split.")]
+        if not matches:
+            others = [path.name for path in candidates if path.is_file() and not is_video_name(path.name)]
+            self._split_notes += [f"{name} is ignored; put the split in split.csv" for name in others]
+        return next(iter(matches), None)
 
-    def _from_file(self, file: Path, found: Mapping[str, Path]) -> dict[str, Split]:
+    def _splits_from_file(self, file: Path, paths: Mapping[str, Path]) -> dict[str, Split]:
         sheet = read_sheet(file, VIDEO, SPLIT)
-        listed = _splits_in(sheet)
-        by_name = _with_spellings(_by_name(found), listed)
+        listed = _parse_splits(sheet)
+        by_name = _with_spellings(_ids_by_name(paths), listed)
         unknown = [name for name in listed if name not in by_name]
         if unknown:
             raise DatasetError(
-                f"{file} names {len(listed)} videos, of which {len(unknown)} are not below {self.root}: "
+                f"{file} lists {len(listed)} videos, of which {len(unknown)} are not under {self.root}: "
                 f"{', '.join(unknown[:3])}; correct the ids or the root"
             )
         if self.options.labels != "none":
@@ -249,37 +253,39 @@ class Folder(Dataset):
 
     @cached_property
     def _labels(self) -> Mapping[str, Path | FrameLabels] | None:
-        """Video id -> file of its labels, or its labels by intervals; None where labels are not there, or not wanted.
+        """Video ID -> its label file or interval labels; None if labels are absent or disabled.
 
-        Raises DatasetError for labels of videos that are not there, or a video with two label files.
+        Raises DatasetError for labels of unknown videos, or for a video with two label files.
         """
-        places = [path for path in _entries(self.folder) if path.name.lower() == LABELS and path.is_dir()]
-        if self.options.labels == "none" or not places:
+        folders = [path for path in _entries(self.folder) if path.name.lower() == LABELS and path.is_dir()]
+        if self.options.labels == "none" or not folders:
             return None
-        if len(places) > 1:
-            raise DatasetError(f"{places[0]} and {places[1].name} are both there; put all labels into one of them")
-        known = _by_name({video.id: video.path for video in self._videos})
-        files, intervals = label_files(places[0], known), read_intervals(places[0] / INTERVALS)
+        if len(folders) > 1:
+            raise DatasetError(f"{folders[0]} and {folders[1].name} both exist; put all labels in one of them")
+        ids = _ids_by_name({video.id: video.path for video in self._videos})
+        files, intervals = label_files(folders[0], ids), read_intervals(folders[0] / INTERVALS)
         for name in files.keys() & intervals.keys():
             raise DatasetError(f"{files[name]} and {INTERVALS} both have labels of {name}; remove one")
-        known = _with_spellings(known, [*files, *intervals])
-        left_out = _by_name(self._found).keys() - known.keys()
-        there: dict[str, Path | FrameLabels] = {**files, **intervals}
-        listed = {name: labels for name, labels in there.items() if name not in left_out}
-        strange = [name for name in listed if name not in known]
-        for name in [name for name in strange if not self._holds_labels(listed[name])]:  # such as classes.txt
-            self._split_notes.append(f"{listed.pop(name)} holds no labels, and is not read")
-            strange.remove(name)
-        if strange:
+        ids = _with_spellings(ids, [*files, *intervals])
+        left_out = _ids_by_name(self._paths).keys() - ids.keys()
+        all_labels: dict[str, Path | FrameLabels] = {**files, **intervals}
+        listed = {name: labels for name, labels in all_labels.items() if name not in left_out}
+        unmatched = [name for name in listed if name not in ids]
+        for name in [name for name in unmatched if not self._holds_labels(listed[name])]:  # such as classes.txt
+            self._split_notes.append(f"{listed.pop(name)} contains no labels and is ignored")
+            unmatched.remove(name)
+        if unmatched:
             raise DatasetError(
-                f"{places[0]} has labels of {len(strange)} videos that are not there, e.g. {strange[0]}; "
-                f"labels lie at labels/ID.npy, where ID is as `features ls` shows it"
+                f"{folders[0]} has labels of {len(unmatched)} videos that do not exist, e.g. {unmatched[0]}; "
+                f"put labels in labels/ID.npy, with the ID that `features ls` shows"
             )
-        found = {known[name]: labels for name, labels in listed.items()}
-        if len(found) < len(listed):
-            twice = next(name for name in listed if known[name] != name and known[name] in listed)
-            raise DatasetError(f"{places[0]} has labels of {twice} and of {known[twice]}, one video; remove one")
-        return found
+        by_video = {ids[name]: labels for name, labels in listed.items()}
+        if len(by_video) < len(listed):
+            duplicate = next(name for name in listed if ids[name] != name and ids[name] in listed)
+            raise DatasetError(
+                f"{folders[0]} has labels of {duplicate} and of {ids[duplicate]}, which are the same video; remove one"
+            )
+        return by_video
 
     def _holds_labels(self, labels: Path | FrameLabels) -> bool:
         try:
@@ -288,27 +294,28 @@ class Folder(Dataset):
             return False
 
     def published_labels(self, video_id: str) -> FrameLabels | None:
-        """The labels in `labels/`. A video whose file cannot be read has none; `notes` says so."""
-        found = (self._labels or {}).get(video_id)
-        if not isinstance(found, Path):
-            return found
+        """Return a video's labels from `labels/`. An unreadable file gives None and is reported in `notes`."""
+        source = (self._labels or {}).get(video_id)
+        if not isinstance(source, Path):
+            return source
         if video_id not in self._opened:
             try:
-                self._opened[video_id] = open_labels(found, self.work / "mask_labels")
+                self._opened[video_id] = open_labels(source, self.work / "mask_labels")
             except DatasetError as error:
                 self._opened[video_id] = None
                 self.unreadable[video_id] = str(error)
         return self._opened[video_id]
 
     def labels_for(self, video_id: str, frames: int) -> np.ndarray | None:
-        """int8 (frames,): the frame labels of a video. All frames of a video that is labelled normal are normal."""
+        """Return the frame labels, int8 (frames,). A video that is labelled normal has only normal frames."""
         return np.zeros(frames, np.int8) if video_id in self._all_normal else super().labels_for(video_id, frames)
 
     @cached_property
     def _all_normal(self) -> set[str]:
         """The videos whose frame labels follow from the video-level label `normal`.
 
-        Test videos count only next to others with frame labels: alone, they would give metrics of one class.
+        Test videos are included only if other test videos have frame labels. Otherwise the metrics would see only one
+        class.
         """
         framed = self._labels or {}
         normal = {video for video, label in self._video_labels.items() if not label.abnormal} - framed.keys()
@@ -316,35 +323,35 @@ class Folder(Dataset):
         return normal - test if test.isdisjoint(framed) else normal
 
     def labels_digest(self, video_ids: Sequence[str]) -> str:
-        """sha256 over the names, labels and mask files of these videos, and which of them are labelled normal."""
+        """Return the SHA-256 of these videos' IDs, labels and mask files, and of which are labelled normal."""
         framed, normal = super().labels_digest(video_ids), [video for video in video_ids if video in self._all_normal]
         return digest("normal videos", [framed, normal]) if normal else framed
 
     def began(self, video: Video) -> str:
-        """When a video began, from its name or its file."""
+        """Return the start time of a video, from its path or its file header."""
         return began(video.path)
 
     def labelling(self) -> str:
-        """How to give labels to test videos without labels, as an instruction."""
+        """Return instructions for adding labels to unlabelled test videos."""
         if self.options.labels == "none":
             return super().labelling()
         test = [video for video in self.videos() if video.split == "test"]
         abnormal = [video for video in test if video.annotation and video.annotation.abnormal]
         first = next((video.id for video in abnormal or test), "ID")
         folder = self.folder if self.folder.is_dir() else Path("FOLDER")
-        move = "" if self.folder.is_dir() else "move the video into a FOLDER of its own, name that, and "
+        move = "" if self.folder.is_dir() else "move the video into its own FOLDER, pass that folder instead, and "
         return (
             f"{move}put a file for each {'abnormal ' if abnormal else ''}test video into {folder / LABELS}, such "
-            f"as {first}.csv with a line for each frame: 1 where it is abnormal, else 0"
+            f"as {first}.csv with one line per frame: 1 for abnormal, 0 for normal"
         )
 
     def notes(self) -> list[str]:
-        """Which videos were left out and why, and how many have labels."""
+        """Return notes on which videos were skipped and why, and on how many have labels."""
         videos = self.videos()
         notes = list(self._split_notes)
         if self.options.labels != "none":
             unread = [path.name for path in _entries(self.folder) if re.fullmatch(OTHER_LABELS, path.name.lower())]
-            notes += [f"{name} is not read; labels lie in the folder {LABELS}" for name in unread]
+            notes += [f"{name} is ignored; labels belong in the folder {LABELS}" for name in unread]
         notes += self._label_notes()
         if self._labels is not None:
             for video in self._labels:
@@ -353,15 +360,15 @@ class Folder(Dataset):
             notes.append(f"labels of {labelled} of {len(videos)} videos in {LABELS}/")
             training = {video.id for video in videos if video.split == "train"} if self.unreadable else set()
             for name, reason in self.unreadable.items():
-                notes.append(f"{name} {'has no frame labels' if name in training else 'is not judged'}: {reason}")
+                notes.append(f"{name} {'has no frame labels' if name in training else 'is not evaluated'}: {reason}")
         return notes
 
     def _label_notes(self) -> list[str]:
-        """What the video-level labels are, and what follows from the labels for training and evaluation."""
+        """Summarise the video-level labels and their effect on training and evaluation."""
         videos, framed = self.videos(), self._labels or {}
         if not framed and not self._video_labels:
             return []
-        below_root = {video: label for video, label in self._video_labels.items() if video in self._found}
+        below_root = {video: label for video, label in self._video_labels.items() if video in self._paths}
         notes = label_summary(below_root)
         if self.trains_on_test():
             notes.append(
@@ -375,33 +382,33 @@ class Folder(Dataset):
         return notes
 
 
-def _below(place: Path, notes: list[str]) -> dict[str, Path]:
-    """Id -> path of all videos below a folder, or of the one video at `place`. Raises DatasetError if there is none."""
-    found = videos_by_id(place, notes) if place.exists() else {}
-    if not found and not place.is_dir():
-        raise DatasetError(f"dataset 'folder': {place} is neither a folder nor a video; check the path")
-    if not found and is_image_folder(place):  # the frames of one video
-        return {composed(place.resolve().name): place}
-    if not found:
-        raise DatasetError(f"dataset 'folder': expected videos below {place}, found {listing(place)}; check the path")
-    return found
+def _require_videos(root: Path, notes: list[str]) -> dict[str, Path]:
+    """Return ID -> path of the videos under a folder, or of a single video. Raises DatasetError if none."""
+    paths = videos_by_id(root, notes) if root.exists() else {}
+    if not paths and not root.is_dir():
+        raise DatasetError(f"dataset 'folder': {root} is neither a folder nor a video; check the path")
+    if not paths and is_image_folder(root):  # the frames of one video
+        return {composed(root.resolve().name): root}
+    if not paths:
+        raise DatasetError(f"dataset 'folder': expected videos under {root}, found {listing(root)}; check the path")
+    return paths
 
 
 def _entries(folder: Path) -> list[Path]:
-    """What lies in a folder; nothing if it is a file."""
+    """List a folder's entries in sorted order; a file has none."""
     return sorted(folder.iterdir()) if folder.is_dir() else []
 
 
 def read_split(file: Path) -> dict[str, Split]:
-    """Video id -> split, from a table with these columns, which need no names; `#` comments are passed over.
+    """Read video ID -> split from a table with these two columns. The header is optional; `#` starts a comment.
 
-    Raises DatasetError naming the line that is wrong, or a video that is named twice.
+    Raises DatasetError for an invalid line, or for a video that is in both splits.
     """
-    return _splits_in(read_sheet(file, VIDEO, SPLIT))
+    return _parse_splits(read_sheet(file, VIDEO, SPLIT))
 
 
-def _splits_in(sheet: Sheet) -> dict[str, Split]:
-    found: dict[str, Split] = {}
+def _parse_splits(sheet: Sheet) -> dict[str, Split]:
+    by_video: dict[str, Split] = {}
     names, splits = (sheet.column(VIDEO) or 0, sheet.column(SPLIT) or 0) if sheet.head else (0, 1)
     for number, row in enumerate(sheet.rows):
         if row[0].startswith("#"):
@@ -410,19 +417,19 @@ def _splits_in(sheet: Sheet) -> dict[str, Split]:
         if split is None:
             raise DatasetError(f"{sheet.where(number)}: expected id,train or id,test, found {','.join(row)!r}")
         name = composed(row[names])
-        if found.setdefault(name, split) != split:
+        if by_video.setdefault(name, split) != split:
             raise DatasetError(f"{sheet.where(number)}: {name} is both train and test; keep one")
-    return found
+    return by_video
 
 
 def _with_spellings(known: Mapping[str, str], names: Iterable[str]) -> dict[str, str]:
-    """`known` (name -> video ID), plus those of `names` that differ from a known one only in the kind of space."""
+    """Extend `known` (name -> video ID) by the `names` that match a key up to the kind of whitespace."""
     normalized = {normalize_spaces(name): video for name, video in known.items()}
     return {name: video for name in names if (video := normalized.get(normalize_spaces(name)))} | dict(known)
 
 
-def _by_name(videos: Mapping[str, Path]) -> dict[str, str]:
-    """What a file may call a video -> its id. That is the id, or the id with the suffix of the video's file."""
+def _ids_by_name(videos: Mapping[str, Path]) -> dict[str, str]:
+    """Map each name that a file may use for a video to its ID: the ID itself, with or without the suffix."""
     suffixes = {name: path.suffix if is_video_name(path.name) else "" for name, path in videos.items()}
     longer = {name.removesuffix(suffix) + suffix: name for name, suffix in suffixes.items()}
     return longer | {name: name for name in videos}

@@ -1,4 +1,4 @@
-"""Labels of numbered test clips in the forms that both UCSD and Avenue have: masks in npz files, intervals."""
+"""Label formats that UCSD and Avenue share: packed masks in npz files, and frame intervals."""
 
 import re
 from collections.abc import Callable, Mapping, Sequence
@@ -14,17 +14,17 @@ from features.utils.safe_read import reading
 from features.utils.subprocess_reader import read_in_subprocess
 
 ARCHIVE = "npz file of masks"
-# First and last frame; frames count from 1.
+# First and last frame, 1-based and inclusive.
 Interval = tuple[int, int]
 T = TypeVar("T")
 
 
 @dataclass(frozen=True)
 class LabelSet:
-    """Labels of one kind, of some test clips.
+    """The labels of some test clips from one source.
 
-    text   what they are and where they lie, in a few words
-    clips  number of a clip -> its labels
+    text   a short description of the source, for notes
+    clips  clip number -> its labels
     """
 
     text: str
@@ -33,10 +33,10 @@ class LabelSet:
 
 @dataclass(frozen=True)
 class NpzMasks(PixelLabels):
-    """Masks of a clip in an npz file of many clips, eight pixels of a row in a byte (`np.packbits`).
+    """One clip's masks in an npz file of many clips, bit-packed along rows (`np.packbits`).
 
-    pattern  matches the names of the arrays that hold masks; its first group is the clip's number
-    name     of the clip's array
+    pattern  matches the names of mask arrays; its first group is the clip number
+    name     name of the clip's array
     size     height and width of a mask
     """
 
@@ -45,28 +45,28 @@ class NpzMasks(PixelLabels):
     size: tuple[int, int]
 
     def array(self, name: str) -> np.ndarray:
-        """An array of the file. Raises DatasetError where it is damaged."""
+        """Read one array of the file. Raises DatasetError if it is damaged."""
         with reading(self.path, ARCHIVE, DatasetError), np.load(self.path, allow_pickle=False) as archive:
             return np.asarray(archive[name])
 
     def packed(self) -> np.ndarray:
-        """uint8 (masks, height, bytes of a row). Raises DatasetError for masks of another size."""
-        found, size = self.array(self.name), (self.size[0], (self.size[1] + 7) // 8)
-        if found.shape[1:] != size or found.dtype != np.uint8:
+        """Read the packed masks, uint8 (masks, height, bytes per row). Raises DatasetError for a wrong size."""
+        masks, size = self.array(self.name), (self.size[0], (self.size[1] + 7) // 8)
+        if masks.shape[1:] != size or masks.dtype != np.uint8:
             raise DatasetError(
-                f"{self.path}: masks {self.name} are packed as {found.dtype} {found.shape[1:]}, not uint8 {size}"
+                f"{self.path}: masks {self.name} are packed as {masks.dtype} {masks.shape[1:]}, not uint8 {size}"
             )
-        return found
+        return masks
 
     def unpacked(self, mask: np.ndarray) -> np.ndarray:
-        """bool (height, width) of one packed mask."""
+        """Unpack one mask to bool (height, width)."""
         return np.unpackbits(mask, axis=-1, count=self.size[1]).astype(bool)
 
 
 def array_names(path: Path, pattern: str) -> dict[int, str]:
-    """The arrays of an npz file whose names match: number (the pattern's first group) -> name.
+    """Return clip number (the first group of `pattern`) -> array name for an npz file.
 
-    Raises DatasetError where it is no npz file.
+    Raises DatasetError if it is not an npz file.
     """
     with reading(path, ARCHIVE, DatasetError), np.load(path, allow_pickle=False) as archive:
         matches = [re.fullmatch(pattern, name) for name in archive.files]
@@ -74,21 +74,21 @@ def array_names(path: Path, pattern: str) -> dict[int, str]:
 
 
 def check_size(path: Path, mask: np.ndarray, size: tuple[int, int]) -> np.ndarray:
-    """The mask. Raises DatasetError where it is not (height, width)."""
+    """Return the mask, or raise DatasetError if its shape is not `size` (height, width)."""
     if mask.shape != size:
-        found, expected = (" x ".join(map(str, reversed(shape))) for shape in (mask.shape, size))
-        raise DatasetError(f"{path}: a mask of {found}, expected {expected}; is it another part?")
+        actual, expected = (" x ".join(map(str, reversed(shape))) for shape in (mask.shape, size))
+        raise DatasetError(f"{path}: a mask of {actual}, expected {expected}; is it from another subset?")
     return mask
 
 
 def interval_labels(path: Path, intervals: Sequence[Sequence[Interval]], lengths: Sequence[int]) -> LabelSet:
-    """The intervals of a file as labels of clips that have so many frames.
+    """Convert a file's intervals to the labels of clips with the given lengths.
 
-    Raises DatasetError for more clips, or frames, than there are.
+    Raises DatasetError if a clip or frame is out of range.
     """
     if len(intervals) > len(lengths):
         raise DatasetError(
-            f"{path} has intervals for {len(intervals)} clips, expected {len(lengths)}; is it another part?"
+            f"{path} has intervals for {len(intervals)} clips, expected {len(lengths)}; is it from another subset?"
         )
     clips = {}
     for clip, (listed, length) in enumerate(zip(intervals, lengths, strict=False), 1):
@@ -102,32 +102,32 @@ def interval_labels(path: Path, intervals: Sequence[Sequence[Interval]], lengths
 
 
 def read_matlab(path: Path, read: Callable[[Path], T]) -> T:
-    """What `read` takes from a MATLAB file by SciPy, in a process of its own: damaged files crash SciPy.
+    """Run `read` on a MATLAB file in a subprocess, because damaged files can crash SciPy.
 
-    Raises DatasetError where it is no such file, or newer than v5.
+    Raises DatasetError if it is not a MATLAB file, or is newer than v5.
     """
     with reading(path, "MATLAB v5 file", DatasetError):
         return read_in_subprocess(read, path)
 
 
 def read_matlab_intervals(path: Path) -> list[list[Interval]]:
-    """The intervals of `ped2.mat` and the like: `gt`, a cell for each clip, with a row of first and one of last frames.
+    """Read the intervals of a file such as `ped2.mat`: `gt` has one (2, n) cell of first and last frames per clip.
 
-    Raises DatasetError where the file has another form.
+    Raises DatasetError if the file has another structure.
     """
-    return read_matlab(path, _cells)
+    return read_matlab(path, _read_gt_cells)
 
 
-def _cells(path: Path) -> list[list[Interval]]:
+def _read_gt_cells(path: Path) -> list[list[Interval]]:
     from scipy.io import loadmat
 
     cells = loadmat(str(path), variable_names=["gt"]).get("gt")
     if cells is None or cells.dtype != object:
-        raise DatasetError(f"{path} has no cell array gt; expected one (2, n) array of first and last frames a clip")
-    found = []
+        raise DatasetError(f"{path} has no cell array gt; expected one (2, n) array of first and last frames per clip")
+    intervals = []
     for cell in cells.ravel():
         rows = np.asarray(cell).astype(np.int64)
         if rows.size and rows.shape[0] != 2:
             raise DatasetError(f"{path}: a clip has an array {rows.shape}, expected (2, n): first and last frames")
-        found.append([(int(first), int(last)) for first, last in rows.reshape(2, -1).T])
-    return found
+        intervals.append([(int(first), int(last)) for first, last in rows.reshape(2, -1).T])
+    return intervals

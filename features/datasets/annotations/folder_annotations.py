@@ -13,9 +13,9 @@ MAX_LISTED = 5
 
 
 def annotation_from(video: str, label: VideoLabel | None, frames: np.ndarray | None) -> Annotation | None:
-    """The annotation of a video from its video-level label and its frame labels; None if neither decides.
+    """Combine a video-level label and frame labels into an annotation; None if neither is conclusive.
 
-    The abnormal frames count as known only if every frame is labelled. Raises DatasetError if the two contradict.
+    The abnormal frames count as known only if every frame is labelled. Raises DatasetError if the two conflict.
     """
     complete = frames is not None and len(frames) > 0 and bool((frames >= 0).all())
     abnormal = frames is not None and bool((frames == 1).any())
@@ -27,7 +27,7 @@ def annotation_from(video: str, label: VideoLabel | None, frames: np.ndarray | N
 
 
 def abnormal_runs(labels: np.ndarray) -> tuple[tuple[int, int], ...]:
-    """The intervals (first, one after the last) in which labels (frames,) are 1.
+    """Return the half-open intervals (start, stop) in which labels (frames,) are 1.
 
     >>> abnormal_runs(np.array([1, 0, 0, 1, 1]))
     ((0, 1), (3, 5))
@@ -37,9 +37,10 @@ def abnormal_runs(labels: np.ndarray) -> tuple[tuple[int, int], ...]:
 
 
 def implicitly_normal(training: Sequence[Video], labelled: Collection[str]) -> list[Video]:
-    """The training videos without any label, if the user has labelled only the anomalies.
+    """Return the unlabelled training videos if the user has labelled only the anomalies.
 
-    If some are labelled normal, a missing label says nothing. `labelled` has the IDs of videos with any kind of label.
+    If some videos are labelled normal, a missing label implies nothing. `labelled` has the IDs of videos with any kind
+    of label.
     """
     known = [video.annotation for video in training if video.annotation]
     if not known or not all(annotation.abnormal for annotation in known):
@@ -48,7 +49,7 @@ def implicitly_normal(training: Sequence[Video], labelled: Collection[str]) -> l
 
 
 def label_summary(labels: Mapping[str, VideoLabel]) -> list[str]:
-    """Notes on the video-level labels: their counts, and which folders were taken for categories."""
+    """Return notes on the video-level labels: their counts, and which folders were read as categories."""
     if not labels:
         return []
     counts = Counter(label.category for label in labels.values())
@@ -62,7 +63,7 @@ def label_summary(labels: Mapping[str, VideoLabel]) -> list[str]:
 
 
 def left_out_note(training: Sequence[Video]) -> list[str]:
-    """A note that names the training videos which one-class models do not get."""
+    """Return a note that lists the training videos excluded from one-class training."""
     abnormal = [video.id for video in training if video.annotation and video.annotation.abnormal]
     if not abnormal:
         return []
@@ -70,6 +71,6 @@ def left_out_note(training: Sequence[Video]) -> list[str]:
 
 
 def some(names: Sequence[str]) -> str:
-    """The first few names, and how many more there are."""
+    """Format the first few names, followed by the number of remaining ones."""
     more = f" and {len(names) - MAX_LISTED:,} more" if len(names) > MAX_LISTED else ""
     return ", ".join(names[:MAX_LISTED]) + more

@@ -1,4 +1,4 @@
-"""The labels of people's own videos: a file for each, or the abnormal intervals of many."""
+"""Frame labels of a `folder` dataset: one file per video, or one JSON file of abnormal intervals."""
 
 import math
 import re
@@ -20,10 +20,10 @@ from features.utils.tables import FRAME, LABEL, SCORE, TABLES, WORKBOOKS, read_s
 from features.utils.text_files import read_json
 
 READABLE = (".npy", *TABLES, *WORKBOOKS)
-# Any file of these types holds labels. One of another type may be the user's own list.
+# Files of these types are always read as labels. Other types may be the user's own notes.
 LABEL_SUFFIXES = (".npy", ".txt", ".csv")
 INTERVALS = "intervals.json"
-# Frames a second. Intervals with a decimal point that end so early may be in seconds.
+# In frames per second. Decimal intervals that would also fit the video as seconds at this rate are ambiguous.
 SLOWEST = 5
 IN_SECONDS = 'add "unit": "seconds" and "fps" to the file'
 UNITS = {"frames": False, "frame": False, "seconds": True, "second": True, "sec": True, "s": True}
@@ -34,31 +34,31 @@ EXPECTED = (
 
 @dataclass(frozen=True)
 class LabelFile(FrameLabels):
-    """A label for each frame, 1, 0 or -1: an npy array (frames,), or a table."""
+    """One label per frame (1, 0 or -1) in an npy array (frames,) or a table."""
 
     path: Path
 
     def read(self) -> np.ndarray:
-        """int8 (frames,). Raises DatasetError for other values, and for a frame without a label."""
+        """Return int8 (frames,). Raises DatasetError for an invalid or missing label."""
         return self._values
 
     @cached_property
     def _values(self) -> np.ndarray:
-        values = without_white(_numbers_in(self.path))
-        wrong = np.flatnonzero(~np.isin(values, (1, 0, -1)))
-        if wrong.size:
-            said = "missing" if np.isnan(values[wrong[0]]) else f"{values[wrong[0]]:g}"
+        values = without_white(_read_values(self.path))
+        invalid = np.flatnonzero(~np.isin(values, (1, 0, -1)))
+        if invalid.size:
+            value = "missing" if np.isnan(values[invalid[0]]) else f"{values[invalid[0]]:g}"
             raise DatasetError(
-                f"{self.path}: the label of frame {wrong[0]} is {said}; expected 1 abnormal, 0 normal, -1 unknown"
+                f"{self.path}: the label of frame {invalid[0]} is {value}; expected 1 abnormal, 0 normal, -1 unknown"
             )
         return values.astype(np.int8)
 
 
-def _numbers_in(path: Path) -> np.ndarray:
-    """(frames,) from an array, which may be a column, or from a table of one video."""
+def _read_values(path: Path) -> np.ndarray:
+    """Read (frames,) from an npy vector or column, or from a table of one video."""
     if path.suffix.lower() == ".npy":
-        found = open_mask(path, 1, 2)
-        return np.asarray(found[:, 0] if found.shape[1:] == (1,) else open_mask(path, 1))
+        array = open_mask(path, 1, 2)
+        return np.asarray(array[:, 0] if array.shape[1:] == (1,) else open_mask(path, 1))
     table = frame_values(read_sheet(path, FRAME | LABEL | SCORE), LABEL, alone=True)
     if isinstance(table, dict) and len(table) != 1:
         raise DatasetError(f"{path} has labels of {len(table)} videos; write a file for each")
@@ -66,109 +66,110 @@ def _numbers_in(path: Path) -> np.ndarray:
 
 
 def without_white(values: np.ndarray) -> np.ndarray:
-    """Labels in which 255 is abnormal, as white is in masks, with 1 in its place; others as they are."""
+    """Map labels of 0 and 255 (white in a mask) to 0 and 1; leave other labels unchanged."""
     return (values > 0).astype(values.dtype) if np.isin(values, (0, 255)).all() else values
 
 
 def label_files(place: Path, videos: Container[str] = (), suffixes: Sequence[str] = LABEL_SUFFIXES) -> dict[str, Path]:
-    """Video id -> file of its labels. Raises DatasetError where a video has two.
+    """Return video ID -> label file. Raises DatasetError if a video has two.
 
-    Of `videos` without such a file, anything that has their name counts: it is not passed over in silence.
+    If one of `videos` has no supported file, any file with its name is returned, so that it is reported rather than
+    silently ignored.
     """
-    found, others = dict[str, Path](), dict[str, Path]()
+    files, others = dict[str, Path](), dict[str, Path]()
     for path in sorted(place.rglob("*")):
-        if path.name.startswith((".", "~$")):  # hidden, or Excel's lock
+        if path.name.startswith((".", "~$")):  # hidden files and Excel lock files
             continue
         name = composed(path.relative_to(place).with_suffix("").as_posix())
         suffix = path.suffix.lower()
         if suffix not in suffixes and not (suffix in READABLE and name in videos):
             others[name] = path
-        elif found.setdefault(name, path) != path:
-            raise DatasetError(f"{path} and {found[name].name} are labels of the same video; remove one")
-    return {name: path for name, path in others.items() if name in videos} | found
+        elif files.setdefault(name, path) != path:
+            raise DatasetError(f"{path} and {files[name].name} are labels of the same video; remove one")
+    return {name: path for name, path in others.items() if name in videos} | files
 
 
 def open_labels(path: Path, memory: Path) -> FrameLabels:
-    """The labels in a file of one video; those of masks are remembered in the folder `memory`.
+    """Open one video's label file. Labels derived from masks are cached in the folder `memory`.
 
-    Raises DatasetError if it cannot be read.
+    Raises DatasetError if the file cannot be read.
     """
     if path.suffix.lower() not in READABLE:
-        raise DatasetError(f"{path}: labels are read from .npy, .csv and .txt; save them so")
+        raise DatasetError(f"{path}: labels are read from .npy, .csv and .txt; save them in one of these formats")
     if path.suffix.lower() == ".npy" and open_mask(path, 1, 2, 3).ndim == 3:
         return PixelMaskFile(memory, path)
-    found = LabelFile(path)
-    found.read()
-    return found
+    labels = LabelFile(path)
+    labels.read()
+    return labels
 
 
 def read_intervals(path: Path) -> dict[str, IntervalLabels]:
-    """Video id -> labels, from a JSON file of intervals, in any letter case; none where it is not there.
+    """Read video ID -> labels from a JSON file of intervals (name case-insensitive); empty if it is missing.
 
-    Raises DatasetError for any number that is none of a frame, and for intervals beyond the video.
+    Raises DatasetError for an invalid frame number, or an interval outside the video.
     """
     if not path.is_file():
         others = [other for other in path.parent.glob("*.*") if other.name.lower() == path.name and other.is_file()]
         return read_intervals(others[0]) if others else {}
     with reading(path, "JSON file of intervals", DatasetError, f"expected {EXPECTED}"):
         content = read_json(path)
-        _whole_frame(content["first_frame"], f"{path}: first_frame")
-        _truth(content["last_included"], f"{path}: last_included")
-        found = {}
+        _parse_frame(content["first_frame"], f"{path}: first_frame")
+        _parse_bool(content["last_included"], f"{path}: last_included")
+        labels = {}
         for name, entry in content["videos"].items():
             where = f"{path}: {name}"
             frames, runs = frame_count(_as_number(entry["frames"]), where), []
             for first, last in entry["abnormal"]:
-                runs.append(_run(first, last, {**content, **entry, "frames": frames}, where))
+                runs.append(_parse_interval(first, last, {**content, **entry, "frames": frames}, where))
                 if not 0 <= runs[-1][0] < runs[-1][1] <= frames:
                     raise DatasetError(
-                        f"{where}: [{first}, {last}] lies outside its {frames} frames; check how it counts"
+                        f"{where}: [{first}, {last}] is outside its {frames} frames; check the frame numbering"
                     )
-            found[composed(name)] = IntervalLabels(frames, runs)
-        return found
+            labels[composed(name)] = IntervalLabels(frames, runs)
+        return labels
 
 
 def _as_number(value: Any) -> Any:
-    """A number that was typed in quotes, as a number; any other value unchanged."""
+    """Convert a quoted number to a float; leave any other value unchanged."""
     return float(value) if isinstance(value, str) and re.fullmatch(r"\s*[0-9]{1,18}(\.0*)?\s*", value) else value
 
 
-def _run(first: Any, last: Any, said: Mapping[str, Any], where: str) -> tuple[int, int]:
-    """An interval as (first, one after the last) frame, from 0; `said` is all that the file says of the video."""
-    frames, included = said["frames"], _truth(said["last_included"], where)
-    if rate := _frame_rate(said, where):
-        # The frame that is shown at this time. An interval may end with the video, after its last frame.
+def _parse_interval(first: Any, last: Any, settings: Mapping[str, Any], where: str) -> tuple[int, int]:
+    """Convert an interval to 0-based, half-open frames. `settings` has the file's entries for the video."""
+    frames, included = settings["frames"], _parse_bool(settings["last_included"], where)
+    if rate := _frame_rate(settings, where):
+        # Use the frame on screen at each time. An interval may end with the video, after its last frame.
         begin, end = (math.floor(float(time) * rate + 1e-6) for time in (first, last))
         return begin, frames if end == frames else end + included
-    begin, end = (_whole_frame(frame, where) for frame in (first, last))
+    begin, end = (_parse_frame(frame, where) for frame in (first, last))
     if isinstance(last, float) and last * SLOWEST <= frames:
-        raise DatasetError(f"{where}: [{first}, {last}] may be frames or seconds; write whole numbers, or {IN_SECONDS}")
-    begin, end = begin - int(said["first_frame"]), end - int(said["first_frame"])
+        raise DatasetError(f"{where}: [{first}, {last}] may be frames or seconds; use integers, or {IN_SECONDS}")
+    begin, end = begin - int(settings["first_frame"]), end - int(settings["first_frame"])
     return begin, end + included
 
 
-def _whole_frame(said: Any, where: str) -> int:
-    """The number of a frame. Raises DatasetError for a part of one: that is a time."""
-    number = float(said)
+def _parse_frame(value: Any, where: str) -> int:
+    """Parse a frame number. Raises DatasetError for a fraction, which is probably a time."""
+    number = float(value)
     if not number.is_integer():
-        raise DatasetError(f"{where}: {said} is no number of a frame; if it is a time, {IN_SECONDS}")
+        raise DatasetError(f"{where}: {value} is not a frame number; if it is a time, {IN_SECONDS}")
     return int(number)
 
 
-def _frame_rate(said: Mapping[str, Any], where: str) -> float | None:
-    """Frames per second if intervals are in seconds, else None. Raises DatasetError if it is needed and missing."""
-    unit = next((str(value).lower() for key, value in said.items() if "unit" in key.lower()), "frames")
+def _frame_rate(settings: Mapping[str, Any], where: str) -> float | None:
+    """Return the frame rate if intervals are in seconds, else None. Raises DatasetError if it is missing."""
+    unit = next((str(value).lower() for key, value in settings.items() if "unit" in key.lower()), "frames")
     if unit not in UNITS:
         raise DatasetError(f'{where}: "unit" is {unit!r}; expected "frames" or "seconds"')
-    rate = float(said.get("fps") or 0)
+    rate = float(settings.get("fps") or 0)
     if UNITS[unit] and not 0 < rate < math.inf:
-        raise DatasetError(f'{where}: intervals in seconds need the frames per second; add "fps": 25 to the file')
+        raise DatasetError(f'{where}: intervals in seconds need a frame rate; add "fps": 25 to the file')
     return rate if UNITS[unit] else None
 
 
-def _truth(said: Any, where: str) -> bool:
-    """True or false, also as text or number. Raises DatasetError for anything else."""
-    known = {"true": True, "1": True, "false": False, "0": False}
-    if str(said).lower() not in known:
-        raise DatasetError(f"{where} is {said!r}; expected true or false")
-    return known[str(said).lower()]
+def _parse_bool(value: Any, where: str) -> bool:
+    """Parse a boolean, also from a string or number. Raises DatasetError for anything else."""
+    spellings = {"true": True, "1": True, "false": False, "0": False}
+    if str(value).lower() not in spellings:
+        raise DatasetError(f"{where} is {value!r}; expected true or false")
+    return spellings[str(value).lower()]

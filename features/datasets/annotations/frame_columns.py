@@ -1,6 +1,6 @@
-"""Which columns of a table give the video, the frame and the number of each row, and whether another one could.
+"""Detection of a table's video, frame and value columns.
 
-Names of columns are anybody's. So a table is refused if a column is left over that may say something of these three.
+Column names are arbitrary, so a table is rejected if a leftover column could also play one of these three roles.
 """
 
 import re
@@ -14,17 +14,17 @@ from features.errors import DatasetError
 from features.utils.tables import FRAME, FRAMES, KINDS, LABEL, SCORE, SPLIT, VIDEO, Column, Sheet
 from features.video.source import IMAGE_SUFFIXES
 
-# Columns that tell the order of rows, and are no scores.
+# Columns that give the order of rows and are not scores.
 TIME = Column("time", r"\w*frames?|frame\w*|time(stamps?|s|ms|secs?|seconds?)?|seconds?|secs?|ms|pts|fps")
-# High where nothing happens. `normalized` says nothing of that.
+# Columns that are high for normal frames. `normalized` does not imply that.
 NORMAL = Column(
     "normal",
     r"\w*(?<!ab)(?<!a)(?<!un)(?<!no[nt])normal(?!i[sz])\w*|\w*(?<!ir)regular(?!i[sz])\w*|\w*(psnr|ssim)\w*"
     r"|(log)?likelihoods?|logprob\w*|similarity|inliers?\w*",
 )
-# A label or a score: its values tell.
+# Either a label or a score, depending on the values.
 ABNORMAL = Column("abnormal", r"(?!is|has|true)\w*(abnormal|anormal|anomal)\w*(?<!label)")
-# The picture of a frame: its video, or "", and its number. `a/01_0014/img_12.jpg` is 12 of `a/01_0014`.
+# A frame's image path: its video (or "") and its number. `a/01_0014/img_12.jpg` is frame 12 of `a/01_0014`.
 PICTURE = re.compile(
     r"(.*?)(?:(?<![a-z])(?:frames?|frm|images?|img|bild(?:er)?)|[-_/\\ ]){0,20}(?<![0-9])([0-9]+)"
     rf"(?:{'|'.join(map(re.escape, IMAGE_SUFFIXES))})",
@@ -33,134 +33,152 @@ PICTURE = re.compile(
 CLOCK = re.compile(r"[-\d./ T]*?\d+(:\d+)+([.,]\d+)?|\d+([.,]\d+)? ?(ms|s|secs?|min)", re.IGNORECASE)
 DECIMAL = re.compile(r"\d+(?:\.\d+)?")
 VALUE = Column("value", "values?")
-# What a system says, be it a number or yes and no.
+# A model's output, numeric or binary.
 PREDICTED = Column("predicted", r"\w*(pred|detect|estimat|thresh|alarm)\w*")
 OF_VIDEO = Column("video label", r"(video|clip)\w*")
 TRUTHS = (1, 0, -1, 255)
-# So many rows of a video in an order are no accident.
+# With at least this many rows in a video, a regular sequence is not a coincidence.
 COUNTED = 4
-# So many scores that only rise, or only fall, are sorted.
+# At least this many distinct monotonic scores mean that the table is sorted by score.
 SORTED = 8
 
 
 def value_column(sheet: Sheet, kind: Column, chosen: str = "") -> int:
-    """The column with the scores or the labels. Tables of scores may name it after the model.
+    """Find the score or label column. A score column may be named after the model.
 
-    Raises DatasetError if there is none, if it could be several, or if it is high where all is normal.
+    Raises DatasetError if there is none, if it is ambiguous, or if it is high for normal frames.
     """
     if chosen:
-        found = [place for place, name in enumerate(sheet.head) if name.casefold() == chosen.casefold()]
+        candidates = [column for column, name in enumerate(sheet.head) if name.casefold() == chosen.casefold()]
     else:
-        found = _labels(sheet) if kind is LABEL else _scores(sheet)
-    names = ", ".join(sheet.head[place] for place in found)
-    if len(found) > 1:
-        advice = "keep the true one" if kind is LABEL else f"call one of them {kind.name!r}, or name it with --column"
-        if not any(each.fits(sheet.head[place]) for place in found for each in (LABEL, SCORE, ABNORMAL, NORMAL)):
+        candidates = _label_candidates(sheet) if kind is LABEL else _score_candidates(sheet)
+    names = ", ".join(sheet.head[column] for column in candidates)
+    if len(candidates) > 1:
+        advice = (
+            "keep only the ground truth"
+            if kind is LABEL
+            else f"rename one to {kind.name!r}, or select it with --column"
+        )
+        if not any(each.fits(sheet.head[column]) for column in candidates for each in (LABEL, SCORE, ABNORMAL, NORMAL)):
             advice += f"; if each is a video, write rows of video, frame, {kind.name}"
         raise DatasetError(f"{sheet.path}: each of the columns {names} may be the {kind.name}; {advice}")
-    if not found:
+    if not candidates:
         head = ", ".join(filter(None, sheet.head))
-        raise DatasetError(f"{sheet.path}: its head is {head}, expected video, frame, {chosen or kind.name}")
+        raise DatasetError(f"{sheet.path}: its header is {head}, expected video, frame, {chosen or kind.name}")
     if NORMAL.fits(names):
         raise DatasetError(
-            f"{sheet.path}: {names!r} seems to be high where all is normal; turn its values round and call it "
+            f"{sheet.path}: {names!r} seems to be high for normal frames; invert its values and rename it to "
             f"{kind.name!r}"
         )
-    return found[0]
+    return candidates[0]
 
 
-def _labels(sheet: Sheet) -> list[int]:
-    """The columns that may be the labels. Those with the same values are one.
+def _label_candidates(sheet: Sheet) -> list[int]:
+    """Return the candidate label columns, counting identical columns once.
 
-    Beside scores, a column `label` may hold what the system says. So there any other column of 0 and 1 counts, too.
+    Next to scores, a column named `label` may contain predictions, so any other binary column is a candidate too.
     """
     predicted = sheet.columns(SCORE | PREDICTED)
-    named = [place for place in sheet.columns(LABEL | ABNORMAL) if place not in predicted]
-    named = [place for place in named if _holds_truths(sheet, place)] or named
-    named = [place for place in named if not OF_VIDEO.fits(sheet.head[place])] or named
-    unknown = [place for place in _others(sheet, (*KINDS, TIME, PREDICTED)) if _holds_truths(sheet, place)]
-    others = [place for place in unknown if not NORMAL.fits(sheet.head[place])] or ([] if named else unknown)
+    named = [column for column in sheet.columns(LABEL | ABNORMAL) if column not in predicted]
+    named = [column for column in named if _has_label_values(sheet, column)] or named
+    named = [column for column in named if not OF_VIDEO.fits(sheet.head[column])] or named
+    unknown = [
+        column
+        for column in _unknown_numeric_columns(sheet, (*KINDS, TIME, PREDICTED))
+        if _has_label_values(sheet, column)
+    ]
+    others = [column for column in unknown if not NORMAL.fits(sheet.head[column])] or ([] if named else unknown)
     if named:
-        others = [place for place in others if predicted and len({*sheet.texts(place)}) > 1]
+        others = [column for column in others if predicted and len({*sheet.texts(column)}) > 1]
     different: dict[tuple[str, ...], int] = {}
-    for place in [*named, *others]:
-        different.setdefault(tuple(sheet.texts(place)), place)
-    return [*different.values()] or [place for place in predicted if VALUE.fits(sheet.head[place])]
+    for column in [*named, *others]:
+        different.setdefault(tuple(sheet.texts(column)), column)
+    return [*different.values()] or [column for column in predicted if VALUE.fits(sheet.head[column])]
 
 
-def _scores(sheet: Sheet) -> list[int]:
-    """The columns that may be the scores."""
-    named = [place for place in sheet.columns(SCORE) if not NORMAL.fits(sheet.head[place])]
-    if [sheet.head[place].casefold() for place in named] == [SCORE.name]:
+def _score_candidates(sheet: Sheet) -> list[int]:
+    """Return the candidate score columns."""
+    named = [column for column in sheet.columns(SCORE) if not NORMAL.fits(sheet.head[column])]
+    if [sheet.head[column].casefold() for column in named] == [SCORE.name]:
         return named
-    abnormal = [place for place in sheet.columns(LABEL | ABNORMAL) if place not in named]
-    graded = [place for place in abnormal if _numbers(sheet, place) is not None and not _holds_truths(sheet, place)]
+    abnormal = [column for column in sheet.columns(LABEL | ABNORMAL) if column not in named]
+    graded = [
+        column for column in abnormal if _numbers(sheet, column) is not None and not _has_label_values(sheet, column)
+    ]
     if named or graded:
         return sorted([*named, *graded])
-    unsure = [place for place in abnormal if ABNORMAL.fits(sheet.head[place])]
-    return sorted({*unsure, *_others(sheet, (*KINDS, TIME))}) or sheet.columns(SCORE | LABEL)
+    ambiguous = [column for column in abnormal if ABNORMAL.fits(sheet.head[column])]
+    return sorted({*ambiguous, *_unknown_numeric_columns(sheet, (*KINDS, TIME))}) or sheet.columns(SCORE | LABEL)
 
 
-def _others(sheet: Sheet, known: Sequence[Column]) -> list[int]:
-    """The columns of numbers whose names are of no known kind."""
-    unknown = [at for at, name in enumerate(sheet.head) if name and not any(kind.fits(name) for kind in known)]
-    return [place for place in unknown if _numbers(sheet, place) is not None]
+def _unknown_numeric_columns(sheet: Sheet, known: Sequence[Column]) -> list[int]:
+    """Return the numeric columns whose names match none of the `known` kinds."""
+    unknown = [index for index, name in enumerate(sheet.head) if name and not any(kind.fits(name) for kind in known)]
+    return [column for column in unknown if _numbers(sheet, column) is not None]
 
 
-def _numbers(sheet: Sheet, place: int) -> np.ndarray | None:
-    """The numbers of a column, NaN for infinite ones; None if it has others than numbers."""
+def _numbers(sheet: Sheet, column: int) -> np.ndarray | None:
+    """Parse a numeric column, with NaN for infinities; None if it is not numeric."""
     try:
-        found = sheet.numbers(place)
+        values = sheet.numbers(column)
     except DatasetError:
         return None
-    return np.where(np.isinf(found), np.nan, found)
+    return np.where(np.isinf(values), np.nan, values)
 
 
-def _holds_truths(sheet: Sheet, place: int) -> bool:
-    values = _numbers(sheet, place)
+def _has_label_values(sheet: Sheet, column: int) -> bool:
+    values = _numbers(sheet, column)
     return values is not None and bool(np.isin(values[~np.isnan(values)], TRUTHS).all())
 
 
 def video_column(sheet: Sheet) -> int | None:
-    """The column that names the video. A mere `id` that is another one in each row numbers these."""
-    place = sheet.column(VIDEO)
-    if place is not None and sheet.head[place].casefold() == "id" and len({*sheet.texts(place)}) == len(sheet.rows) > 1:
+    """Find the video column. A column `id` that is unique per row is a row index instead."""
+    column = sheet.column(VIDEO)
+    if (
+        column is not None
+        and sheet.head[column].casefold() == "id"
+        and len({*sheet.texts(column)}) == len(sheet.rows) > 1
+    ):
         return None
-    return place
+    return column
 
 
 def frame_column(sheet: Sheet, videos: Sequence[np.ndarray]) -> int | None:
-    """The column with the number of the frame. One that is the same in all rows of a video is none: it counts them."""
-    found = sheet.columns(FRAME)
-    if [sheet.head[place].casefold() for place in found] != [FRAME.name]:
-        found = [place for place in found if any(len({sheet.rows[row][place] for row in rows}) > 1 for rows in videos)]
-    return found[0] if len(found) == 1 else sheet.column(FRAME) if found else None
+    """Find the frame number column. A column that is constant within each video is a frame count instead."""
+    candidates = sheet.columns(FRAME)
+    if [sheet.head[column].casefold() for column in candidates] != [FRAME.name]:
+        candidates = [
+            column
+            for column in candidates
+            if any(len({sheet.rows[row][column] for row in rows}) > 1 for rows in videos)
+        ]
+    return candidates[0] if len(candidates) == 1 else sheet.column(FRAME) if candidates else None
 
 
 def with_frames(sheet: Sheet) -> Sheet:
-    """The table with the columns `frame` and `video` in place of one with pictures, such as `01_0014/123.jpg`.
+    """Replace a column of image paths, such as `01_0014/123.jpg`, by the columns `frame` and `video`.
 
-    Columns that are there already stay.
+    Existing columns are kept.
     """
-    for place in range(len(sheet.head)):
-        matches = takewhile(bool, (PICTURE.fullmatch(row[place]) for row in sheet.rows))
-        pictures = [match.groups() for match in matches if match]
-        if len(pictures) == len(sheet.rows):
+    for column in range(len(sheet.head)):
+        matches = takewhile(bool, (PICTURE.fullmatch(row[column]) for row in sheet.rows))
+        images = [match.groups() for match in matches if match]
+        if len(images) == len(sheet.rows):
             break
     else:
         return sheet
-    videos, numbers = zip(*pictures, strict=True)
-    head, *rows = ([*row[:place], *row[place + 1 :]] for row in (sheet.head, *sheet.rows))
+    videos, numbers = zip(*images, strict=True)
+    head, *rows = ([*row[:column], *row[column + 1 :]] for row in (sheet.head, *sheet.rows))
     rest = replace(sheet, head=head, rows=rows)
-    if all(FRAMES.fits(head[at]) for at in rest.columns(FRAME)):
-        rest = _joined(rest, FRAME.name, numbers)
+    if all(FRAMES.fits(head[index]) for index in rest.columns(FRAME)):
+        rest = _append_column(rest, FRAME.name, numbers)
     if video_column(rest) is None and all(videos):
-        rest = _joined(rest, VIDEO.name, videos)
+        rest = _append_column(rest, VIDEO.name, videos)
     return rest
 
 
-def _joined(sheet: Sheet, name: str, cells: Sequence[str]) -> Sheet:
-    """The table with one more column."""
+def _append_column(sheet: Sheet, name: str, cells: Sequence[str]) -> Sheet:
+    """Return the table with a column appended."""
     rows = [[*row, cell] for row, cell in zip(sheet.rows, cells, strict=True)]
     return replace(sheet, head=[*sheet.head, name], rows=rows)
 
@@ -168,51 +186,51 @@ def _joined(sheet: Sheet, name: str, cells: Sequence[str]) -> Sheet:
 def refuse_rest(
     sheet: Sheet, value: int, video: int | None, frame: int | None, videos: Sequence[np.ndarray], alone: bool = False
 ) -> None:
-    """Raise DatasetError if another column than these three may name the videos, or tell the order of the rows.
+    """Raise DatasetError if a leftover column could identify the videos or give the order of the rows.
 
-    videos  the rows of each
-    alone   whether all rows are of one video
+    videos  the row indices of each video
+    alone   whether all rows belong to one video
     """
     rest = [
-        place
-        for place, name in enumerate(sheet.head)
-        if place not in (value, video, frame)
+        column
+        for column, name in enumerate(sheet.head)
+        if column not in (value, video, frame)
         and not any(kind.fits(name) for kind in (SCORE, LABEL, ABNORMAL, NORMAL, SPLIT))
-        and len({*sheet.texts(place)}) > 1
+        and len({*sheet.texts(column)}) > 1
     ]
-    for place in rest if video is None and not alone else ():
-        if not (FRAMES | FRAME | TIME).fits(sheet.head[place]) and _may_name(sheet, place, frame):
+    for column in rest if video is None and not alone else ():
+        if not (FRAMES | FRAME | TIME).fits(sheet.head[column]) and _may_identify_videos(sheet, column, frame):
             raise DatasetError(
-                f"{sheet.path}: {_called(sheet, place)} may name the videos; call it 'video', or leave it out if all "
-                "rows are of one video"
+                f"{sheet.path}: {_describe(sheet, column)} may identify the videos; rename it to 'video', or "
+                "remove it if all rows belong to one video"
             )
     if frame is not None:
         return
     values = sheet.numbers(value)
     by_value = all(_is_sorted(values[rows]) for rows in videos)
-    for place in rest:
-        if _in_disorder(sheet, place, videos, by_value):
+    for column in rest:
+        if _is_out_of_order(sheet, column, videos, by_value):
             raise DatasetError(
-                f"{sheet.path}: its rows are not in the order of {_called(sheet, place)}; if that is the number of the "
-                "frame, call it 'frame', else sort the rows by their frames and leave it out"
+                f"{sheet.path}: its rows are not in the order of {_describe(sheet, column)}; if that is the frame "
+                "number, rename it to 'frame', otherwise sort the rows by frame and remove it"
             )
     if by_value and max(len(np.unique(values[rows])) for rows in videos) >= SORTED:
         raise DatasetError(
-            f"{sheet.path}: its rows are in the order of {_called(sheet, value)}; add a column 'frame' with the number "
-            "of the frame"
+            f"{sheet.path}: its rows are in the order of {_describe(sheet, value)}; add a column 'frame' with the "
+            "frame number"
         )
 
 
-def _called(sheet: Sheet, place: int) -> str:
-    return f"the column {sheet.head[place]!r}" if sheet.head[place] else f"column {place + 1} without a name"
+def _describe(sheet: Sheet, column: int) -> str:
+    return f"the column {sheet.head[column]!r}" if sheet.head[column] else f"column {column + 1} without a name"
 
 
-def _ranks(sheet: Sheet, place: int) -> np.ndarray | None:
-    """Numbers that have the order of a column, which may hold texts with numbers in them; None if one has none."""
-    numbers = _numbers(sheet, place)
+def _ranks(sheet: Sheet, column: int) -> np.ndarray | None:
+    """Return sort keys for a column of numbers, or of text with numbers; None if a cell has no number."""
+    numbers = _numbers(sheet, column)
     if numbers is not None:
         return numbers
-    parts = [tuple(map(float, DECIMAL.findall(cell))) for cell in sheet.texts(place)]
+    parts = [tuple(map(float, DECIMAL.findall(cell))) for cell in sheet.texts(column)]
     ranks = {part: rank for rank, part in enumerate(sorted({*parts}))}
     return np.array([ranks[part] for part in parts], np.float64) if all(parts) else None
 
@@ -221,49 +239,49 @@ def _is_whole(numbers: np.ndarray) -> bool:
     return bool((numbers == np.floor(numbers)).all())
 
 
-def _may_name(sheet: Sheet, place: int, frame: int | None) -> bool:
-    """Whether cells repeat as names of videos do: in one piece each, or telling equal numbers of frames apart."""
-    cells, numbers = sheet.texts(place), _numbers(sheet, place)
+def _may_identify_videos(sheet: Sheet, column: int, frame: int | None) -> bool:
+    """Return whether cells repeat like video names: in contiguous runs, or separating equal frame numbers."""
+    cells, numbers = sheet.texts(column), _numbers(sheet, column)
     if len({*cells}) == len(cells) or all(map(CLOCK.fullmatch, cells)) or not (numbers is None or _is_whole(numbers)):
         return False
     if frame is None:
-        return numbers is None or _in_pieces(cells)
+        return numbers is None or _is_contiguous(cells)
     frames = sheet.texts(frame)
     if len({*frames}) < len(frames):
         return len({*zip(cells, frames, strict=True)}) == len(frames)
     order = _ranks(sheet, frame)
-    return order is not None and "" not in cells and _in_pieces([cells[row] for row in np.argsort(order)])
+    return order is not None and "" not in cells and _is_contiguous([cells[row] for row in np.argsort(order)])
 
 
-def _in_pieces(cells: Sequence[str]) -> bool:
+def _is_contiguous(cells: Sequence[str]) -> bool:
     return 1 + sum(one != other for one, other in pairwise(cells)) == len({*cells})
 
 
-def _in_disorder(sheet: Sheet, place: int, videos: Sequence[np.ndarray], by_value: bool) -> bool:
-    """Whether a column tells the order of rows, and they have another one.
+def _is_out_of_order(sheet: Sheet, column: int, videos: Sequence[np.ndarray], by_value: bool) -> bool:
+    """Return whether a column defines a row order that the rows do not follow.
 
-    It does if it is a time, if it has equal steps, or if it is a text or a whole number that is another one in each row
-    of a video. If the rows are in the order of their values, `by_value`, any text or whole number may tell it.
+    A column defines an order if it is a time, is evenly spaced, or has text or integers that are unique within each
+    video. If the rows are sorted by value (`by_value`), any text or integer column may define it.
     """
-    numbers = _ranks(sheet, place)
+    numbers = _ranks(sheet, column)
     if numbers is None or not any((np.diff(numbers[rows]) < 0).any() for rows in videos):
         return False
-    if TIME.fits(sheet.head[place]) or all(map(CLOCK.fullmatch, sheet.texts(place))):
+    if TIME.fits(sheet.head[column]) or all(map(CLOCK.fullmatch, sheet.texts(column))):
         return True
     whole = _is_whole(numbers)
     long = [numbers[rows] for rows in videos if len(rows) >= COUNTED]
     return (by_value and whole) or (
-        bool(long) and all((whole and len(np.unique(row)) == len(row)) or _counts(row) for row in long)
+        bool(long) and all((whole and len(np.unique(row)) == len(row)) or _is_evenly_spaced(row) for row in long)
     )
 
 
 def _is_sorted(values: np.ndarray) -> bool:
-    """Whether numbers only rise, or only fall."""
+    """Return whether the values are monotonic."""
     return bool((values[1:] >= values[:-1]).all() or (values[1:] <= values[:-1]).all())
 
 
-def _counts(numbers: np.ndarray) -> bool:
-    """Whether numbers have nearly equal steps, once they are sorted: times are rounded."""
+def _is_evenly_spaced(numbers: np.ndarray) -> bool:
+    """Return whether the sorted numbers are about evenly spaced, allowing for rounded times."""
     steps = np.diff(np.sort(numbers))
     middle = np.median(steps)
     return bool(middle > 0 and np.mean((steps > middle / 1.5) & (steps < middle * 1.5)) > 0.8)

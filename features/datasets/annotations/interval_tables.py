@@ -34,20 +34,20 @@ class _Intervals:
     ends: np.ndarray
 
     def spacings(self) -> np.ndarray:
-        """Each start minus the end before it, over all videos."""
+        """Return each start minus the preceding end, over all videos."""
         return np.concatenate([self.starts[rows[1:]] - self.ends[rows[:-1]] for rows in self.videos.values()])
 
 
 def interval_values(
     sheet: Sheet, videos: Mapping[str, np.ndarray], kind: Column, chosen: str = ""
 ) -> dict[str, np.ndarray] | None:
-    """Video -> float64 (frames,), NaN where no row has a score; None if each row is one frame or one clip.
+    """Expand intervals to video -> float64 (frames,), NaN in gaps; None if each row is one frame or clip.
 
     Args:
         sheet: The table.
         videos: The rows of each video.
         kind: SCORE or LABEL.
-        chosen: The name of the column to read, if several could be meant.
+        chosen: The name of the column to read, if several could match.
 
     Raises:
         DatasetError: Intervals overlap, are in seconds, or leave frames without a label.
@@ -86,7 +86,7 @@ def _is_whole(cell: str) -> bool:
 
 
 def _positions(sheet: Sheet, column: int) -> np.ndarray:
-    """The numbers of a column; `1:05.2` is 65.2 seconds."""
+    """Parse a column of numbers or clock times; `1:05.2` is 65.2 seconds."""
     if not all(":" in cell for cell in sheet.texts(column)):
         return sheet.numbers(column)
     try:
@@ -97,14 +97,14 @@ def _positions(sheet: Sheet, column: int) -> np.ndarray:
 
 
 def _is_frame_per_row(intervals: _Intervals) -> bool:
-    """Whether rows are frames after all: they repeat the bounds of one event, or are windows that slide by a frame."""
+    """Return whether rows are really frames: they repeat one event's bounds, or are windows with stride 1."""
     steps = np.concatenate([np.diff(intervals.starts[rows]) for rows in intervals.videos.values()])
     sliding = (steps == 1).all() and (intervals.spacings() < 0).all()
     return bool(len(steps) and (sliding or np.isnan(steps).all() or np.mean(np.nan_to_num(steps) == 0) > 0.9))
 
 
 def _is_regular(intervals: _Intervals) -> bool:
-    """Whether the rows are in order and equally long, as frames or clips are. The last of a video may be shorter."""
+    """Return whether rows are ordered and equally long, like frames or clips. A video's last may be shorter."""
     videos = intervals.videos.values()
     steps = np.concatenate([np.diff(intervals.starts[rows]) for rows in videos])
     if not len(steps) or any((np.diff(rows) < 0).any() for rows in videos):
@@ -117,7 +117,7 @@ def _is_regular(intervals: _Intervals) -> bool:
 
 
 def _values(sheet: Sheet, bounds: Sequence[int], kind: Column, chosen: str) -> np.ndarray:
-    """The score or label of each row. A list of intervals without labels names the abnormal ones."""
+    """Return each row's score or label. Intervals without a label column are taken as abnormal."""
     rest = replace(sheet, head=["" if column in bounds else name for column, name in enumerate(sheet.head)])
     if kind is LABEL and all((VIDEO | FRAMES | FRAME).fits(name) for name in rest.head if name):
         return np.ones(len(sheet.rows))
@@ -125,7 +125,7 @@ def _values(sheet: Sheet, bounds: Sequence[int], kind: Column, chosen: str) -> n
 
 
 def _lengths(intervals: _Intervals) -> dict[str, int]:
-    """The number of frames of each video, if the table has a column for it."""
+    """Return the frame count of each video, if the table has a column for it."""
     sheet = intervals.sheet
     columns = [
         column
@@ -141,7 +141,7 @@ def _lengths(intervals: _Intervals) -> dict[str, int]:
 
 
 def _includes_end(intervals: _Intervals, end_name: str) -> bool:
-    """Whether the frame `end` belongs to its interval, inferred from how rows adjoin and by the column's name."""
+    """Infer whether `end` is inclusive, from how rows adjoin and from the column's name."""
     if "last" in end_name.lower():
         return True
     spacings, lengths = intervals.spacings(), _lengths(intervals)
@@ -152,12 +152,12 @@ def _includes_end(intervals: _Intervals, end_name: str) -> bool:
     last_ends = {video: intervals.ends[rows[-1]] for video, rows in intervals.videos.items()}
     if "stop" in end_name.lower() or any(last_ends[video] == frames for video, frames in lengths.items()):
         return _counts_from_one(intervals)
-    LOGGER.warning("%s: the frame in column %r is taken to be part of its interval", intervals.sheet.path, end_name)
+    LOGGER.warning("%s: the frame in column %r is assumed to be part of its interval", intervals.sheet.path, end_name)
     return True
 
 
 def _counts_from_one(intervals: _Intervals) -> bool:
-    """Whether each video's intervals begin at 1, and reach its length where that is known."""
+    """Return whether each video's intervals start at 1 and reach its length, if that is known."""
     lengths = _lengths(intervals)
     return all(
         intervals.starts[rows[0]] == 1 and intervals.ends[rows[-1]] >= lengths.get(video, 0)
@@ -166,7 +166,7 @@ def _counts_from_one(intervals: _Intervals) -> bool:
 
 
 def _expand(intervals: _Intervals, values: np.ndarray, includes_end: bool, kind: Column) -> dict[str, np.ndarray]:
-    """A value for each frame of each video."""
+    """Expand intervals to one value per frame of each video."""
     sheet, lengths = intervals.sheet, _lengths(intervals)
     # The audit decides where scores begin: it knows the lengths of the videos.
     origin = int((kind is LABEL or bool(lengths)) and _counts_from_one(intervals))

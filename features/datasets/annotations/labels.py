@@ -1,4 +1,4 @@
-"""The published labels of one video, in the forms that several data sets use."""
+"""The frame-level ground truth of one video, in the forms that several datasets share."""
 
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator, Sequence
@@ -15,73 +15,101 @@ SHAPES = {1: "(frames,)", 3: "(frames, height, width)"}
 
 
 class FrameLabels(ABC):
-    """The published labels of one video."""
+    """Base class for the frame-level ground truth of one video, with optional pixel masks.
+
+    A subclass must implement `read()`. To provide masks, it overrides both `masks()` and `mask_files()`.
+    """
 
     @abstractmethod
     def read(self) -> np.ndarray:
-        """int8 (frames,): 1 abnormal, 0 normal, -1 unknown. Raises DatasetError naming a file that is wrong."""
+        """Read the frame labels.
+
+        Returns:
+            An int8 array of shape (frames,): 1 abnormal, 0 normal, -1 unknown.
+
+        Raises:
+            DatasetError: A label file is invalid. The message should name it.
+        """
 
     def frames(self) -> int:
-        """The number of labels."""
+        """Count the labels. Override this if it is possible without reading them.
+
+        Returns:
+            The length of `read()`.
+        """
         return len(self.read())
 
     def masks(self) -> Iterator[np.ndarray] | None:
-        """For each frame bool (height, width), read one by one; None for labels without pixels."""
+        """Read the pixel masks lazily.
+
+        Returns:
+            An iterator with one bool array of shape (height, width) per frame, True where abnormal, or None if
+            there are no masks (the default).
+        """
         return None
 
     def mask_files(self) -> Sequence[Path]:
-        """The files that the masks are read from."""
+        """List the files that the masks are read from.
+
+        Returns:
+            The paths, whose digests become part of the evaluation key. Empty by default.
+        """
         return ()
 
 
 @dataclass(frozen=True)
 class IntervalLabels(FrameLabels):
-    """A number of frames and the abnormal stretches in them, (first, one after the last); none: a normal video."""
+    """Frame labels given as intervals of abnormal frames.
+
+    Attributes:
+        length: Number of frames in the video.
+        runs: 0-based, half-open intervals (start, stop) of abnormal frames. Empty for a normal video.
+    """
 
     length: int
     runs: Iterable[tuple[int, int]] = ()
 
     def read(self) -> np.ndarray:
-        """int8 (frames,)."""
-        found = np.zeros(self.length, np.int8)
-        for first, after in self.runs:
-            found[first:after] = 1
-        return found
+        """Return int8 (frames,): 1 inside the intervals, 0 elsewhere."""
+        labels = np.zeros(self.length, np.int8)
+        for start, stop in self.runs:
+            labels[start:stop] = 1
+        return labels
 
     def frames(self) -> int:
-        """The number of frames."""
+        """Return the number of frames."""
         return self.length
 
 
 @dataclass(frozen=True)
 class WithMasks(FrameLabels):
-    """Labels of frames from one source, and masks from another."""
+    """Frame labels from one source, combined with masks from another."""
 
     labels: FrameLabels
     pixels: FrameLabels
 
     def read(self) -> np.ndarray:
-        """int8 (frames,): the labels of the first."""
+        """Return the frame labels of `labels`, int8 (frames,)."""
         return self.labels.read()
 
     def frames(self) -> int:
-        """The number of labels."""
+        """Return the number of labels."""
         return self.labels.frames()
 
     def masks(self) -> Iterator[np.ndarray] | None:
-        """For each frame bool (height, width): the masks of the second."""
+        """Iterate over the masks of `pixels`, bool (height, width)."""
         return self.pixels.masks()
 
     def mask_files(self) -> Sequence[Path]:
-        """The files of the second."""
+        """Return the mask files of `pixels`."""
         return self.pixels.mask_files()
 
 
 @dataclass(frozen=True)
 class MaskFile(FrameLabels):
-    """An npy file (frames,) of zeros and ones, whatever its suffix; `abnormal` is the value of abnormal frames.
+    """Frame labels in an npy file (frames,) of 0 and 1, with any suffix. `abnormal` is the abnormal value.
 
-    `pixels` is a file (frames, height, width) of the same video, where there is one.
+    `pixels` is an optional npy file with the video's masks, (frames, height, width).
     """
 
     path: Path
@@ -89,33 +117,33 @@ class MaskFile(FrameLabels):
     pixels: Path | None = None
 
     def read(self) -> np.ndarray:
-        """int8 (frames,)."""
-        found = open_mask(self.path, 1)
-        strange = found[~np.isin(found, (0, 1))]
-        if strange.size:
-            raise DatasetError(f"{self.path} holds {strange[0]}; expected 0 and 1, one for each frame")
-        labels: np.ndarray = (found == self.abnormal).astype(np.int8)
+        """Return the frame labels, int8 (frames,)."""
+        values = open_mask(self.path, 1)
+        invalid = values[~np.isin(values, (0, 1))]
+        if invalid.size:
+            raise DatasetError(f"{self.path} contains {invalid[0]}; expected 0 or 1 for each frame")
+        labels: np.ndarray = (values == self.abnormal).astype(np.int8)
         return labels
 
     def masks(self) -> Iterator[np.ndarray] | None:
-        """For each frame bool (height, width). Raises DatasetError where there are not as many as labels."""
+        """Iterate over the masks, bool (height, width). Raises DatasetError unless there is one per label."""
         if self.pixels is None:
             return None
-        found = open_mask(self.pixels, 3)
-        if len(found) != self.frames():
-            raise DatasetError(f"{self.pixels} has {len(found)} masks but {self.path} has {self.frames()} labels")
-        return (np.asarray(mask) != 0 for mask in found)
+        masks = open_mask(self.pixels, 3)
+        if len(masks) != self.frames():
+            raise DatasetError(f"{self.pixels} has {len(masks)} masks but {self.path} has {self.frames()} labels")
+        return (np.asarray(mask) != 0 for mask in masks)
 
     def mask_files(self) -> Sequence[Path]:
-        """The file of pixels, where there is one."""
+        """Return the file `pixels`, if there is one."""
         return () if self.pixels is None else (self.pixels,)
 
 
 @dataclass(frozen=True)
 class PixelLabels(FrameLabels):
-    """Masks alone, in the file `path`: a frame is abnormal if any of its pixels is.
+    """Frame labels derived from the masks in `path`: a frame is abnormal if any of its pixels is.
 
-    Reading all masks takes long, so the labels are remembered in the folder `memory`.
+    Reading all masks is slow, so the labels are cached in the folder `memory`.
     """
 
     memory: Path
@@ -123,14 +151,14 @@ class PixelLabels(FrameLabels):
 
     @abstractmethod
     def masks(self) -> Iterator[np.ndarray]:
-        """For each frame bool (height, width), read one by one."""
+        """Iterate lazily over the masks, bool (height, width)."""
 
     def mask_files(self) -> Sequence[Path]:
-        """The file, unless each mask has its own."""
+        """Return `path`. Subclasses with one file per mask override this."""
         return (self.path,)
 
     def read(self) -> np.ndarray:
-        """int8 (frames,): 1 where any pixel is abnormal."""
+        """Return int8 (frames,): 1 where any pixel is abnormal."""
         return remembered(
             self.memory, self.mask_files(), lambda: np.array([mask.any() for mask in self.masks()], np.int8)
         )
@@ -138,34 +166,34 @@ class PixelLabels(FrameLabels):
 
 @dataclass(frozen=True)
 class PixelMaskFile(PixelLabels):
-    """An npy file (frames, height, width), not 0 where a pixel is abnormal."""
+    """Masks in an npy file (frames, height, width), nonzero where a pixel is abnormal."""
 
     def frames(self) -> int:
-        """Length of the array, from the file's header."""
+        """Return the number of masks, from the file's header."""
         return len(open_mask(self.path, 3))
 
     def masks(self) -> Iterator[np.ndarray]:
-        """For each frame bool (height, width)."""
+        """Iterate over the masks, bool (height, width)."""
         return (np.asarray(mask) != 0 for mask in open_mask(self.path, 3))
 
 
 def open_mask(path: Path, *dimensions: int) -> np.ndarray:
-    """The array of an npy file; numbers are read when they are looked at.
+    """Memory-map an npy file of labels or masks.
 
-    Raises DatasetError where it is no such file, or has other dimensions: 1 for labels, 3 for masks.
+    Raises DatasetError if it is not a numeric npy file with one of the given `dimensions` (1 for labels, 3 for masks).
     """
     with reading(path, "NumPy file of labels", DatasetError):
-        found: np.ndarray = np.lib.format.open_memmap(path, mode="r")
-    if found.ndim not in dimensions or found.dtype.kind not in "biuf":
+        array: np.ndarray = np.lib.format.open_memmap(path, mode="r")
+    if array.ndim not in dimensions or array.dtype.kind not in "biuf":
         expected = " or ".join(SHAPES[number] for number in dimensions)
-        raise DatasetError(f"{path} is an array {found.shape} of {found.dtype}; expected {expected} of numbers")
-    return found
+        raise DatasetError(f"{path} is an array {array.shape} of {array.dtype}; expected {expected} of numbers")
+    return array
 
 
 def frame_images(folder: Path, images: Iterable[tuple[int, Path]]) -> list[Path]:
-    """The mask images of a folder, given with the numbers of their frames, in order; [] where there are none.
+    """Sort the mask images of a folder, given as (frame number, path), by frame.
 
-    Raises DatasetError for a gap in the numbers, or two images of one frame.
+    Raises DatasetError for a gap in the numbering, or two images of one frame.
     """
     numbered: dict[int, Path] = {}
     for number, path in images:

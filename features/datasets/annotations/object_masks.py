@@ -19,9 +19,9 @@ _NUMPY = b"\x93NUMPY"
 
 @dataclass(frozen=True)
 class AbnormalObject:
-    """One object while it is abnormal: its pixels in the instance masks have the value `number`.
+    """The interval in which one object is abnormal. Its pixels in the instance masks have the value `number`.
 
-    first, last   frames from 0, the last one included
+    first, last   0-based frames, both inclusive
     """
 
     number: int
@@ -30,17 +30,17 @@ class AbnormalObject:
 
 
 def is_frame_array(path: Path) -> bool:
-    """Whether a file called `_tracks.txt` is a NumPy file of frame labels, as those of STG-NF's test clips are."""
+    """Return whether a `_tracks.txt` file is really an npy file of frame labels, as in STG-NF's test set."""
     with reading(path, "file of labels", DatasetError), path.open("rb") as file:
         return file.read(len(_NUMPY)) == _NUMPY
 
 
 def read_tracks(path: Path) -> list[AbnormalObject]:
-    """The abnormal objects of a text file: lines `object_id,start,end`, whole numbers, also as `12.0`.
+    """Read abnormal objects from a text file with lines `object_id,start,end` (integers; `12.0` is accepted).
 
-    Raises DatasetError naming the line that is wrong.
+    Raises DatasetError naming the invalid line.
     """
-    sheet, found = read_sheet(path), []
+    sheet, objects = read_sheet(path), []
     for number, row in enumerate(sheet.rows):
         try:
             identity, first, last = whole_numbers(" ".join(row).split(), "")
@@ -50,34 +50,34 @@ def read_tracks(path: Path) -> list[AbnormalObject]:
             ) from None
         if not 0 <= first <= last:
             raise DatasetError(f"{sheet.where(number)}: object {identity} is abnormal from {first} to {last}")
-        found.append(AbnormalObject(identity, first, last))
-    return found
+        objects.append(AbnormalObject(identity, first, last))
+    return objects
 
 
 def instance_masks(folder: Path) -> list[Path]:
-    """The instance masks of a video, one for each frame, in order; empty where there are none.
+    """List a video's instance mask files in frame order; empty if there are none.
 
-    Raises DatasetError for a gap in their numbers.
+    Raises DatasetError for a gap in their numbering.
     """
     matches = [(_MASK_NAME.fullmatch(path.name), path) for path in folder.iterdir()] if folder.is_dir() else []
     return frame_images(folder, ((int(match[1]), path) for match, path in matches if match))
 
 
 def read_instances(path: Path) -> np.ndarray:
-    """uint8 (height, width): the number of the object that each pixel belongs to, 0 for none.
+    """Read an instance mask as uint8 (height, width): the object ID of each pixel, 0 for background.
 
-    Raises DatasetError where it is no picture.
+    Raises DatasetError if the file is not an image.
     """
     with reading(path, "mask", DatasetError), Image.open(path) as image:
         return np.asarray(image.convert("L"))
 
 
 def picture_size(path: Path) -> tuple[int, int]:
-    """Height and width of a mask, from its header. Raises DatasetError where it is no picture."""
+    """Read a mask's (height, width) from its header. Raises DatasetError if the file is not an image."""
     with reading(path, "mask", DatasetError), Image.open(path) as image:
         return image.height, image.width
 
 
 def abnormal_at(objects: list[AbnormalObject], frame: int, last_included: bool = True) -> list[int]:
-    """Numbers of the objects that are abnormal in a frame; STG-NF leaves the last frame of each out."""
-    return [found.number for found in objects if found.first <= frame < found.last + last_included]
+    """Return the IDs of the objects that are abnormal in a frame. STG-NF excludes each object's last frame."""
+    return [item.number for item in objects if item.first <= frame < item.last + last_included]

@@ -17,7 +17,7 @@ _ANOMALY = "abnormals?|abnormalit(?:y|ies)|anomal(?:y|ies|ous)"
 # UCF-Crime has `Testing_Normal_Videos_Anomaly`.
 NORMAL_NAME = re.compile(f"normals?(?:anomaly)?|(?:non?|not)(?:{_ANOMALY})")
 ABNORMAL_NAME = re.compile(f"{_ANOMALY}|(?:non|not)normal")
-# Words that do not change what a folder's name says about its videos.
+# Words that do not affect the label that a folder name implies.
 FILLER = re.compile("videos?|vids?|clips?|frames|train(?:ing)?|test(?:ing)?|part|events?|data|set|samples|examples")
 # Words in the names of folders that sort videos by something other than what happens in them.
 NOT_A_CATEGORY = re.compile(
@@ -32,10 +32,10 @@ EMPTY_CELLS = frozenset({"", "-", "-1", "-1.0", "?", "na", "n/a", "nan", "null",
 
 @dataclass(frozen=True)
 class VideoLabel:
-    """What one source says about a whole video.
+    """A video-level label from one source.
 
-    category  `NORMAL`, `ABNORMAL`, or the name of the anomaly
-    source    where it is stated, for messages
+    category  `NORMAL`, `ABNORMAL`, or the anomaly class
+    source    where the label comes from, for messages
     inferred  True for a category folder, which counts as abnormal only because it is next to a normal folder
     """
 
@@ -50,7 +50,7 @@ class VideoLabel:
 
 
 def labels_from_folders(ids: Collection[str]) -> dict[str, VideoLabel]:
-    """Video ID -> label, for the videos below a normal, abnormal or category folder.
+    """Return video ID -> label for the videos under a normal, abnormal or category folder.
 
     >>> labels = labels_from_folders(["train/normal/a", "train/fight/b", "train/cam2/c"])
     >>> {video: label.category for video, label in labels.items()}
@@ -83,7 +83,7 @@ class _FolderTree:
         self._locations = set[str]().union(*normal)
 
     def label(self, folder: str) -> VideoLabel | None:
-        """The label of the videos in a folder. The innermost `normal` or `abnormal` decides."""
+        """Return the label of the videos in a folder. The innermost `normal` or `abnormal` decides."""
         parts = tuple(folder.split("/"))
         for depth in range(len(parts), 0, -1):
             name, source = parts[depth - 1], f"the folder {'/'.join(parts[:depth])}"
@@ -100,13 +100,13 @@ def _below_split(parts: tuple[str, ...]) -> tuple[str, ...]:
 
 
 def _words(name: str) -> list[str]:
-    """The lowercase words of a name, without digits and fillers: `Normal_Videos_2` gives `["normal"]`."""
+    """Split a name into lowercase words, without digits and fillers: `Normal_Videos_2` gives `["normal"]`."""
     words = re.findall(r"[^\W\d_]+", re.sub("(?<=[a-z])(?=[A-Z])", " ", name).lower())
     return [word for word in words if not FILLER.fullmatch(word)]
 
 
 def _stated_labels(names: Collection[str]) -> dict[str, str]:
-    """Name -> `NORMAL` or `ABNORMAL`, for the names that state one. `NonFight` is normal if `Fight` is among them."""
+    """Map names that state a label to `NORMAL` or `ABNORMAL`. `NonFight` is normal if `Fight` is present."""
     plain = {name: "".join(_words(name)) for name in names}
     negated = {f"{prefix}{text}" for text in plain.values() if text for prefix in ("no", "non", "not")}
     normal = {name: NORMAL for name, text in plain.items() if NORMAL_NAME.fullmatch(text) or text in negated}
@@ -114,16 +114,15 @@ def _stated_labels(names: Collection[str]) -> dict[str, str]:
 
 
 def _is_class(name: str) -> bool:
-    """Whether a folder's name can be that of an anomaly class. Cameras, dates and batches usually end in a number."""
+    """Return whether a folder name can be an anomaly class. Cameras, dates and batches usually end in a digit."""
     words = _words(name)
     return bool(words) and not name[-1].isdigit() and not any(map(NOT_A_CATEGORY.fullmatch, words))
 
 
 def labels_from_table(sheet: Sheet, notes: list[str]) -> dict[str, VideoLabel]:
-    """Video name -> label, from the columns `label` and `category` of a split file, or its third column.
+    """Read video name -> label from a split file's `label` and `category` columns, or its third column.
 
-    `notes` gets a line for a column that is ignored. Raises DatasetError naming a line that is ambiguous, or that
-    contradicts another.
+    A line is appended to `notes` if a column is ignored. Raises DatasetError for an ambiguous or conflicting row.
     """
     rows = [number for number, row in enumerate(sheet.rows) if not row[0].startswith("#")]
     columns = [sheet.column(LABEL), sheet.column(CATEGORY)] if sheet.head else [2, None]
@@ -148,7 +147,7 @@ def labels_from_table(sheet: Sheet, notes: list[str]) -> dict[str, VideoLabel]:
 
 
 def _categories(sheet: Sheet, rows: Sequence[int], column: int | None) -> dict[int, str]:
-    """Row -> `NORMAL`, `ABNORMAL` or the text of its cell, for the cells of a column that are not empty."""
+    """Return row -> `NORMAL`, `ABNORMAL` or the cell's text, for the non-empty cells of a column."""
     if column is None:
         return {}
     cells = {row: sheet.rows[row][column] for row in rows if column < len(sheet.rows[row])}
@@ -162,16 +161,16 @@ def _cell_meanings(cells: Collection[str]) -> Mapping[str, str]:
 
 
 def _with_class(label: str, category: str, where: str) -> str:
-    """The category of a row that has both columns. A normal video may be filed under the class that it resembles."""
+    """Combine a row's label and category. A normal video may be filed under the class that it resembles."""
     if {label, category} == {NORMAL, ABNORMAL}:
         raise DatasetError(f"{where}: the label is {label}, but the category is {category}; correct one of them")
     return category if label == ABNORMAL and category else label
 
 
 def merge_labels(video: str, first: VideoLabel | None, second: VideoLabel) -> VideoLabel:
-    """One label from two sources. The second overrides an inferred one, and a class name refines `abnormal`.
+    """Merge labels from two sources. The second overrides an inferred one, and a class refines `abnormal`.
 
-    Raises DatasetError if one says normal and the other abnormal.
+    Raises DatasetError if one is normal and the other abnormal.
     """
     if first is None or (first.inferred and not second.abnormal):
         return second

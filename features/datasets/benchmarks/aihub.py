@@ -1,4 +1,4 @@
-"""AIHub's CCTV data sets: that of STG-NF's fork, with JSON labels, and that of abnormal behaviour, with XML labels."""
+"""AIHub's CCTV datasets: the one used by the STG-NF fork (JSON labels) and Abnormal Behaviour (XML labels)."""
 
 import json
 import re
@@ -24,7 +24,7 @@ from features.video.frame_names import natural_id
 BASES = (".", "AIHub", "data/AIHub")
 SPLITS: tuple[Split, ...] = ("train", "test")
 LABEL_SUFFIXES = (".json", ".xml", ".npy")
-# The first folder in the root, with AIHub's usual names: `1.Training`, `2.Validation`, `train`, ...
+# A top-level split folder with AIHub's usual names: `1.Training`, `2.Validation`, `train`, ...
 SPLIT_FOLDER = re.compile(r"\W*(?:\d+\W*)?(?:(train)(?:ing)?|test(?:ing)?|val(?:idation)?)\b.*", re.IGNORECASE)
 BLOCKS = "expected file[0].videos.block_information with block_detail, start_frame_index, end_frame_index"
 
@@ -32,31 +32,31 @@ BLOCKS = "expected file[0].videos.block_information with block_detail, start_fra
 class AihubOptions(SizedOptions):
     """Options of AIHub."""
 
-    label_files: Path | None = Field(None, description="folder of the label files, if they do not lie below root")
+    label_files: Path | None = Field(None, description="folder of the label files, if they are not under root")
     rule: Literal["event", "actions"] = Field(
         "event",
-        description="of XML files: `event`, from `starttime` for `duration`; `actions`, the frames of all `action` "
-        "entries",
+        description="which frames of an XML file are abnormal: `event`, from `starttime` for `duration`; `actions`, "
+        "the frames of all `action` entries",
     )
     lead: float = Field(
         0.0,
         ge=0,
-        description="seconds before the event of an XML file that are abnormal, too; a converter in use takes 10",
+        description="seconds before an XML event that also count as abnormal; one public converter uses 10",
     )
 
 
 @dataclass(frozen=True)
 class BlockLabels(FrameLabels):
-    """A JSON file with blocks of frames. Those with `target` as `block_detail` are abnormal, both ends included.
+    """A JSON file with blocks of frames. Blocks whose `block_detail` is `target` are abnormal, ends inclusive.
 
-    mininiii/STG-NF-AIHub @38f93f3, gen_gt.py: the last block is the end of the labels.
+    The labels end with the last block, as in mininiii/STG-NF-AIHub @38f93f3, gen_gt.py.
     """
 
     path: Path
     target: str
 
     def read(self) -> np.ndarray:
-        """int8 (frames,)."""
+        """Return the frame labels, int8 (frames,)."""
         with reading(self.path, "JSON file of blocks", DatasetError, BLOCKS):
             content = json.loads(self.path.read_bytes())
             blocks = [
@@ -75,9 +75,9 @@ class BlockLabels(FrameLabels):
 class EventLabels(FrameLabels):
     """An XML file with events in seconds and actions in frames.
 
-    rule  `event`: an event is abnormal from its `starttime` for its `duration`, with the header's frames per second;
-          `actions`: each action is abnormal from `start` to `end` of its frames, counted from 0, both included
-    lead  this many seconds before an event are abnormal, too (callbarian/test, backup/aihub_extract_gt.py: 10)
+    rule  `event`: abnormal from `starttime` for `duration`, at the header's frame rate;
+          `actions`: abnormal from each action's `start` to its `end` frame, 0-based and inclusive
+    lead  seconds before an event that also count as abnormal (callbarian/test, backup/aihub_extract_gt.py: 10)
     """
 
     path: Path
@@ -85,7 +85,7 @@ class EventLabels(FrameLabels):
     lead: float
 
     def read(self) -> np.ndarray:
-        """int8 (frames,). The header gives the number of frames."""
+        """Return the frame labels, int8 (frames,). The header gives the number of frames."""
         root = self._root()
         needed = "action/frame/start and end" if self.rule == "actions" else "event/starttime and duration"
         advice = f"expected header/frames, header/duration and {needed}"
@@ -102,23 +102,26 @@ class EventLabels(FrameLabels):
         with reading(self.path, "XML file", DatasetError):
             content = self.path.read_bytes()
             if b"<!DOCTYPE" in content or b"<!ENTITY" in content:
-                raise DatasetError(f"{self.path} declares a document type, which no label file needs; get it again")
+                raise DatasetError(
+                    f"{self.path} declares a document type, which label files must not; download it again"
+                )
             return ElementTree.fromstring(content)  # noqa: S314  (no entity can be declared without a document type)
 
 
 class Aihub(PosedClips):
-    """AIHub's CCTV data sets.
+    """AIHub's CCTV datasets.
 
-    `root` is any folder with videos, the fork's `data/AIHub` with `pose/train` and `pose/test`, or a folder with
-    both. The id of a video is its path in the root without the suffix, in composed Unicode (NFC). Poses without a video
-    have the id `train/C021_...` or `test/C021_...`. Poses and labels belong to the video with the same name. If labels
-    end before their video, the frames after them are unknown. Options: `AihubOptions`.
+    `root` is any folder with videos, the fork's `data/AIHub` with `pose/train` and `pose/test`, or a folder with both.
+    A video's ID is its path relative to the root, without the suffix and normalised to NFC. Poses without a video have
+    the ID `train/C021_...` or `test/C021_...`. Poses and labels are matched to videos by name. If the labels end before
+    the video does, the remaining frames are unlabelled. Options: `AihubOptions`.
     """
 
     name = "aihub"
-    title = "AIHub's CCTV set"
+    title = "AIHub's CCTV dataset"
     expected = (
-        f"videos in any folders with labels of their names, or pose/test/C021_A20_SY15_P01_S01_01DAS{TRACKED_PERSON},"
+        "videos in any folders with label files of the same name, or "
+        f"pose/test/C021_A20_SY15_P01_S01_01DAS{TRACKED_PERSON},"
     )
     open_ended = True
     offers = AihubOptions
@@ -129,53 +132,53 @@ class Aihub(PosedClips):
         self._split_notes: list[str] = []
 
     def find(self, root: Path) -> Mapping[str, PosedClip]:
-        """Videos by id, then poses without a video; training clips before test clips, each in natural order."""
+        """Find the videos, and poses that have no video. Training clips come first, each split in natural order."""
         videos = videos_by_id(root, self._split_notes)
         poses = {name: (split, path) for split in SPLITS for name, path in _poses(root, split).items()}
         clips = {}
         for name, split in self._splits(videos, poses).items():
-            _, path = poses.get(_last(name), (split, None))
+            _, path = poses.get(_basename(name), (split, None))
             clips[name] = PosedClip(split, videos[name], path, self._labels_of(name))
-        seen = set(map(_last, videos))
+        seen = set(map(_basename, videos))
         for name, (split, path) in poses.items():
             if name not in seen:
                 clips[f"{split}/{name}"] = PosedClip(split, None, path, self._labels_of(name))
         return dict(sorted(clips.items(), key=lambda item: (item[1].split == "test", natural_id(item[0]))))
 
     def _splits(self, videos: Iterable[str], poses: Mapping[str, tuple[Split, Path]]) -> dict[str, Split]:
-        """The split of each video: from its poses, or else from its first folder. If none is known, all are `test`."""
-        found = {name: poses[_last(name)][0] if _last(name) in poses else split_of(name) for name in videos}
-        splits: dict[str, Split] = {name: split for name, split in found.items() if split is not None}
-        ignored = [name for name in found if name not in splits]
+        """Infer each video's split from its poses, or else its top-level folder. If none is known, all are `test`."""
+        inferred = {name: poses[_basename(name)][0] if _basename(name) in poses else split_of(name) for name in videos}
+        splits: dict[str, Split] = {name: split for name, split in inferred.items() if split is not None}
+        ignored = [name for name in inferred if name not in splits]
         if ignored and not splits:
-            self._split_notes.append(f"no split is given: all {len(found)} videos are test videos")
-            return dict.fromkeys(found, "test")
+            self._split_notes.append(f"no split is given: all {len(inferred)} videos are test videos")
+            return dict.fromkeys(inferred, "test")
         if ignored:
             self._split_notes.append(
-                f"{len(ignored)} videos lie outside folders of a split and are left out, e.g. {ignored[0]}"
+                f"{len(ignored)} videos are outside the split folders and are skipped, e.g. {ignored[0]}"
             )
         return splits
 
     @cached_property
     def _label_files(self) -> dict[str, dict[str, list[Path]]]:
-        """Suffix -> name -> label files, anywhere in the root or in the option's folder."""
-        place = self.option_folder("label_files") or self.folder
-        found: dict[str, dict[str, list[Path]]] = {suffix: {} for suffix in LABEL_SUFFIXES}
-        for path in sorted(place.rglob("*")):
-            if path.suffix in found and not path.name.startswith(".") and not path.name.endswith(TRACKED_PERSON):
-                found[path.suffix].setdefault(composed(path.stem), []).append(path)
-        return found
+        """Suffix -> name -> label files, from anywhere under the root or the option `label_files`."""
+        folder = self.option_folder("label_files") or self.folder
+        files: dict[str, dict[str, list[Path]]] = {suffix: {} for suffix in LABEL_SUFFIXES}
+        for path in sorted(folder.rglob("*")):
+            if path.suffix in files and not path.name.startswith(".") and not path.name.endswith(TRACKED_PERSON):
+                files[path.suffix].setdefault(composed(path.stem), []).append(path)
+        return files
 
     def _labels_of(self, video_id: str) -> FrameLabels | None:
-        """The labels of a clip: a JSON file, or else an XML file, or else an array; None if there are none.
+        """Open a clip's labels, preferring JSON to XML to npy; None if there are none.
 
-        Raises DatasetError if two files of the same kind could be its labels.
+        Raises DatasetError if two files of the same type match.
         """
-        name = _last(video_id)
+        name = _basename(video_id)
         for suffix, files in self._label_files.items():
-            fitting = files.get(name, [])
-            exact = [path for path in fitting if composed(path.with_suffix("").as_posix()).endswith(f"/{video_id}")]
-            chosen = exact if len(fitting) > 1 and exact else fitting
+            candidates = files.get(name, [])
+            exact = [path for path in candidates if composed(path.with_suffix("").as_posix()).endswith(f"/{video_id}")]
+            chosen = exact if len(candidates) > 1 and exact else candidates
             if len(chosen) > 1:
                 raise DatasetError(f"{chosen[0]} and {chosen[1]} may both be labels of {video_id}; keep one")
             if chosen:
@@ -189,50 +192,52 @@ class Aihub(PosedClips):
             return EventLabels(path, self.options.rule, self.options.lead)
         fields = name.split("_")
         if len(fields) < 2:
-            raise DatasetError(f"{path}: the second field of {name!r} would be its target, as A20 in C021_A20_SY15_...")
+            raise DatasetError(
+                f"{path}: {name!r} has no second field to give its target, like A20 in C021_A20_SY15_..."
+            )
         return BlockLabels(path, fields[1])
 
     def recorded_frames(self, clip: PosedClip) -> int:
-        """Number of frames in the labels. If a person appears in a later frame, the number of frames up to that one."""
+        """Return the number of labels, extended to the last frame with a pose if that is later."""
         return max(super().recorded_frames(clip), self.posed_frames(clip))
 
     def notes(self) -> list[str]:
-        """Notes on how videos got their splits, and on the rule of XML labels if there are any."""
+        """Return notes on how splits were assigned, and on the rule for XML labels if there are any."""
         notes = super().notes()
         if any(isinstance(clip.labels, EventLabels) for clip in self.clips.values()):
             before = f", from {self.options.lead:g} s before" if self.options.lead else ""
-            notes.append(f"XML labels by the rule {self.options.rule!r}{before}")
+            notes.append(f"XML labels use the rule {self.options.rule!r}{before}")
         return notes + self._split_notes
 
 
 def split_of(video_id: str) -> Split | None:
-    """The split from the first folder of an id; None if it names none. Validation videos are test videos."""
+    """Infer the split from an ID's top-level folder, or return None. Validation videos count as test videos."""
     match = SPLIT_FOLDER.fullmatch(video_id.split("/", 1)[0]) if "/" in video_id else None
     if match is None:
         return None
     return "train" if match[1] else "test"
 
 
-def _last(video_id: str) -> str:
-    """The last part of an id. Poses and labels belong to the video with the same last part."""
+def _basename(video_id: str) -> str:
+    """Return the last component of an ID, by which poses and labels are matched."""
     return video_id.rsplit("/", 1)[-1]
 
 
 def _poses(root: Path, split: Split) -> dict[str, Path]:
-    found = next(filter(None, (named([root / base / "pose" / split], ".+", TRACKED_PERSON) for base in BASES)), {})
-    return {composed(name): path for name, path in found.items()}
+    files = next(filter(None, (named([root / base / "pose" / split], ".+", TRACKED_PERSON) for base in BASES)), {})
+    return {composed(name): path for name, path in files.items()}
 
 
 def seconds(text: str) -> float:
-    """The seconds of a time such as `00:02:10.5`. Raises ValueError if it is not one."""
+    """Convert a time such as `00:02:10.5` to seconds. Raises ValueError if it is invalid."""
     match = re.fullmatch(r"\s*(\d+):(\d+):(\d+(?:\.\d*)?)\s*", text)
     if match is None:
-        raise ValueError(f"{text!r} is no time H:M:S")
+        raise ValueError(f"{text!r} is not a time H:M:S")
     return int(match[1]) * 3600 + int(match[2]) * 60 + float(match[3])
 
 
 def _events(root: ElementTree.Element, fps: float, lead: float) -> Iterator[tuple[int, int]]:
-    """(first frame, frame after the last) of each event. An event cannot end after the video."""
+    """Yield the half-open frame interval of each event, clipped to the video."""
     for event in root.iter("event"):
         start = seconds(_text(event, "starttime"))
         end = start + seconds(_text(event, "duration"))
@@ -246,7 +251,7 @@ def _actions(root: ElementTree.Element) -> Iterator[tuple[int, int]]:
 
 
 def _text(element: ElementTree.Element, path: str) -> str:
-    found = element.findtext(path)
-    if found is None:
+    text = element.findtext(path)
+    if text is None:
         raise ValueError(f"{path} is missing")
-    return found
+    return text

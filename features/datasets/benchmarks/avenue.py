@@ -33,43 +33,43 @@ class CellMasks(PixelLabels):
     size: tuple[int, int]
 
     def frames(self) -> int:
-        """Length of the cell array, from the file's header."""
+        """Return the length of the cell array, from the file's header."""
         shapes = read_matlab(self.path, _shapes)
         if "volLabel" not in shapes:
             raise DatasetError(f"{self.path} has no variable volLabel, only {', '.join(shapes) or 'nothing'}")
         return int(np.prod(shapes["volLabel"]))
 
     def masks(self) -> Iterator[np.ndarray]:
-        """For each frame bool (height, width); the file is read as a whole."""
-        return (check_size(self.path, mask, self.size) for mask in read_matlab(self.path, _cells))
+        """Iterate over the masks, bool (height, width). The whole file is read at once."""
+        return (check_size(self.path, mask, self.size) for mask in read_matlab(self.path, _read_masks))
 
 
 class SparseMasks(NpzMasks):
-    """Masks of the abnormal frames alone: `NN_length`, `NN_frames` (from 0), `NN_packed`."""
+    """Masks stored only for abnormal frames: `NN_length`, `NN_frames` (0-based), `NN_packed`."""
 
     pattern = r"(\d+)_packed"
 
     def frames(self) -> int:
-        """The stored length."""
-        return frame_count(self._beside("length").tolist(), f"{self.path}: {self.name}")
+        """Return the stored length."""
+        return frame_count(self._sibling_array("length").tolist(), f"{self.path}: {self.name}")
 
     def masks(self) -> Iterator[np.ndarray]:
-        """For each frame bool (height, width)."""
+        """Iterate over the masks, bool (height, width)."""
         length = self.frames()
         with reading(self.path, ARCHIVE, DatasetError):
-            packed = dict(zip(self._beside("frames").tolist(), self.packed(), strict=True))
+            packed = dict(zip(self._sibling_array("frames").tolist(), self.packed(), strict=True))
             if packed and not 0 <= min(packed) <= max(packed) < length:
-                raise DatasetError(f"{self.path}: {self.name} has masks beyond its {length} frames; get it again")
+                raise DatasetError(f"{self.path}: {self.name} has masks beyond its {length} frames; download it again")
         return (self.unpacked(packed[n]) if n in packed else np.zeros(self.size, bool) for n in range(length))
 
-    def _beside(self, what: str) -> np.ndarray:
-        return self.array(self.name.replace("packed", what))
+    def _sibling_array(self, suffix: str) -> np.ndarray:
+        return self.array(self.name.replace("packed", suffix))
 
 
 class Avenue(Benchmark):
-    """CUHK Avenue. Ids: `training/01`, `testing/21`.
+    """CUHK Avenue. IDs: `training/01`, `testing/21`.
 
-    `root` is the folder with `training_videos` and `testing_videos`, or the one above it; the masks lie beside them in
+    `root` is the folder with `training_videos` and `testing_videos`, or its parent. The masks are next to them, in
     `ground_truth_demo/testing_label_mask`. Options: `BenchmarkOptions`.
     """
 
@@ -81,7 +81,7 @@ class Avenue(Benchmark):
         Layout("videos/training_01.avi", "videos", "videos", r"training_(\d+)", r"testing_(\d+)", files=True),
     )
     bases = (".", "Avenue Dataset", "Avenue_Dataset", "Avenue", "avenue")
-    # Abnormal are frames with a volLabel that is not empty; papers print 3820. The training clips have 15328 frames.
+    # A frame is abnormal if its volLabel is not empty; papers report 3820. The training clips have 15328 frames.
     published = BenchmarkTotals(
         train_clips=16,
         train_lengths=(),
@@ -95,15 +95,15 @@ class Avenue(Benchmark):
     )
 
     def video_id(self, split: Split, number: int) -> str:
-        """`training/01`, `testing/01`, whatever the layout."""
+        """Return an ID such as `training/01` or `testing/01`, in every layout."""
         return f"{split}ing/{number:02d}"
 
     def label_places(self) -> Sequence[Path]:
-        """`ground_truth_demo/testing_label_mask` beside the clips or in the root; or right there."""
+        """Return the usual mask folders next to the clips and in the root, and those two folders themselves."""
         return [base / inside for base in (self.clips.base, self.folder) for inside in MASK_FOLDERS]
 
     def masks_in(self, place: Path) -> LabelSet | None:
-        """The files `1_label.mat` ..., or a file `masks*.npz`."""
+        """Find masks in the files `1_label.mat`, ..., or in a file `masks*.npz`."""
         names = [re.fullmatch(r"(\d+)_label\.mat", path.name) for path in place.iterdir()] if place.is_dir() else []
         clips = {
             int(name[1]): CellMasks(self.memory(int(name[1])), place / name[0], self.mask_size)
@@ -113,7 +113,7 @@ class Avenue(Benchmark):
         return LabelSet(f"masks in {place.name}/*_label.mat", clips) if clips else self.npz_masks_in(place, SparseMasks)
 
     def intervals_in(self, place: Path) -> LabelSet | None:
-        """`avenue.mat` of the frame-prediction releases."""
+        """Read `avenue.mat`, which comes with the releases of frame prediction methods."""
         path = place / "avenue.mat"
         if not path.is_file():
             return None
@@ -121,14 +121,14 @@ class Avenue(Benchmark):
 
 
 def _shapes(path: Path) -> dict[str, tuple[int, ...]]:
-    """The variables of a MATLAB file."""
+    """Return the shape of each variable in a MATLAB file."""
     from scipy.io import whosmat
 
     return {name: shape for name, shape, _ in whosmat(str(path))}
 
 
-def _cells(path: Path) -> list[np.ndarray]:
-    """For each frame bool (height, width): where Avenue's labels are not 0."""
+def _read_masks(path: Path) -> list[np.ndarray]:
+    """Read one mask per frame, bool (height, width): True where the label is nonzero."""
     from scipy.io import loadmat
 
     return [np.asarray(cell) > 0 for cell in loadmat(str(path), variable_names=["volLabel"])["volLabel"].ravel()]

@@ -1,4 +1,4 @@
-"""A benchmark of numbered clips: what UCSD and Avenue have in common."""
+"""Base class for benchmarks with numbered clips: UCSD and Avenue."""
 
 import re
 from abc import abstractmethod
@@ -19,12 +19,12 @@ from features.errors import DatasetError
 
 @dataclass(frozen=True)
 class BenchmarkTotals:
-    """What is published of a benchmark.
+    """The official counts and frame size of a benchmark.
 
-    train_lengths   frames of each training clip, in order; () where they are not known
+    train_lengths   frames of each training clip, in order; () if unknown
     test_lengths    frames of each test clip, in order
-    height, width   pixels of a frame, and of a mask
-    abnormal        name of a label set -> its abnormal test frames
+    height, width   size of a frame and of a mask, in pixels
+    abnormal        name of a label set -> its number of abnormal test frames
     """
 
     train_clips: int
@@ -42,10 +42,10 @@ class BenchmarkTotals:
 
 @dataclass(frozen=True)
 class Layout:
-    """One way of laying out clips: a folder for each split, and the names of clips in it.
+    """One folder layout: a folder per split, and the pattern of clip names in it.
 
-    Names are regular expressions whose first group is the clip's number. They match whole names, of files without the
-    suffix; so `Test001_gt` is no clip.
+    Names are regular expressions whose first group is the clip number. They must match the whole name (without the
+    suffix, for files), so `Test001_gt` is not a clip.
     """
 
     example: str
@@ -58,7 +58,7 @@ class Layout:
 
 @dataclass(frozen=True)
 class FoundClips:
-    """The clips that were found: number -> file or folder of images; `base` is the folder the layout begins in."""
+    """The available clips, as number -> video file or image folder. `base` is the layout's top folder."""
 
     base: Path
     layout: Layout
@@ -67,21 +67,21 @@ class FoundClips:
 
 
 class BenchmarkOptions(Options):
-    """Options of every benchmark."""
+    """Options of benchmarks with numbered clips."""
 
     labels: Literal["auto", "masks", "intervals", "none"] = Field(
         "auto",
         description="`masks`, `intervals` or `none`; `auto`: masks if all test clips found have them, else intervals",
     )
-    masks: Path | None = Field(None, description="folder or npz file with the masks, if they do not lie with the clips")
+    masks: Path | None = Field(None, description="folder or npz file with the masks, if they are not next to the clips")
 
 
 class Benchmark(Dataset):
-    """Numbered clips with published lengths. A part of them will do: `notes` says what is missing.
+    """A benchmark of numbered clips with known lengths. A subset is accepted; `notes` reports what is missing.
 
-    layouts    the known layouts
-    bases      folders below the root in which a layout may begin
-    published  what is published of the benchmark
+    layouts    the supported layouts
+    bases      folders under the root in which a layout may start
+    published  the official counts
     """
 
     offers: ClassVar[type[Options]] = BenchmarkOptions
@@ -92,19 +92,19 @@ class Benchmark(Dataset):
 
     @abstractmethod
     def video_id(self, split: Split, number: int) -> str:
-        """The id of a clip, the same in every layout."""
+        """Return a clip's ID, which is the same in every layout."""
 
     @abstractmethod
     def label_places(self) -> Sequence[Path]:
-        """Folders in which labels may lie, the likeliest first."""
+        """Return the folders to search for labels, most likely first."""
 
     @abstractmethod
     def masks_in(self, place: Path) -> LabelSet | None:
-        """The masks in a folder, or in a file."""
+        """Return the masks in a folder or file, or None."""
 
     @abstractmethod
     def intervals_in(self, place: Path) -> LabelSet | None:
-        """The intervals in a folder."""
+        """Return the interval labels in a folder, or None."""
 
     @property
     def mask_size(self) -> tuple[int, int]:
@@ -112,11 +112,11 @@ class Benchmark(Dataset):
         return self.published.height, self.published.width
 
     def memory(self, number: int) -> Path:
-        """The folder in which the labels of a test clip are remembered."""
+        """Return the cache folder for a test clip's labels."""
         return self.work / "labels" / f"{self.name}-{number}"
 
     def npz_masks_in(self, place: Path, kind: type[NpzMasks]) -> LabelSet | None:
-        """The masks in the first file `masks*.npz` of a folder that has any; or in the file itself."""
+        """Return the masks in an npz file, or in the first `masks*.npz` of a folder that has any."""
         for path in sorted(place.glob("masks*.npz")) if place.is_dir() else [place]:
             names = array_names(path, kind.pattern)
             if names:
@@ -126,40 +126,40 @@ class Benchmark(Dataset):
 
     @cached_property
     def mask_labels(self) -> LabelSet | None:
-        """The masks that lie with the data, or where the option `masks` says."""
+        """The masks next to the clips, or at the path in the option `masks`."""
         chosen = self.options.masks
         if chosen is not None and not chosen.exists():
-            raise DatasetError(f"dataset {self.name!r}: {chosen} is not there; check the option masks")
-        return _first(self.masks_in, [chosen] if chosen else self.label_places())
+            raise DatasetError(f"dataset {self.name!r}: {chosen} does not exist; check the option masks")
+        return _first_label_set(self.masks_in, [chosen] if chosen else self.label_places())
 
     @cached_property
     def clips(self) -> FoundClips:
-        """The clips that are there.
+        """The available clips.
 
-        Raises DatasetError saying what was expected and found, ConfigError where no root is given.
+        Raises DatasetError for an unexpected layout, and ConfigError if no root is set.
         """
         root, expected = self.folder, self.published.clips
-        found = find_clips(root, self.bases, self.layouts)
-        if found is None:
+        clips = find_clips(root, self.bases, self.layouts)
+        if clips is None:
             examples = ", or ".join(layout.example for layout in self.layouts)
             raise DatasetError(
                 f"dataset {self.name!r}: expected {expected['training']} training and {expected['test']} test clips "
-                f"below {root}, as {examples}; found {listing(root)}; check root"
+                f"under {root}, as {examples}; found {listing(root)}; check root"
             )
-        for split, numbers in (("training", found.train), ("test", found.test)):
-            # More clips than were ever published belong to another data set.
+        for split, numbers in (("training", clips.train), ("test", clips.test)):
+            # Clip numbers beyond the official range indicate another dataset.
             if [number for number in numbers if not 1 <= number <= expected[split]]:
                 raise DatasetError(
-                    f"dataset {self.name!r}: expected {split} clips 1-{expected[split]} in {found.base}, "
+                    f"dataset {self.name!r}: expected {split} clips 1-{expected[split]} in {clips.base}, "
                     f"found {ranges(sorted(numbers))}; is this {self.title}?"
                 )
-        return found
+        return clips
 
     def videos(self) -> Sequence[Video]:
-        """Training clips, then test clips, by number; labels are looked for, too, so that mistakes show at once."""
+        """List training clips, then test clips, by number. Also checks for labels, so that mistakes show early."""
         _ = self.label_set
-        found = {"train": self.clips.train, "test": self.clips.test}
-        return [Video(name, found[split][number], split) for name, (split, number) in self._numbers.items()]
+        paths = {"train": self.clips.train, "test": self.clips.test}
+        return [Video(name, paths[split][number], split) for name, (split, number) in self._numbers.items()]
 
     @cached_property
     def _numbers(self) -> dict[str, tuple[Split, int]]:
@@ -170,92 +170,94 @@ class Benchmark(Dataset):
     def label_set(self) -> LabelSet | None:
         """The labels of the test clips; None with `labels: none`.
 
-        Raises DatasetError where test clips are left without labels.
+        Raises DatasetError if no label set covers all test clips.
         """
         wanted, test = self.options.labels, set(self.clips.test)
         if wanted == "none" or not test:
             return None
         masks = self.mask_labels if wanted in ("auto", "masks") else None
-        intervals = _first(self.intervals_in, self.label_places()) if wanted in ("auto", "intervals") else None
-        there = [labels for labels in (masks, intervals) if labels is not None]
-        whole = next((labels for labels in there if labels.clips.keys() >= test), None)
-        if whole is None:
+        intervals = (
+            _first_label_set(self.intervals_in, self.label_places()) if wanted in ("auto", "intervals") else None
+        )
+        available = [labels for labels in (masks, intervals) if labels is not None]
+        complete = next((labels for labels in available if labels.clips.keys() >= test), None)
+        if complete is None:
             expected = "masks or intervals" if wanted == "auto" else wanted
-            found = [f"{labels.text} for {len(labels.clips.keys() & test)}" for labels in there]
-            missing = sorted(test.difference(*(labels.clips for labels in there))) or sorted(test)
+            coverage = [f"{labels.text} for {len(labels.clips.keys() & test)}" for labels in available]
+            missing = sorted(test.difference(*(labels.clips for labels in available))) or sorted(test)
             raise DatasetError(
-                f"dataset {self.name!r}: expected {expected} for {len(test)} test clips below {self.root}, "
-                f"found {' and '.join(found) or 'none'} (missing: {ranges(missing)}); "
-                f"add them, say where with masks: FOLDER, or set labels: none"
+                f"dataset {self.name!r}: expected {expected} for {len(test)} test clips under {self.root}, "
+                f"found {' and '.join(coverage) or 'none'} (missing: {ranges(missing)}); "
+                f"add them, set masks: FOLDER, or set labels: none"
             )
-        return whole
+        return complete
 
     def published_labels(self, video_id: str) -> FrameLabels | None:
-        """The labels of a clip. Training clips are normal; None where their lengths are not published."""
+        """Return a clip's labels. Training clips are normal, or None if their lengths are unknown."""
         split, number = self.entry(video_id, self._numbers)
         if split == "train":
             lengths = () if self.options.labels == "none" else self.published.train_lengths
             return IntervalLabels(lengths[number - 1]) if lengths else None
         if self.label_set is None:
             return None
-        labels, masks = self.label_set.clips[number], self._further_masks
+        labels, masks = self.label_set.clips[number], self._partial_masks
         return WithMasks(labels, masks.clips[number]) if masks and number in masks.clips else labels
 
     def notes(self) -> list[str]:
-        """What part of the published clips is there, and which labels are used."""
+        """Return notes on missing clips, and on which labels are used."""
         notes = []
-        for split, found in (("training", self.clips.train), ("test", self.clips.test)):
+        for split, clips in (("training", self.clips.train), ("test", self.clips.test)):
             expected = self.published.clips[split]
-            missing = sorted(set(range(1, expected + 1)) - set(found))
+            missing = sorted(set(range(1, expected + 1)) - set(clips))
             if missing:
                 notes.append(
-                    f"{self.title}: only {len(found)} of {expected} {split} clips (missing: {ranges(missing)}); "
-                    "figures must not be compared with published ones"
+                    f"{self.title}: only {len(clips)} of {expected} {split} clips (missing: {ranges(missing)}); "
+                    "results are not comparable with published ones"
                 )
         if self.label_set is not None:
             notes.append(f"labels: {self.label_set.text}")
-        if masks := self._further_masks:
+        if masks := self._partial_masks:
             test = set(self.clips.test)
             notes[-1] += f", since there are masks for {len(masks.clips.keys() & test)} of {len(test)} test clips only"
         return notes
 
     @property
-    def _further_masks(self) -> LabelSet | None:
-        """The masks of some test clips, where intervals are the labels of all."""
+    def _partial_masks(self) -> LabelSet | None:
+        """The masks of some test clips, when intervals provide the labels of all."""
         masks = self.mask_labels if self.options.labels == "auto" else None
         return None if masks is self.label_set else masks
 
 
-def _first(read: Callable[[Path], LabelSet | None], places: Sequence[Path]) -> LabelSet | None:
-    """The labels in the first of some places that has any."""
+def _first_label_set(read: Callable[[Path], LabelSet | None], places: Sequence[Path]) -> LabelSet | None:
+    """Return the labels at the first path that has any."""
     return next(filter(None, (read(place) for place in dict.fromkeys(places) if place.exists())), None)
 
 
 def find_clips(root: Path, bases: Sequence[str], layouts: Sequence[Layout]) -> FoundClips | None:
-    """The clips below `root`, or below one of the folders `bases` in it: the first layout that matches anything.
+    """Find the clips of the first layout that matches in one of the folders `bases` under `root`.
 
-    Raises DatasetError where two clips have the same number, or a clip is an empty folder.
+    Raises DatasetError if two clips have the same number, or a clip is an empty folder.
     """
     for base in (root / name for name in bases):
         for layout in layouts:
-            train = _numbered(base / layout.train_folder, layout.train_name, layout.files)
-            test = _numbered(base / layout.test_folder, layout.test_name, layout.files)
+            train = _numbered_clips(base / layout.train_folder, layout.train_name, layout.files)
+            test = _numbered_clips(base / layout.test_folder, layout.test_name, layout.files)
             if train or test:
                 return FoundClips(base, layout, train, test)
     return None
 
 
-def _numbered(folder: Path, name: str, files: bool) -> dict[int, Path]:
-    """Number -> path of the entries of a folder that are clips, by number."""
-    found: dict[int, Path] = {}
+def _numbered_clips(folder: Path, name: str, files: bool) -> dict[int, Path]:
+    """Return clip number -> path for the clips in a folder, in numeric order."""
+    clips: dict[int, Path] = {}
     for entry in sorted(folder.iterdir()) if folder.is_dir() else []:
         match = re.fullmatch(name, entry.stem if files else entry.name)
         if match is None or not (is_video_name(entry.name) if files else entry.is_dir()):
             continue
         number = int(match[1])
-        if number in found:
-            raise DatasetError(f"{folder}: {found[number].name} and {entry.name} are both clip {number}; remove one")
+        if number in clips:
+            raise DatasetError(f"{folder}: {clips[number].name} and {entry.name} are both clip {number}; remove one")
         if not files and not is_image_folder(entry):
-            raise DatasetError(f"{entry}: a clip without frames; unpack it again, or remove the folder")
-        found[number] = entry
-    return dict(sorted(found.items()))
+            raise DatasetError(f"{entry}: the clip has no frames; unpack it again, or remove the folder")
+        clips[number] = entry
+    return dict(sorted(clips.items()))

@@ -1,4 +1,4 @@
-"""Clips that may be there as pictures, as published poses, or as both: what data sets of the pose field share."""
+"""Base class for pose-based datasets, whose clips are available as frames, precomputed poses, or both."""
 
 from abc import abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
@@ -17,33 +17,33 @@ from features.datasets.formats import detect
 from features.datasets.formats.trajectories import csv_files
 from features.errors import ConfigError, DatasetError
 
-# STG-NF loads only files with this ending (orhir/STG-NF @edb5f32, dataset.py).
+# STG-NF loads only files with this suffix (orhir/STG-NF @edb5f32, dataset.py).
 TRACKED_PERSON = "_alphapose_tracked_person.json"
 
 
 class PosedOptions(Options):
-    """Options of every data set of poses."""
+    """Options of all pose-based datasets."""
 
-    labels: Literal["auto", "none"] = Field("auto", description="`none` leaves all labels alone")
+    labels: Literal["auto", "none"] = Field("auto", description="`none` ignores all labels")
 
 
 class SizedOptions(PosedOptions):
-    """Options where a picture's size is not the same, or not known, for the whole data set."""
+    """Options of datasets whose frame size varies or is unknown."""
 
     size: Size | None = Field(
-        None, description="width and height in pixels of clips whose pictures are not there, e.g. `1280x720`"
+        None, description="width and height in pixels of clips that have only poses, e.g. `1280x720`"
     )
-    fps: float = Field(30.0, gt=0, description="frames per second of clips whose pictures are not there")
+    fps: float = Field(30.0, gt=0, description="frames per second of clips that have only poses")
 
 
 @dataclass(frozen=True)
 class PosedClip:
-    """What was found of one clip.
+    """The files of one clip.
 
-    pictures  the video file or the folder of images; None where they are not there
-    poses     the published pose file or folder
-    labels    the published labels of its frames
-    files     role -> other files that were published beside it
+    pictures  the video file or image folder; None if the frames are not available
+    poses     the precomputed pose file or folder
+    labels    the frame-level ground truth
+    files     role -> other accompanying files
     """
 
     split: Split
@@ -54,13 +54,13 @@ class PosedClip:
 
 
 class PosedClips(Dataset):
-    """Clips with published poses or pictures. A part of them will do: `notes` says what is missing.
+    """A dataset of clips with precomputed poses or frames. A subset is accepted; `notes` reports what is missing.
 
-    A clip without pictures is a recording. It is as long as its labels, or ends with its last pose.
+    A clip without frames is a recording. It is as long as its labels, or else ends with its last pose.
 
-    published  the known totals; several where the data were published in several sizes
-    expected   what lies where, for messages
-    size, fps  height and width in pixels, and frames per second, of recordings; None where the size is not known
+    published  the official counts; several if the dataset was released in several sizes
+    expected   the expected layout, for messages
+    size, fps  (height, width) in pixels and frame rate of recordings; `size` is None if unknown
     """
 
     offers: ClassVar[type[Options]] = PosedOptions
@@ -79,55 +79,55 @@ class PosedClips(Dataset):
 
     @abstractmethod
     def find(self, root: Path) -> Mapping[str, PosedClip]:
-        """The clips below the root by video id, in the field's order; empty where the layout is another."""
+        """Return video ID -> clip in the conventional order; empty if `root` has another layout."""
 
     def picture_size(self, video_id: str) -> tuple[int, int]:
-        """Height and width in pixels of a recording. Raises ConfigError where the size is not known."""
+        """Return a recording's (height, width) in pixels. Raises ConfigError if it is unknown."""
         if self.size is None:
             raise ConfigError(
-                f"dataset {self.name!r}: the video of {video_id} is not there, so its size is not known; "
+                f"dataset {self.name!r}: the video of {video_id} is missing, so its size is unknown; "
                 "set size: WIDTHxHEIGHT"
             )
         return self.size
 
     def camera(self, video_id: str) -> str:
-        """The camera that made a clip, where its name or folder says so; else ""."""
+        """Return a clip's camera if its name or folder gives one, otherwise ""."""
         return ""
 
     @cached_property
     def clips(self) -> dict[str, PosedClip]:
-        """The clips that are there.
+        """The available clips by video ID.
 
-        Raises DatasetError saying what was expected and found, ConfigError where no root is given.
+        Raises DatasetError for an unexpected layout, and ConfigError if no root is set.
         """
         root = self.folder
-        found = dict(self.find(root))
-        if not found:
+        clips = dict(self.find(root))
+        if not clips:
             raise DatasetError(
-                f"dataset {self.name!r}: expected {self.expected} below {root}; found {listing(root)}; check root"
+                f"dataset {self.name!r}: expected {self.expected} under {root}; found {listing(root)}; check root"
             )
         sizes: dict[Split, list[int]] = {
             "train": [totals.train for totals in self.published],
             "test": [totals.test for totals in self.published],
         }
-        for split, published in sizes.items():
-            count = sum(clip.split == split for clip in found.values())
-            # More clips than were ever published belong to another data set.
-            if published and count > max(published):
+        for split, counts in sizes.items():
+            count = sum(clip.split == split for clip in clips.values())
+            # More clips than any release has indicate another dataset.
+            if counts and count > max(counts):
                 raise DatasetError(
-                    f"dataset {self.name!r}: expected at most {max(published)} {split} clips below {root}, found "
+                    f"dataset {self.name!r}: expected at most {max(counts)} {split} clips under {root}, found "
                     f"{count}; is this {self.title}?"
                 )
-        return found
+        return clips
 
     def videos(self) -> Sequence[Video]:
-        """Training clips, then test clips; labels are looked for, too, so that mistakes show at once."""
+        """List training clips, then test clips. Also checks for labels, so that mistakes show early."""
         test = [name for name, clip in self.clips.items() if clip.split == "test"]
         missing = [name for name in test if self.clips[name].labels is None]
         if missing and self.options.labels != "none":
             raise DatasetError(
-                f"dataset {self.name!r}: expected labels for {len(test)} test clips below {self.root}, found "
-                f"{len(test) - len(missing)} (missing: {_some(missing)}); add them, or set labels: none"
+                f"dataset {self.name!r}: expected labels for {len(test)} test clips under {self.root}, found "
+                f"{len(test) - len(missing)} (missing: {_first_few(missing)}); add them, or set labels: none"
             )
         return list(self._videos.values())
 
@@ -145,13 +145,13 @@ class PosedClips(Dataset):
         return listed
 
     def recorded_frames(self, clip: PosedClip) -> int:
-        """The number of frames of a recording: that of its labels, else up to the last one with a person."""
+        """Return a recording's length: its number of labels, or else up to the last frame with a pose."""
         if clip.labels is not None and self.options.labels != "none":
             return clip.labels.frames()
         return self.posed_frames(clip)
 
     def posed_frames(self, clip: PosedClip) -> int:
-        """Frames up to the last one in which the poses of a clip have a person; 0 without persons."""
+        """Return the number of frames up to a clip's last pose; 0 if it has no poses."""
         path = clip.poses
         if path is None:
             return 0
@@ -165,7 +165,7 @@ class PosedClips(Dataset):
         return remembered_count(self.work / "pose_frames", sources(), count)
 
     def published_labels(self, video_id: str) -> FrameLabels | None:
-        """The labels of a clip. Training clips without labels are normal; None where their length is not known."""
+        """Return a clip's labels. An unlabelled training clip is normal, or None if its length is unknown."""
         clip = self.entry(video_id, self.clips)
         if clip.labels is not None and self.options.labels != "none":
             return clip.labels
@@ -173,35 +173,35 @@ class PosedClips(Dataset):
         return IntervalLabels(recording.frames) if recording is not None and clip.split == "train" else None
 
     def notes(self) -> list[str]:
-        """What part of the published clips is there, and what is not known of clips without pictures."""
+        """Return notes on missing clips, and on assumptions about clips that have only poses."""
         videos = self.videos()
         notes = self._total_notes()
         recorded = [video for video in videos if video.recording is not None]
         if recorded:
             notes.append(
-                f"{len(recorded)} of {len(videos)} clips are there as poses only, at {self.fps:g} frames per second; a "
-                "training clip then ends with its last pose"
+                f"{len(recorded)} of {len(videos)} clips are available as poses only, at {self.fps:g} frames per "
+                "second; a training clip then ends with its last pose"
             )
-        nobody = [name for name in self.clips if name not in self._videos]
-        if nobody:
-            notes.append(f"{len(nobody)} clips have neither pictures nor a person, and are left out: {_some(nobody)}")
+        empty = [name for name in self.clips if name not in self._videos]
+        if empty:
+            notes.append(f"{len(empty)} clips have neither frames nor poses and are skipped: {_first_few(empty)}")
         return notes
 
     def _total_notes(self) -> list[str]:
-        """How the clips found, and their labels, differ from what is published."""
+        """Return notes on how the clips and their labels differ from the official counts."""
         test = [name for name, clip in self.clips.items() if clip.split == "test"]
         train, notes = len(self.clips) - len(test), []
         if self.published and (train, len(test)) not in [(totals.train, totals.test) for totals in self.published]:
-            there_are = ", or ".join(f"{totals.train} and {totals.test}" for totals in self.published)
+            official = ", or ".join(f"{totals.train} and {totals.test}" for totals in self.published)
             notes.append(
-                f"{self.title}: found {train} training and {len(test)} test clips of {there_are}; "
-                "figures must not be compared with published ones"
+                f"{self.title}: found {train} training and {len(test)} test clips of {official}; "
+                "results are not comparable with published ones"
             )
         for totals in self.published:
             if totals.test == len(test) and totals.frames:
-                labels = [found for name in test if (found := self.labels(name)) is not None]
+                labels = [values for name in test if (values := self.labels(name)) is not None]
                 differing = totals.compare(self.title, labels) if labels else []
-                notes += [f"{note}, so figures must not be compared with published ones" for note in differing]
+                notes += [f"{note}, so results are not comparable with published ones" for note in differing]
         return notes
 
 
@@ -211,17 +211,17 @@ def both_splits(
     poses: Mapping[Split, Mapping[str, Path]],
     labels: Mapping[str, FrameLabels],
 ) -> dict[str, PosedClip]:
-    """Video id -> clip, joined by name: training clips, then test clips, each sorted by name.
+    """Join frames, poses and labels by clip name into video ID -> clip, sorted by split and then by name.
 
-    `ids` is the folder in the ids of each split; `labels` are those of test clips.
+    `ids` maps each split to its folder in the IDs. `labels` are those of the test clips.
     """
-    found: dict[str, PosedClip] = {}
+    clips: dict[str, PosedClip] = {}
     for split, folder in ids.items():
         for name in sorted({*pictures[split], *poses[split]}):
-            known = labels.get(name) if split == "test" else None
-            found[f"{folder}/{name}"] = PosedClip(split, pictures[split].get(name), poses[split].get(name), known)
-    return found
+            clip_labels = labels.get(name) if split == "test" else None
+            clips[f"{folder}/{name}"] = PosedClip(split, pictures[split].get(name), poses[split].get(name), clip_labels)
+    return clips
 
 
-def _some(names: Sequence[str]) -> str:
+def _first_few(names: Sequence[str]) -> str:
     return ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")

@@ -1,7 +1,7 @@
-"""Videos with one label for the whole, from lists: what the data sets of weakly supervised detection share.
+"""Base class for weakly supervised datasets: videos with video-level labels, defined by lists.
 
-A video is there as pictures, as a file of published clip features, or as both. Of a training video it is known whether
-something abnormal happens, and in some data sets what. Of a test video it is also known when.
+A video is available as frames, as precomputed clip features, or both. Training videos are labelled normal or abnormal,
+in some datasets with an anomaly class. Test videos also have frame-level labels.
 """
 
 from abc import abstractmethod
@@ -24,31 +24,31 @@ from features.errors import DatasetError
 from features.store.digest import digest
 
 CLIPS = "clips"
-# Where files of features lie below the root, unless the option `clips` says otherwise.
+# Folders under the root to search for features, unless the option `clips` is set.
 FEATURE_FOLDERS = (CLIPS, "features")
 LIST_FOLDERS = (".", "list", "lists", "data", "annotation", "annotations")
-# Frames of a clip, where only its features say how long a video is.
+# Frames per clip, used to estimate a video's length from its features.
 CLIP_FRAMES = 16
 
 
 class WeakOptions(Options):
-    """Options of every data set with labels of whole videos."""
+    """Options of all weakly supervised datasets."""
 
-    labels: Literal["auto", "none"] = Field("auto", description="`none` leaves the labels of test videos alone")
+    labels: Literal["auto", "none"] = Field("auto", description="`none` ignores the labels of test videos")
     clips: Path | None = Field(
-        None, description="folder of published clip features, if they do not lie in `clips` or `features` below root"
+        None, description="folder of precomputed clip features, if they are not in `clips` or `features` under root"
     )
-    lists: Path | None = Field(None, description="folder of the lists and annotation files, if not below root")
+    lists: Path | None = Field(None, description="folder of the lists and annotation files, if not under root")
 
 
 @dataclass(frozen=True)
 class ListedVideo:
-    """What lists and annotation files say of one video.
+    """One video as described by the lists and annotation files.
 
-    name        as in the lists; pictures and features are found by it
-    annotation  what happens in it; None where no labels are wanted
-    frames      its number of frames, where a list or labels give it
-    exact       whether there is one label for each frame; a video of another length is then another video
+    name        as in the lists; used to find frames and features
+    annotation  its ground truth; None if labels are disabled
+    frames      its number of frames, if a list or the labels give it
+    exact       whether there is one label per frame, so that the video must have exactly this length
     """
 
     name: str
@@ -59,27 +59,27 @@ class ListedVideo:
 
     @property
     def id(self) -> str:
-        """`train/01_0014`."""
+        """The video ID, such as `train/01_0014`."""
         return f"{self.split}/{self.name}"
 
 
 def known_frames(said: Any, where: str) -> int | None:
-    """The number of frames that a list gives for a video; None for none, and for -1, which means that nobody counted.
+    """Parse a frame count from a list. None and -1 mean unknown and give None.
 
-    Raises DatasetError for any other number that no video has.
+    Raises DatasetError for any other invalid count.
     """
     return None if said is None or said == -1 else frame_count(said, where)
 
 
 class WeakVideos(Dataset):
-    """Videos by published lists, as pictures or as features. A part of them will do: `notes` says what is missing.
+    """A weakly supervised dataset, as frames or features. A subset is accepted; `notes` reports what is missing.
 
-    A video without pictures is a recording. Its length is that of lists or labels, or else 16 frames for each clip.
-    Training videos come first. Then the order is that of the lists, which published ground truth follows.
+    A video without frames is a recording. Its length comes from the lists or labels, or else is 16 frames per clip.
+    Training videos come first. Within a split the order is that of the lists, which reference ground truth follows.
 
     expected   the usual names of the lists, for messages
-    published  the known totals
-    size, fps  height and width in pixels, and frames per second, of recordings
+    published  the official counts
+    size, fps  (height, width) in pixels and frame rate of recordings
     """
 
     offers: ClassVar[type[Options]] = WeakOptions
@@ -91,67 +91,67 @@ class WeakVideos(Dataset):
 
     @abstractmethod
     def listed(self, places: Sequence[Path]) -> Sequence[ListedVideo]:
-        """All videos of the lists in these folders, in their order; empty where there are no lists.
+        """Read all videos from the lists in these folders, in order; empty if there are no lists.
 
-        Raises DatasetError for a list that cannot be read, and for test videos without labels.
+        Raises DatasetError for an unreadable list, or for test videos without labels.
         """
 
     def feature_folders(self, root: Path) -> Sequence[Path]:
-        """Where files of features may lie; the first that is there is taken."""
+        """Return the candidate feature folders. The first that exists is used."""
         return [root / inside for inside in FEATURE_FOLDERS]
 
     def pictures(self, root: Path) -> Mapping[str, Path]:
-        """Name -> video file or folder of images, wherever they lie below the root."""
+        """Return name -> video file or image folder, from anywhere under the root."""
         return videos_by_name(root, {entry.name: self.folder_of(entry) for entry in self.entries.values()})
 
     def folder_of(self, entry: ListedVideo) -> str:
-        """The folder in which the published lists have a video. It matters where several videos have one name."""
+        """Return a video's folder according to the official lists, to resolve duplicate names."""
         return ""
 
     def camera(self, video_id: str) -> str:
-        """The camera that made a video, where its name or folder says so; else ""."""
+        """Return a video's camera if its name or folder gives one, otherwise ""."""
         return ""
 
     def list_folders(self, root: Path) -> Sequence[Path]:
-        """Where lists may lie."""
+        """Return the folders to search for lists."""
         return [root / inside for inside in LIST_FOLDERS]
 
     @cached_property
     def entries(self) -> dict[str, ListedVideo]:
-        """All videos of the lists by id, whether they are there or not.
+        """All listed videos by ID, whether or not their files exist.
 
-        Raises DatasetError saying which lists were expected, ConfigError where no root is given.
+        Raises DatasetError if the lists are missing, and ConfigError if no root is set.
         """
         root, chosen = self.folder, self.option_folder("lists")
-        places = [chosen] if chosen else self.list_folders(root)
-        found = self._by_id(self.listed(places))
-        if not found:
+        folders = [chosen] if chosen else self.list_folders(root)
+        by_id = self._by_id(self.listed(folders))
+        if not by_id:
             where = chosen or root
             raise DatasetError(
-                f"dataset {self.name!r}: expected {self.expected} in {where}; found {listing(where)}; add them, or say "
-                "where with lists: FOLDER"
+                f"dataset {self.name!r}: expected {self.expected} in {where}; found {listing(where)}; add them, or set "
+                "lists: FOLDER"
             )
-        return found
+        return by_id
 
     def _by_id(self, listed: Sequence[ListedVideo]) -> dict[str, ListedVideo]:
-        """The videos by id. Raises DatasetError where lists contradict each other."""
-        found: dict[str, ListedVideo] = {}
+        """Index the videos by ID. Raises DatasetError if the lists conflict."""
+        by_id: dict[str, ListedVideo] = {}
         splits: dict[str, str] = {}
         for entry in listed:
-            if found.setdefault(entry.id, entry) != entry:
+            if by_id.setdefault(entry.id, entry) != entry:
                 raise DatasetError(
-                    f"dataset {self.name!r}: lists name {entry.id} twice, and say two things of it; leave one"
+                    f"dataset {self.name!r}: the lists have two conflicting entries for {entry.id}; keep one"
                 )
             if splits.setdefault(entry.name, entry.split) != entry.split:
                 raise DatasetError(
-                    f"dataset {self.name!r}: lists have {entry.name} in training and in testing; leave it out of one"
+                    f"dataset {self.name!r}: {entry.name} is listed for both training and testing; remove it from one"
                 )
-        return found
+        return by_id
 
     def videos(self) -> Sequence[Video]:
-        """Training videos, then test videos, each in the order of their list.
+        """List training videos, then test videos, each in list order.
 
-        Raises DatasetError where none of the listed videos is there.
+        Raises DatasetError if none of the listed videos exists.
         """
         return list(self._videos.values())
 
@@ -160,78 +160,78 @@ class WeakVideos(Dataset):
         root = self.folder
         pictures, features = self.pictures(root), self._features(root)
         in_order = sorted(self.entries.values(), key=lambda entry: entry.split == "test")
-        found = {entry.id: self._video(entry, pictures, features) for entry in in_order}
-        there = {name: video for name, video in found.items() if video is not None}
-        if not there:
-            places = " or ".join(str(place.relative_to(root)) for place in self.feature_folders(root))
+        candidates = {entry.id: self._video(entry, pictures, features) for entry in in_order}
+        available = {name: video for name, video in candidates.items() if video is not None}
+        if not available:
+            folders = " or ".join(str(folder.relative_to(root)) for folder in self.feature_folders(root))
             raise DatasetError(
-                f"dataset {self.name!r}: none of {len(found)} listed videos, the first is {in_order[0].name}, lies "
-                f"below {root} as a video, a folder of images, or features in {places}; check root, or say where "
-                "features are with clips: FOLDER"
+                f"dataset {self.name!r}: none of the {len(candidates)} listed videos (the first is {in_order[0].name}) "
+                f"is under {root} as a video, a folder of images, or features in {folders}; check root, or point to "
+                "the features with clips: FOLDER"
             )
-        return there
+        return available
 
     def _features(self, root: Path) -> PublishedFiles | None:
         chosen = self.option_folder("clips")
-        places = [chosen] if chosen else self.feature_folders(root)
-        place = next((place for place in places if place.is_dir()), None)
-        return None if place is None else PublishedFiles(CLIPS, place, list(self.entries))
+        folders = [chosen] if chosen else self.feature_folders(root)
+        folder = next((folder for folder in folders if folder.is_dir()), None)
+        return None if folder is None else PublishedFiles(CLIPS, folder, list(self.entries))
 
     def _video(self, entry: ListedVideo, pictures: Mapping[str, Path], features: PublishedFiles | None) -> Video | None:
-        """A listed video as it is found; None where it is not there."""
+        """Resolve a list entry to a video; None if it has neither frames nor features."""
         path = pictures.get(entry.name)
-        published = features.of(entry.id) if features else []
-        files, camera = numbered_files(CLIPS, published), self.camera(entry.id)
+        feature_files = features.of(entry.id) if features else []
+        files, camera = numbered_files(CLIPS, feature_files), self.camera(entry.id)
         if path is not None:
             return Video(entry.id, path, entry.split, files, annotation=entry.annotation, camera=camera)
-        if features is None or not published:
+        if features is None or not feature_files:
             return None
-        if features.holds_many(published[0]):
+        if features.holds_many(feature_files[0]):
             raise DatasetError(
-                f"dataset {self.name!r}: {published[0]} holds features of many videos, which only pictures tell apart; "
-                "put the features of each video into a file of its own"
+                f"dataset {self.name!r}: {feature_files[0]} contains features of many videos, which is supported only "
+                "together with their frames; put each video's features in its own file"
             )
         frames = entry.frames
         if frames is None:
-            frames = CLIP_FRAMES * self._clips_in(published, entry.name)
+            frames = CLIP_FRAMES * self._clips_in(feature_files, entry.name)
         recording = Recording(frames, *self.size, self.fps)
-        return Video(entry.id, published[0], entry.split, files, recording, entry.annotation, camera=camera)
+        return Video(entry.id, feature_files[0], entry.split, files, recording, entry.annotation, camera=camera)
 
     def _clips_in(self, paths: Sequence[Path], video: str) -> int:
-        """The number of clips, or segments, in files of features."""
+        """Count the clips or segments in a video's feature files."""
 
         def count() -> int:
             return detect(paths).load(paths, video).rows
 
-        # Text has to be read whole; of other files a header is enough.
-        memory = self.work / "clip_counts" if paths[0].suffix.lower() == ".txt" else None
-        return remembered_count(memory, paths, count)
+        # Text files must be read in full, so their counts are cached. For other files the header is enough.
+        cache = self.work / "clip_counts" if paths[0].suffix.lower() == ".txt" else None
+        return remembered_count(cache, paths, count)
 
     def labels(self, video_id: str) -> np.ndarray | None:
-        """int8 (frames,); None where the length of the video is not known. `labels_for` then takes it."""
+        """Return the frame labels, int8 (frames,), or None if the length is unknown; use `labels_for` then."""
         entry = self.entry(video_id, self.entries)
         frames = self._known_frames(entry)
         return None if frames is None else self._labels(entry, frames)
 
     def labels_for(self, video_id: str, frames: int) -> np.ndarray | None:
-        """int8 (frames,) for a video of so many frames."""
+        """Return the frame labels, int8 (frames,), for a video of the given length."""
         return self._labels(self.entry(video_id, self.entries), frames)
 
     def _labels(self, entry: ListedVideo, frames: int) -> np.ndarray | None:
-        """int8 (frames,). Raises DatasetError where something abnormal begins more than a clip behind the end."""
+        """Build frame labels. Raises DatasetError if an anomaly starts more than one clip past the end."""
         if entry.annotation is None:
             return None
         first = max((first for first, _ in entry.annotation.runs or ()), default=0)
         if first >= frames + CLIP_FRAMES:
             raise DatasetError(
-                f"dataset {self.name!r}: {entry.id} has {frames:,} frames, and by its annotation something begins at "
-                f"frame {first:,}; is it another video, or cut short? where nobody says how long videos are, their "
-                "pictures do, or the frames in the annotation file"
+                f"dataset {self.name!r}: {entry.id} has {frames:,} frames, but an annotated anomaly starts at "
+                f"frame {first:,}; is it another video, or truncated? if its length was estimated from features, add "
+                "the video itself, or frame counts to the annotation file"
             )
         return entry.annotation.labels(frames)
 
     def label_frames(self, video_id: str) -> int | None:
-        """For how many frames there are labels, where there is one for each; intervals fit any length."""
+        """Return the number of labels if there is one per frame; None for intervals, which fit any length."""
         entry = self.entry(video_id, self.entries)
         return entry.frames if entry.exact and entry.annotation else None
 
@@ -240,37 +240,39 @@ class WeakVideos(Dataset):
         return video.recording.frames if video and video.recording else entry.frames
 
     def labels_digest(self, video_ids: Sequence[str]) -> str:
-        """sha256 over the names of these videos, their annotations and their lengths."""
-        known = []
+        """Return the SHA-256 of these videos' IDs, annotations and lengths."""
+        rows = []
         for video_id in video_ids:
             entry = self.entry(video_id, self.entries)
-            found = entry.annotation
-            known.append([video_id, *([found.category, found.runs, self._known_frames(entry)] if found else [])])
-        return digest("annotated videos", known)
+            annotation = entry.annotation
+            rows.append(
+                [video_id, *([annotation.category, annotation.runs, self._known_frames(entry)] if annotation else [])]
+            )
+        return digest("annotated videos", rows)
 
     def notes(self) -> list[str]:
-        """What part of the listed videos is there, what is known of those without pictures, and what labels sum to."""
+        """Return notes on missing videos, feature-only videos, and differences from the official counts."""
         videos = self.videos()
         notes = []
         if len(videos) < len(self.entries):
             missing = [name for name in self.entries if name not in self._videos]
             notes.append(
-                f"{self.title}: {len(missing)} of {len(self.entries)} listed videos are not there, the first is "
-                f"{missing[0]}; figures must not be compared with published ones"
+                f"{self.title}: {len(missing)} of {len(self.entries)} listed videos are missing, the first is "
+                f"{missing[0]}; results are not comparable with published ones"
             )
         recorded = [video for video in videos if video.recording is not None]
         if recorded:
-            notes.append(f"{len(recorded)} of {len(videos)} videos are there as published features only")
+            notes.append(f"{len(recorded)} of {len(videos)} videos are available as precomputed features only")
         nominal = [video for video in recorded if self.entries[video.id].frames is None]
         if nominal:
             notes.append(
-                f"of {len(nominal)} videos nobody says how long they are: they count as {CLIP_FRAMES} frames for each "
+                f"the length of {len(nominal)} videos is unknown: it is estimated as {CLIP_FRAMES} frames per "
                 "clip or segment of their features"
             )
         return [*notes, *self._total_notes()]
 
     def _total_notes(self) -> list[str]:
-        """How the lists, and the labels of all test videos, differ from what is published."""
+        """Return notes on how the lists and the test labels differ from the official counts."""
         if self.published is None:
             return []
         test = [entry for entry in self.entries.values() if entry.split == "test"]
@@ -280,5 +282,5 @@ class WeakVideos(Dataset):
                 f"{self.title}: the lists name {train} training and {len(test)} test videos of {totals.train} and "
                 f"{totals.test}"
             ]
-        labels = [found for entry in test if (found := self.labels(entry.id)) is not None]
+        labels = [values for entry in test if (values := self.labels(entry.id)) is not None]
         return totals.compare(self.title, labels) if len(labels) == len(test) else []

@@ -1,4 +1,4 @@
-"""MSAD (Zhu et al., NeurIPS 2024): 14 scenes, 11 kinds of anomaly, by people and by other causes."""
+"""MSAD (Zhu et al., NeurIPS 2024): 14 scenes and 11 anomaly classes, human and non-human."""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -17,7 +17,7 @@ CLASSES = (
     *("Traffic_accident", "Vandalism", "Water_incident"),
 )
 NAME = rf"MSAD_normal_[a-zA-Z_]*\d+|(?:{'|'.join(CLASSES)})_\d+"
-# Those of Tom-roujiang/MSAD @f3d405e, RTFM/list: paths of features, abnormal videos first.
+# From Tom-roujiang/MSAD @f3d405e, RTFM/list: feature paths, abnormal videos first.
 LISTS: Mapping[Split, Sequence[str]] = {
     "train": ("msad-i3d.list", "msad_train.txt"),
     "test": ("msad-i3d-test.list", "msad_test.txt"),
@@ -30,19 +30,18 @@ class MsadOptions(WeakOptions):
 
     protocol: Literal["weak", "normal"] = Field(
         "weak",
-        description="`weak`: 120 abnormal videos are for training (protocol ii); `normal`: none (protocol i)",
+        description="`weak`: train with 120 abnormal videos (protocol ii); `normal`: with none (protocol i)",
     )
     supervised: bool = Field(
         False,
-        description="abnormal training videos say which of their frames are abnormal; only models that need it (`lad`) "
-        "are told",
+        description="provide frame labels of abnormal training videos; only models that need them (`lad`) receive them",
     )
 
 
 class Msad(WeakVideos):
-    """MSAD's 480 training and 240 test videos. Ids: `train/Assault_1`, `test/MSAD_normal_testing_1`.
+    """MSAD's 480 training and 240 test videos. IDs: `train/Assault_1`, `test/MSAD_normal_testing_1`.
 
-    A video's name says what happens in it, the annotation file when. Options: `MsadOptions`.
+    A video's name gives its class, and the annotation file its abnormal frames. Options: `MsadOptions`.
     """
 
     name = "msad"
@@ -51,18 +50,18 @@ class Msad(WeakVideos):
     title = "MSAD"
     classes = CLASSES
     expected: ClassVar[str] = f"{LISTS['train'][0]}, {LISTS['test'][0]} and {ANNOTATIONS[0]}"
-    # Protocol ii; frames as the authors evaluate them, 16 for each clip (gt-MSAD-WS-new.npy).
+    # Protocol ii. Frames are counted as in the authors' evaluation, 16 per clip (gt-MSAD-WS-new.npy).
     published: Totals | None = Totals(480, 240, frames=143_920, abnormal=33_160)
     size, fps = (720, 1280), 30.0
 
     def __init__(self, root: Path | None, work: Path, **options: Any) -> None:
-        """With the protocol `normal` it is called `msad-normal`: its figures must not stand beside the others."""
+        """Use the name `msad-normal` with the protocol `normal`, whose results are not comparable."""
         super().__init__(root, work, **options)
         if self.options.protocol == "normal":
             self.name, self.published = "msad-normal", None
 
     def listed(self, places: Sequence[Path]) -> Sequence[ListedVideo]:
-        """The videos of both lists, with their abnormal frames where the protocol tells them."""
+        """Read the videos of both lists, with their abnormal frames if the protocol provides them."""
         files = {split: first_file(places, names) for split, names in LISTS.items()}
         if None in files.values():
             return []
@@ -79,28 +78,29 @@ class Msad(WeakVideos):
             split = "test"
         if not self._labelled(split):
             return ListedVideo(name, split, None)
-        told = split == "test" or self.options.supervised
-        if told and name not in runs:
+        needs_frames = split == "test" or self.options.supervised
+        if needs_frames and name not in runs:
             raise DatasetError(
-                f"dataset {self.name!r}: nobody says when {name} is abnormal; add {ANNOTATIONS[0]}, or set labels: none"
+                f"dataset {self.name!r}: the abnormal frames of {name} are not annotated; add {ANNOTATIONS[0]}, or set "
+                "labels: none"
             )
-        return ListedVideo(name, split, Annotation(category, (runs[name],) if told else None))
+        return ListedVideo(name, split, Annotation(category, (runs[name],) if needs_frames else None))
 
     def _labelled(self, split: Split) -> bool:
         return split == "train" or self.options.labels != "none"
 
 
 def category_of(name: str) -> str:
-    """What happens in a video, by its name: `Object_falling` for `Object_falling_3`."""
+    """Return a video's class from its name: `Object_falling` for `Object_falling_3`."""
     return NORMAL if name.startswith("MSAD_normal") else re.sub(r"_\d+$", "", name)
 
 
 def read_annotation(path: Path) -> dict[str, tuple[int, int]]:
-    """Video -> (first abnormal frame, one after the last), counted from 0, from lines `name,scene,frames,start,end`.
+    """Read video -> 0-based, half-open abnormal interval from lines `name,scene,frames,start,end`.
 
-    The file counts from 1 and includes the last frame. Raises DatasetError naming a line with other fields.
+    The file is 1-based and inclusive. Raises DatasetError for an invalid line.
     """
-    found = {}
+    intervals = {}
     for number, line in enumerate(read_lines(path), 1):
         name, *cells = (cell.strip() for cell in line.split(","))
         if not re.fullmatch(NAME, name):
@@ -112,5 +112,5 @@ def read_annotation(path: Path) -> dict[str, tuple[int, int]]:
             continue
         if len(numbers) != 3 or not 1 <= numbers[1] <= numbers[2]:
             raise DatasetError(f"{path}: {name} has {','.join(cells)!r}, expected scene, frames, first and last frame")
-        found[name] = (numbers[1] - 1, numbers[2])
-    return found
+        intervals[name] = (numbers[1] - 1, numbers[2])
+    return intervals

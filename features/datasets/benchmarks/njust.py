@@ -1,4 +1,4 @@
-"""NJUST-Anomaly (Yang et al.), videos with poses of CenterNet, DeepSORT and PPNet."""
+"""NJUST-Anomaly (Yang et al.): videos with poses from CenterNet, DeepSORT and PPNet."""
 
 from collections.abc import Mapping
 from pathlib import Path
@@ -14,10 +14,10 @@ SPLITS: tuple[Split, ...] = ("train", "test")
 
 
 class Njust(PosedClips):
-    """NJUST-Anomaly. Ids: `train/1`, `test/15`, by number.
+    """NJUST-Anomaly. IDs: `train/1`, `test/15`, in numeric order.
 
-    `root` is the folder with `train` and `test`. Options: `SizedOptions`; neither size nor frame rate are published,
-    so that poses without their videos need the option `size`.
+    `root` is the folder with `train` and `test`. Options: `SizedOptions`. The frame size and rate are not documented,
+    so poses without their videos need the option `size`.
     """
 
     name = "njust"
@@ -25,12 +25,12 @@ class Njust(PosedClips):
     offers = SizedOptions
     options: SizedOptions
     expected = "130 training and 15 test clips, as train/videos/1.mp4 with train/pose/1.json and test/mask/1.npy,"
-    # The README of today, and the earlier one.
+    # From the dataset's current README and its earlier version.
     published = (Totals(130, 15), Totals(107, 30))
 
     def find(self, root: Path) -> Mapping[str, PosedClip]:
-        """The clips of both splits. Raises DatasetError where videos, poses and masks are of other clips."""
-        found = {}
+        """Find the clips of both splits. Raises DatasetError if videos, poses and masks cover different clips."""
+        clips = {}
         for split in SPLITS:
             videos = _by_number(pictures([root / split / "videos"], NUMBER))
             poses = _by_number(named([root / split / "pose"], NUMBER, ".json"))
@@ -38,20 +38,20 @@ class Njust(PosedClips):
             self._cross_check(split, {"videos": videos, "pose": poses, "mask": masks})
             for number in sorted({*videos, *poses}):
                 labels = MaskFile(masks[number]) if number in masks else None
-                found[f"{split}/{number}"] = PosedClip(split, videos.get(number), poses.get(number), labels)
-        return found
+                clips[f"{split}/{number}"] = PosedClip(split, videos.get(number), poses.get(number), labels)
+        return clips
 
     def _cross_check(self, split: Split, folders: Mapping[str, Mapping[int, Path]]) -> None:
-        """Raise DatasetError where a folder that is not empty lacks clips of the others."""
+        """Raise DatasetError if a non-empty folder lacks clips that the other folders have."""
         numbers = set().union(*folders.values())
-        for folder, found in folders.items():
-            missing = sorted(numbers - set(found))
-            if found and missing:
+        for folder, files in folders.items():
+            missing = sorted(numbers - set(files))
+            if files and missing:
                 raise DatasetError(
-                    f"dataset {self.name!r}: {split}/{folder} holds {len(found)} of the {len(numbers)} clips of "
+                    f"dataset {self.name!r}: {split}/{folder} has {len(files)} of the {len(numbers)} clips of "
                     f"{split} (missing: {ranges(missing)}); add them, or remove the others"
                 )
 
 
-def _by_number(found: Mapping[str, Path]) -> dict[int, Path]:
-    return {int(name): path for name, path in found.items()}
+def _by_number(by_name: Mapping[str, Path]) -> dict[int, Path]:
+    return {int(name): path for name, path in by_name.items()}

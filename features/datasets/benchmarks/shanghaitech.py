@@ -1,4 +1,4 @@
-"""ShanghaiTech Campus (Luo et al., ICCV 2017), and its part HR without the anomalies that are no persons."""
+"""ShanghaiTech Campus (Luo et al., ICCV 2017), and its human-related (HR) subset."""
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
@@ -15,7 +15,7 @@ from features.datasets.discovery.videos import named, pictures
 HEIGHT, WIDTH, FPS = 480, 856, 24.0
 NAME = r"\d\d_\d{3,4}"
 BASES = (".", "shanghaitech", "ShanghaiTech", "data/ShanghaiTech")
-# The official archive; LBR-SPR's frames; frames of both splits alike. The first that holds a clip is taken.
+# The official archive, LBR-SPR's frames, and frames for both splits. The first group that has a clip is used.
 PICTURES: Mapping[Split, Sequence[Sequence[str]]] = {
     "train": (("training/videos",), ("training/videosFrame",), ("training/frames",)),
     "test": (
@@ -25,7 +25,7 @@ PICTURES: Mapping[Split, Sequence[Sequence[str]]] = {
         ("testing/videos",),
     ),
 }
-# STG-NF's tree; that of GEPC and PoseLift.
+# STG-NF's layout, then that of GEPC and PoseLift.
 POSES: Mapping[Split, Sequence[str]] = {
     "train": ("pose/train", "pose/training/tracked_person"),
     "test": ("pose/test", "pose/testing/tracked_person"),
@@ -35,9 +35,9 @@ FRAME_MASKS = (
     "testing/frame_level_masks",
 )
 PIXEL_MASKS = ("testing/test_pixel_mask", "Testing/test_pixel_mask", "test_pixel_mask")
-# Test clips whose anomalies are no persons, or not to be seen (Morais et al., CVPR 2019).
+# Test clips whose anomalies are not human or not visible (Morais et al., CVPR 2019).
 NOT_HUMAN = frozenset(("01_0130", "01_0135", "01_0136", "06_0144", "06_0145", "12_0152"))
-# Counted in the 107 frame masks, and in those without these six clips.
+# Counted in the 107 frame masks, with and without these six clips.
 TOTALS = Totals(330, 107, frames=40791, abnormal=17326)
 HR_TOTALS = Totals(330, 101, frames=38697, abnormal=16122)
 
@@ -45,15 +45,15 @@ HR_TOTALS = Totals(330, 101, frames=38697, abnormal=16122)
 class ShanghaiTechOptions(PosedOptions):
     """Options of ShanghaiTech."""
 
-    masks: Path | None = Field(None, description="folder of the frame masks, if they do not lie below root")
+    masks: Path | None = Field(None, description="folder of the frame masks, if they are not under root")
 
 
 class ShanghaiTech(PosedClips):
-    """ShanghaiTech Campus. Ids: `training/01_001`, `testing/01_0014`.
+    """ShanghaiTech Campus. IDs: `training/01_001`, `testing/01_0014`.
 
-    `root` is the folder with `training` and `testing`, STG-NF's `data/ShanghaiTech`, or one above. Where poses lie
-    beside the pictures they are the files of the role `poses`; without pictures the clips are recordings of 856x480
-    pixels at 24 frames per second. Options: `ShanghaiTechOptions`.
+    `root` is the folder with `training` and `testing`, STG-NF's `data/ShanghaiTech`, or a parent. Poses found next to
+    the frames get the role `poses`. Without frames, the clips are recordings of 856x480 pixels at 24 frames per second.
+    Options: `ShanghaiTechOptions`.
     """
 
     name = "shanghaitech"
@@ -69,34 +69,34 @@ class ShanghaiTech(PosedClips):
     left_out: ClassVar[frozenset[str]] = frozenset()
 
     def find(self, root: Path) -> Mapping[str, PosedClip]:
-        """The clips in the first base that holds any."""
-        for base in (root / inside for inside in BASES):
-            seen = {split: first_pictures(base, places) for split, places in PICTURES.items()}
-            poses = {split: _first_poses(base, places) for split, places in POSES.items()}
-            if any((*seen.values(), *poses.values())):
+        """Find the clips in the first base folder that has any."""
+        for base in (root / subfolder for subfolder in BASES):
+            frames = {split: first_pictures(base, folders) for split, folders in PICTURES.items()}
+            poses = {split: _first_poses(base, folders) for split, folders in POSES.items()}
+            if any((*frames.values(), *poses.values())):
                 labels = self._labels_in((base, root))
-                found = both_splits({"train": "training", "test": "testing"}, seen, poses, labels)
-                return {name: clip for name, clip in found.items() if name.split("/")[1] not in self.left_out}
+                clips = both_splits({"train": "training", "test": "testing"}, frames, poses, labels)
+                return {name: clip for name, clip in clips.items() if name.split("/")[1] not in self.left_out}
         return {}
 
     def camera(self, video_id: str) -> str:
-        """The first number of a clip's name."""
+        """Return the first number in a clip's name."""
         return camera_of(video_id)
 
-    def _labels_in(self, places: Iterable[Path]) -> dict[str, FrameLabels]:
-        """Clip name -> its labels: frame masks, with pixels where there are pixel masks, too; or pixel masks alone."""
-        chosen, bases = self.option_folder("masks"), list(dict.fromkeys(places))
-        frames = _first_masks([chosen] if chosen else [base / inside for base in bases for inside in FRAME_MASKS])
-        pixels = _first_masks([base / inside for base in bases for inside in PIXEL_MASKS])
-        memory = self.work / "labels" / self.name
-        by_pixels: dict[str, FrameLabels] = {name: PixelMaskFile(memory, path) for name, path in pixels.items()}
+    def _labels_in(self, roots: Iterable[Path]) -> dict[str, FrameLabels]:
+        """Return clip name -> labels: frame masks with pixel masks if available, or pixel masks alone."""
+        chosen, bases = self.option_folder("masks"), list(dict.fromkeys(roots))
+        frames = _first_masks([chosen] if chosen else [base / subfolder for base in bases for subfolder in FRAME_MASKS])
+        pixels = _first_masks([base / subfolder for base in bases for subfolder in PIXEL_MASKS])
+        cache = self.work / "labels" / self.name
+        by_pixels: dict[str, FrameLabels] = {name: PixelMaskFile(cache, path) for name, path in pixels.items()}
         return by_pixels | {name: MaskFile(path, pixels=pixels.get(name)) for name, path in frames.items()}
 
 
 class ShanghaiTechHr(ShanghaiTech):
-    """ShanghaiTech Campus without the six test clips whose anomalies are no persons, or not to be seen.
+    """ShanghaiTech Campus without the six test clips whose anomalies are not human or not visible.
 
-    Some copies of the HR masks hold 12_0152, too, with all its labels blanked; it is left out as well.
+    Some copies of the HR masks include 12_0152 with all its labels blanked. It is excluded in that case too.
     """
 
     name = "shanghaitech-hr"
@@ -104,18 +104,18 @@ class ShanghaiTechHr(ShanghaiTech):
     left_out = NOT_HUMAN
 
     def notes(self) -> list[str]:
-        """Which clips are left out."""
-        return [*super().notes(), f"HR leaves out the test clips {', '.join(sorted(self.left_out))}"]
+        """Add a note that lists the excluded clips."""
+        return [*super().notes(), f"HR excludes the test clips {', '.join(sorted(self.left_out))}"]
 
 
 def camera_of(video_id: str) -> str:
-    """The camera of a clip, by its name: `01` for `testing/01_0014`; "" for a name of another kind."""
-    found = re.search(r"(?:^|/)(\d\d)_\d+$", video_id)
-    return found[1] if found else ""
+    """Return a clip's camera from its name: `01` for `testing/01_0014`; "" for other name patterns."""
+    match = re.search(r"(?:^|/)(\d\d)_\d+$", video_id)
+    return match[1] if match else ""
 
 
 def first_pictures(base: Path, places: Sequence[Sequence[str]]) -> dict[str, Path]:
-    """Clip name -> pictures, from the first of some groups of folders below a base that has any."""
+    """Return clip name -> video file or image folder, from the first group of folders that has any."""
     return next(filter(None, (pictures([base / inside for inside in folders], NAME) for folders in places)), {})
 
 
@@ -124,6 +124,6 @@ def _first_poses(base: Path, places: Sequence[str]) -> dict[str, Path]:
 
 
 def _first_masks(folders: Iterable[Path]) -> dict[str, Path]:
-    """Clip name -> mask in the first folder that has any; they may lie in a folder for each camera."""
+    """Return clip name -> mask file, from the first folder that has any. Per-camera subfolders are searched."""
     cameras = ([folder, *sorted(folder.glob("[0-9][0-9]"))] for folder in folders)
     return next(filter(None, (named(inside, NAME, ".npy") for inside in cameras)), {})

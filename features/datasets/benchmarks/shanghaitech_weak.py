@@ -1,4 +1,4 @@
-"""ShanghaiTech Campus in the split for weak supervision (Zhong et al., CVPR 2019): anomalies in training, too."""
+"""The weakly supervised split of ShanghaiTech Campus (Zhong et al., CVPR 2019), with anomalies in training."""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -28,7 +28,7 @@ from features.errors import DatasetError
 from features.utils.safe_read import reading
 
 SPLIT_FILE = "weak_split.json"
-# MIST's lists, which also say how long normal test videos are; RTFM's, which hold paths of its files.
+# MIST's lists, which also give the lengths of normal test videos, and RTFM's lists of feature paths.
 LISTS: Mapping[Split, Sequence[str]] = {
     "train": ("SH_Train_new.txt", "SH_Train.txt", "shanghai-i3d-train-10crop.list"),
     "test": ("SH_Test_NEW.txt", "SH_Test.txt", "shanghai-i3d-test-10crop.list"),
@@ -38,19 +38,18 @@ LISTS: Mapping[Split, Sequence[str]] = {
 class ShanghaiTechWeakOptions(WeakOptions):
     """Options of ShanghaiTech's weak split."""
 
-    masks: Path | None = Field(None, description="folder of the frame masks, if they do not lie below root")
+    masks: Path | None = Field(None, description="folder of the frame masks, if they are not under root")
     supervised: bool = Field(
         False,
-        description="abnormal training videos say which of their frames are abnormal; only models that need it (`lad`) "
-        "are told",
+        description="provide frame labels of abnormal training videos; only models that need them (`lad`) receive them",
     )
 
 
 class ShanghaiTechWeak(WeakVideos):
-    """ShanghaiTech's 238 training and 199 test videos of the weak split. Ids: `train/01_0014`, `test/01_0015`.
+    """The weak split of ShanghaiTech: 238 training and 199 test videos. IDs: `train/01_0014`, `test/01_0015`.
 
-    Only videos of the original test set have four digits after the camera, and each of them is abnormal. So a video's
-    label does not depend on its line in a list. Options: `ShanghaiTechWeakOptions`.
+    Only videos of the original test set have four digits after the camera, and all of them are abnormal. A video's
+    label therefore follows from its name, not from its position in a list. Options: `ShanghaiTechWeakOptions`.
     """
 
     name = "shanghaitech-weak"
@@ -58,12 +57,13 @@ class ShanghaiTechWeak(WeakVideos):
     options: ShanghaiTechWeakOptions
     title = "ShanghaiTech's weak split"
     expected: ClassVar[str] = f"{SPLIT_FILE}, or a pair of lists such as {' and '.join(LISTS[s][0] for s in LISTS)},"
-    # Videos by the lists of tianyu0207/RTFM @cf938f4 and fjchange/MIST_VAD @d720cab; frames by masks and MIST's list.
+    # Videos from the lists of tianyu0207/RTFM @cf938f4 and fjchange/MIST_VAD @d720cab; frames from masks and MIST's
+    # list.
     published = Totals(238, 199, frames=141870, abnormal=7962)
     size, fps = (HEIGHT, WIDTH), FPS
 
     def listed(self, places: Sequence[Path]) -> Sequence[ListedVideo]:
-        """The videos of `weak_split.json`, else of a pair of lists."""
+        """Read the videos from `weak_split.json`, or else from a pair of lists."""
         masks = self._masks()
         return [self._listed(split, name, frames, masks) for split, name, frames in _read_lists(places)]
 
@@ -77,61 +77,61 @@ class ShanghaiTechWeak(WeakVideos):
             return ListedVideo(name, split, None, frames)
         if not is_abnormal(name):
             return ListedVideo(name, split, Annotation(NORMAL), frames)
-        known = MaskFile(masks[name]) if name in masks else None
-        wanted = split == "test" or self.options.supervised
-        if known is None and wanted:
+        mask = MaskFile(masks[name]) if name in masks else None
+        needs_frames = split == "test" or self.options.supervised
+        if mask is None and needs_frames:
             raise DatasetError(
                 f"dataset {self.name!r}: {name} is an abnormal {split} video without a frame mask; add "
-                f"test_frame_mask/{name}.npy, say where with masks: FOLDER, or set labels: none"
+                f"test_frame_mask/{name}.npy, set masks: FOLDER, or set labels: none"
             )
-        runs = runs_of(known.read()) if known and wanted else None
-        if known and runs == ():
+        runs = runs_of(mask.read()) if mask and needs_frames else None
+        if mask and runs == ():
             raise DatasetError(
-                f"dataset {self.name!r}: no frame is abnormal in {known.path}, the mask of an abnormal video"
+                f"dataset {self.name!r}: no frame is abnormal in {mask.path}, the mask of an abnormal video"
             )
-        return ListedVideo(
-            name, split, Annotation(ABNORMAL, runs), known.frames() if known else frames, known is not None
-        )
+        return ListedVideo(name, split, Annotation(ABNORMAL, runs), mask.frames() if mask else frames, mask is not None)
 
     def pictures(self, root: Path) -> Mapping[str, Path]:
-        """Video name -> its file or folder in the official archive, of both of its splits; else in any folder."""
-        for base in (root / inside for inside in BASES):
-            found = {name: path for places in PICTURES.values() for name, path in first_pictures(base, places).items()}
-            if found:
-                return found
+        """Return name -> video from both splits of the official archive, or else from anywhere under the root."""
+        for base in (root / subfolder for subfolder in BASES):
+            videos = {
+                name: path for folders in PICTURES.values() for name, path in first_pictures(base, folders).items()
+            }
+            if videos:
+                return videos
         return super().pictures(root)
 
     def camera(self, video_id: str) -> str:
-        """The first number of a video's name."""
+        """Return the first number in a video's name."""
         return camera_of(video_id)
 
     def notes(self) -> list[str]:
-        """Whether models learn from the abnormal frames of training videos."""
-        supervised = ["models that need it are told which frames of training videos are abnormal"]
+        """Add a note if frame labels of training videos are provided."""
+        supervised = ["models that need them receive the frame labels of training videos"]
         return [*super().notes(), *(supervised if self.options.supervised else [])]
 
 
 def is_abnormal(name: str) -> bool:
-    """Whether a video is one of the original test set, all of which are abnormal somewhere."""
+    """Return whether a video is from the original test set, in which every video contains an anomaly."""
     return len(name.split("_")[1]) == 4
 
 
 def _read_lists(places: Sequence[Path]) -> list[tuple[Split, str, int | None]]:
-    """(split, video, frames where the list says) in the order of the lists; [] where there are none."""
+    """Read (split, video, frame count or None) in list order; empty if there are no lists."""
     path = first_file(places, [SPLIT_FILE])
     if path is not None:
         return _read_split(path)
-    found: list[tuple[Split, str, int | None]] = []
+    rows: list[tuple[Split, str, int | None]] = []
     for split, names in LISTS.items():
         path = first_file(places, names)
         if path is None:
             return []
         for name, cells in read_rows(path, NAME):
             _, *frames = whole_numbers(cells, f"{path}: {name}") or [0]
-            # MIST's list gives abnormal videos no length, or that of the normal video before them.
-            known = known_frames(frames[0], f"{path}: {name}") if frames and not is_abnormal(name) else None
-            found.append((split, name, known))
-    return found
+            # For abnormal videos, MIST's list gives no length, or that of the preceding normal video.
+            length = known_frames(frames[0], f"{path}: {name}") if frames and not is_abnormal(name) else None
+            rows.append((split, name, length))
+    return rows
 
 
 def _read_split(path: Path) -> list[tuple[Split, str, int | None]]:
@@ -139,8 +139,8 @@ def _read_split(path: Path) -> list[tuple[Split, str, int | None]]:
     advice = 'expected lists train and test of {"name": "01_0014", "frames": 265}'
     with reading(path, "JSON file of videos", DatasetError, advice):
         lists = read_json(path)
-        found = [(split, str(video["name"]), video.get("frames")) for split in splits for video in lists[split]]
-    for _, name, _ in found:
+        rows = [(split, str(video["name"]), video.get("frames")) for split in splits for video in lists[split]]
+    for _, name, _ in rows:
         if not re.fullmatch(NAME, name):
-            raise DatasetError(f"{path}: {name!r} is no video of ShanghaiTech, such as 01_0014; get it again")
-    return [(split, name, known_frames(frames, f"{path}: {name}")) for split, name, frames in found]
+            raise DatasetError(f"{path}: {name!r} is not a ShanghaiTech video name such as 01_0014; download it again")
+    return [(split, name, known_frames(frames, f"{path}: {name}")) for split, name, frames in rows]

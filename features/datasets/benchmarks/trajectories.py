@@ -1,4 +1,4 @@
-"""Trajectories of skeletons as Morais et al. (CVPR 2019) publish them: HR-ShanghaiTech and HR-Avenue."""
+"""Skeleton trajectories released by Morais et al. (CVPR 2019): HR-ShanghaiTech and HR-Avenue."""
 
 from collections.abc import Iterator, Mapping
 from pathlib import Path
@@ -13,34 +13,32 @@ from features.datasets.benchmarks.shanghaitech import FPS, HEIGHT, HR_TOTALS, WI
 from features.datasets.discovery.videos import named
 
 FOLDERS: Mapping[Split, str] = {"train": "training", "test": "testing"}
-# Height and width, by which the authors' code divides coordinates; frames per second.
+# (height, width), by which the reference code normalises coordinates, and frame rate.
 PICTURES = {"shanghaitech": ((HEIGHT, WIDTH), FPS), "avenue": ((360, 640), 25.0)}
 TITLES = {"shanghaitech": "HR-ShanghaiTech", "avenue": "HR-Avenue"}
-# No camera: the training videos of all cameras once more, for a model of all of them.
+# A pseudo-camera that repeats the training videos of all cameras, for training a single model.
 UNION = "00"
-# Cameras with test clips, over which the published figures are.
+# The number of cameras with test clips, over which published results are computed.
 CAMERAS = 12
 NAME = r"\d\d_\d{2,4}"
 MASKS = ("testing/frame_level_masks", "testing/test_frame_mask")
 
 
 class TrajectoriesOptions(PosedOptions):
-    """Options of trajectories."""
+    """Options of the trajectory datasets."""
 
     part: Literal["shanghaitech", "avenue"] = Field(
         "shanghaitech", description="`shanghaitech`: 856x480 at 24 frames per second; `avenue`: 640x360 at 25"
     )
-    masks: Path | None = Field(None, description="folder of the frame masks, if they do not lie below root")
-    union: bool = Field(
-        False, description="training videos from the folder `00`, which holds those of all cameras, not from the others"
-    )
+    masks: Path | None = Field(None, description="folder of the frame masks, if they are not under root")
+    union: bool = Field(False, description="read training videos only from the folder `00`, which combines all cameras")
 
 
 class Trajectories(PosedClips):
-    """HR-ShanghaiTech or HR-Avenue by the option `part`, named `hr-shanghaitech` or `hr-avenue`.
+    """HR-ShanghaiTech or HR-Avenue (option `part`), named `hr-shanghaitech` or `hr-avenue`.
 
-    Ids: `training/01_001`, `testing/01_0014`: camera and video. `root` is the folder with `training` and `testing`, or
-    the one above. A video is a folder with a CSV file for each person; there are no pictures. Options:
+    IDs combine camera and video: `training/01_001`, `testing/01_0014`. `root` is the folder with `training` and
+    `testing`, or its parent. A video is a folder with one CSV file per person; there are no frames. Options:
     `TrajectoriesOptions`.
     """
 
@@ -55,10 +53,10 @@ class Trajectories(PosedClips):
         self.title = TITLES[self.options.part]
         self.published = (HR_TOTALS,) if self.options.part == "shanghaitech" else ()
         self.size, self.fps = PICTURES[self.options.part]
-        self._without: list[str] = []
+        self._unmatched_masks: list[str] = []
 
     def find(self, root: Path) -> Mapping[str, PosedClip]:
-        """The videos in the first base that holds any."""
+        """Find the videos in the first base folder that has any."""
         for base in (root, root / self.title):
             folders: dict[Split, dict[str, Path]] = {
                 "train": dict(_videos(base / "training" / "trajectories", self.options.union)),
@@ -66,37 +64,37 @@ class Trajectories(PosedClips):
             }
             if any(folders.values()):
                 masks = self._masks(base)
-                self._without = sorted(set(masks) - set(folders["test"]))
+                self._unmatched_masks = sorted(set(masks) - set(folders["test"]))
                 labels: dict[str, FrameLabels] = {name: MaskFile(path) for name, path in masks.items()}
                 return both_splits(FOLDERS, {"train": {}, "test": {}}, folders, labels)
         return {}
 
     def _masks(self, base: Path) -> dict[str, Path]:
-        """Clip name -> frame mask, in one folder or in one for each camera."""
+        """Return clip name -> frame mask, from one folder or from per-camera subfolders."""
         chosen = self.option_folder("masks")
-        places = [chosen] if chosen else [base / inside for inside in MASKS]
-        return named((folder for place in places for folder in (place, *place.glob("[0-9][0-9]"))), NAME, ".npy")
+        parents = [chosen] if chosen else [base / subfolder for subfolder in MASKS]
+        return named((folder for parent in parents for folder in (parent, *parent.glob("[0-9][0-9]"))), NAME, ".npy")
 
     def camera(self, video_id: str) -> str:
-        """The first number of a video's name."""
-        found = camera_of(video_id)
-        return "" if found == UNION else found
+        """Return the first number in a video's name."""
+        camera = camera_of(video_id)
+        return "" if camera == UNION else camera
 
     def notes(self) -> list[str]:
-        """Which cameras are there, and which masks have no trajectories."""
+        """Add notes on missing cameras, and on masks that have no trajectories."""
         notes = super().notes()
         cameras = sorted({name.split("/")[1][:2] for name, clip in self.clips.items() if clip.split == "test"})
         if self.options.part == "shanghaitech" and len(cameras) < CAMERAS:
             notes.append(
-                f"test clips of the cameras {', '.join(cameras)}; published figures are over {CAMERAS} cameras"
+                f"test clips from cameras {', '.join(cameras)} only; published results cover {CAMERAS} cameras"
             )
-        if self._without:
-            notes.append(f"masks without trajectories are left out: {', '.join(self._without)}")
+        if self._unmatched_masks:
+            notes.append(f"masks without trajectories are skipped: {', '.join(self._unmatched_masks)}")
         return notes
 
 
 def _videos(folder: Path, union: bool = False) -> Iterator[tuple[str, Path]]:
-    """(camera and video, folder of its persons): `01/0014` of testing and `01/01_001` of training are `01_...`."""
+    """Yield (name, trajectory folder): test folder `01/0014` is `01_0014`, training `01/01_001` is `01_001`."""
     for camera in sorted(folder.glob("[0-9][0-9]")):
         if (camera.name == UNION) == union:
             for video in sorted(camera.iterdir()):

@@ -1,4 +1,4 @@
-"""UBnormal (Acsintoae et al., CVPR 2022), from the official archive or in STG-NF's folders."""
+"""UBnormal (Acsintoae et al., CVPR 2022), from the official archive or in STG-NF's layout."""
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
@@ -53,7 +53,7 @@ class UBnormalOptions(SizedOptions):
         "if all scored clips have them, else arrays",
     )
     supervised: bool = Field(
-        False, description="the 82 abnormal training videos are training videos, too; they need their masks and lists"
+        False, description="also train on the 82 abnormal training videos; requires their masks and object lists"
     )
     scored: Literal["test", "validation"] = Field(
         "test", description="`validation` scores the validation videos instead"
@@ -67,9 +67,9 @@ class UBnormalOptions(SizedOptions):
 
 @dataclass(frozen=True)
 class TrackLabels(FrameLabels):
-    """A frame is abnormal if a listed object is, up to and including the object's last frame.
+    """Labels from object tracks: a frame is abnormal if a listed object is, including the object's last frame.
 
-    There is one frame for each instance mask. `tracks` is the list of objects, None for a normal video.
+    There is one frame per instance mask. `tracks` is the object list, or None for a normal video.
     """
 
     tracks: Path | None
@@ -81,7 +81,7 @@ class TrackLabels(FrameLabels):
         return [] if self.tracks is None else read_tracks(self.tracks)
 
     def read(self) -> np.ndarray:
-        """int8 (frames,). Raises DatasetError if an object is abnormal after the last frame."""
+        """Return int8 (frames,). Raises DatasetError if an object is abnormal after the last frame."""
         frames, objects = len(instance_masks(self.folder)), self.objects
         for listed in objects:
             if listed.last >= frames:
@@ -92,19 +92,19 @@ class TrackLabels(FrameLabels):
         return IntervalLabels(frames, [(listed.first, listed.last + 1) for listed in objects]).read()
 
     def masks(self) -> Iterator[np.ndarray]:
-        """For each frame bool (height, width): True for the pixels of objects that are abnormal in it."""
+        """Iterate over the masks, bool (height, width): True for the pixels of currently abnormal objects."""
         objects = self.objects
         for frame, path in enumerate(instance_masks(self.folder)):
             yield np.isin(read_instances(path), abnormal_at(objects, frame))
 
     def mask_files(self) -> Sequence[Path]:
-        """The instance masks, and the list of abnormal objects."""
+        """Return the instance masks and the list of abnormal objects."""
         return [*instance_masks(self.folder), *([] if self.tracks is None else [self.tracks])]
 
 
 @dataclass(frozen=True)
 class Scenes:
-    """The files in one folder, by clip: video, folder of instance masks, poses, part, and list or array of labels."""
+    """The files under one folder, by clip: video, instance mask folder, poses, split and ground truth."""
 
     videos: Mapping[str, Path] = field(default_factory=dict)
     annotations: Mapping[str, Path] = field(default_factory=dict)
@@ -113,7 +113,7 @@ class Scenes:
     ground_truth: Mapping[str, Path] = field(default_factory=dict)
 
     def tracks(self, name: str) -> Path | None:
-        """The list of a clip's abnormal objects, next to its masks or in STG-NF's folder; None if there is none."""
+        """Find a clip's list of abnormal objects, next to its masks or in STG-NF's folder; None if missing."""
         own = self.annotations.get(name, Path()) / f"{name}_tracks.txt"
         other = self.ground_truth.get(name)
         if own.is_file() and not is_frame_array(own):
@@ -121,22 +121,22 @@ class Scenes:
         return other if other is not None and not is_frame_array(other) else None
 
     def by_tracks(self, name: str) -> FrameLabels | None:
-        """Labels from a clip's list of objects; None without the list or the masks, which tell the clip's length."""
+        """Return labels from a clip's object list; None without the list or the masks, which give the length."""
         folder, tracks = self.annotations.get(name), self.tracks(name)
         if folder is None or (tracks is None and is_abnormal(name)) or not instance_masks(folder):
             return None
         return TrackLabels(tracks if is_abnormal(name) else None, folder)
 
     def by_array(self, name: str) -> FrameLabels | None:
-        """Labels from STG-NF's array, in which 1 means normal; None if there is no array."""
+        """Return labels from STG-NF's array, in which 1 means normal; None if there is no array."""
         path = self.ground_truth.get(name)
         return MaskFile(path, abnormal=0) if path is not None and is_frame_array(path) else None
 
 
 class UBnormal(PosedClips):
-    """UBnormal. Ids: `train/normal_scene_3_scenario_1`, `test/abnormal_scene_1_scenario_1_fog`.
+    """UBnormal. IDs: `train/normal_scene_3_scenario_1`, `test/abnormal_scene_1_scenario_1_fog`.
 
-    `root` is the folder with `Scene1` to `Scene29`, STG-NF's `data/UBnormal`, or the folder above it. With the option
+    `root` is the folder with `Scene1` to `Scene29`, STG-NF's `data/UBnormal`, or its parent. With the option
     `supervised`, abnormal training videos have the files `masks` (a folder) and `tracks`. Options: `UBnormalOptions`.
     """
 
@@ -157,7 +157,7 @@ class UBnormal(PosedClips):
         self._scenes = Scenes()
 
     def find(self, root: Path) -> Mapping[str, PosedClip]:
-        """The clips of the first folder that has any: training clips by name, then the clips that are scored."""
+        """Find the clips in the first base folder that has any: training clips, then scored clips, by name."""
         for base in (root / inside for inside in BASES):
             self._scenes = scenes = scenes_in(base)
             if scenes.videos or scenes.poses:
@@ -165,8 +165,8 @@ class UBnormal(PosedClips):
                 train = [name for name in sorted(parts) if parts[name] == "training" and self._wanted(name)]
                 scored = [name for name in sorted(parts) if parts[name] == self.options.scored]
                 labels = self._labels_of(scored)
-                found = {f"{BEFORE['training']}/{name}": self._training_clip(name) for name in train}
-                return found | {
+                training = {f"{BEFORE['training']}/{name}": self._training_clip(name) for name in train}
+                return training | {
                     f"{BEFORE[self.options.scored]}/{name}": PosedClip(
                         "test", scenes.videos.get(name), scenes.poses.get(name), labels.get(name)
                     )
@@ -178,7 +178,7 @@ class UBnormal(PosedClips):
         return self.options.supervised or not is_abnormal(name)
 
     def _parts(self, base: Path) -> dict[str, Part]:
-        """Clip name -> official part, for the clips that exist. The lists decide, or else STG-NF's folders.
+        """Return clip name -> official split for existing clips, from the lists or else STG-NF's folders.
 
         Raises DatasetError if there is neither.
         """
@@ -189,27 +189,27 @@ class UBnormal(PosedClips):
         self._unlisted = len(names) - len(parts)
         if not parts:
             raise DatasetError(
-                f"dataset {self.name!r}: found {len(names)} videos below {base}, but no list such as "
-                "normal_training_video_names.txt says which are training videos; add the six lists of the archive's "
-                "scripts, or say where with lists: FOLDER"
+                f"dataset {self.name!r}: found {len(names)} videos under {base}, but no list such as "
+                "normal_training_video_names.txt that defines the split; add the six lists from the archive's "
+                "scripts, or set lists: FOLDER"
             )
         return parts
 
     def _labels_of(self, names: Sequence[str]) -> dict[str, FrameLabels]:
-        """Labels of the scored clips, all from one source: the first that has all, or else the one that has most."""
+        """Return the scored clips' labels from one source: the first complete one, or else the most complete."""
         sources = {"tracks": self._scenes.by_tracks, "arrays": self._scenes.by_array}
         wanted = [kind for kind in sources if self.options.source in ("auto", kind)]
         best: dict[str, FrameLabels] = {}
         for kind in wanted:
-            known = {name: label for name in names if (label := sources[kind](name)) is not None}
-            if len(known) > len(best):
-                best, self._source = known, kind
+            labels = {name: label for name in names if (label := sources[kind](name)) is not None}
+            if len(labels) > len(best):
+                best, self._source = labels, kind
             if len(best) == len(names):
                 break
         return best
 
     def _training_clip(self, name: str) -> PosedClip:
-        """A training clip. An abnormal one has its masks and its list; raises DatasetError if they are missing."""
+        """Build a training clip. Raises DatasetError if an abnormal one lacks its masks or object list."""
         scenes = self._scenes
         if not is_abnormal(name):
             return PosedClip("train", scenes.videos.get(name), scenes.poses.get(name))
@@ -217,57 +217,57 @@ class UBnormal(PosedClips):
         if masks is None or tracks is None:
             missing = f"instance masks {name}_annotations" if masks is None else f"list {name}_tracks.txt"
             raise DatasetError(
-                f"dataset {self.name!r}: {name} is a training video with supervised: true, but its {missing} is not "
-                "there; add it, or leave supervised out"
+                f"dataset {self.name!r}: {name} is a training video with supervised: true, but lacks its {missing}; "
+                "add it, or remove supervised"
             )
         files = {"masks": masks, "tracks": tracks}
         return PosedClip("train", scenes.videos.get(name), scenes.poses.get(name), scenes.by_tracks(name), files)
 
     def recorded_frames(self, clip: PosedClip) -> int:
-        """Number of frames. An abnormal training clip has one for each instance mask."""
+        """Return a recording's length. An abnormal training clip has one frame per instance mask."""
         return len(instance_masks(clip.files["masks"])) if "masks" in clip.files else super().recorded_frames(clip)
 
     def picture_size(self, video_id: str) -> tuple[int, int]:
-        """The size of the instance masks, or else the option `size`. Raises DatasetError if there is neither."""
+        """Return the size of the instance masks, or else the option `size`. Raises DatasetError without either."""
         name = video_id.split("/", 1)[1]
         masks = instance_masks(self._scenes.annotations[name]) if name in self._scenes.annotations else []
         if masks:
             return picture_size(masks[0])
         if self.size is None:
             raise DatasetError(
-                f"dataset {self.name!r}: neither the video nor the instance masks of {name} are there, so its size is "
-                "not known; set size: 1280x720"
+                f"dataset {self.name!r}: {name} has neither a video nor instance masks, so its size is unknown; "
+                "set size: 1280x720"
             )
         return self.size
 
     def camera(self, video_id: str) -> str:
-        """The number of a clip's scene: each scene is rendered from one place."""
-        found = re.search(r"_scene_(\d+)_", video_id)
-        return found[1] if found else ""
+        """Return a clip's scene number. Each scene is rendered from one viewpoint."""
+        match = re.search(r"_scene_(\d+)_", video_id)
+        return match[1] if match else ""
 
     def notes(self) -> list[str]:
-        """Notes on the labels that are used, and on videos that are left out."""
+        """Add notes on which labels are used, and on skipped videos."""
         notes = super().notes()
         if self._source and self.options.labels != "none":
             notes.append(f"labels: {'abnormal objects of the archive' if self._source == 'tracks' else SOURCE_ARRAYS}")
         if self._unlisted:
-            notes.append(f"{self._unlisted} videos are in none of the lists and are left out")
+            notes.append(f"{self._unlisted} videos are in none of the lists and are skipped")
         return notes
 
 
 def is_abnormal(name: str) -> bool:
-    """True if something abnormal happens in a clip, by its name."""
+    """Return whether a clip is abnormal, from its name."""
     return name.startswith("abnormal_")
 
 
 def scenes_in(base: Path) -> Scenes:
-    """The files in a folder: `Scene1/...`, or `videos/Scene1/...`, `pose/...` and `gt/...`."""
+    """Index the files under a folder: `Scene1/...` or `videos/Scene1/...`, `pose/...` and `gt/...`."""
     folders = sorted([*base.glob("Scene*"), *base.glob("videos/Scene*")])
     poses, parts = {}, {}
     for folder, part in POSE_FOLDERS.items():
-        found = named([base / "pose" / folder], NAME, TRACKED_PERSON)
-        poses.update(found)
-        parts.update(dict.fromkeys(found, part))
+        files = named([base / "pose" / folder], NAME, TRACKED_PERSON)
+        poses.update(files)
+        parts.update(dict.fromkeys(files, part))
     return Scenes(
         pictures(folders, NAME),
         named(folders, NAME, "_annotations"),
@@ -278,14 +278,14 @@ def scenes_in(base: Path) -> Scenes:
 
 
 def read_lists(folders: Sequence[Path]) -> dict[str, Part]:
-    """Clip name -> part, from the lists `normal_training_video_names.txt`, ... in the first folder that has any."""
+    """Read clip name -> split from lists like `normal_training_video_names.txt`, in the first folder with any."""
     for folder in folders:
-        found: dict[str, Part] = {}
+        parts: dict[str, Part] = {}
         for part in PARTS:
             for kind in ("normal", "abnormal"):
                 path = folder / f"{kind}_{part}_video_names.txt"
                 if path.is_file():
-                    found.update(dict.fromkeys(" ".join(read_lines(path)).split(), part))
-        if found:
-            return found
+                    parts.update(dict.fromkeys(" ".join(read_lines(path)).split(), part))
+        if parts:
+            return parts
     return {}

@@ -1,4 +1,4 @@
-"""UCF-Crime (Sultani et al., CVPR 2018): 13 kinds of crimes and accidents, and normal days."""
+"""UCF-Crime (Sultani et al., CVPR 2018): 13 classes of crimes and accidents, and normal videos."""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -24,22 +24,22 @@ from features.utils.safe_read import reading
 # Normal videos are called `Normal_Videos_003_x264` in the test list, `Normal_Videos003_x264` in the training list.
 NAME = r"[A-Za-z]+(?:_[A-Za-z]+)*_?\d+_x264"
 NORMAL_NAME = "Normal_Videos"
-# The authors'; RTFM's; UR-DMU's and VadCLIP's, with a line for each of ten crops.
+# The authors' list, RTFM's, and UR-DMU's and VadCLIP's (one line for each of ten crops).
 TRAIN_LISTS = ("Anomaly_Train.txt", "ucf-i3d.list", "UCF_Train.list", "ucf_CLIP_rgb.csv")
-# Those with the number of frames first: as JSON, MIST's, UR-DMU's; the authors', and their later file.
+# Files with frame counts come first (JSON, MIST's, UR-DMU's), then the authors' original and later file.
 ANNOTATIONS = (
     *("test_annotation.json", "Temporal_Anomaly_Annotation_New.txt", "UCF_Annotation.txt"),
     *("Temporal_Anomaly_Annotation.txt", "Temporal_Anomaly_Annotation_for_Testing_Videos.txt"),
 )
-# Folders in which the authors' archives have their lists.
+# Folders that contain the lists in the authors' archives.
 UNPACKED = ("UCF_Crimes-Train-Test-Split", "Anomaly_Detection_splits", "Txt_formate")
 Intervals = tuple[tuple[int, int], ...]
 CLASSES = (
     *("Abuse", "Arrest", "Arson", "Assault", "Burglary", "Explosion", "Fighting", "RoadAccidents", "Robbery"),
     *("Shooting", "Shoplifting", "Stealing", "Vandalism"),
 )
-# Test videos of n frames, a multiple of 16, which have n / 16 clips in Roc-Ng/DeepMIL @f11b964 and its followers, where
-# all others have floor((n - 1) / 16).
+# Test videos with n frames, a multiple of 16, that have n / 16 clips in Roc-Ng/DeepMIL @f11b964 and derived work. All
+# other videos have floor((n - 1) / 16).
 DEEPMIL_WHOLE = frozenset({
     *("Arson022", "Assault011", "Shoplifting029", "Normal_Videos_015", "Normal_Videos_033", "Normal_Videos_150"),
     *("Normal_Videos_210", "Normal_Videos_641", "Normal_Videos_831", "Normal_Videos_867", "Normal_Videos_923"),
@@ -51,14 +51,14 @@ class UcfCrimeOptions(WeakOptions):
 
     counting: Counting = Field(
         "official",
-        description="how intervals count, in which published figures differ: `official`, `rtfm` or `half-open`",
+        description="frame numbering of intervals, which differs between papers: `official`, `rtfm` or `half-open`",
     )
 
 
 class UcfCrime(WeakVideos):
-    """UCF-Crime's 1610 training and 290 test videos. Ids: `train/Abuse001_x264`, `test/Normal_Videos_003_x264`.
+    """UCF-Crime's 1610 training and 290 test videos. IDs: `train/Abuse001_x264`, `test/Normal_Videos_003_x264`.
 
-    A video's name says what happens in it; its list or folder does not matter. Options: `UcfCrimeOptions`.
+    A video's class comes from its name, not from its list or folder. Options: `UcfCrimeOptions`.
     """
 
     name = "ucf_crime"
@@ -66,24 +66,24 @@ class UcfCrime(WeakVideos):
     options: UcfCrimeOptions
     title = "UCF-Crime"
     classes = CLASSES
-    expected: ClassVar[str] = f"{TRAIN_LISTS[0]} and {ANNOTATIONS[3]}, or other forms of them,"
-    # Frames as in MIST's list, equal to that of henrryzh1/UR-DMU @40cfdf5; abnormal ones by the counting `official`.
+    expected: ClassVar[str] = f"{TRAIN_LISTS[0]} and {ANNOTATIONS[3]}, or their variants,"
+    # Frame count from MIST's list, equal to that of henrryzh1/UR-DMU @40cfdf5. Abnormal frames use `official` counting.
     published = Totals(1610, 290, frames=1111808, abnormal=84338)
     size, fps = (240, 320), 30.0
 
     def list_folders(self, root: Path) -> Sequence[Path]:
-        """The usual folders, and those of the authors' archives."""
-        above = ("", "*/", "*/*/")
-        unpacked = [path for name in UNPACKED for place in above for path in sorted(root.glob(f"{place}{name}"))]
+        """Return the default list folders and those of the authors' archives."""
+        depths = ("", "*/", "*/*/")
+        unpacked = [path for name in UNPACKED for prefix in depths for path in sorted(root.glob(f"{prefix}{name}"))]
         return [*super().list_folders(root), *unpacked]
 
     def folder_of(self, entry: ListedVideo) -> str:
-        """As in `Anomaly_Test.txt`. The normal videos for event recognition have the names of test videos, too."""
+        """Return the folder as in `Anomaly_Test.txt`. The event recognition videos reuse test video names."""
         normal = entry.name.startswith(NORMAL_NAME)
         return f"{entry.split}ing_Normal_Videos_Anomaly" if normal else re.split("[0-9]", entry.name)[0]
 
     def listed(self, places: Sequence[Path]) -> Sequence[ListedVideo]:
-        """Training videos by a list, where there is one, and test videos by an annotation file."""
+        """Read the training videos from a list, if there is one, and the test videos from an annotation file."""
         train, test = first_file(places, TRAIN_LISTS), first_file(places, ANNOTATIONS)
         if test is None:
             return []
@@ -103,33 +103,33 @@ class UcfCrime(WeakVideos):
         category = category_of(name, str(path))
         if (category == NORMAL) == bool(intervals):
             raise DatasetError(
-                f"{path}: {name} has {len(intervals)} abnormal intervals, which its name does not say; get it again"
+                f"{path}: {name} has {len(intervals)} abnormal intervals, which contradicts its name; download it again"
             )
         return Annotation(category, runs_from(intervals, self.options.counting) or None)
 
     def notes(self) -> list[str]:
-        """How intervals count where it is not the authors' way."""
+        """Add a note if intervals are not counted in the official way."""
         if self.options.counting == "official" or self.options.labels == "none":
             return super().notes()
-        return [*super().notes(), f"intervals count as {self.options.counting!r}, not as the authors' do"]
+        return [*super().notes(), f"intervals are counted as {self.options.counting!r}, not in the official way"]
 
 
 def category_of(name: str, where: str) -> str:
-    """What happens in a video, by its name. Raises DatasetError for a name that begins with no class."""
+    """Return a video's class from its name. Raises DatasetError if the name does not start with a class."""
     if name.startswith(NORMAL_NAME):
         return NORMAL
-    found = next((kind for kind in CLASSES if name.startswith(kind)), None)
-    if found is None:
-        raise DatasetError(f"{where}: {name} is of no class of UCF-Crime ({', '.join(CLASSES)}); is it another list?")
-    return found
+    category = next((kind for kind in CLASSES if name.startswith(kind)), None)
+    if category is None:
+        raise DatasetError(f"{where}: {name} matches no UCF-Crime class ({', '.join(CLASSES)}); is it another list?")
+    return category
 
 
 def read_annotation(path: Path) -> Mapping[str, tuple[Intervals, int | None]]:
-    """Video -> intervals as written, and its frames or None, from lines `file class start end start end [frames]`.
+    """Read video -> (raw intervals, frame count or None) from lines `file class start end start end [frames]`.
 
-    UR-DMU's lines are `file frames class start end start end`. -1 is no interval, and no number of frames.
+    UR-DMU's lines are `file frames class start end start end`. -1 marks a missing interval or frame count.
 
-    Raises DatasetError naming the line that has other fields.
+    Raises DatasetError for a line with other fields.
     """
     listed = []
     for name, cells in read_rows(path, NAME):
@@ -139,7 +139,7 @@ def read_annotation(path: Path) -> Mapping[str, tuple[Intervals, int | None]]:
         if len(numbers) not in (4, 5):
             raise DatasetError(
                 f"{path}: {name} has the fields {' '.join(cells)!r}, expected a class, two pairs of first and last "
-                "frame, and perhaps the number of frames"
+                "frame, and optionally the number of frames"
             )
         pairs = (tuple(numbers[:2]), tuple(numbers[2:4]))
         intervals = tuple((first, last) for first, last in pairs if first >= 0)
@@ -148,9 +148,9 @@ def read_annotation(path: Path) -> Mapping[str, tuple[Intervals, int | None]]:
 
 
 def read_annotation_json(path: Path) -> Mapping[str, tuple[Intervals, int | None]]:
-    """Video -> intervals as written, and its frames or None, from a list of objects `name`, `intervals`, `frames`.
+    """Read video -> (raw intervals, frame count or None) from a JSON list of `name`, `intervals`, `frames`.
 
-    Raises DatasetError for anything else.
+    Raises DatasetError for any other structure.
     """
     advice = 'expected a list of {"name": "Abuse028_x264", "intervals": [[165, 240]], "frames": 1412}'
     with reading(path, "JSON file of videos", DatasetError, advice):
@@ -162,16 +162,16 @@ def read_annotation_json(path: Path) -> Mapping[str, tuple[Intervals, int | None
 
 
 def _by_name(listed: Sequence[tuple[str, Intervals, Any]], path: Path) -> dict[str, tuple[Intervals, int | None]]:
-    """Video -> intervals and frames. Raises DatasetError for impossible ones, and for a video with two of them."""
-    found: dict[str, tuple[Intervals, int | None]] = {}
+    """Index intervals and frame counts by video. Raises DatasetError for invalid or conflicting entries."""
+    entries: dict[str, tuple[Intervals, int | None]] = {}
     for name, intervals, frames in listed:
         where = f"{path}: {name}"
         for first, last in intervals:
             if not first <= last <= MOST_FRAMES:
                 raise DatasetError(
-                    f"{where} is abnormal from {first} to {last}, which is backward, or beyond any video; get it again"
+                    f"{where} is abnormal from {first} to {last}, which is reversed or out of range; download it again"
                 )
         entry = intervals, known_frames(frames, where)
-        if found.setdefault(name, entry) != entry:
-            raise DatasetError(f"{path} names {name} twice, and says two things of it; leave one")
-    return found
+        if entries.setdefault(name, entry) != entry:
+            raise DatasetError(f"{path} has two conflicting entries for {name}; keep one")
+    return entries

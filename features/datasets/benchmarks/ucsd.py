@@ -26,7 +26,7 @@ from features.errors import DatasetError
 from features.utils.safe_read import reading
 from features.video.source import is_image_name
 
-# Counted in the archive v1p2 and its masks; the papers' 4005 abnormal frames of Ped1 were not found in any file.
+# Counted in the v1p2 archive and its masks. No available file gives the 4005 abnormal Ped1 frames that papers cite.
 PED1 = BenchmarkTotals(
     train_clips=34,
     train_lengths=(200,) * 34,
@@ -53,26 +53,26 @@ class UcsdOptions(BenchmarkOptions):
 
 @dataclass(frozen=True)
 class MaskFolder(PixelLabels):
-    """A folder with an image for each frame: `Test001_gt/001.bmp` or `frame001.bmp`; `size` is (height, width).
+    """A folder with one mask image per frame: `Test001_gt/001.bmp` or `frame001.bmp`.
 
-    The number at the end of an image's name gives its place.
+    The number at the end of an image's name is its frame. `size` is (height, width).
     """
 
     size: tuple[int, int]
 
     def frames(self) -> int:
-        """The number of images."""
+        """Return the number of images."""
         return len(self.mask_files())
 
     def masks(self) -> Iterator[np.ndarray]:
-        """For each frame bool (height, width): pixels that are not 0."""
+        """Iterate over the masks, bool (height, width): True for nonzero pixels."""
         for path in self.mask_files():
             with reading(path, "mask", DatasetError), Image.open(path) as image:
                 mask = np.asarray(image.convert("L")) > 0
             yield check_size(path, mask, self.size)
 
     def mask_files(self) -> Sequence[Path]:
-        """The images in order."""
+        """Return the images in frame order."""
         matches = [(re.search(r"\d+$", path.stem), path) for path in self.path.iterdir() if is_image_name(path.name)]
         return frame_images(self.path, ((int(match[0]), path) for match, path in matches if match))
 
@@ -83,21 +83,22 @@ class PackedMasks(NpzMasks):
     pattern = r"Test(\d{3})"
 
     def frames(self) -> int:
-        """Length of the array."""
+        """Return the number of masks."""
         return len(self.packed())
 
     def masks(self) -> Iterator[np.ndarray]:
-        """For each frame bool (height, width)."""
+        """Iterate over the masks, bool (height, width)."""
         return map(self.unpacked, self.packed())
 
 
 class Ucsd(Benchmark):
-    """UCSD Ped1 or Ped2 by the option `part`, named `ucsdped1` or `ucsdped2`. Ids: `Train/Train001`, `Test/Test001`.
+    """UCSD Ped1 or Ped2 (option `part`), named `ucsdped1` or `ucsdped2`. IDs: `Train/Train001`, `Test/Test001`.
 
-    `root` is the archive's folder, its `UCSDped2`, or the folder above it. Options: `UcsdOptions`.
+    `root` is the archive's folder, its subfolder `UCSDped2`, or its parent. Options: `UcsdOptions`.
 
-    Ped1 has two label sets in use: the masks completed later for all 36 clips, and the intervals of the archive, which
-    differ in 19 clips. The archive has masks for 10 of Ped1's clips only; with these, `auto` takes the intervals.
+    Two label sets are in use for Ped1, and they differ in 19 clips: the masks that were later completed for all 36
+    clips, and the archive's intervals. The archive has masks for only 10 Ped1 clips, in which case `auto` uses the
+    intervals.
     """
 
     name = "ucsd"
@@ -118,16 +119,16 @@ class Ucsd(Benchmark):
         self.bases = (".", *inside, *(f"UCSD_Anomaly_Dataset.v1p2/{name}" for name in inside), "clips")
 
     def video_id(self, split: Split, number: int) -> str:
-        """`Train/Train001`, `Test/Test001`, whatever the layout."""
+        """Return an ID such as `Train/Train001` or `Test/Test001`, in every layout."""
         return f"{split.title()}/{split.title()}{number:03d}"
 
     def label_places(self) -> Sequence[Path]:
-        """Beside the test clips, in the folder above, in the root."""
+        """Return the folder of the test clips, its parent, and the root."""
         base = self.clips.base
         return [base / self.clips.layout.test_folder, base / "Test", base, self.folder]
 
     def masks_in(self, place: Path) -> LabelSet | None:
-        """Folders `Test001_gt` that hold images, or a file `masks*.npz` with arrays `Test001`."""
+        """Find masks in image folders `Test001_gt`, or in a file `masks*.npz` with arrays `Test001`."""
         clips = {}
         for folder in place.iterdir() if place.is_dir() else ():
             match = re.fullmatch(r"Test(\d{3})_gt", folder.name)
@@ -136,7 +137,7 @@ class Ucsd(Benchmark):
         return LabelSet(f"masks in {place.name}/*_gt", clips) if clips else self.npz_masks_in(place, PackedMasks)
 
     def intervals_in(self, place: Path) -> LabelSet | None:
-        """`UCSDped2.m` or `UCSDped2.mat`, `ped2.mat`; older versions such as `UCSDped2.m~` are not read."""
+        """Read `UCSDped2.m`, `UCSDped2.mat` or `ped2.mat`. Backups such as `UCSDped2.m~` are ignored."""
         part = self.options.part
         for path in (place / f"UCSD{part}.m", place / f"UCSD{part}.mat", place / f"{part}.mat"):
             if path.is_file():
@@ -145,34 +146,34 @@ class Ucsd(Benchmark):
         return None
 
     def notes(self) -> list[str]:
-        """What part is there, which labels are used; for Ped1 that there are two label sets."""
+        """Add a note that Ped1 has two label sets."""
         notes = super().notes()
         if self.options.part == "ped1" and self.label_set is not None:
-            counts = ", ".join(f"{count} by the {kind}" for kind, count in self.published.abnormal.items())
+            counts = ", ".join(f"{count} in the {kind}" for kind, count in self.published.abnormal.items())
             notes.append(f"UCSD Ped1 has two label sets in use that differ in 19 clips (abnormal frames: {counts})")
         return notes
 
 
 def read_matlab_script(path: Path) -> list[list[Interval]]:
-    """The intervals of `UCSDped2.m`: one line `TestVideoFile{end+1}.gt_frame = [61:180];` for each clip.
+    """Read the intervals of `UCSDped2.m`: one line `TestVideoFile{end+1}.gt_frame = [61:180];` per clip.
 
-    Raises DatasetError where there is no such line, or one cannot be read.
+    Raises DatasetError if there is no such line, or one is invalid.
     """
     with reading(path, "MATLAB script", DatasetError):
         text = re.sub(r"%.*", "", path.read_text(encoding="utf-8", errors="replace"))
-        found = [_intervals(listed, path) for listed in re.findall(r"gt_frame\s*=\s*\[([^\]]*)\]", text)]
-    if not found:
+        intervals = [_intervals(listed, path) for listed in re.findall(r"gt_frame\s*=\s*\[([^\]]*)\]", text)]
+    if not intervals:
         raise DatasetError(
             f"{path} has no line 'TestVideoFile{{end+1}}.gt_frame = [first:last];'; is it the right file?"
         )
-    return found
+    return intervals
 
 
 def _intervals(listed: str, path: Path) -> list[Interval]:
-    found = []
-    for piece in re.sub(r"\s*:\s*", ":", re.sub("[,;]", " ", listed)).split():
-        match = re.fullmatch(r"(\d+)(?::(\d+))?", piece)
+    intervals = []
+    for token in re.sub(r"\s*:\s*", ":", re.sub("[,;]", " ", listed)).split():
+        match = re.fullmatch(r"(\d+)(?::(\d+))?", token)
         if match is None:
-            raise DatasetError(f"{path}: {piece!r} is no interval first:last")
-        found.append((int(match[1]), int(match[2] or match[1])))
-    return found
+            raise DatasetError(f"{path}: {token!r} is not an interval first:last")
+        intervals.append((int(match[1]), int(match[2] or match[1])))
+    return intervals

@@ -1,4 +1,4 @@
-"""XD-Violence (Wu et al., ECCV 2020): scenes of films, sports, games and surveillance, some of them violent."""
+"""XD-Violence (Wu et al., ECCV 2020): violence in movies, sports, games and surveillance footage."""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -11,7 +11,7 @@ from features.datasets.benchmarks.base_weak import ListedVideo, WeakVideos
 from features.errors import DatasetError
 from features.utils.safe_read import reading
 
-# The end of a name says what happens: up to three codes, the main one first; `0` is no code.
+# A name ends in up to three class codes, the main one first. `0` is padding.
 NAME = r".+_label_(?:A|0|G|B\d)(?:-(?:0|G|B\d))*"
 CODES: Mapping[str, str] = {
     "A": NORMAL,
@@ -23,7 +23,7 @@ CODES: Mapping[str, str] = {
     "G": "explosion",
 }
 BOTH = "video_lists.json"
-# The authors', with a line for each of five crops; UR-DMU's; VadCLIP's.
+# The authors' lists (one line for each of five crops), UR-DMU's, and VadCLIP's.
 LISTS: Mapping[Split, Sequence[str]] = {
     "train": ("rgb.list", "XD_Train.list", "xd_CLIP_rgb.csv"),
     "test": ("rgb_test.list", "rgbtest.list", "XD_Test.list", "xd_CLIP_rgbtest.csv"),
@@ -32,22 +32,22 @@ ANNOTATIONS = ("annotations.txt", "XD_Annotation.txt")
 
 
 class XdViolence(WeakVideos):
-    """XD-Violence's 3954 training and 800 test videos. Ids: `train/<name>`, `test/<name>`.
+    """XD-Violence's 3954 training and 800 test videos. IDs: `train/<name>`, `test/<name>`.
 
-    A video's name says what happens in it, `annotations.txt` when: counted from 0, the last frame not included.
-    Options: `WeakOptions`.
+    A video's name gives its class, and `annotations.txt` its abnormal frames (0-based, half-open). Options:
+    `WeakOptions`.
     """
 
     name = "xd_violence"
     title = "XD-Violence"
     classes = tuple(name for name in CODES.values() if name != NORMAL)
     expected: ClassVar[str] = f"{BOTH} or {LISTS['train'][0]} and {LISTS['test'][0]}, and {ANNOTATIONS[0]},"
-    # Lists of Roc-Ng/XDVioDet @f846d8c; frames as evaluated there: 16 for each clip of the published features.
+    # From the lists of Roc-Ng/XDVioDet @f846d8c. Frames are counted as there: 16 per clip of the released features.
     published = Totals(3954, 800, frames=2330384, abnormal=537805)
     size, fps = (360, 640), 24.0
 
     def listed(self, places: Sequence[Path]) -> Sequence[ListedVideo]:
-        """Videos by their lists, those of the test list with their intervals."""
+        """Read the videos of both lists, with the abnormal intervals of the test videos."""
         names = _read_lists(places)
         if not names["test"]:
             return []
@@ -69,26 +69,26 @@ class XdViolence(WeakVideos):
 
 
 def category_of(name: str) -> str:
-    """What happens in a video, by the first code of its name. Raises DatasetError for a code that is not known."""
+    """Return a video's class from the first code in its name. Raises DatasetError for an unknown code."""
     code = re.split("-", name.rsplit("_label_", 1)[-1])[0]
     if code not in CODES:
-        raise DatasetError(f"{name}: {code!r} is no code of XD-Violence ({', '.join(CODES)}); is it another list?")
+        raise DatasetError(f"{name}: {code!r} is not an XD-Violence code ({', '.join(CODES)}); is it another list?")
     return CODES[code]
 
 
 def read_intervals(path: Path) -> dict[str, tuple[tuple[int, int], ...]]:
-    """Video -> (first, one after the last) of each line `name start end [start end ...]`.
+    """Read video -> half-open intervals from lines `name start end [start end ...]`.
 
-    Raises DatasetError naming a line whose numbers are no pairs, or run backward.
+    Raises DatasetError if a line's numbers are not pairs, or an interval is reversed.
     """
-    found = {}
+    intervals = {}
     for name, cells in read_rows(path, NAME):
         numbers = whole_numbers(cells, f"{path}: {name}")
         pairs = tuple(zip(numbers[::2], numbers[1::2], strict=False))
         if not pairs or len(numbers) % 2 or any(first >= after or first < 0 for first, after in pairs):
-            raise DatasetError(f"{path}: {name} has {' '.join(cells)!r}, expected pairs of first frame and frame after")
-        found[name] = pairs
-    return found
+            raise DatasetError(f"{path}: {name} has {' '.join(cells)!r}, expected pairs of start and end frame")
+        intervals[name] = pairs
+    return intervals
 
 
 def _read_lists(places: Sequence[Path]) -> dict[Split, list[str]]:

@@ -1,4 +1,4 @@
-"""Published files of clip features, one format a file: read as tables of rows, written from them."""
+"""File formats of precomputed clip features, one module each, read and written as tables of rows."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -9,21 +9,38 @@ from features.registry import find, names
 
 
 def clip_format(name: str) -> ClipFormat:
-    """The format registered under a name. Raises ConfigError naming the nearest known name."""
-    found: ClipFormat = find("clip-format", name)()
-    return found
+    """Look up a clip feature format by name.
+
+    Args:
+        name: A registered format, such as "rtfm" or "crop-files".
+
+    Returns:
+        The format, with methods to load and write files.
+
+    Raises:
+        ConfigError: The name is unknown. The message suggests the closest one.
+    """
+    instance: ClipFormat = find("clip-format", name)()
+    return instance
 
 
 def detect(paths: Sequence[Path]) -> ClipFormat:
-    """The format of a video's files, by their names: `feature.npy`, `<video>__0.npy`, `<video>_C.txt`, ...
+    """Detect the format of a video's clip feature files from their names.
 
-    Raises SourceError where they are named like none of the formats.
+    Args:
+        paths: The files of one video, such as `feature.npy`, `<video>__0.npy` or `<video>_C.txt`.
+
+    Returns:
+        The first registered format that matches.
+
+    Raises:
+        SourceError: The names match no format.
     """
-    known = [clip_format(name) for name in names("clip-format")]
-    fitting = next((one for one in known if one.fits(paths)), None)
-    if fitting is None:
-        expected = ", ".join(sorted({suffix for one in known for suffix in one.suffixes}))
+    formats = [clip_format(name) for name in names("clip-format")]
+    match = next((candidate for candidate in formats if candidate.fits(paths)), None)
+    if match is None:
+        expected = ", ".join(sorted({suffix for candidate in formats for suffix in candidate.suffixes}))
         raise SourceError(
-            f"{paths[0]} is no known file of clips (they end in {expected}); rename it, or name its format"
+            f"{paths[0]} is not in a known clip format (suffixes: {expected}); rename it, or set its format"
         )
-    return fitting
+    return match

@@ -1,4 +1,4 @@
-"""What every format of clip files shares: features are read block by block, and checked."""
+"""The clip feature format interface. Features are read and validated in blocks."""
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -14,20 +14,20 @@ from features.store.lazy import LazyArray
 from features.utils.safe_read import reading
 
 CropAxis = Literal["auto", "first", "second"]
-# Ending of a video's name in file names where a network with random weights made the features.
+# Appended to a video's name in file names if the features come from a randomly initialised network.
 UNTRAINED = "_untrained"
-# How many numbers are in memory at a time: 16 MiB of float32.
+# Values held in memory at a time: 16 MiB of float32.
 BLOCK = 4_194_304
 
 
 @dataclass(frozen=True)
 class ClipFile:
-    """The features of one video, as its files hold them.
+    """A lazy view of one video's clip features.
 
-    name      of the file, for messages
-    rows, crops, channels   how many there are
-    block     rows `first` to `after` (excluded), floats (after - first, crops, channels)
-    segments  whether the format says that rows are segments, each a mean over neighbouring clips
+    name                   the file's name, for messages
+    rows, crops, channels  the shape
+    block                  returns rows `first` to `after` (exclusive) as floats (after - first, crops, channels)
+    segments               whether the format defines rows as segments, each the mean of consecutive clips
     """
 
     name: str
@@ -47,25 +47,25 @@ class ClipFile:
         return self.read(first, after)
 
     def read(self, first: int, after: int) -> np.ndarray:
-        """float32 (after - first, crops, channels). Raises SourceError where a number is not finite."""
+        """Read rows as float32 (after - first, crops, channels). Raises SourceError for a non-finite value."""
         with np.errstate(over="ignore"):
-            found = np.asarray(self.block(first, after), np.float32)
-        if not np.isfinite(found).all():
-            row, crop, channel = np.argwhere(~np.isfinite(found))[0].tolist()
+            values = np.asarray(self.block(first, after), np.float32)
+        if not np.isfinite(values).all():
+            row, crop, channel = np.argwhere(~np.isfinite(values))[0].tolist()
             raise SourceError(
-                f"{self.name}: row {first + row}, crop {crop}, channel {channel} is not a finite number; get the file "
-                "again"
+                f"{self.name}: row {first + row}, crop {crop}, channel {channel} is not a finite number; download the "
+                "file again"
             )
-        return found
+        return values
 
     def blocks(self) -> Iterator[tuple[int, np.ndarray]]:
-        """(first row, float32 (k, crops, channels)), in order, a few megabytes at a time."""
+        """Yield (first row, float32 (k, crops, channels)) in order, a few megabytes at a time."""
         step = max(1, BLOCK // (self.crops * self.channels))
         for first in range(0, self.rows, step):
             yield first, self.read(first, min(first + step, self.rows))
 
     def crop(self, number: int) -> "ClipFile":
-        """One of the crops alone."""
+        """Return a view of a single crop."""
 
         def block(first: int, after: int) -> np.ndarray:
             return self.block(first, after)[:, number : number + 1]
@@ -73,31 +73,42 @@ class ClipFile:
         return replace(self, crops=1, block=block)
 
     def one_view(self, video: str, reader: str) -> "ClipFile":
-        """The features themselves. Raises ConfigError where they have several crops, and the reader needs one."""
+        """Return `self`, or raise ConfigError if there are several crops, which `reader` does not support."""
         if self.crops > 1:
-            raise ConfigError(f"{video} has {self.crops} crops, and {reader} holds one view; say which, e.g. --crop 0")
+            raise ConfigError(
+                f"{video} has {self.crops} crops, but {reader} supports only one; select it, e.g. --crop 0"
+            )
         return self
 
 
 def of_array(name: str, features: np.ndarray | LazyArray, segments: bool = False) -> ClipFile:
-    """A table of rows (rows, crops, channels) that is in memory, mapped into it, or in the store.
+    """Wrap an array as clip features, without copying it.
 
-    Raises SourceError where it has no row, or no channel.
+    Args:
+        name: A name for messages.
+        features: Shape (rows, crops, channels). May be in memory, memory-mapped or in the store.
+        segments: Whether the rows are segments (means of consecutive clips) rather than clips.
+
+    Returns:
+        Features that any clip format can write.
+
+    Raises:
+        SourceError: The array is empty.
     """
     rows, crops, channels = features.shape
     if not features.size:
-        raise SourceError(f"{name} holds no features (shape {features.shape}); get the file again")
+        raise SourceError(f"{name} contains no features (shape {features.shape}); download the file again")
     return ClipFile(name, rows, crops, channels, lambda first, after: features[first:after], segments)
 
 
 class ClipFormat(ABC):
-    """One format of clip files. It stands in the registry's group `clip-format`.
+    """Base class for clip feature formats, registered in the group `clip-format`.
 
-    name        as in the registry
-    suffixes    endings of file names after the video's name, the usual one first. If a file's whole name is an ending
+    name        the registered name
+    suffixes    file name suffixes after the video name, the usual one first. If a file's whole name is a suffix
                 without its `_`, its folder has the video's name
-    holds_many  whether one file holds many videos; `videos(path)` then lists them
-    by_video    whether files are named like their videos; otherwise they have fixed names
+    holds_many  whether one file contains many videos; `videos(path)` then lists them
+    by_video    whether files are named after their videos, rather than having fixed names
     """
 
     name: ClassVar[str]
@@ -107,35 +118,37 @@ class ClipFormat(ABC):
 
     @abstractmethod
     def fits(self, paths: Sequence[Path]) -> bool:
-        """Whether a video's files are named like those of this format."""
+        """Return whether a video's file names match this format."""
 
     def load(self, paths: Sequence[Path], video: str, crop_axis: CropAxis = "auto") -> ClipFile:
-        """The features of a video from its files, in the order of the crops; numbers are read when they are asked for.
+        """Open a video's features lazily from its files, given in crop order.
 
-        `video` is the last part of its id, `crop_axis` says which axis of an array of three is that of the crops.
+        `video` is the last component of its ID. `crop_axis` selects the crop axis of a 3-D array.
 
-        Raises SourceError saying what is wrong.
+        Raises SourceError for an invalid file.
         """
-        with reading(paths[0], f"file of clips in the format {self.name}"):
-            found = self.parse(paths, video, crop_axis)
-        if found.rows > MOST_FRAMES:
-            raise SourceError(f"{found.name} says it has {found.rows:,} rows, which no video has; get the file again")
-        return found
+        with reading(paths[0], f"clip feature file in the format {self.name}"):
+            clips = self.parse(paths, video, crop_axis)
+        if clips.rows > MOST_FRAMES:
+            raise SourceError(
+                f"{clips.name} declares {clips.rows:,} rows, too many for a video; download the file again"
+            )
+        return clips
 
     @abstractmethod
     def parse(self, paths: Sequence[Path], video: str, crop_axis: CropAxis) -> ClipFile:
-        """What `load` returns. Any error says that the file is damaged; a SourceError is shown as it is."""
+        """Implement `load`. A SourceError is shown as is; any other error is reported as a damaged file."""
 
     @abstractmethod
     def write(self, folder: Path, videos: Iterable[tuple[str, ClipFile]]) -> dict[str, list[Path]]:
-        """Write the features of videos below a folder; the files of each, in the order of the crops.
+        """Write the features of videos under a folder, and return each video's files in crop order.
 
-        Raises ConfigError where a video has crops, and the format holds one view.
+        Raises ConfigError if a video has several crops and the format supports only one.
         """
 
 
 class FilesPerVideo(ClipFormat):
-    """A format in which each video has files of its own."""
+    """A format in which each video has its own files."""
 
     def write(self, folder: Path, videos: Iterable[tuple[str, ClipFile]]) -> dict[str, list[Path]]:
         """Write the files of each video."""

@@ -1,4 +1,4 @@
-"""Lists of videos with their ground truth: RTFM, MGFN, UR-DMU, DeepMIL, XD-Violence, VadCLIP, LaGoVAD, CLIP-TSA."""
+"""Video lists and ground truth for RTFM, MGFN, UR-DMU, DeepMIL, XD-Violence, VadCLIP, LaGoVAD and CLIP-TSA."""
 
 import json
 import pickle
@@ -17,7 +17,7 @@ from features.utils.atomic import written
 from features.utils.quoting import csv_line, in_shell
 from features.video.windows import Tail
 
-# Which of a video's files, one for each crop, stand in a list.
+# Selects which of a video's per-crop files appear in a list.
 Chosen = Callable[[Sequence[Path]], Sequence[Path]]
 LABEL_OF_XD = "_label_"
 NORMAL_OF_XD = f"{LABEL_OF_XD}A"
@@ -25,11 +25,11 @@ NORMAL_OF_XD = f"{LABEL_OF_XD}A"
 
 @dataclass(frozen=True)
 class ClipVideo:
-    """What is known of a video whose features are written.
+    """The metadata of a video whose features are exported.
 
-    labels   int8 (frames,): 1 abnormal, 0 normal, -1 unknown; None where nothing is published
-    rows     number of clips, or segments
-    aligned  whether row k is the clip of frames 16 k to 16 k + 15 of the source, as all trainers assume
+    labels   int8 (frames,): 1 abnormal, 0 normal, -1 unknown; None if there are no labels
+    rows     number of clips or segments
+    aligned  whether row k covers source frames 16 k to 16 k + 15, as all trainers assume
     """
 
     name: str
@@ -41,7 +41,7 @@ class ClipVideo:
 
     @property
     def class_name(self) -> str:
-        """The class as annotation files write it: `Fighting`, or `Normal`."""
+        """The class as spelt in annotation files: `Fighting`, or `Normal`."""
         return self.annotation.category if self.annotation.abnormal else self.annotation.category.capitalize()
 
     @property
@@ -52,11 +52,11 @@ class ClipVideo:
 
 @dataclass(frozen=True)
 class Export:
-    """Features that were written for a trainer.
+    """Features that were exported for a trainer.
 
-    files    video -> its files, in the order of the crops
-    dataset  the data set's name
-    classes  names of its anomalies, in their published order; () where none is known
+    files    video -> its files, in crop order
+    dataset  the dataset's name
+    classes  its anomaly classes in the official order; () if unknown
     """
 
     folder: Path
@@ -66,77 +66,78 @@ class Export:
     classes: Sequence[str] = ()
 
     def of_split(self, split: Split) -> list[ClipVideo]:
-        """The videos of one split, in their order."""
+        """Return the videos of one split, in order."""
         return [video for video in self.videos if video.split == split]
 
     def abnormal_first(self, split: Split) -> list[ClipVideo]:
-        """Abnormal videos of a split, then normal ones: the order of lists in which the line's number is the label."""
+        """Return a split's abnormal videos, then its normal ones, for lists whose line number implies the label."""
         return sorted(self.of_split(split), key=lambda video: not video.annotation.abnormal)
 
     def write(self, name: str, lines: Sequence[str]) -> str:
-        """Write a text with a line for each video; returns a line about it."""
+        """Write a text file with one line per video, and return a summary line."""
         write_lines(self.folder / name, lines)
         return f"{name}: {len(lines)} videos"
 
 
 def every(paths: Sequence[Path]) -> Sequence[Path]:
-    """All crops."""
+    """Select all crops."""
     return paths
 
 
 def first(paths: Sequence[Path]) -> Sequence[Path]:
-    """The first crop alone."""
+    """Select only the first crop."""
     return paths[:1]
 
 
 def sixth(paths: Sequence[Path]) -> Sequence[Path]:
-    """The crop that VadCLIP is tested on (@f643c91): 5 of ten; of fewer, and for XD-Violence, the first."""
+    """Select VadCLIP's test crop (@f643c91): index 5 of ten crops; otherwise, and for XD-Violence, the first."""
     return paths[5:6] if len(paths) == 10 and LABEL_OF_XD not in paths[0].name else paths[:1]
 
 
 def by_line_number(
-    train: str, test: str, truth: str, chosen: Chosen = every, use: str = "write {number} into its data set's code"
+    train: str, test: str, truth: str, chosen: Chosen = every, use: str = "write {number} into its dataset code"
 ) -> Callable[[Export], list[str]]:
-    """Writes lists in which the line's number is the label. `{}` stands for the data set's name.
+    """Return a writer of lists in which the line number implies the label. `{}` is the dataset's name.
 
-    `use` says where {number}, that of the first normal line, stands in the trainer's code, and how this gets the files
-    {train}, {test} and {truth}. Without a ground truth no such trainer starts, so it is not told then.
+    `use` instructs the user where to put {number}, the index of the first normal line, in the trainer's code, and how
+    to pass it the files {train}, {test} and {truth}. It is omitted if there is no ground truth, since the trainer
+    cannot start then.
     """
 
     def finish(export: Export) -> list[str]:
         names = {"train": train, "test": test, "truth": truth}
-        told = {name: file.format(export.dataset) for name, file in names.items()}
+        files = {name: file.format(export.dataset) for name, file in names.items()}
         abnormal = [video for video in export.of_split("train") if video.annotation.abnormal]
         number = sum(len(chosen(export.files[video.name])) for video in abnormal)
         lists = [_write_list(export, train, "train", chosen), _write_list(export, test, "test", chosen)]
-        truth_told = write_truth(export, truth)
-        if not (export.folder / told["truth"]).exists():
-            return [*lists, f"{truth_told}. The trainer does not start without it"]
-        words = {name: in_shell(file) for name, file in told.items()}
-        lists[0] += f"; the trainer takes the label from the line's number: {use.format(number=number, **words)}"
-        return [*lists, truth_told]
+        truth_summary = write_truth(export, truth)
+        if not (export.folder / files["truth"]).exists():
+            return [*lists, f"{truth_summary}. The trainer cannot start without it"]
+        quoted = {name: in_shell(file) for name, file in files.items()}
+        lists[0] += f"; the trainer takes the label from the line number: {use.format(number=number, **quoted)}"
+        return [*lists, truth_summary]
 
     return finish
 
 
 def by_name(export: Export) -> list[str]:
-    """HL-Net's lists: the label is in the name (Roc-Ng/XDVioDet @f846d8c)."""
+    """Write HL-Net's lists, in which the file name gives the label (Roc-Ng/XDVioDet @f846d8c)."""
     lists = [_write_list(export, "rgb.list", "train", every), _write_list(export, "rgb_test.list", "test", every)]
     return [*lists, write_truth(export, "gt.npy")]
 
 
 def labels_in_names(videos: Sequence[ClipVideo]) -> None:
-    """Raise ConfigError where a name contradicts the annotation: the names of normal videos hold `_label_A`."""
+    """Raise ConfigError if a name contradicts its annotation: only normal videos may contain `_label_A`."""
     for video in videos:
         if (NORMAL_OF_XD in video.name) == video.annotation.abnormal:
             raise ConfigError(
-                f"{video.name}: HL-Net takes the label from the name, and normal videos, no others, hold "
+                f"{video.name}: HL-Net takes the label from the name, and exactly the normal videos must contain "
                 f"{NORMAL_OF_XD}; export for another trainer"
             )
 
 
 def by_class(export: Export) -> list[str]:
-    """VadCLIP's lists `path,label`: the class, or for XD-Violence all codes in the name, as in `B1-G`."""
+    """Write VadCLIP's lists `path,label`, with the class or, for XD-Violence, all codes in the name (`B1-G`)."""
     return [
         _write_classes(export, "train", every),
         _write_classes(export, "test", sixth),
@@ -146,33 +147,35 @@ def by_class(export: Export) -> list[str]:
 
 
 def segments_of(video: ClipVideo) -> tuple[list[list[int]], list[str]]:
-    """The abnormal stretches of a video, [first, one after the last], and the class of each.
+    """Return a video's half-open abnormal intervals and the class of each.
 
-    A normal video has one of all its clips, of the class `A`. Raises ConfigError if stretches or classes are not known.
+    A normal video has one interval over all its clips, of class `A`. Raises ConfigError if the intervals or their
+    classes are unknown.
     """
     if not video.annotation.abnormal:
         return [[0, 16 * video.rows]], ["A"]
     runs = video.annotation.runs
     codes = [code for code in video.name.rpartition(LABEL_OF_XD)[2].split("-") if code != "0"]
     if runs is None or len(codes) > 1:
-        raise ConfigError(f"nobody says {'when' if runs is None else 'which of its classes'} {video.name} shows")
+        unknown = "abnormal frames" if runs is None else "classes of the intervals"
+        raise ConfigError(f"the {unknown} of {video.name} are not annotated")
     name = codes[0] if LABEL_OF_XD in video.name else video.class_name
     return [list(run) for run in runs], [name] * len(runs)
 
 
 def _write_segments(export: Export) -> str:
-    """Write the arrays by which VadCLIP judges classes (mAP at IoU 0.1 to 0.5); a line about it."""
+    """Write the arrays for VadCLIP's per-class evaluation (mAP at IoU 0.1 to 0.5), and return a summary line."""
     try:
-        found = [segments_of(video) for video in export.abnormal_first("test")]
+        segments = [segments_of(video) for video in export.abnormal_first("test")]
     except ConfigError as error:
         return f"no segments: {error}"
     for name, column in (("segment", 0), ("label", 1)):
-        write_objects(export.folder / f"gt_{name}_{export.dataset}.npy", [entry[column] for entry in found])
-    return f"gt_segment_{export.dataset}.npy, gt_label_{export.dataset}.npy: {len(found)} videos"
+        write_objects(export.folder / f"gt_{name}_{export.dataset}.npy", [entry[column] for entry in segments])
+    return f"gt_segment_{export.dataset}.npy, gt_label_{export.dataset}.npy: {len(segments)} videos"
 
 
 def by_span(export: Export) -> list[str]:
-    """LaGoVAD's list of test videos: their class, and abnormal stretches as shares of the video."""
+    """Write LaGoVAD's test list: each video's class, and its abnormal intervals as fractions of its length."""
     listed = []
     for video in export.abnormal_first("test"):
         if video.labels is None or not video.known:
@@ -188,7 +191,7 @@ def by_span(export: Export) -> list[str]:
 
 
 def write_truth(export: Export, name: str) -> str:
-    """Write the ground truth of the test videos in the order of their list; what was written, or why nothing was."""
+    """Write the test ground truth in list order, and return a summary line or the reason for skipping it."""
     try:
         truth = flat_truth(export.abnormal_first("test"))
     except (ConfigError, DatasetError) as error:
@@ -198,10 +201,10 @@ def write_truth(export: Export, name: str) -> str:
 
 
 def flat_truth(videos: Sequence[ClipVideo]) -> np.ndarray:
-    """float64 (16 x all clips,): the labels of videos one after the other, 16 for each clip, the last one repeated.
+    """Concatenate the videos' labels as float64 (16 x all clips,), padding each with its last label.
 
-    Raises ConfigError where labels are not known, or rows are not clips of 16 frames; and DatasetError where no rule
-    cuts so many clips from so many frames.
+    Raises ConfigError if labels are unknown or rows are not 16-frame clips, and DatasetError if no tail rule explains a
+    video's clip count.
     """
     parts = []
     for video in videos:
@@ -209,19 +212,19 @@ def flat_truth(videos: Sequence[ClipVideo]) -> np.ndarray:
             raise ConfigError(f"the labels of {video.name} are not known; label each of its frames")
         if not video.aligned:
             raise ConfigError(
-                f"rows of {video.name} are not clips of 16 frames side by side, as trainers take them to be; in the "
-                "config, add length: 16, stride: 16, fps: null to clips, and take every and fps out of frames"
+                f"rows of {video.name} are not consecutive clips of 16 frames, which trainers assume; in the "
+                "config, add length: 16, stride: 16, fps: null to clips, and remove every and fps from frames"
             )
-        fitting: list[Tail] = [*rules_for(len(video.labels), video.rows), "drop"]
+        rules: list[Tail] = [*rules_for(len(video.labels), video.rows), "drop"]
         try:
-            parts.append(expanded_by(video.labels, video.rows, fitting[0]))
+            parts.append(expanded_by(video.labels, video.rows, rules[0]))
         except DatasetError as error:
             raise DatasetError(f"{video.name}: {error}") from None
     return np.concatenate(parts).astype(np.float64) if parts else np.empty(0)
 
 
 def write_objects(path: Path, entries: Sequence[Any]) -> None:
-    """Write an npy file of Python objects, one an entry, as trainers load it with `allow_pickle=True`."""
+    """Write an npy object array with one element per entry, which trainers load with `allow_pickle=True`."""
     array = np.empty(len(entries), object)
     array[:] = entries
     with written(path) as partial, partial.open("wb") as file:
@@ -230,18 +233,18 @@ def write_objects(path: Path, entries: Sequence[Any]) -> None:
 
 
 def pickled(content: Any) -> bytes:
-    """A pickle. Arrays have the names of NumPy 1, which every NumPy reads: trainers are older than NumPy 2."""
+    """Pickle with NumPy 1 module names, which every NumPy version reads. The trainers predate NumPy 2."""
     return pickle.dumps(content, protocol=2).replace(b"cnumpy._core.", b"cnumpy.core.")
 
 
 def write_lines(path: Path, lines: Iterable[str]) -> None:
-    """Write a text of lines."""
+    """Write lines to a text file atomically."""
     with written(path) as partial:
         partial.write_bytes("".join(f"{line}\n" for line in lines).encode("utf-8", "surrogateescape"))
 
 
 def _write_list(export: Export, name: str, split: Split, chosen: Chosen) -> str:
-    """Write a list of paths; a line about it."""
+    """Write a list of paths, and return a summary line."""
     lines = [(video, path) for video in export.abnormal_first(split) for path in chosen(export.files[video.name])]
     write_lines(export.folder / name.format(export.dataset), [str(path) for _, path in lines])
     abnormal = sum(video.annotation.abnormal for video, _ in lines)
@@ -249,7 +252,7 @@ def _write_list(export: Export, name: str, split: Split, chosen: Chosen) -> str:
 
 
 def _write_classes(export: Export, split: Split, chosen: Chosen) -> str:
-    """Write a list of paths and classes; a line about it."""
+    """Write a list of paths and classes, and return a summary line."""
     lines = []
     for video in export.abnormal_first(split):
         _, label, codes = video.name.rpartition(LABEL_OF_XD)

@@ -1,4 +1,4 @@
-"""One HDF5 file for all videos: what MIST reads."""
+"""MIST's format: one HDF5 file for all videos."""
 
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
@@ -29,24 +29,24 @@ class Mist(ClipFormat):
     by_video = False
 
     def fits(self, paths: Sequence[Path]) -> bool:
-        """Whether it is one HDF5 file."""
+        """Return whether there is a single HDF5 file."""
         return len(paths) == 1 and paths[0].suffix.lower() in self.suffixes
 
     @staticmethod
     def videos(path: Path) -> list[str]:
-        """The names of the videos whose features a file holds. Raises SourceError where it is no HDF5 file."""
+        """List the videos in a file. Raises SourceError if it is not an HDF5 file."""
         return _read(_videos, path)
 
     def parse(self, paths: Sequence[Path], video: str, crop_axis: CropAxis) -> ClipFile:
-        """The features of one of the videos of the file; it is opened anew for each block.
+        """Open one video's features. The file is reopened for each block.
 
-        Raises SourceError where it holds none of that name, or something else under it.
+        Raises SourceError if the video is missing, or its entry is not a feature array.
         """
         path = paths[0]
-        entry, shape, kind = _read(_described, path, video)
+        entry, shape, kind = _read(_describe, path, video)
         if kind != "f" or len(shape) not in (2, 3) or 0 in shape:
             raise SourceError(
-                f"{path.name}: {entry} has shape {shape}, expected floating-point (clips, channels); get it again"
+                f"{path.name}: {entry} has shape {shape}, expected floating-point (clips, channels); download it again"
             )
         crops, channels = (1, *shape[1:])[-2:]
 
@@ -56,20 +56,20 @@ class Mist(ClipFormat):
         return ClipFile(f"{path.name}: {entry}", shape[0], crops, channels, block)
 
     def write(self, folder: Path, videos: Iterable[tuple[str, ClipFile]]) -> dict[str, list[Path]]:
-        """All videos into `features.h5`, whole or not at all."""
+        """Write all videos to `features.h5` atomically."""
         path, names = folder / FILE, []
         with written(path) as partial, opened(partial, "w") as file:
-            for video, found in videos:
-                found.one_view(video, self.name)
-                table = file.create_dataset(f"{video}.npy", (found.rows, found.channels), "f4")
-                for first, block in found.blocks():
+            for video, clips in videos:
+                clips.one_view(video, self.name)
+                table = file.create_dataset(f"{video}.npy", (clips.rows, clips.channels), "f4")
+                for first, block in clips.blocks():
                     table[first : first + len(block)] = block[:, 0]
                 names.append(video)
         return {video: [path] for video in names}
 
 
 def _read(read: Callable[..., T], path: Path, *more: Any) -> T:
-    """Run one of the functions below in a process of its own: damaged files crash HDF5, or keep it busy for ever."""
+    """Run a reader in a subprocess, because damaged files can crash or hang HDF5."""
     with reading(path, "HDF5 file"):
         return read_in_subprocess(read, path, *more)
 
@@ -79,34 +79,34 @@ def _videos(path: Path) -> list[str]:
         return [entry.removesuffix(".npy") for entry in file]
 
 
-def _described(path: Path, video: str) -> tuple[str, tuple[int, ...], str]:
-    """Name, shape and kind of numbers of a video's features."""
+def _describe(path: Path, video: str) -> tuple[str, tuple[int, ...], str]:
+    """Return the name, shape and dtype kind of a video's features."""
     with opened(path) as file:
-        found = _table(file, path, video)
-        return found.name.removeprefix("/"), found.shape, found.dtype.kind
+        dataset = _open_dataset(file, path, video)
+        return dataset.name.removeprefix("/"), dataset.shape, dataset.dtype.kind
 
 
 def _rows(path: Path, video: str, first: int, after: int) -> np.ndarray:
     with opened(path) as file:
-        found: np.ndarray = _table(file, path, video)[first:after]
-        return found
+        rows: np.ndarray = _open_dataset(file, path, video)[first:after]
+        return rows
 
 
-def _table(file: "h5py.File", path: Path, video: str) -> "h5py.Dataset":
-    """A video's features. Raises SourceError where the file has none, or where they lie in another file.
+def _open_dataset(file: "h5py.File", path: Path, video: str) -> "h5py.Dataset":
+    """Return a video's HDF5 dataset. Raises SourceError if it is missing or stored in another file.
 
-    HDF5 can show any file on the machine as numbers: by a link, as external storage, or as a virtual data set.
+    HDF5 can expose any file on the machine as data: through a link, external storage or a virtual dataset.
     """
     import h5py
 
     for name in (f"{video}.npy", video):
         link = file.get(name, getlink=True)
         if link is not None and not isinstance(link, h5py.HardLink):
-            raise SourceError(f"{path.name}: {name} is a link, and links are not followed; get a file that holds it")
-        found = None if link is None else file[name]
-        if isinstance(found, h5py.Dataset):
-            if found.external or found.is_virtual:
-                raise SourceError(f"{path.name}: the numbers of {name} lie in other files; get a file that holds them")
-            return found
-    some = ", ".join(list(file)[:3])
-    raise SourceError(f"{path.name} has no {video}.npy; it has {len(file)} entries: {some}, ...")
+            raise SourceError(f"{path.name}: {name} is a link, and links are not followed; use a self-contained file")
+        entry = None if link is None else file[name]
+        if isinstance(entry, h5py.Dataset):
+            if entry.external or entry.is_virtual:
+                raise SourceError(f"{path.name}: the data of {name} is in other files; use a self-contained file")
+            return entry
+    examples = ", ".join(list(file)[:3])
+    raise SourceError(f"{path.name} has no {video}.npy; it has {len(file)} entries: {examples}, ...")

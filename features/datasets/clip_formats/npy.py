@@ -1,4 +1,4 @@
-"""Clip features in npy files: one for each video, each crop or each stream. Files are mapped, never loaded whole."""
+"""Clip features in npy files, one per video, crop or stream. Files are memory-mapped, never loaded in full."""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -12,17 +12,17 @@ from features.datasets.files import write_blocks
 from features.errors import ConfigError, SourceError
 from features.utils.safe_read import reading
 
-# Numbers of crops in published files: one view; four corners and the centre; these and their mirror images.
+# Crop counts in use: a single view, five-crop (corners and centre), and ten-crop (with horizontal flips).
 CROPS = (1, 5, 10)
 FEATURE = "feature.npy"
 STREAMS = ("_rgb.npy", "_flow.npy")
 _CROP = re.compile(r".+?__?(?P<number>[0-9])\.npy", re.IGNORECASE)
-# A name like `01_3.npy` may be a video's own; this one cannot.
-_SURELY_CROP = re.compile(r".+__[0-9]\.npy", re.IGNORECASE)
+# `01_3.npy` may be a video's own name, but a double underscore always marks a crop.
+_UNAMBIGUOUS_CROP = re.compile(r".+__[0-9]\.npy", re.IGNORECASE)
 
 
 class Rtfm(FilesPerVideo):
-    """A file for each video, with all its crops: RTFM, MGFN, the extractor of gowtham, UR-DMU before splitting.
+    """One file per video with all its crops: RTFM, MGFN, gowtham's extractor, and UR-DMU before splitting.
 
     `<video>_i3d.npy` or `<video>.npy`; written as float32 (clips, crops, channels), tianyu0207/RTFM @cf938f4.
     """
@@ -31,35 +31,35 @@ class Rtfm(FilesPerVideo):
     suffixes = ("_i3d.npy", ".npy")
 
     def fits(self, paths: Sequence[Path]) -> bool:
-        """Whether it is one npy file that is named neither like its folder nor like a crop."""
+        """Return whether there is a single npy file that is neither `feature.npy` nor named like a crop."""
         name = paths[0].name.lower()
-        return len(paths) == 1 and name.endswith(".npy") and name != FEATURE and not _SURELY_CROP.fullmatch(name)
+        return len(paths) == 1 and name.endswith(".npy") and name != FEATURE and not _UNAMBIGUOUS_CROP.fullmatch(name)
 
     def parse(self, paths: Sequence[Path], video: str, crop_axis: CropAxis) -> ClipFile:
-        """The features of the file: an array of two axes has one view, an array of three has crops."""
+        """Open the file. A 2-D array has one crop; a 3-D array has a crop axis."""
         return of_array(paths[0].name, by_clip(paths[0], crop_axis))
 
     def write_video(self, folder: Path, video: str, found: ClipFile) -> list[Path]:
-        """One file with all crops."""
+        """Write one file with all crops."""
         return [write_npy(folder / f"{video}_i3d.npy", found, flat=False)]
 
 
 class OneView(Rtfm):
-    """`<video>.npy`, (clips, channels): LaGoVAD, AnomalyCLIP, CLIP-TSA. It is read as `rtfm` is.
+    """`<video>.npy`, (clips, channels): LaGoVAD, AnomalyCLIP, CLIP-TSA. Read in the same way as `rtfm`.
 
-    half  whether numbers are written in half precision
+    half  whether to write float16
     """
 
     def __init__(self, half: bool = False) -> None:
         self.half = half
 
     def write_video(self, folder: Path, video: str, found: ClipFile) -> list[Path]:
-        """One file with one crop."""
+        """Write one file with a single crop."""
         return [write_npy(folder / f"{video}.npy", found.one_view(video, "the trainer"), flat=True, half=self.half)]
 
 
 class ArNet(FilesPerVideo):
-    """A folder for each video: AR-Net, LAD2000.
+    """One folder per video: AR-Net, LAD2000.
 
     `<video>/feature.npy`, float32 (clips, channels), wanboyang/Anomaly_AR_Net_ICME_2020 @82e18e1.
     """
@@ -69,25 +69,25 @@ class ArNet(FilesPerVideo):
     by_video = False
 
     def fits(self, paths: Sequence[Path]) -> bool:
-        """Whether it is one file `feature.npy`."""
+        """Return whether there is a single file named `feature.npy`."""
         return len(paths) == 1 and paths[0].name.lower() == FEATURE
 
     def parse(self, paths: Sequence[Path], video: str, crop_axis: CropAxis) -> ClipFile:
-        """The features of the file."""
+        """Open the file."""
         return of_array(f"{paths[0].parent.name}/{paths[0].name}", by_clip(paths[0], crop_axis))
 
     def write_video(self, folder: Path, video: str, found: ClipFile) -> list[Path]:
-        """One file in a folder of the video's name."""
+        """Write `feature.npy` in a folder named after the video."""
         return [write_npy(folder / video / FEATURE, found.one_view(video, self.name), flat=True)]
 
 
 class CropFiles(FilesPerVideo):
-    """A file for each crop, (clips, channels): DeepMIL, XD-Violence, VadCLIP `<video>__3.npy`; UR-DMU `<video>_3.npy`.
+    """One file per crop, (clips, channels): DeepMIL, XD-Violence, VadCLIP `<video>__3.npy`; UR-DMU `<video>_3.npy`.
 
-    The first one may be called `<video>.npy` (Roc-Ng/DeepMIL issue 7).
+    The first crop may be named `<video>.npy` (Roc-Ng/DeepMIL issue 7).
 
-    separator  what is written between a video's name and the number of the crop
-    half       whether numbers are written in half precision, as VadCLIP's are
+    separator  written between the video's name and the crop number
+    half       whether to write float16, as VadCLIP does
     """
 
     name = "crop-files"
@@ -97,30 +97,30 @@ class CropFiles(FilesPerVideo):
         self.separator, self.half = separator, half
 
     def fits(self, paths: Sequence[Path]) -> bool:
-        """Whether there are several npy files, or one that is named like a crop."""
+        """Return whether there are several npy files, or one that is named like a crop."""
         npy = all(path.suffix.lower() == ".npy" for path in paths)
-        return npy and (len(paths) > 1 or _SURELY_CROP.fullmatch(paths[0].name) is not None)
+        return npy and (len(paths) > 1 or _UNAMBIGUOUS_CROP.fullmatch(paths[0].name) is not None)
 
     def parse(self, paths: Sequence[Path], video: str, crop_axis: CropAxis) -> ClipFile:
-        """The features of all crops.
+        """Open the files of all crops.
 
-        Raises SourceError where a crop is missing, or has another length than the others.
+        Raises SourceError if a crop is missing, or its shape differs from the others.
         """
         matches = [_CROP.fullmatch(path.name) for path in paths]
         numbers = [int(match["number"]) if match else 0 for match in matches]
         missing = set(range(max(numbers) + 1)) - set(numbers)
         if missing:
-            raise SourceError(f"{video} has crops {numbers}, but not {min(missing)}; get that file, too")
+            raise SourceError(f"{video} has crops {numbers}, but not {min(missing)}; add that file")
         crops = [by_clip(path) for path in paths]
         for path, crop in zip(paths, crops, strict=True):
             if crop.shape[1] != 1:
                 raise SourceError(
-                    f"{path.name} has {crop.shape[1]} crops, expected one in each file; name another format"
+                    f"{path.name} has {crop.shape[1]} crops, expected one per file; choose another format"
                 )
             if crop.shape != crops[0].shape:
                 raise SourceError(
                     f"{path.name} has shape {crop[:, 0].shape}, {paths[0].name} {crops[0][:, 0].shape}; all crops of a "
-                    "video are alike; get them again"
+                    "video must have the same shape; download them again"
                 )
         return replace(
             of_array(paths[0].name, crops[0]),
@@ -129,7 +129,7 @@ class CropFiles(FilesPerVideo):
         )
 
     def write_video(self, folder: Path, video: str, found: ClipFile) -> list[Path]:
-        """One file for each crop."""
+        """Write one file per crop."""
         return [
             write_npy(folder / f"{video}{self.separator}{number}.npy", found.crop(number), flat=True, half=self.half)
             for number in range(found.crops)
@@ -137,22 +137,22 @@ class CropFiles(FilesPerVideo):
 
 
 class Streams(FilesPerVideo):
-    """`<video>_rgb.npy` and `<video>_flow.npy`, (clips, channels) each, side by side: Inception I3D of video_features.
+    """`<video>_rgb.npy` and `<video>_flow.npy`, each (clips, channels), concatenated: the I3D of video_features.
 
-    v-iashin/video_features @a2f61b7, `on_extraction=save_numpy`. One of the two alone is a file like any other.
+    v-iashin/video_features @a2f61b7, `on_extraction=save_numpy`. A single stream is read as an ordinary npy file.
     """
 
     name = "video-features"
     suffixes = (".npy",)
 
     def fits(self, paths: Sequence[Path]) -> bool:
-        """Whether they are the files of both streams."""
+        """Return whether these are the files of both streams."""
         return len(paths) == 2 and len(_streams(paths)) == 2
 
     def parse(self, paths: Sequence[Path], video: str, crop_axis: CropAxis) -> ClipFile:
-        """The features of both streams.
+        """Open both streams.
 
-        Raises SourceError where there are other files, or one has more clips than the other.
+        Raises SourceError for other files, or if the streams differ in their number of clips.
         """
         if not self.fits(paths):
             raise SourceError(f"{video} has {paths[0].name}, expected {video}_rgb.npy and {video}_flow.npy")
@@ -160,8 +160,8 @@ class Streams(FilesPerVideo):
         rgb, flow = (by_clip(path, crop_axis) for path in both)
         if rgb.shape[:2] != flow.shape[:2]:
             raise SourceError(
-                f"{both[0].name} has shape {rgb.shape}, {both[1].name} {flow.shape}; both are of the same clips; get "
-                "them again"
+                f"{both[0].name} has shape {rgb.shape}, {both[1].name} {flow.shape}; both must cover the same clips; "
+                "download them again"
             )
         return replace(
             of_array(both[0].name, rgb),
@@ -170,11 +170,13 @@ class Streams(FilesPerVideo):
         )
 
     def write_video(self, folder: Path, video: str, found: ClipFile) -> list[Path]:
-        """Two files. Raises ConfigError where the number of channels is odd."""
+        """Write one file per stream. Raises ConfigError if the number of channels is odd."""
         found.one_view(video, self.name)
         half, odd = divmod(found.channels, 2)
         if odd:
-            raise ConfigError(f"{video} has {found.channels} channels, which are no two streams; choose another format")
+            raise ConfigError(
+                f"{video} has {found.channels} channels, which cannot be two streams; choose another format"
+            )
         halves = (_channels(found, slice(0, half)), _channels(found, slice(half, None)))
         return [
             write_npy(folder / f"{video}{ending}", stream, flat=True)
@@ -183,63 +185,62 @@ class Streams(FilesPerVideo):
 
 
 def _streams(paths: Sequence[Path]) -> list[Path]:
-    """The file of the pictures, then that of the flow, as far as they are there."""
-    found = {ending: path for path in paths for ending in STREAMS if path.name.lower().endswith(ending)}
-    return [found[ending] for ending in STREAMS if ending in found]
+    """Return the RGB file and then the flow file, omitting any that is missing."""
+    by_suffix = {ending: path for path in paths for ending in STREAMS if path.name.lower().endswith(ending)}
+    return [by_suffix[ending] for ending in STREAMS if ending in by_suffix]
 
 
-def _channels(found: ClipFile, half: slice) -> ClipFile:
-    """Half of the channels."""
-    return replace(found, channels=found.channels // 2, block=lambda first, after: found.block(first, after)[..., half])
+def _channels(clips: ClipFile, half: slice) -> ClipFile:
+    """Return a view of half of the channels."""
+    return replace(clips, channels=clips.channels // 2, block=lambda first, after: clips.block(first, after)[..., half])
 
 
 def by_clip(path: Path, crop_axis: CropAxis = "auto") -> np.ndarray:
-    """The array of an npy file as (clips, crops, channels), of floating-point numbers; they are read when sliced.
+    """Memory-map an npy file of floats as (clips, crops, channels).
 
-    Published are (clips, channels); (clips, 1, 1, channels) by piergiaj's I3D; (clips, crops, channels) by RTFM;
-    (crops, clips, channels) by UR-DMU before the files are split.
+    Supported shapes are (clips, channels); (clips, 1, 1, channels) from piergiaj's I3D; (clips, crops, channels) from
+    RTFM; and (crops, clips, channels) from UR-DMU before splitting.
 
-    Raises SourceError where it is no such file, is cut short, or has another shape; and for three axes where either of
-    the first two may be the crops.
+    Raises SourceError for an invalid or truncated file, another shape, or an ambiguous crop axis.
     """
     with reading(path, "npy file of plain numbers"):
-        found = np.lib.format.open_memmap(path, mode="r")
-    if found.dtype.kind != "f":
-        raise SourceError(f"{path} holds {found.dtype}, expected floating-point features; is it another file?")
-    if found.ndim == 2 or (found.ndim == 4 and found.shape[1:3] == (1, 1)):
-        return found.reshape(len(found), 1, found.shape[-1])
-    if found.ndim != 3:
+        array = np.lib.format.open_memmap(path, mode="r")
+    if array.dtype.kind != "f":
+        raise SourceError(f"{path} contains {array.dtype}, expected floating-point features; is it another file?")
+    if array.ndim == 2 or (array.ndim == 4 and array.shape[1:3] == (1, 1)):
+        return array.reshape(len(array), 1, array.shape[-1])
+    if array.ndim != 3:
         raise SourceError(
-            f"{path} has shape {found.shape}, expected (clips, channels), (clips, crops, channels) or (crops, clips, "
+            f"{path} has shape {array.shape}, expected (clips, channels), (clips, crops, channels) or (crops, clips, "
             "channels); is it another file?"
         )
-    return found.swapaxes(0, 1) if _crops_first(path, found.shape, crop_axis) else found
+    return array.swapaxes(0, 1) if _crops_first(path, array.shape, crop_axis) else array
 
 
 def _crops_first(path: Path, shape: tuple[int, ...], crop_axis: CropAxis) -> bool:
     if crop_axis != "auto":
         return crop_axis == "first"
-    # One crop never stands first: such files would be (clips, channels).
+    # A single crop never comes first: such a file would be (clips, channels).
     first, second = shape[0] in CROPS[1:], shape[1] in CROPS
     if first == second:
         why = "either may be the crops" if first else f"neither axis has {', '.join(map(str, CROPS))} crops"
-        raise SourceError(f"{path} has shape {shape}, and {why}; say crop_axis: first or crop_axis: second")
+        raise SourceError(f"{path} has shape {shape}, and {why}; set crop_axis: first or crop_axis: second")
     return first
 
 
 def write_npy(path: Path, found: ClipFile, flat: bool, half: bool = False) -> Path:
-    """Write features block by block as (rows, crops, channels); `flat`: one crop as (rows, channels).
+    """Write features in blocks as (rows, crops, channels), or a single crop as (rows, channels) if `flat`.
 
-    They are float32, or float16 if `half`. Raises ConfigError for numbers that are too large for that.
+    The dtype is float32, or float16 if `half`. Raises ConfigError for values that overflow float16.
     """
     shape = (found.rows, found.channels) if flat else (found.rows, found.crops, found.channels)
-    write_blocks(path, shape, np.dtype(np.float16 if half else np.float32), _fitting(found, half))
+    write_blocks(path, shape, np.dtype(np.float16 if half else np.float32), _checked_blocks(found, half))
     return path
 
 
-def _fitting(found: ClipFile, half: bool) -> Iterator[np.ndarray]:
-    """The blocks of a file. Raises ConfigError for numbers that are too large for half precision, if `half`."""
-    for _, block in found.blocks():
+def _checked_blocks(clips: ClipFile, half: bool) -> Iterator[np.ndarray]:
+    """Yield the blocks of a file. If `half`, raises ConfigError for values that overflow float16."""
+    for _, block in clips.blocks():
         if half and np.abs(block).max() > np.finfo(np.float16).max:
-            raise ConfigError(f"{found.name} has numbers beyond 65504, which half precision cannot hold")
+            raise ConfigError(f"{clips.name} has values beyond 65504, which half precision cannot hold")
         yield block

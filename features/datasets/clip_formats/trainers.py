@@ -1,4 +1,4 @@
-"""The trainers whose files are known: how features lie, and which lists and labels stand beside them."""
+"""Export layouts for third-party training code ("trainers"): feature files, video lists and labels."""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
@@ -24,27 +24,29 @@ from features.utils.quoting import csv_line
 
 
 def arnet(export: Export) -> list[str]:
-    """Splits, and labels as pickles: of the frames of a video where they are known, and of all videos."""
-    known = [video for video in export.videos if video.known]
+    """Write AR-Net's splits and pickled labels: frame labels where known, and video labels for all videos."""
+    labelled = [video for video in export.videos if video.known]
     folder = export.folder / "GT"
-    write_pickle(folder / "frame_label.pickle", {video.name: _as_scored(video) for video in known})
+    write_pickle(folder / "frame_label.pickle", {video.name: _padded_labels(video) for video in labelled})
     write_pickle(folder / "video_label.pickle", {v.name: [float(v.annotation.abnormal)] for v in export.videos})
-    return [*_write_splits(export), f"GT/frame_label.pickle: {len(known)} of {len(export.videos)} videos"]
+    return [*_write_splits(export), f"GT/frame_label.pickle: {len(labelled)} of {len(export.videos)} videos"]
 
 
 def lad2000(export: Export) -> list[str]:
-    """Splits, frame labels (1, frames), and classes from 0: those of the data set, then others, then normal."""
+    """Write LAD2000's splits, frame labels (1, frames) and class indices: official, then others, then normal."""
     classes = [*export.classes, *sorted(_classes(export).difference(export.classes))]
     numbers = {name: number for number, name in enumerate(classes)}
-    of_videos = {video.name: numbers.get(video.annotation.category, len(classes)) for video in export.videos}
+    video_labels = {video.name: numbers.get(video.annotation.category, len(classes)) for video in export.videos}
     folder = export.folder / "GT"
-    write_pickle(folder / "frame_label_IET.pickle", {video.name: _as_scored(video)[None] for video in export.videos})
-    write_pickle(folder / "video_label_IET.pickle", of_videos)
+    write_pickle(
+        folder / "frame_label_IET.pickle", {video.name: _padded_labels(video)[None] for video in export.videos}
+    )
+    write_pickle(folder / "video_label_IET.pickle", video_labels)
     return [*_write_splits(export), f"GT: {len(classes)} classes, {', '.join(classes)}; normal is {len(classes)}"]
 
 
 def mist(export: Export) -> list[str]:
-    """Lists `name,label`, with the frames of normal test videos; masks of abnormal ones; an annotation file."""
+    """Write MIST's lists `name,label` (with lengths of normal test videos), masks and annotation file."""
     train, test = export.of_split("train"), export.of_split("test")
     abnormal = [video for video in test if video.annotation.abnormal]
     frames = {video.name: len(_floats(video)) for video in test}
@@ -60,32 +62,32 @@ def mist(export: Export) -> list[str]:
 
 
 def sultani(export: Export) -> list[str]:
-    """The official annotation file; the trainer takes videos in the order of their names."""
+    """Write the official annotation file. The trainer reads videos in name order."""
     return [_write_annotation(export, "Temporal_Anomaly_Annotation.txt", {})]
 
 
 def anomalyclip(export: Export) -> list[str]:
-    """Lists `path first last class`, frames counted from 1; the numbers of classes; the official annotation file."""
-    names = sorted({NORMAL_CLASS, *(_capital(name) for name in export.classes or _classes(export))})
+    """Write AnomalyCLIP's lists `path first last class` (1-based), class indices and annotation file."""
+    names = sorted({NORMAL_CLASS, *(_capitalize(name) for name in export.classes or _classes(export))})
     kinds = {"Anomaly_Train_Abnormal": ("train", True), "Anomaly_Train_Normal": ("train", False)}
-    found = []
+    summaries = []
     for name, (split, abnormal) in kinds.items():
         listed = [video for video in export.videos if (video.split, video.annotation.abnormal) == (split, abnormal)]
-        found.append(_write_frames(export, f"{name}.txt", listed, names))
-    found.append(_write_frames(export, "Anomaly_Test.txt", export.abnormal_first("test"), names))
+        summaries.append(_write_frames(export, f"{name}.txt", listed, names))
+    summaries.append(_write_frames(export, "Anomaly_Test.txt", export.abnormal_first("test"), names))
     write_lines(
         export.folder / f"{export.dataset}_labels.csv",
         ["id,name", *(csv_line(n, name) for n, name in enumerate(names))],
     )
     return [
-        *found,
+        *summaries,
         f"{export.dataset}_labels.csv: {len(names)} classes; set normal_id: {names.index(NORMAL_CLASS)}",
         _write_annotation(export, "Temporal_Anomaly_Annotation_for_Testing_Videos.txt", {}),
     ]
 
 
-def _capital(name: str) -> str:
-    """`Car_accident` for `car accident`."""
+def _capitalize(name: str) -> str:
+    """Convert `car accident` to `Car_accident`."""
     return f"{name[:1].upper()}{name[1:]}".replace(" ", "_")
 
 
@@ -97,17 +99,17 @@ def _write_frames(export: Export, name: str, videos: Sequence[ClipVideo], classe
     lines = []
     for video in videos:
         path = export.files[video.name][0].with_suffix("")
-        number = classes.index(_capital(video.class_name))
+        number = classes.index(_capitalize(video.class_name))
         lines.append(f"{path} 1 {video.rows} {number}")
     return export.write(name, lines)
 
 
 def every_frame(videos: Sequence[ClipVideo]) -> None:
-    """Raise ConfigError if there is not a vector for each frame: AnomalyCLIP counts rows as frames."""
+    """Raise ConfigError unless there is one vector per frame: AnomalyCLIP treats rows as frames."""
     for video in videos:
         if video.labels is not None and len(video.labels) != video.rows:
             raise ConfigError(
-                f"AnomalyCLIP reads a vector for each frame, and {video.name} has {video.rows} of {len(video.labels)} "
+                f"AnomalyCLIP needs one vector per frame, but {video.name} has {video.rows} for {len(video.labels)} "
                 "frames; compute them with clips: anomalyclip"
             )
 
@@ -117,8 +119,8 @@ def _floats(video: ClipVideo) -> np.ndarray:
     return video.labels.astype(np.float32)
 
 
-def _as_scored(video: ClipVideo) -> np.ndarray:
-    """The labels of a video, which also cover a last clip that reaches beyond its end: so long are the scores."""
+def _padded_labels(video: ClipVideo) -> np.ndarray:
+    """Return a video's labels, padded to cover a last clip that extends past its end, as its scores do."""
     labels = _floats(video)
     missing = CLIP_FRAMES * video.rows - len(labels) if video.aligned else 0
     return np.pad(labels, (0, max(0, missing)), "edge")
@@ -130,18 +132,18 @@ def _write_splits(export: Export) -> list[str]:
 
 
 def _write_annotation(export: Export, name: str, frames: Mapping[str, int]) -> str:
-    """Write UCF-Crime's annotation of the test videos; a line about it, or why there is none.
+    """Write the test annotation in UCF-Crime's format, and return a summary line or the reason for skipping it.
 
-    Each line holds name, class, and two intervals that count from 1 and include their last frame; -1 is none. MIST's
-    lines end with the number of frames (fjchange/MIST_VAD @d720cab).
+    Each line has the name, the class and two 1-based, inclusive intervals; -1 marks a missing one. MIST's lines end
+    with the frame count (fjchange/MIST_VAD @d720cab).
     """
     lines = []
     for video in export.of_split("test"):
         if video.annotation.abnormal and video.annotation.runs is None:
-            return f"no {name}: nobody says which frames of {video.name} are abnormal"
+            return f"no {name}: the abnormal frames of {video.name} are not annotated"
         runs = video.annotation.runs or ()
         if len(runs) > 2:
-            return f"no {name}: {video.name} has {len(runs)} abnormal stretches, and UCF-Crime's annotation holds two"
+            return f"no {name}: {video.name} has {len(runs)} abnormal intervals, but UCF-Crime's format allows two"
         numbers = [number for begin, after in runs for number in (begin + 1, after)]
         cells = [f"{video.name}.mp4", video.class_name, *numbers, *[-1] * (4 - len(numbers))]
         lines.append("  ".join(map(str, [*cells, frames[video.name]] if frames else cells)))
@@ -155,61 +157,63 @@ def write_pickle(path: Path, content: Mapping[str, Any]) -> None:
 
 
 def all_labelled(videos: Sequence[ClipVideo]) -> None:
-    """Raise ConfigError where the frame labels of any video are unknown: LAD2000's training is fully supervised."""
-    _refuse_unknown("LAD2000's trainer needs the labels of all frames", videos)
+    """Raise ConfigError if any video lacks frame labels: LAD2000's training is fully supervised."""
+    _require_labels("LAD2000's trainer needs the labels of all frames", videos)
 
 
 def test_labelled(videos: Sequence[ClipVideo]) -> None:
-    """Raise ConfigError where the frame labels of a test video are unknown: MIST reads masks and lengths."""
-    _refuse_unknown("MIST needs the frame labels of test videos", [video for video in videos if video.split == "test"])
+    """Raise ConfigError if a test video lacks frame labels: MIST reads masks and lengths."""
+    _require_labels("MIST needs the frame labels of test videos", [video for video in videos if video.split == "test"])
 
 
-def _refuse_unknown(need: str, videos: Sequence[ClipVideo]) -> None:
+def _require_labels(need: str, videos: Sequence[ClipVideo]) -> None:
     unknown = [video.name for video in videos if not video.known]
     if unknown:
         raise ConfigError(
-            f"{need}, and those of {len(unknown)} are unknown, e.g. {unknown[0]}; export for another trainer"
+            f"{need}, but they are unknown for {len(unknown)}, e.g. {unknown[0]}; export for another trainer"
         )
 
 
-def _any(videos: Sequence[ClipVideo]) -> None:
-    """Any videos will do."""
+def _accept_all(videos: Sequence[ClipVideo]) -> None:
+    """Accept any videos."""
 
 
 def _by_set(video: ClipVideo) -> str:
-    """A folder for each set of videos, in which the order is that of the names."""
+    """Return a path in the folder `abnormal`, `normal` or `test`. Each is read in name order."""
     kind = "abnormal" if video.annotation.abnormal else "normal"
     return f"{kind if video.split == 'train' else 'test'}/{video.name}"
 
 
 def _by_class(video: ClipVideo) -> str:
-    """A folder for each class."""
+    """Return a path in a folder named after the video's class."""
     return f"{video.class_name}/{video.name}"
 
 
 def _normal_by_name(video: ClipVideo) -> str:
-    """UR-DMU takes a video as normal, in training too, if the name of its file says so."""
-    told = video.annotation.abnormal or NORMAL_CLASS in video.name or lists.NORMAL_OF_XD in video.name
-    return video.name if told else f"{NORMAL_CLASS}_{video.name}"
+    """Prefix normal videos with `Normal` if needed: UR-DMU takes the label from the file name, also in training."""
+    unambiguous = video.annotation.abnormal or NORMAL_CLASS in video.name or lists.NORMAL_OF_XD in video.name
+    return video.name if unambiguous else f"{NORMAL_CLASS}_{video.name}"
 
 
-def _not_called_normal(videos: Sequence[ClipVideo]) -> None:
-    """Raise ConfigError if an abnormal video is called normal."""
+def _check_not_named_normal(videos: Sequence[ClipVideo]) -> None:
+    """Raise ConfigError if an abnormal video has `Normal` in its name."""
     for video in videos:
         if video.annotation.abnormal and NORMAL_CLASS in video.name:
-            raise ConfigError(f"{video.name} is abnormal, and UR-DMU takes it as normal by its name; rename it")
+            raise ConfigError(
+                f"{video.name} is abnormal, but UR-DMU would treat it as normal because of its name; rename it"
+            )
 
 
 @dataclass(frozen=True)
 class Trainer:
-    """How features are laid out for a trainer.
+    """The export layout for one trainer.
 
-    format    of the features' files
-    finish    writes lists and labels beside them; returns a line about each file
-    features  the folder of features; `{}` is the modality: rgb, flow, combine
-    segments  whether it reads 32 segments of unit length, cut by Sultani's rule
-    place     a video's name within the folder of features
-    check     raises ConfigError for videos that it cannot be trained or tested on
+    format    the format of the feature files
+    finish    writes the lists and labels; returns a summary line per file
+    features  the feature folder; `{}` is the modality: rgb, flow, combine
+    segments  whether it reads 32 L2-normalised segments, pooled by Sultani's rule
+    place     returns a video's path within the feature folder
+    check     raises ConfigError for videos that the trainer cannot use
     """
 
     format: ClipFormat
@@ -217,22 +221,22 @@ class Trainer:
     features: str = "features"
     segments: bool = False
     place: Callable[[ClipVideo], str] = attrgetter("name")
-    check: Callable[[Sequence[ClipVideo]], None] = _any
+    check: Callable[[Sequence[ClipVideo]], None] = _accept_all
 
 
 NORMAL_CLASS = "Normal"
 _ARNET = "features_video/i3d/{}"
 _LISTS = "{}-i3d-train-10crop.list", "{}-i3d-test-10crop.list", "gt-{}.npy"
-# How the code of each trainer gets the lists, and where the number of abnormal lines stands in it.
+# Instructions per trainer: where its code hard-codes the number of abnormal lines, and how to pass it the lists.
 _BY_OPTIONS = (
-    "write {{number}} for {} in {}, and start it with --rgb-list {{train}} --test-rgb-list {{test}} --gt {{truth}}"
+    "replace {} with {{number}} in {}, and run it with --rgb-list {{train}} --test-rgb-list {{test}} --gt {{truth}}"
 )
 _URDMU = (
-    "write {number} for 8100 in dataset_loader.py, and copy {train} to list/UCF_Train.list, {test} to "
+    "replace 8100 with {number} in dataset_loader.py, and copy {train} to list/UCF_Train.list, {test} to "
     "list/UCF_Test.list, {truth} to frame_label/gt-ucf.npy"
 )
 _CLIPTSA = (
-    "write {number} for 810 in dataset.py, where it also checks the lengths of lists, and copy {train} to "
+    "replace 810 with {number} in dataset.py, which also checks the lengths of the lists, and copy {train} to "
     "list/vit/ucf-vit.list, {test} to list/vit/ucf-vit-test.list, {truth} to list/gt-ucf.npy"
 )
 
@@ -248,7 +252,7 @@ TRAINERS: Mapping[str, Trainer] = {
         CropFiles("_"),
         lists.by_line_number("{}_Train.list", "{}_Test.list", "gt-{}.npy", use=_URDMU),
         place=_normal_by_name,
-        check=_not_called_normal,
+        check=_check_not_named_normal,
     ),
     "deepmil": Trainer(
         CropFiles(),
@@ -271,7 +275,7 @@ TRAINERS: Mapping[str, Trainer] = {
 
 
 def trainer(name: str) -> Trainer:
-    """The trainer of a name. Raises ConfigError naming the nearest known name."""
+    """Look up a trainer by name. Raises ConfigError with the closest known name."""
     if name not in TRAINERS:
-        raise ConfigError(f"trainer {name!r} is not known{nearest(name, TRAINERS)}; there are: {', '.join(TRAINERS)}")
+        raise ConfigError(f"trainer {name!r} is not known{nearest(name, TRAINERS)}; choose from: {', '.join(TRAINERS)}")
     return TRAINERS[name]

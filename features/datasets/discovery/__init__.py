@@ -1,1 +1,1 @@
-"""Finds videos in a folder, with their sidecar files and start times."""
+"""Discovery of videos in a folder, with their sidecar files and start times."""

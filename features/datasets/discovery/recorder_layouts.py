@@ -40,7 +40,7 @@ _SIX_DIGITS = re.compile(r"(?<!\d)\d{6}(?!\d)")
 
 
 def hour_folder_time(path: Path) -> datetime | None:
-    """The local start time of a video whose folders give date and hour, and whose name gives the rest.
+    """Return the local start time of a video whose folders give the date and hour, and its name the rest.
 
     `path` has no suffix, here and in `folder_date`.
     """
@@ -52,13 +52,13 @@ def hour_folder_time(path: Path) -> datetime | None:
 
 
 def folder_date(path: Path) -> datetime | None:
-    """The date in the folders above a video: `2026-11-03/porch/NAME`, `2026/11/03/NAME`."""
+    """Return the date in a video's parent folders: `2026-11-03/porch/NAME`, `2026/11/03/NAME`."""
     match = _DATE_FOLDER.match(_tail(path))
     return _as_datetime(match) if match else None
 
 
 def unix_time(name: str, date: datetime) -> datetime | None:
-    """The local time of the first Unix timestamp in a name, if it is near the `date` of its folder."""
+    """Return the first Unix timestamp in a name as local time, if it is close to the folder's `date`."""
     match = _UNIX_TIME.search(name)
     time = datetime.fromtimestamp(int(match[1])) if match else None
     # The folder's date may be that of another time zone.
@@ -66,10 +66,10 @@ def unix_time(name: str, date: datetime) -> datetime | None:
 
 
 def is_counter(path: Path, name: str, dated: bool) -> bool:
-    """Whether six digits in a video's `name` number the files of its folder, rather than giving a time.
+    """Return whether six digits in a video's `name` are a file counter rather than a time.
 
-    They do if the files named alike are numbered consecutively, or one of them has no valid time. Unless the name is
-    `dated` itself, numbers that all begin with 00 are a counter as well, except for a series of whole minutes.
+    They are if similarly named files are numbered consecutively, or if one of the numbers is not a valid time. Unless
+    the name is `dated` itself, numbers that all start with 00 are also a counter, except for a series of whole minutes.
     """
     match = _SIX_DIGITS.search(name)
     if match is None:
@@ -78,7 +78,7 @@ def is_counter(path: Path, name: str, dated: bool) -> bool:
         series = _numbered_series(path.parent, path.parent.stat().st_mtime_ns)
     except OSError:
         series = {}
-    counts, early = series.get(_pattern(path.name, match)) or _judge_series([int(match[0])])
+    counts, early = series.get(_pattern(path.name, match)) or _classify_series([int(match[0])])
     return counts or (early and not dated)
 
 
@@ -88,16 +88,16 @@ def _pattern(name: str, number: re.Match[str]) -> tuple[str, str]:
 
 @lru_cache(maxsize=64)
 def _numbered_series(folder: Path, modified: int) -> dict[tuple[str, str], tuple[bool, bool]]:
-    """`_judge_series` of each group of names that differ only in six digits. `modified` invalidates the cache."""
+    """Classify each group of names that differ only in six digits. `modified` invalidates the cache."""
     numbers = defaultdict[tuple[str, str], list[int]](list)
     for entry in folder.iterdir():
         if match := _SIX_DIGITS.search(entry.name):
             numbers[_pattern(entry.name, match)].append(int(match[0]))
-    return {pattern: _judge_series(sorted(series)) for pattern, series in numbers.items()}
+    return {pattern: _classify_series(sorted(series)) for pattern, series in numbers.items()}
 
 
-def _judge_series(numbers: list[int]) -> tuple[bool, bool]:
-    """Whether sorted numbers cannot be times HHMMSS, and whether they are as small as those of a counter."""
+def _classify_series(numbers: list[int]) -> tuple[bool, bool]:
+    """Return whether sorted numbers cannot be HHMMSS times, and whether they are small enough for a counter."""
     invalid = any(number >= 240_000 or number % 10_000 >= 6000 or number % 100 >= 60 for number in numbers)
     steps = [after - before for before, after in pairwise(numbers)]
     whole_minutes = bool(steps) and all(step % 100 == 0 for step in steps)

@@ -1,7 +1,7 @@
-"""What lies beside videos and is none: their masks, annotations, pictures of flow, thumbnails.
+"""Detection of sidecars: masks, annotations, flow images and thumbnails that are stored next to videos.
 
-A name alone proves nothing: a video may be called `car_mask.mp4`, and a folder `gt` may hold the only videos. So only
-what belongs to another video is left out: `Test001_gt` beside `Test001`, `masks/01` beside `frames/01`.
+A name alone is not enough: a video may be called `car_mask.mp4`, and a folder `gt` may contain the only videos. An
+entry is skipped only if it belongs to another video: `Test001_gt` next to `Test001`, `masks/01` next to `frames/01`.
 """
 
 import re
@@ -14,69 +14,69 @@ from features.video.frame_names import CALLED_FRAMES, CALLED_MASKS, RESULTS, WOR
 from features.video.images import PICTURES, is_mask, show_masks
 from features.video.source import image_files
 
-# What else may stand in the name of a folder of masks: `testing_label_mask`, `pixel masks 2`.
+# Other words that may appear in the name of a mask folder: `testing_label_mask`, `pixel masks 2`.
 FILLERS = re.compile(
     r"(?:[\W_\d]|test(?:ing)?|train(?:ing)?|val(?:idation)?|frames?|pixel|level|binary|instance|semantic|object|class"
     r"|demo|images?|videos?|files|data|[xyuv])*",
     re.IGNORECASE,
 )
-# People wear masks, and goods have labels.
+# These words may also describe a video's content: people wear masks, and goods have labels.
 DOUBTFUL = re.compile(r"masks?|labels?", re.IGNORECASE)
-# A few images beside a film are photos. So many are the frames of which it was made.
+# A few images next to a video file are photos. At least this many are its source frames.
 MANY = 10
 
 
 def made_of_others(root: Path, folder: Path, inside: Iterable[str], found: Sequence[tuple[Path, bool]]) -> set[Path]:
-    """Those of the videos below a folder that are masks and the like of others, as the names `inside` it say.
+    """Return the candidates under a folder that are sidecars of other videos, based on the names `inside` it.
 
-    `found` has all videos below it, also itself if it is one, and says of each whether it is a folder.
+    `found` lists (path, is_folder) for all candidates under the folder, including the folder itself if it is one.
     """
-    if not found or not WORD.search(_plain("/".join(without_numbers(inside)))):
-        return set()  # so it is in most folders, and quickly seen
-    begin = len(str(folder / "_")) - 1
-    texts = _plain("\0".join(str(path)[begin:] for path, _ in found)).split("\0")
-    ways = [(text if found[row][1] else _stem(text)).split("/") for row, text in enumerate(texts)]
-    above = _plain(str(folder)[len(str(root)) :]).split("/")
-    names = {way[0] for way in ways}
-    names |= {*map(_stem, names)}  # frames may lie in a folder `01_001.avi`
-    videos = {way[-1] or above[-1] for way in ways if not any(map(is_about_videos, (*above, *way)))}
+    if not found or not WORD.search(_snake_case("/".join(without_numbers(inside)))):
+        return set()  # fast path for most folders
+    prefix_length = len(str(folder / "_")) - 1
+    texts = _snake_case("\0".join(str(path)[prefix_length:] for path, _ in found)).split("\0")
+    components = [(text if found[row][1] else _stem(text)).split("/") for row, text in enumerate(texts)]
+    above = _snake_case(str(folder)[len(str(root)) :]).split("/")
+    names = {way[0] for way in components}
+    names |= {*map(_stem, names)}  # frames may be in a folder named `01_001.avi`
+    videos = {way[-1] or above[-1] for way in components if not any(map(is_about_videos, (*above, *way)))}
     videos |= {*map(_stem, videos)}
-    looked: dict[str, bool] = {}  # what lies together under one word is alike
+    inspected: dict[str, bool] = {}  # entries that share a keyword are alike, so one is inspected
 
-    def made(path: Path, is_folder: bool, name: str, rest: Sequence[str], word: str) -> bool:
-        """Whether this word in the name in the folder says that a path is made of a neighbour."""
+    def is_sidecar(path: Path, is_folder: bool, name: str, rest: Sequence[str], word: str) -> bool:
+        """Return whether the keyword `word` in the entry `name` marks `path` as a sidecar of a neighbour."""
         if _owners(name) & names:
-            sure = not DOUBTFUL.fullmatch(word)
+            certain = not DOUBTFUL.fullmatch(word)
         elif not is_about_videos(name) or not videos:
             return False
         elif rest:
-            sure = not DOUBTFUL.fullmatch(word) and bool({rest[-1], *_owners(rest[-1])} & videos)
+            certain = not DOUBTFUL.fullmatch(word) and bool({rest[-1], *_owners(rest[-1])} & videos)
         else:
-            sure = is_folder and not re.fullmatch(CALLED_MASKS, word)
-        if not sure and word not in looked:
-            looked[word] = shows_masks(path)
-        return sure or looked[word]
+            certain = is_folder and not re.fullmatch(CALLED_MASKS, word)
+        if not certain and word not in inspected:
+            inspected[word] = shows_masks(path)
+        return certain or inspected[word]
 
     return {
         path
-        for (path, is_folder), (name, *rest) in zip(found, ways, strict=True)
-        if (word := WORD.search(name)) and made(path, is_folder, name, rest, word[0])
+        for (path, is_folder), (name, *rest) in zip(found, components, strict=True)
+        if (word := WORD.search(name)) and is_sidecar(path, is_folder, name, rest, word[0])
     }
 
 
-def _plain(name: str) -> str:
-    """A name in small letters, and `clip_mask` for `clipMask`."""
+def _snake_case(name: str) -> str:
+    """Convert a name to lowercase, splitting camel case: `clipMask` becomes `clip_mask`."""
     return re.sub("([a-z])(?=[A-Z])", r"\1_", name).lower()
 
 
 def made_of_frames(folder: Path, images: Sequence[str], found: Sequence[tuple[Path, bool]]) -> bool:
-    """Whether all videos in a folder and below it are made of the frames in it: `clip/results`, `clip/out.avi`.
+    """Return whether all candidates under a folder derive from its frames: `clip/results`, `clip/out.avi`.
 
-    So they are if they are called results, or if all their images are named after the frames.
+    This is the case if they are named like results, or if all their images are named after the frames.
     """
     frames = {_stem(name.lower()) for name in images}
 
-    def made(path: Path, is_folder: bool) -> bool:
+    def is_derived(path: Path, is_folder: bool) -> bool:
         top = path.relative_to(folder).parts[0].lower()
         if _stem(top) in frames or CALLED_FRAMES.search(top):  # `clip1.jpg` is a poster of `clip1`
             return False
@@ -85,19 +85,19 @@ def made_of_frames(folder: Path, images: Sequence[str], found: Sequence[tuple[Pa
             return is_folder or len(frames) >= MANY
         return is_folder and all(_is_named_after(_stem(image.name.lower()), frames) for image in image_files(path))
 
-    return are_numbered(images) and all(made(path, is_folder) for path, is_folder in found)
+    return are_numbered(images) and all(is_derived(path, is_folder) for path, is_folder in found)
 
 
 def are_numbered(images: Sequence[str]) -> bool:
-    """Whether several images have numbers, as frames have."""
+    """Return whether several image names contain digits, as frame names do."""
     return sum(any(map(str.isdigit, name)) for name in images) > 1
 
 
 def _is_named_after(name: str, frames: Collection[str]) -> bool:
-    """Whether a name is that of a frame, or has it at its begin or end: `001`, `001_2` and `det_001` for `001`."""
+    """Return whether a name is, starts with or ends with a frame name: `001`, `001_2`, `det_001` for `001`."""
     parts = re.split(r"([\W_]+)", name)
-    places = range(0, len(parts), 2)
-    return any("".join(parts[: place + 1]) in frames or "".join(parts[place:]) in frames for place in places)
+    indices = range(0, len(parts), 2)
+    return any("".join(parts[: index + 1]) in frames or "".join(parts[index:]) in frames for index in indices)
 
 
 def _stem(name: str) -> str:
@@ -105,24 +105,24 @@ def _stem(name: str) -> str:
 
 
 def is_about_videos(name: str) -> bool:
-    """Whether a name says only that something is made of videos: `gt`, `Labels`, `test_frame_mask`."""
+    """Return whether a name consists only of sidecar keywords and fillers: `gt`, `Labels`, `test_frame_mask`."""
     return WORD.search(name) is not None and FILLERS.fullmatch(WORD.sub(" ", name)) is not None
 
 
 def _owners(name: str) -> set[str]:
-    """What `name` may be made of: `test001`, `test` and so on for `test001_gt` and `gt_test001`."""
-    found = set()
+    """Return the video names that a sidecar may belong to: `test001` and others for `test001_gt`."""
+    owners = set()
     for word in WORD.finditer(name):
         before, after = name[: word.start()], name[word.end() :]
-        found |= {before[: end.start()] for end in re.finditer(r"[\W_]+|$", before)}
-        found |= {after[begin.end() :] for begin in re.finditer(r"^|[\W_]+", after)}
-    return found - {""}
+        owners |= {before[: end.start()] for end in re.finditer(r"[\W_]+|$", before)}
+        owners |= {after[begin.end() :] for begin in re.finditer(r"^|[\W_]+", after)}
+    return owners - {""}
 
 
 def shows_masks(path: Path) -> bool:
-    """Whether a folder of images, or a video file, shows masks.
+    """Return whether a folder of images or a video file contains masks.
 
-    A folder whose images cannot be read counts as one, a file does not.
+    An unreadable folder counts as masks; an unreadable file does not.
     """
     if not path.is_dir():
         try:
@@ -137,9 +137,9 @@ def _file_shows_masks(path: Path) -> bool:
 
     video = cv2.VideoCapture(str(path))
     frames = int(video.get(cv2.CAP_PROP_FRAME_COUNT))
-    found = []
+    results = []
     for number in range(PICTURES):
         video.set(cv2.CAP_PROP_POS_FRAMES, number * frames // PICTURES)
-        there, picture = video.read()
-        found += [is_mask(picture)] if there else []
-    return bool(found) and all(found)
+        ok, frame = video.read()
+        results += [is_mask(frame)] if ok else []
+    return bool(results) and all(results)

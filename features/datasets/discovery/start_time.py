@@ -1,4 +1,4 @@
-"""When a video began, by the clock on the wall before the camera: from its path, or from what an mp4 file says."""
+"""The local wall-clock start time of a video, from its path or its mp4 header."""
 
 import re
 import struct
@@ -11,7 +11,7 @@ from typing import BinaryIO
 from features.datasets.discovery.recorder_layouts import folder_date, hour_folder_time, is_counter, unix_time
 from features.datasets.discovery.videos import is_video_name
 
-# 08-53-00, 08.53.00, 085300; thousandths may follow if nothing else parts the digits. `PM` says that it counts to 12.
+# 08-53-00, 08.53.00, 085300. Milliseconds may follow if there are no separators. `AM` or `PM` selects 12-hour time.
 TIME = (
     r"(\d\d|(?<!\d)\d(?=[-_.:]\d\d[-_.:]\d\d[-_.\s]?[ap]\.?m(?![a-z]))|(?<=, )\d(?=\.))"
     r"([-_.: h]?)(\d\d)[-_.: m]?(\d\d)(?:(?<=\d{14})\d{3})?(?!\d)"
@@ -22,40 +22,40 @@ YEAR_FIRST = re.compile(rf"(?<!\d)(20\d\d)([-_.]?)(\d\d)\2(\d\d){BETWEEN}{TIME}"
 YEAR_LAST = re.compile(rf"(?<!\d)(\d\d?)([-_.])(\d\d?)\2(20\d\d){BETWEEN}{TIME}", re.IGNORECASE)
 # UniFi Protect always writes the month first: `Front Door - 2-9-2026, 11.21.12pm`.
 _UNIFI = re.compile(r"\d\d?-\d\d?-20\d\d, \d\d?\.\d\d\.\d\d")
-# A time after the name of a camera, in a folder with the date: `porch_08-53-00`. Six bare digits could be anything.
+# A time after a camera name, in a folder named by date: `porch_08-53-00`. Six bare digits are too ambiguous.
 _LATER_TIME = re.compile(r"(?<=[a-z\d][-_ ])(?<!\d\d[-_.])\d\d?([-_.:])\d\d\1\d\d(?!\d)", re.IGNORECASE)
 _HEADER_TOLERANCE = timedelta(minutes=1)
-LONGEST = timedelta(days=1)  # from the first to the second time in a name, if they are beginning and end
+LONGEST = timedelta(days=1)  # between two times in a name that give the start and the end
 
-EPOCH = datetime(1904, 1, 1, tzinfo=UTC)  # of mp4
-FIRST_YEAR = 2000  # a camera whose clock was never set says 1904, 1970 or 1980
-BOXES = 100  # of a file that are looked at
-# Many cameras write when they closed the file. Of a short one, that is near enough to the beginning.
+EPOCH = datetime(1904, 1, 1, tzinfo=UTC)  # the mp4 epoch
+FIRST_YEAR = 2000  # a camera whose clock was never set reports 1904, 1970 or 1980
+BOXES = 100  # mp4 boxes to inspect per level
+# Many cameras record when the file was closed. Up to this duration in seconds, that is close enough to the start.
 SHORT = 3600.0
 
 
 def began(path: Path) -> str:
-    """The local time at which a video began, such as `2026-12-24T08:53:00`; "" if nothing says it clearly.
+    """Return the local start time of a video, such as `2026-12-24T08:53:00`; "" if unknown or ambiguous.
 
-    A name counts more than what the file says: recorders write local time into it, and copies keep it.
+    The name takes priority over the header: recorders put local time in the name, and it survives copying.
     """
     name = path.stem if is_video_name(path.name) else path.name
     path = path.absolute()
-    named = _in_name(name)
-    if is_counter(path, name, dated=named is not None):
-        named, name = None, "-"
+    from_name = _time_from_name(name)
+    if is_counter(path, name, dated=from_name is not None):
+        from_name, name = None, "-"
     # Some recorders have a folder for each day: `2026-12-24/08-53-00.mp4`.
-    found = named or _in_name(f"{path.parent.name} {name}")
-    if found is None:
-        by_folders, header = _in_folders(path.parent / name), _in_file(path)
+    start = from_name or _time_from_name(f"{path.parent.name} {name}")
+    if start is None:
+        by_folders, header = _time_from_folders(path.parent / name), _time_from_header(path)
         # Start times are part of model keys, so a header that agrees with the folders is kept as it is.
         agree = by_folders and header and abs(by_folders - header) <= _HEADER_TOLERANCE
-        found = header if agree else by_folders or header
-    return found.isoformat(timespec="seconds") if found else ""
+        start = header if agree else by_folders or header
+    return start.isoformat(timespec="seconds") if start else ""
 
 
-def _in_folders(path: Path) -> datetime | None:
-    """The time that the folders and the name (without suffix) of a video give together."""
+def _time_from_folders(path: Path) -> datetime | None:
+    """Parse a time that is split between a video's folders and its name (without suffix)."""
     if time := hour_folder_time(path):
         return time
     date = folder_date(path)
@@ -63,21 +63,23 @@ def _in_folders(path: Path) -> datetime | None:
         return None
     later = _LATER_TIME.search(path.name)
     times = (path.name, path.name[later.start() :] if later else "")
-    return next(filter(None, (_in_name(f"{date:%Y-%m-%d} {time}") for time in times)), unix_time(path.name, date))
+    return next(
+        filter(None, (_time_from_name(f"{date:%Y-%m-%d} {time}") for time in times)), unix_time(path.name, date)
+    )
 
 
-def _in_name(name: str) -> datetime | None:
-    """The time in a name, or the first of two if the other can be the end. None if it can be read in two ways."""
-    found = [match for pattern in (YEAR_FIRST, YEAR_LAST) for match in pattern.finditer(name)]
-    times = [readings for match in sorted(found, key=re.Match.start) if (readings := _readings(match))]
+def _time_from_name(name: str) -> datetime | None:
+    """Parse the time in a name, or the first of two if the second can be the end. Return None if ambiguous."""
+    matches = [match for pattern in (YEAR_FIRST, YEAR_LAST) for match in pattern.finditer(name)]
+    times = [readings for match in sorted(matches, key=re.Match.start) if (readings := _interpretations(match))]
     if not times or any(len(readings) > 1 for readings in times):
         return None
     first, *others = [min(readings) for readings in times]
     return first if len(others) < 2 and all(timedelta(0) <= other - first <= LONGEST for other in others) else None
 
 
-def _readings(match: re.Match[str]) -> set[datetime]:
-    """All times that the digits can mean: 03-04-2026 is in April or in March."""
+def _interpretations(match: re.Match[str]) -> set[datetime]:
+    """Return all valid interpretations of a match: 03-04-2026 may be in April or in March."""
     one, _, two, three, hour, _, minute, second, half = match.groups()
     if half and 1 <= int(hour) <= 12:
         hour = int(hour) % 12 + (12 if half in "pP" else 0)
@@ -91,20 +93,20 @@ def _readings(match: re.Match[str]) -> set[datetime]:
     return readings
 
 
-def _in_file(path: Path) -> datetime | None:
-    """The time in the header of an mp4 file, which is in UTC, by the clock of this computer's time zone."""
+def _time_from_header(path: Path) -> datetime | None:
+    """Read the UTC creation time from an mp4 header and convert it to this computer's time zone."""
     if not path.is_file():
         return None
     with suppress(OSError, struct.error, OverflowError, ValueError), path.open("rb") as file:
-        for kind, size in _boxes(file):
+        for kind, size in _mp4_boxes(file):
             if kind == b"moov":
-                return next((_created(file) for inner, _ in _boxes(file, size) if inner == b"mvhd"), None)
+                return next((_creation_time(file) for inner, _ in _mp4_boxes(file, size) if inner == b"mvhd"), None)
     return None
 
 
-def _boxes(file: BinaryIO, most: int | None = None) -> Iterator[tuple[bytes, int]]:
-    """Kind and content size of each box from here on. The file stands at its content."""
-    end = None if most is None else file.tell() + most
+def _mp4_boxes(file: BinaryIO, max_bytes: int | None = None) -> Iterator[tuple[bytes, int]]:
+    """Yield the type and payload size of each mp4 box, with the file positioned at the payload."""
+    end = None if max_bytes is None else file.tell() + max_bytes
     for _ in range(BOXES):
         start = file.tell()
         if end is not None and start >= end:
@@ -113,19 +115,19 @@ def _boxes(file: BinaryIO, most: int | None = None) -> Iterator[tuple[bytes, int
         if size == 1:
             (size,) = struct.unpack(">Q", file.read(8))
         content = file.tell()
-        if start + size < content:  # 0: it reaches to the end of the file
+        if start + size < content:  # size 0: the box extends to the end of the file
             return
         yield kind, start + size - content
         file.seek(start + size)
 
 
-def _created(file: BinaryIO) -> datetime | None:
-    """When a video began, from the content of its box `mvhd`; None if the clock was not set, or it may be the end."""
-    kind = ">QQIQ" if file.read(4)[:1] == b"\1" else ">IIII"
-    created, modified, scale, length = struct.unpack(kind, file.read(struct.calcsize(kind)))
+def _creation_time(file: BinaryIO) -> datetime | None:
+    """Read the start time from an `mvhd` payload; None if the clock was not set or it may be the end time."""
+    layout = ">QQIQ" if file.read(4)[:1] == b"\1" else ">IIII"
+    created, modified, scale, length = struct.unpack(layout, file.read(struct.calcsize(layout)))
     seconds = length / scale if scale else SHORT + 1
     closed_later = modified - created > seconds / 2
     if seconds > SHORT and not closed_later:
         return None
-    found = datetime.fromtimestamp((EPOCH + timedelta(seconds=created)).timestamp())
-    return found if found.year >= FIRST_YEAR else None
+    start = datetime.fromtimestamp((EPOCH + timedelta(seconds=created)).timestamp())
+    return start if start.year >= FIRST_YEAR else None

@@ -1,4 +1,4 @@
-"""Published files of poses, one format a file: read into `People`, written from them."""
+"""Pose file formats, one module each. They are read into and written from `People`."""
 
 from pathlib import Path
 
@@ -10,24 +10,41 @@ from features.utils.safe_read import reading
 
 
 def pose_format(name: str) -> PoseFormat:
-    """The format registered under a name. Raises ConfigError naming the nearest known name."""
-    found: PoseFormat = find("format", name)()
-    return found
+    """Look up a pose format by name.
+
+    Args:
+        name: A registered format, such as "coco" or "alphapose".
+
+    Returns:
+        The format, with methods to load and write files.
+
+    Raises:
+        ConfigError: The name is unknown. The message suggests the closest one.
+    """
+    instance: PoseFormat = find("format", name)()
+    return instance
 
 
 def detect(path: Path) -> PoseFormat:
-    """The format of a file, or of a folder, by its first few thousand characters.
+    """Detect the format of a pose file from its first few thousand characters.
 
-    Raises SourceError where it is not there, is empty, or looks like none of the formats.
+    Args:
+        path: A pose file, or a folder of trajectories.
+
+    Returns:
+        The first registered format that matches.
+
+    Raises:
+        SourceError: The file is missing or empty, or matches no format.
     """
     if not path.exists():
         raise SourceError(f"{path}: no such file or folder; check the path")
-    known = [pose_format(name) for name in names("format")]
-    with reading(path, "file of poses"):
+    formats = [pose_format(name) for name in names("format")]
+    with reading(path, "pose file"):
         if path.is_file() and not head(path).strip():
-            raise SourceError(f"{path} is empty; get it again (a video without persons is {{}} or [])")
-        fitting = next((one for one in known if one.fits(path)), None)
-    if fitting is None:
-        expected = ", ".join(one.name for one in known)
-        raise SourceError(f"{path} looks like no known file of poses ({expected}); get it again, or name its format")
-    return fitting
+            raise SourceError(f"{path} is empty; download it again (a video without people is {{}} or [])")
+        match = next((candidate for candidate in formats if candidate.fits(path)), None)
+    if match is None:
+        expected = ", ".join(candidate.name for candidate in formats)
+        raise SourceError(f"{path} is not in a known pose format ({expected}); download it again, or set its format")
+    return match

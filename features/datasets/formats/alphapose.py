@@ -1,4 +1,4 @@
-"""AlphaPose's results JSON: a flat list of persons, frames named by their images. (MVIG-SJTU/AlphaPose @c60106d)"""
+"""AlphaPose's results JSON (MVIG-SJTU/AlphaPose @c60106d): a flat list of poses, keyed by image name."""
 
 import re
 from collections.abc import Sequence
@@ -24,10 +24,10 @@ _OPENPOSE = re.compile(r'\s*\{\s*"[^"]*"\s*:\s*\{\s*"version"\s*:')
 
 
 class AlphaPoseResults(PoseFormat):
-    """`alphapose-results.json` of any version: with or without box and track, of a video or of an image folder.
+    """`alphapose-results.json` of any version, with or without boxes and tracks, from a video or an image folder.
 
-    A frame of an image folder is the place of its image in the folder; of a video, and where the folder is not known,
-    it is the number at the end of its image's name.
+    For an image folder, a frame is the image's index in the folder. For a video, or if the folder is unknown, it is the
+    number at the end of the image's name.
     """
 
     name = "alphapose"
@@ -35,7 +35,7 @@ class AlphaPoseResults(PoseFormat):
     keyed = False
 
     def fits(self, path: Path) -> bool:
-        """Whether the first person names its image, or has a box or a track as AlphaPose calls them; `[]` fits."""
+        """Return whether the first entry has an image name, or AlphaPose's `box` or `idx`. `[]` also matches."""
         entry = first_entry(path)
         if entry is None:
             return _OPENPOSE.match(head(path)) is not None
@@ -44,9 +44,9 @@ class AlphaPoseResults(PoseFormat):
         )
 
     def parse(self, path: Path, names: Sequence[str]) -> PoseFile:
-        """All persons; without tracking they have no id, which is remarked.
+        """Read all poses. Untracked poses get no ID, with a warning.
 
-        Raises SourceError for images that cannot be put in order, and for the 18 joints of `--format cmu` or `open`.
+        Raises SourceError if the images cannot be ordered, or for the 18 joints of `--format cmu` or `open`.
         """
         content = read_json(path)
         if isinstance(content, dict) and _OPENPOSE.match(head(path)):
@@ -58,7 +58,7 @@ class AlphaPoseResults(PoseFormat):
         rows, untracked = PersonRows(path), 0
         for frame, entry in zip(frames, listed, strict=True):
             where = f"{path}: frame {frame}"
-            person = _person(entry.get("idx"), where)
+            person = _track_id(entry.get("idx"), where)
             untracked += person == NOBODY
             rows.add(frame, person, entry.get("keypoints"), entry.get("score"), corners(entry.get("box"), where))
         remark = (
@@ -67,15 +67,15 @@ class AlphaPoseResults(PoseFormat):
         return PoseFile(rows.people(), rows.remarks + ((remark,) if untracked else ()), matched=bool(matched))
 
     def put(self, found: People, path: Path, names: Sequence[str], remarks: list[str]) -> None:
-        """Write all persons by frame. Images are called `0.jpg`, `1.jpg`, ... unless `names` has other names."""
+        """Write all poses in frame order. Images are named `0.jpg`, `1.jpg`, ... unless `names` is given."""
         images = [names[frame] if names else f"{frame}.jpg" for frame in found.frames.tolist()]
         write_json(path, as_entries(found, images, "box", "idx", remarks))
 
 
-def _person(idx: Any, where: str) -> int:
-    """The track; `NOBODY` where there is none, or where it is a list, as AlphaPose leaves it without tracking."""
+def _track_id(idx: Any, where: str) -> int:
+    """Parse the track ID; `NOBODY` if it is missing or a list, which AlphaPose writes without tracking."""
     if idx is None or isinstance(idx, list):
         return NOBODY
     if isinstance(idx, dict | str):
-        raise SourceError(f"{where}: idx is {kind_of(idx)}, expected the number of a track; get the file again")
+        raise SourceError(f"{where}: idx is {kind_of(idx)}, expected a track ID; download the file again")
     return whole(idx, where, "idx")

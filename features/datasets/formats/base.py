@@ -1,4 +1,4 @@
-"""What every format of pose files shares: persons are collected and checked one by one; boxes in two forms."""
+"""The pose format interface, with row-by-row validation and box conversion helpers."""
 
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
@@ -14,24 +14,24 @@ from features.errors import SourceError
 from features.utils.safe_read import reading
 
 KEYPOINTS = 3 * len(COCO17)
-# A larger number of an image or a person is damage.
+# A larger image or person ID indicates a damaged file.
 LARGEST = 2**31 - 1
-# A larger number of a frame is damage, too: ten million frames are more than four days at 25 frames per second.
+# So does a larger frame number: ten million frames are more than four days at 25 frames per second.
 LONGEST = 10_000_000
-# Larger coordinates and scores are damage, also below 0: no picture is so large. So trackers and networks can compute
-# with squares and areas.
+# So does a coordinate or score of larger magnitude. The limit also lets trackers and networks compute squares and areas
+# without overflow.
 FARTHEST = 1e6
-# The score of a person without one, in formats whose readers need it.
+# Written for a missing pose score, in formats that require one.
 NO_DOUBT = 1.0
 
 
 @dataclass(frozen=True)
 class PoseFile:
-    """The content of a file.
+    """The content of a pose file.
 
-    remarks   what a user should know of it, a line each
-    permuted  what the published loader would mix up; "" where it reads the file as we do
-    matched   whether the file names the video's images, so that frames count from 0
+    remarks   warnings for the user, one line each
+    permuted  how the reference loader would reorder the poses; "" if it reads the file correctly
+    matched   whether the file names the video's images, in which case frames are 0-based
     """
 
     people: People
@@ -41,12 +41,12 @@ class PoseFile:
 
 
 class PoseFormat(ABC):
-    """One format of pose files. It stands in the registry's group `format`.
+    """Base class for pose file formats, registered in the group `format`.
 
-    name        as in the registry
-    suffixes    endings of file names after the clip's name, the usual one first; "" where a clip is a folder
-    keyed       whether it only holds persons with an id
-    holds_many  whether one file holds many videos; no format of poses does
+    name        the registered name
+    suffixes    file name suffixes after the clip name, the usual one first; "" if a clip is a folder
+    keyed       whether the format can store only poses with a track ID
+    holds_many  whether one file contains many videos; False for all pose formats
     """
 
     name: ClassVar[str]
@@ -56,31 +56,32 @@ class PoseFormat(ABC):
 
     @abstractmethod
     def fits(self, path: Path) -> bool:
-        """Whether a file looks like one of this format; only its beginning is read."""
+        """Return whether a file appears to be in this format, reading only its start."""
 
     def load(self, path: Path, names: Sequence[str] = ()) -> PoseFile:
-        """All persons of a file, frames numbered as the file numbers them.
+        """Read all poses of a file, keeping its frame numbering.
 
-        `names` are the file names of the video's frames, for formats that name them: where the file names no others,
-        a frame is the place of its name.
+        `names` are the file names of the video's frames, for formats that refer to images. If all of the file's images
+        are among them, a frame is the index of its name.
 
-        Raises SourceError saying what is wrong, and where: person and frame.
+        Raises SourceError that names the problem, the person and the frame.
         """
-        with reading(path, f"file of poses in the format {self.name}"):
+        with reading(path, f"pose file in the format {self.name}"):
             return self.parse(path, names)
 
     @abstractmethod
     def parse(self, path: Path, names: Sequence[str]) -> PoseFile:
-        """What `load` returns. Any error says that the file is damaged; a SourceError is shown as it is."""
+        """Implement `load`. A SourceError is shown as is; any other error is reported as a damaged file."""
 
     def read(self, path: Path) -> People:
-        """All persons of a file, without the remarks."""
+        """Read all poses of a file, discarding the warnings."""
         return self.load(path).people
 
     def write(self, found: People, path: Path, names: Sequence[str] = ()) -> tuple[str, ...]:
-        """Write people to a file; what it could not hold, as remarks. A `keyed` format leaves out those without an id.
+        """Write poses to a file, and return warnings about data that the format cannot store.
 
-        `names` are the file names of the video's frames, for formats that name them.
+        A `keyed` format drops poses without a track ID. `names` are the file names of the video's frames, for formats
+        that refer to images.
         """
         remarks: list[str] = []
         self.put(with_ids(found, remarks) if self.keyed else found, path, names, remarks)
@@ -88,15 +89,15 @@ class PoseFormat(ABC):
 
     @abstractmethod
     def put(self, found: People, path: Path, names: Sequence[str], remarks: list[str]) -> None:
-        """What `write` does; `remarks` takes a line for each thing that the format cannot hold."""
+        """Implement `write`, appending a line to `remarks` for each kind of data that is lost."""
 
     def file_name(self, clip: str) -> str:
-        """The usual name of a clip's file."""
+        """Return the usual file name for a clip."""
         return f"{clip}{self.suffixes[0]}"
 
 
 class PersonRows:
-    """Collects the persons of a file and checks each of them."""
+    """A builder that collects and validates the poses of a file."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -116,17 +117,17 @@ class PersonRows:
         score: Any = None,
         box: np.ndarray | None = None,
     ) -> None:
-        """One person in one frame: 51 numbers, a score or None, x1, y1, x2, y2 and the detector's score.
+        """Add one pose: 51 keypoint values, an optional score, and an optional box (x1, y1, x2, y2, score).
 
-        Of a skeleton that extends COCO's, the first 17 joints are kept.
+        For a skeleton that extends COCO's, the first 17 joints are kept.
 
-        Raises SourceError for anything else, and for a person who is twice in a frame.
+        Raises SourceError for invalid values, or if the person already appears in the frame.
         """
         where = f"{self.path}: {spot(person, frame)}"
         if frame >= LONGEST:
-            raise SourceError(f"{where} is beyond {LONGEST} frames, which no video has; get the file again")
+            raise SourceError(f"{where} is beyond the limit of {LONGEST} frames; download the file again")
         if person != NOBODY and (person, frame) in self._seen:
-            raise SourceError(f"{where} is there twice; keep one of them")
+            raise SourceError(f"{where} appears twice; keep one of them")
         self._seen.add((person, frame))
         self._frames.append(frame)
         self._ids.append(person)
@@ -148,14 +149,14 @@ class PersonRows:
 
     @property
     def remarks(self) -> tuple[str, ...]:
-        """Which joints were dropped."""
+        """Warnings about dropped joints."""
         return tuple(
             f"poses have {joints} joints ({EXTENDED_SKELETONS[joints]}); the first 17, which are COCO's, were kept"
             for joints in sorted(self._extended)
         )
 
     def people(self) -> People:
-        """All persons, by frame."""
+        """Return all poses, sorted by frame."""
         if not self._frames:
             return People.nobody()
         stacked = np.stack(self._keypoints), np.array(self._scores), np.stack(self._boxes)
@@ -163,45 +164,47 @@ class PersonRows:
 
 
 def numbers(value: Any, count: int, where: str, what: str) -> np.ndarray:
-    """float64 (count,) from a list of plain numbers.
+    """Validate a list of plain numbers and convert it to float64 (count,).
 
-    Raises SourceError for another length, for anything that is not a finite number (true, null, text, NaN), and for
-    numbers beyond `FARTHEST`.
+    Raises SourceError for a wrong length, a value that is not a finite number (true, null, text, NaN), or a magnitude
+    above `FARTHEST`.
     """
     if not isinstance(value, list | tuple):
-        raise SourceError(f"{where}: {what} is {kind_of(value)}, expected {count} numbers; get the file again")
+        raise SourceError(f"{where}: {what} is {kind_of(value)}, expected {count} numbers; download the file again")
     if len(value) != count:
-        raise SourceError(f"{where}: {what} has {len(value)} numbers, expected {count}; get the file again")
-    if strange := [entry for entry in value if type(entry) not in (int, float)]:
-        raise SourceError(f"{where}: {what} holds {kind_of(strange[0])}, expected numbers; get the file again")
+        raise SourceError(f"{where}: {what} has {len(value)} numbers, expected {count}; download the file again")
+    if invalid := [entry for entry in value if type(entry) not in (int, float)]:
+        raise SourceError(f"{where}: {what} contains {kind_of(invalid[0])}, expected numbers; download the file again")
     try:
-        found = np.array(value, np.float64)
+        array = np.array(value, np.float64)
     except OverflowError:
-        found = np.array([np.inf])
-    if not np.isfinite(found).all():
-        raise SourceError(f"{where}: {what} holds a number that is not finite; get the file again")
-    refuse_far(found, f"{where}: {what}")
-    return found
+        array = np.array([np.inf])
+    if not np.isfinite(array).all():
+        raise SourceError(f"{where}: {what} contains a number that is not finite; download the file again")
+    refuse_far(array, f"{where}: {what}")
+    return array
 
 
 def refuse_far(found: np.ndarray, where: str) -> None:
-    """Raise SourceError where one of many numbers is too large for a coordinate or a score."""
+    """Raise SourceError if any value is too large for a coordinate or a score."""
     far = found[np.abs(found) > FARTHEST]
     if len(far):
-        raise SourceError(f"{where} holds {far[0]:g}, damage: numbers reach {FARTHEST:.0f} at most; get the file again")
+        raise SourceError(f"{where} contains {far[0]:g}, beyond the limit of {FARTHEST:.0f}; download the file again")
 
 
 def whole(value: Any, where: str, what: str) -> int:
-    """A number of a frame or a person, 0 to 2^31 - 1; 3.0 is 3. Raises SourceError for anything else."""
+    """Parse a frame or person number from 0 to 2^31 - 1; 3.0 is accepted. Raises SourceError otherwise."""
     if type(value) is float and value.is_integer():
         value = int(value)
     if type(value) is not int or not 0 <= value <= LARGEST:
-        raise SourceError(f"{where}: {what} is {kind_of(value)}, expected a whole number from 0; get the file again")
+        raise SourceError(
+            f"{where}: {what} is {kind_of(value)}, expected a non-negative integer; download the file again"
+        )
     return value
 
 
 def kind_of(value: Any) -> str:
-    """A value in few words: `None`, `'abc'`, `a list of 3`, `a huge number`."""
+    """Describe a value briefly for messages: `None`, `'abc'`, `a list of 3`, `a huge number`."""
     if isinstance(value, list | tuple):
         return f"a list of {len(value)}"
     if isinstance(value, dict):
@@ -213,29 +216,29 @@ def kind_of(value: Any) -> str:
 
 
 def person_scores(found: People, remarks: list[str]) -> list[float]:
-    """The persons' scores for a format whose readers need them. A missing one is 1, and a remark says so."""
+    """Return the pose scores for a format that requires them. Missing scores become 1, with a warning."""
     missing = int(np.isnan(found.scores).sum())
     if missing:
-        remarks.append(f"{missing} of {len(found)} poses have no score of the person and were given {NO_DOUBT:g}")
+        remarks.append(f"{missing} of {len(found)} poses have no pose score and were given {NO_DOUBT:g}")
     return [float(score) for score in np.where(np.isnan(found.scores), NO_DOUBT, found.scores)]
 
 
 def with_ids(found: People, remarks: list[str]) -> People:
-    """The persons with an id, for a format that needs it; a remark says how many were left out."""
-    known = found.ids != NOBODY
-    if not known.all():
-        remarks.append(f"{int((~known).sum())} of {len(found)} poses belong to no track and were left out")
-    return found.only(known)
+    """Return the poses that have a track ID, with a warning if any are dropped."""
+    tracked = found.ids != NOBODY
+    if not tracked.all():
+        remarks.append(f"{int((~tracked).sum())} of {len(found)} poses belong to no track and were dropped")
+    return found.only(tracked)
 
 
 def without_boxes(found: People, remarks: list[str]) -> None:
-    """Remark that a format does not hold boxes, where there are any."""
+    """Warn if there are boxes, for a format that cannot store them."""
     if np.isfinite(found.boxes).any():
-        remarks.append("boxes and their scores were left out, the format has none")
+        remarks.append("boxes and their scores were dropped because the format has none")
 
 
 def corners(box: Any, where: str) -> np.ndarray | None:
-    """x1, y1, x2, y2 and no score, from x, y, width, height; None for None. Raises SourceError for anything else."""
+    """Convert an optional box x, y, width, height to x1, y1, x2, y2, NaN. Raises SourceError if invalid."""
     if box is None:
         return None
     x, y, width, height = numbers(box, 4, where, "box (x, y, width, height)").tolist()
@@ -243,32 +246,32 @@ def corners(box: Any, where: str) -> np.ndarray | None:
 
 
 def xywh(box: np.ndarray) -> list[float]:
-    """x, y, width, height of a row x1, y1, x2, y2, ..."""
+    """Convert a row x1, y1, x2, y2, ... to x, y, width, height."""
     x1, y1, x2, y2 = box[:4].tolist()
     return [x1, y1, x2 - x1, y2 - y1]
 
 
 def around(keypoints: np.ndarray) -> np.ndarray:
-    """float64 (n, 4): x1, y1, x2, y2 around the joints (n, 17, 3) that are there; zeros where none is."""
-    found = box_around(keypoints[..., :2], keypoints[..., 2] > 0)
-    return np.where(np.isfinite(found), found, 0.0)
+    """Return boxes, float64 (n, 4) as x1, y1, x2, y2, around the visible joints (n, 17, 3); zeros if none."""
+    boxes = box_around(keypoints[..., :2], keypoints[..., 2] > 0)
+    return np.where(np.isfinite(boxes), boxes, 0.0)
 
 
 def boxed(boxes: np.ndarray) -> np.ndarray:
-    """bool (n,): which rows of boxes (n, 5) hold one."""
-    found: np.ndarray = np.isfinite(boxes[:, :4]).all(axis=1)
-    return found
+    """Return bool (n,): which rows of boxes (n, 5) contain a box."""
+    present: np.ndarray = np.isfinite(boxes[:, :4]).all(axis=1)
+    return present
 
 
 def all_boxed(found: People, remarks: list[str]) -> np.ndarray:
-    """float64 (n, 4): the box of each person. Without one it is the box around the joints, and a remark says so."""
+    """Return a box for every pose, float64 (n, 4). A missing box is fitted to the joints, with a warning."""
     has_box = boxed(found.boxes)
     if not has_box.all():
-        remarks.append(f"{int((~has_box).sum())} of {len(found)} poses have no box and were given that of their joints")
+        remarks.append(f"{int((~has_box).sum())} of {len(found)} poses have no box and got one around their joints")
     return np.where(has_box[:, None], found.boxes[:, :4], around(found.keypoints))
 
 
 def without_box_scores(boxes: np.ndarray, remarks: list[str]) -> None:
-    """Remark that a format does not hold the detector's scores, where there are any."""
+    """Warn if there are detector scores, for a format that cannot store them."""
     if np.isfinite(boxes[:, 4]).any():
-        remarks.append("the detector's scores of the boxes were left out, the format has none")
+        remarks.append("the detector's box scores were dropped because the format has none")

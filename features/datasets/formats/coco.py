@@ -1,4 +1,4 @@
-"""COCO keypoints JSON: annotations (images and persons) and results (a flat list). (cocodataset/cocoapi)"""
+"""COCO keypoints JSON (cocodataset/cocoapi): annotation files and flat result lists."""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -30,11 +30,11 @@ _ANNOTATIONS = re.compile(r'\s*\{\s*"(info|images|annotations|categories|license
 
 
 class Coco(PoseFormat):
-    """The third value of a joint stays as it is: a visibility 0, 1, 2 in annotations, a score in results.
+    """COCO keypoints. A joint's third value is kept as is: visibility 0, 1, 2 in annotations, a score in results.
 
-    A frame of an image folder is the place of its image in the folder, where the file names its images; otherwise it is
-    the number at the end of its image's file name; in results, and for images without file names, it is the image's
-    id. `track_id`, also in `attributes`, identifies the person.
+    If the file names the images of a frame folder, a frame is the image's index in that folder. Otherwise it is the
+    number at the end of the image's file name. In results, and for images without file names, it is the image ID.
+    `track_id`, also under `attributes`, identifies the person.
 
     `categories` gives the category IDs of people and the order of their joints.
     """
@@ -44,7 +44,7 @@ class Coco(PoseFormat):
     keyed = False
 
     def fits(self, path: Path) -> bool:
-        """Whether it begins like annotations, or is a list of poses by image number with no field of another format."""
+        """Return whether the file starts like annotations, or like results with no field of another format."""
         entry = first_entry(path)
         if entry is None:
             return _ANNOTATIONS.match(head(path)) is not None
@@ -52,28 +52,30 @@ class Coco(PoseFormat):
         return numbered and not {"box", "idx"} & entry.keys() and not has_reference(entry)
 
     def parse(self, path: Path, names: Sequence[str]) -> PoseFile:
-        """All persons; crowds are no persons and are left out, which is remarked.
+        """Read all poses. Crowds and other categories are skipped, with a warning.
 
-        Raises SourceError for annotations of images that are not listed, or whose names have no number.
+        Raises SourceError for annotations of unlisted images, or of images whose names have no number.
         """
         content = read_json(path)
         if isinstance(content, dict):
-            return _annotations(path, content, names)
+            return _parse_annotations(path, content, names)
         listed = entries(path, content)
         images = [entry.get("image_id") for entry in listed]
         matched = places(names, images)
-        return _persons(path, listed, image_frames(path, images, matched), bool(matched), result_categories(listed))
+        return _parse_entries(
+            path, listed, image_frames(path, images, matched), bool(matched), result_categories(listed)
+        )
 
     def put(self, found: People, path: Path, names: Sequence[str], remarks: list[str]) -> None:
-        """Write results, images numbered as the frames; with `names` annotations, which name the images of all frames.
+        """Write results with frame numbers as image IDs, or an annotation file for all frames if `names` is given.
 
-        Annotations keep the joints' scores where COCO has visibilities.
+        Annotations store the joint scores in place of COCO's visibility flags.
         """
         persons = as_entries(found, found.frames.tolist(), "bbox", "track_id", remarks)
-        write_json(path, _annotated(persons, names) if names else persons)
+        write_json(path, _build_annotations(persons, names) if names else persons)
 
 
-def _annotations(path: Path, content: Mapping[str, Any], names: Sequence[str]) -> PoseFile:
+def _parse_annotations(path: Path, content: Mapping[str, Any], names: Sequence[str]) -> PoseFile:
     if "annotations" not in content:
         raise SourceError(f"{path} has no 'annotations'; is it another format?")
     images = {}
@@ -85,31 +87,31 @@ def _annotations(path: Path, content: Mapping[str, Any], names: Sequence[str]) -
     listed = entries(path, content["annotations"])
     for number, entry in enumerate(listed):
         if whole(entry.get("image_id"), f"{path}: annotation {number}", "image_id") not in frames:
-            raise SourceError(f"{path}: annotation {number} is of image {entry['image_id']}, which is not listed")
+            raise SourceError(f"{path}: annotation {number} refers to image {entry['image_id']}, which is not listed")
     categories = content.get("categories")
     people = person_categories(categories) if categories else result_categories(listed)
-    return _persons(path, listed, [frames[int(entry["image_id"])] for entry in listed], bool(matched), people)
+    return _parse_entries(path, listed, [frames[int(entry["image_id"])] for entry in listed], bool(matched), people)
 
 
-def _persons(
+def _parse_entries(
     path: Path, listed: Sequence[Mapping[str, Any]], frames: Sequence[int], matched: bool, people: PersonCategories
 ) -> PoseFile:
-    rows, left_out, default = PersonRows(path), 0, next(iter(people))
+    rows, skipped, default = PersonRows(path), 0, next(iter(people))
     for frame, entry in zip(frames, listed, strict=True):
         where, category = f"{path}: frame {frame}", entry.get("category_id", default)
         if category not in people or entry.get("iscrowd"):
-            left_out += 1
+            skipped += 1
             continue
         keypoints = _in_coco_order(entry.get("keypoints"), people[category], where)
         rows.add(frame, _track_id(entry, where), keypoints, entry.get("score"), corners(entry.get("bbox"), where))
     remarks = [*rows.remarks, *dict.fromkeys(filter(None, map(_joint_remark, people.values())))]
-    if left_out:
-        remarks.append(f"{left_out} of {len(listed)} entries are crowds or no persons and were left out")
+    if skipped:
+        remarks.append(f"{skipped} of {len(listed)} entries are crowds or not people and were skipped")
     return PoseFile(rows.people(), tuple(remarks), matched=matched)
 
 
 def _track_id(entry: Mapping[str, Any], where: str) -> int:
-    """`track_id` of an annotation, or of its `attributes`, where CVAT writes it."""
+    """Read an annotation's `track_id`, also from `attributes`, where CVAT writes it."""
     if "track_id" in entry:
         return whole(entry["track_id"], where, "track_id")
     attributes = entry.get("attributes")
@@ -132,8 +134,8 @@ def _joint_remark(order: JointOrder | None) -> str:
     return f"the file has no {', '.join(order.missing)}; these joints were given the score 0" if order.missing else ""
 
 
-def _annotated(persons: Sequence[Mapping[str, Any]], names: Sequence[str]) -> dict[str, Any]:
-    """Annotations of all images `names`, with ids from 1 as COCO has them, and the fields its readers ask for."""
+def _build_annotations(persons: Sequence[Mapping[str, Any]], names: Sequence[str]) -> dict[str, Any]:
+    """Build an annotation file for the images `names`, with 1-based annotation IDs and all required fields."""
     images = [{"id": number, "file_name": name} for number, name in enumerate(names)]
     annotations = []
     for number, person in enumerate(persons, 1):

@@ -1,4 +1,4 @@
-"""Which categories of a COCO file are people, and in which order they list their joints."""
+"""Detection of the person categories in a COCO file, and of their joint order."""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -11,15 +11,15 @@ PERSON = 1  # COCO's own ID
 _PERSON_NAME = re.compile(r"(?<![a-z])(persons?|people|humans?|pedestrians?)(?![a-z])", re.IGNORECASE)
 _LIMB_JOINTS = frozenset(COCO17[5:])
 
-# Category ID -> the order of its joints; None if their names do not tell it.
+# Category ID -> its joint order; None if the joint names do not determine it.
 PersonCategories = dict[Any, JointOrder | None]
 
 
 def person_categories(categories: Sequence[Mapping[str, Any]]) -> PersonCategories:
-    """The categories of people in an annotation file.
+    """Return the person categories of an annotation file.
 
-    They are called so, or have human limbs. Categories without joints are ignored if another one has joints. If
-    nothing identifies people, it is the only category with joints, or else COCO's ID.
+    A category qualifies by its name or by having human limb joints. Categories without joints are ignored if another
+    one has joints. If none qualifies, the only category with joints is used, or else COCO's person ID.
     """
     with_joints = [category for category in categories if _joint_names(category)]
     people = [category for category in with_joints or categories if _is_person(category)]
@@ -30,7 +30,7 @@ def person_categories(categories: Sequence[Mapping[str, Any]]) -> PersonCategori
 
 
 def result_categories(entries: Sequence[Mapping[str, Any]]) -> PersonCategories:
-    """The category of people in a file that lists no categories: COCO's ID, or 0 if all entries have that."""
+    """Return the person category of a file without categories: COCO's ID, or 0 if all entries use that."""
     used = {entry.get("category_id", PERSON) for entry in entries}
     return {0 if used == {0} else PERSON: JointOrder()}
 

@@ -1,6 +1,6 @@
-"""Finds the pose files that released versions misread or rejected, so that only their artifacts get new keys.
+"""Detection of pose files that released versions misread or rejected, so that only their artifacts get new keys.
 
-This runs while planning. It looks at the head of each file, and searches COCO files without parsing their poses.
+This runs during planning, so it reads only the start of each file, and searches COCO files without parsing their poses.
 """
 
 import json
@@ -19,7 +19,7 @@ _KEYPOINTS = re.compile(r'"keypoints"\s*:\s*\[\s*([-\d][^\]]*)\]')
 
 
 def was_misread(path: Path) -> bool:
-    """Whether a pose file has extra joints, another joint order or person category, or CVAT's track IDs."""
+    """Return whether a pose file has extra joints, another joint order or person category, or CVAT track IDs."""
     try:
         start = head(path)
         if not start.lstrip().startswith(("{", "[")):

@@ -1,7 +1,7 @@
-"""NJUST-Anomaly's pose JSON: a list of objects, one for each person and frame.
+"""NJUST-Anomaly's pose JSON: a list with one object per person and frame.
 
-No sample is public; fields are those that the scripts of its authors' method read (sharling-lz/mp-gcn). Whether
-`image_id` counts from 0 or from 1 is not documented; their AUC script compares it with positions from 0.
+No sample is public, so the fields are those that the authors' scripts read (sharling-lz/mp-gcn). It is not documented
+whether `image_id` is 0-based or 1-based; their AUC script compares it with 0-based positions.
 """
 
 from collections.abc import Mapping, Sequence
@@ -23,25 +23,25 @@ from features.datasets.formats.base import (
 from features.datasets.formats.json_files import entries, first_entry, read_json, write_json
 from features.datasets.people import People
 
-# What MP-GCN reads beside keypoints: the point that is subtracted from all joints, and the area for the OKS.
+# Extra fields that MP-GCN reads: the point that is subtracted from all joints, and the area for OKS.
 REFERENCE = ("center", "point_x", "s_area")
 
 
 class Njust(PoseFormat):
-    """`<n>.json`. The box is `center` with `w` and `h`; `point_x`, `point_y` and `s_area` follow from it."""
+    """`<n>.json`. The box is given by `center`, `w` and `h`; `point_x`, `point_y` and `s_area` derive from it."""
 
     name = "njust"
     suffixes = (".json",)
 
     def fits(self, path: Path) -> bool:
-        """Whether the first person has a track and one of the fields that only MP-GCN reads."""
+        """Return whether the first entry has a track ID and a field specific to MP-GCN."""
         entry = first_entry(path)
         return entry is not None and "track_id" in entry and has_reference(entry)
 
     def parse(self, path: Path, names: Sequence[str]) -> PoseFile:
-        """All persons, frames as `image_id` counts them.
+        """Read all poses, with `image_id` as the frame number.
 
-        Raises SourceError for an entry without whole `image_id` and `track_id`.
+        Raises SourceError for an entry without an integer `image_id` and `track_id`.
         """
         rows = PersonRows(path)
         for number, entry in enumerate(entries(path, read_json(path))):
@@ -52,7 +52,7 @@ class Njust(PoseFormat):
         return PoseFile(rows.people(), rows.remarks)
 
     def put(self, found: People, path: Path, names: Sequence[str], remarks: list[str]) -> None:
-        """Write all persons with an id. A pose without a box gets the box around its joints, and a remark says so."""
+        """Write all tracked poses. A missing box is fitted to the joints, with a warning."""
         boxes = all_boxed(found, remarks)
         without_box_scores(found.boxes, remarks)
         content = []
@@ -64,7 +64,7 @@ class Njust(PoseFormat):
 
 
 def has_reference(entry: Mapping[str, Any]) -> bool:
-    """Whether an entry has one of the fields that only MP-GCN reads."""
+    """Return whether an entry has a field specific to MP-GCN."""
     return any(field in entry for field in REFERENCE)
 
 

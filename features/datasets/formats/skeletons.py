@@ -1,4 +1,4 @@
-"""Maps the joints of other skeletons to COCO's 17, by their names or by their number."""
+"""Mapping of other skeletons to the 17 COCO joints, by joint names or by joint count."""
 
 import re
 from collections.abc import Sequence
@@ -15,10 +15,10 @@ _SIDED = re.compile(rf"(left|right|l|r|)({_BODY_PARTS})(left|right|l|r|)")
 
 @dataclass(frozen=True)
 class JointOrder:
-    """Where a file keeps COCO's joints.
+    """The positions of the COCO joints in a file's skeleton.
 
-    joints   number of joints of each pose in the file
-    sources  for each of COCO's joints, its index in the file; None if the file lacks it
+    joints   number of joints per pose in the file
+    sources  for each COCO joint, its index in the file; None if the file lacks it
     """
 
     joints: int = len(COCO17)
@@ -26,10 +26,10 @@ class JointOrder:
 
     @classmethod
     def from_names(cls, names: Sequence[Any]) -> "JointOrder | None":
-        """The order of joints with these names; None if no name is one of COCO's, or a name is repeated."""
-        known = [(coco_name(str(name)), index) for index, name in enumerate(names)]
-        indices = {name: index for name, index in known if name}
-        if not indices or len(indices) < sum(bool(name) for name, _ in known):
+        """Infer the order from joint names; None if no name is a COCO joint, or a joint is repeated."""
+        mapped = [(coco_name(str(name)), index) for index, name in enumerate(names)]
+        indices = {name: index for name, index in mapped if name}
+        if not indices or len(indices) < sum(bool(name) for name, _ in mapped):
             return None
         if len(names) == len(COCO17) and all(COCO17[index] == name for name, index in indices.items()):
             return cls()  # the unknown names are misspelt, or synonyms
@@ -41,13 +41,13 @@ class JointOrder:
         return [name for name, source in zip(COCO17, self.sources, strict=True) if source is None]
 
     def to_coco(self, keypoints: Sequence[Any]) -> list[Any]:
-        """x, y and score of COCO's joints from those of the file's joints. A missing joint is 0, 0, 0."""
+        """Reorder flat (x, y, score) triples into COCO order. A missing joint is 0, 0, 0."""
         triples = ((0, 0, 0) if source is None else keypoints[3 * source : 3 * source + 3] for source in self.sources)
         return [value for triple in triples for value in triple]
 
 
 def coco_name(name: str) -> str:
-    """COCO's name of a joint, or "" if COCO has no such joint.
+    """Return COCO's name for a joint, or "" if COCO has no such joint.
 
     >>> coco_name("LShoulder"), coco_name("knee (right)"), coco_name("neck")
     ('left_shoulder', 'right_knee', '')

@@ -1,4 +1,4 @@
-"""Tracked-person JSON: what STG-NF and GEPC read. One object, person -> frame -> keypoints and score."""
+"""Tracked-person JSON, as read by STG-NF and GEPC: one object of person -> frame -> keypoints and score."""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -19,34 +19,36 @@ from features.datasets.formats.json_files import by_number, head, read_json, wri
 from features.datasets.people import People
 from features.errors import SourceError
 
-# Persons are objects or lists of objects, whose values are objects again; what COCO files begin with is no person.
+# A person is an object of objects, or a list of them. The top-level keys of COCO files are excluded.
 _PERSONS = re.compile(
     r'\s*\{\s*(\}|"(?!(info|images|annotations|categories|licenses)")[^"]*"\s*:\s*'
     r'(\{\s*(\}|"[^"]*"\s*:\s*\{)|\[\s*(\]|\{\s*(\}|"[^"]*"\s*:\s*\{))))'
 )
-# Digits of a frame (orhir/STG-NF @edb5f32, gen_data.py); more where a video needs them, so that the order of the keys
-# as text is the order in time.
+# Zero-padded width of frame keys (orhir/STG-NF @edb5f32, gen_data.py). Longer videos get more digits, so that
+# lexicographic order stays chronological.
 DIGITS = 4
 
 
 class TrackedPerson(PoseFormat):
-    """`<clip>_alphapose_tracked_person.json`. Persons and frames are visited by number, other fields ignored."""
+    """`<clip>_alphapose_tracked_person.json`. People and frames are read in numeric order; other fields are ignored."""
 
     name = "tracked-person"
     suffixes = ("_alphapose_tracked_person.json", "_tracked_person.json", ".json")
 
     def fits(self, path: Path) -> bool:
-        """Whether it begins as an object of persons; `{}` is nobody."""
+        """Return whether the file starts with an object of people. `{}` is a video without people."""
         return _PERSONS.match(head(path)) is not None
 
     def parse(self, path: Path, names: Sequence[str]) -> PoseFile:
-        """All persons, in time. `permuted` says where the published code would put their poses into another order.
+        """Read all poses in time order. `permuted` reports if the reference code would order them differently.
 
-        Raises SourceError for persons and frames that are no whole numbers, or are there twice.
+        Raises SourceError for person or frame keys that are not integers, or are duplicated.
         """
         content = read_json(path)
         if not isinstance(content, dict):
-            raise SourceError(f"{path} holds {kind_of(content)}, expected an object of persons; is it another format?")
+            raise SourceError(
+                f"{path} contains {kind_of(content)}, expected an object of people; is it another format?"
+            )
         rows, permuted = PersonRows(path), []
         for person, track in by_number(content, str(path), "person").items():
             keys = _frames(track, f"{path}: person {person}")
@@ -54,12 +56,14 @@ class TrackedPerson(PoseFormat):
                 permuted.append(keys)
             for frame, entry in by_number(keys, f"{path}: person {person}", "frame").items():
                 if not isinstance(entry, dict) or "keypoints" not in entry:
-                    raise SourceError(f"{path}: person {person}, frame {frame} has no keypoints; get the file again")
+                    raise SourceError(
+                        f"{path}: person {person}, frame {frame} has no keypoints; download the file again"
+                    )
                 rows.add(frame, person, entry["keypoints"], entry.get("scores"))
         return PoseFile(rows.people(), rows.remarks, permuted=_permutation(permuted, len(content)))
 
     def put(self, found: People, path: Path, names: Sequence[str], remarks: list[str]) -> None:
-        """Write all persons with an id; numbers of frames are padded with zeros."""
+        """Write all tracked poses, with zero-padded frame numbers."""
         without_boxes(found, remarks)
         digits = max(DIGITS, len(str(found.frames.max(initial=0))))
         content: dict[str, dict[str, Any]] = {str(person): {} for person in sorted(set(found.ids.tolist()))}
@@ -71,14 +75,14 @@ class TrackedPerson(PoseFormat):
 
 
 def _frames(track: Any, where: str) -> Mapping[str, Any]:
-    """Frame key -> entry of one person, from an object or a list of objects."""
+    """Return frame key -> entry of one person, from an object or a list of objects."""
     parts = [track] if isinstance(track, dict) else track
     if not isinstance(parts, list) or not all(isinstance(part, dict) for part in parts):
         raise SourceError(f"{where} is {kind_of(track)}, expected an object of frames, or a list of them")
     merged: dict[str, Any] = {}
     for part in parts:
-        if twice := merged.keys() & part.keys():
-            raise SourceError(f"{where}: frame {min(twice)} is there twice; keep one of them")
+        if duplicates := merged.keys() & part.keys():
+            raise SourceError(f"{where}: frame {min(duplicates)} appears twice; keep one of them")
         merged |= part
     by_number(merged, where, "frame")
     return merged
@@ -90,6 +94,6 @@ def _permutation(permuted: Sequence[Mapping[str, Any]], persons: int) -> str:
     keys = sorted(permuted[0])
     later, sooner = next((a, b) for a, b in pairwise(keys) if int(a) > int(b))
     return (
-        f"{len(permuted)} of {persons} persons have frame keys that sort differently as text ({later!r} before "
+        f"{len(permuted)} of {persons} tracks have frame keys that sort differently as text ({later!r} before "
         f"{sooner!r}), so that STG-NF's own loader permutes their poses"
     )

@@ -1,1 +1,1 @@
-"""Matches precomputed poses and boxes to videos."""
+"""Matching of precomputed poses, boxes, flow and clip features to videos."""

@@ -1,9 +1,9 @@
-"""Published boxes of many videos in one file, an entry for each frame, as VEC's code writes them.
+"""Precomputed boxes in VEC's format: one file for many videos, with one entry per frame.
 
-Such a file does not say where a video begins. That follows from the lengths of the videos before it. So the key of a
-video's boxes holds the digest of the whole file and the number of the video's first entry. With a digest of its own
-entries, a change of one video's boxes would leave the other videos alone. But then each plan would have to open a
-pickle, of 50 MB for ShanghaiTech; and such files are written as a whole anyway.
+The file does not mark where a video starts; its offset follows from the lengths of the preceding videos. The key of a
+video's boxes therefore includes the digest of the whole file and the video's offset. Hashing only the video's own
+entries would keep the other keys stable when one video changes, but every plan would have to load the pickle (50 MB for
+ShanghaiTech), and such files are rewritten as a whole anyway.
 """
 
 import re
@@ -23,69 +23,69 @@ from features.errors import ConfigError, DatasetError, SourceError
 from features.store.digest import digest
 from features.utils.safe_read import reading
 
-# The role of such files, and their names: `ped2_bboxes_test.npy`, but not `ped2_bboxes_test_classes.npy`.
+# The role and name pattern of box files: `ped2_bboxes_test.npy`, but not `ped2_bboxes_test_classes.npy`.
 ROLE = "boxes"
 NAME = re.compile(r"(?!\.|.*_classes\.).*bboxes.*\.npy", re.IGNORECASE)
-# Word in a file's name -> whose frames it holds. `merge` is LBR-SPR's word for training videos, then test videos.
+# Word in the file name -> splits in the file. `merge` is LBR-SPR's name for training videos followed by test videos.
 SPLITS: dict[str, tuple[Split, ...]] = {"train": ("train",), "test": ("test",), "merge": ("train", "test")}
 POSES_ROLE = "poses"
 _HEADERS = {(1, 0): np.lib.format.read_array_header_1_0, (2, 0): np.lib.format.read_array_header_2_0}
 
 
 def files_by_split(named: Path) -> dict[Split, Path]:
-    """The file with the frames of each split. `named` is that file, or a folder of such files.
+    """Return split -> box file. `named` is a box file or a folder of them.
 
-    Raises ConfigError where there is none, one is no npy file, or two are of one split.
+    Raises ConfigError if there is no file, one is not an npy file, or two cover the same split.
     """
     if not named.exists():
-        raise ConfigError(f"published: {named}, the file or folder of {ROLE}, is not there; check the path")
-    found = [named] if named.is_file() else sorted(path for path in named.glob("*") if NAME.fullmatch(path.name))
-    if not found:
+        raise ConfigError(f"published: {named}, the file or folder of {ROLE}, does not exist; check the path")
+    paths = [named] if named.is_file() else sorted(path for path in named.glob("*") if NAME.fullmatch(path.name))
+    if not paths:
         raise ConfigError(
-            f"published: {named} has no {ROLE}; name a file, or a folder with files such as bboxes_test.npy"
+            f"published: {named} has no {ROLE}; give a file, or a folder with files such as bboxes_test.npy"
         )
     files: dict[Split, Path] = {}
-    for path in found:
+    for path in paths:
         entries(path)
         for split in _splits(path):
             if split in files:
                 raise ConfigError(
                     f"published: the {ROLE} of {split} videos may be {files[split].name} or {path.name} in {named}; "
-                    "keep one there"
+                    "keep only one"
                 )
             files[split] = path
     return files
 
 
 def _splits(path: Path) -> tuple[Split, ...]:
-    """Whose frames a file holds, by its name; without such a word those of all videos."""
-    named = [splits for word, splits in SPLITS.items() if re.search(rf"(?<![a-z]){word}", path.stem.lower())]
-    return named[0] if named else SPLITS["merge"]
+    """Infer the splits in a file from its name. The default is both."""
+    matches = [splits for word, splits in SPLITS.items() if re.search(rf"(?<![a-z]){word}", path.stem.lower())]
+    return matches[0] if matches else SPLITS["merge"]
 
 
 def entries(path: Path) -> int:
-    """For how many frames an npy file has an entry; only its header is read."""
+    """Return the number of per-frame entries in an npy file, reading only its header."""
     shape, *_ = npy_header(path)
     return shape[0] if shape else 0
 
 
 def npy_header(path: Path) -> tuple[tuple[int, ...], np.dtype[Any], int]:
-    """Shape and type of the array in an npy file, and the byte after the header.
+    """Return the shape, dtype and data offset of an npy file.
 
-    Raises SourceError where it is no such file, or cannot be read.
+    Raises SourceError if the file is unreadable or not an npy file.
     """
     with reading(path, "npy file"), path.open("rb") as file:
-        shape, _, kind = _HEADERS[np.lib.format.read_magic(file)](file)
-        return shape, kind, file.tell()
+        shape, _, dtype = _HEADERS[np.lib.format.read_magic(file)](file)
+        return shape, dtype, file.tell()
 
 
 def in_shared_file(video: Video) -> bool:
-    """Whether the boxes of a video lie in a file with those of other videos."""
+    """Return whether a video's boxes are in a file that it shares with other videos."""
     return ROLE in video.files
 
 
 def own_digests(videos: Sequence[Video], files: Mapping[str, Sequence[str]]) -> dict[str, Sequence[str]]:
-    """Role -> digest of each video's part, from the digests of its files; "" where its place in a file is not known."""
+    """Return role -> input digest of each video, given its file digests; "" where the offset is unknown."""
     return {
         role: [own_digest(video, role, content) for video, content in zip(videos, digests, strict=True)]
         if role in (ROLE, POSES_ROLE)
@@ -95,14 +95,14 @@ def own_digests(videos: Sequence[Video], files: Mapping[str, Sequence[str]]) -> 
 
 
 def own_files(video: Video, files: Mapping[str, str]) -> dict[str, str]:
-    """Role -> digest of one video's part."""
+    """Return role -> input digest of one video, given its file digests."""
     return {role: own_digest(video, role, content) for role, content in files.items()}
 
 
 def own_digest(video: Video, role: str, content: str) -> str:
-    """The digest of a video's part of a file, from the file's digest.
+    """Return the digest of a video's part of a file, given the digest of the whole file.
 
-    A pose file that released versions misread gets another digest, so that their artifacts are not reused.
+    A pose file that released versions misread gets a different digest, so that their artifacts are not reused.
     """
     if content and role == POSES_ROLE:
         path = video.files.get(role, video.path if video.recording else None)
@@ -113,58 +113,58 @@ def own_digest(video: Video, role: str, content: str) -> str:
 
 
 def placed(videos: Sequence[Video], frames: Sequence[int]) -> Sequence[Video]:
-    """All videos of a data set with their places in shared files. A place is missing while a length is not known (0).
+    """Return the videos with their offsets in shared files. Offsets stay unset while any length is 0 (unknown).
 
-    Raises ConfigError where a file has more or fewer entries than its videos have frames.
+    Raises ConfigError if a file's entry count differs from the total frame count of its videos.
     """
     if not any(map(in_shared_file, videos)):
         return videos
     lengths = {video.id: int(count) for video, count in zip(videos, frames, strict=True)}
     members: dict[Path, list[Video]] = {}
-    # The order of the authors' lists: training videos first, and names as text.
+    # The reference code's order: training videos first, then lexicographic.
     for video in sorted(videos, key=lambda video: (video.split == "test", video.id)):
         if in_shared_file(video):
             members.setdefault(video.files[ROLE], []).append(video)
     before: dict[str, int] = {}
     for path, inside in members.items():
-        before |= _places(path, inside, lengths)
+        before |= _frame_offsets(path, inside, lengths)
     return [replace(video, before={ROLE: before[video.id]} if video.id in before else {}) for video in videos]
 
 
 def require_places(videos: Sequence[Video], frames: Sequence[int], problems: Sequence[str]) -> None:
-    """Raise DatasetError where a video in a shared file has no length: the place of the next ones is then unknown."""
+    """Raise DatasetError if a video in a shared file has no length, which leaves the later offsets unknown."""
     for video, length, problem in zip(videos, frames, problems, strict=True):
         if in_shared_file(video) and ROLE not in video.before and not length:
             raise DatasetError(
-                f"{video.files[ROLE]} holds the {ROLE} of many videos in a row, and cannot be cut without the "
-                f"length of {video.id}: {problem or 'it was not read; start snakemake again'}"
+                f"{video.files[ROLE]} concatenates the {ROLE} of many videos and cannot be split without the "
+                f"length of {video.id}: {problem or 'it was not read; run snakemake again'}"
             )
 
 
-def _places(path: Path, members: Sequence[Video], frames: Mapping[str, int]) -> dict[str, int]:
-    """Video id -> entries before its own."""
+def _frame_offsets(path: Path, members: Sequence[Video], frames: Mapping[str, int]) -> dict[str, int]:
+    """Return video ID -> index of its first entry."""
     lengths = [frames[video.id] for video in members]
     if not all(lengths):
         return {}
     if entries(path) != sum(lengths):
         counts = Counter(video.split for video in members)
-        of = " and ".join(f"{count} {split}" for split, count in counts.items())
+        summary = " and ".join(f"{count} {split}" for split, count in counts.items())
         raise ConfigError(
-            f"published: {path} has entries for {entries(path)} frames, but the {of} videos have {sum(lengths)}; it "
-            "was made from other videos, or some of them are missing here"
+            f"published: {path} has entries for {entries(path)} frames, but the {summary} videos have {sum(lengths)}; "
+            "it was computed from other videos, or some of them are missing here"
         )
     return dict(zip([video.id for video in members], np.cumsum([0, *lengths[:-1]]).tolist(), strict=True))
 
 
-# A pickle may repeat an array, as for frames between detections. One that repeats them more often is made to fill the
-# memory.
+# A pickle may reference an array repeatedly, e.g. for frames between detections. Expansion beyond this factor is
+# treated as a memory bomb.
 REPEATED = 30
 
 
 def check_boxes(videos: Sequence[Video], frames: Sequence[int], problems: Sequence[str]) -> None:
-    """Read each published file of boxes once, before the first of its videos is worked on.
+    """Validate each precomputed box file once, before any of its videos is processed.
 
-    Raises SourceError or DatasetError saying what is wrong with a file, or where its videos have no place in it.
+    Raises SourceError for an invalid file, and DatasetError if the offsets of its videos are unknown.
     """
     require_places(videos, frames, problems)
     for path in dict.fromkeys(video.files[ROLE] for video in videos if in_shared_file(video)):
@@ -172,44 +172,44 @@ def check_boxes(videos: Sequence[Video], frames: Sequence[int], problems: Sequen
 
 
 def read_frames(path: Path) -> tuple[np.ndarray, np.ndarray]:
-    """float32 (n, 4) x1, y1, x2, y2 in pixels, and int64 (frames + 1,): where the boxes of each frame begin and end.
+    """Read boxes, float32 (n, 4) as x1, y1, x2, y2 in pixels, and per-frame offsets, int64 (frames + 1,).
 
-    The file is what `np.save` makes of a list with an array (k, 4) for each frame: a pickled array of arrays, or, where
-    all frames have the same number of boxes, one of numbers.
+    The file is the result of `np.save` on a list with one (k, 4) array per frame: a pickled object array, or a numeric
+    array if all frames have the same number of boxes.
 
-    Raises SourceError where it is damaged, or holds anything else.
+    Raises SourceError if it is damaged or contains anything else.
     """
-    shape, kind, start = npy_header(path)
-    if kind.hasobject:
-        found = read_plain(path, start)
-    elif len(shape) == 3 and kind.kind in "fiu":
+    shape, dtype, start = npy_header(path)
+    if dtype.hasobject:
+        array = read_plain(path, start)
+    elif len(shape) == 3 and dtype.kind in "fiu":
         with reading(path, "npy file"):
-            found = np.load(path, mmap_mode="r", allow_pickle=False)
+            array = np.load(path, mmap_mode="r", allow_pickle=False)
     else:
         raise SourceError(
-            f"{path} holds {kind} of shape {shape}, expected an array (k, 4) for each frame; is it boxes?"
+            f"{path} contains {dtype} of shape {shape}, expected an array (k, 4) for each frame; is it a box file?"
         )
-    if not isinstance(found, np.ndarray) or len(found) != shape[0]:
-        raise SourceError(f"{path} holds another array than its header says; get it again")
-    return _table(path, list(found))
+    if not isinstance(array, np.ndarray) or len(array) != shape[0]:
+        raise SourceError(f"{path} contains an array that does not match its header; download it again")
+    return _concatenate_boxes(path, list(array))
 
 
-def _table(path: Path, frames: Sequence[np.ndarray]) -> tuple[np.ndarray, np.ndarray]:
-    """The boxes of all frames in one table, with its offsets."""
+def _concatenate_boxes(path: Path, frames: Sequence[np.ndarray]) -> tuple[np.ndarray, np.ndarray]:
+    """Concatenate the boxes of all frames, and return them with per-frame offsets."""
     for number, boxes in enumerate(frames):
         if boxes.size and (boxes.ndim != 2 or boxes.shape[1] != 4 or boxes.dtype.kind not in "fiu"):
             raise SourceError(
                 f"{path}: entry {number} is {boxes.dtype} of shape {boxes.shape}, expected x1, y1, x2, y2 of each box"
             )
     if sum(boxes.nbytes for boxes in frames) > REPEATED * path.stat().st_size:
-        raise SourceError(f"{path} repeats its arrays more than {REPEATED} times; get it again")
+        raise SourceError(f"{path} repeats its arrays more than {REPEATED} times; download it again")
     with np.errstate(over="ignore"):
-        some = [boxes.astype(np.float32) for boxes in frames if boxes.size]
-    table = np.concatenate([np.empty((0, 4), np.float32), *some])
+        nonempty = [boxes.astype(np.float32) for boxes in frames if boxes.size]
+    table = np.concatenate([np.empty((0, 4), np.float32), *nonempty])
     offsets = np.cumsum([0, *(len(boxes) if boxes.size else 0 for boxes in frames)], dtype=np.int64)
-    sound = (np.abs(table) <= FARTHEST).all(axis=1) & (table[:, :2] <= table[:, 2:]).all(axis=1)
-    if not sound.all():
-        row = int(np.argmin(sound))
+    valid = (np.abs(table) <= FARTHEST).all(axis=1) & (table[:, :2] <= table[:, 2:]).all(axis=1)
+    if not valid.all():
+        row = int(np.argmin(valid))
         entry = int(np.searchsorted(offsets, row, "right")) - 1
         raise SourceError(f"{path}: entry {entry} has a box {table[row].tolist()}, expected x1, y1, x2, y2 in pixels")
     return table, offsets

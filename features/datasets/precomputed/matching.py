@@ -1,4 +1,4 @@
-"""Published files that a config names by folder, matched to videos by name."""
+"""Matching of the files under a config's `published` folders to videos by name."""
 
 import os
 import re
@@ -19,87 +19,88 @@ from features.errors import ConfigError
 from features.registry import find, names
 from features.video.source import IMAGE_SUFFIXES
 
-# Role -> the registry's group of its file formats. Files of another role may have any ending.
+# Role -> registry group of its file formats. Files of other roles may have any suffix.
 FORMATS = {"poses": "format", "clips": "clip-format"}
-# A folder counts as one file if it holds only files with these endings: trajectories, or the pictures of a role.
+# A folder counts as one file if all its files have these suffixes: trajectories, or a role's images.
 MEMBERS = {"flow": IMAGE_SUFFIXES}
 TRAJECTORIES = (".csv",)
-# The files of a video of clips: `<video>__0.npy`, `<video>__1.npy`, ..., or with one `_`.
+# Per-crop clip feature files: `<video>__0.npy`, `<video>__1.npy`, ..., also with a single `_`.
 _NUMBERED = re.compile("(?P<name>.+?)__?(?P<number>[0-9])")
-# Ending that video_features (v-iashin/video_features @a2f61b7) adds to a video's name -> the number of the file. Other
-# names end so, too. So it counts only where a video has no other file.
-_KEYS = {"rgb": 0, "flow": 1, "r21d": 0, "s3d": 0, "clip": 0, "resnet": 0}
+# Suffix that video_features (v-iashin/video_features @a2f61b7) appends to a video's name -> file index. Other names can
+# end the same way, so this applies only if a video has no other file.
+_STREAM_SUFFIXES = {"rgb": 0, "flow": 1, "r21d": 0, "s3d": 0, "clip": 0, "resnet": 0}
 
 
 def with_published(videos: Sequence[Video], folders: Mapping[str, Path]) -> list[Video]:
-    """The videos with their published files: those below the folder of a role that have the video's name.
+    """Attach to each video the precomputed files that are named after it. `folders` maps roles to folders.
 
-    A video may have several files of a role, one for each crop. Or one file holds all videos, or all of a split
-    (see `boxes.py`); then the config may name that file itself. Where a file lies in folders that are
-    named like folders of the data set (`train`, `test`), they must be the video's own. A video without such a file
-    keeps the files that the data set has found for that role.
+    A video may have several files of a role, one per crop. A single file may also cover all videos or a whole split
+    (see `boxes.py`), and the config may then name that file directly. If a file is in folders named like the dataset's
+    folders (`train`, `test`), they must match the video's own. A video without a match keeps the files that the dataset
+    found for that role.
 
-    Raises ConfigError where a folder is missing, nothing in it fits, two files fit a video, or one fits two videos.
+    Raises ConfigError if a folder is missing, nothing in it matches, two files match one video, or one file matches two
+    videos.
     """
     listed = list(videos)
     for role, folder in folders.items():
-        found = _by_split(folder, listed) if role == SHARED else _named(role, folder, listed)
-        for place, (video, paths) in enumerate(zip(listed, found, strict=True)):
+        matches = _by_split(folder, listed) if role == SHARED else _by_name(role, folder, listed)
+        for index, (video, paths) in enumerate(zip(listed, matches, strict=True)):
             if paths:
-                former = files_of(video.files, role)
-                others = {name: path for name, path in video.files.items() if path not in former}
-                listed[place] = replace(video, files={**others, **numbered_files(role, paths)})
+                previous = files_of(video.files, role)
+                others = {name: path for name, path in video.files.items() if path not in previous}
+                listed[index] = replace(video, files={**others, **numbered_files(role, paths)})
     return listed
 
 
 def require_published(videos: Sequence[Video], kinds: Iterable[str]) -> None:
-    """Check that what is to be imported was published: a file for at least one video, or in place of all pictures.
+    """Check that each feature to import has a precomputed file for at least one video, or a recording.
 
-    Raises ConfigError that says where to name the files.
+    Raises ConfigError that explains where to configure the files.
     """
     for kind in kinds if videos else ():
         if not any(video.recording or files_of(video.files, kind) for video in videos):
             raise ConfigError(
-                f"{kind}: import reads published {kind}, and there are none; name their folder below 'published' "
+                f"{kind}: import needs precomputed {kind}, but there are none; set their folder under 'published' "
                 f"in the config: {{{kind}: FOLDER}}"
             )
 
 
-def _by_split(named: Path, videos: Sequence[Video]) -> list[list[Path]]:
-    """The file of each video's split."""
-    files = files_by_split(named)
+def _by_split(path: Path, videos: Sequence[Video]) -> list[list[Path]]:
+    """Return the box file of each video's split."""
+    files = files_by_split(path)
     return [[files[video.split]] if video.split in files else [] for video in videos]
 
 
-def _named(role: str, folder: Path, videos: Sequence[Video]) -> list[list[Path]]:
-    """The files that are named like each video."""
+def _by_name(role: str, folder: Path, videos: Sequence[Video]) -> list[list[Path]]:
+    """Return the files that match each video's name."""
     published = PublishedFiles(role, folder, [video.id for video in videos])
-    found = [published.of(video.id) for video in videos]
-    if videos and not any(found):
+    matches = [published.of(video.id) for video in videos]
+    if videos and not any(matches):
         example = next(iter(published.entries), "nothing")
         raise ConfigError(
             f"published: {folder} has no {role} for any video (it has {example}, the first video is "
-            f"{videos[0].id}); name its files like the videos"
+            f"{videos[0].id}); name its files after the videos"
         )
-    taken: dict[Path, str] = {}
-    for video, path in ((video.id, path) for video, paths in zip(videos, found, strict=True) for path in paths):
-        if taken.setdefault(path, video) != video and not published.holds_many(path):
+    owners: dict[Path, str] = {}
+    for video, path in ((video.id, path) for video, paths in zip(videos, matches, strict=True) for path in paths):
+        if owners.setdefault(path, video) != video and not published.holds_many(path):
             raise ConfigError(
-                f"published: {path.name} may be the {role} of {taken[path]} and of {video}; put such files into "
-                "folders that are named like the videos'"
+                f"published: {path.name} may be the {role} of {owners[path]} and of {video}; put such files into "
+                "folders named like those of the videos"
             )
-    return found
+    return matches
 
 
 class PublishedFiles:
-    """The files of one role below a folder, by name: `01_0014_alphapose_tracked_person.json` is named `01_0014`.
+    """An index of one role's files by video name: `01_0014_alphapose_tracked_person.json` is `01_0014`.
 
-    A folder of trajectories (a CSV file for each person) or of pictures of flow counts as one file. A file without a
-    name of its own, such as AlphaPose's `alphapose-results.json`, has the name of its folder. `videos` are the ids of
-    the data set's videos; they tell which folders are the data set's own.
+    A folder of trajectories (one CSV file per person) or of flow images counts as one file. A file with a generic name,
+    such as AlphaPose's `alphapose-results.json`, takes the name of its folder. `videos` are the dataset's video IDs,
+    which determine the dataset's folder names.
 
-    If two files fit a video, the one counts that a list in the folder names with its own folder. VadCLIP's archive has
-    50 videos twice, and its lists (`path,label`) say which files are meant.
+    If two files match a video, a list in the folder can break the tie by naming one with its parent folder. VadCLIP's
+    archive contains 50 videos twice, and its lists (`path,label`) identify the intended files.
     """
 
     def __init__(self, role: str, folder: Path, videos: Sequence[str] = ()) -> None:
@@ -111,20 +112,20 @@ class PublishedFiles:
         self.entries: dict[str, list[Path]] = defaultdict(list)
         self._numbered: dict[tuple[str, int], list[Path]] = defaultdict(list)
         self._keyed: dict[tuple[str, int], list[Path]] = defaultdict(list)
-        endings = _endings(role)
-        for path in self._found():
+        endings = _suffixes(role)
+        for path in self._list_files():
             for name in self._names(path, endings):
-                self._enter(name, path)
+                self._add(name, path)
 
-    def _found(self) -> list[Path]:
+    def _list_files(self) -> list[Path]:
         if self.folder.is_file() and self.holds_many(self.folder):
             return [self.folder]
         if not self.folder.is_dir():
-            raise ConfigError(f"published: {self.folder}, the folder of {self.role}, is not there; check the path")
+            raise ConfigError(f"published: {self.folder}, the folder of {self.role}, does not exist; check the path")
         return sorted(_files_below(self.folder, MEMBERS.get(self.role, TRAJECTORIES)))
 
     def holds_many(self, path: Path) -> bool:
-        """Whether a file holds what was published of many videos."""
+        """Return whether a file contains the data of many videos."""
         return any(path.name.lower().endswith(each.suffixes) for each in self._collections)
 
     def _names(self, path: Path, endings: Sequence[str]) -> list[str]:
@@ -134,67 +135,67 @@ class PublishedFiles:
         name = plain_name(path, endings)
         return [] if name is None else [name]
 
-    def _enter(self, name: str, path: Path) -> None:
+    def _add(self, name: str, path: Path) -> None:
         self.entries[name].append(path)
-        # A file named like a video belongs to that video, and is no crop of another: `01_2.npy` where there is a 01_2.
+        # An exact name match is not a crop of another video: `01_2.npy` belongs to 01_2 if that video exists.
         if self.role != "clips" or name in self._videos:
             return
         if part := _NUMBERED.fullmatch(name):
             self._numbered[part["name"], int(part["number"])].append(path)
         video, _, key = name.rpartition("_")
-        if key in _KEYS:
-            self._keyed[video, _KEYS[key]].append(path)
+        if key in _STREAM_SUFFIXES:
+            self._keyed[video, _STREAM_SUFFIXES[key]].append(path)
 
     def of(self, video_id: str) -> list[Path]:
-        """The files of a video, in the order of their numbers; none where there is none.
+        """Return a video's files in crop order, or an empty list.
 
-        Raises ConfigError where two files fit, or two are the first.
+        Raises ConfigError if two files match equally well.
         """
         *folders, name = PurePosixPath(video_id).parts
 
         def nearest(paths: Sequence[Path]) -> list[Path]:
-            """The one of the paths that lies in the video's own folders, or in none that is named like others'."""
+            """Pick the path that is in the video's own folders, or else one that is in no dataset folder."""
             fitting = [path for path in paths if self._folders(path).issubset(folders)]
-            return self._one(video_id, [path for path in fitting if self._folders(path)] or fitting)
+            return self._disambiguate(video_id, [path for path in fitting if self._folders(path)] or fitting)
 
         first, *others = (nearest(self._numbered.get((name, number), ())) for number in range(10))
-        found = [*self._one(video_id, [*nearest(self.entries.get(name, ())), *first]), *chain(*others)]
-        return found or [*chain(*(nearest(self._keyed.get((name, number), ())) for number in range(2)))]
+        files = [*self._disambiguate(video_id, [*nearest(self.entries.get(name, ())), *first]), *chain(*others)]
+        return files or [*chain(*(nearest(self._keyed.get((name, number), ())) for number in range(2)))]
 
-    def _one(self, video_id: str, paths: list[Path]) -> list[Path]:
+    def _disambiguate(self, video_id: str, paths: list[Path]) -> list[Path]:
         if len(paths) > 1:
             listed = [path for path in paths if _with_folder(path.parent.name, path.name) in self._listed]
             if len(listed) == 1:
                 return listed
-            named = " and ".join(str(path.relative_to(self.folder)) for path in paths[:2])
-            raise ConfigError(f"published: {self.role} of {video_id} may be {named} in {self.folder}; keep one")
+            both = " and ".join(str(path.relative_to(self.folder)) for path in paths[:2])
+            raise ConfigError(f"published: {self.role} of {video_id} may be {both} in {self.folder}; keep one")
         return paths
 
     @cached_property
     def _listed(self) -> frozenset[tuple[str, str]]:
-        """(folder, name without the number of the crop) of all files that VadCLIP's lists in the folder name."""
-        found = set()
+        """(folder, name without crop number) of every file in the VadCLIP lists in the folder."""
+        listed = set()
         for path in self.folder.glob("*.csv"):
-            head, *lines = read_lines(path) or [""]
-            if head.strip() == HEAD:
+            header, *lines = read_lines(path) or [""]
+            if header.strip() == HEAD:
                 files = (re.split(r"[/\\]", line.rpartition(",")[0])[-2:] for line in lines)
-                found |= {_with_folder(*file) for file in files if len(file) == 2}
-        return frozenset(found)
+                listed |= {_with_folder(*file) for file in files if len(file) == 2}
+        return frozenset(listed)
 
     def _folders(self, path: Path) -> frozenset[str]:
-        """The folders of a file that are named like folders of the data set; the named one's last two count, too."""
+        """Return a file's folders that are named like dataset folders, including the root's last two parts."""
         return self.known & {composed(part) for part in (*self._above, *path.relative_to(self.folder).parts[:-1])}
 
 
 def _with_folder(folder: str, name: str) -> tuple[str, str]:
-    """The folder and the name of a file, without its ending and the number of its crop."""
+    """Return a file's folder and its name without suffix and crop number."""
     stem = name.rpartition(".")[0]
     part = _NUMBERED.fullmatch(stem)
     return composed(folder), composed(part["name"] if part else stem)
 
 
 def plain_name(path: Path, endings: Sequence[str]) -> str | None:
-    """The name of the video that a published file belongs to; None for a file that has none of the endings."""
+    """Return the name of the video that a precomputed file belongs to; None if no suffix in `endings` matches."""
     name = composed(path.name)
     if path.is_dir():
         return name
@@ -206,14 +207,14 @@ def plain_name(path: Path, endings: Sequence[str]) -> str | None:
     return None if endings else name.rpartition(".")[0] or name
 
 
-def _endings(role: str) -> list[str]:
-    """What may stand after a video's name, longest first; nothing where a role has no formats of its own."""
+def _suffixes(role: str) -> list[str]:
+    """Return the suffixes of a role's formats, longest first; empty if the role has no formats."""
     suffixes = {suffix.lower() for each in _formats(role) for suffix in each.suffixes if suffix}
     return sorted(suffixes, key=lambda suffix: (-len(suffix), suffix))
 
 
 def collections(role: str) -> list[Any]:
-    """The formats of a role whose files hold many videos each."""
+    """Return the formats of a role that store many videos per file."""
     return [each for each in _formats(role) if each.holds_many]
 
 
@@ -222,23 +223,23 @@ def _formats(role: str) -> list[Any]:
 
 
 def _files_below(folder: Path, members: tuple[str, ...]) -> Iterator[Path]:
-    """Files, and folders that count as one, below a folder; links are followed, but no folder is entered twice."""
-    waiting, entered = [folder], set()
-    while waiting:
-        here = waiting.pop()
-        status = os.stat(here)  # noqa: PTH116
+    """Yield the files under a folder, and folders that count as one file. Follows links, avoiding cycles."""
+    pending, entered = [folder], set()
+    while pending:
+        current = pending.pop()
+        status = os.stat(current)  # noqa: PTH116
         if (status.st_dev, status.st_ino) in entered:
             continue
         entered.add((status.st_dev, status.st_ino))
-        for child in here.iterdir():
+        for child in current.iterdir():
             if child.name.startswith("."):
                 continue
-            if child.is_dir() and not _is_one(child, members):
-                waiting.append(child)
+            if child.is_dir() and not _counts_as_file(child, members):
+                pending.append(child)
             else:
                 yield child
 
 
-def _is_one(folder: Path, members: tuple[str, ...]) -> bool:
-    found = [child.name for child in folder.iterdir() if not child.name.startswith(".")]
-    return bool(found) and all(name.lower().endswith(members) for name in found)
+def _counts_as_file(folder: Path, members: tuple[str, ...]) -> bool:
+    children = [child.name for child in folder.iterdir() if not child.name.startswith(".")]
+    return bool(children) and all(name.lower().endswith(members) for name in children)
