@@ -68,7 +68,7 @@ class TestImport:
             ["poses", "3", "3", "3", "0"],
             ["tracks", "3", "3", "3", "0"],
         ]
-        assert "remarks\n  test/3: 3.json has no poses: nobody in 14 frames" in out
+        assert "remarks\n  test/3: 3.json has no poses in any of the 14 frames" in out
 
     def test_it_makes_what_a_run_with_such_a_config_makes(self, project: Path, features: Run) -> None:
         features("import", "poses", "published", "--provenance", "njust")
@@ -98,7 +98,7 @@ class TestImport:
         pose_format("tracked-person").write(late, project / "published" / "1.json")
         code, out, _ = features("import", "poses", "published")
         assert code == 1
-        assert "off by one, the file counts from 1; say --first-frame 1" in out
+        assert "off by one, the file counts from 1; set --first-frame 1" in out
         assert "failed\n  train/1" in out.replace("remarks", "")
         poses = json.loads(features("import", "poses", "published", "--first-frame", "1", "--json")[1])["imported"][0]
         assert "train/1" not in poses["failed"]
@@ -116,7 +116,7 @@ class TestImport:
     def test_a_missing_folder_is_one_line(self, features: Run) -> None:
         code, _, err = features("import", "poses", "nowhere")
         assert code == 2
-        assert err.startswith("features import: published: nowhere, the folder of poses, is not there")
+        assert err.startswith("features import: published: nowhere, the folder of poses, does not exist")
 
     def test_an_import_names_what_it_imports_and_nothing_else(self, project: Path, features: Run) -> None:
         (project / "config.yaml").write_text(CONFIG.replace("}", ", features: {boxes: motion}}"))
@@ -194,7 +194,7 @@ class TestExportPoses:
     def test_what_is_lost_is_told(self, features: Run) -> None:
         code, out, _ = features("export", "poses", "videos/test/2", "--format", "trajectories", "--out", "out")
         assert code == 0
-        assert "scores of joints were left out" in out
+        assert "joint scores were dropped" in out
         assert {path.name for path in Path("out/2").iterdir()} == {"0001.csv", "0002.csv"}
 
     def test_sampled_and_scaled_poses_are_exported_in_frames_and_pixels_of_the_source(

@@ -35,7 +35,7 @@ def test_videos_beside_the_splits_are_left_out_and_noted(tmp_path: Path) -> None
     layouts.files(tmp_path, "train/a.mp4", "old/b.mp4")
     dataset = Folder(tmp_path, tmp_path)
     assert [video.id for video in dataset.videos()] == ["train/a"]
-    assert dataset.notes() == ["1 videos lie outside train/ and test/ and are left out, e.g. old/b"]
+    assert dataset.notes() == ["1 videos are outside train/ and test/ and are skipped, e.g. old/b"]
 
 
 def test_folders_of_images_are_videos(tmp_path: Path) -> None:
@@ -90,7 +90,7 @@ def test_a_split_file_decides(tmp_path: Path, name: str) -> None:
     lines = ["id,split", "# chosen by camera", "a b.mp4,test", "", unicodedata.normalize("NFD", "deep/ü") + ", train"]
     (tmp_path / name).write_text("\ufeff" + "\n".join(lines), encoding="utf-8")
     assert listed(tmp_path) == [("deep/ü", "train"), ("a b", "test")]
-    assert "1 videos are not named in" in Folder(tmp_path, tmp_path).notes()[0]
+    assert "1 videos are not listed in" in Folder(tmp_path, tmp_path).notes()[0]
 
 
 @pytest.mark.parametrize("name, text", [
@@ -110,9 +110,7 @@ def test_a_split_that_is_no_table_is_noted(tmp_path: Path) -> None:
     layouts.files(tmp_path, "a.mp4", "split.json", "my_splits.csv", "split.mp4")
     assert listed(tmp_path) == [("a", "test"), ("split", "test")]
     notes = Folder(tmp_path, tmp_path).notes()
-    assert notes[:2] == [
-        f"{name} is not read; write the split into split.csv" for name in ("my_splits.csv", "split.json")
-    ]
+    assert notes[:2] == [f"{name} is ignored; put the split in split.csv" for name in ("my_splits.csv", "split.json")]
 
 
 def test_an_id_with_a_comma_is_quoted(tmp_path: Path) -> None:
@@ -122,7 +120,7 @@ def test_an_id_with_a_comma_is_quoted(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("text, problem", [
-    ("a,test\nc,train\n", r"names 2 videos, of which 1 are not below .*: c"),
+    ("a,test\nc,train\n", r"lists 2 videos, of which 1 are not under .*: c"),
     ("a,validation\n", r"line 1: expected id,train or id,test, found 'a,validation'"),
     ("a\n", r"line 1: expected id,train"),
     ("a,test\na,train\n", r"line 2: a is both train and test"),
@@ -136,7 +134,7 @@ def test_a_split_file_that_does_not_fit_is_refused(tmp_path: Path, text: str, pr
 
 def test_a_folder_without_videos_says_what_is_there(tmp_path: Path) -> None:
     layouts.files(tmp_path, "readme.md")
-    with pytest.raises(DatasetError, match=r"expected videos below .*, found readme\.md"):
+    with pytest.raises(DatasetError, match=r"expected videos under .*, found readme\.md"):
         listed(tmp_path)
 
 
@@ -176,12 +174,12 @@ def test_labels_lie_beside_the_videos_by_id(tmp_path: Path, name: str, write: ob
     ("a.txt", b"0\n0.5\n0\n", "the label of frame 1 is 0.5"),
     ("a.csv", b"frame,label\n0,0\n2,1\n", "the label of frame 1 is missing"),
     ("a.csv", b"frame,label\n0,0\n1,\n", "the label of frame 1 is missing"),
-    ("a.csv", b"frame,label\n0,0\n0,1\n", "frame 0 is there twice"),
+    ("a.csv", b"frame,label\n0,0\n0,1\n", "frame 0 appears twice"),
     ("a.csv", b"video,label\na,0\nb,1\n", "has labels of 2 videos; write a file for each"),
-    ("a.csv", b"start,end,fps\n0,2,25\n", "expected the names of columns, such as video, frame, label"),
+    ("a.csv", b"start,end,fps\n0,2,25\n", "expected column names, such as video, frame, label"),
     ("a.txt", b"", "is empty; expected one label for each frame"),
-    ("a.mat", b"MATLAB", "labels are read from .npy, .csv and .txt; save them so"),
-    ("a/0001.png", b"", "labels are read from .npy, .csv and .txt; save them so"),
+    ("a.mat", b"MATLAB", "labels are read from .npy, .csv and .txt; save them in one of these formats"),
+    ("a/0001.png", b"", "labels are read from .npy, .csv and .txt; save them in one of these formats"),
 ])  # fmt: skip
 def test_labels_that_cannot_be_read_leave_out_their_video_alone(
     tmp_path: Path, name: str, content: bytes, reason: str
@@ -190,7 +188,7 @@ def test_labels_that_cannot_be_read_leave_out_their_video_alone(
     (tmp_path / "labels" / name).write_bytes(content)
     (tmp_path / "labels" / "b.txt").write_text("0\n1\n")
     dataset = Folder(tmp_path, tmp_path)
-    (note,) = [note for note in Folder(tmp_path, tmp_path).notes() if note.startswith("a is not judged: ")]
+    (note,) = [note for note in Folder(tmp_path, tmp_path).notes() if note.startswith("a is not evaluated: ")]
     assert name.split("/")[0] in note and reason in note
     dataset.check_frames({"a": 3, "b": 2})
     assert dataset.labels("a") is None and dataset.labels("b").tolist() == [0, 1]
@@ -274,13 +272,13 @@ def test_intervals_in_seconds(tmp_path: Path, abnormal: list[list[float]], inclu
 
 
 @pytest.mark.parametrize("change, problem", [
-    ({"videos": {"a": {"frames": 50, "abnormal": [[2.0, 4.0]]}}}, r"a: \[2\.0, 4\.0\] may be frames or seconds; write"),
-    ({"videos": {"a": {"frames": 50, "abnormal": [[2, 4]], "unit": "s"}}}, 'need the frames per second; add "fps": 25'),
+    ({"videos": {"a": {"frames": 50, "abnormal": [[2.0, 4.0]]}}}, r"a: \[2\.0, 4\.0\] may be frames or seconds; use"),
+    ({"videos": {"a": {"frames": 50, "abnormal": [[2, 4]], "unit": "s"}}}, 'need a frame rate; add "fps": 25'),
     ({"unit": "minutes"}, r'"unit" is \'minutes\'; expected "frames" or "seconds"'),
-    ({"unit": "seconds"}, r'a: intervals in seconds need the frames per second; add "fps": 25 to the file'),
+    ({"unit": "seconds"}, r'a: intervals in seconds need a frame rate; add "fps": 25 to the file'),
     ({"last_included": "no"}, "last_included is 'no'; expected true or false"),
-    ({"first_frame": 0.5}, r"first_frame: 0\.5 is no number of a frame"),
-    ({}, r'a: 1\.5 is no number of a frame; if it is a time, add "unit": "seconds" and "fps" to the file'),
+    ({"first_frame": 0.5}, r"first_frame: 0\.5 is not a frame number"),
+    ({}, r'a: 1\.5 is not a frame number; if it is a time, add "unit": "seconds" and "fps" to the file'),
 ])  # fmt: skip
 def test_intervals_that_could_be_read_wrongly_are_refused(tmp_path: Path, change: object, problem: str) -> None:
     said = {"first_frame": 0, "last_included": True, "videos": {"a": {"frames": 6, "abnormal": [[1.5, 3]]}}}
@@ -295,14 +293,14 @@ def test_the_folder_of_labels_may_have_capitals(tmp_path: Path) -> None:
     (tmp_path / "Labels" / "a.txt").write_text("0\n1\n")
     assert listed(tmp_path) == [("a", "test")] and Folder(tmp_path, tmp_path).labels("a").tolist() == [0, 1]
     layouts.files(tmp_path, "labels/a.txt")
-    with pytest.raises(DatasetError, match=r"Labels and labels are both there; put all labels into one"):
+    with pytest.raises(DatasetError, match=r"Labels and labels both exist; put all labels in one"):
         Folder(tmp_path, tmp_path).labels("a")
 
 
 def test_labels_in_another_place_are_noted(tmp_path: Path) -> None:
     layouts.files(tmp_path, "a.mp4", "Labels.csv", "label/a.txt")
     notes = Folder(tmp_path, tmp_path).notes()
-    assert notes == [f"{name} is not read; labels lie in the folder labels" for name in ("Labels.csv", "label")]
+    assert notes == [f"{name} is ignored; labels belong in the folder labels" for name in ("Labels.csv", "label")]
     assert Folder(tmp_path, tmp_path, labels="none").notes() == []
 
 
@@ -323,7 +321,7 @@ def test_intervals_as_programs_save_them() -> None:
     for name, after in (("intervals_bom.json", 21), ("intervals_false_as_text.json", 20)):
         labels = read_intervals(FILES / name)["clip1"].read()
         assert np.flatnonzero(labels).tolist() == list(range(10, after)) and len(labels) == 40
-    with pytest.raises(DatasetError, match=r"clip1: 3\.9 is no number of a frame"):
+    with pytest.raises(DatasetError, match=r"clip1: 3\.9 is not a frame number"):
         read_intervals(FILES / "intervals_seconds.json")
 
 
@@ -332,14 +330,14 @@ def test_a_list_of_objects_with_a_byte_order_mark() -> None:
 
 
 @pytest.mark.parametrize("name, text, problem", [
-    ("a.mp4.txt", "0\n", r"labels of a\.mp4 and of a, one video; remove one"),
-    ("c.txt", "0\n", r"labels of 1 videos that are not there, e\.g\. c"),
+    ("a.mp4.txt", "0\n", r"labels of a\.mp4 and of a, which are the same video; remove one"),
+    ("c.txt", "0\n", r"labels of 1 videos that do not exist, e\.g\. c"),
     ("intervals.json", '{"videos": {}}',
      r"intervals\.json is not a valid JSON file of intervals.*expected .*first_frame"),
     ("intervals.json", '{"first_frame": 1, "last_included": 1, "videos": {"a": {"frames": 1e14, "abnormal": []}}}',
-     r"a is said to have 100000000000000\.0 frames; expected a whole number"),
+     r"a is listed with 100000000000000\.0 frames; expected a whole number"),
     ("intervals.json", '{"first_frame": 1, "last_included": 1, "videos": {"a": {"frames": 5, "abnormal": [[1, 6]]}}}',
-     r"a: \[1, 6\] lies outside its 5 frames"),
+     r"a: \[1, 6\] is outside its 5 frames"),
 ])  # fmt: skip
 def test_labels_that_do_not_fit_are_refused(tmp_path: Path, name: str, text: str, problem: str) -> None:
     layouts.files(tmp_path, "a.mp4", "labels/a.txt", f"labels/{name}")
@@ -401,4 +399,4 @@ def test_a_file_beside_labels_that_holds_none_is_named_and_not_read(tmp_path: Pa
     dataset = Folder(tmp_path, tmp_path)
     labels = dataset.labels("a")
     assert labels is not None and labels.tolist() == [0, 1]
-    assert any("classes.txt holds no labels" in note for note in dataset.notes())
+    assert any("classes.txt contains no labels" in note for note in dataset.notes())

@@ -83,14 +83,14 @@ def test_frames_that_a_csv_file_leaves_out_are_nan(tmp_path: Path) -> None:
         ("s.json", b"{", "expected a folder of .npy"),
         ("s.json", b'{"a": [[1, 2], [3, 4]]}', r"a has shape \(2, 2\)"),
         ("s.json", b'{"a": "high"}', "expected one number per frame"),
-        ("s.csv", b"video,frame\na,1\n", "its head is video, frame, expected video, frame, score"),
+        ("s.csv", b"video,frame\na,1\n", "its header is video, frame, expected video, frame, score"),
         (
             "s.csv",
             b"a,0,0.5\na,1,0.5\n",
-            "line 1: found 'a,0,0.5'; expected the names of columns, such as video, frame, score",
+            "line 1: found 'a,0,0.5'; expected column names, such as video, frame, score",
         ),
-        ("s.csv", b"video,frame,score\na,0,1\na,0,2\n", "frame 0 of a is there twice"),
-        ("s.csv", b"video,frame,score\na,-1,1\n", "is below 0"),
+        ("s.csv", b"video,frame,score\na,0,1\na,0,2\n", "frame 0 of a appears twice"),
+        ("s.csv", b"video,frame,score\na,-1,1\n", "is negative"),
         ("s.npy", b"no array", "expected a folder of .npy"),
         ("s.npz", b"no archive", "expected a folder of .npy"),
         ("s.npz", b"PK\x03\x04 cut short", "expected a folder of .npy"),
@@ -114,7 +114,7 @@ def test_texts_that_cannot_name_videos_do_not_matter(tmp_path: Path) -> None:
     assert read_values(tmp_path / "s.csv")[""].tolist() == [1, 2, 3]
     (tmp_path / "s.csv").write_text("score,weather\n1,sun\n2,sun\n3,rain\n", encoding="utf-8")
     assert read_values(tmp_path)["s"].tolist() == [1, 2, 3]
-    with pytest.raises(DatasetError, match="'weather' may name the videos"):
+    with pytest.raises(DatasetError, match="'weather' may identify the videos"):
         read_values(tmp_path / "s.csv")
 
 

@@ -206,7 +206,10 @@ def test_what_features_export_writes(tmp_path: Path, truth: Path, ending: str) -
 @pytest.mark.parametrize(
     ("write", "says"),
     [
-        (text(by_score(table(perfect(), "video,t,score"))), "not in the order of the column 't'; .* call it 'frame'"),
+        (
+            text(by_score(table(perfect(), "video,t,score"))),
+            "not in the order of the column 't'; .* rename it to 'frame'",
+        ),
         (text(by_score(table(perfect(), "video,frame_time,score"))), "not in the order of the column 'frame_time'"),
         (text(by_score(table(perfect(), "video,time,score"))), "not in the order of the column 'time'"),
         (
@@ -223,17 +226,23 @@ def test_what_features_export_writes(tmp_path: Path, truth: Path, ending: str) -
             with_columns("video,at,score", lambda v, f, s, _: f"{v},{f // 25},{s}"),
             "not in the order of the column 'at'",
         ),
-        (with_columns("Datei,score", lambda v, f, s, _: f"{v},{s}"), "the column 'Datei' may name the videos; call it"),
+        (
+            with_columns("Datei,score", lambda v, f, s, _: f"{v},{s}"),
+            "the column 'Datei' may identify the videos; rename it",
+        ),
         (
             with_columns("Datei,frame,score", lambda v, f, s, _: f"{v},{f},{s}"),
-            "the column 'Datei' may name the videos",
+            "the column 'Datei' may identify the videos",
         ),
-        (with_columns(",,score", lambda v, f, s, _: f"{v},{f},{s}"), "column 1 without a name may name the videos"),
-        (text("nr,score\n1,.1\n1,.3\n1,.2\n2,.3\n"), "the column 'nr' may name the videos"),
+        (with_columns(",,score", lambda v, f, s, _: f"{v},{f},{s}"), "column 1 without a name may identify the videos"),
+        (text("nr,score\n1,.1\n1,.3\n1,.2\n2,.3\n"), "the column 'nr' may identify the videos"),
         (with_columns("video,frame,a,b", lambda v, f, s, _: f"{v},{f},{s},{s}"), "if each is a video, write rows of"),
-        (with_columns("video,frame,psnr", lambda v, f, s, _: f"{v},{f},{-s}"), "'psnr' seems to be high where all is"),
+        (
+            with_columns("video,frame,psnr", lambda v, f, s, _: f"{v},{f},{-s}"),
+            "'psnr' seems to be high for normal frames",
+        ),
         (with_columns("video,frame,normality", lambda v, f, s, _: f"{v},{f},{-s}"), "'normality' seems to be high"),
-        (text("0,1\n1,0\n1,1\n0,0\n"), "found '0,1'; expected the names of columns"),
+        (text("0,1\n1,0\n1,1\n0,0\n"), "found '0,1'; expected column names"),
         (text('video,score\na,"[0.1, 0.2]"\n'), r"'score' is '\[0.1, 0.2\]', not a number; write one row per value"),
         (text("video,frame,score\n"), "s.csv is empty; expected one score for each frame"),
         (text(table(perfect(), first=1, end=1)), "--scores-from 1 if frame 0 has none, or --scores-from 0 if"),
@@ -258,14 +267,14 @@ def test_tables_that_leave_open_which_frame_is_meant(
         ("video,frame,label,video_label", lambda v, f, s, y: f"{v},{f},{y},{int(v != 'c')}", 100),
         ("video,frame,label,anomaly_type", lambda v, f, s, y: f"{v},{f},{y},{'fight' if y else ''}", 100),
         ("video,image_name,label", lambda v, f, s, y: f"{v},{f}.jpg,{y}", 100),
-        ("video,frame,normal", lambda v, f, s, y: f"{v},{f},{1 - y}", "'normal' seems to be high where all is normal"),
+        ("video,frame,normal", lambda v, f, s, y: f"{v},{f},{1 - y}", "'normal' seems to be high for normal frames"),
         (
             "video,frame,score,label,gt",
             lambda v, f, s, y: f"{v},{f},{s},{f % 2},{y}",
             "label, gt may be the label; keep",
         ),
         ("video,frame,score,label,real", lambda v, f, s, y: f"{v},{f},{s},{f % 2},{y}", "label, real may be the label"),
-        ("video,frame,pred", lambda v, f, s, y: f"{v},{f},{f % 2}", "its head is video, frame, pred, expected"),
+        ("video,frame,pred", lambda v, f, s, y: f"{v},{f},{f % 2}", "its header is video, frame, pred, expected"),
         (
             "video,frame,label",
             lambda v, f, s, y: f"{v},{f + (f > 4)},{y}",

@@ -82,13 +82,15 @@ def test_a_wrong_total_is_said_once_before_the_first_feature(boxed: Lab) -> None
 def test_a_damaged_file_is_said_once_before_the_first_feature(boxed: Lab) -> None:
     path = publish(boxed, "test")
     path.write_bytes(path.read_bytes()[:-9])
-    with pytest.raises(SourceError, match=re.escape(f"{path} is no whole pickle")):
+    with pytest.raises(SourceError, match=re.escape(f"{path} is not a complete pickle")):
         boxed.run(**asked(boxed))
     assert not list((boxed.folder / "store" / "objects").rglob("*.boxes.*"))
 
 
 def test_a_config_that_names_no_boxes_is_told_before_anything_is_read(lab: Lab) -> None:
-    with pytest.raises(ConfigError, match="boxes: import reads published boxes, and there are none; name their folder"):
+    with pytest.raises(
+        ConfigError, match="boxes: import needs precomputed boxes, but there are none; set their folder"
+    ):
         lab.plan(**asked(lab, published={}))
 
 

@@ -51,7 +51,9 @@ def test_the_rule_of_the_features_gives_their_clips(tail: Tail, clips: int) -> N
 
 
 def test_features_of_another_rule_name_both_rules_and_both_numbers() -> None:
-    message = "96 labels are 6 clips of 16 frames under 'drop', the features have 7, as under 'repeat-extra'; expand"
+    message = (
+        "96 labels give 6 clips of 16 frames under 'drop', but the features have 7, as under 'repeat-extra'; expand"
+    )
     with pytest.raises(DatasetError, match=message):
         expanded_by(np.ones(96), 7, "drop")
     with pytest.raises(DatasetError, match="the features have 9, as under none of the known rules"):
@@ -76,7 +78,7 @@ def test_intervals_count_in_three_ways(counting: Counting, runs: tuple[tuple[int
 def test_ground_truth_of_intervals_ends_with_the_clips() -> None:
     assert runs_of(ground_truth(Annotation("Arson", ((10, 20), (30, 90))), 3)) == ((10, 20), (30, 48))
     assert not ground_truth(Annotation(NORMAL), 3).any()
-    with pytest.raises(DatasetError, match="nobody says which frames are abnormal"):
+    with pytest.raises(DatasetError, match="the abnormal frames are not annotated"):
         ground_truth(Annotation(ABNORMAL), 3)
 
 

@@ -70,7 +70,7 @@ def test_a_video_shorter_than_its_labels_is_refused(fork: Path) -> None:
 
 
 def test_without_videos_a_size_has_to_be_given(fork: Path) -> None:
-    with pytest.raises(ConfigError, match="so its size is not known; set size: WIDTHxHEIGHT"):
+    with pytest.raises(ConfigError, match="so its size is unknown; set size: WIDTHxHEIGHT"):
         opened(fork).videos()
 
 
@@ -126,7 +126,7 @@ def test_without_any_split_all_videos_are_test_videos(tmp_path: Path) -> None:
 
 def test_videos_outside_the_splits_are_left_out_and_counted(tmp_path: Path) -> None:
     layouts.files(tmp_path, "train/a.mp4", "extra/b.mp4")
-    assert opened(tmp_path).notes() == ["1 videos lie outside folders of a split and are left out, e.g. extra/b"]
+    assert opened(tmp_path).notes() == ["1 videos are outside the split folders and are skipped, e.g. extra/b"]
 
 
 def test_labels_beside_a_video_are_its_own_even_where_others_have_its_name(tmp_path: Path) -> None:
@@ -160,11 +160,11 @@ def test_xml_labels_by_event_or_by_actions(
 def test_the_rule_of_xml_labels_is_noted(tmp_path: Path) -> None:
     layouts.files(tmp_path, "test/a.mp4")
     (tmp_path / "test" / "a.xml").write_text(XML)
-    assert opened(tmp_path, lead=10).notes() == ["XML labels by the rule 'event', from 10 s before"]
+    assert opened(tmp_path, lead=10).notes() == ["XML labels use the rule 'event', from 10 s before"]
 
 
 @pytest.mark.parametrize("change, problem", [
-    (("00:00:04.5", "4.5 s"), "'4.5 s' is no time H:M:S"),
+    (("00:00:04.5", "4.5 s"), "'4.5 s' is not a time H:M:S"),
     (("<frames>300</frames>", ""), "header/frames is missing"),
     (("00:00:10.0", "00:00:00"), "division by zero"),
     (("00:00:04.5", "00:00:14.5"), "abnormal from frame 435"),

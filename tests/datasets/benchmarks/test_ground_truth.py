@@ -120,5 +120,5 @@ def test_xd_violence_by_its_evaluated_lengths(shared: Path) -> None:
 
 def test_features_of_rtfm_do_not_fit_ground_truth_of_whole_clips(shanghaitech: dict[str, np.ndarray]) -> None:
     labels = shanghaitech["01_001"]
-    with pytest.raises(DatasetError, match=r"764 labels are 47 clips .* under 'drop', .* have 48, as under 'repeat'"):
+    with pytest.raises(DatasetError, match=r"764 labels give 47 clips .* under 'drop', .* have 48, as under 'repeat'"):
         expanded_by(labels, 48, "drop")

@@ -100,14 +100,14 @@ def test_other_data_sets_in_the_same_tree(
 def test_a_video_in_both_lists_is_refused(tmp_path: Path) -> None:
     write_tree(tmp_path, ["01_0014"], ["01_0014"])
     arnet_labels(tmp_path, {"01_0014": [0.0, 1.0]}, {})
-    with pytest.raises(DatasetError, match="lists have 01_0014 in training and in testing; leave it out of one"):
+    with pytest.raises(DatasetError, match="01_0014 is listed for both training and testing; remove it from one"):
         opened(tmp_path, part="shanghaitech").videos()
 
 
 def test_a_list_that_is_no_utf_8_is_refused(tmp_path: Path) -> None:
     write_tree(tmp_path, ["01_0014"], [])
     (tmp_path / "test_split.txt").write_bytes(b"\xff\xfe01\n")
-    with pytest.raises(DatasetError, match=r"test_split\.txt is no UTF-8 text .*; save it as UTF-8"):
+    with pytest.raises(DatasetError, match=r"test_split\.txt is not UTF-8 text .*; save it as UTF-8"):
         opened(tmp_path, part="shanghaitech").videos()
 
 
@@ -131,12 +131,12 @@ def test_labels_that_say_nothing_of_when_are_noted(tmp_path: Path) -> None:
     labels = {"Abuse001_x264": [1.0] * 9, "Abuse002_x264": [0.0, 1.0], "Arson001_x264": [0.0, 1.0]}
     arnet_labels(tmp_path, labels, {})
     notes = opened(tmp_path, part="UCF_Crime").notes()
-    assert "1 of 2 abnormal training videos are labelled so throughout" in notes
+    assert "1 of 2 abnormal training videos are labelled abnormal throughout" in notes
 
 
 def test_a_test_video_needs_frame_labels(tree: Path) -> None:
     (tree / "LAD2000" / "GT" / "frame_label_IET.pickle").unlink()
-    with pytest.raises(DatasetError, match=f"{FIRE} is a test video without labels; get GT/frame_label_IET.pickle"):
+    with pytest.raises(DatasetError, match=f"{FIRE} is a test video without labels; add GT/frame_label_IET.pickle"):
         opened(tree).videos()
 
 
@@ -147,12 +147,12 @@ def test_without_frame_labels_the_name_of_a_training_video_says_whether_it_is_no
 
 
 @pytest.mark.parametrize("file, content, problem", [
-    ("frame_label_IET.pickle", [1], "holds list, expected a dict by the names of videos"),
+    ("frame_label_IET.pickle", [1], "contains list, expected a dict keyed by video name"),
     ("frame_label_IET.pickle", {FALL: np.array([0, 255])}, r"has labels int64 \(2,\); expected one 0 or 1"),
     ("frame_label_IET.pickle", {FALL: np.zeros((2, 3))}, r"has labels float64 \(2, 3\)"),
     ("video_label_IET.pickle", {FALL: 14}, "is of class 14; expected 0 to 13"),
     ("video_label_IET.pickle", {FALL: "Fire"}, "has the label 'Fire'; expected a number"),
-    ("video_label_IET.pickle", {FALL: Path("x")}, "only plain data are read from pickles"),
+    ("video_label_IET.pickle", {FALL: Path("x")}, "only plain data is read from pickles"),
 ])  # fmt: skip
 def test_damaged_pickles_are_named(tree: Path, file: str, content: object, problem: str) -> None:
     pickled(tree / "LAD2000" / "GT" / file, content)

@@ -67,7 +67,9 @@ def test_a_wrong_line_is_named(tree: Path, line: str, problem: str) -> None:
 
 def test_an_abnormal_test_video_needs_an_interval(tree: Path) -> None:
     (tree / "anomaly_annotation.csv").unlink()
-    with pytest.raises(DatasetError, match=r"nobody says when Fire_2 is abnormal; add anomaly_annotation\.csv"):
+    with pytest.raises(
+        DatasetError, match=r"the abnormal frames of Fire_2 are not annotated; add anomaly_annotation\.csv"
+    ):
         opened(tree).videos()
 
 
@@ -101,6 +103,6 @@ def test_the_published_ground_truth_is_made_anew(shared: Path, tmp_path: Path) -
         for video in test
     ]
     assert np.array_equal(flat_truth(found), truth)
-    assert not [note for note in dataset.notes() if "published are" in note]
+    assert not [note for note in dataset.notes() if "official counts" in note]
     training = Counter(entry.annotation.abnormal for entry in dataset.entries.values() if entry.split == "train")
     assert training == {True: 120, False: 360} and len(read_annotation(tmp_path / "anomaly_annotation.csv")) == 240

@@ -46,7 +46,7 @@ def test_poses_are_files_of_their_videos(tmp_path: Path) -> None:
 
 def test_without_videos_a_size_has_to_be_given(tmp_path: Path) -> None:
     lay_out(tmp_path, 2, 1, videos=False)
-    with pytest.raises(ConfigError, match=r"the video of train/1 is not there, .* set size: WIDTHxHEIGHT"):
+    with pytest.raises(ConfigError, match=r"the video of train/1 is missing, .* set size: WIDTHxHEIGHT"):
         opened(tmp_path).videos()
     videos = opened(tmp_path, size="1280x720", fps=25).videos()
     assert [video.recording for video in videos] == [Recording(n, 720, 1280, 25.0) for n in (2, 3, 2)]
@@ -61,13 +61,13 @@ def test_both_published_sizes_are_whole(tmp_path: Path, train: int, test: int) -
 def test_another_size_is_noted(tmp_path: Path) -> None:
     lay_out(tmp_path, 5, 3)
     (note,) = opened(tmp_path).notes()
-    assert "found 5 training and 3 test clips of 130 and 15, or 107 and 30; figures must not be compared" in note
+    assert "found 5 training and 3 test clips of 130 and 15, or 107 and 30; results are not comparable" in note
 
 
 @pytest.mark.parametrize("removed, message", [
-    ("test/pose/2.json", r"test/pose holds 2 of the 3 clips of test \(missing: 2\)"),
-    ("test/mask/3.npy", r"test/mask holds 2 of the 3 clips of test \(missing: 3\)"),
-    ("train/videos/1.mp4", r"train/videos holds 1 of the 2 clips of train \(missing: 1\)"),
+    ("test/pose/2.json", r"test/pose has 2 of the 3 clips of test \(missing: 2\)"),
+    ("test/mask/3.npy", r"test/mask has 2 of the 3 clips of test \(missing: 3\)"),
+    ("train/videos/1.mp4", r"train/videos has 1 of the 2 clips of train \(missing: 1\)"),
 ])  # fmt: skip
 def test_videos_poses_and_masks_are_of_the_same_clips(tmp_path: Path, removed: str, message: str) -> None:
     lay_out(tmp_path, 2, 3)

@@ -107,7 +107,7 @@ def test_without_pictures_clips_are_recordings_as_long_as_their_labels(poses: Pa
 def test_a_training_clip_without_a_person_is_left_out_and_noted(poses: Path) -> None:
     dataset = opened(poses)
     assert "training/02_003" not in ids(dataset)
-    assert any("neither pictures nor a person" in note and "training/02_003" in note for note in dataset.notes())
+    assert any("neither frames nor poses" in note and "training/02_003" in note for note in dataset.notes())
 
 
 def test_a_test_clip_without_a_person_is_scored_all_the_same(poses: Path) -> None:
@@ -134,7 +134,7 @@ def test_hr_leaves_six_test_clips_out_even_where_a_mask_is_blanked(poses: Path) 
     dataset = ShanghaiTechHr(poses, poses / "work")
     assert ids(dataset) == ["training/01_001", "testing/01_0014"]
     assert dataset.name == "shanghaitech-hr" and len(NOT_HUMAN) == 6
-    assert any("HR leaves out the test clips 01_0130" in note for note in dataset.notes())
+    assert any("HR excludes the test clips 01_0130" in note for note in dataset.notes())
 
 
 def test_masks_may_lie_elsewhere_in_a_folder_for_each_camera(official: Path) -> None:
@@ -147,7 +147,7 @@ def test_masks_may_lie_elsewhere_in_a_folder_for_each_camera(official: Path) -> 
 
 def test_a_part_of_the_clips_is_noted_with_counts(official: Path) -> None:
     (note,) = opened(official).notes()
-    assert "found 2 training and 3 test clips of 330 and 107; figures must not be compared" in note
+    assert "found 2 training and 3 test clips of 330 and 107; results are not comparable" in note
 
 
 def test_a_test_clip_without_labels_is_named(official: Path) -> None:
@@ -158,7 +158,7 @@ def test_a_test_clip_without_labels_is_named(official: Path) -> None:
 
 
 @pytest.mark.parametrize("content, problem", [
-    (np.array([0, 255], np.uint8), r"01_0014\.npy holds 255; expected 0 and 1"),
+    (np.array([0, 255], np.uint8), r"01_0014\.npy contains 255; expected 0 or 1"),
     (np.zeros((2, 2), np.uint8), r"01_0014\.npy is an array \(2, 2\) of uint8; expected \(frames,\)"),
 ])  # fmt: skip
 def test_a_mask_of_another_kind_is_named(official: Path, content: np.ndarray, problem: str) -> None:
@@ -191,7 +191,7 @@ def test_more_clips_than_published_are_another_data_set(tmp_path: Path) -> None:
 
 def test_an_empty_clip_is_refused(official: Path) -> None:
     (official / "testing" / "frames" / "01_0015").mkdir()
-    with pytest.raises(DatasetError, match="01_0015: a clip without frames"):
+    with pytest.raises(DatasetError, match="01_0015: the clip has no frames"):
         opened(official).videos()
 
 

@@ -33,9 +33,9 @@ def opened(root: Path, **options: object) -> ShanghaiTechWeak:
 
 
 @pytest.mark.parametrize("video, says", [
-    ({"name": "x/../y"}, r"'x/\.\./y' is no video of ShanghaiTech"),
-    ({"name": "01_001", "frames": "x"}, "01_001 is said to have 'x' frames"),
-    ({"name": "01_002", "frames": 40}, "lists have 01_002 in training and in testing"),
+    ({"name": "x/../y"}, r"'x/\.\./y' is not a ShanghaiTech video name"),
+    ({"name": "01_001", "frames": "x"}, "01_001 is listed with 'x' frames"),
+    ({"name": "01_002", "frames": 40}, "01_002 is listed for both training and testing"),
 ])  # fmt: skip
 def test_a_split_that_cannot_be_meant_is_refused(tree: Path, video: dict[str, object], says: str) -> None:
     (tree / "weak_split.json").write_text(json.dumps({"train": TRAIN, "test": [video]}))
@@ -66,7 +66,7 @@ def test_it_is_said_to_models_that_need_it_where_the_config_wants_so(tree: Path)
     dataset = opened(tree, supervised=True)
     assert by_id(dataset)["train/01_0014"].annotation == Annotation(ABNORMAL, ((1, 3),))
     assert dataset.labels("train/01_0014").tolist() == [0, 1, 1]
-    assert "models that need it are told which frames of training videos are abnormal" in dataset.notes()
+    assert "models that need them receive the frame labels of training videos" in dataset.notes()
 
 
 def test_test_videos_are_labelled_by_masks_and_normal_ones_throughout(tree: Path) -> None:
@@ -81,8 +81,8 @@ def test_a_video_without_pictures_is_as_long_as_masks_or_lists_say_else_16_frame
     assert {name: found.frames for name, found in recordings.items()} == dict(zip(IDS, [3, 48, 5, 40], strict=True))
     assert recordings["test/01_0015"] == Recording(5, height=480, width=856, fps=24.0)
     notes = opened(tree).notes()
-    assert "4 of 4 videos are there as published features only" in notes
-    assert any(note.startswith("of 1 videos nobody says how long they are") for note in notes)
+    assert "4 of 4 videos are available as precomputed features only" in notes
+    assert any(note.startswith("the length of 1 videos is unknown") for note in notes)
 
 
 def test_features_are_the_source_and_the_role_of_a_recording(tree: Path) -> None:
@@ -96,7 +96,7 @@ def test_features_may_lie_elsewhere_and_in_a_file_for_each_crop(tree: Path, tmp_
     dataset = opened(tree, clips=tmp_path / "i3d")
     assert ids(dataset) == ["test/01_001"]
     assert [path.name for path in dataset.videos()[0].files.values()] == ["01_001__0.npy", "01_001__1.npy"]
-    assert any("3 of 4 listed videos are not there, the first is train/01_0014" in note for note in dataset.notes())
+    assert any("3 of 4 listed videos are missing, the first is train/01_0014" in note for note in dataset.notes())
 
 
 def test_pictures_of_the_official_archive_are_found_in_both_of_its_splits(tree: Path) -> None:
@@ -181,7 +181,7 @@ def test_without_lists_they_are_asked_for(tree: Path) -> None:
     (tree / "weak_split.json").unlink()
     with pytest.raises(DatasetError, match=r"expected weak_split\.json, or a pair of lists .* lists: FOLDER"):
         opened(tree).videos()
-    with pytest.raises(DatasetError, match="elsewhere is no folder; check the option lists"):
+    with pytest.raises(DatasetError, match="elsewhere is not a folder; check the option lists"):
         opened(tree, lists=tree / "elsewhere").videos()
     with pytest.raises(ConfigError, match="needs root"):
         ShanghaiTechWeak(None, tree).videos()
@@ -189,7 +189,9 @@ def test_without_lists_they_are_asked_for(tree: Path) -> None:
 
 def test_where_nothing_listed_is_there_it_is_said_where_features_are_looked_for(tree: Path) -> None:
     (tree / "clips").rename(tree / "i3d")
-    with pytest.raises(DatasetError, match=r"none of 4 listed videos, .* or features in clips or features; .*clips: F"):
+    with pytest.raises(
+        DatasetError, match=r"none of the 4 listed videos .* or features in clips or features; .*clips: F"
+    ):
         opened(tree).videos()
 
 
@@ -204,7 +206,7 @@ def test_one_file_of_many_videos_does_not_tell_recordings_apart(tree: Path, tmp_
     (tree / "clips").rename(tree / "unused")
     (tree / "clips").mkdir()
     (tmp_path / "features.h5").rename(tree / "clips" / "features.h5")
-    with pytest.raises(DatasetError, match="holds features of many videos, which only pictures tell apart"):
+    with pytest.raises(DatasetError, match="contains features of many videos, which is supported only together with"):
         opened(tree).videos()
 
 
@@ -231,5 +233,5 @@ def test_the_published_split_has_the_published_totals(shared: Path, tmp_path: Pa
     assert [sum(video.split == split for video in abnormal) for split in ("train", "test")] == [63, 44]
     assert sum(len(dataset.labels(video.id)) for video in abnormal if video.split == "test") == 17_472
     assert len(of_split(dataset, "train")) == 238
-    assert not any("not there" in note or "published are" in note for note in dataset.notes())
+    assert not any("are missing" in note or "official counts" in note for note in dataset.notes())
     assert np.load(dataset.videos()[0].path).shape == (32, 2048)

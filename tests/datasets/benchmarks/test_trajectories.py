@@ -69,9 +69,9 @@ def test_the_union_of_all_cameras_is_read_only_when_asked_for(tree: Path) -> Non
 def test_notes_say_which_cameras_are_there(tree: Path) -> None:
     posed_layouts.frame_masks(tree / "HR-ShanghaiTech" / "testing" / "frame_level_masks" / "12", {"12_0152": [0]})
     notes = opened(tree).notes()
-    assert "test clips of the cameras 01, 02; published figures are over 12 cameras" in notes
-    assert "masks without trajectories are left out: 12_0152" in notes
-    assert any("4 of 4 clips are there as poses only, at 24 frames per second" in note for note in notes)
+    assert "test clips from cameras 01, 02 only; published results cover 12 cameras" in notes
+    assert "masks without trajectories are skipped: 12_0152" in notes
+    assert any("4 of 4 clips are available as poses only, at 24 frames per second" in note for note in notes)
 
 
 def test_avenue_has_its_own_size_and_rate(tmp_path: Path) -> None:
@@ -124,7 +124,7 @@ def test_it_fails_where_its_poses_are_imported_and_the_others_go_on(
 
 @pytest.mark.parametrize("options, problem", [
     ({"part": "shanghai"}, r"option 'part' of dataset 'trajectories'.*\(did you mean 'shanghaitech'\?\)"),
-    ({"masks": Path("/nowhere")}, r"/nowhere is no folder; check the option masks"),
+    ({"masks": Path("/nowhere")}, r"/nowhere is not a folder; check the option masks"),
 ])  # fmt: skip
 def test_wrong_options_are_refused(tree: Path, options: dict[str, object], problem: str) -> None:
     with pytest.raises((ConfigError, DatasetError), match=problem):

@@ -88,8 +88,8 @@ def test_supervised_training_has_the_abnormal_videos_with_masks_and_list(archive
 
 
 @pytest.mark.parametrize("missing, message", [
-    ("Scene1/{0}_annotations", f"its instance masks {ABNORMAL_TRAIN}_annotations is not there"),
-    ("Scene1/{0}_annotations/{0}_tracks.txt", f"its list {ABNORMAL_TRAIN}_tracks.txt is not there"),
+    ("Scene1/{0}_annotations", f"lacks its instance masks {ABNORMAL_TRAIN}_annotations"),
+    ("Scene1/{0}_annotations/{0}_tracks.txt", f"lacks its list {ABNORMAL_TRAIN}_tracks.txt"),
 ])  # fmt: skip
 def test_supervised_training_needs_masks_and_list(archive: Path, missing: str, message: str) -> None:
     path = archive / missing.format(ABNORMAL_TRAIN)
@@ -126,7 +126,7 @@ def test_arrays_of_stgnf_are_turned_to_one_for_abnormal(tree: Path) -> None:
 
 
 def test_without_videos_clips_are_recordings_of_the_size_that_is_said(tree: Path) -> None:
-    with pytest.raises(DatasetError, match="its size is not known; set size: 1280x720"):
+    with pytest.raises(DatasetError, match="its size is unknown; set size: 1280x720"):
         opened(tree).videos()
     recordings = [video.recording for video in opened(tree, size="1280x720").videos()]
     assert recordings == [Recording(frames, 720, 1280, 30.0) for frames in (5, 4, 3)]
@@ -172,7 +172,7 @@ def test_a_part_of_the_videos_is_noted(archive: Path) -> None:
     notes = opened(archive).notes()
     assert any("found 1 training and 2 test clips of 186 and 211" in note for note in notes)
     assert "labels: abnormal objects of the archive" in notes
-    assert "1 videos are in none of the lists and are left out" in notes
+    assert "1 videos are in none of the lists and are skipped" in notes
 
 
 def test_an_object_that_is_abnormal_beyond_the_last_frame_is_refused(archive: Path) -> None:
@@ -246,6 +246,6 @@ def test_the_arrays_of_stgnf_have_the_published_sums(shared: Path, tmp_path: Pat
     test = [video for video in dataset.videos() if video.split == "test"]
     labels = np.concatenate([dataset.labels(video.id) for video in test])
     assert (len(test), len(labels), labels.sum()) == (211, 92640, 49650)
-    assert not any("published are" in note or "must not be compared" in note for note in dataset.notes())
+    assert not any("official counts" in note or "not comparable" in note for note in dataset.notes())
     lists = [path for path in (tmp_path / "gt").glob("*_tracks.txt") if not is_frame_array(path)]
     assert len(lists) == 120 and all(read_tracks(path) for path in lists)

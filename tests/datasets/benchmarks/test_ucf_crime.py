@@ -33,7 +33,7 @@ def tree(tmp_path: Path) -> Path:
 def test_numbers_of_frames_that_are_none_are_refused(tree: Path, frames: object) -> None:
     told = [{"name": ARREST, "intervals": [[5, 10]], "frames": frames}]
     (tree / "test_annotation.json").write_text(json.dumps(told))
-    with pytest.raises(DatasetError, match=rf"{ARREST} is said to have .* frames; expected a whole number from 1"):
+    with pytest.raises(DatasetError, match=rf"{ARREST} is listed with .* frames; expected a whole number from 1"):
         opened(tree).videos()
 
 
@@ -41,13 +41,13 @@ def test_a_video_of_which_two_things_are_said_is_refused(tree: Path) -> None:
     lines(tree / "Temporal_Anomaly_Annotation.txt", *OFFICIAL, OFFICIAL[0])
     assert len(opened(tree).videos()) == 4
     lines(tree / "Temporal_Anomaly_Annotation.txt", *OFFICIAL, OFFICIAL[0].replace("31", "32"))
-    with pytest.raises(DatasetError, match=f"names {ARREST} twice, and says two things of it; leave one"):
+    with pytest.raises(DatasetError, match=f"has two conflicting entries for {ARREST}; keep one"):
         opened(tree).videos()
 
 
 def test_an_anomaly_far_behind_the_end_is_refused(tree: Path) -> None:
     lines(tree / "Temporal_Anomaly_Annotation.txt", OFFICIAL[0].replace("31  40", "310  400"), OFFICIAL[1])
-    with pytest.raises(DatasetError, match=f"test/{ARREST} has 48 frames, .* something begins at frame 309"):
+    with pytest.raises(DatasetError, match=f"test/{ARREST} has 48 frames, .* anomaly starts at frame 309"):
         opened(tree).labels(f"test/{ARREST}")
 
 
@@ -79,7 +79,7 @@ def test_intervals_count_from_one_and_their_last_frame_is_abnormal(tree: Path) -
 def test_other_ways_of_counting_are_named_in_the_notes(tree: Path, counting: str, first: int, after: int) -> None:
     dataset = opened(tree, counting=counting)
     assert by_id(dataset)[f"test/{ARREST}"].annotation.runs[0] == (first, after)
-    assert f"intervals count as {counting!r}, not as the authors' do" in dataset.notes()
+    assert f"intervals are counted as {counting!r}, not in the official way" in dataset.notes()
 
 
 @pytest.mark.parametrize("name, listed, frames", [
@@ -154,11 +154,11 @@ def test_a_video_file_is_preferred_to_its_frames(tree: Path) -> None:
 
 @pytest.mark.parametrize("line, problem", [
     (f"{ARREST}.mp4  Arrest  5  10", "expected a class, two pairs"),
-    (f"{ARREST}.mp4  Arrest  10  5  -1  -1", "abnormal from 10 to 5, which is backward"),
+    (f"{ARREST}.mp4  Arrest  10  5  -1  -1", "abnormal from 10 to 5, which is reversed"),
     (f"{ARREST}.mp4  Arrest  5  ten  -1  -1", "expected whole numbers, found '5 ten -1 -1'"),
-    (f"{ARREST}.mp4  Arrest  -1  -1  -1  -1", "has 0 abnormal intervals, which its name does not say"),
-    (f"{NORMAL_TEST}.mp4  Normal  1  5  -1  -1", "has 1 abnormal intervals, which its name does not say"),
-    ("Walking001_x264.mp4  Walking  1  5  -1  -1", "Walking001_x264 is of no class of UCF-Crime"),
+    (f"{ARREST}.mp4  Arrest  -1  -1  -1  -1", "has 0 abnormal intervals, which contradicts its name"),
+    (f"{NORMAL_TEST}.mp4  Normal  1  5  -1  -1", "has 1 abnormal intervals, which contradicts its name"),
+    ("Walking001_x264.mp4  Walking  1  5  -1  -1", "Walking001_x264 matches no UCF-Crime class"),
     ("video.mp4  Arrest  1  5  -1  -1", "line 1: expected the name of a video, found 'video.mp4'"),
 ])  # fmt: skip
 def test_a_wrong_line_is_named(tree: Path, line: str, problem: str) -> None:
@@ -189,7 +189,7 @@ def test_the_published_lists_have_the_published_totals(shared: Path, tmp_path: P
     assert (kinds[NORMAL], kinds["Shooting"], kinds["Abuse"]) == (150, 23, 2) and set(kinds) == {*CLASSES, NORMAL}
     listed = [entry.annotation for entry in dataset.entries.values() if entry.split == "train"]
     assert (len(listed), sum(found.abnormal for found in listed)) == (1610, 810)
-    assert any("550 of 1900 listed videos are not there" in note for note in dataset.notes())
+    assert any("550 of 1900 listed videos are missing" in note for note in dataset.notes())
 
 
 @pytest.mark.shared

@@ -88,7 +88,7 @@ def test_commented_lines_of_a_script_are_not_read(tmp_path: Path) -> None:
 @pytest.mark.parametrize("listed, problem", [
     ("1:181", "clip 1 is abnormal from 1 to 181, but has frames 1 to 180"),
     ("0:5", "clip 1 is abnormal from 0 to 5"),
-    ("one:two", "'one:two' is no interval"),
+    ("one:two", "'one:two' is not an interval"),
 ])  # fmt: skip
 def test_impossible_intervals_are_refused(archive: Path, listed: str, problem: str) -> None:
     layouts.intervals(archive / "UCSD_Anomaly_Dataset.v1p2" / "UCSDped2" / "UCSDped2.m", [listed] + ["1:2"] * 11)
@@ -126,7 +126,7 @@ def test_two_files_for_one_clip_are_refused(tmp_path: Path) -> None:
 
 def test_an_empty_clip_is_refused(archive: Path) -> None:
     (archive / "UCSD_Anomaly_Dataset.v1p2" / "UCSDped2" / "Train" / "Train003").mkdir()
-    with pytest.raises(DatasetError, match="Train003: a clip without frames"):
+    with pytest.raises(DatasetError, match="Train003: the clip has no frames"):
         ped2(archive).videos()
 
 
@@ -166,7 +166,7 @@ def test_ped1_with_the_masks_of_ten_clips_takes_the_intervals_and_says_so(tmp_pa
     assert dataset.masks("Test/Test010") is not None and dataset.masks("Test/Test011") is None
     notes = " | ".join(dataset.notes())
     assert "intervals of UCSDped1.m, since there are masks for 10 of 36 test clips only" in notes
-    assert "two label sets" in notes and "4291 by the masks, 4045 by the intervals" in notes
+    assert "two label sets" in notes and "4291 in the masks, 4045 in the intervals" in notes
 
 
 def test_ped1_with_the_completed_masks_takes_these(tmp_path: Path) -> None:

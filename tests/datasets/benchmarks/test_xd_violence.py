@@ -46,7 +46,7 @@ def test_intervals_count_from_zero_without_their_last_frame(tree: Path) -> None:
 
 def test_videos_are_as_long_as_their_features_as_they_are_evaluated(tree: Path) -> None:
     assert by_id(opened(tree))[IDS[1]].recording == Recording(48, height=360, width=640, fps=24.0)
-    assert any(note.startswith("of 3 videos nobody says how long they are") for note in opened(tree).notes())
+    assert any(note.startswith("the length of 3 videos is unknown") for note in opened(tree).notes())
 
 
 def test_names_with_dots_and_signs_are_whole_names_of_videos_and_files(tree: Path) -> None:
@@ -64,7 +64,7 @@ def test_lists_with_a_line_for_each_crop_name_a_video_once(tree: Path, train: st
 
 
 @pytest.mark.parametrize("line, problem", [
-    (f"{RIOT} 3 10 20", "expected pairs of first frame and frame after"),
+    (f"{RIOT} 3 10 20", "expected pairs of start and end frame"),
     (f"{RIOT} 10 3", "expected pairs"),
     (RIOT, "expected pairs"),
     (f"{RIOT} 3 x", "expected whole numbers, found '3 x'"),
@@ -76,7 +76,7 @@ def test_a_wrong_line_is_named(tree: Path, line: str, problem: str) -> None:
 
 
 def test_a_code_that_is_not_known_is_refused(tree: Path) -> None:
-    with pytest.raises(DatasetError, match="'B3' is no code of XD-Violence"):
+    with pytest.raises(DatasetError, match="'B3' is not an XD-Violence code"):
         category_of("film_label_B3-0-0")
 
 

@@ -42,7 +42,7 @@ def test_what_is_written_comes_back(name: str, tmp_path: Path) -> None:
 @pytest.mark.parametrize("name", ONE_VIEW)
 def test_formats_of_one_view_refuse_crops_until_one_is_chosen(name: str, tmp_path: Path) -> None:
     found = table(clips(7, crops=10))
-    with pytest.raises(ConfigError, match=f"v has 10 crops, and {name} holds one view; say which"):
+    with pytest.raises(ConfigError, match=f"v has 10 crops, but {name} supports only one; select it"):
         clip_format(name).write(tmp_path, [("v", found)])
     files = clip_format(name).write(tmp_path, [("v", found.crop(4))])["v"]
     np.testing.assert_allclose(whole(detect(files).load(files, "v")), clips(7, crops=10)[:, 4:5], atol=5e-7)
@@ -80,7 +80,7 @@ class TestNpy:
     @pytest.mark.parametrize("shape", [(10, 10, 6), (10, 5, 6), (5, 1, 6)])
     def test_where_either_axis_may_be_the_crops_it_has_to_be_said(self, shape: tuple[int, ...], tmp_path: Path) -> None:
         path = saved(tmp_path / "v.npy", stacked(shape))
-        with pytest.raises(SourceError, match="either may be the crops; say crop_axis: first or crop_axis: second"):
+        with pytest.raises(SourceError, match="either may be the crops; set crop_axis: first or crop_axis: second"):
             clip_format("rtfm").load([path], "v")
         assert whole(clip_format("rtfm").load([path], "v", "second")).shape == shape
         assert whole(clip_format("rtfm").load([path], "v", "first")).shape == (shape[1], shape[0], 6)
@@ -97,8 +97,8 @@ class TestNpy:
         [
             (np.zeros((2, 3, 6)), "neither axis has 1, 5, 10 crops"),
             (np.zeros(6), r"has shape \(6,\), expected \(clips, channels\)"),
-            (np.zeros((0, 6)), r"holds no features \(shape \(0, 1, 6\)\)"),
-            (np.zeros((3, 6), np.int64), "holds int64, expected floating-point features"),
+            (np.zeros((0, 6)), r"contains no features \(shape \(0, 1, 6\)\)"),
+            (np.zeros((3, 6), np.int64), "contains int64, expected floating-point features"),
             (np.full((3, 6), np.inf), "row 0, crop 0, channel 0 is not a finite number"),
             (np.full((3, 6), 1e300), "row 0, crop 0, channel 0 is not a finite number"),
         ],
@@ -152,7 +152,7 @@ class TestCropFiles:
 
     def test_a_missing_crop_is_named(self, tmp_path: Path) -> None:
         files = self.files(tmp_path, ["v__0.npy", "v__2.npy"])
-        with pytest.raises(SourceError, match=r"v has crops \[0, 2\], but not 1; get that file, too"):
+        with pytest.raises(SourceError, match=r"v has crops \[0, 2\], but not 1; add that file"):
             clip_format("crop-files").load(files, "v")
 
     def test_crops_of_other_lengths_are_refused(self, tmp_path: Path) -> None:
@@ -162,7 +162,7 @@ class TestCropFiles:
 
     def test_files_of_several_crops_each_are_refused(self, tmp_path: Path) -> None:
         files = [saved(tmp_path / f"v__{number}.npy", clips(4, crops=5)) for number in range(2)]
-        with pytest.raises(SourceError, match=r"v__0\.npy has 5 crops, expected one in each file"):
+        with pytest.raises(SourceError, match=r"v__0\.npy has 5 crops, expected one per file"):
             clip_format("crop-files").load(files, "v")
 
     def test_urdmu_writes_one_underscore(self, tmp_path: Path) -> None:
@@ -181,13 +181,13 @@ class TestSultani:
     def test_what_is_no_table_is_refused(self, text: str, tmp_path: Path) -> None:
         path = tmp_path / "v_C.txt"
         path.write_text(text, encoding="utf-8")
-        with pytest.raises(SourceError, match=r"v_C\.txt is not a valid text of numbers, as many on each line"):
+        with pytest.raises(SourceError, match=r"v_C\.txt is not a valid table of numbers with equally long lines"):
             clip_format("sultani").load([path], "v")
 
     def test_an_empty_text_is_refused(self, tmp_path: Path) -> None:
         path = tmp_path / "v_C.txt"
         path.write_text("\n")
-        with pytest.raises(SourceError, match="holds no features"):
+        with pytest.raises(SourceError, match="contains no features"):
             clip_format("sultani").load([path], "v")
 
     @pytest.mark.shared
@@ -243,7 +243,9 @@ class TestMist:
             else:
                 file["out"] = h5py.ExternalLink(tmp_path / "other.h5", "/")
                 file["v.npy"] = h5py.SoftLink("/out/a") if way[4:] else h5py.ExternalLink(tmp_path / "other.h5", "a")
-        with pytest.raises(SourceError, match=r"v\.h5: .*v\.npy (is a link|lie in other files).*; get a file"):
+        with pytest.raises(
+            SourceError, match=r"v\.h5: .*v\.npy (is a link|is in other files).*; use a self-contained file"
+        ):
             clip_format("mist").load([tmp_path / "v.h5"], "v")
 
     def test_what_is_no_hdf5_is_refused(self, tmp_path: Path) -> None:
@@ -270,7 +272,7 @@ def test_a_format_is_known_by_the_names_of_its_files(paths: list[str], name: str
 
 
 def test_other_files_are_refused() -> None:
-    with pytest.raises(SourceError, match=r"v\.mat is no known file of clips \(they end in \.h5, "):
+    with pytest.raises(SourceError, match=r"v\.mat is not in a known clip format \(suffixes: \.h5, "):
         detect([Path("v.mat")])
 
 
@@ -296,5 +298,5 @@ class TestStreams:
             clip_format("video-features").load(files, "v")
 
     def test_an_odd_number_of_channels_is_not_written(self, tmp_path: Path) -> None:
-        with pytest.raises(ConfigError, match="v has 7 channels, which are no two streams"):
+        with pytest.raises(ConfigError, match="v has 7 channels, which cannot be two streams"):
             clip_format("video-features").write(tmp_path, [("v", table(clips(3, channels=7)))])

@@ -113,7 +113,7 @@ class TestExport:
 
     def test_one_crop_for_formats_of_one_view(self, features: Run) -> None:
         assert (
-            "2 has 10 crops, and arnet holds one view"
+            "2 has 10 crops, but arnet supports only one"
             in features("export", "clips", "videos/test/2", "--format", "arnet", "--out", "out")[2]
         )
         features("export", "clips", "videos/test/2", "--format", "arnet", "--crop", "4", "--out", "out")

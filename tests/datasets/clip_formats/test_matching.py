@@ -100,7 +100,7 @@ class TestOneFileForAll:
         assert found(path, "01_001") == [[path]]
 
     def test_another_file_may_not(self, path: Path) -> None:
-        with pytest.raises(ConfigError, match="the folder of clips, is not there"):
+        with pytest.raises(ConfigError, match="the folder of clips, does not exist"):
             found(touch(path.parent, "one.npy")[0], "01_001")
 
     def test_a_damaged_one_is_told(self, path: Path) -> None:

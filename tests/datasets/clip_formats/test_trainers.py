@@ -81,9 +81,9 @@ class TestPathLists:
     def test_it_is_told_how_the_code_gets_them(self, tmp_path: Path) -> None:
         options = "--rgb-list ucf-i3d-train-10crop.list --test-rgb-list ucf-i3d-test-10crop.list --gt gt-ucf.npy"
         assert finished("rtfm", tmp_path, crops=1)[0].endswith(
-            f"write 1 for 63 in dataset.py, and start it with {options}"
+            f"replace 63 with 1 in dataset.py, and run it with {options}"
         )
-        assert "write 10 for 8100 in dataset_loader.py, and copy ucf_Train.list to" in finished("urdmu", tmp_path)[0]
+        assert "replace 8100 with 10 in dataset_loader.py, and copy ucf_Train.list to" in finished("urdmu", tmp_path)[0]
 
     def test_deepmil_lists_the_first_crop_alone(self, tmp_path: Path) -> None:
         finished("deepmil", tmp_path)
@@ -119,7 +119,7 @@ class TestPathLists:
         assert lines(tmp_path / "ucf_test.csv")[1] == "/f/x__#1_label_B1-0-0__0.npy,B1-0-0"
         assert np.load(tmp_path / "gt_label_ucf.npy", allow_pickle=True).tolist() == [["B1"], ["A"]]
         several = [video("x__#1_label_B1-G-0", category="fighting")]
-        said = "no segments: nobody says which of its classes x__#1_label_B1-G-0 shows"
+        said = "no segments: the classes of the intervals of x__#1_label_B1-G-0 are not annotated"
         assert finished("vadclip", tmp_path, several)[-1] == said
 
     def test_lagovad_gets_abnormal_stretches_as_shares_of_the_video(self, tmp_path: Path) -> None:
@@ -129,7 +129,7 @@ class TestPathLists:
         assert (last["class_name"], last["anomaly_span"]) == ("Normal", [])
 
     def test_anomalyclip_gets_frames_and_the_numbers_of_classes(self, tmp_path: Path) -> None:
-        with pytest.raises(ConfigError, match="a vector for each frame, and n1 has 3 of 50 frames"):
+        with pytest.raises(ConfigError, match="one vector per frame, but n1 has 3 for 50 frames"):
             TRAINERS["anomalyclip"].check(VIDEOS)
         remarks = finished("anomalyclip", tmp_path, crops=1, classes=("Arson", "car accident", "Fighting"))
         assert lines(tmp_path / "Anomaly_Train_Abnormal.txt") == ["/f/a1__0 1 3 2"]
@@ -152,7 +152,7 @@ class TestPathLists:
         [
             ({"labels": None}, "the labels of t are not known"),
             ({"labels": np.full(50, -1, np.int8)}, "the labels of t are not known"),
-            ({"aligned": False}, "rows of t are not clips of 16 frames side by side"),
+            ({"aligned": False}, "rows of t are not consecutive clips of 16 frames"),
             ({"aligned": False}, "in the config, add length: 16, stride: 16, fps: null to clips"),
         ],
     )
@@ -167,7 +167,10 @@ class TestPathLists:
 
     def test_clips_that_no_rule_cuts_from_as_many_frames_have_no_ground_truth(self, tmp_path: Path) -> None:
         remarks = finished("rtfm", tmp_path, [video("t", frames=50, rows=9)])
-        assert "no ground truth: t: 50 labels are 3 clips of 16 frames under 'drop', the features have 9" in remarks[-1]
+        assert (
+            "no ground truth: t: 50 labels give 3 clips of 16 frames under 'drop', but the features have 9"
+            in remarks[-1]
+        )
 
     def test_where_clips_reach_beyond_the_video_its_last_label_counts(self) -> None:
         one = video("t", labels=np.repeat([0, 1], [40, 10]).astype(np.int8), rows=4)
@@ -200,7 +203,7 @@ class TestLabelFiles:
         assert labels == {"n1": 4, "n2": 4, "n3": 4, "a2": 1, "a3": 3}
 
     def test_lad2000_is_fully_supervised(self) -> None:
-        with pytest.raises(ConfigError, match=r"needs the labels of all frames, and those of 1 are unknown, e\.g\. a1"):
+        with pytest.raises(ConfigError, match=r"needs the labels of all frames, but they are unknown for 1, e\.g\. a1"):
             TRAINERS["lad2000"].check(VIDEOS)
 
     def test_mist_gets_lengths_of_normal_videos_and_masks_of_others(self, tmp_path: Path) -> None:
@@ -220,8 +223,8 @@ class TestLabelFiles:
             "a3.mp4  Fighting  11  20  -1  -1",
         ]
         for runs, why in {
-            ((0, 1), (3, 4), (6, 7)): "a2 has 3 abnormal stretches, and UCF-Crime's annotation holds two",
-            None: "nobody says which frames of a2 are abnormal",
+            ((0, 1), (3, 4), (6, 7)): "a2 has 3 abnormal intervals, but UCF-Crime's format allows two",
+            None: "the abnormal frames of a2 are not annotated",
         }.items():
             one = replace(VIDEOS[4], annotation=Annotation("Arson", runs))
             assert finished("sultani", tmp_path, [one]) == [f"no Temporal_Anomaly_Annotation.txt: {why}"]

@@ -60,7 +60,7 @@ def test_what_is_made_of_a_video_is_left_out_and_that_is_said(tmp_path: Path, vi
     notes: list[str] = []
     found = [path for path, _ in find_videos(write(tmp_path, video, other), notes)]
     assert found == [tmp_path / video]
-    assert len(notes) == 1 and notes[0].startswith("not taken for videos, but for masks and the like beside them: ")
+    assert len(notes) == 1 and notes[0].startswith("skipped because they look like masks or other sidecars of videos: ")
 
 
 @pytest.mark.parametrize("videos", [
@@ -108,7 +108,7 @@ def test_a_film_made_of_frames_does_not_replace_them(tmp_path: Path) -> None:
     frames = [f"clip/{number:03d}.png" for number in range(12)]
     notes: list[str] = []
     assert list(videos_by_id(write(tmp_path, *frames, "clip/out.avi"), notes)) == ["clip"]
-    assert notes == ["not taken for videos, but for masks and the like beside them: clip/out.avi"]
+    assert notes == ["skipped because they look like masks or other sidecars of videos: clip/out.avi"]
     (video,) = Folder(tmp_path / "clip", tmp_path / "work").videos()
     assert (video.id, video.path) == ("clip", tmp_path / "clip")
 
@@ -125,7 +125,7 @@ def test_images_beside_videos_are_left_out_and_that_is_said(
     notes: list[str] = []
     found = {path for path, _ in find_videos(write(tmp_path, *images, *videos), notes)}
     assert found == {tmp_path / video for video in videos}
-    assert notes == [f"not taken for frames, since videos lie beside or below them: {images[0]}"]
+    assert notes == [f"images skipped because their folder also contains videos: {images[0]}"]
 
 
 def test_images_of_other_types_are_read_or_named(tmp_path: Path) -> None:
@@ -133,7 +133,7 @@ def test_images_of_other_types_are_read_or_named(tmp_path: Path) -> None:
         write(tmp_path, name)
     notes: list[str] = []
     assert sorted(videos_by_id(tmp_path, notes)) == ["a", "c/1"]
-    assert notes == ["folders of images of a type that is not read; save them as png: b"]
+    assert notes == ["folders of images in an unsupported format; save them as png: b"]
 
 
 def test_a_folder_that_cannot_be_read_is_left_out_and_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -148,7 +148,7 @@ def test_a_folder_that_cannot_be_read_is_left_out_and_named(tmp_path: Path, monk
 
     monkeypatch.setattr(os, "scandir", refusing)
     notes: list[str] = []
-    assert list(videos_by_id(tmp_path, notes)) == ["a"] and notes == ["cannot be read and left out: lost+found"]
+    assert list(videos_by_id(tmp_path, notes)) == ["a"] and notes == ["skipped because they cannot be read: lost+found"]
 
 
 def test_videos_are_found_by_their_content(tmp_path: Path) -> None:
@@ -168,7 +168,9 @@ def test_the_data_set_says_what_is_left_out(tmp_path: Path) -> None:
     write(tmp_path, "a/", "!a_gt/", "b/", "!b_gt/", "b/folder.jpg", "b/002 (1).png")
     dataset = Folder(tmp_path, tmp_path / "work")
     videos = [video.path for video in dataset.videos()]
-    assert "not taken for videos, but for masks and the like beside them: a_gt and 1 more" in dataset.notes()
+    assert "skipped because they look like masks or other sidecars of videos: a_gt and 1 more" in dataset.notes()
     (said,) = images_left_out(videos)
-    assert said.startswith("not taken for frames, but for copies and the like: ") and said.endswith(" and 1 more")
+    assert said.startswith("images skipped because they look like copies or other non-frames: ") and said.endswith(
+        " and 1 more"
+    )
     assert images_left_out(videos[:1]) == []

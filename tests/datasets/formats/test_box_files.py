@@ -52,7 +52,7 @@ def test_frames_may_share_their_boxes(tmp_path: Path) -> None:
         ([frame_boxes(2), np.array([[50, 50, 20, 30]])], "entry 1 has a box [50.0, 50.0, 20.0, 30.0], expected x1, y1"),
         ([frame_boxes(2), np.full((1, 4), np.nan)], "entry 1 has a box [nan, nan, nan, nan], expected x1, y1"),
         ([frame_boxes(2), np.full((1, 4), 1e200)], "entry 1 has a box [inf, inf, inf, inf], expected x1, y1"),
-        ([frame_boxes(2), {"boxes": []}], "is not opened: it holds an array of objects"),
+        ([frame_boxes(2), {"boxes": []}], "was rejected: it contains an array of objects"),
         ([frame_boxes(99)] * 999, "repeats its arrays more than 30 times"),
     ],
 )
@@ -65,8 +65,8 @@ def test_anything_else_is_refused_with_its_place(frames: list[Any], message: str
 @pytest.mark.parametrize(
     ("array", "message"),
     [
-        (np.zeros((5, 4)), "holds float64 of shape (5, 4), expected an array (k, 4) for each frame"),
-        (np.array(["a"]), "holds <U1 of shape (1,), expected an array (k, 4) for each frame"),
+        (np.zeros((5, 4)), "contains float64 of shape (5, 4), expected an array (k, 4) for each frame"),
+        (np.array(["a"]), "contains <U1 of shape (1,), expected an array (k, 4) for each frame"),
         (np.zeros((5, 2, 7)), "entry 0 is float64 of shape (2, 7), expected x1, y1, x2, y2"),
     ],
 )
@@ -80,7 +80,7 @@ def test_arrays_of_numbers_that_are_no_boxes_are_refused(array: np.ndarray, mess
 def test_a_file_that_is_cut_short_is_refused(kept: int, tmp_path: Path) -> None:
     whole = save_boxes(tmp_path / "bboxes_test.npy", FRAMES).read_bytes()
     (tmp_path / "bboxes_test.npy").write_bytes(whole[:kept])
-    with pytest.raises(SourceError, match=r"bboxes_test\.npy is (no npy file|no whole pickle)"):
+    with pytest.raises(SourceError, match=r"bboxes_test\.npy is (no npy file|not a complete pickle)"):
         read_frames(tmp_path / "bboxes_test.npy")
     np.save(tmp_path / "bboxes_test.npy", np.zeros((3, 2, 4)))
     (tmp_path / "bboxes_test.npy").write_bytes((tmp_path / "bboxes_test.npy").read_bytes()[:-1])
@@ -91,7 +91,7 @@ def test_a_file_that_is_cut_short_is_refused(kept: int, tmp_path: Path) -> None:
 def test_a_header_that_says_another_length_than_the_pickle_is_refused(tmp_path: Path) -> None:
     path = save_boxes(tmp_path / "bboxes_test.npy", FRAMES)
     path.write_bytes(path.read_bytes().replace(b"(5,)", b"(9,)"))
-    with pytest.raises(SourceError, match="holds another array than its header says"):
+    with pytest.raises(SourceError, match="contains an array that does not match its header"):
         read_frames(path)
 
 
@@ -101,7 +101,7 @@ def test_nothing_in_the_file_is_run(tmp_path: Path) -> None:
             return Path.touch, (tmp_path / "run",)
 
     path = save_boxes(tmp_path / "bboxes_test.npy", [frame_boxes(1), Hostile()])  # type: ignore[list-item]
-    with pytest.raises(SourceError, match="is not opened: it wants"):
+    with pytest.raises(SourceError, match="was rejected: it refers to"):
         read_frames(path)
     assert not (tmp_path / "run").exists()
     assert pickle.loads(pickle.dumps(Hostile())) is None

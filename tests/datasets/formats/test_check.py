@@ -22,24 +22,24 @@ def test_poses_within_the_video_are_fine() -> None:
 
 
 def test_a_file_that_counts_from_one_is_said_to_do_so() -> None:
-    with pytest.raises(SourceError, match=r"1.json .* frames 1 to 10, .* off by one, .* say first_frame: 1"):
+    with pytest.raises(SourceError, match=r"1.json .* frames 1 to 10, .* off by one, .* set first_frame: 1"):
         check(at([1, 5, 10]))
     assert check(counted_from_zero(at([1, 5, 10]), 1, "1.json")) == ()
 
 
 @pytest.mark.parametrize("frames", [[0, 10], [3, 12], [1, 344], [2**31 - 1]])
 def test_poses_beyond_the_end_are_of_another_video(frames: list[int]) -> None:
-    with pytest.raises(SourceError, match=rf"poses of frame {frames[-1]}, .*0 to 9.* 1 poses .* of another video"):
+    with pytest.raises(SourceError, match=rf"poses of frame {frames[-1]}, .*0 to 9.* 1 poses .* to another video"):
         check(at(frames))
 
 
 def test_frame_zero_of_a_file_that_should_count_from_one() -> None:
-    with pytest.raises(SourceError, match="has poses of frame 0, so it does not count from 1; say first_frame: 0"):
+    with pytest.raises(SourceError, match="has poses of frame 0, so it does not count from 1; set first_frame: 0"):
         counted_from_zero(at([0, 3]), 1, "1.json")
 
 
 def test_a_person_who_is_twice_in_a_frame() -> None:
-    with pytest.raises(SourceError, match="person 4, frame 7 is there twice"):
+    with pytest.raises(SourceError, match="person 4, frame 7 appears twice"):
         check(at([6, 7, 7], [4, 4, 4]))
 
 
@@ -48,7 +48,7 @@ def test_poses_of_nobody_in_particular_may_share_a_frame() -> None:
 
 
 def test_a_video_with_nobody_is_remarked() -> None:
-    assert check(People.nobody()) == ("1.json has no poses: nobody in 10 frames",)
+    assert check(People.nobody()) == ("1.json has no poses in any of the 10 frames",)
 
 
 @pytest.mark.parametrize(("x", "remarked"), [(-40.0, False), (900.0, False), (-900.0, True), (1e9, True)])
@@ -57,7 +57,7 @@ def test_coordinates_far_outside_the_picture_are_remarked(x: float, remarked: bo
     found.keypoints[3, 4, 0] = x
     remarks = check(found)
     assert bool(remarks) == remarked
-    assert all("1 of 170 joints lie far outside the picture of 856 x 480 pixels" in remark for remark in remarks)
+    assert all("1 of 170 joints are far outside the frame of 856 x 480 pixels" in remark for remark in remarks)
 
 
 def test_missing_joints_lie_nowhere() -> None:

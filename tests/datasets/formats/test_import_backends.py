@@ -120,7 +120,7 @@ def test_a_file_that_counts_from_one_is_an_error_until_it_is_said(store: Store, 
     whole = crowd(persons=1)
     late = people(whole.frames + 1, whole.ids, whole.keypoints, whole.scores)
     video = PublishedVideo(published(tmp_path, late))
-    with pytest.raises(SourceError, match="off by one, the file counts from 1; say first_frame: 1"):
+    with pytest.raises(SourceError, match="off by one, the file counts from 1; set first_frame: 1"):
         imported(store, video)
     same(imported(store, video, first_frame=1), whole)
 
@@ -159,7 +159,7 @@ def test_remarks_are_said_with_the_video(store: Store, tmp_path: Path, caplog: p
     video.index = Index("0" * 64, "pyav", 20, 480, 856, 0, tuple(np.arange(20) / 25), (0,))
     with caplog.at_level(logging.WARNING):
         imported(store, video, unpadded="sort")
-    assert "test/01_0014: 1 of 1 persons have frame keys that sort differently" in caplog.text
+    assert "test/01_0014: 1 of 1 tracks have frame keys that sort differently" in caplog.text
     assert {record.name for record in caplog.records} == {poses_import.REMARKS.name}
 
 

@@ -41,7 +41,7 @@ class TestTrackedPerson:
     def test_unpadded_keys_are_read_in_time_and_said(self, tmp_path: Path) -> None:
         file = self.load(tmp_path, {"1": tracked(map(str, range(12))), "2": tracked(["3"])})
         np.testing.assert_array_equal(file.people.keypoints[file.people.ids == 1, 0, 0], 10.0 + np.arange(12))
-        assert "1 of 2 persons have frame keys that sort differently as text ('11' before '2')" in file.permuted
+        assert "1 of 2 tracks have frame keys that sort differently as text ('11' before '2')" in file.permuted
 
     @pytest.mark.parametrize("keys", [["0", "1", "2"], ["0000", "0001", "0010"], ["10", "11"]])
     def test_nothing_is_said_of_keys_in_order(self, keys: list[str], tmp_path: Path) -> None:
@@ -156,7 +156,7 @@ class TestCoco:
     def test_crowds_and_things_are_left_out_which_is_remarked(self, more: dict[str, int], tmp_path: Path) -> None:
         file = self.load(tmp_path, self.annotations(["1.jpg"], **more))
         assert len(file.people) == 0
-        assert "1 of 1 entries are crowds or no persons" in file.remarks[0]
+        assert "1 of 1 entries are crowds or not people" in file.remarks[0]
 
     def test_results_are_numbered_by_their_images(self, tmp_path: Path) -> None:
         assert self.load(tmp_path, [result(8), result(5)]).people.frames.tolist() == [5, 8]

@@ -82,11 +82,11 @@ def test_writing_leaves_nothing_else_behind(name: str, tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("name", "found", "remarks"),
     [
-        ("tracked-person", crowd(scores=False), ["10 of 10 poses have no score of the person and were given 1"]),
-        ("tracked-person", crowd(boxes=True), ["boxes and their scores were left out"]),
-        ("njust", crowd(), ["10 of 10 poses have no box and were given that of their joints"]),
-        ("chad", crowd(boxes=True), ["scores of persons and boxes were left out"]),
-        ("trajectories", crowd(), ["scores of joints", "scores of persons", "rounded to float32"]),
+        ("tracked-person", crowd(scores=False), ["10 of 10 poses have no pose score and were given 1"]),
+        ("tracked-person", crowd(boxes=True), ["boxes and their scores were dropped"]),
+        ("njust", crowd(), ["10 of 10 poses have no box and got one around their joints"]),
+        ("chad", crowd(boxes=True), ["pose and box scores were dropped"]),
+        ("trajectories", crowd(), ["joint scores", "pose scores", "rounded to float32"]),
     ],
 )
 def test_what_a_format_cannot_hold_is_remarked(name: str, found: People, remarks: list[str], tmp_path: Path) -> None:
@@ -100,6 +100,6 @@ def test_poses_of_no_track_are_left_out_of_formats_that_are_keyed_by_it(name: st
     whole = crowd(persons=1, boxes=True)
     ids = np.where(whole.frames < 2, NOBODY, whole.ids)
     said = pose_format(name).write(people(whole.frames, ids, whole.keypoints, boxes=whole.boxes), tmp_path / "clip")
-    assert said[0] == "2 of 5 poses belong to no track and were left out"
+    assert said[0] == "2 of 5 poses belong to no track and were dropped"
     assert pose_format(name).read(tmp_path / "clip").frames.tolist() == [2, 3, 4]
     assert pose_format(name).keyed

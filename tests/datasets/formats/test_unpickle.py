@@ -104,25 +104,25 @@ def reach(_: Any) -> None:
 @pytest.mark.parametrize(
     ("value", "wanted"),
     [
-        (Hostile(os.system, "true"), "it wants posix.system"),
-        (Hostile(eval, "1"), r"it wants \w+\.eval"),
-        (Hostile(getattr, "", "join"), r"it wants \w+\.getattr"),
-        (Hostile(reach, 1), "it wants tests.datasets.formats.test_unpickle.reach"),
-        (Hostile(np.fromfile, "/dev/zero"), "it wants numpy.*fromfile"),
-        (Hostile(bytearray, 10**15), r"it wants \w+\.bytearray"),
-        (Hostile(range, 10**15), r"it wants \w+\.x?range"),
-        (np.array([Hostile(reach, 1)], object), "it wants"),
-        (np.array([{}, []], object), "it holds an array of objects|it holds an array of 'O8'"),
-        (np.zeros(2, [("x", float), ("y", int)]), "it holds an array of records|it wants"),
-        (np.zeros(2, "M8[s]"), "it holds an array of 'M8'|it wants"),
-        (collections.Counter("ab"), "it wants collections.Counter"),
-        (Path("x"), "it wants pathlib"),
-        (io.BytesIO, "it wants _io.BytesIO"),
+        (Hostile(os.system, "true"), "it refers to posix.system"),
+        (Hostile(eval, "1"), r"it refers to \w+\.eval"),
+        (Hostile(getattr, "", "join"), r"it refers to \w+\.getattr"),
+        (Hostile(reach, 1), "it refers to tests.datasets.formats.test_unpickle.reach"),
+        (Hostile(np.fromfile, "/dev/zero"), "it refers to numpy.*fromfile"),
+        (Hostile(bytearray, 10**15), r"it refers to \w+\.bytearray"),
+        (Hostile(range, 10**15), r"it refers to \w+\.x?range"),
+        (np.array([Hostile(reach, 1)], object), "it refers to"),
+        (np.array([{}, []], object), "it contains an array of objects|it contains an array of 'O8'"),
+        (np.zeros(2, [("x", float), ("y", int)]), "it contains an array of records|it refers to"),
+        (np.zeros(2, "M8[s]"), "it contains an array of 'M8'|it refers to"),
+        (collections.Counter("ab"), "it refers to collections.Counter"),
+        (Path("x"), "it refers to pathlib"),
+        (io.BytesIO, "it refers to _io.BytesIO"),
     ],
 )
 @pytest.mark.parametrize("protocol", [2, 5])
 def test_everything_else_is_refused_by_name(value: Any, wanted: str, protocol: int, tmp_path: Path) -> None:
-    with pytest.raises(SourceError, match=f"clip.pkl is not opened: .*({wanted})"):
+    with pytest.raises(SourceError, match=f"clip.pkl was rejected: .*({wanted})"):
         read_plain(pickled(tmp_path, value, protocol))
 
 
@@ -158,7 +158,7 @@ DTYPE = opcodes("GLOBAL", b"numpy\ndtype\n", "UNICODE", b"f8\n", "NEWFALSE", "NE
 )
 def test_pickles_made_by_hand_are_one_line_too(data: bytes, tmp_path: Path) -> None:
     (tmp_path / "clip.pkl").write_bytes(data)
-    with pytest.raises(SourceError, match=r"clip.pkl is (not opened|no whole pickle|empty)") as error:
+    with pytest.raises(SourceError, match=r"clip.pkl (was rejected|is not a complete pickle|is empty)") as error:
         read_plain(tmp_path / "clip.pkl")
     assert "\n" not in str(error.value)
 
@@ -189,14 +189,14 @@ def test_a_key_that_python_cannot_look_up_is_refused(
 def test_a_pickle_that_is_cut_short_is_refused(kept: int, tmp_path: Path) -> None:
     path = pickled(tmp_path, {1: {2: [np.arange(4.0), np.arange(51.0)]}}, 4)
     path.write_bytes(path.read_bytes()[:kept])
-    with pytest.raises(SourceError, match="is no whole pickle"):
+    with pytest.raises(SourceError, match="is not a complete pickle"):
         read_plain(path)
 
 
 def test_an_array_is_not_made_before_its_bytes_are_there(tmp_path: Path) -> None:
     path = pickled(tmp_path, np.zeros(3), 2)
     path.write_bytes(path.read_bytes().replace(b"K\x03\x85", b"J\xff\xff\xff\x7f\x85"))
-    with pytest.raises(SourceError, match="is no whole pickle"):
+    with pytest.raises(SourceError, match="is not a complete pickle"):
         read_plain(path)
 
 

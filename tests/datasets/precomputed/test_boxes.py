@@ -60,9 +60,9 @@ def test_two_files_of_one_split_are_refused(tmp_path: Path) -> None:
 
 
 def test_what_is_not_there_or_no_such_file_is_refused_before_anything_is_read(tmp_path: Path) -> None:
-    with pytest.raises(ConfigError, match="nowhere, the file or folder of boxes, is not there"):
+    with pytest.raises(ConfigError, match="nowhere, the file or folder of boxes, does not exist"):
         files_by_split(tmp_path / "nowhere")
-    with pytest.raises(ConfigError, match="has no boxes; name a file, or a folder with files such as bboxes_test"):
+    with pytest.raises(ConfigError, match="has no boxes; give a file, or a folder with files such as bboxes_test"):
         files_by_split(tmp_path)
     (tmp_path / "bboxes_test.npy").write_bytes(b"PK")
     with pytest.raises(SourceError, match=r"bboxes_test\.npy is not a valid npy file"):
@@ -122,7 +122,7 @@ def test_a_video_without_a_length_leaves_all_places_unknown(tmp_path: Path) -> N
     scanned = Scanned(tmp_path, {"a": 3, "bb": 0}, 12)
     assert scanned.before() == {"a": None, "bb": None}
     assert set(scanned.digests().values()) == {""}
-    with pytest.raises(DatasetError, match=r"cannot be cut without the length of bb: it has no pictures"):
+    with pytest.raises(DatasetError, match=r"cannot be split without the length of bb: it has no pictures"):
         require_places(scanned.videos, [3, 0], ["", "it has no pictures"])
 
 

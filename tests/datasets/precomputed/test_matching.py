@@ -97,5 +97,5 @@ def test_a_folder_in_which_nothing_fits_is_refused(tmp_path: Path) -> None:
 
 
 def test_a_missing_folder_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(ConfigError, match="the folder of poses, is not there"):
+    with pytest.raises(ConfigError, match="the folder of poses, does not exist"):
         with_published([video("1")], {"poses": tmp_path / "nowhere"})
