@@ -14,7 +14,7 @@ from features.store.store import Store
 def write_root(run: Run, evaluation: str, facts: str | None = None) -> None:
     """Write the manifest of a run's config, leaving those of other configs untouched.
 
-    `facts` is the video metadata from `features.pipeline.ground_truth.facts_of`; None keeps the stored metadata.
+    `facts` is the video metadata from `features.pipeline.ground_truth.facts_of`; None keeps it as stored.
     """
     manifest, previous = root_of(run, evaluation), former_root(run)
     metadata = previous.facts if facts is None and previous else {run.called: facts or "{}"}

@@ -71,8 +71,8 @@ def duration(seconds: float) -> str:
 def roughly(seconds: float) -> str:
     """Format an approximate duration in a single unit.
 
-    >>> roughly(0.7), roughly(48.3), roughly(2400), roughly(3600), roughly(100_000), roughly(400_000)
-    ('1 second', '48 seconds', '40 minutes', '60 minutes', '28 hours', '5 days')
+    >>> [roughly(seconds) for seconds in (0.7, 48.3, 2400, 3600, 100_000, 400_000)]
+    ['1 second', '48 seconds', '40 minutes', '60 minutes', '28 hours', '5 days']
     """
     units = ((86_400, "day"), (3600, "hour"), (60, "minute"))
     length, unit = next((each for each in units if seconds >= 2 * each[0]), (1, "second"))

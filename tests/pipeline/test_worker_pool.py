@@ -9,7 +9,7 @@ from threading import Barrier
 import pytest
 
 from features.errors import NoSpace, SourceError, Transient
-from features.pipeline.job import _stop, look_up, sleep
+from features.pipeline.job import _handle_sigterm, look_up, sleep
 from features.pipeline.steps.extract import Workers, work_through
 
 VIDEOS = [f"video {number}" for number in range(8)]
@@ -51,7 +51,7 @@ def three_and_a_signal(monkeypatch: pytest.MonkeyPatch) -> Iterator[Barrier]:
         time.sleep(60)
 
     monkeypatch.setattr(f"{Workers.__module__}.wait", wait)
-    before = signal.signal(signal.SIGTERM, _stop)
+    before = signal.signal(signal.SIGTERM, _handle_sigterm)
     yield here
     signal.signal(signal.SIGTERM, before)
 

@@ -18,7 +18,7 @@ def test_bytes_of_an_array_are_no_text() -> None:
         decoded(b"\x93NUMPY\x01\x00v\x00{'descr': '<f4'}")
 
 
-@pytest.mark.parametrize("text, reason", [('{"a": 1, "a": 2}', "'a' is there twice"), ('{"a": NaN}', "holds NaN")])
+@pytest.mark.parametrize("text, reason", [('{"a": 1, "a": 2}', "'a' appears twice"), ('{"a": NaN}', "contains NaN")])
 def test_json_that_would_lose_something_is_refused(text: str, reason: str) -> None:
     with pytest.raises(ValueError, match=reason):
         parse_json(text)

@@ -93,7 +93,8 @@ def missing_video_labels(training: Sequence[Video], own: bool = False) -> str:
     unlabelled = [video.id for video in training if video.annotation is None]
     if unlabelled:
         problem = f"{len(unlabelled):,} of {len(training):,} have no label, e.g. {unlabelled[0]}"
-        return f"needs a label for each training video, and {problem}; {LABEL_VIDEOS if own else OTHER_DATASET}"
+        remedy = LABEL_VIDEOS if own else OTHER_DATASET
+        return f"needs a label for each training video, and {problem}; {remedy}"
     if not _class_sizes(training)[0]:
         remedy = "put videos with an anomaly into train/abnormal/" if own else OTHER_DATASET
         return f"needs abnormal training videos, and there are none; {remedy}"
@@ -109,8 +110,9 @@ def _missing_class_or_frames(recipe: ModelRecipe, training: Sequence[Video], dat
     coarse = [video.id for video in training if (a := video.annotation) and a.abnormal and a.runs is None]
     if recipe.needs_frame_labels and coarse:
         remedy = f"write a 0 or 1 for each frame into labels/{coarse[0]}.txt" if dataset.own else "use lad2000"
+        videos = count(len(coarse), "abnormal training video")
         return (
-            f"needs frame labels, which are missing or incomplete for {count(len(coarse), 'abnormal training video')}, "
+            f"needs frame labels, which are missing or incomplete for {videos}, "
             f"e.g. {coarse[0]}; {remedy}, or set unknown: abnormal to treat all their frames as abnormal"
         )
     return ""

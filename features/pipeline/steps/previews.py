@@ -207,7 +207,7 @@ class Filming:
 
 
 def overview(times: np.ndarray, moments: Sequence[Moment]) -> np.ndarray:
-    """Select int64 frames for an overview: up to `FPS` per second, and fewer in a long video except in its events.
+    """Select int64 overview frames: up to `FPS` per second, fewer in a long video except in its events.
 
     `times` (frames,) are in seconds.
     """

@@ -196,7 +196,7 @@ def test_what_cannot_fit_is_refused_with_what_is_needed_and_what_is_free(
         keys, store = {kind: ["cd" * 32] for kind in stages.features}, Store(tmp_path / "store", create=True)
         return run_of(long(frames), keys, there=False, config=read_config(config), stages=stages, store=store)
 
-    with pytest.raises(NoSpace, match=r"needs about [\d,]+ MB and .* has 2,000 MB free; .*force=true"):
+    with pytest.raises(NoSpace, match=r"need about [\d,]+ MB, but .* has 2,000 MB free; .*force=true"):
         refuse_if_full(asked([100_000]))
     refuse_if_full(asked([100_000], force=True))
     refuse_if_full(asked([10]))
