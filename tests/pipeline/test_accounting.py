@@ -203,7 +203,7 @@ def test_a_defect_at_one_video_leaves_the_others_done_and_the_job_failed(
         whole(extractor, video, *words)  # type: ignore[arg-type]
 
     monkeypatch.setattr(Dis, "extract", defective)
-    with pytest.raises(FeaturesError, match="test/läufer: not done"):
+    with pytest.raises(FeaturesError, match="test/läufer: failed, see the error above"):
         receipts_of(lab, {}, **FLOW, batch=10)
     assert len(kept(lab, "flow")) == 3
     assert "ZeroDivisionError" in caplog.text and "internal error" in caplog.text
