@@ -1,36 +1,39 @@
-"""All errors that this package raises.
+"""The exceptions that this package raises.
 
+```text
 FeaturesError
-├── ConfigError        the config or a command line is wrong
-│   └── ConfigErrors    several such errors, one per line
-├── DatasetError       the folder of a data set does not have the expected files
-├── SourceError        a video cannot be used; this is recorded, and other videos go on
-│   └── Transient       a video could not be used this time, but its bytes are not to blame; it is tried again
-├── WeightsError       a weights file is missing, damaged, or of another network
-│   └── MissingWeights a weights file is in none of the folders
-│       └── WeightsUnavailable  several files are missing; the message lists them, on several lines
-├── PackageMissing     an optional package is needed and not installed
-├── Unwritable         a file cannot be written
-└── StoreError         the store cannot do what was asked
-    ├── NotStored      there is no such artifact
-    ├── Damaged        an artifact is not what was committed
-    ├── Newer          a file takes a newer version of this program
-    ├── Unreachable    a server does not give what it may have
-    └── NoSpace        the disk is full, or would be
+├── ConfigError                 invalid config or command line
+│   └── ConfigErrors            several config errors, one per line
+├── DatasetError                a dataset folder lacks the expected files
+├── SourceError                 a video is unusable; the failure is recorded and the run continues
+│   └── Transient               a temporary failure unrelated to the video's content; it is retried
+├── WeightsError                a weight file is missing, damaged, or for a different network
+│   └── MissingWeights          a weight file is in none of the searched folders
+│       └── WeightsUnavailable  weight files are missing and were not downloaded
+├── PackageMissing              a required optional package is not installed
+├── Unwritable                  a file cannot be written
+└── StoreError                  a store operation failed
+    ├── NotStored               the artifact does not exist
+    ├── Damaged                 an artifact differs from what was committed
+    ├── Newer                   a file requires a newer version of this package
+    ├── Unreachable             a remote store cannot be reached or refuses the request
+    └── NoSpace                 not enough disk space
+```
 
-Each message is one line: what is wrong, where, and what to do next.
+A message is one line that states what is wrong, where, and what to do. Only lists of errors or files span several.
 """
 
 from features.utils.urls import redact
 
-# The longest message, in characters. Messages can quote files, which may hold texts of any length.
+# Maximum message length in characters. Messages can quote file contents of any length.
 LONGEST = 480
 
 
 class FeaturesError(Exception):
-    """An error that a user can do something about. It is shown as one line.
+    """Base class of errors that the user can act on.
 
-    If the message is very long, its middle is left out: it begins with what is wrong, and ends with what to do.
+    The message is one line, with credentials in URLs redacted. A very long message is shortened in the middle, which
+    keeps the problem at its start and the remedy at its end.
     """
 
     def __str__(self) -> str:
@@ -40,41 +43,52 @@ class FeaturesError(Exception):
 
 
 class ConfigError(FeaturesError):
-    """The config or a command line is wrong."""
+    """The config or the command line is invalid."""
 
 
 class ConfigErrors(ConfigError):
-    """Several errors of one config. The message lists them, one per line."""
+    """Several errors in one config. `args` holds them, and the message lists one per line."""
 
     def __str__(self) -> str:
         return "\n".join([f"the config has {len(self.args)} errors:", *(f"  - {error}" for error in self.args)])
 
     @staticmethod
     def of(errors: "list[FeaturesError]") -> FeaturesError:
-        """One exception for these errors: the error itself if there is only one."""
+        """Combine errors into one exception, dropping duplicates.
+
+        Args:
+            errors: One or more errors. Nested `ConfigErrors` are flattened.
+
+        Returns:
+            The error itself if there is only one, otherwise a `ConfigErrors`.
+        """
         flat = [each for error in errors for each in (error.args if isinstance(error, ConfigErrors) else [error])]
         distinct = list({str(error): error for error in flat}.values())
         return distinct[0] if len(distinct) == 1 else ConfigErrors(*distinct)
 
 
 class DatasetError(FeaturesError):
-    """The folder of a data set does not have the expected files."""
+    """A dataset folder lacks the expected files."""
 
 
 class SourceError(FeaturesError):
-    """A video cannot be used. This is recorded, and other videos go on."""
+    """A video is unusable. The failure is recorded, and the run continues with the other videos."""
 
 
 class Transient(SourceError):
-    """A video could not be used this time, but its bytes are not to blame. It is tried again, not recorded."""
+    """A video failed for a temporary reason unrelated to its content. It is retried, and not recorded."""
 
 
 class WeightsError(FeaturesError):
-    """A weights file is missing, damaged, or of another network."""
+    """A weight file is missing, damaged, or for a different network."""
 
 
 class MissingWeights(WeightsError):
-    """A weights file is in none of the folders. `name` is what it was looked for as."""
+    """A weight file is in none of the searched folders.
+
+    Attributes:
+        name: The name that was searched for.
+    """
 
     def __init__(self, message: str, name: str) -> None:
         super().__init__(message)
@@ -82,7 +96,7 @@ class MissingWeights(WeightsError):
 
 
 class WeightsUnavailable(MissingWeights):
-    """Weights are missing and were not downloaded. The message is a list, so it keeps its lines and its length."""
+    """Weight files are missing and were not downloaded. The message lists them and is never shortened."""
 
     def __init__(self, message: str, name: str = "") -> None:
         super().__init__(message, name)
@@ -92,34 +106,43 @@ class WeightsUnavailable(MissingWeights):
 
 
 class PackageMissing(FeaturesError):
-    """An optional package is needed and not installed."""
+    """A required optional package is not installed."""
 
 
 class Unwritable(FeaturesError, OSError):
-    """A file cannot be written: the disk is full, or somebody else's."""
+    """A file cannot be written, e.g. because the disk is full or permission is denied."""
 
 
 class StoreError(FeaturesError):
-    """The store cannot do what was asked."""
+    """A store operation failed."""
 
 
 class NotStored(StoreError, FileNotFoundError):
-    """There is no such artifact."""
+    """The artifact does not exist."""
 
 
 class Damaged(StoreError):
-    """An artifact is not what was committed. Pass its `kind` and `key` to `Store.discard`."""
+    """An artifact differs from what was committed.
+
+    Attributes:
+        kind: The artifact's kind. Pass it with `key` to `Store.discard`.
+        key: The artifact's key.
+    """
 
     kind = ""
     key = ""
 
 
 class Newer(StoreError):
-    """A file takes a newer version of this program. It is not damaged."""
+    """A file requires a newer version of this package. It is not damaged."""
 
 
 class Unreachable(StoreError):
-    """A server does not give what it may have. `refused` is True if it answered, and will say the same next time."""
+    """A remote store cannot be reached or refuses the request.
+
+    Attributes:
+        refused: True if the server answered with a refusal, so retrying will not help.
+    """
 
     def __init__(self, message: str, refused: bool = False) -> None:
         super().__init__(message)

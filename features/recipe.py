@@ -1,4 +1,4 @@
-"""Recipes: frozen typed parameters that say exactly how an artifact is computed."""
+"""Recipes: immutable, typed parameters that fully specify how an artifact is computed."""
 
 import os
 from collections.abc import Mapping
@@ -15,7 +15,13 @@ from features.store.digest import digest
 
 
 class Weights(BaseModel):
-    """A weights file. Only its digest counts for a key. The name is for people, `path` is where this machine has it."""
+    """A reference to a weight file. Only its digest affects keys.
+
+    Attributes:
+        name: File or model name, for display.
+        sha256: Digest of the content.
+        path: Location on this machine, if known.
+    """
 
     model_config = ConfigDict(frozen=True, extra="forbid")
 
@@ -25,13 +31,17 @@ class Weights(BaseModel):
 
 
 class Recipe(BaseModel):
-    """All parameters that can change the numbers, and nothing else.
+    """Base class of recipes: all parameters that can change a result, and no others.
 
-    `kind` is the artifact kind (`flow`), `backend` the name of what computes it (`raft`), `version` an integer that
-    the authors raise when the same parameters would give other numbers. Fields may be recipes themselves. Fields that
-    are excluded say where something is on this machine: they are no part of the content.
+    Subclasses declare their parameters as pydantic fields, which may themselves be recipes. Fields with `exclude=True`
+    hold machine-specific paths and are not part of the content or digest.
 
-    `worker` is the import path of the class that does the work. It is called with the recipe and the machine.
+    Attributes:
+        kind: The artifact kind, such as "flow".
+        backend: The name of the implementation, such as "raft".
+        version: Incremented whenever the same parameters would give different results.
+        worker: Import path (`module:Class`) of the class that does the computation. It is called with the recipe
+            and the machine.
     """
 
     model_config = ConfigDict(frozen=True, extra="forbid", ignored_types=(cached_property,))
@@ -42,68 +52,90 @@ class Recipe(BaseModel):
     worker: ClassVar[str]
 
     def load(self, machine: Any) -> Any:
-        """What does the work, with its network. Heavy packages are imported here, and not to plan a run.
+        """Create the worker and load its network. Heavy packages are imported here, so planning does not need them.
 
-        Raises WeightsError if a file belongs to another network, PackageMissing if a package is not installed.
+        Args:
+            machine: The device and threads to compute with.
+
+        Returns:
+            An instance of the `worker` class: an `Extractor` or a `Model`.
+
+        Raises:
+            WeightsError: A weight file is for a different network.
+            PackageMissing: A required package is not installed.
         """
         module, name = self.worker.split(":")
         return getattr(import_module(module), name)(self, machine)
 
     def content(self) -> dict[str, Any]:
-        """The recipe as JSON, every default written out: what the digest covers and what an artifact records."""
+        """Return the recipe as JSON, including defaults. This is what the digest covers and an artifact records."""
         content: dict[str, Any] = _json(self, places=False)
         return content
 
     def frozen(self) -> dict[str, Any]:
-        """The content, and where this machine has what the recipe names: all that another process needs.
+        """Return the content plus machine-specific paths: everything that another process needs to rebuild the recipe.
 
-        It has no parameter that came later and has no effect, so earlier versions can read it.
+        Parameters that were added later are omitted if they have no effect, so earlier versions can read the result.
         """
         frozen: dict[str, Any] = _json(self, places=True)
         return frozen
 
     @property
     def untrained(self) -> bool:
-        """Whether a network with random weights gives the numbers, which then mean nothing."""
+        """Whether the values come from a randomly initialized network, and are therefore meaningless."""
         return any(
             part.untrained for name in type(self).model_fields if isinstance(part := getattr(self, name), Recipe)
         )
 
     @cached_property
     def digest(self) -> str:
-        """sha256 (64 hex digits) of the recipe."""
+        """The SHA-256 digest of the recipe, as 64 hex digits."""
         return recipe_digest(self.content())
 
     @cached_property
     def unseeded(self) -> str:
-        """Equal for trainings that differ by their seed alone."""
+        """A digest that is equal for recipes that differ only in their seed."""
         return unseeded(self.content())
 
 
 def unseeded(content: Mapping[str, Any]) -> str:
-    """sha256 (64 hex digits) of a recipe's content without its `seed`, and without that of the `model` in it."""
+    """Compute a recipe's digest, ignoring its `seed` and that of a nested `model`.
+
+    Args:
+        content: The result of `Recipe.content`.
+
+    Returns:
+        The SHA-256 digest as 64 hex digits.
+    """
     return digest("unseeded recipe", _without_names(_without_seed(content)))
 
 
 def _without_seed(content: Mapping[str, Any]) -> dict[str, Any]:
     parameters = {name: value for name, value in content["parameters"].items() if name != "seed"}
-    if isinstance(model := parameters.get("model"), Mapping):  # one that is trained in folds
+    if isinstance(model := parameters.get("model"), Mapping):  # a model wrapped in cross-validation folds
         parameters["model"] = _without_seed(model)
     return {**content, "parameters": parameters}
 
 
 def recipe_digest(content: Mapping[str, Any]) -> str:
-    """sha256 (64 hex digits) of a recipe's content, as an artifact records it."""
+    """Compute the digest of a recipe from its content.
+
+    Args:
+        content: The result of `Recipe.content`, as recorded in an artifact.
+
+    Returns:
+        The SHA-256 digest as 64 hex digits.
+    """
     return digest("recipe", _without_names(content))
 
 
 def _json(value: Any, places: bool) -> Any:
-    """A recipe, or one of its parameters, as JSON; with `places` also the fields that say where something is."""
+    """Convert a recipe, or one of its parameters, to JSON. With `places`, include machine-specific paths."""
     if isinstance(value, BaseModel):
         fields = {
             name: _json(getattr(value, name), places)
             for name, field in type(value).model_fields.items()
-            if not _left_out(field, getattr(value, name), places)
+            if not _is_omitted(field, getattr(value, name), places)
         }
         if not isinstance(value, Recipe):
             return fields
@@ -115,16 +147,16 @@ def _json(value: Any, places: bool) -> Any:
     return os.fspath(value) if isinstance(value, Path) else value
 
 
-def _left_out(field: FieldInfo, value: Any, places: bool) -> bool:
-    """Whether a field is left out: one that says where something is, unless `places` are wanted.
+def _is_omitted(field: FieldInfo, value: Any, places: bool) -> bool:
+    """Return whether to omit a field: a machine-specific path, unless `places` is set, or an inactive parameter.
 
-    A parameter that came later is left out where it has no effect (`exclude_if`), so that older keys stay.
+    A parameter that was added later is omitted where it has no effect (`exclude_if`), so older keys stay valid.
     """
     return bool((field.exclude and not places) or (field.exclude_if and field.exclude_if(value)))
 
 
 def _without_names(value: Any) -> Any:
-    """The content less the names of weights files: renaming a file changes no number."""
+    """Remove the names of weight files from the content, since renaming a file does not change results."""
     if isinstance(value, dict):
         if value.keys() == {"name", "sha256"}:
             return {"sha256": value["sha256"]}
@@ -136,11 +168,12 @@ def _without_names(value: Any) -> Any:
 
 @dataclass(frozen=True)
 class Context:
-    """What a recipe may depend on beside its own parameters, known before anything is computed.
+    """Everything that a recipe may depend on besides its own parameters. It is known before any computation.
 
-    dataset    name of the data set with its part: `ucsdped2`, `avenue`, `plaza`, ...
-    weights    folders in which weights files are looked up by name
-    recipes    recipes of the features that were resolved before, by kind
+    Attributes:
+        dataset: Full dataset name, including its part: "ucsdped2", "avenue", "plaza", ...
+        weights: Folders to search for weight files.
+        recipes: Recipes of the features resolved so far, by kind.
     """
 
     dataset: str

@@ -1,8 +1,8 @@
-"""What can be planned, by name: data sets, features, backends, models.
+"""The registry of datasets, features, backends, file formats and models, by name.
 
-To add one, write its file and add its line here; another package adds one by an entry point of the group
-`features.<group>`. Entries are import paths, so that nothing heavy is imported before it is used. Features stand in
-the order in which they are resolved: each may read those before it.
+To add a built-in entry, write its module and add a line here. Other packages add entries through entry points in the
+group `features.<group>`. Entries are import paths, so heavy modules are imported only on use. Features are listed in
+resolution order: each may read those before it.
 """
 
 import difflib
@@ -123,64 +123,96 @@ BUILTIN: dict[str, dict[str, str]] = {
     },
 }
 
-# The groups whose entries are no recipes.
+# Groups whose entries are not recipes.
 WITHOUT_RECIPE = ("dataset", "clip-format", "format")
 
 
 def names(group: str) -> dict[str, str]:
-    """Name -> import path of every entry of a group, the built-in ones and those of other packages."""
-    ours = BUILTIN.get(group, {})
-    return ours | {name: path for name, path in _others().get(f"features.{group}", {}).items() if name not in ours}
+    """List the built-in and plug-in entries of a group.
+
+    Args:
+        group: Group name, such as "dataset", "feature", "flow" or "model".
+
+    Returns:
+        Name -> import path (`module:Class`). Built-in entries take precedence.
+    """
+    builtin = BUILTIN.get(group, {})
+    return builtin | {
+        name: path for name, path in _plugin_entries().get(f"features.{group}", {}).items() if name not in builtin
+    }
 
 
 @cache
-def _others() -> dict[str, dict[str, str]]:
-    """Those of all groups at once: it takes as long as to look for one."""
-    found = entry_points()
-    ours = [group for group in found.groups if group.startswith("features.")]
-    return {group: {point.name: point.value for point in found.select(group=group)} for group in ours}
+def _plugin_entries() -> dict[str, dict[str, str]]:
+    """Return the entry points of all groups at once, which costs no more than scanning for one."""
+    installed = entry_points()
+    groups = [group for group in installed.groups if group.startswith("features.")]
+    return {group: {point.name: point.value for point in installed.select(group=group)} for group in groups}
 
 
 def find(group: str, name: str) -> Any:
-    """The class registered under `name`.
+    """Import and return a registered class.
 
-    Raises ConfigError naming the nearest known name, if there is none of this name; and if another package registered
-    something that this version cannot use.
+    Args:
+        group: Group name, such as "model".
+        name: Entry name, such as "rtfm".
+
+    Returns:
+        The class registered under `name`.
+
+    Raises:
+        ConfigError: The name is unknown, or it belongs to a plug-in that is incompatible with this version.
     """
     module, attribute = require_name(group, name).split(":")
     if name in BUILTIN.get(group, {}):
         return getattr(importlib.import_module(module), attribute)
     try:
-        found = getattr(importlib.import_module(module), attribute)
+        entry = getattr(importlib.import_module(module), attribute)
     except (ImportError, AttributeError) as error:
         if isinstance(error, ImportError) and not (error.name or "").startswith("features"):
-            raise  # a package that it needs is missing
-        raise _unfit(group, name, module, str(error)) from error
-    if group not in WITHOUT_RECIPE and not hasattr(found, "digest"):
-        raise _unfit(group, name, module, f"{attribute} is no recipe")
-    return found
+            raise  # one of the plug-in's own dependencies is missing
+        raise _incompatible(group, name, module, str(error)) from error
+    if group not in WITHOUT_RECIPE and not hasattr(entry, "digest"):
+        raise _incompatible(group, name, module, f"{attribute} is not a recipe")
+    return entry
 
 
-def _unfit(group: str, name: str, module: str, reason: str) -> ConfigError:
+def _incompatible(group: str, name: str, module: str, reason: str) -> ConfigError:
     package = module.partition(".")[0]
     return ConfigError(
-        f"{group} {name!r} of the package {package!r} is made for another version of this program ({reason}); "
+        f"{group} {name!r} from package {package!r} is incompatible with this version ({reason}); "
         f"update {package}, or see docs/extending.md"
     )
 
 
 def require_name(group: str, name: str) -> str:
-    """The import path registered under `name`; nothing is imported.
+    """Look up an entry without importing it.
 
-    Raises ConfigError naming the nearest known name, if there is none of this name.
+    Args:
+        group: Group name, such as "model".
+        name: Entry name, such as "rtfm".
+
+    Returns:
+        The import path (`module:Class`).
+
+    Raises:
+        ConfigError: The name is unknown. The message suggests the closest match.
     """
     known = names(group)
     if name not in known:
-        raise ConfigError(f"{group} {name!r} is not known{nearest(name, known)}; there are: {', '.join(sorted(known))}")
+        raise ConfigError(f"unknown {group} {name!r}{nearest(name, known)}; available: {', '.join(sorted(known))}")
     return known[name]
 
 
 def nearest(name: str, known: Any) -> str:
-    """` (did you mean 'x'?)` where something alike is known, else nothing."""
-    alike = difflib.get_close_matches(name, list(known), n=1)
-    return f" (did you mean {alike[0]!r}?)" if alike else ""
+    """Format a spelling suggestion for an error message.
+
+    Args:
+        name: The unknown name.
+        known: The valid names.
+
+    Returns:
+        `" (did you mean 'x'?)"` if a known name is similar, otherwise "".
+    """
+    matches = difflib.get_close_matches(name, list(known), n=1)
+    return f" (did you mean {matches[0]!r}?)" if matches else ""

@@ -1,11 +1,14 @@
-"""PyTorch datasets over a store: windows of frames, with their features, labels and times.
+"""PyTorch datasets and samplers for a store: windows of frames with their features, labels and timestamps.
 
+Requires only torch and the packages for reading a store, not those of the pipeline.
+
+Example:
+    ```python
     from features.torch import Shuffled, Windows, collate
 
     windows = Windows("store", "plaza", ["flow", "objects"], length=16, split="train")
     loader = DataLoader(windows, batch_size=8, sampler=Shuffled(len(windows)), collate_fn=collate, num_workers=4)
-
-Needs torch and what reading a store needs; no other part of this project.
+    ```
 """
 
 from bisect import bisect_right
@@ -26,33 +29,42 @@ from features.extract.rows import Rows, files_of, opened, rows_of
 from features.store.library import Library
 from features.store.linked import StorePaths
 
-# `Streamed` reads so many windows in a row, and from so many places at a time.
+# `Streamed` reads runs of `PART` consecutive windows and interleaves `MIXED` runs at a time.
 PART, MIXED = 128, 16
 
 Window = dict[str, Any]
 
 
 class Windows(Dataset[Window]):
-    """All windows of `length` frames in the videos of a data set, `stride` frames apart. A shorter video has none.
+    """A map-style dataset of fixed-length windows of frames from the videos of a dataset.
 
-    store    a folder, a URL, a list of folders, or an open library
-    kinds    the features to read, e.g. `["flow", "boxes"]`
-    split    `train`, `test`, or None for all videos
-    recipes  kind -> which of several variants, as in `Library.read`
-    unpacked a folder for plain copies of what is read, on a fast disk with much room: windows then come several times
-             as fast. Each array is unpacked when it is first read. Trainings can share the folder
-    raw      flow and cells as the integers that the store keeps: half as many bytes. See `scale`
+    Videos shorter than `length` contribute no windows. The dataset is safe to use in `DataLoader` workers: each process
+    opens the files itself.
 
-    A window is a mapping. Each kind has its rows for these frames:
+    Each item is a dict with these keys:
 
-    flow, maps, cells, frames  a tensor (length, ...)
-    others                     a mapping of tensors. `frame` says to which frame of the window (from 0) a row belongs.
-                               Clips are those that begin in the window
+    - `flow`, `maps`, `cells`, `frames` (if requested): a tensor of shape (length, ...).
+    - Any other requested kind: a dict of tensors with one row per entry, such as a box. Its `frame` column is the
+      zero-based frame within the window. Clips are included if they start in the window.
+    - `labels`: int8 (length,), -1 where there is no ground truth.
+    - `seconds`: float64 (length,), the timestamp of each frame.
+    - `video`: the video ID.
+    - `start`: the number of the window's first frame.
 
-    Beside them are `labels` int8 (length,), -1 where nothing is published; `seconds` float64 (length,); `video`; and
-    `start`, the number of its first frame.
+    Args:
+        store: A store folder, URL, list of folders, or open `Library`.
+        dataset: Dataset name, such as "ucsdped2".
+        kinds: Features to read, such as `["flow", "boxes"]`.
+        length: Number of frames in a window.
+        stride: Frames between the starts of consecutive windows. Defaults to `length`.
+        split: "train", "test", or None for all videos.
+        recipes: Maps a kind to one of several stored variants, as in `Library.read`.
+        unpacked: Cache folder for uncompressed copies of the arrays, which makes reading several times faster. Use a
+            large, fast disk. Each array is unpacked on first read, and training runs can share the folder.
+        raw: Return flow and cells as the stored integers, which halves their size. See `scale`.
 
-    It can be used in any process: each opens the files for itself. Raises StoreError if a video lacks a feature.
+    Raises:
+        StoreError: A video lacks one of the features.
     """
 
     def __init__(
@@ -69,8 +81,8 @@ class Windows(Dataset[Window]):
         raw: bool = False,
     ) -> None:
         library = store if isinstance(store, Library) else Library(store)
-        facts = library.dataset(dataset)
-        self.videos = facts.videos if split is None else facts.split(split)
+        info = library.dataset(dataset)
+        self.videos = info.videos if split is None else info.split(split)
         self.kinds, self.length, self.stride = tuple(kinds), length, stride or length
         self.unpacked, self.raw = None if unpacked is None else Path(unpacked).absolute(), raw
         chosen = recipes or {}
@@ -92,18 +104,30 @@ class Windows(Dataset[Window]):
         return self.window(row, start)
 
     def window(self, row: int, start: int) -> Window:
-        """The window of one video, from any frame on. `row` is its place in `videos`."""
+        """Read a window that starts at any frame.
+
+        Args:
+            row: Index of the video in `videos`.
+            start: Number of the window's first frame.
+
+        Returns:
+            The window, in the same form as an item of the dataset.
+        """
         video, stop = self.videos[row], start + self.length
         labels = np.full(self.length, -1, np.int8) if video.labels is None else video.labels[start:stop].copy()
-        found: Window = {"video": video.id, "start": start, "labels": torch.from_numpy(labels)}
-        found["seconds"] = torch.from_numpy(video.seconds[start:stop].copy())
+        window: Window = {"video": video.id, "start": start, "labels": torch.from_numpy(labels)}
+        window["seconds"] = torch.from_numpy(video.seconds[start:stop].copy())
         for kind, files in self._files[row].items():
             artifact, table = (opened(address, self.unpacked) for address in files)
-            found[kind] = _tensors(rows_of(artifact, table, start, stop, video.frames, self.raw))
-        return found
+            window[kind] = _tensors(rows_of(artifact, table, start, stop, video.frames, self.raw))
+        return window
 
     def scale(self, kind: str) -> float:
-        """What the integers of a `raw` feature are multiplied by, e.g. on the GPU."""
+        """Return the factor that converts a `raw` feature's integers to real values, e.g. on the GPU.
+
+        Args:
+            kind: Feature name, such as "flow".
+        """
         address, _ = self._files[0][kind]
         return float(opened(address, None).raw(kind).spec.scale_factor or 1)
 
@@ -115,14 +139,25 @@ def _tensors(rows: Rows) -> Tensor | dict[str, Tensor]:
 
 
 def collate(windows: Sequence[Window]) -> Window:
-    """A batch of windows. Rows of tables are joined, and `window` says to which window of the batch a row belongs."""
+    """Collate windows into a batch. Pass it to a `DataLoader` as `collate_fn`.
+
+    Args:
+        windows: Items of a `Windows` dataset.
+
+    Returns:
+        A dict with the same keys. Tensors are stacked. Tables are concatenated and gain a `window` column with
+        each row's index in the batch.
+
+    Raises:
+        StoreError: The windows come from videos of different frame sizes.
+    """
     batch: Window = {}
     for name, first in windows[0].items():
         values = [window[name] for window in windows]
         if not isinstance(first, Mapping):
             shapes = {tuple(value.shape) for value in values if isinstance(value, Tensor)}
             if len(shapes) > 1:
-                raise StoreError(f"{name} of videos of different sizes makes no batch: {shapes}; take batch_size=1")
+                raise StoreError(f"cannot batch {name} from videos of different sizes: {shapes}; use batch_size=1")
             batch[name] = default_collate(values)
             continue
         counts = torch.tensor([len(value["frame"]) for value in values])
@@ -132,13 +167,20 @@ def collate(windows: Sequence[Window]) -> Window:
 
 
 def persons(window: Window) -> Tensor:
-    """Everybody who was tracked through a whole window with `poses` and `tracks`: float32 (persons, length, 17, 3).
+    """Return the pose sequences of all persons who are tracked through a whole window.
 
-    The last axis is x and y in pixels, and the score of the joint. Raises StoreError if the tracks are of other poses.
+    Args:
+        window: An item of a `Windows` dataset that reads `poses` and `tracks`.
+
+    Returns:
+        float32 (persons, length, 17, 3). The last axis is x and y in pixels, and the joint's confidence.
+
+    Raises:
+        StoreError: The tracks were computed from different poses.
     """
     poses, tracks, length = window["poses"], window["tracks"], len(window["seconds"])
     if not torch.equal(poses["frame"], tracks["frame"]):
-        raise StoreError("these tracks are not those of these poses; choose others by `recipes`")
+        raise StoreError("the tracks were computed from different poses; select matching variants with `recipes`")
     order = torch.argsort(tracks["ids"], stable=True)  # by person, then by frame
     ids, counts = torch.unique_consecutive(tracks["ids"][order], return_counts=True)
     rows = order[torch.repeat_interleave((counts == length) & (ids != NOBODY), counts)].reshape(-1, length)
@@ -148,10 +190,14 @@ def persons(window: Window) -> Tensor:
 
 
 class Shuffled(Sampler[int]):
-    """The numbers of all items in an order that only the seed and the epoch determine.
+    """A resumable random sampler whose order depends only on the seed and the epoch.
 
-    `state` says how far an epoch is; `restore` goes on from there, also in another process. So a stopped training sees
-    every item once. Call `state(seen)` with the number of items that the model has seen: loaders read ahead.
+    Save `state` in a checkpoint and pass it to `restore`, in any process, so that an interrupted training run still
+    sees every item once per epoch.
+
+    Args:
+        count: Number of items in the dataset.
+        seed: Random seed.
     """
 
     def __init__(self, count: int, seed: int = 0) -> None:
@@ -168,28 +214,46 @@ class Shuffled(Sampler[int]):
         return iter(self.order(np.random.default_rng([self.seed, self.epoch]))[first:].tolist())
 
     def order(self, random: np.random.Generator) -> np.ndarray:
-        """int64 (count,): the order of one epoch."""
+        """Return the order of one epoch, int64 (count,), drawn from the generator `random`."""
         return random.permutation(self.count)
 
     def state(self, seen: int) -> dict[str, int]:
-        """What `restore` needs to go on after `seen` items of this epoch."""
+        """Return the state that `restore` needs to resume this epoch.
+
+        Args:
+            seen: Number of items that the model has consumed in this epoch. The sampler cannot count them, because
+                loaders prefetch.
+        """
         return {"count": self.count, "seed": self.seed, "epoch": self.epoch, "seen": seen}
 
     def restore(self, state: Mapping[str, int]) -> None:
-        """Go on where another training was stopped. Raises StoreError if it had another number of items."""
+        """Resume from a saved state.
+
+        Args:
+            state: The result of `state`.
+
+        Raises:
+            StoreError: The state comes from a different sampler class or a different number of items.
+        """
         if state.keys() != self.state(0).keys():
-            raise StoreError("the stopped training had another kind of order; go on with the one it had")
+            raise StoreError("the interrupted training used a different sampler; resume with the same one")
         if state["count"] != self.count:
-            raise StoreError(f"the stopped training had {state['count']} items, this one has {self.count}")
+            raise StoreError(f"the interrupted training had {state['count']} items, this one has {self.count}")
         self.seed, self.epoch, self._first = state["seed"], state["epoch"], state["seen"]
         self._begun = False
 
 
 class Streamed(Shuffled):
-    """As `Shuffled`, but each file is read once, from front to back: for stores on a web server or a slow disk.
+    """A resumable sampler that reads each file once, sequentially. Use it for stores on a web server or slow disk.
 
-    A worker reads from 16 places at a time, in turns that chance decides. `batch_size` and `workers` are those of the
-    loader: then workers read the same part of a file only at the end of an epoch.
+    Each worker randomly interleaves 16 runs of consecutive windows. If `batch_size` and `workers` match the loader's,
+    workers read the same part of a file only at the end of an epoch.
+
+    Args:
+        windows: The dataset.
+        batch_size: The loader's `batch_size`.
+        workers: The loader's `num_workers`.
+        seed: Random seed.
     """
 
     def __init__(self, windows: Windows, batch_size: int, workers: int = 0, seed: int = 0) -> None:
@@ -197,29 +261,36 @@ class Streamed(Shuffled):
         self.ends, self.batch_size, self.workers = windows.ends, batch_size, max(1, workers)
 
     def order(self, random: np.random.Generator) -> np.ndarray:
-        """int64 (count,): the order of one epoch."""
+        """Return the order of one epoch, int64 (count,), drawn from the generator `random`."""
         videos = np.split(np.arange(self.count), self.ends[:-1])
         parts = [part for video in videos for part in np.split(video, range(PART, len(video), PART)) if len(part)]
-        parts = [parts[place] for place in random.permutation(len(parts))]
-        streams = [_mixed(parts[worker :: self.workers], random) for worker in range(self.workers)]
-        # A loader gives each worker a batch in turn.
+        parts = [parts[index] for index in random.permutation(len(parts))]
+        streams = [_interleave(parts[worker :: self.workers], random) for worker in range(self.workers)]
+        # A loader assigns batches to workers round-robin.
         turns = np.concatenate([np.arange(len(stream)) // self.batch_size for stream in streams])
         return np.concatenate(streams)[np.argsort(turns, kind="stable")]
 
     def state(self, seen: int) -> dict[str, int]:
-        """What `restore` needs to go on after `seen` items of this epoch."""
+        """Return the state that `restore` needs to resume after `seen` items of this epoch."""
         return super().state(seen) | {"batch_size": self.batch_size, "workers": self.workers}
 
     def restore(self, state: Mapping[str, int]) -> None:
-        """Go on where another training was stopped, in its order. Raises StoreError if it had other items."""
+        """Resume from a saved state, adopting its batch size and worker count so that the order is unchanged.
+
+        Args:
+            state: The result of `state`.
+
+        Raises:
+            StoreError: The state comes from a different sampler class or a different number of items.
+        """
         super().restore(state)
         self.batch_size, self.workers = state["batch_size"], state["workers"]
 
 
-def _mixed(parts: list[np.ndarray], random: np.random.Generator) -> np.ndarray:
-    """The items of all parts. Those of one part keep their order, and come among those of 15 other parts.
+def _interleave(parts: list[np.ndarray], random: np.random.Generator) -> np.ndarray:
+    """Randomly interleave the parts, 16 at a time, keeping the order within each part.
 
-    Each item gets a time. Part i ends before i + 1, and begins up to 16 earlier.
+    Items are sorted by a random time. Those of part i fall in the interval [i + 1 - 16, i + 1), clipped at 0.
     """
     times = [
         max(0, i + 1 - MIXED) + min(i + 1, MIXED) * np.sort(random.random(len(part))) for i, part in enumerate(parts)

@@ -1,4 +1,4 @@
-"""Messages about wrong values in a config, for people who write YAML. They replace those of pydantic."""
+"""Config validation errors, worded for users who write YAML. They replace pydantic's messages."""
 
 import re
 from collections.abc import Iterable, Iterator, Mapping
@@ -27,12 +27,12 @@ _EXPECTED = {
     "none_required": "nothing",
     "path_type": "a path",
 }
-# If a value may have several types, pydantic's path to it also names the type that it tried.
-_TRIED = re.compile(r"str|int|float|bool|constrained-\w+|[\w-]+\[.*\]")
+# For a union, pydantic's error location also includes the type that it tried.
+_TYPE_TAG = re.compile(r"str|int|float|bool|constrained-\w+|[\w-]+\[.*\]")
 
 
 class Refusal(NamedTuple):
-    """Where something is wrong (`resize.size`; empty if several parts do not fit), and what, with the found value."""
+    """A validation problem: its location (`resize.size`; empty if it involves several fields) and description."""
 
     where: str
     what: str
@@ -42,17 +42,24 @@ class Refusal(NamedTuple):
 
 
 def only_known(what: str, names: Iterable[Any], known: Iterable[str], word: str = "parameter") -> None:
-    """Raise ConfigError for all `names` that are not in `known`, each with the most similar known name.
+    """Reject names that are not known, suggesting the closest match for each.
 
-    `what` says what they belong to, e.g. `flow backend 'dis'`. `word` says what they are.
+    Args:
+        what: The owner of the names, for the message, e.g. `flow backend 'dis'`.
+        names: The names to check.
+        known: The valid names.
+        word: The noun for one name, for the message.
+
+    Raises:
+        ConfigError: A name is not in `known`.
     """
-    known = list(known)  # a list, because names from YAML may be lists or mappings, which no set can hold
+    known = list(known)  # not a set: names from YAML may be unhashable lists or mappings
     if unknown := [f"{name!r}{nearest(str(name), known)}" for name in names if name not in known]:
-        raise ConfigError(f"{what} has no {word} {' or '.join(unknown)}; there are: {', '.join(known) or 'none'}")
+        raise ConfigError(f"{what} has no {word} {' or '.join(unknown)}; available: {', '.join(known) or 'none'}")
 
 
 def refuse_switches(what: str, given: Any, made: Any) -> None:
-    """Raise ConfigError if `yes`, `on` or `true` was given where a number was `made` of it: pydantic takes it for 1."""
+    """Raise ConfigError if a `given` YAML boolean was `made` into a number: pydantic coerces `yes` to 1."""
     if isinstance(given, bool) and isinstance(made, int | float) and not isinstance(made, bool):
         raise ConfigError(f"{what}: expected a number; found {'yes, on or true' if given else 'no, off or false'}")
     if isinstance(given, Mapping):
@@ -64,38 +71,38 @@ def refuse_switches(what: str, given: Any, made: Any) -> None:
 
 
 def refusal(error: ValidationError, kind: type[BaseModel]) -> Refusal:
-    """The first error in the values for a model `kind`. Unknown names come before all others."""
-    return _refusal(error.errors(include_url=False), kind)
+    """Describe the first validation error for the pydantic model `kind`. Unknown names take precedence."""
+    return _describe_first(error.errors(include_url=False), kind)
 
 
 def refusals(error: ValidationError, kind: type[BaseModel]) -> list[Refusal]:
-    """The same for each parameter that is wrong."""
+    """Describe the first validation error of each invalid parameter."""
     by_parameter: dict[Any, list[ErrorDetails]] = {}
     for each in error.errors(include_url=False):
         by_parameter.setdefault(each["loc"][:1], []).append(each)
-    return [_refusal(errors, kind) for errors in by_parameter.values()]
+    return [_describe_first(errors, kind) for errors in by_parameter.values()]
 
 
-def _refusal(errors: list[ErrorDetails], kind: type[BaseModel]) -> Refusal:
-    first = next((each for each in errors if each["type"] == "extra_forbidden"), _inmost(errors))
+def _describe_first(errors: list[ErrorDetails], kind: type[BaseModel]) -> Refusal:
+    first = next((each for each in errors if each["type"] == "extra_forbidden"), _innermost(errors))
     path = _path(first)
     where = ".".join(map(str, path))
     if first["type"] == "extra_forbidden":
         known = _fields(kind, path[:-1])
-        return Refusal(where, f"not known{nearest(str(path[-1]), known)}; there are: {', '.join(known)}")
+        return Refusal(where, f"unknown name{nearest(str(path[-1]), known)}; available: {', '.join(known)}")
     if first["type"] == "missing":
         return _missing(path, first["input"])
-    return Refusal(where, _what([each for each in errors if _path(each) == path]))
+    return Refusal(where, _describe_value([each for each in errors if _path(each) == path]))
 
 
-def _inmost(errors: list[ErrorDetails]) -> ErrorDetails:
-    """The first error, or one deeper in the same value. Of several possible types, that one was meant."""
+def _innermost(errors: list[ErrorDetails]) -> ErrorDetails:
+    """Return the first error, or a deeper one in the same value: for a union, that is the type the user meant."""
     outer = _path(errors[0])
     return next((each for each in errors if _path(each)[:-1] == outer), errors[0])
 
 
 def _path(error: ErrorDetails) -> list[int | str]:
-    return [part for part in error["loc"] if isinstance(part, int) or not _TRIED.fullmatch(part)]
+    return [part for part in error["loc"] if isinstance(part, int) or not _TYPE_TAG.fullmatch(part)]
 
 
 def _missing(path: list[int | str], found: Any) -> Refusal:
@@ -104,8 +111,8 @@ def _missing(path: list[int | str], found: Any) -> Refusal:
     return Refusal(".".join(map(str, path)), "missing")
 
 
-def _what(errors: list[ErrorDetails]) -> str:
-    """What is wrong with one value. There are several errors if it may have several types."""
+def _describe_value(errors: list[ErrorDetails]) -> str:
+    """Describe what is wrong with one value. A union gives one error per type."""
     first = errors[0]
     found = first["input"]
     if first["type"] == "value_error":
@@ -121,7 +128,7 @@ def _what(errors: list[ErrorDetails]) -> str:
 
 
 def _advice(expected: str, found: Any) -> str:
-    """What to write in place of a value that YAML takes for something else than its author."""
+    """Suggest a fix for a value that YAML parses differently than its author intended."""
     if expected == "a number" and isinstance(found, str) and re.fullmatch(r"[+-]?\d*,\d+", found.strip()):
         return f"; write {found.strip().replace(',', '.')}"
     if expected == "a path" and isinstance(found, int | float | date):
@@ -130,7 +137,7 @@ def _advice(expected: str, found: Any) -> str:
 
 
 def _fields(kind: type[BaseModel], path: list[int | str]) -> Iterable[str]:
-    """The known names at a path in a model."""
+    """Return the valid field names at a path in a pydantic model."""
     for part in path:
         if part in kind.model_fields:
             kind = next(_models(kind.model_fields[str(part)].annotation), kind)

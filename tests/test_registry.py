@@ -64,7 +64,7 @@ def test_an_entry_point_adds_a_backend_that_a_config_can_name(install: Callable[
         ("from features.plan.stages import Context", "No module named 'features.plan'"),
         ("from features.extract.backend import Backend", "No module named 'features.extract.backend'"),
         ("from features.extract.flow.recipe import flow_recipe", "cannot import name 'flow_recipe'"),
-        ("from features.extract.flow.backend import PairBackend as Still", "Still is no recipe"),
+        ("from features.extract.flow.backend import PairBackend as Still", "Still is not a recipe"),
     ],
 )
 def test_a_backend_for_an_earlier_version_is_refused_in_one_line(
@@ -74,7 +74,7 @@ def test_a_backend_for_an_earlier_version_is_refused_in_one_line(
     monkeypatch.syspath_prepend(tmp_path)
     monkeypatch.delitem(sys.modules, "stillness", raising=False)
     install("flow", "still", "stillness:Still")
-    with pytest.raises(ConfigError, match=f"'stillness' is made for another version of this program .*{reason}"):
+    with pytest.raises(ConfigError, match=f"'stillness' is incompatible with this version .*{reason}"):
         resolve(read_config({"features": {"flow": "still"}}), "plaza")
 
 
@@ -98,7 +98,7 @@ def test_an_entry_point_is_not_imported_before_it_is_used(install: Callable[[str
         ("flow", "rafft", "did you mean 'raft'"),
         ("boxes", "gradeint", "did you mean 'gradient'"),
         ("model", "lbr-spr", "did you mean 'lbrspr'"),
-        ("model", "zzz", "there are: .*lad, .*lbrspr"),
+        ("model", "zzz", "available: .*lad, .*lbrspr"),
     ],
 )
 def test_an_unknown_name_is_refused_with_the_nearest(group: str, name: str, message: str) -> None:

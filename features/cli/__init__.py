@@ -1,10 +1,11 @@
-"""The command `features`: one file per command, imported when it is called.
+"""The `features` command line: one module per command, imported on demand.
 
-To add a command, write its file and add a line to COMMANDS. The file's docstring is the command's help. The file has
+To add a command, write its module and add a line to its group in `GROUPS`. The module docstring is the command's help
+text. The module defines:
 
-    EXAMPLE: str                                        shown at the end of --help
-    add_arguments(parser: argparse.ArgumentParser)      its options
-    run(args: argparse.Namespace) -> int                the exit code; FeaturesError becomes one line and exit code 2
+    EXAMPLE: str                                    shown at the end of --help
+    add_arguments(parser: argparse.ArgumentParser)  adds the options
+    run(args: argparse.Namespace) -> int            returns the exit code; a FeaturesError gives exit code 2
 """
 
 import argparse
@@ -25,97 +26,106 @@ from features.utils.paths import typed_option
 from features.utils.telemetry import disable_telemetry
 from features.utils.urls import redact
 
-# Command -> what it does. If the name is a keyword of Python, its file ends with `_`: `import_.py`.
-COMMANDS = {
-    "run": "from a folder of videos to a page that says where to look",
-    "score": "new videos by what a model has learned before",
-    "watch": "a camera, a stream or a growing file: alarms as they happen",
-    "normal": "an alarm was nothing unusual: such things are none from now on",
-    "find": "videos searched in words: a person with a backpack, a red car",
-    "ls": "data sets, videos and features in a store",
-    "runs": "the results of all configs side by side; two of them compared",
-    "matrix": "each model on the data set that it has learned from, and on all others",
-    "show": "an artifact's recipe, inputs, statistics and arrays",
-    "why": "what distinguishes an artifact from its nearest kin",
-    "provenance": "from what an artifact was made, back to the videos and the weights",
-    "plan": "what a run would compute, how long it would take, and how much room",
-    "view": "a video as a clip: what is unusual in it and when; or its features as pictures",
-    "explore": "a video in the viewer Rerun: pictures, flow, tracks and scores on one timeline",
-    "import": "published poses and clip features into the store",
-    "export": "any feature, scores and labels as files that other programs read",
-    "match": "by which recipe published features were made: a set says it, of files a few are computed again",
-    "diff": "what distinguishes two artifacts, or two sets of clip features",
-    "audit": "what anyone's scores reach, and what is wrong with them",
-    "verify": "find damaged artifacts",
-    "pull": "copy features of another store into this one",
-    "push": "copy features of this store into another one",
-    "publish": "features as a set that anybody can use: a folder, on S3, or on the Hugging Face hub",
-    "du": "bytes by data set and kind",
-    "gc": "delete artifacts that no config names any more",
-    "pin": "keep the results of a data set, whatever happens to its config",
-    "weights": "published weights: list, download and check them",
-    "workflow": "the folder with the Snakefile, the profiles and the configs",
-    "doctor": "check the packages, video decoding, GPUs and disk of this machine",
+# Group -> command -> help line. The module of a command that is a Python keyword ends with `_`: `import_.py`.
+GROUPS = {
+    "run": {
+        "run": "extract features, train a detector and write a report for a folder of videos",
+        "score": "score new videos with a trained model",
+        "watch": "monitor a camera, stream or growing file and raise alarms live",
+        "normal": "mark an alarm as a false positive and suppress similar ones",
+        "matrix": "evaluate each model on its training dataset and on all others",
+        "plan": "estimate the time and disk space of a run without computing anything",
+        "weights": "list, download and check pretrained weights",
+        "workflow": "print the folder with the Snakefile, profiles and configs",
+        "doctor": "check this machine's packages, video decoding, GPUs and disk",
+    },
+    "inspect": {
+        "ls": "list the datasets, videos and features in a store",
+        "show": "show an artifact's recipe, inputs, statistics and arrays",
+        "view": "render a video with its anomaly scores or features",
+        "explore": "open a video with its features and scores in the Rerun viewer",
+        "find": "search videos by text, such as 'a person with a backpack'",
+        "runs": "list the results of all runs, or compare two",
+        "why": "explain how an artifact differs from the most similar one",
+        "provenance": "trace an artifact back to its source videos and weights",
+        "diff": "compare two artifacts or two sets of clip features",
+        "match": "identify the recipe behind precomputed features",
+        "audit": "evaluate anomaly scores from any system and check them for common errors",
+    },
+    "import and export": {
+        "import": "import precomputed poses, clip features or boxes",
+        "export": "export features, scores or labels for other programs",
+        "pull": "copy features from another store",
+        "push": "copy features to another store",
+        "publish": "publish a feature set to a folder, S3 or the Hugging Face Hub",
+    },
+    "manage the store": {
+        "du": "show disk usage by dataset and kind",
+        "verify": "find damaged artifacts",
+        "pin": "protect the results of a dataset from deletion",
+        "gc": "delete artifacts that no config refers to",
+    },
 }
+COMMANDS = {name: line for group in GROUPS.values() for name, line in group.items()}
 MISTAKE, INTERRUPTED, TERMINATED = 2, 130, 143
-# What an option takes, by the function that reads it.
+# Name of an option's `type` function -> the values that it accepts.
 EXPECTED = {
-    "int": "a whole number",
-    "natural": "a whole number from 0 on",
-    "positive": "a whole number from 1 on",
+    "int": "an integer",
+    "natural": "a non-negative integer",
+    "positive": "a positive integer",
     "float": "a number",
-    "above_zero": "a number above 0",
+    "above_zero": "a positive number",
     "day": "a date, e.g. 2026-03-01",
 }
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Run one command and return its exit code. A mistake of the user is one line on stderr, exit code 2."""
-    with suppress(ValueError):  # only the main thread may say what a signal does
-        signal.signal(signal.SIGTERM, lambda *_: sys.exit(TERMINATED))  # ends what was started, and removes its files
+    """Run one command and return its exit code. A user error prints one line to stderr and returns 2."""
+    with suppress(ValueError):  # only the main thread can set signal handlers
+        signal.signal(signal.SIGTERM, lambda *_: sys.exit(TERMINATED))  # stop child processes and clean up on exit
     disable_telemetry()
-    words = list(sys.argv[1:] if argv is None else argv)
-    if not words or words[0] in ("-h", "--help", "help"):
+    arguments = list(sys.argv[1:] if argv is None else argv)
+    if not arguments or arguments[0] in ("-h", "--help", "help"):
         print(_overview())
         return 0
-    if words[0] == "--version":
+    if arguments[0] == "--version":
         from features import __version__
 
         print(f"features {__version__}")
         return 0
-    name = words[0]
+    name = arguments[0]
     if name not in COMMANDS:
-        alike = difflib.get_close_matches(name, COMMANDS, n=1)
-        meant = f"; did you mean {alike[0]!r}?" if alike else ""
-        print(f"features: no command {redact(name)!r}{meant} (features --help lists them)", file=sys.stderr)
+        matches = difflib.get_close_matches(name, COMMANDS, n=1)
+        hint = f"; did you mean {matches[0]!r}?" if matches else ""
+        print(f"features: unknown command {redact(name)!r}{hint} (see features --help)", file=sys.stderr)
         return MISTAKE
-    return _run(name, words[1:])
+    return _run(name, arguments[1:])
 
 
-def _run(name: str, words: Sequence[str]) -> int:
+def _run(name: str, arguments: Sequence[str]) -> int:
     try:
-        return _parsed_and_run(name, words)
+        return _parse_and_run(name, arguments)
     except ModuleNotFoundError as error:
         package = (error.name or "").partition(".")[0]
-        if package in ("", "features") or "--debug" in words:
+        if package in ("", "features") or "--debug" in arguments:
             raise
         return _fail(name, PackageMissing(f"{package} is not installed; {install_pipeline()}"))
 
 
-def _parsed_and_run(name: str, words: Sequence[str]) -> int:
+def _parse_and_run(name: str, arguments: Sequence[str]) -> int:
     module = importlib.import_module(f"{__name__}.{name}{'_' if keyword.iskeyword(name) else ''}")
     parser = Parser(
         prog=f"features {name}",
         description=(module.__doc__ or COMMANDS[name]).strip(),
-        epilog=f"example:\n{_indented(module.EXAMPLE)}",
+        epilog=f"example:\n{_indent(module.EXAMPLE)}",
         formatter_class=argparse.RawDescriptionHelpFormatter,
         allow_abbrev=False,
     )
     module.add_arguments(parser)
-    parser.add_argument("--debug", action="store_true", help="show where in the code an error comes from")
-    args = parser.parse_args(words)
+    parser.add_argument("--debug", action="store_true", help="show the full traceback of an error")
+    args = parser.parse_args(arguments)
     try:
-        # A shell leaves `~` alone in `--out=~/flow`.
+        # The shell does not expand `~` in `--out=~/flow`.
         args = argparse.Namespace(**{option: typed_option(option, value) for option, value in vars(args).items()})
         return int(module.run(args))
     except BrokenPipeError:  # `features ls | head` closes the pipe early
@@ -130,16 +140,16 @@ def _parsed_and_run(name: str, words: Sequence[str]) -> int:
 
 
 class Parser(argparse.ArgumentParser):
-    """Tells a mistake in one line, as commands do, without the usage before it."""
+    """An argument parser that reports errors in one line, without the usage text."""
 
     def error(self, message: str) -> NoReturn:
-        """End with the status of a mistake."""
-        if found := re.fullmatch("(.*: )invalid (.*) value: (.*)", message, re.DOTALL):
-            option, kind, value = found.groups()
-            point = re.fullmatch(r"'([+-]?\d*),(\d+)'", value) if kind in ("float", "above_zero") else None
-            advice = f"; write {point[1]}.{point[2]}" if point else ""
+        """Print the message and exit with status 2."""
+        if invalid := re.fullmatch("(.*: )invalid (.*) value: (.*)", message, re.DOTALL):
+            option, kind, value = invalid.groups()
+            decimal_comma = re.fullmatch(r"'([+-]?\d*),(\d+)'", value) if kind in ("float", "above_zero") else None
+            advice = f"; write {decimal_comma[1]}.{decimal_comma[2]}" if decimal_comma else ""
             message = f"{option}expected {EXPECTED.get(kind, kind)}; found {value}{advice}"
-        self.exit(MISTAKE, f"{self.prog}: {redact(message)} (--help shows how it is used)\n")
+        self.exit(MISTAKE, f"{self.prog}: {redact(message)} (see --help)\n")
 
 
 def _fail(name: str, error: Exception) -> int:
@@ -147,8 +157,8 @@ def _fail(name: str, error: Exception) -> int:
 
     message = str(error)
     if isinstance(error, OSError) and error.filename:
-        message = f"{error.filename}: {error.strerror}; check the path and its rights"
-    # Our own errors are one line, unless they are lists, such as that of all errors in a config.
+        message = f"{error.filename}: {error.strerror}; check the path and its permissions"
+    # Only a FeaturesError may span several lines, e.g. to list all errors of a config.
     lines = message.splitlines() if isinstance(error, FeaturesError) else [" ".join(message.split())]
     print(f"features {name}:", "\n".join(printable(redact(line)) for line in lines), file=sys.stderr)
     return MISTAKE
@@ -156,13 +166,17 @@ def _fail(name: str, error: Exception) -> int:
 
 def _overview() -> str:
     width = max(map(len, COMMANDS)) + 2
-    listed = "\n".join(f"  {name:{width}}{what}" for name, what in COMMANDS.items())
-    return (
-        "usage: features COMMAND [options]\n\nVideo features: computed once, kept under the digest of how they were "
-        f"made.\n\ncommands:\n{listed}\n\n`features COMMAND --help` explains one, with an example.\n"
-        "The store is --store, or $FEATURES_STORE, or `store` in config.yaml, or ./store."
+    sections = [
+        "\n".join([f"{title}:", *(f"  {name:{width}}{line}" for name, line in commands.items())])
+        for title, commands in GROUPS.items()
+    ]
+    head = "usage: features COMMAND [options]\n\nA pipeline and feature store for video anomaly detection."
+    tail = (
+        "Run `features COMMAND --help` for options and examples.\n"
+        "The store is taken from --store, $FEATURES_STORE, `store` in config.yaml, or ./store, in that order."
     )
+    return "\n\n".join([head, *sections, tail])
 
 
-def _indented(text: str) -> str:
+def _indent(text: str) -> str:
     return "\n".join(f"  {line}" for line in text.strip().splitlines())

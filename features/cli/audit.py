@@ -1,8 +1,8 @@
-"""Audit anyone's scores: what they reach, what reaches as much without looking, and what is wrong with them.
+"""Evaluate anomaly scores from any system, compare them with trivial baselines, and check them for common errors.
 
-SCORES is a .npz or .json (video -> scores), a .csv (video, frame, score), a folder with a file for each video, or the
-scores of all videos in one row, .npy or .txt. There is one score a frame, or one or 16 a clip of 16 frames. The exit
-code is 1 if a check fails.
+SCORES is a .npz or .json file (video -> scores), a .csv file (video, frame, score), a folder with one file per video,
+or a .npy or .txt file with the scores of all videos concatenated. There is one score per frame, or 1 or 16 per 16-frame
+clip. The exit code is 1 if a check fails.
 """
 
 import argparse
@@ -25,29 +25,38 @@ features audit scores.csv --config-file config/ucsdped2.yaml --root /data/UCSD_A
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add the command's options."""
-    parser.add_argument("scores", type=Path, metavar="SCORES", help="the scores, high = abnormal")
+    parser.add_argument(
+        "scores", type=Path, metavar="SCORES", help="file or folder of anomaly scores; higher is more anomalous"
+    )
     truth = parser.add_mutually_exclusive_group(required=True)
-    truth.add_argument("--dataset", metavar="NAME", help="labels of this data set's test videos, below --root")
-    truth.add_argument("--config-file", type=config_file, metavar="FILE", help="labels of the data set of this config")
-    truth.add_argument("--ground-truth", type=Path, metavar="FILE", help="labels 0, 1, -1 in any form that scores have")
-    parser.add_argument("--root", type=Path, metavar="DIR", help="folder of the data set")
+    truth.add_argument("--dataset", metavar="NAME", help="use the test labels of this dataset, read from --root")
+    truth.add_argument(
+        "--config-file", type=config_file, metavar="FILE", help="use the test labels of this config's dataset"
+    )
+    truth.add_argument(
+        "--ground-truth",
+        type=Path,
+        metavar="FILE",
+        help="read labels (0, 1, -1) from this file, in any format that SCORES accepts",
+    )
+    parser.add_argument("--root", type=Path, metavar="DIR", help="folder of the dataset")
     parser.add_argument(
         "--list",
         type=Path,
         metavar="FILE",
-        help="videos of a single row in order: a name in each line, maybe its frames",
+        help="video order for concatenated scores: one name per line, optionally with its frame count",
     )
     parser.add_argument(
-        "--column", default="", metavar="NAME", help="of the scores, if a table has those of several models"
+        "--column", default="", metavar="NAME", help="score column to read, if the table has several models"
     )
     parser.add_argument(
         "--scores-from",
         type=common.natural,
         metavar="N",
-        help="which frame of a video, from 0, its first score is for, if the first or last frames have none",
+        help="zero-based frame of each video's first score, if the first or last frames are not scored",
     )
     parser.add_argument(
-        "--fps", type=common.above_zero, metavar="N", help="frames per second, if the data set has none"
+        "--fps", type=common.above_zero, metavar="N", help="frame rate, if the dataset does not provide one"
     )
     alarms = parser.add_mutually_exclusive_group()
     alarms.add_argument(
@@ -55,45 +64,47 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         type=common.above_zero,
         default=1.0,
         metavar="N",
-        help="an hour that the alarm threshold allows in normal videos (default: 1)",
+        help="false alarms per hour of normal video, used to set the alarm threshold (default: 1)",
     )
-    alarms.add_argument("--threshold", type=float, metavar="SCORE", help="the system's own alarm threshold instead")
-    parser.add_argument("--name", help="what the scores are called in the result (default: the file's name)")
-    parser.add_argument("--html", type=Path, metavar="FILE", help="write the result as a page, too")
-    parser.add_argument("--latex", action="store_true", help="print a row of a LaTeX table instead")
+    alarms.add_argument(
+        "--threshold", type=float, metavar="SCORE", help="use this alarm threshold instead of --false-alarms"
+    )
+    parser.add_argument("--name", help="name of the system in the results (default: the file name)")
+    parser.add_argument("--html", type=Path, metavar="FILE", help="also write the results as an HTML page")
+    parser.add_argument("--latex", action="store_true", help="print the results as a LaTeX table row")
     common.add_json(parser)
 
 
 def run(args: argparse.Namespace) -> int:
-    """Audit the scores and print the result; 1 if a check fails."""
+    """Audit the scores and print the result. Return 1 if a check fails."""
     from features.forensics import audit_page
 
-    found = _audit(args)
+    result = _audit(args)
     if args.html:
-        audit_page.write(args.html, found)
+        audit_page.write(args.html, result)
     if args.latex:
-        print(audit_page.latex(found))
+        print(audit_page.latex(result))
     else:
-        common.emit(args, found.to_json(), lambda: _text(found))
-    return 0 if found.passed else 1
+        common.emit(args, result.to_json(), lambda: _text(result))
+    return 0 if result.passed else 1
 
 
 def _audit(args: argparse.Namespace) -> "Audit":
     from features.forensics.audit import Terms, audit
     from features.forensics.audit_files import read_list, read_values, scores_by_video, truth_in_file, truth_of_dataset
 
-    listed = read_list(args.list) if args.list else []
+    video_list = read_list(args.list) if args.list else []
     scores = read_values(args.scores, column=args.column)
     if args.ground_truth:
-        truth = truth_in_file(args.ground_truth, scores, listed)
+        truth = truth_in_file(args.ground_truth, scores, video_list)
     else:
         from features.pipeline.run_loader import open_dataset
 
         config = _config(args)
         dataset = open_dataset(config)
-        truth = truth_of_dataset(dataset, config.called(dataset.name), listed)
+        truth = truth_of_dataset(dataset, config.called(dataset.name), video_list)
     name = args.name or args.scores.stem
-    scored = scores_by_video(scores, truth, listed, args.scores_from, args.scores.stem)
+    scored = scores_by_video(scores, truth, video_list, args.scores_from, args.scores.stem)
     return audit(
         scored,
         truth.labels,
@@ -113,7 +124,7 @@ def _config(args: argparse.Namespace) -> "Config":
     return read_config({"dataset": args.dataset, "root": args.root})
 
 
-def _text(found: "Audit") -> str:
+def _text(result: "Audit") -> str:
     from features.forensics.audit_page import (
         COLUMNS,
         PUBLISHED_COLUMNS,
@@ -125,31 +136,31 @@ def _text(found: "Audit") -> str:
         with_alarms,
     )
 
-    def called(scorer: "Scorer") -> str:
+    def label(scorer: "Scorer") -> str:
         return f"{scorer.name}{' *' if scorer.bound else ''}"
 
     head = ("", *(column.title for column in COLUMNS))
-    rows = [(called(scorer), *(figure(scorer, column.key) for column in COLUMNS)) for scorer in found.scorers]
-    alarms = [(called(scorer), *alarm_cells(row)) for scorer, row in with_alarms(found)]
-    reported = ["", common.table(PUBLISHED_COLUMNS, published(found))] if found.published else []
-    checks = [(check.state.replace("fail", "FAIL"), check.name, check.says) for check in found.checks]
+    rows = [(label(scorer), *(figure(scorer, column.key) for column in COLUMNS)) for scorer in result.scorers]
+    alarms = [(label(scorer), *alarm_cells(row)) for scorer, row in with_alarms(result)]
+    reported = ["", common.table(PUBLISHED_COLUMNS, published(result))] if result.published else []
+    checks = [(check.state.replace("fail", "FAIL"), check.name, check.says) for check in result.checks]
     return "\n".join(
         [
-            f"{found.name} on {found.dataset}: {found.videos:,} videos ({found.abnormal_videos:,} abnormal), "
-            f"{found.frames:,} frames ({found.abnormal_frames:,} abnormal)",
+            f"{result.name} on {result.dataset}: {result.videos:,} videos ({result.abnormal_videos:,} abnormal), "
+            f"{result.frames:,} frames ({result.abnormal_frames:,} abnormal)",
             "",
             common.table(head, rows),
-            *(f"- {why}" for why in undefined(found)),
+            *(f"- {why}" for why in undefined(result)),
             "",
-            "in per cent; * made from the test labels: what a system can reach without saying when",
+            "in percent; * oracle built from the test labels: the best a system can do without temporal localization",
             "",
-            common.table(("", *alarm_columns(found)), alarms),
+            common.table(("", *alarm_columns(result)), alarms),
             "",
-            f"threshold: {found.alarms.rule}",
+            f"threshold: {result.alarms.rule}",
             *reported,
             "",
-            common.table(("", "check", "answer"), checks),
+            common.table(("", "check", "result"), checks),
             "",
-            "passed" if found.passed else "not passed",
+            "passed" if result.passed else "failed",
         ]
     )

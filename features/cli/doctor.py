@@ -1,6 +1,6 @@
-"""Check this machine: packages and their versions, video decoding, each GPU, and the disk of the store.
+"""Check this machine: package versions, video decoding, each GPU, and the store's disk.
 
-Exit code 1 if something that the pipeline needs does not work.
+The exit code is 1 if something that the pipeline needs is broken.
 """
 
 import argparse
@@ -37,8 +37,8 @@ PIPELINE = (
 OPTIONAL = {
     "snakemake-executor-plugin-slurm": "jobs on a SLURM cluster",
     "snakemake-executor-plugin-cluster-generic": "jobs on another cluster",
-    "transformers": "networks of Hugging Face's hub",
-    "sentencepiece": "sentences for some of these networks",
+    "transformers": "models from the Hugging Face Hub",
+    "sentencepiece": "text input for some of these models",
     "decord": "reader: decord",
     "fsspec": "stores over HTTP and S3",
     "pyarrow": "features export --format parquet",
@@ -48,7 +48,7 @@ OPTIONAL = {
 
 @dataclass(frozen=True)
 class Check:
-    """The result of one check. `state` is ok, note (it works, but you should know this) or broken."""
+    """The result of one check. `state` is "ok", "note" (works, but worth knowing) or "broken"."""
 
     what: str
     state: str
@@ -62,18 +62,18 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    """Print the results of all checks; 1 if something is broken."""
+    """Print the results of all checks. Return 1 if anything is broken."""
     checks = [asdict(check) for check in examine(common.store_paths(args)[0])]
     common.emit(
-        args, checks, lambda: common.table(("what", "state", "says"), [tuple(each.values()) for each in checks])
+        args, checks, lambda: common.table(("check", "state", "details"), [tuple(each.values()) for each in checks])
     )
     return 1 if any(check["state"] == "broken" for check in checks) else 0
 
 
 def examine(store: Path) -> Iterator[Check]:
-    """Do all checks."""
+    """Run all checks."""
     cores = usable_cores()
-    yield Check("python", "ok", f"{platform.python_version()} on {platform.platform()}, {cores} cores to use")
+    yield Check("python", "ok", f"{platform.python_version()} on {platform.platform()}, {cores} usable cores")
     for name in (*READING, *PIPELINE):
         yield package(name)
     for name, purpose in OPTIONAL.items():
@@ -90,49 +90,49 @@ def examine(store: Path) -> Iterator[Check]:
 
 
 def workflow() -> Check:
-    """Whether the workflow is there, which runs need beside the code."""
+    """Check that the Snakemake workflow is installed."""
     folder = workflow_folder()
     if (folder / "Snakefile").is_file():
         return Check("workflow", "ok", str(folder))
-    return Check("workflow", "broken", f"no Snakefile in {folder}; install the project anew")
+    return Check("workflow", "broken", f"no Snakefile in {folder}; reinstall the project")
 
 
 def networks() -> Iterator[Check]:
-    """What is found in videos only with networks, and whether these are there. Nothing is said without the pipeline."""
+    """Check the weights of the default detector's optional analyses. Yields nothing without the pipeline packages."""
     try:
         from features.config.defaults import NEEDS, not_looked_for
         from features.config.event_labeler import TO_GET, own_names
     except ImportError:
         return
-    lacking = not_looked_for([Path("weights")])
-    for what in NEEDS:
-        files = " ".join(lacking.get(what, []))
-        says = f"no network for it; features weights get --everywhere {files}" if files else "its network is there"
-        yield Check(what, "note" if files else "ok", says)
-    there = own_names([Path("weights")])
-    says = "its network is there" if there else f"no network for it; {TO_GET}"
-    yield Check("names of what is unusual", "ok" if there else "note", says)
+    missing = not_looked_for([Path("weights")])
+    for analysis in NEEDS:
+        files = " ".join(missing.get(analysis, []))
+        details = f"weights not found; run features weights get --everywhere {files}" if files else "weights found"
+        yield Check(analysis, "note" if files else "ok", details)
+    labeler = own_names([Path("weights")])
+    details = "weights found" if labeler else f"weights not found; run {TO_GET}"
+    yield Check("names of what is unusual", "ok" if labeler else "note", details)
 
 
 def cluster() -> Iterator[Check]:
-    """What SLURM grants, partition by partition. Nothing is said where there is no SLURM."""
+    """Report the limits of each SLURM partition. Yields nothing without SLURM."""
     from features.cluster.partitions import accounting, partitions
 
-    preempted = {"REQUEUE": "; preempted jobs start again", "CANCEL": "; preempted jobs are cancelled, and sent again"}
-    found = partitions()
-    for each in found:
-        longest = "any time" if math.isinf(each.minutes) else f"{each.minutes / 60:g} h"
-        default = ", the default" if each.default else ""
-        cores = count(each.cores, "core") if each.cores else "unknown cores"
-        memory = size(each.memory * 1e6) if each.memory > 1 else "unknown memory"
-        says = f"up to {longest}; nodes with {cores}, {memory} and {count(each.gpus, 'GPU')}{default}"
-        yield Check(f"partition {each.name}", "ok", says + preempted.get(each.preempted, ""))
-    if found and not accounting():
-        yield Check("slurm accounting", "note", "off; jobs are followed by squeue")
+    preempted = {"REQUEUE": "; preempted jobs are requeued", "CANCEL": "; preempted jobs are cancelled and resubmitted"}
+    available = partitions()
+    for partition in available:
+        time_limit = "no time limit" if math.isinf(partition.minutes) else f"up to {partition.minutes / 60:g} h"
+        default = ", the default" if partition.default else ""
+        cores = count(partition.cores, "core") if partition.cores else "unknown cores"
+        memory = size(partition.memory * 1e6) if partition.memory > 1 else "unknown memory"
+        details = f"{time_limit}; nodes with {cores}, {memory} and {count(partition.gpus, 'GPU')}{default}"
+        yield Check(f"partition {partition.name}", "ok", details + preempted.get(partition.preempted, ""))
+    if available and not accounting():
+        yield Check("slurm accounting", "note", "off; jobs are tracked with squeue")
 
 
 def package(name: str, optional: str = "") -> Check:
-    """Whether a package is installed, or its build for GPUs (onnxruntime-gpu), and which version."""
+    """Check that a package or its GPU build (onnxruntime-gpu) is installed, and report its version."""
     for build in (name, f"{name}-gpu"):
         with suppress(PackageNotFoundError):
             return Check(name, "ok", version(build))
@@ -141,22 +141,22 @@ def package(name: str, optional: str = "") -> Check:
 
 
 def openmmlab() -> Iterator[Check]:
-    """Whether mmdet and mmpose are installed. Upstream and its maintained fork have the same modules."""
+    """Check that mmdet and mmpose are installed. Upstream and its maintained fork provide the same modules."""
     install = 'pip install --no-deps -r "$(features workflow)/requirements/openmmlab.lock"'
     for module, distributions in {
         "mmdet": ("onedl-mmdetection", "mmdet"),
         "mmpose": ("mmpose", "onedl-mmpose"),
     }.items():
-        found = [check.says for check in map(package, distributions) if check.state == "ok"]
-        lacking = [name for name in (module, "mmengine", "mmcv") if importlib.util.find_spec(name) is None]
-        if lacking:
-            yield Check(module, "note", f"{', '.join(lacking)} not installed; backend {module}; {install}")
+        versions = [check.says for check in map(package, distributions) if check.state == "ok"]
+        missing = [name for name in (module, "mmengine", "mmcv") if importlib.util.find_spec(name) is None]
+        if missing:
+            yield Check(module, "note", f"{', '.join(missing)} not installed; backend {module}; {install}")
         else:
-            yield Check(module, "ok", found[0] if found else "installed")
+            yield Check(module, "ok", versions[0] if versions else "installed")
 
 
 def decoding() -> Check:
-    """Whether a real frame comes back from the decoding process."""
+    """Check that the decoder subprocess returns a frame."""
     from features.video.self_test import decode_test_video
 
     try:
@@ -167,17 +167,17 @@ def decoding() -> Check:
 
 
 def guarded(name: str, look: Callable[[], Check]) -> Check:
-    """Do a check that needs a package. The package may be missing, or fail to load."""
+    """Run a check that needs a package, which may be missing or fail to load."""
     if importlib.util.find_spec(name) is None:
         return Check(f"{name} at work", "note", f"{name} is not installed")
     try:
         return look()
     except (ImportError, OSError, RuntimeError) as error:
-        return Check(f"{name} at work", "broken", f"does not load: {' '.join(str(error).split())[:200]}")
+        return Check(f"{name} at work", "broken", f"fails to load: {' '.join(str(error).split())[:200]}")
 
 
 def devices() -> Check:
-    """Whether each GPU computes a matrix product and a convolution, or why torch cannot use the GPUs."""
+    """Check that each GPU computes a matrix product and a convolution, or report why torch cannot use it."""
     from features.extract.runtime.gpu_check import check_device, cuda_problem
 
     torch = importlib.import_module("torch")
@@ -193,12 +193,12 @@ def devices() -> Check:
             working.append(f"cuda:{number} ({torch.cuda.get_device_name(number)}) works")
         except ConfigError as error:
             problems.append(str(error))
-    says = f"CUDA {torch.version.cuda}: {'; '.join([*working, *problems])}"
-    return Check("devices", "broken" if problems else "ok", says)
+    details = f"CUDA {torch.version.cuda}: {'; '.join([*working, *problems])}"
+    return Check("devices", "broken" if problems else "ok", details)
 
 
 def onnx_network() -> Check:
-    """Whether onnxruntime runs a network: on each GPU that torch sees, or else on the CPU."""
+    """Check that onnxruntime runs a model on each GPU that torch sees, or else on the CPU."""
     import numpy as np
 
     from features.extract.feature import Machine
@@ -213,29 +213,29 @@ def onnx_network() -> Check:
             run_session(open_session(example, name, Machine(device)), name, {"X": np.ones((3, 2), np.float32)})
     except FeaturesError as error:
         return Check("onnxruntime at work", "broken", str(error))
-    return Check("onnxruntime at work", "ok", f"a test network ran on {', '.join(targets)}")
+    return Check("onnxruntime at work", "ok", f"a test model ran on {', '.join(targets)}")
 
 
 def torchvision_operators() -> Check:
-    """Whether torchvision and its compiled operators work. Those of a wheel for another torch build do not load."""
+    """Check torchvision and its compiled operators, which do not load if they were built for another torch."""
     from features.extract.runtime.torchvision_shim import extension_loads, torchvision
 
     module = torchvision()
     if extension_loads(Path(str(module.__file__)).parent):
-        return Check("torchvision at work", "ok", "with its compiled operators")
-    return Check("torchvision at work", "note", "its compiled operators are of another torch build; not needed here")
+        return Check("torchvision at work", "ok", "compiled operators loaded")
+    return Check("torchvision at work", "note", "compiled operators are for another torch build; not needed")
 
 
 def disk(store: Path) -> Iterator[Check]:
-    """The free space, and whether files can be written in the store's folder."""
+    """Check the free disk space and that the store's folder is writable."""
     from features.store.layout import may_become_store
 
     folder = next(path for path in (store.absolute(), *store.absolute().parents) if path.is_dir())
-    there = "" if folder == store.absolute() else f" ({store} is not there yet; its disk is looked at)"
+    remark = "" if folder == store.absolute() else f" ({store} does not exist yet; checking its parent)"
     free, files = shutil.disk_usage(folder).free, os.statvfs(folder)
-    yield Check("free space", "ok" if free > 10e9 else "note", f"{size(free)} in {folder}{there}")
-    if files.f_files:  # some file systems make room for files as they need it
-        yield Check("free files", "ok" if files.f_favail > 100_000 else "note", f"{files.f_favail:,} more files fit")
+    yield Check("free space", "ok" if free > 10e9 else "note", f"{size(free)} in {folder}{remark}")
+    if files.f_files:  # some file systems allocate inodes on demand
+        yield Check("free files", "ok" if files.f_favail > 100_000 else "note", f"{files.f_favail:,} free inodes")
     try:
         with tempfile.TemporaryDirectory(prefix=".features-doctor-", dir=folder) as scratch:
             yield Check("store writable", "ok", str(folder))
@@ -245,21 +245,21 @@ def disk(store: Path) -> Iterator[Check]:
     if (store / "format").exists():
         yield layout(store)
     elif store.exists() and not (store.is_dir() and may_become_store(store)):
-        yield Check("store layout", "broken", f"{store} holds other things; give the store a folder of its own")
+        yield Check("store layout", "broken", f"{store} contains unrelated files; use a separate folder for the store")
 
 
 def links(scratch: Path) -> Check:
-    """Whether the file system has hard links. They are used to publish artifacts."""
+    """Check that the file system supports hard links, which are used to commit artifacts."""
     (scratch / "file").write_bytes(b"")
     try:
         (scratch / "link").hardlink_to(scratch / "file")
     except OSError as error:
-        return Check("hard links", "note", f"no ({error.strerror}): artifacts are published by renaming, which is safe")
-    return Check("hard links", "ok", "artifacts are published without ever replacing a file")
+        return Check("hard links", "note", f"no ({error.strerror}): artifacts are committed by renaming, which is safe")
+    return Check("hard links", "ok", "artifacts are committed without ever replacing a file")
 
 
 def layout(store: Path) -> Check:
-    """Whether this version can read the store."""
+    """Check that this version can read the store."""
     from features.store.layout import check_layout
 
     try:

@@ -1,6 +1,6 @@
-"""Show how many artifacts and bytes each data set of each project has in the store, by kind.
+"""Show the number and size of artifacts in the store, by project, dataset and kind.
 
-If the config names several stores, only the first one is counted. --store names another.
+If the config lists several stores, only the first is counted. Use --store to select another.
 """
 
 import argparse
@@ -26,7 +26,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    """Count."""
+    """Print the disk usage."""
     store = common.store(args)
     rows = usage(store.path, store.roots())
     result = {
@@ -46,7 +46,7 @@ def _text(result: dict[str, Any]) -> str:
         (row["dataset"], row["kind"], row["artifacts"], size(row["bytes"]), row["project"]) for row in result["rows"]
     ]
     total = ("total", "", sum(row["artifacts"] for row in result["rows"]), size(result["bytes"]), "")
-    lines = [common.table(("data set", "kind", "artifacts", "size", "project"), [*rows, total]), ""]
+    lines = [common.table(("dataset", "kind", "artifacts", "size", "project"), [*rows, total]), ""]
     lines += [f"{name}: {size(count)}" for name, count in result["aside"].items() if count]
-    lines += [f"not counted: {other}; say --store {in_shell(other)}" for other in result["not counted"]]
+    lines += [f"not counted: {other}; pass --store {in_shell(other)}" for other in result["not counted"]]
     return "\n".join([*lines, f"free on this disk: {size(result['free'])}"])

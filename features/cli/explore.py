@@ -1,4 +1,4 @@
-"""A video in the viewer Rerun: pictures, flow, boxes, tracks, skeletons and scores on one timeline."""
+"""Open a video in the Rerun viewer, with frames, flow, boxes, tracks, skeletons and scores on one timeline."""
 
 import argparse
 import importlib.util
@@ -18,34 +18,38 @@ features explore plaza/test/1 --frames 20:50 --save fall.rrd
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add the command's options."""
-    parser.add_argument("video", metavar="DATASET/VIDEO", help="as `features ls` shows it")
-    parser.add_argument("--save", type=Path, metavar="FILE.rrd", help="write a file for the viewer; do not open it")
-    parser.add_argument("--frames", metavar="A:B", default=":", help="frames A to B - 1 only")
-    parser.add_argument("--model", metavar="NAME", help="whose scores (default: the first model that scored it)")
+    parser.add_argument("video", metavar="DATASET/VIDEO", help="video to open, as listed by `features ls`")
+    parser.add_argument(
+        "--save", type=Path, metavar="FILE.rrd", help="write a Rerun recording instead of opening the viewer"
+    )
+    parser.add_argument("--frames", metavar="A:B", default=":", help="show only frames A to B - 1")
+    parser.add_argument(
+        "--model", metavar="NAME", help="model whose scores to show (default: the first that scored the video)"
+    )
     common.add_source(parser)
     common.add_names(parser)
 
 
 def run(args: argparse.Namespace) -> int:
-    """Open the viewer, or write its file and print the path."""
+    """Open the viewer, or write a recording and print its path."""
     if importlib.util.find_spec("rerun") is None:
-        raise PackageMissing("the viewer Rerun is not installed; pip install rerun-sdk")
+        raise PackageMissing("the Rerun viewer is not installed; pip install rerun-sdk")
     if not args.save and sys.platform == "linux" and not {"DISPLAY", "WAYLAND_DISPLAY"} & os.environ.keys():
-        raise ConfigError("there is no screen here; say --save FILE.rrd, and open the file where there is one")
+        raise ConfigError("no display found; pass --save FILE.rrd and open the file on a machine with a display")
     if args.save and not args.save.parent.is_dir():
-        raise ConfigError(f"no folder {args.save.parent} for {args.save.name}; make it, or say another --save")
+        raise ConfigError(f"no folder {args.save.parent} for {args.save.name}; create it, or change --save")
     from features.exchange.view.overlays import frame_range
     from features.exchange.view.rerun_viewer import explore
     from features.exchange.view.videos import open_video, scorer, scorers
 
     library = common.library(args)
     dataset, video = common.dataset_and_video(library, args.video)
-    asked = args.model or scorers(library, dataset, video)
-    name = scorer(library, dataset, video, args.model) if asked else None
+    has_scores = args.model or scorers(library, dataset, video)
+    name = scorer(library, dataset, video, args.model) if has_scores else None
     with ExitStack() as stack:
-        known = open_video(library, dataset, video, name, lambda: common.video_file(args, dataset, video), stack)
-        frames = frame_range(args.frames, known.footage.count, None, known.footage.source_numbers)
-        explore(known, frames, args.video, args.save)
+        opened = open_video(library, dataset, video, name, lambda: common.video_file(args, dataset, video), stack)
+        frames = frame_range(args.frames, opened.footage.count, None, opened.footage.source_numbers)
+        explore(opened, frames, args.video, args.save)
     if args.save:
         print(args.save)
     return 0

@@ -1,7 +1,7 @@
-"""Search videos in words: what looks most like a sentence, the nearest first.
+"""Search videos by text and list the best matches first.
 
-Persons, vehicles and animals are compared with the sentence, each by itself. There is always a nearest one, so look at
-the pictures: --html FILE. What can be searched, `features run VIDEOS --search` has prepared.
+Each detected person, vehicle and animal is compared with the query. There is always a best match, even if nothing fits,
+so check the images with --html FILE. Prepare videos for search with `features run VIDEOS --search`.
 """
 
 import argparse
@@ -28,67 +28,76 @@ features find "a red car" lobby/monday street --most 30 --json
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add the command's options."""
-    parser.add_argument("sentence", metavar="SENTENCE", help="what a picture of it shows, in English")
+    parser.add_argument("sentence", metavar="SENTENCE", help="English description of what to look for")
     parser.add_argument(
         "names",
         nargs="*",
         metavar="NAME",
-        help="data sets, folders or videos, as in `features ls` (default: all)",
+        help="datasets, folders or videos to search, as listed by `features ls` (default: all)",
     )
-    parser.add_argument("--most", type=common.positive, default=10, metavar="N", help="moments (default: 10)")
-    parser.add_argument("--html", type=Path, metavar="FILE", help="write a page with their pictures, too")
     parser.add_argument(
-        "--weights", type=Path, nargs="+", default=[Path("weights")], metavar="DIR", help="the network, if it has moved"
+        "--most", type=common.positive, default=10, metavar="N", help="maximum number of results (default: 10)"
+    )
+    parser.add_argument(
+        "--html", type=Path, metavar="FILE", help="also write an HTML page with an image of each result"
+    )
+    parser.add_argument(
+        "--weights",
+        type=Path,
+        nargs="+",
+        default=[Path("weights")],
+        metavar="DIR",
+        help="directories to search for model weights",
     )
     common.add_names(parser)
     common.add_json(parser)
 
 
 def run(args: argparse.Namespace) -> int:
-    """Print the moments."""
+    """Print the best matches."""
     from features.exchange.search import search
     from features.pipeline.source_frames import SourceFrames
 
     library = common.library(args)
     videos = [pair for name in args.names for pair in common.videos_below(library, name)]
-    found = search(library, args.sentence, [*dict.fromkeys(videos)] or None, args.most, args.weights)
-    shown = {(moment.dataset, moment.video) for moment in found.moments}
+    results = search(library, args.sentence, [*dict.fromkeys(videos)] or None, args.most, args.weights)
+    shown = {(moment.dataset, moment.video) for moment in results.moments}
     sources = {pair: SourceFrames.from_store(library, pair[1], library.source(*pair)) for pair in shown}
     if args.html:
         from features.utils.atomic import write_text
 
-        write_text(args.html, _page(args.sentence, found, sources))
-    common.emit(args, _json(found, sources), lambda: _text(found, sources, args.html))
+        write_text(args.html, _page(args.sentence, results, sources))
+    common.emit(args, _json(results, sources), lambda: _text(results, sources, args.html))
     return 0
 
 
-def _page(sentence: str, found: "Found", sources: "Sources") -> str:
-    """The pictures of all moments."""
+def _page(sentence: str, results: "Found", sources: "Sources") -> str:
+    """Render an HTML page with the image of each match."""
     from features.report.templates import rendered
 
     def position(moment: "Moment", seconds: float) -> str:
         return sources[moment.dataset, moment.video].describe(seconds, 0)
 
-    pictures = [b64encode(moment.picture).decode("ascii") for moment in found.moments]
-    return rendered("found.html", sentence=sentence, found=found, pictures=pictures, position=position)
+    pictures = [b64encode(moment.picture).decode("ascii") for moment in results.moments]
+    return rendered("found.html", sentence=sentence, found=results, pictures=pictures, position=position)
 
 
-def _json(found: "Found", sources: "Sources") -> dict[str, object]:
-    moments = [{name: value for name, value in asdict(each).items() if name != "picture"} for each in found.moments]
-    for entry, moment in zip(moments, found.moments, strict=True):
+def _json(results: "Found", sources: "Sources") -> dict[str, object]:
+    moments = [{name: value for name, value in asdict(each).items() if name != "picture"} for each in results.moments]
+    for entry, moment in zip(moments, results.moments, strict=True):
         entry["source_frame"] = sources[moment.dataset, moment.video].frame_at(moment.seconds)
-    return {**asdict(found), "moments": moments}
+    return {**asdict(results), "moments": moments}
 
 
-def _text(found: "Found", sources: "Sources", page: Path | None) -> str:
-    rows = [(number, *_row(moment, sources)) for number, moment in enumerate(found.moments, start=1)]
-    lines = [common.table(("", "video", "at", "from", "to", "value"), rows)]
-    if found.left_out:
-        lines += [f"not searched, since nothing is stored of them: {printable(', '.join(found.left_out))}"]
-    look = f"open {printable(str(page))}" if page else "look at them: --html FILE"
+def _text(results: "Found", sources: "Sources", page: Path | None) -> str:
+    rows = [(number, *_row(moment, sources)) for number, moment in enumerate(results.moments, start=1)]
+    lines = [common.table(("", "video", "at", "from", "to", "similarity"), rows)]
+    if results.left_out:
+        lines += [f"not searched (no stored embeddings): {printable(', '.join(results.left_out))}"]
+    hint = f"open {printable(str(page))}" if page else "check them with --html FILE"
     lines += [
-        f"the nearest of {found.pictures} pictures, half of which are below {found.usual:.3f}: they may show something "
-        f"else; {look}"
+        f"best of {results.pictures} images (median similarity {results.usual:.3f}); they may show something "
+        f"else; {hint}"
     ]
     return "\n".join(lines)
 

@@ -1,7 +1,7 @@
-"""Delete artifacts that no config and no pin refers to. Without --delete, only say what would be deleted.
+"""Delete artifacts that no config or pin refers to. Without --delete, only list what would be deleted.
 
-Runs keep the names of what they use in the store, also when a config was changed since. --changed forgets what configs
-named before they were changed. `features pin` keeps the results of a data set.
+Artifacts of earlier versions of a config are kept unless you pass --changed. Use `features pin` to protect the results
+of a dataset.
 """
 
 import argparse
@@ -22,45 +22,47 @@ features gc --changed --days 90 --delete
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add the command's options."""
-    parser.add_argument("--delete", action="store_true", help="delete them (default: only say what would be deleted)")
-    parser.add_argument("--changed", action="store_true", help="also what configs named before they were changed")
+    parser.add_argument("--delete", action="store_true", help="delete the unused artifacts (default: dry run)")
+    parser.add_argument(
+        "--changed", action="store_true", help="include artifacts used only by earlier versions of a config"
+    )
     parser.add_argument(
         "--days",
         type=common.natural,
         default=round(GRACE / DAY),
         metavar="N",
-        help="keep what is newer than this (default: 14)",
+        help="keep artifacts newer than this many days (default: 14)",
     )
     common.add_store(parser)
     common.add_json(parser)
 
 
 def run(args: argparse.Namespace) -> int:
-    """Find unused artifacts, and delete them if that is wanted."""
+    """Find unused artifacts, and delete them if --delete is set."""
     store = common.own_store(args)
-    found = find_unused(store, args.days * DAY, args.changed)
-    result = {"store": str(store), "deleted": args.delete, "kinds": _kinds(found), "young": found.young}
+    unused = find_unused(store, args.days * DAY, args.changed)
+    result = {"store": str(store), "deleted": args.delete, "kinds": _kinds(unused), "young": unused.young}
     if args.delete:
-        found.delete()
+        unused.delete()
     common.emit(args, result, lambda: _text(result, args.days))
     return 0
 
 
-def _kinds(found: Unused) -> list[dict[str, Any]]:
-    """Number and bytes of the artifacts of each kind."""
-    numbers = Counter(stored.kind for stored in found.artifacts)
+def _kinds(unused: Unused) -> list[dict[str, Any]]:
+    """Return the number and size of the artifacts of each kind."""
+    counts = Counter(stored.kind for stored in unused.artifacts)
     sizes: Counter[str] = Counter()
-    for stored in found.artifacts:
+    for stored in unused.artifacts:
         sizes[stored.kind] += stored.path.stat().st_size
-    return [{"kind": kind, "artifacts": numbers[kind], "bytes": sizes[kind]} for kind in sorted(numbers)]
+    return [{"kind": kind, "artifacts": counts[kind], "bytes": sizes[kind]} for kind in sorted(counts)]
 
 
 def _text(result: dict[str, Any], days: int) -> str:
     rows = [(row["kind"], row["artifacts"], size(row["bytes"])) for row in result["kinds"]]
-    whole = sum(row["artifacts"] for row in result["kinds"]), size(sum(row["bytes"] for row in result["kinds"]))
-    lines = [common.table(("kind", "artifacts", "size"), [*rows, ("total", *whole)]), ""] if rows else []
+    totals = sum(row["artifacts"] for row in result["kinds"]), size(sum(row["bytes"] for row in result["kinds"]))
+    lines = [common.table(("kind", "artifacts", "size"), [*rows, ("total", *totals)]), ""] if rows else []
     if result["young"]:
-        lines.append(f"kept: {count(result['young'], 'unused artifact')} of the last {days} days")
+        lines.append(f"kept: {count(result['young'], 'unused artifact')} from the last {days} days")
     if not rows:
         return "\n".join([*lines, f"nothing to delete in {result['store']}"])
     done = "deleted from" if result["deleted"] else "nothing was deleted; --delete removes them from"

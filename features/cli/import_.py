@@ -1,7 +1,7 @@
-"""Published poses, clip features or boxes into the store: the files of a folder, matched to the config's videos.
+"""Import precomputed poses, clip features or boxes from a folder, matching the files to the config's videos.
 
-Makes the artifacts that a run with `poses: import`, `tracks: import` and `published: {poses: FOLDER}` in its config
-would make, under the same keys; so with `clips: import` and `published: {clips: FOLDER}`, and with boxes.
+This creates the same artifacts, under the same keys, as a run whose config has `poses: import`, `tracks: import` and
+`published: {poses: FOLDER}`. The same holds for `clips: import` with `published: {clips: FOLDER}`, and for boxes.
 """
 
 import argparse
@@ -27,7 +27,7 @@ features import clips /data/SH_Train_ten_crop_i3d --provenance rtfm --config-fil
 features import clips segments --layout segments --config-file my.yaml
 features import boxes /data/VEC_VAD/raw_datasets/UCSDped2 --config-file my.yaml
 """
-# What is imported -> its options. All but `tracks` are parameters of the backend `import`.
+# Kind -> its options. All except `tracks` are parameters of the `import` backend.
 OPTIONS = {
     "poses": ("format", "provenance", "first_frame", "counted", "unpadded", "tracks"),
     "clips": ("format", "provenance", "crop_axis", "layout", "length", "stride", "tail", "counts", "rule"),
@@ -37,10 +37,21 @@ OPTIONS = {
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add the command's options."""
-    parser.add_argument("what", choices=tuple(OPTIONS), help="what is imported")
-    parser.add_argument("folder", type=Path, metavar="FOLDER", help="files named like the videos, or of many")
-    parser.add_argument("--format", metavar="NAME", help="default: by each file's beginning, or name")
-    parser.add_argument("--provenance", metavar="TEXT", help="how they were made, or a preset: njust, rtfm, xd, ...")
+    parser.add_argument("what", choices=tuple(OPTIONS), help="kind of feature to import")
+    parser.add_argument(
+        "folder",
+        type=Path,
+        metavar="FOLDER",
+        help="folder with one file per video, named like it, or files that cover many videos",
+    )
+    parser.add_argument(
+        "--format", metavar="NAME", help="file format (default: detected from each file's content or name)"
+    )
+    parser.add_argument(
+        "--provenance",
+        metavar="TEXT",
+        help="description of how the features were computed, or a preset: njust, rtfm, xd, ...",
+    )
     _add_poses(parser.add_argument_group("poses"))
     _add_clips(parser.add_argument_group("clips"))
     common.add_config(parser)
@@ -49,69 +60,83 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def _add_poses(parser: argparse._ArgumentGroup) -> None:
     parser.add_argument(
-        "--first-frame", type=int, choices=(0, 1), help="what the files call the first frame (default: 0)"
+        "--first-frame", type=int, choices=(0, 1), help="number of the first frame in the files (default: 0)"
     )
     parser.add_argument(
         "--counted",
         choices=("frames", "constant rate"),
-        help="what they count (default: frames), see docs/files.md",
+        help="what the frame numbers in the files count (default: frames); see docs/files.md",
     )
     parser.add_argument(
-        "--unpadded", choices=("refuse", "sort"), help="files whose frame keys are not padded (default: refuse)"
+        "--unpadded",
+        choices=("refuse", "sort"),
+        help="how to handle frame keys that are not zero-padded (default: refuse)",
     )
-    parser.add_argument("--tracks", metavar="NAME", help="who says who is who: import (default), bytetrack, ..., off")
+    parser.add_argument(
+        "--tracks", metavar="NAME", help="source of track IDs: import (default), a tracker such as bytetrack, or off"
+    )
 
 
 def _add_clips(parser: argparse._ArgumentGroup) -> None:
-    parser.add_argument("--layout", choices=("clips", "segments"), help="what a row is (default: clips)")
-    parser.add_argument("--rule", metavar="NAME", help="which frames a segment is of (default: even)")
-    parser.add_argument("--length", type=int, metavar="N", help="frames of a clip (default: 16)")
-    parser.add_argument("--stride", type=int, metavar="N", help="frames from a clip to the next (default: 16)")
-    parser.add_argument("--tail", metavar="NAME", help="what ends the clips: drop, repeat, ... (default: auto)")
     parser.add_argument(
-        "--counts", choices=("refuse", "spread"), help="clips whose number does not fit (default: refuse)"
+        "--layout", choices=("clips", "segments"), help="whether each row is a clip or a segment (default: clips)"
     )
-    parser.add_argument("--crop-axis", choices=("first", "second"), help="of arrays of three axes (default: auto)")
+    parser.add_argument("--rule", metavar="NAME", help="rule that assigns frames to segments (default: even)")
+    parser.add_argument("--length", type=int, metavar="N", help="clip length in frames (default: 16)")
+    parser.add_argument(
+        "--stride", type=int, metavar="N", help="frames between the starts of consecutive clips (default: 16)"
+    )
+    parser.add_argument(
+        "--tail", metavar="NAME", help="how the last, incomplete clip was handled: drop, repeat, ... (default: auto)"
+    )
+    parser.add_argument(
+        "--counts",
+        choices=("refuse", "spread"),
+        help="how to handle a clip count that does not fit the video (default: refuse)",
+    )
+    parser.add_argument(
+        "--crop-axis", choices=("first", "second"), help="which axis of a 3-D array holds the crops (default: auto)"
+    )
 
 
 def run(args: argparse.Namespace) -> int:
-    """Import, and print what was imported, what failed and why; 1 if anything failed."""
+    """Import the files and print the counts and failures. Return 1 if anything failed."""
     from features.exchange.importing import Remarks, import_all, import_config
 
     parameters = _parameters(args)
     tracks = parameters.pop("tracks", None)
     config, kinds = import_config(common.config_of(args), args.what, args.folder, parameters, tracks)
-    # The name does not depend on the options: a repeated import replaces the former one.
-    named = config_name([args.config_file], {"features": {args.what: "import"}})
+    # The name ignores the options, so that a repeated import replaces the previous one.
+    name = config_name([args.config_file], {"features": {args.what: "import"}})
     with Remarks() as remarks:
-        imported = import_all(config, kinds, named)
+        imported = import_all(config, kinds, name)
     result = {"imported": [asdict(each) for each in imported], "remarks": remarks.lines}
     common.emit(args, result, lambda: _text(imported, remarks.lines))
     return 1 if any(each.failed for each in imported) else 0
 
 
 def _parameters(args: argparse.Namespace) -> dict[str, Any]:
-    """The options that are set. Raises ConfigError for an option that this kind does not have."""
+    """Return the options that are set. Raises ConfigError for one that does not apply to this kind."""
     names = sorted({name for options in OPTIONS.values() for name in options})
-    given = {name: value for name in names if (value := getattr(args, name)) is not None}
-    for name in given.keys() - {*OPTIONS[args.what]}:
-        raise ConfigError(f"--{name.replace('_', '-')} is no option of {args.what}; leave it out")
-    return given
+    parameters = {name: value for name in names if (value := getattr(args, name)) is not None}
+    for name in parameters.keys() - {*OPTIONS[args.what]}:
+        raise ConfigError(f"--{name.replace('_', '-')} does not apply to {args.what}; omit it")
+    return parameters
 
 
 def _text(imported: Sequence["Imported"], remarks: Sequence[str]) -> str:
-    head = ("kind", "videos", "imported", "there", "failed")
+    head = ("kind", "videos", "imported", "existing", "failed")
     rows = [(each.kind, each.videos, each.imported, each.there, len(each.failed)) for each in imported]
-    # Tracks of failed poses fail for the same reason, which is printed once.
+    # Tracks fail for the same reason as their poses; print it once.
     failed = {video: reason for each in reversed(imported) for video, reason in each.failed.items()}
     lines = [common.table(head, rows)]
     reasons = [f"{video}: {_as_options(reason)}" for video, reason in failed.items()]
-    for title, said in (("failed", reasons), ("remarks", remarks)):
-        lines += ["", title, *(f"  {printable(line)}" for line in said)] if said else []
+    for title, entries in (("failed", reasons), ("remarks", remarks)):
+        lines += ["", title, *(f"  {printable(line)}" for line in entries)] if entries else []
     return "\n".join(lines)
 
 
 def _as_options(reason: str) -> str:
-    """A reason with its advice in the words of this command: `first_frame: 1` is for a config."""
+    """Rewrite config advice in a failure reason as options: `first_frame: 1` becomes `--first-frame 1`."""
     names = "|".join(sorted({name for options in OPTIONS.values() for name in options}))
-    return re.sub(rf"\b({names}): (\w+)", lambda found: f"--{found[1].replace('_', '-')} {found[2]}", reason)
+    return re.sub(rf"\b({names}): (\w+)", lambda match: f"--{match[1].replace('_', '-')} {match[2]}", reason)

@@ -1,4 +1,4 @@
-"""List the data sets of a store; with a data set its videos and which features of each are there."""
+"""List the datasets in a store, or the videos of one dataset and the state of their features."""
 
 import argparse
 from collections.abc import Iterable, Iterator, Sequence
@@ -24,13 +24,13 @@ _MARKS = {"there": "yes", "untrained": "untrained", "failed": "failed", "missing
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add the command's options."""
-    parser.add_argument("dataset", nargs="?", help="list this data set's videos")
+    parser.add_argument("dataset", nargs="?", help="list the videos of this dataset")
     common.add_names(parser)
     common.add_json(parser)
 
 
 def run(args: argparse.Namespace) -> int:
-    """List."""
+    """Print the datasets or the videos."""
     library, store = common.library(args), common.store(args)
     if args.dataset:
         dataset = library.called(args.dataset)
@@ -47,19 +47,19 @@ def run(args: argparse.Namespace) -> int:
 
 
 def dataset_rows(store: Store, root: Root) -> list[dict[str, Any]]:
-    """A row for each data set that a config names: videos, artifacts by kind, kinds made by an untrained network."""
+    """Return one row per dataset of a manifest: video count, artifact counts by kind, and untrained kinds."""
     rows = []
     for dataset, videos in root.datasets.items():
-        keys = {kind: list(of_source.values()) for kind, of_source in root.features[dataset].items()}
-        there = {kind: int(np.count_nonzero(store.present(kind, listed))) for kind, listed in keys.items()}
-        untrained = [kind for kind, listed in keys.items() if _untrained(store, kind, listed)]
-        names = {"dataset": dataset, "videos": len(videos), "features": there, "untrained": untrained}
+        keys = {kind: list(by_source.values()) for kind, by_source in root.features[dataset].items()}
+        counts = {kind: int(np.count_nonzero(store.present(kind, kind_keys))) for kind, kind_keys in keys.items()}
+        untrained = [kind for kind, kind_keys in keys.items() if _untrained(store, kind, kind_keys)]
+        names = {"dataset": dataset, "videos": len(videos), "features": counts, "untrained": untrained}
         rows.append(_owner(root) | names)
     return rows
 
 
 def named_rows(store: Store, root: Root) -> list[dict[str, Any]]:
-    """A row for each artifact over many videos that a config names."""
+    """Return one row per dataset-level artifact of a manifest, such as a model or its scores."""
     return [
         _owner(root) | {"kind": kind, "name": name, "there": store.has(kind, key)}
         for kind, names in root.named.items()
@@ -79,16 +79,16 @@ def _sorted(rows: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
 
 
 def video_rows(library: Library, store: Store, dataset: str) -> list[dict[str, Any]]:
-    """Each video of a data set with the state of its features: there, untrained, failed, missing or unplanned."""
+    """Return each video with the state of its features: there, untrained, failed, missing or unplanned."""
     from features.video.scan import scan_cache
 
-    videos, refused = library.videos(dataset), scan_cache(store).unusable()
+    videos, unusable = library.videos(dataset), scan_cache(store).unusable()
     states = {kind: _states(library, store, dataset, videos, kind) for kind in library.kinds(dataset)}
     rows = []
     for row, video in enumerate(videos):
-        features = {kind: listed[row] for kind, listed in states.items()}
-        if refused and library.source(dataset, video) in refused:
-            # That the video cannot be decoded is recorded once, for all its features.
+        features = {kind: column[row] for kind, column in states.items()}
+        if unusable and library.source(dataset, video) in unusable:
+            # A decoding failure is recorded once per video, not per feature.
             features = {kind: "failed" if state == "missing" else state for kind, state in features.items()}
         rows.append({"video": video, "features": features})
     return rows
@@ -96,19 +96,19 @@ def video_rows(library: Library, store: Store, dataset: str) -> list[dict[str, A
 
 def _states(library: Library, store: Store, dataset: str, videos: list[str], kind: str) -> list[str]:
     keys = [library.key(dataset, video, kind) for video in videos]
-    asked = [key for key in keys if key]
-    there = set(compress(asked, store.present(kind, asked)))
-    known = dict.fromkeys(store.failures(kind, [key for key in asked if key not in there]), "failed")
-    known |= dict.fromkeys(there, "there")
+    planned = [key for key in keys if key]
+    stored = set(compress(planned, store.present(kind, planned)))
+    states = dict.fromkeys(store.failures(kind, [key for key in planned if key not in stored]), "failed")
+    states |= dict.fromkeys(stored, "there")
     for root in library.roots:
-        of_root = list(root.features.get(dataset, {}).get(kind, {}).values())
-        if _untrained(store, kind, of_root):
-            known |= dict.fromkeys(there.intersection(of_root), "untrained")
-    return [known.get(key, "missing") if key else "unplanned" for key in keys]
+        root_keys = list(root.features.get(dataset, {}).get(kind, {}).values())
+        if _untrained(store, kind, root_keys):
+            states |= dict.fromkeys(stored.intersection(root_keys), "untrained")
+    return [states.get(key, "missing") if key else "unplanned" for key in keys]
 
 
 def _untrained(store: Store, kind: str, keys: Sequence[str]) -> bool:
-    """Whether an untrained network made these artifacts. They have one recipe, so the first readable one decides."""
+    """Return whether an untrained network computed these artifacts. They share a recipe, so one is checked."""
     for key in compress(keys, store.present(kind, keys)):
         with suppress(StoreError), store.open(kind, key) as artifact:
             return artifact.untrained
@@ -117,23 +117,23 @@ def _untrained(store: Store, kind: str, keys: Sequence[str]) -> bool:
 
 def _store_text(result: dict[str, Any]) -> str:
     if not result["datasets"]:
-        return f"{result['store']}: no project has left its names here yet; run a pipeline"
+        return f"{result['store']}: no datasets yet; run the pipeline first"
     rows = [(row["dataset"], row["videos"], ", ".join(_counts(row))) for row in result["datasets"]]
-    text = _table(("data set", "videos", "features there"), rows, result["datasets"])
+    text = _table(("dataset", "videos", "stored features"), rows, result["datasets"])
     named = [(row["kind"], row["name"], "yes" if row["there"] else "-") for row in result["named"]]
-    return text + ("\n\n" + _table(("kind", "name", "there"), named, result["named"]) if named else "")
+    return text + ("\n\n" + _table(("kind", "name", "stored"), named, result["named"]) if named else "")
 
 
 def _table(head: tuple[str, ...], rows: list[tuple[Any, ...]], owners: list[dict[str, Any]]) -> str:
-    """A table of the rows. Columns for project and config are added if these differ."""
+    """Format the rows, adding config and project columns if these vary."""
     shown = [name for name in ("config", "project") if len({row[name] for row in owners}) > 1]
-    whole = [(*row, *(owner[name] or "" for name in shown)) for row, owner in zip(rows, owners, strict=True)]
-    return common.table((*head, *shown), whole)
+    extended = [(*row, *(owner[name] or "" for name in shown)) for row, owner in zip(rows, owners, strict=True)]
+    return common.table((*head, *shown), extended)
 
 
 def _counts(row: dict[str, Any]) -> Iterator[str]:
-    for kind, there in row["features"].items():
-        yield f"{kind} {there}{' untrained' if kind in row['untrained'] else ''}"
+    for kind, stored in row["features"].items():
+        yield f"{kind} {stored}{' untrained' if kind in row['untrained'] else ''}"
 
 
 def _videos_text(rows: list[dict[str, Any]], kinds: list[str]) -> str:

@@ -1,6 +1,6 @@
-"""Keep the results of a data set, also when its config is changed or its names are deleted. Without NAME, list them.
+"""Protect the results of a dataset from `features gc`, even if its config changes or its manifest is deleted.
 
-`features gc` does not delete what is kept. Only the artifacts that the config names now are kept.
+Only the artifacts that the config refers to now are pinned. Without NAME, list all pins.
 """
 
 import argparse
@@ -22,20 +22,20 @@ features pin --remove ucsdped2
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add the command's options."""
-    parser.add_argument("names", nargs="*", metavar="NAME", help="a data set, as `features ls` shows it")
-    parser.add_argument("--remove", action="store_true", help="do not keep them any more")
+    parser.add_argument("names", nargs="*", metavar="NAME", help="dataset to pin, as listed by `features ls`")
+    parser.add_argument("--remove", action="store_true", help="unpin the datasets")
     common.add_names(parser)
     common.add_json(parser)
 
 
 def run(args: argparse.Namespace) -> int:
-    """Pin data sets or remove their pins, and list what is pinned then."""
+    """Pin or unpin datasets, then list all pins."""
     store = common.own_store(args)
     library = common.library(args, store)
     for name in args.names:
         _remove(store, library, name) if args.remove else _pin(store, library, name)
     rows = [_row(root) for root in common.library(args, store).pins().values()]
-    head = ("data set", "config", "project", "results of")
+    head = ("dataset", "config", "project", "results from")
     common.emit(args, rows, lambda: common.table(head, [tuple(row.values()) for row in rows]))
     return 0
 
@@ -48,7 +48,7 @@ def _pin(store: Store, library: Library, name: str) -> None:
 def _remove(store: Store, library: Library, name: str) -> None:
     pins = [file for file, root in library.pins().items() if name in root.datasets]
     if not pins:
-        raise NotStored(f"{name!r} is not pinned in {store}; `features pin` lists what is")
+        raise NotStored(f"{name!r} is not pinned in {store}; `features pin` lists all pins")
     for file in pins:
         delete(store.path / root_path(file))
 

@@ -1,4 +1,4 @@
-"""What a run would compute, how long it would take, and how much room; nothing is computed."""
+"""Estimate what a run would compute, how long it would take and how much disk space it needs. Nothing is computed."""
 
 import argparse
 from collections.abc import Iterator
@@ -13,7 +13,7 @@ from features.pipeline.estimates.forecast import Forecast
 from features.pipeline.estimates.measurements import free_bytes, measured_rates
 from features.pipeline.inspection import inspect_run
 from features.pipeline.run import Run
-from features.utils.formatting import count, duration, size
+from features.utils.formatting import count, duration, printable, roughly, size
 
 EXAMPLE = """
 features plan
@@ -28,16 +28,16 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    """Print a row for each feature of the config; 0."""
+    """Print one row per feature of the config."""
     if not args.config:
         args.config_file = common.config_to_run(args)
-    asked = inspect_run(check_config({**common.file_keys(args), **common.changed_keys(args.config)}))
-    result = {"dataset": asked.called, "free": _free(asked), "features": list(table_rows(asked))}
+    planned = inspect_run(check_config({**common.file_keys(args), **common.changed_keys(args.config)}))
+    result = {"dataset": planned.called, "free": _free(planned), "features": list(table_rows(planned))}
     result |= {
-        "skipped_models": asked.stages.skipped,
-        "missing_weights": [weights.name for weights in required_weights(asked)],
+        "skipped_models": planned.stages.skipped,
+        "missing_weights": [weights.name for weights in required_weights(planned)],
     }
-    common.emit(args, result, lambda: plan_text(asked))
+    common.emit(args, result, lambda: plan_text(planned))
     return 0
 
 
@@ -46,9 +46,9 @@ def _free(run: Run) -> int:
 
 
 def table_rows(run: Run) -> Iterator[dict[str, Any]]:
-    """What the store has of each feature, what is left to do, and its cost. `seconds` is a guess unless `measured`.
+    """Yield each feature's stored and remaining work and its cost. `seconds` is an estimate unless `measured`.
 
-    `cores` keep a GPU busy; 0 if no run on a GPU has shown how many.
+    `cores` is the number of cores needed to keep a GPU busy, or 0 if no GPU run has measured it.
     """
     return _rows(Forecast(run, measured_rates(run.config.work, update_cache=False)))
 
@@ -78,27 +78,43 @@ def _work(forecast: Forecast, rule: str) -> dict[str, Any]:
 
 
 def plan_text(run: Run) -> str:
-    """The table of what there is and what is to do, with notes below it."""
+    """Format the table of stored and remaining work, with notes below it."""
     forecast = Forecast(run, measured_rates(run.config.work, update_cache=False))
     rows = list(_rows(forecast))
-    plain = ("feature", "videos", "there", "failed", "to_do", "frames")
-    cells = [(*(row[name] for name in plain), _time(row), size(row["bytes"])) for row in rows]
-    head = (*(name.replace("_", " ") for name in plain), "time", "size")
+    counts = ("feature", "videos", "there", "failed", "to_do", "frames")
+    cells = [(*(row[name] for name in counts), _time(row), size(row["bytes"])) for row in rows]
+    head = ("feature", "videos", "stored", "failed", "to do", "frames", "time", "size")
     stores = ", ".join(map(str, run.config.store))
-    lines = [f"data set {run.called}, store {stores}", "", common.table(head, cells), ""]
+    lines = [f"dataset {run.called}, store {stores}", "", common.table(head, cells), ""]
     lines.append(f"{size(sum(row['bytes'] for row in rows))} needed, {size(_free(run))} free")
     if unknown := int(np.count_nonzero(~run.videos.known)):
         indexing = duration(_work(forecast, "index")["seconds"])
         lines.append(f"{count(unknown, 'video is', 'videos are')} not indexed yet, which takes about {indexing}")
     if any(row["to_do"] and not row["measured"] for row in rows):
-        lines.append("~ estimated from frame size and codec; no run has measured this recipe here yet")
-    lines += [f"{row['feature']}: a GPU needs {count(row['cores'], 'core')} to be busy" for row in rows if row["cores"]]
+        lines.append("~ estimated from frame size and codec; this recipe has not been timed on this machine yet")
+    lines += [
+        f"{row['feature']}: a GPU needs {count(row['cores'], 'core')} to stay busy" for row in rows if row["cores"]
+    ]
     if run.stages.models:
         lines.append(f"models: {', '.join(stage.label for stage in run.stages.models)}")
-    lines += [f"skipping model {label}: {reason}" for label, reason in run.stages.skipped.items()]
+    return "\n".join([*lines, *_warnings(run)])
+
+
+def brief_plan(run: Run) -> str:
+    """Summarize the plan in one line, for the start of a run. Skipped models and missing weights add lines."""
+    forecast = Forecast(run, measured_rates(run.config.work, update_cache=False))
+    rows = [row for row in _rows(forecast) if row["to_do"]]
+    seconds, needed = (sum(row[name] for row in rows) for name in ("seconds", "bytes"))
+    cost = f"about {roughly(seconds)} of work, {size(needed)}"
+    work = f"computing {', '.join(row['feature'] for row in rows)} ({cost})" if rows else "no features to compute"
+    return "\n".join([printable(f"{run.called}: {count(len(run.videos), 'video')}, {work}"), *_warnings(run)])
+
+
+def _warnings(run: Run) -> list[str]:
+    lines = [f"skipping model {label}: {reason}" for label, reason in run.stages.skipped.items()]
     if missing := required_weights(run):
         lines.append(f"before a run, {describe(missing, run.config)}")
-    return "\n".join(lines)
+    return lines
 
 
 def _time(row: dict[str, Any]) -> str:

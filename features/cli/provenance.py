@@ -1,6 +1,6 @@
-"""Show from what an artifact was made, and how that was made, back to the videos and the weights.
+"""Trace an artifact's inputs and recipes back to the source videos and weights.
 
-If there are many inputs of one kind, only the first is followed. --json has all of them.
+If there are several inputs of one kind, only the first is followed. --json includes all of them.
 """
 
 import argparse
@@ -27,42 +27,44 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    """Print the chain as a tree."""
+    """Print the provenance as a tree."""
     kind, key = common.library(args).locate(args.artifact)
-    made = chain(common.store(args), kind, key, everything=args.json)
-    common.emit(args, {"artifact": key, "made": made}, lambda: "\n".join(_tree(made, key, "", set())))
+    artifacts = chain(common.store(args), kind, key, everything=args.json)
+    common.emit(args, {"artifact": key, "made": artifacts}, lambda: "\n".join(_tree(artifacts, key, "", set())))
     return 0
 
 
-def _tree(made: Mapping[str, dict[str, Any]], key: str, indent: str, told: set[str], note: str = "") -> Iterator[str]:
-    """The lines of an artifact and its inputs. One that was `told` before gets only its first line."""
-    artifact = made[key]
-    above = "" if key not in told else ", see above"
+def _tree(
+    artifacts: Mapping[str, dict[str, Any]], key: str, indent: str, printed: set[str], note: str = ""
+) -> Iterator[str]:
+    """Yield the lines of an artifact and its inputs. An artifact that was already printed gets only one line."""
+    artifact = artifacts[key]
+    above = "" if key not in printed else ", see above"
     yield f"{indent}{artifact['kind']} {key[:12]}{common.named(artifact)}{note}{above}"
     if above:
         return
-    told.add(key)
+    printed.add(key)
     yield f"{indent}  by {in_one_line(artifact['recipe'])}"
     for name, digest in weights(artifact["recipe"]):
         yield f"{indent}  weights {digest[:12]} ({printable(name)})"
     for role, entry in artifact["inputs"].items():
         first, *others = digests(entry) or [""]
         note = f", the first of {len(others) + 1:,}" if others else ""
-        if first in made:
-            yield from _tree(made, first, f"{indent}  ", told, note)
+        if first in artifacts:
+            yield from _tree(artifacts, first, f"{indent}  ", printed, note)
         elif first:
             yield f"{indent}  {role} {first[:12]}{note}"
 
 
 def in_one_line(recipe: Mapping[str, Any]) -> str:
-    """A recipe on one line: its backend, and as many parameters as there is room for. Nested recipes come last."""
+    """Format a recipe as one line: its backend and as many parameters as fit, nested recipes last."""
     parameters = sorted(recipe["parameters"].items(), key=lambda pair: isinstance(pair[1], Mapping))
     listed = ", ".join(f"{name} {_parameter(value)}" for name, value in parameters if value is not None)
     return printable(shorten(f"{recipe['backend']}, version {recipe['version']}: {listed}", WIDTH, placeholder=" ..."))
 
 
 def _parameter(value: Any) -> str:
-    """A parameter in short: of a nested recipe its backend, of a weights file its name."""
+    """Abbreviate a parameter: a nested recipe to its backend, a weights file to its name."""
     if isinstance(value, Mapping):
         value = value.get("backend") or value.get("name") or value
     return shown(value)

@@ -1,7 +1,7 @@
-"""Copy features of another store into this one: a folder, or an address that `features.open` reads.
+"""Copy features from another store: a folder, or any URL that `features.open` supports.
 
-NAME is as `features ls` shows it: a data set, a part of it (`plaza/test`), or one kind of these (`plaza/flow`). Only
-what is absent here is copied, and each file is checked. After an interruption, the same command copies the rest.
+NAME is a dataset, a part of it (`plaza/test`) or one feature (`plaza/flow`), as listed by `features ls`. Only missing
+artifacts are copied, and each file is verified. After an interruption, run the same command to resume.
 """
 
 import argparse
@@ -26,25 +26,25 @@ features pull /lab/store ucsdped2/lbrspr/scores
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add the command's options."""
-    parser.add_argument("source", metavar="SOURCE", help="the store that has the features")
+    parser.add_argument("source", metavar="SOURCE", help="folder or URL of the store to copy from")
     add_selection(parser)
 
 
 def add_selection(parser: argparse.ArgumentParser) -> None:
-    """The arguments that say what is copied."""
+    """Add the arguments that select what to copy."""
     parser.add_argument("names", nargs="+", metavar="NAME", help="what to copy, e.g. plaza, plaza/test/1, plaza/flow")
     common.add_names(parser)
     common.add_json(parser)
 
 
 def run(args: argparse.Namespace) -> int:
-    """Copy into the store that runs write to; 1 if a file is damaged."""
+    """Copy into the writable store. Return 1 if a file is damaged."""
     library = common.library(args, opened(args.source))
     return copy(args, library, Store(common.store_paths(args)[0], create=True))
 
 
 def copy(args: argparse.Namespace, library: Library, target: Store | RemoteStore, only_named: bool = False) -> int:
-    """Copy what is named, and print what was done; 1 if a file is damaged."""
+    """Copy the selected artifacts and print the counts. Return 1 if a file is damaged."""
     copied = copy_named(library, args.names, target, progress, only_named)
     result = {"source": str(library.store), "target": str(target), **asdict(copied)}
     common.emit(args, result, lambda: _text(copied, library, target))
@@ -52,14 +52,14 @@ def copy(args: argparse.Namespace, library: Library, target: Store | RemoteStore
 
 
 def progress(copied: Copied) -> None:
-    """Show on a terminal how much was copied."""
+    """Show the copy progress if stderr is a terminal."""
     if sys.stderr.isatty():
         print(f"\r{copied.copied:,} artifacts, {size(copied.bytes)}", end="", file=sys.stderr, flush=True)
 
 
 def _text(copied: Copied, library: Library, target: Store | RemoteStore) -> str:
     lines = [f"{count(copied.copied, 'artifact')} copied to {target}, {size(copied.bytes)}"]
-    lines += [count(copied.there, "was there already", "were there already")] if copied.there else []
+    lines += [count(copied.there, "was already present", "were already present")] if copied.there else []
     lines += [f"{copied.absent:,} are not in {library.store}"] if copied.absent else []
     lines += [f"not copied: {printable(line)}" for line in copied.damaged]
     seen = {root.path for root in Library(target).roots}

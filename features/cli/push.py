@@ -1,9 +1,10 @@
-"""Copy features of this store into another one: a folder, or an address such as `s3://bucket/store`.
+"""Copy features to another store: a folder, or a URL such as `s3://bucket/store`.
 
-The folder must exist; an empty one becomes a store. NAME is as `features ls` shows it: a data set, a part of it
-(`plaza/test`), or one kind of these (`plaza/flow`). Only what is absent there is copied, and each file is checked.
-After an interruption, the same command copies the rest. The target gets your user name and the project's folder;
-for strangers, use `features publish`.
+The folder must exist; an empty one becomes a store. NAME is a dataset, a part of it (`plaza/test`) or one feature
+(`plaza/flow`), as listed by `features ls`. Only missing artifacts are copied, and each file is verified. After an
+interruption, run the same command to resume.
+
+The target records your user name and project folder. To share features publicly, use `features publish`.
 """
 
 import argparse
@@ -24,15 +25,15 @@ features push s3://bucket/store ucsdped2/flow
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add the command's options."""
-    parser.add_argument("target", metavar="TARGET", help="the store that gets the features")
+    parser.add_argument("target", metavar="TARGET", help="folder or URL of the store to copy to")
     add_selection(parser)
 
 
 def run(args: argparse.Namespace) -> int:
-    """Copy from the stores of the config; 1 if a file is damaged."""
+    """Copy from the config's stores. Return 1 if a file is damaged."""
     return copy(args, common.library(args), _target(args.target), only_named=True)
 
 
 def _target(address: str) -> Store | RemoteStore:
-    # A folder that is not there may be a disk that is not mounted, so it is not made.
+    # A missing folder may be an unmounted disk, so it is not created.
     return created(address) if is_remote(address) or Path(address).is_dir() else Store(address)

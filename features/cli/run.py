@@ -1,10 +1,13 @@
-"""From a folder of videos to a page that says where to look, in one command.
+"""Extract features, train an anomaly detector and write a report, in one command.
 
-VIDEOS is a folder of videos, or one file. If you have videos in which nothing unusual happens, name their folder with
---normal: the model learns from them. Otherwise each video is judged by all others.
+VIDEOS is a folder of videos or a single file. If you have videos in which nothing unusual happens, pass their folder as
+--normal and the model is trained on them. Otherwise each video is scored against all the others.
 
-With --config-file, the config's features and models run on VIDEOS: `chain` and `chain-small` compute optical flow,
-boxes, poses, tracks, cubes and I3D clips, and train the published models. Without VIDEOS, this runs the config file.
+With --config-file, that config's features and models are run on VIDEOS: `chain` and `chain-small` compute optical flow,
+boxes, poses, tracks, cubes and I3D clips, and train the published models. Without VIDEOS, the config runs as it is.
+
+For VIDEOS, the generated config.yaml in the work folder starts with the commands that repeat the run with Snakemake,
+locally or on a cluster.
 """
 
 import argparse
@@ -16,9 +19,7 @@ from typing import TYPE_CHECKING, Any
 
 from features.cli import common
 from features.errors import ConfigError, FeaturesError
-from features.installation import snakemake
 from features.utils.paths import path_to_type
-from features.utils.quoting import in_shell
 from features.utils.system import usable_cores
 
 if TYPE_CHECKING:
@@ -33,9 +34,9 @@ features run --config-file config/ucsdped2.yaml --config root=/data/ucsd
 """
 WEIGHTS = [Path("weights")]
 TITLES = {
-    "prepare": "making the videos",
-    "index": "reading the videos",
-    "survey": "checking them",
+    "prepare": "generating videos",
+    "index": "indexing videos",
+    "survey": "checking videos",
     "frames": "frames",
     "flow": "optical flow",
     "boxes": "object boxes",
@@ -45,64 +46,76 @@ TITLES = {
     "tracks": "tracks",
     "cubes": "spatio-temporal cubes",
     "clips": "clip features",
-    "train": "learning what is normal",
+    "train": "training",
     "score": "scoring",
-    "evaluate": "comparing with baselines",
-    "report": "making the page",
+    "evaluate": "evaluating",
+    "report": "writing the report",
 }
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add the command's options."""
-    parser.add_argument("videos", nargs="?", type=Path, metavar="VIDEOS", help="a folder of videos, or a video")
-    parser.add_argument("--test", type=Path, metavar="VIDEOS", help="the same")
-    parser.add_argument("--normal", type=Path, metavar="VIDEOS", help="videos in which nothing unusual happens")
-    parser.add_argument("--name", help="what to call these videos (default: the folder's name)")
-    parser.add_argument("--search", action="store_true", help="let `features find` search them in words; takes long")
     parser.add_argument(
-        "--weights", type=Path, nargs="+", default=WEIGHTS, metavar="DIR", help="folders to search for weight files"
+        "videos", nargs="?", type=Path, metavar="VIDEOS", help="video file or folder of videos to score"
+    )
+    parser.add_argument("--test", type=Path, metavar="VIDEOS", help="alternative to the VIDEOS argument")
+    parser.add_argument(
+        "--normal", type=Path, metavar="VIDEOS", help="training videos in which nothing unusual happens"
+    )
+    parser.add_argument("--name", help="dataset name for the videos (default: the folder name)")
+    parser.add_argument("--search", action="store_true", help="also compute embeddings for `features find` (slow)")
+    parser.add_argument(
+        "--weights",
+        type=Path,
+        nargs="+",
+        default=WEIGHTS,
+        metavar="DIR",
+        help="directories to search for model weights",
     )
     parser.add_argument("--get-weights", action="store_true", help="download missing weight files without asking")
     parser.add_argument(
         "--new-defaults",
         action="store_true",
-        help="use today's default features and model, even if earlier runs of these videos used others",
+        help="switch to the current default features and model, even if earlier runs on these videos used others",
     )
-    parser.add_argument("--cores", type=common.positive, default=usable_cores(), help="default: all")
+    parser.add_argument(
+        "--cores", type=common.positive, default=usable_cores(), help="number of CPU cores to use (default: all)"
+    )
     common.add_config(parser)
     common.add_store(parser)
 
 
 def run(args: argparse.Namespace) -> int:
-    """Write the config of own videos, run it, and say where to look."""
-    file, values = _config(args)
+    """Generate a config if needed, run it, and print the results."""
+    file, values = _prepare_config(args)
+    status = run_config(file, values, args.cores, args.get_weights)
     if _uses_defaults(args) and values and "features" not in common.changed_keys(args.config):
-        print(end=_missing(args.weights) if "motion" in values["features"] else "")
-    return run_config(file, values, args.cores, args.get_weights)
+        print(end=_weights_tip(args.weights) if "motion" in values["features"] else "")
+    return status
 
 
 def _uses_defaults(args: argparse.Namespace) -> bool:
-    """Whether this is the default detector on the user's videos, without a config file."""
+    """Return whether this runs the default detector on the user's videos, without a config file."""
     return bool(args.videos or args.test) and args.config_file is common.DEFAULT_CONFIG
 
 
-def _missing(weights: Sequence[Path]) -> str:
-    """A line that says what is not looked for, since networks are missing, and how to get them; "" if all are there."""
+def _weights_tip(weights: Sequence[Path]) -> str:
+    """Return a line on the analyses that lack pretrained weights and how to get them, or "" if none do."""
     from features.config.defaults import not_looked_for, to_get
 
-    lacking = not_looked_for(weights)
-    return f"not looked for: {', '.join(lacking)}; {to_get(lacking)}\n" if lacking else ""
+    missing = not_looked_for(weights)
+    return f"To also check {', '.join(missing)}, run: {to_get(missing)}\n" if missing else ""
 
 
 def run_config(file: Path, values: Mapping[str, Any] | None, cores: int, get_weights: bool = False) -> int:
-    """Print the plan for a config file, run it with a progress line for each step, and print the summary.
+    """Run a config file with a progress display, then print the summary.
 
-    `values` are the keys of a new config. Its file is written once they are known to be valid. With `get_weights`,
-    missing weight files are downloaded without a prompt.
+    `values` are the keys of a new config, which is written to `file` once it is validated. With `get_weights`, missing
+    weight files are downloaded without a prompt.
 
-    Returns 0, or 1 if a video or a model has failed.
+    Returns 0, or 1 if a video or a model failed.
     """
-    from features.cli.plan import plan_text
+    from features.cli.plan import brief_plan
     from features.config.defaults import write_config
     from features.config.schema import config_keys
     from features.pipeline.checks.config_errors import check_config
@@ -115,69 +128,70 @@ def run_config(file: Path, values: Mapping[str, Any] | None, cores: int, get_wei
     from features.pipeline.reuse_summary import update_summary
 
     config = check_config(config_keys(file)) if values is None else check_config(values, typed=False)
-    asked = inspect_run(config)
+    planned = inspect_run(config)
     if values is not None:
-        _refuse_taken_name(file, values)
-    if get_missing_weights(asked, get_weights):
-        asked = inspect_run(config)
+        _check_name_unused(file, values)
+    if get_missing_weights(planned, get_weights):
+        planned = inspect_run(config)
     if values is not None:
         write_config(file, values)
-    measure_if_worthwhile(asked)
-    print(plan_text(asked), flush=True)
+    measure_if_worthwhile(planned)
+    print(brief_plan(planned), file=sys.stderr, flush=True)
     folder = new_folder(config.work)
     try:
         show(run_workflow(file, folder, cores))
     except KeyboardInterrupt:
-        print("interrupted; what is finished is kept, and the same command goes on from there", file=sys.stderr)
+        print("interrupted; finished work is saved, so run the same command to resume", file=sys.stderr)
         raise
     except FeaturesError:
-        # Only the index shows that a video is not a copy of one in the stores. The survey then stops for its weights.
+        # Only indexing reveals that a video is not a copy of a stored one. The survey then fails if weights are
+        # missing.
         if get_missing_weights(inspect_run(config), get_weights):
             return run_config(file, values, cores, get_weights)
         raise
     if not receipt_path(folder, "report", "report").exists():
-        update_summary(asked)
-    next_step = "".join(f"\n{line}" for line in getattr(asked.dataset, "next_step", ()))  # the demo ends with it
+        update_summary(planned)
+    next_step = "".join(f"\n{line}" for line in getattr(planned.dataset, "next_step", ()))  # the demo ends with it
     print((config.work / "summary.txt").read_text(encoding="utf-8").removesuffix(f"{next_step}\n" if next_step else ""))
-    print(f"open {config.work / 'report.html'}")
-    print(next_step or f"on a cluster: {snakemake('slurm')} --configfile {in_shell(str(file))}")
+    print(f"Report: {config.work / 'report.html'}")
+    if next_step:
+        print(next_step)
     return int(bool(left_out(folder) or failed_models(folder)))
 
 
-def _refuse_taken_name(file: Path, values: Mapping[str, Any]) -> None:
-    """Check that no model was learned from other videos of this name: it would be replaced.
-
-    Raises ConfigError naming them.
-    """
+def _check_name_unused(file: Path, values: Mapping[str, Any]) -> None:
+    """Raise ConfigError if the dataset name belongs to other training videos, whose model would be replaced."""
     from features.config.schema import with_paths
 
-    former = with_paths(common.config_values(file))
-    root, same = former.get("root"), former.get("root") == values.get("root") and not values.get("learned")
-    if same or former.get("learned") or not root or not Path(root).exists():
+    previous = with_paths(common.config_values(file))
+    root, same = previous.get("root"), previous.get("root") == values.get("root") and not values.get("learned")
+    if same or previous.get("learned") or not root or not Path(root).exists():
         return
     raise ConfigError(
-        f"{file.parent.name!r} is the name of {root}, which was learned from; choose another: --name NAME"
+        f"{file.parent.name!r} already names the training videos in {root}; choose another name with --name NAME"
     )
 
 
-def _config(args: argparse.Namespace) -> tuple[Path, dict[str, Any] | None]:
-    """The config file to run, and None; or a new file for the user's videos or for changed keys, with its values."""
+def _prepare_config(args: argparse.Namespace) -> tuple[Path, dict[str, Any] | None]:
+    """Return (config file, None) to run an existing file, or (new file, its keys) for VIDEOS or overrides."""
     from features.config.defaults import marks_in, own_model, with_marks
     from features.config.schema import config_keys, with_paths
 
     videos, changes = args.videos or args.test, common.changed_keys(args.config)
     if videos is None and args.normal:
-        raise ConfigError("--normal names normal videos; name the videos to look at, too: features run VIDEOS")
+        raise ConfigError("--normal only gives the training videos; also pass the videos to score: features run VIDEOS")
     if args.search and not _uses_defaults(args):
-        raise ConfigError("--search belongs to VIDEOS; in a config, write things: siglip below 'features'")
+        raise ConfigError(
+            "--search requires VIDEOS and no config file; in a config, add things: siglip under 'features'"
+        )
     if args.weights != WEIGHTS and not _uses_defaults(args):
         changes = {"weights": [path_to_type(str(folder.absolute())) for folder in args.weights], **changes}
     if videos is None and not changes:
         file = common.config_to_run(args)
-        if not file.exists() or _is_utf8(file):  # Snakemake reads no other text
+        if not file.exists() or _is_utf8(file):  # Snakemake reads only UTF-8
             return file, None
     if _uses_defaults(args):
-        values = _own_videos(args, videos)
+        values = _default_config(args, videos)
     else:
         values = with_paths(common.file_keys(args) if args.config else config_keys(common.config_to_run(args)))
         values |= _videos_for_config(args, videos, values) if videos else {}
@@ -192,22 +206,22 @@ def _config(args: argparse.Namespace) -> tuple[Path, dict[str, Any] | None]:
     return file, values
 
 
-def _kept_choices(values: Mapping[str, Any], former: Mapping[str, Any], features_given: bool) -> dict[str, Any]:
-    """The features and models of an existing project, if today's defaults would replace them. A line says so."""
+def _kept_choices(values: Mapping[str, Any], previous: Mapping[str, Any], features_given: bool) -> dict[str, Any]:
+    """Return a project's existing features and models if the current defaults would replace them, with a notice."""
     from features.config.defaults import project_choices
 
-    kept = project_choices(values, former, features_given)
+    kept = project_choices(values, previous, features_given)
     if kept:
         models = [model["name"] if isinstance(model, Mapping) else model for model in kept["models"]]
         print(
             f"{values['dataset']['as']} keeps its features ({', '.join(kept['features'])}) and its model "
-            f"({', '.join(models) or 'none'}); to switch to today's defaults, add --new-defaults"
+            f"({', '.join(models) or 'none'}); to switch to the current defaults, add --new-defaults"
         )
     return kept
 
 
 def _videos_for_config(args: argparse.Namespace, videos: Path, config: Mapping[str, Any]) -> dict[str, Any]:
-    """The keys that point a config file at VIDEOS. Its work folder is not that of the default detector."""
+    """Return the keys that point a config file at VIDEOS, with a work folder apart from the default detector's."""
     normal = {"normal": os.path.normpath(args.normal.absolute())} if args.normal else {}
     keys = places(args, videos, args.name, **normal)
     dataset = config.get("dataset", {})
@@ -232,8 +246,8 @@ def _is_utf8(file: Path) -> bool:
     return True
 
 
-def _own_videos(args: argparse.Namespace, videos: Path) -> dict[str, Any]:
-    """The config for the user's own videos. Its paths are absolute, so it can be used from any folder."""
+def _default_config(args: argparse.Namespace, videos: Path) -> dict[str, Any]:
+    """Build the default config for the user's videos. Paths are absolute, so it works from any folder."""
     from features.config.defaults import own_features, searchable
     from features.config.event_labeler import own_names
 
@@ -247,12 +261,12 @@ def _own_videos(args: argparse.Namespace, videos: Path) -> dict[str, Any]:
 
 
 def places(args: argparse.Namespace, videos: Path, name: str | None, **options: Any) -> dict[str, Any]:
-    """The config's keys that say which videos, and where results go. `options` are those of the data set."""
+    """Return the config keys that locate the videos, the store and the work folder. `options` go to the dataset."""
     if not videos.exists():
         raise ConfigError(f"{videos} is neither a folder nor a video; check the path")
     root = os.path.normpath(videos.absolute())
     name = name or Path(root).name
-    work = Path("work", name.replace("{", "(").replace("}", ")"))  # Snakemake takes braces for a wildcard
+    work = Path("work", name.replace("{", "(").replace("}", ")"))  # Snakemake treats braces as wildcards
     return {
         "dataset": {"name": "folder", "as": name, **options},
         "root": root,
@@ -262,24 +276,25 @@ def places(args: argparse.Namespace, videos: Path, name: str | None, **options: 
 
 
 def show(stands: Iterable[Sequence["Stand"]]) -> None:
-    """Show a line of progress for each rule. In a pipe or a file, a line says when a rule is done."""
+    """Show a progress bar per rule while the workflow runs. If stderr is not a terminal, log each finished rule."""
     from rich.console import Console
     from rich.progress import BarColumn, Progress, TaskID, TextColumn, TimeElapsedColumn, TimeRemainingColumn
 
     console = Console(file=sys.stderr)
-    columns = ("{task.description:26}", "{task.fields[said]:>14}")
-    first, said = (TextColumn(column, markup=False) for column in columns)
-    lines: dict[str, TaskID] = {}
+    titles, counts = (TextColumn(text, markup=False) for text in ("{task.description:26}", "{task.fields[count]:>14}"))
+    columns = (titles, BarColumn(), counts, TimeElapsedColumn(), TimeRemainingColumn())
+    tasks: dict[str, TaskID] = {}
     finished: set[str] = set()
-    with Progress(first, BarColumn(), said, TimeElapsedColumn(), TimeRemainingColumn(), console=console) as progress:
-        for each in (each for now in stands for each in now):
-            title = TITLES.get(each.rule, each.rule)
-            if each.rule not in lines:
-                lines[each.rule] = progress.add_task(title, total=each.total, said="", start=False)
-            if each.done:
-                progress.start_task(lines[each.rule])
-            progress.update(lines[each.rule], completed=each.done, said=f"{int(each.done)} of {each.total}")
-            if each.done >= each.total and each.rule not in finished:
-                finished.add(each.rule)
-                if not console.is_terminal:
+    # The bars are erased at the end, so that the results come first on the screen.
+    with Progress(*columns, console=console, transient=True, disable=not console.is_interactive) as progress:
+        for state in (state for snapshot in stands for state in snapshot):
+            title = TITLES.get(state.rule, state.rule)
+            if state.rule not in tasks:
+                tasks[state.rule] = progress.add_task(title, total=state.total, count="", start=False)
+            if state.done:
+                progress.start_task(tasks[state.rule])
+            progress.update(tasks[state.rule], completed=state.done, count=f"{int(state.done)} of {state.total}")
+            if state.done >= state.total and state.rule not in finished:
+                finished.add(state.rule)
+                if not console.is_interactive:
                     print(f"{title}: done", file=sys.stderr, flush=True)

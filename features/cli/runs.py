@@ -1,10 +1,10 @@
-"""The figures of all models that were evaluated with a store, side by side; or two of them compared.
+"""List the metrics of all evaluated models in a store, or compare two runs.
 
-A row is a model, beside the best baseline of the same evaluation. Models that differ by their seed alone are one row,
-with the mean and the standard deviation. Figures of different data sets or protocols do not compare.
+Each row shows a model and the best baseline of the same evaluation. Models that differ only in their seed share a row,
+with mean and standard deviation. Metrics are not comparable across datasets or protocols.
 
---compare takes two runs, each by the first digits in the column `run`, or by the name of its config or model. It shows
-both figures, what differs in the recipes, and which videos changed most.
+--compare takes two runs, each given as a prefix of the `run` column or as a config or model name. It shows the metrics
+of both, the differences between their recipes, and the videos that changed most.
 """
 
 import argparse
@@ -28,26 +28,30 @@ features runs ucsdped2 --metric eer --since 2026-03-01 --html runs.html
 features runs --compare 3fa9c1 88b56e --html compare.html
 """
 ORDERS = ("best", "newest", "config", "model")
-VIDEOS = 5  # that changed most, in the text
+VIDEOS = 5  # most-changed videos listed in the text output
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add the command's options."""
-    parser.add_argument("dataset", nargs="?", help="only this data set")
-    parser.add_argument("--model", metavar="WORD", help="only models with this word in their name")
-    parser.add_argument("--protocol", metavar="NAME", help="figures under this protocol (default: each config's first)")
-    parser.add_argument("--since", type=day, metavar="DATE", help="only runs since then: 2026-03-01")
-    parser.add_argument("--earlier", action="store_true", help="also what configs gave before they were changed")
-    parser.add_argument("--metric", default="micro_auc", metavar="NAME", help="the figure to show (default: micro_auc)")
-    parser.add_argument("--sort", choices=ORDERS, default=ORDERS[0], help="default: best, for each data set")
+    parser.add_argument("dataset", nargs="?", help="list only runs on this dataset")
+    parser.add_argument("--model", metavar="WORD", help="list only models whose name contains WORD")
+    parser.add_argument(
+        "--protocol", metavar="NAME", help="evaluation protocol to show (default: the first of each config)"
+    )
+    parser.add_argument("--since", type=day, metavar="DATE", help="list only runs since this date, e.g. 2026-03-01")
+    parser.add_argument("--earlier", action="store_true", help="include results of earlier versions of each config")
+    parser.add_argument("--metric", default="micro_auc", metavar="NAME", help="metric to show (default: micro_auc)")
+    parser.add_argument(
+        "--sort", choices=ORDERS, default=ORDERS[0], help="sort order (default: best first within each dataset)"
+    )
     parser.add_argument("--compare", nargs=2, metavar=("RUN", "RUN"), help="compare two runs")
-    parser.add_argument("--html", type=Path, metavar="FILE", help="write a page, too; it has all figures")
+    parser.add_argument("--html", type=Path, metavar="FILE", help="also write an HTML page with all metrics")
     common.add_names(parser)
     common.add_json(parser)
 
 
 def day(word: str) -> datetime:
-    """The value of --since. Raises ValueError for anything but a date, with or without a time."""
+    """Parse an ISO date with an optional time. Raises ValueError otherwise."""
     return datetime.fromisoformat(word)
 
 
@@ -69,16 +73,18 @@ def _list(args: argparse.Namespace) -> None:
     only_known("the table", [args.protocol] if args.protocol else [], PROTOCOLS, "protocol")
     library = common.library(args)
     args.dataset = args.dataset and library.called(args.dataset)
-    listed = [entry for entry in entries(stored_runs(library, args.earlier), args.protocol) if _wanted(args, entry)]
-    listed = _sorted(listed, args.sort, metric)
+    selected = [
+        entry for entry in entries(stored_runs(library, args.earlier), args.protocol) if _matches_filters(args, entry)
+    ]
+    selected = _sorted(selected, args.sort, metric)
     if args.html:
-        from features.report.runs_page import write_table  # it loads matplotlib
+        from features.report.runs_page import write_table  # imports matplotlib
 
-        write_table(args.html, listed, str(library.store))
-    common.emit(args, [entry.to_json() for entry in listed], lambda: _text(listed, metric))
+        write_table(args.html, selected, str(library.store))
+    common.emit(args, [entry.to_json() for entry in selected], lambda: _text(selected, metric))
 
 
-def _wanted(args: argparse.Namespace, entry: "Entry") -> bool:
+def _matches_filters(args: argparse.Namespace, entry: "Entry") -> bool:
     run = entry.run
     return (
         args.dataset in (None, run.dataset)
@@ -87,42 +93,44 @@ def _wanted(args: argparse.Namespace, entry: "Entry") -> bool:
     )
 
 
-def _sorted(listed: Sequence["Entry"], order: str, metric: "Metric") -> list["Entry"]:
+def _sorted(entries: Sequence["Entry"], order: str, metric: "Metric") -> list["Entry"]:
     from features.report.runs import best_first
 
     if order == "best":
-        return best_first(listed, metric)
-    names = {"newest": lambda entry: -entry.run.root.time, "config": lambda entry: entry.run.config}
-    return sorted(listed, key=names.get(order, lambda entry: entry.run.name))
+        return best_first(entries, metric)
+    sort_keys = {"newest": lambda entry: -entry.run.root.time, "config": lambda entry: entry.run.config}
+    return sorted(entries, key=sort_keys.get(order, lambda entry: entry.run.name))
 
 
-def _text(listed: Sequence["Entry"], metric: "Metric") -> str:
-    """The rows as a table, in per cent."""
+def _text(entries: Sequence["Entry"], metric: "Metric") -> str:
+    """Format the runs as a table, in percent."""
     from features.report.runs import DIGITS
 
-    if not listed:
-        return "no such run: no model was evaluated yet, or the options leave none"
-    head = ("run", "data set", "protocol", "config", "model", metric.title, "best baseline", "videos", "time")
+    if not entries:
+        return "no runs found: no model has been evaluated yet, or none matches the filters"
+    head = ("run", "dataset", "protocol", "config", "model", metric.title, "best baseline", "videos", "time")
     rows = [
         (
             *(entry.run.key[:DIGITS], entry.run.dataset, entry.protocol),
             entry.run.config + (" (earlier)" if entry.run.earlier else ""),
-            _named(entry),
-            _figure(entry, metric),
-            f"{percent(bar.metrics[metric.key].value or 0)} {bar.system}" if (bar := entry.baseline(metric)) else "-",
+            _model_name(entry),
+            _format_metric(entry, metric),
+            f"{percent(baseline.metrics[metric.key].value or 0)} {baseline.system}"
+            if (baseline := entry.baseline(metric))
+            else "-",
             *(len(entry.run.result.videos), entry.run.when),
         )
-        for entry in listed
+        for entry in entries
     ]
-    return f"{common.table(head, rows)}\n\n{count(len(rows), 'run')}, in per cent"
+    return f"{common.table(head, rows)}\n\n{count(len(rows), 'run')}, in percent"
 
 
-def _named(entry: "Entry") -> str:
+def _model_name(entry: "Entry") -> str:
     seeds = len(entry.family.members)
     return entry.run.name + (f", {seeds} seeds" if seeds > 1 else "")
 
 
-def _figure(entry: "Entry", metric: "Metric") -> str:
+def _format_metric(entry: "Entry", metric: "Metric") -> str:
     value, spread = entry.value(metric), entry.family.spreads.get(metric.key)
     return ("-" if value is None else percent(value)) + ("" if spread is None else f" ± {percent(spread)}")
 
@@ -133,41 +141,41 @@ def _compare(args: argparse.Namespace) -> None:
 
     library = common.library(args)
     runs = stored_runs(library, earlier=True)
-    found = Comparison(*(find_run(runs, word) for word in args.compare))
+    comparison = Comparison(*(find_run(runs, word) for word in args.compare))
     if args.html:
-        from features.report.runs_page import write_comparison  # it loads matplotlib
+        from features.report.runs_page import write_comparison  # imports matplotlib
 
-        write_comparison(args.html, library, found)
-    common.emit(args, found.to_json(), lambda: "\n".join(_told(found)))
+        write_comparison(args.html, library, comparison)
+    common.emit(args, comparison.to_json(), lambda: "\n".join(_comparison_lines(comparison)))
 
 
-def _told(found: "Comparison") -> Iterator[str]:
-    """The comparison in words: the runs, figures by protocol, the recipe, the videos that changed most."""
-    for title, each in (("before", found.before), ("after ", found.after)):
+def _comparison_lines(comparison: "Comparison") -> Iterator[str]:
+    """Yield the lines of a comparison: runs, metrics per protocol, recipe changes, most-changed videos."""
+    for title, each in (("before", comparison.before), ("after ", comparison.after)):
         yield f"{title}  {each.name}, {each.config}, {each.when}, scores {each.key[:12]}"
-    yield from found.notes
-    for protocol in found.protocols:
-        yield "\n" + common.table((protocol, "before", "after", "change", "best baseline"), _rows(found, protocol))
-    yield "\nrecipe" + ("" if found.recipes else ": nothing changed")
-    for part, changes in found.recipes.items():
+    yield from comparison.notes
+    for protocol in comparison.protocols:
+        yield "\n" + common.table((protocol, "before", "after", "change", "best baseline"), _rows(comparison, protocol))
+    yield "\nrecipe" + ("" if comparison.recipes else ": nothing changed")
+    for part, changes in comparison.recipes.items():
         yield from (f"  {part}  {change}" for change in changes)
-    if changed := found.changed_videos:
-        yield f"\nvideos whose AUC changed most, of {len(found.videos)} that have one"
+    if changed := comparison.changed_videos:
+        yield f"\nvideos whose AUC changed most, of {len(comparison.videos)} with a defined AUC"
         yield from (f"  {_signed(step.change)}  {step.video}" for step in changed[:VIDEOS])
 
 
-def _rows(found: "Comparison", protocol: str) -> list[Any]:
-    before, after = found.entries(protocol)
+def _rows(comparison: "Comparison", protocol: str) -> list[Any]:
+    before, after = comparison.entries(protocol)
 
     def row(step: "Step") -> tuple[str, ...]:
         bar = after.baseline(step.metric)
         best = f"{percent(bar.metrics[step.metric.key].value or 0)} {bar.system}" if bar else "-"
         change = "-" if step.change is None else _signed(step.change)
-        return step.metric.title, _figure(before, step.metric), _figure(after, step.metric), change, best
+        return step.metric.title, _format_metric(before, step.metric), _format_metric(after, step.metric), change, best
 
-    return [row(step) for step in found.figures(protocol)]
+    return [row(step) for step in comparison.figures(protocol)]
 
 
 def _signed(change: float) -> str:
-    """A change in points of a hundred."""
+    """Format a change in percentage points."""
     return f"{100 * change:+.2f}"

@@ -1,7 +1,7 @@
-"""New videos, judged by what was learned from others. Nothing is learned again.
+"""Score new videos with a trained model, without retraining.
 
-VIDEOS is a video or a folder. --model names the videos that were learned from, as `features run` called them. Of a
-single video, a clip with all that is known of it lies beside the page.
+VIDEOS is a video file or a folder. --model is the name that `features run` gave the training videos. For a single
+video, an annotated clip is written next to the report.
 """
 
 import argparse
@@ -23,35 +23,40 @@ features score new.mp4 --model lobby
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add the command's options."""
-    parser.add_argument("videos", type=Path, metavar="VIDEOS", help="a video, or a folder of videos")
-    parser.add_argument("--model", metavar="NAME", help="what it has learned from; needed if there are several")
-    parser.add_argument("--name", help="what to call the new videos (default: the file's or the folder's name)")
-    parser.add_argument("--cores", type=common.positive, default=usable_cores(), help="default: all")
+    parser.add_argument("videos", type=Path, metavar="VIDEOS", help="video file or folder of videos to score")
+    parser.add_argument(
+        "--model", metavar="NAME", help="trained model to use, by its dataset name (required if there are several)"
+    )
+    parser.add_argument("--name", help="dataset name for the new videos (default: the file or folder name)")
+    parser.add_argument(
+        "--cores", type=common.positive, default=usable_cores(), help="number of CPU cores to use (default: all)"
+    )
     parser.add_argument("--get-weights", action="store_true", help="download missing weight files without asking")
     common.add_store(parser)
 
 
 def run(args: argparse.Namespace) -> int:
-    """Write a config that uses the model, run it, and say where to look."""
+    """Generate a config that uses the trained model, run it, and print the results."""
     from features.config.event_labeler import names_as_in
     from features.config.schema import with_paths
 
     values = places(args, args.videos, args.name)
     library = Library(common.store(args))
     model = learned_model(library, args.model)
-    former = with_paths(
+    training_config = with_paths(
         common.config_values(Path(model) if Path(model).is_file() else Path("work", model, "config.yaml"))
     )
-    values |= {"learned": model, **names_as_in(former)}
+    values |= {"learned": model, **names_as_in(training_config)}
     status = run_config(Path(values["work"], "config.yaml"), values, args.cores, args.get_weights)
-    print(f"judged by what was learned from {model}")
     if not args.videos.is_dir():
-        print(f"open {_clip(Library(library.store), args.videos, values)}")  # a new one: it knows the new scores
+        # Reopen the library, so that it sees the new scores.
+        print(f"Annotated clip: {_write_clip(Library(library.store), args.videos, values)}")
+    print(f"Scored with the model trained on {model}")
     return status
 
 
-def _clip(library: Library, file: Path, values: Mapping[str, Any]) -> Path:
-    """Draw what the model says of a video into its frames, beside the page."""
+def _write_clip(library: Library, file: Path, values: Mapping[str, Any]) -> Path:
+    """Write the video with the model's alarms drawn on it, next to the report, and return its path."""
     from features.exchange.view.overlays import ALARMS, Drawing
 
     dataset, clip = values["dataset"]["as"], Path(values["work"], "clip.mp4")
@@ -61,16 +66,16 @@ def _clip(library: Library, file: Path, values: Mapping[str, Any]) -> Path:
 
 
 def learned_model(library: Library, named: str | None) -> str:
-    """The dataset or config file whose models to use: the one that is named, or else the only trained dataset.
+    """Return the dataset or config file whose models to use: `named`, or else the only trained dataset.
 
-    Raises ConfigError, with the names that there are, if that is none.
+    Raises ConfigError, listing the trained datasets, if there is no unique match.
     """
     from features.config.stages import learned_datasets
 
-    learned = learned_datasets(library)
-    if named in learned or (named and any(root.config == named for root in library.roots)):
+    trained = learned_datasets(library)
+    if named in trained or (named and any(root.config == named for root in library.roots)):
         return str(named)
-    if named is not None or len(learned) != 1:
-        known = f"there are: {', '.join(learned)}" if learned else "there is none yet; say features run VIDEOS first"
-        raise ConfigError(f"--model {named or 'NAME'}: expected what was learned from; {known}")
-    return learned[0]
+    if named is not None or len(trained) != 1:
+        hint = f"available: {', '.join(trained)}" if trained else "none exists yet; start with features run VIDEOS"
+        raise ConfigError(f"--model {named or 'NAME'}: expected the name of a trained model; {hint}")
+    return trained[0]

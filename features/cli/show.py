@@ -1,4 +1,4 @@
-"""Show one artifact: its recipe, what it was made from, where and how long, its arrays and their statistics."""
+"""Show an artifact's recipe, inputs, arrays and statistics, and where and how it was computed."""
 
 import argparse
 from typing import Any
@@ -12,7 +12,7 @@ features show plaza/test/1/flow
 features show 3fa9c1
 features show plaza/unusual/scores --json
 """
-# Too long for a screen, and there with --json.
+# Left out of the last section of the text output; --json has everything.
 _HIDDEN = ("leaves", "recipe", "statistics", "inputs")
 
 
@@ -50,7 +50,7 @@ def _text(result: dict[str, Any]) -> str:
             for name, array in arrays.items()
         ],
         "statistics": common.indented(result["statistics"]),
-        "made": common.indented({name: value for name, value in result.items() if name not in _HIDDEN}),
+        "metadata": common.indented({name: value for name, value in result.items() if name not in _HIDDEN}),
     }
     for title, content in sections.items():
         lines += ["", title, *content]

@@ -1,8 +1,8 @@
-"""Find damaged artifacts: a flipped bit, a cut file, a missing chunk, a hole, swapped files, implausible values.
+"""Find damaged artifacts: flipped bits, truncated or swapped files, missing chunks, holes and implausible values.
 
-Depths: `structure` reads a few kB of each file, `share` also a random part of the content, `everything` all of it.
-Exit code 1 if anything is damaged. A damaged artifact is mended by deleting its file and running the pipeline again.
-If the config names several stores, only the first one is checked as a whole. --store names another.
+--depth `structure` reads a few kB of each file, `share` also a random sample of its content, and `everything` all of
+it. The exit code is 1 if anything is damaged. To repair an artifact, delete its file and rerun the pipeline. If the
+config lists several stores, only the first is checked in full. Use --store to select another.
 """
 
 import argparse
@@ -32,31 +32,39 @@ features verify plaza/test/1/flow --json
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add the command's options."""
-    parser.add_argument("artifacts", nargs="*", metavar="ARTIFACT", help="only these (default: the whole store)")
-    parser.add_argument("--depth", choices=DEPTHS, default="everything", help="how much to read (default: everything)")
-    parser.add_argument("--share", metavar="5%", help="how much `--depth share` reads of each (default: 10%%)")
-    parser.add_argument("--recompute", metavar="1%", help="compute this share of the config's features again instead")
+    parser.add_argument(
+        "artifacts", nargs="*", metavar="ARTIFACT", help="artifacts to check (default: the whole store)"
+    )
+    parser.add_argument(
+        "--depth", choices=DEPTHS, default="everything", help="how much of each file to read (default: everything)"
+    )
+    parser.add_argument(
+        "--share", metavar="5%", help="fraction of each file that `--depth share` reads (default: 10%%)"
+    )
+    parser.add_argument(
+        "--recompute", metavar="1%", help="recompute this fraction of the config's features and report the differences"
+    )
     common.add_names(parser)
     common.add_json(parser)
 
 
 def share(text: str, option: str = "--share") -> float:
-    """A share written as `5%` or `0.05`. Raises ConfigError, which names the `option`, for anything else."""
+    """Parse a fraction written as `5%` or `0.05`. Raises ConfigError, naming the `option`, otherwise."""
     try:
         value = float(text.removesuffix("%")) / (100 if text.endswith("%") else 1)
     except ValueError:
         value = -1.0
     if not 0 < value <= 1:
-        raise ConfigError(f"{option} {text!r} is no share; write for example 5%")
+        raise ConfigError(f"{option} {text!r} is not a valid fraction; use a value such as 5%")
     return value
 
 
 def run(args: argparse.Namespace) -> int:
-    """Check the artifacts; 1 if any is damaged."""
+    """Check the artifacts. Return 1 if any is damaged."""
     if args.recompute is not None:
         return _recompute(args)
     if args.share is not None and args.depth != "share":
-        raise ConfigError(f"--share says nothing about --depth {args.depth}; add --depth share")
+        raise ConfigError(f"--share has no effect with --depth {args.depth}; add --depth share")
     store = common.store(args)
     located = [common.library(args).locate(reference) for reference in args.artifacts]
     chosen = [Stored(kind, key, path) for kind, key in located if (path := store.find(kind, key))]
@@ -74,14 +82,14 @@ def run(args: argparse.Namespace) -> int:
     common.emit(args, result, lambda: _text(result))
     if invariants.unknown:
         unchecked = text.count(invariants.unknown, "artifact")
-        print(f"values not checked for plausibility: {unchecked} of unknown recipes", file=sys.stderr)
+        print(f"values not checked for plausibility: {unchecked} with unknown recipes", file=sys.stderr)
     return 1 if damages else 0
 
 
 class RecordedInvariants:
-    """Looks up the invariants of an artifact by the recipe in its metadata.
+    """A cached look-up of an artifact's invariants by the recipe in its metadata.
 
-    unknown  the number of features whose recipe this installation cannot build, e.g. without a plug-in
+    unknown  number of features whose recipe this installation cannot build, e.g. because a plug-in is missing
     """
 
     def __init__(self) -> None:
@@ -89,7 +97,7 @@ class RecordedInvariants:
         self._by_recipe: dict[str, Sequence[Invariant] | None] = {}
 
     def __call__(self, meta: Mapping[str, Any]) -> Sequence[Invariant]:
-        """The invariants of a feature; none for models, scores, evaluations and other artifacts without a video."""
+        """Return the invariants of a feature. Artifacts without a source video, such as models, have none."""
         if "source" not in meta.get("inputs", {}):
             return ()
         recipe = str(meta.get("recipe_digest"))
@@ -104,20 +112,20 @@ def _invariants_of(content: Any) -> Sequence[Invariant] | None:
         from features.config.stages import unfrozen
 
         return getattr(unfrozen(content), "invariants", None)
-    except (ImportError, FeaturesError):  # an installation for reading only, or a recipe of another version
+    except (ImportError, FeaturesError):  # a read-only installation, or a recipe of another version
         return None
 
 
 def verify(
     store: Store, chosen: Sequence[Stored], depth: Depth, part: float, invariants: RecordedInvariants | None = None
 ) -> tuple[int, int, list[Problem]]:
-    """The number of artifacts and bytes that were checked, and what is wrong.
+    """Return the number of artifacts and bytes checked, and the problems found.
 
-    If no artifacts are chosen, the whole store is checked, with unknown files and damaged records.
+    Without `chosen` artifacts, checks the whole store, including unknown files and damaged records.
     """
     findings: list[Problem] = []
     if not chosen:
-        unknown = "it is no artifact's name, or a link to a file that is gone"
+        unknown = "not a valid artifact name, or a broken link"
         findings += [Problem(path, "name", unknown) for path in unknown_files(store.path)]
         findings += broken_records(store.path)
     invariants = invariants or RecordedInvariants()
@@ -135,15 +143,15 @@ def verify(
 
 
 def _recompute(args: argparse.Namespace) -> int:
-    """Compute a sample again and print the differences; 0, since no tolerance is right for all features."""
+    """Recompute a sample and print the differences. Always returns 0, since no tolerance suits all features."""
     from features.pipeline.recompute import recompute
 
-    wanted = share(args.recompute, "--recompute")
+    fraction = share(args.recompute, "--recompute")
     changes = {"store": args.store} if args.store else {}
-    named = [common.library(args).locate(reference)[1] for reference in args.artifacts]
-    found = list(recompute(common.config_of(args, **changes), wanted, only=named))
-    rows = [(each.kind, each.video, name, f"{value:g}") for each in found for name, value in each.largest.items()]
-    result = [asdict(each) for each in found]
+    keys = [common.library(args).locate(reference)[1] for reference in args.artifacts]
+    results = list(recompute(common.config_of(args, **changes), fraction, only=keys))
+    rows = [(each.kind, each.video, name, f"{value:g}") for each in results for name, value in each.largest.items()]
+    result = [asdict(each) for each in results]
     common.emit(args, result, lambda: common.table(("kind", "video", "array", "largest difference"), rows))
     return 0
 
@@ -155,11 +163,11 @@ def _progress(artifacts: int, size: int, findings: int) -> None:
 
 
 def _text(result: dict[str, Any]) -> str:
-    looked = f"{result['artifacts']:,} artifacts, {text.size(result['bytes'])}, depth {result['depth']}"
-    others = [f"not checked: {other}; say --store {in_shell(other)}" for other in result["not checked"]]
+    checked = f"{result['artifacts']:,} artifacts, {text.size(result['bytes'])}, depth {result['depth']}"
+    others = [f"not checked: {other}; pass --store {in_shell(other)}" for other in result["not checked"]]
     if not result["findings"]:
-        return "\n".join([f"{looked}: all sound", *others])
-    lines = [f"{found['file']}: {found['where']}: {found['what']}" for found in result["findings"]]
-    files = len({Path(found["file"]) for found in result["findings"]})
-    advice = "delete them and run the pipeline again; only what is deleted is computed"
-    return "\n".join([*lines, "", f"{looked}: {text.count(files, 'damaged file')}; {advice}", *others])
+        return "\n".join([f"{checked}: no damage found", *others])
+    lines = [f"{finding['file']}: {finding['where']}: {finding['what']}" for finding in result["findings"]]
+    files = len({Path(finding["file"]) for finding in result["findings"]})
+    advice = "delete them and rerun the pipeline, which recomputes only the deleted artifacts"
+    return "\n".join([*lines, "", f"{checked}: {text.count(files, 'damaged file')}; {advice}", *others])

@@ -1,4 +1,4 @@
-"""A video as a clip or stills: what is unusual in it and when, by a model's scores; or its features, one or all."""
+"""Render a video as a clip or stills, with a model's alarms and scores, or with one or all of its features."""
 
 import argparse
 from pathlib import Path
@@ -20,39 +20,49 @@ features view ucsdped2/Test/Test001 --kind boxes --source /data/Test001.mkv
 """
 ALARMS, ALL = "alarms", "overlay"
 KINDS = (ALARMS, ALL, "boxes", "poses", "scores", "flow", "cubes", "clips")
-SHEETS = ("cubes", "clips")  # one image, without frames
+SHEETS = ("cubes", "clips")  # kinds rendered as a single image
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add the command's options."""
-    parser.add_argument("video", metavar="DATASET/VIDEO", help="as `features ls` shows it")
+    parser.add_argument("video", metavar="DATASET/VIDEO", help="video to render, as listed by `features ls`")
     parser.add_argument(
-        "--kind", choices=KINDS, help="alarms: what a model says (default); overlay: all features (without a model)"
+        "--kind",
+        choices=KINDS,
+        help="what to draw (default: alarms, or overlay of all features if no model scored the video)",
     )
-    parser.add_argument("--out", type=Path, metavar="FILE", help=".mp4, .gif, or .png (stills spread over the video)")
-    parser.add_argument("--frames", metavar="A:B", default=":", help="only frames A to B - 1 of the source")
-    parser.add_argument("--joints", type=float, metavar="S", help="leave joints below this score out (default: 0.3)")
-    parser.add_argument("--model", metavar="NAME", help="whose scores (default: the first model that scored it)")
-    parser.add_argument("--cubes", type=int, default=32, metavar="N", help="cubes on the sheet (default: 32)")
+    parser.add_argument(
+        "--out", type=Path, metavar="FILE", help="output file: .mp4, .gif, or .png for evenly spaced stills"
+    )
+    parser.add_argument("--frames", metavar="A:B", default=":", help="render only source frames A to B - 1")
+    parser.add_argument(
+        "--joints", type=float, metavar="S", help="hide pose joints whose confidence is below S (default: 0.3)"
+    )
+    parser.add_argument(
+        "--model", metavar="NAME", help="model whose scores to show (default: the first that scored the video)"
+    )
+    parser.add_argument(
+        "--cubes", type=int, default=32, metavar="N", help="number of cubes to show with --kind cubes (default: 32)"
+    )
     common.add_source(parser)
     common.add_names(parser)
 
 
 def run(args: argparse.Namespace) -> int:
-    """Write the picture and print its path."""
+    """Write the clip or image and print its path."""
     library = common.library(args)
     dataset, video = common.dataset_and_video(library, args.video)
     kind = args.kind or _default_kind(library, dataset, video, args.model)
-    ending = ".png" if kind in SHEETS else ".mp4"
-    out = args.out or Path(f"{dataset}-{video.replace('/', '-')}-{kind}{ending}")
+    suffix = ".png" if kind in SHEETS else ".mp4"
+    out = args.out or Path(f"{dataset}-{video.replace('/', '-')}-{kind}{suffix}")
     if not out.parent.is_dir():
-        raise ConfigError(f"no folder {out.parent} for {out.name}; make it, or say another --out")
+        raise ConfigError(f"no folder {out.parent} for {out.name}; create it, or change --out")
     if kind in SHEETS:
         from features.report.feature_images import clips_overview, marked_untrained
         from features.report.view import cubes_picture, write_picture
 
         if out.suffix.lower() != ".png":
-            raise ConfigError(f"{kind} are one picture, {out.name} is none; name a .png file")
+            raise ConfigError(f"{kind} are rendered as one image and cannot be written to {out.name}; use a .png file")
         with library.read(dataset, video, kind) as artifact:
             if kind == "cubes":
                 image = cubes_picture(artifact, args.cubes, _source_numbers(library, dataset, video))
@@ -69,7 +79,7 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _source_numbers(library: "Library", dataset: str, video: str) -> list[int] | None:
-    """The source's number of each sampled frame; None if the store never scanned the video."""
+    """Return the source frame number of each sampled frame, or None if the video was never indexed."""
     import numpy as np
 
     from features.pipeline.source_frames import SourceFrames

@@ -1,7 +1,8 @@
-"""Published weights: list them, download them, compare files with their published digests.
+"""List, download and check pretrained weights.
 
-`get --for CONFIG` downloads all that a config needs, e.g. before jobs run on nodes without internet. `verify` computes
-features of a sample video, and compares them with the published ones.
+`get --for CONFIG` downloads everything that a config needs, e.g. before running jobs on nodes without internet access.
+`check` compares files with their published digests. `verify` computes the features of a sample video and compares them
+with reference features.
 """
 
 import argparse
@@ -33,46 +34,65 @@ WEIGHTS_SUFFIXES = (".bin", ".ckpt", ".npz", ".onnx", ".pkl", ".pt", ".pth", ".s
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    """Add an option for each action."""
+    """Add a subcommand for each action."""
     actions = parser.add_subparsers(dest="action", required=True, metavar="ACTION")
-    listed = actions.add_parser("ls", help="published weights files: size, licence, where they are from")
-    listed.add_argument("part", metavar="PART", nargs="?", default="", help="only files with this in their name")
-    got = actions.add_parser("get", help="download files that are not there")
-    got.add_argument("names", metavar="NAME", nargs="*", help="files, by the names of `ls`")
-    got.add_argument("--for", dest="config_file", type=config_file, metavar="CONFIG", help="all that this config needs")
-    place = got.add_mutually_exclusive_group()
-    place.add_argument(
-        "--everywhere", action="store_true", help="put them where all runs of this installation find them"
+    ls = actions.add_parser("ls", help="list known weight files with their size, licence and source")
+    ls.add_argument("part", metavar="PART", nargs="?", default="", help="list only files whose name contains PART")
+    get = actions.add_parser("get", help="download missing weight files")
+    get.add_argument("names", metavar="NAME", nargs="*", help="files to download, as listed by `features weights ls`")
+    get.add_argument(
+        "--for",
+        dest="config_file",
+        type=config_file,
+        metavar="CONFIG",
+        help="download all weights that this config needs",
     )
-    checked = actions.add_parser("check", help="report each file of a folder as verified, wrong or unknown")
-    checked.add_argument("--details", action="store_true", help="with --json: give each file's status and reason")
-    for action in (place, checked):
+    destination = get.add_mutually_exclusive_group()
+    destination.add_argument(
+        "--everywhere",
+        action="store_true",
+        help="download to the shared folder that every run of this installation searches",
+    )
+    check = actions.add_parser("check", help="report each file of a folder as verified, wrong or unknown")
+    check.add_argument("--details", action="store_true", help="with --json, include each file's status and reason")
+    for action in (destination, check):
         action.add_argument(
-            "--weights", type=Path, metavar="DIR", help=f"their folder (default: that of the config, ./{DEFAULT})"
+            "--weights",
+            type=Path,
+            metavar="DIR",
+            help=f"folder of the weight files (default: the config's, or ./{DEFAULT})",
         )
-    verified = actions.add_parser("verify", help="compare features of a sample video with the published ones")
-    verified.add_argument("name", metavar="NAME", help="which weights: i3d_rgb, r2plus1d, clip")
-    verified.add_argument("--weights", type=Path, required=True, metavar="DIR", help="the folder of the weights files")
-    verified.add_argument("--reference", type=Path, required=True, metavar="DIR", help="sample video and its features")
-    verified.add_argument("--device", default="auto", help="auto, cpu, cuda, cuda:N (default: auto)")
-    verified.add_argument("--threads", type=int, default=1, help="threads to compute with (default: 1)")
+    verify = actions.add_parser("verify", help="compare the features of a sample video with reference features")
+    verify.add_argument("name", metavar="NAME", help="weights to verify: i3d_rgb, r2plus1d or clip")
+    verify.add_argument("--weights", type=Path, required=True, metavar="DIR", help="folder of the weight files")
+    verify.add_argument(
+        "--reference",
+        type=Path,
+        required=True,
+        metavar="DIR",
+        help="folder with the sample video and its reference features",
+    )
+    verify.add_argument(
+        "--device", default="auto", help="device to compute on: auto, cpu, cuda or cuda:N (default: auto)"
+    )
+    verify.add_argument("--threads", type=int, default=1, help="number of CPU threads (default: 1)")
     for action in actions.choices.values():
         common.add_json(action)
 
 
 def run(args: argparse.Namespace) -> int:
-    """Do the action; 1 if a file or its features are wrong."""
+    """Run the action. Return 1 if a file or its features are wrong."""
     return {"ls": _list, "get": _get, "check": _check, "verify": _verify}[args.action](args)
 
 
 def _list(args: argparse.Namespace) -> int:
     from features.extract.pretrained.catalog import known_weights
 
-    found = {name: known for name, known in known_weights().items() if args.part.lower() in name.lower()}
-    rows = [(name, known.size or "?", known.licence or "not stated", known.place) for name, known in found.items()]
+    matches = {name: entry for name, entry in known_weights().items() if args.part.lower() in name.lower()}
+    rows = [(name, entry.size or "?", entry.licence or "not stated", entry.place) for name, entry in matches.items()]
     common.emit(
         args,
-        {name: known.model_dump() for name, known in found.items()},
+        {name: entry.model_dump() for name, entry in matches.items()},
         lambda: common.table(("file", "size", "licence", "from"), rows),
     )
     return 0
@@ -88,7 +108,7 @@ def _get(args: argparse.Namespace) -> int:
         paths = _get_named(args.names, folder or DEFAULT)
     else:
         raise ConfigError("specify which weights: names as in features weights ls, or --for CONFIG")
-    common.emit(args, [str(path) for path in paths], lambda: "\n".join(map(str, paths)) or "all weights are there")
+    common.emit(args, [str(path) for path in paths], lambda: "\n".join(map(str, paths)) or "all weights are present")
     return 0
 
 
@@ -99,12 +119,12 @@ def _get_named(names: list[str], folder: Path) -> list[Path]:
 
     wanted = [placeholder(name) for name in names]
     if unknown := [f"{weights.name!r}{suggest(weights.name)}" for weights in wanted if not can_download(weights)]:
-        raise ConfigError(f"no weights {', '.join(unknown)} are known; see features weights ls")
+        raise ConfigError(f"unknown weights {', '.join(unknown)}; see features weights ls")
     return download_all(wanted, [folder])
 
 
 def get_for(config: "Config", folder: Path | None = None) -> list[Path]:
-    """Download every weights file that a config needs and none of its folders has, into the first of these.
+    """Download every weight file that a config needs and lacks, into `folder` or the config's first folder.
 
     Raises WeightsError, after trying all files, if one is unknown or could not be downloaded.
     """
@@ -123,7 +143,7 @@ def get_for(config: "Config", folder: Path | None = None) -> list[Path]:
 
 
 def get_shown(name: str, folder: Path) -> Path:
-    """Download one file or hub model, see `features.extract.pretrained.downloads.download`."""
+    """Download one file or Hub model; see `features.extract.pretrained.downloads.download`."""
     from features.extract.pretrained.downloads import download
 
     return download(name, folder)
@@ -152,14 +172,14 @@ def _check(args: argparse.Namespace) -> int:
 
 
 def _weights_files(folder: Path, ancestors: tuple[Path, ...] = ()) -> Iterator[Path]:
-    """The files of a folder, and the weights files in its subfolders, which may also hold configs and source code."""
+    """Yield all files in a folder, but only weight files in its subfolders, which may hold configs and code."""
     from features.store.layout import SUMS
 
     for path in sorted(folder.iterdir()):
         if path.name.startswith(".") or path.name == SUMS:
             continue
         if path.is_dir():
-            if path.resolve() not in (parents := (*ancestors, folder.resolve())):  # a link may lead back up
+            if path.resolve() not in (parents := (*ancestors, folder.resolve())):  # guard against symlink cycles
                 yield from _weights_files(path, parents)
         elif (path.is_file() or not path.exists()) and (not ancestors or path.suffix in WEIGHTS_SUFFIXES):
             yield path
@@ -175,11 +195,11 @@ def _verify(args: argparse.Namespace) -> int:
 
 
 def _text(verdict: "Verdict") -> str:
-    found, published = verdict.clips
-    if found != published:
-        return f"{verdict.name}: {found} clips, published are {published}: another recipe or another video"
-    word = "the published features" if verdict.same else "not the published features: other weights"
+    computed, reference = verdict.clips
+    if computed != reference:
+        return f"{verdict.name}: {computed} clips, but the reference has {reference}: different recipe or video"
+    outcome = "matches the reference" if verdict.same else "does not match the reference: different weights"
     return (
-        f"{verdict.name}: {found} clips, smallest cosine {verdict.cosine:.6f}, largest difference "
-        f"{verdict.largest:.2g} where numbers are {verdict.scale:.2g} on average: {word}"
+        f"{verdict.name}: {computed} clips, smallest cosine {verdict.cosine:.6f}, largest difference "
+        f"{verdict.largest:.2g} at a mean magnitude of {verdict.scale:.2g}: {outcome}"
     )

@@ -1,6 +1,6 @@
-"""Say why an artifact is another than its nearest kin: which parameters, weights or inputs differ. Its recipe, too.
+"""Explain which parameters, weights or inputs set an artifact apart from the most similar one, and show its recipe.
 
-The nearest kin is the artifact of the same kind that shares most with it. A line reads `where: kin -> this one`.
+The comparison is with the most similar artifact of the same kind. Each line reads `field: other -> this one`.
 """
 
 import argparse
@@ -23,32 +23,35 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    """Print the differences to the nearest kin."""
-    found = why(common.store(args), *common.library(args).locate(args.artifact))
+    """Print the differences from the most similar artifact."""
+    comparison = why(common.store(args), *common.library(args).locate(args.artifact))
     result = {
-        "kind": found.meta["kind"],
-        "key": found.meta["key"],
-        "recipe": found.meta["recipe"],
-        "inputs": found.meta["inputs"],
-        "kin": found.kin.key if found.kin else None,
-        "differences": [asdict(difference) for difference in found.differences],
-        "compared": found.compared,
-        "others": found.others,
+        "kind": comparison.meta["kind"],
+        "key": comparison.meta["key"],
+        "recipe": comparison.meta["recipe"],
+        "inputs": comparison.meta["inputs"],
+        "kin": comparison.kin.key if comparison.kin else None,
+        "differences": [asdict(difference) for difference in comparison.differences],
+        "compared": comparison.compared,
+        "others": comparison.others,
     }
-    common.emit(args, result, lambda: _text(found))
+    common.emit(args, result, lambda: _text(comparison))
     return 0
 
 
-def _text(found: Comparison) -> str:
-    lines = [f"{found.meta['kind']} {found.meta['key'][:12]}{common.named(found.meta)}", *_kin(found)]
-    return "\n".join([*lines, "", "recipe", *common.indented(found.meta["recipe"])])
+def _text(comparison: Comparison) -> str:
+    lines = [
+        f"{comparison.meta['kind']} {comparison.meta['key'][:12]}{common.named(comparison.meta)}",
+        *_difference_lines(comparison),
+    ]
+    return "\n".join([*lines, "", "recipe", *common.indented(comparison.meta["recipe"])])
 
 
-def _kin(found: Comparison) -> list[str]:
-    if found.kin is None or found.kin_meta is None:
-        return ["the only one of its kind that can be read"]
-    lines = [f"nearest kin {found.kin.key[:12]}{common.named(found.kin_meta)}"]
-    lines += [f"  {difference}" for difference in found.differences]
-    if found.compared < found.others:
-        lines.append(f"(compared with {found.compared} of the {found.others} others of its kind)")
+def _difference_lines(comparison: Comparison) -> list[str]:
+    if comparison.kin is None or comparison.kin_meta is None:
+        return ["no other readable artifact of this kind"]
+    lines = [f"most similar: {comparison.kin.key[:12]}{common.named(comparison.kin_meta)}"]
+    lines += [f"  {difference}" for difference in comparison.differences]
+    if comparison.compared < comparison.others:
+        lines.append(f"(compared with {comparison.compared} of the {comparison.others} others of its kind)")
     return lines

@@ -1,6 +1,6 @@
-"""Print the folder that holds the workflow: `Snakefile`, `profiles/`, and `config/` with a config for each data set.
+"""Print the workflow folder, which contains `Snakefile`, `profiles/` and the bundled configs in `config/`.
 
-So Snakemake finds them from any folder.
+Use it to run Snakemake from any folder.
 """
 
 import argparse
@@ -15,7 +15,7 @@ cp "$(features workflow)/config/ucsdped2.yaml" .
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    """It has no options."""
+    """Add nothing: the command has no options."""
 
 
 def run(args: argparse.Namespace) -> int:

@@ -1,4 +1,4 @@
-"""Snakemake's options for a cluster: what they say of its jobs, and what they lack."""
+"""Reading and completing Snakemake's cluster options."""
 
 import os
 import sys
@@ -18,10 +18,10 @@ PARTITION_FILE = "SNAKEMAKE_SLURM_PARTITIONS"
 
 @dataclass(frozen=True)
 class Sending:
-    """How Snakemake sends jobs.
+    """How Snakemake submits jobs.
 
-    executor    the plugin that does it: `slurm`, `cluster-generic`, `local`, ...; "" if that is not known
-    partitions  the file from which the plugin for SLURM chooses each job's partition
+    executor    the executor plugin: `slurm`, `cluster-generic`, `local`, ...; "" if unknown
+    partitions  the file from which the SLURM plugin chooses each job's partition
     """
 
     executor: str = ""
@@ -32,16 +32,16 @@ UNKNOWN = Sending()
 
 
 def sending() -> Sending:
-    """How this Snakemake sends its jobs, by its command line and profiles.
+    """Determine how this Snakemake process submits jobs, by parsing its command line and profiles again.
 
-    It tells that to a workflow only when the plan is made, and for a dry run never.
+    Snakemake exposes this to a workflow only after the plan is made, and never in a dry run.
     """
     from snakemake.cli import parse_args
 
     program = Path(sys.argv[0])
     if "snakemake" not in (program.stem, program.parent.name):
         return UNKNOWN
-    with redirect_stderr(StringIO()):  # Snakemake has parsed the same words, and has printed its remarks
+    with redirect_stderr(StringIO()):  # Snakemake has already printed its warnings for these arguments
         _, options = parse_args(sys.argv[1:])
     file = getattr(options, "slurm_partition_config", None)
     if not isinstance(file, str | Path):  # the default of a plugin's option is dataclasses.MISSING
@@ -50,9 +50,9 @@ def sending() -> Sending:
 
 
 def complete(run: Any, folder: Path) -> None:
-    """Complete the options for SLURM in Snakemake's workflow object. Those of other executors stay as they are.
+    """Complete the SLURM settings of Snakemake's workflow object. Other executors are left unchanged.
 
-    The plugin's logs get a `folder` of their own, since two runs in one folder delete each other's.
+    The plugin logs to its own `folder`, because two runs that share a log folder delete each other's logs.
     """
     settings: Any = getattr(run, "executor_settings", None)
     if not hasattr(settings, "status_command"):
@@ -60,25 +60,25 @@ def complete(run: Any, folder: Path) -> None:
     from features.cluster.slurm_executor import PatientExecutor
 
     run.executor_plugin.executor = PatientExecutor
-    settings.status_command = None  # it asks in its own way, so the plugin need not judge the usual ones
+    settings.status_command = None  # the executor queries job states itself, so skip the plugin's check
     settings.logdir = settings.logdir or folder
-    file, mended = settings.partition_config or os.environ.get(PARTITION_FILE), folder / "partitions.yaml"
-    if file and Path(file) != mended:
+    file, patched = settings.partition_config or os.environ.get(PARTITION_FILE), folder / "partitions.yaml"
+    if file and Path(file) != patched:
         folder.mkdir(parents=True, exist_ok=True)
-        mended.write_text(with_gpus(Path(file).read_text(encoding="utf-8"), partitions()), encoding="utf-8")
-        settings.partition_config = mended
+        patched.write_text(with_gpus(Path(file).read_text(encoding="utf-8"), partitions()), encoding="utf-8")
+        settings.partition_config = patched
 
 
 def with_gpus(text: str, known: Sequence[Partition]) -> str:
-    """A file of `generate-slurm-partition-config`, with the GPUs that it finds only where SLURM accounts for them."""
-    written, gpus = yaml.safe_load(text), {each.name: each.gpus for each in known}
-    for name, limits in written["partitions"].items():
+    """Add GPU counts to the output of `generate-slurm-partition-config`, which omits them without GPU accounting."""
+    config, gpus = yaml.safe_load(text), {each.name: each.gpus for each in known}
+    for name, limits in config["partitions"].items():
         limits.setdefault("max_gpu", gpus.get(name, 0))
-    return yaml.safe_dump(written)
+    return yaml.safe_dump(config)
 
 
 def offered(known: Sequence[Partition], file: Path) -> list[Partition]:
-    """The partitions in such a file, with the limits that it gives them."""
+    """Return the partitions listed in a partition config file, capped by the file's limits."""
     from snakemake_executor_plugin_slurm.partitions import read_partition_file  # type: ignore[import-untyped]
 
     limits = {each.name: each.limits for each in read_partition_file(file)}

@@ -1,4 +1,4 @@
-"""What a SLURM cluster grants, so that jobs ask for what they can get."""
+"""The limits of SLURM partitions, so that jobs request only what they can get."""
 
 import math
 import re
@@ -17,11 +17,11 @@ from features.registry import nearest
 class Partition:
     """The limits of a partition.
 
-    minutes         longest run time of a job; infinite if there is no limit
-    cores           the most that a job gets on a node; 0 if not known
-    memory          the same in MB; 1 if SLURM was not told what the nodes have: it refuses jobs that ask for more
-    gpus            the most that a node has
-    preempted       what happens to jobs that are preempted: REQUEUE, CANCEL, SUSPEND, ...; OFF if none is
+    minutes    maximum run time of a job; infinite if there is no limit
+    cores      maximum cores of a job on one node; 0 if unknown
+    memory     maximum memory in MB; 1 if node memory is not configured, in which case SLURM rejects larger requests
+    gpus       maximum GPUs of a node
+    preempted  preemption mode: REQUEUE, CANCEL, SUSPEND, ...; OFF if jobs are not preempted
     """
 
     name: str
@@ -34,11 +34,11 @@ class Partition:
 
 
 def partitions() -> list[Partition]:
-    """The partitions of the cluster, hidden ones too; none without SLURM."""
+    """List the cluster's partitions, including hidden ones. Empty without SLURM."""
     nodes: dict[str, list[list[str]]] = {}
-    # Else SLURM writes 1,024 cores as `1K`, and of different nodes the smallest one.
+    # Without these flags, sinfo prints 1,024 cores as `1K` and reports only the smallest of different nodes.
     exact = ("--all", "--exact", "--noconvert", "--noheader")
-    for line in _said("sinfo", *exact, "--format=%P|%l|%c|%m|%G").splitlines():
+    for line in _command_output("sinfo", *exact, "--format=%P|%l|%c|%m|%G").splitlines():
         name, *limits = line.split("|")
         if len(limits) == 4:
             nodes.setdefault(name, []).append(limits)
@@ -47,12 +47,12 @@ def partitions() -> list[Partition]:
 
 
 def _partition(name: str, kinds: Sequence[Sequence[str]], settings: Mapping[str, str]) -> Partition:
-    """A partition with these kinds of nodes. Its settings may grant less than a node has."""
+    """Build a partition from its node types. Its settings may allow less than a node has."""
     return Partition(
         name.rstrip("*"),
         minutes(kinds[0][0]),
-        _least(max(_number(cores) for _, cores, _, _ in kinds), _number(settings.get("MaxCPUsPerNode", ""))),
-        _least(max(_number(memory) for _, _, memory, _ in kinds), _number(settings.get("MaxMemPerNode", ""))),
+        _min_known(max(_number(cores) for _, cores, _, _ in kinds), _number(settings.get("MaxCPUsPerNode", ""))),
+        _min_known(max(_number(memory) for _, _, memory, _ in kinds), _number(settings.get("MaxMemPerNode", ""))),
         max(gpus(generic) for _, _, _, generic in kinds),
         name.endswith("*"),
         settings.get("PreemptMode", "OFF"),
@@ -60,80 +60,79 @@ def _partition(name: str, kinds: Sequence[Sequence[str]], settings: Mapping[str,
 
 
 def _settings() -> dict[str, dict[str, str]]:
-    """Partition -> its settings."""
-    lines = _said("scontrol", "--all", "--oneliner", "show", "partition").splitlines()
+    """Return partition name -> settings from `scontrol`."""
+    lines = _command_output("scontrol", "--all", "--oneliner", "show", "partition").splitlines()
     listed = [dict(re.findall(r"(\w+)=(\S+)", line)) for line in lines]
     return {each["PartitionName"]: each for each in listed if "PartitionName" in each}
 
 
 def _number(text: str) -> int:
-    """The number that a text begins with, such as `64+`; 0 if there is none."""
-    found = re.match(r"\d+", text)
-    return int(found[0]) if found else 0
+    """Parse the leading number of a text such as `64+`, or return 0."""
+    match = re.match(r"\d+", text)
+    return int(match[0]) if match else 0
 
 
-def _least(*limits: int) -> int:
-    """The least of the limits that are known; 0 if none is."""
+def _min_known(*limits: int) -> int:
+    """Return the smallest nonzero limit, or 0 if all are unknown."""
     return min(filter(None, limits), default=0)
 
 
 def granted(known: Sequence[Partition], names: Sequence[str] = ()) -> Partition | None:
-    """What a job gets in any of the partitions with these names, or in the default one. None if none is known.
+    """Return the limits that hold in all named partitions, or in the default one. None if there is no such partition.
 
-    SLURM starts a job in the first of them that has room. So a job asks for no more than each of them grants. GPUs
-    count if one of them has some: a job that asks for a GPU starts there.
+    SLURM starts a job in whichever partition is free first, so a job must fit each of them. GPUs count if any of them
+    has some, since a job that requests a GPU starts there.
 
-    Raises ConfigError for a name that the cluster does not know.
+    Raises ConfigError for an unknown partition name.
     """
     by_name = {each.name: each for each in known}
     for name in names if known else ():
         if name not in by_name:
             listed = ", ".join(by_name)
-            raise ConfigError(f"slurm_partition: no partition {name!r}{nearest(name, by_name)}; there are: {listed}")
+            raise ConfigError(f"slurm_partition: no partition {name!r}{nearest(name, by_name)}; available: {listed}")
     chosen = [each for each in known if (each.name in names if names else each.default)]
     if not chosen:
         return None
     return Partition(
         ",".join(each.name for each in chosen),
         min(each.minutes for each in chosen),
-        _least(*(each.cores for each in chosen)),
-        _least(*(each.memory for each in chosen)),
+        _min_known(*(each.cores for each in chosen)),
+        _min_known(*(each.memory for each in chosen)),
         max(each.gpus for each in chosen),
         any(each.default for each in chosen),
     )
 
 
 def named_partitions(resources: Any) -> list[str] | None:
-    """The partitions that Snakemake's resource settings name; [] if they name none, None if each job has its own.
+    """Return the partitions named in Snakemake's resource settings: [] if none, None if they vary by job.
 
-    Snakemake takes a text for an expression if it is one, and SLURM takes several names: `gpu`, `'gpu'`, `two,main`,
-    `$PARTITION`, `"long" if attempt > 1 else "short"`.
+    Snakemake evaluates the value as an expression if it can, and SLURM accepts several names. Examples: `gpu`, `'gpu'`,
+    `two,main`, `$PARTITION`, `"long" if attempt > 1 else "short"`.
 
-    Raises ConfigError for a name that means something else in Python.
+    Raises ConfigError for a name that Python evaluates to a function.
     """
     from snakemake.resources import Resources
 
-    wanted = Resources.from_mapping(resources or {}).get("slurm_partition")
+    setting = Resources.from_mapping(resources or {}).get("slurm_partition")
     job = {"input": [], "attempt": 1, "threads": 1, "rulename": "", "async_run": None}
     try:
-        found = wanted.evaluate(SimpleNamespace(), **job)
+        evaluated = setting.evaluate(SimpleNamespace(), **job)
     except Exception:  # an expression that needs a job may raise anything
         return None
-    if found.is_evaluable():
+    if evaluated.is_evaluable():
         raise ConfigError(
-            f"slurm_partition: {wanted.raw} is a function of Python; write the name in two kinds of quotes, "
-            f"\"'{wanted.raw}'\""
+            f"slurm_partition: {setting.raw} is a Python function; quote the name twice, as in \"'{setting.raw}'\""
         )
-    return [name.strip() for name in str(found.value or "").split(",") if name.strip()]
+    return [name.strip() for name in str(evaluated.value or "").split(",") if name.strip()]
 
 
 def accounting() -> bool:
-    """True if SLURM can tell the state of jobs that have ended long ago."""
-    return which("sacct") is not None and "disabled" not in _said("sacct", "--noheader", "--starttime=now")
+    """Return whether SLURM accounting is enabled, so that the state of long-finished jobs is available."""
+    return which("sacct") is not None and "disabled" not in _command_output("sacct", "--noheader", "--starttime=now")
 
 
 def minutes(text: str) -> float:
-    """Minutes of a time as SLURM writes it.
+    """Convert a SLURM time to minutes.
 
     >>> minutes("1-12:00:00"), minutes("30:00"), minutes("infinite")
     (2160.0, 30.0, inf)
@@ -148,7 +147,7 @@ def minutes(text: str) -> float:
 
 
 def gpus(text: str) -> int:
-    """Number of GPUs in a node's generic resources.
+    """Count the GPUs in a node's generic resources (GRES).
 
     >>> gpus("gpu:a100:4(S:0-1),gpu:t4:no_consume:1"), gpus("(null)")
     (5, 0)
@@ -156,8 +155,8 @@ def gpus(text: str) -> int:
     return sum(map(int, re.findall(r"gpu(?::[^:,()]+)*:(\d+)", text)))
 
 
-def _said(*command: str) -> str:
-    """What a program prints; "" if it does not exist or does not answer."""
+def _command_output(*command: str) -> str:
+    """Return a command's output, or "" if it is missing or times out."""
     try:
         done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
     except (OSError, subprocess.TimeoutExpired):

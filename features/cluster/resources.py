@@ -1,4 +1,4 @@
-"""How much one job of a run may use: on this machine, or on a cluster."""
+"""The resources that each job of a run may use, locally or on a cluster."""
 
 import math
 import os
@@ -11,35 +11,33 @@ from features.cluster.partitions import Partition, granted, named_partitions, pa
 from features.extract.runtime.devices import gpu_files, torch_uses_gpus
 from features.utils.system import usable_cores
 
-# A network on a CPU gains little from more cores than this, and a job with fewer starts sooner.
+# CPU inference gains little from more cores, and smaller jobs are scheduled sooner.
 JOB_CORES = 8
-MAX_BATCH_CORES = 16  # one video uses no more threads; further cores stay free for other jobs
+MAX_BATCH_CORES = 16  # one video uses no more threads than this; other cores stay free for other jobs
 # Cores that decode and prepare frames for a GPU.
 FEEDING_CORES = 4
-# Memory in MB that each further video needs in a job that works on several for a GPU.
+# Memory in MB for each additional video that a GPU job processes concurrently.
 VIDEO_MEMORY = 700
-NOT_KNOWN = (
-    "slurm_partition differs from job to job, so what the jobs may use is not known; say --config device=cuda for GPUs"
-)
-# Memory in MB of the two Snakemake processes in each job of a cluster.
+NOT_KNOWN = "slurm_partition varies by job, so the resource limits are unknown; pass --config device=cuda to use GPUs"
+# Memory in MB of the two Snakemake processes in each cluster job.
 SNAKEMAKE_MEMORY = 800
 
 
 @dataclass(frozen=True)
 class Resources:
-    """What the jobs of a run may use.
+    """The resource limits of a run's jobs.
 
-    device    the config's device. On a cluster with GPUs `auto` becomes `cuda`: there the jobs get GPUs or fail
-    cores     of a job that trains or scores
-    feeding   cores of a job that feeds a GPU; up to `most` if earlier runs have shown that it needs more
-    gpus      GPUs that there are for all jobs; 0 if jobs ask for none
+    device    the config's device. On a cluster with GPUs, `auto` becomes `cuda`, so jobs get a GPU or fail
+    cores     cores of a training or scoring job
+    feeding   cores of a job that feeds a GPU; raised up to `most` if earlier runs show that it needs more
+    gpus      GPUs available to all jobs; 0 if jobs request none
     plain     cores of any other batch of videos
-    groups    the least number of groups of videos, so that all cores have work
-    minutes   the longest run time of a job
-    memory    the most memory of a job, in MB
-    overhead  memory in MB that a job needs besides its own
-    note      what the user should know of it
-    refusal   why a job that needs a GPU would be refused; "" if it would not
+    groups    minimum number of video groups needed to keep all cores busy
+    minutes   maximum run time of a job
+    memory    maximum memory of a job, in MB
+    overhead  memory in MB that each job needs in addition to its own
+    note      a notice for the user
+    refusal   why a GPU job would be rejected; "" if it would be accepted
     """
 
     device: str
@@ -57,86 +55,86 @@ class Resources:
 
 
 def resources_of_run(device: str, settings: Any, sent: Sending = UNKNOWN) -> Resources:
-    """What a run may use, by Snakemake's resource settings. With a number of jobs in place of cores, it is a cluster's.
+    """Derive a run's resources from Snakemake's settings. A job limit without a core limit indicates a cluster.
 
-    A dry run for a cluster has both numbers. So has a run if the user says both. Then it counts how jobs are sent.
+    Both limits are set in a cluster dry run, or if the user passes both. The executor then decides.
     """
-    known = partitions() if settings.nodes and sent.executor != "local" else []
-    if settings.nodes and (settings.cores is None or known or sent.executor not in ("", "local")):
-        return _on_cluster(device, settings.default_resources, known, sent)
+    available = partitions() if settings.nodes and sent.executor != "local" else []
+    if settings.nodes and (settings.cores is None or available or sent.executor not in ("", "local")):
+        return _on_cluster(device, settings.default_resources, available, sent)
     cores = settings.cores or usable_cores()
-    # `cuda:N` is one GPU. One that was asked for and is missing counts, too: its job says so.
+    # `cuda:N` is one GPU. A requested GPU counts even if it is missing, so that its job reports the error.
     count = 0 if device == "cpu" else 1 if ":" in device else len(gpu_files()) or int(device == "cuda")
     return Resources(device, cores, min(MAX_BATCH_CORES, max(1, cores // max(1, count))), count, groups=cores)
 
 
 def resources_of_rules(device: str, settings: Any, sent: Sending = UNKNOWN) -> dict[str, Resources]:
-    """Feature or step -> its resources, for those that `set-resources` sends to a partition of their own."""
+    """Return feature or step -> resources, for the rules that `set-resources` assigns to their own partition."""
     rules = (settings.overwrite_resources or {}) if settings.nodes and sent.executor != "local" else {}
     own = {rule: resources for rule, resources in rules.items() if named_partitions(resources) != []}
-    known = partitions() if own else []
-    # `flow_batch` works on flow, `train_model` trains.
-    return {rule.rpartition("_")[0] or rule: _on_cluster(device, each, known, sent) for rule, each in own.items()}
+    available = partitions() if own else []
+    # Rule `flow_batch` maps to `flow`, and `train_model` to `train`.
+    return {rule.rpartition("_")[0] or rule: _on_cluster(device, each, available, sent) for rule, each in own.items()}
 
 
 def _on_cluster(device: str, resources: Any, known: Sequence[Partition], sent: Sending) -> Resources:
-    names, asked = named_partitions(resources), device.startswith("cuda")
+    names, wants_gpu = named_partitions(resources), device.startswith("cuda")
     if sent.partitions and names == []:
-        found = _widest(offered(known, sent.partitions), device)
+        limits = _largest_partition(offered(known, sent.partitions), device)
     else:
-        found = None if names is None else granted(known, names)
-    refusal = _refusal(known, found if sent.executor == "slurm" else None)
-    if found is None:  # another scheduler, or each job has a partition of its own
-        said = NOT_KNOWN if names is None else ""
+        limits = None if names is None else granted(known, names)
+    refusal = _gpu_rejection(known, limits if sent.executor == "slurm" else None)
+    if limits is None:  # another scheduler, or each job has a partition of its own
+        notice = NOT_KNOWN if names is None else ""
         return Resources(
-            device, JOB_CORES, FEEDING_CORES, int(asked), overhead=SNAKEMAKE_MEMORY, note=said, refusal=refusal
+            device, JOB_CORES, FEEDING_CORES, int(wants_gpu), overhead=SNAKEMAKE_MEMORY, note=notice, refusal=refusal
         )
     note = ""
-    if device == "auto" and found.gpus:
+    if device == "auto" and limits.gpus:
         device = "cuda" if torch_uses_gpus() else "cpu"
         if device == "cpu":
-            note = f"partition {found.name} has GPUs, but torch here is built for CPUs; say make setup TORCH=cuda"
+            note = f"partition {limits.name} has GPUs, but the installed torch is CPU-only; run make setup TORCH=cuda"
     elif device == "auto" and sent.executor == "slurm" and (with_gpus := [each.name for each in known if each.gpus]):
         note = (
-            f"partition {found.name} has no GPUs, so networks will run on CPUs; to use GPUs, set slurm_partition: "
+            f"partition {limits.name} has no GPUs, so models will run on CPUs; to use GPUs, set slurm_partition: "
             f"{with_gpus[0]} in the profile, or else device: cpu"
         )
     return Resources(
         device,
-        min(JOB_CORES, found.cores or JOB_CORES),
-        min(FEEDING_CORES, found.cores or FEEDING_CORES),
-        0 if device == "cpu" else max(found.gpus, int(asked)),
-        most=found.cores // max(1, found.gpus),
-        minutes=found.minutes,
-        # SLURM refuses a job that asks for any memory if it was not told what the nodes have.
-        memory={0: math.inf, 1: 0}.get(found.memory, found.memory),
+        min(JOB_CORES, limits.cores or JOB_CORES),
+        min(FEEDING_CORES, limits.cores or FEEDING_CORES),
+        0 if device == "cpu" else max(limits.gpus, int(wants_gpu)),
+        most=limits.cores // max(1, limits.gpus),
+        minutes=limits.minutes,
+        # If node memory is not configured, SLURM rejects any memory request.
+        memory={0: math.inf, 1: 0}.get(limits.memory, limits.memory),
         overhead=SNAKEMAKE_MEMORY,
         note=note,
         refusal=refusal,
     )
 
 
-def _widest(known: Sequence[Partition], device: str) -> Partition | None:
-    """The partition that grants most, of those with GPUs if they are used. What fits there finds a place."""
+def _largest_partition(known: Sequence[Partition], device: str) -> Partition | None:
+    """Return the partition with the highest limits, preferring those with GPUs if used. A job that fits it can run."""
     chosen = [each for each in known if each.gpus and device != "cpu"] or known
     return max(chosen, key=lambda each: (min(each.cores, JOB_CORES), each.minutes, each.memory), default=None)
 
 
-def _refusal(known: Sequence[Partition], found: Partition | None) -> str:
-    """Why SLURM would refuse a job that asks for a GPU."""
-    others = [each.name for each in known if each.gpus]
-    if not known or (found.gpus if found else others):
+def _gpu_rejection(known: Sequence[Partition], selected: Partition | None) -> str:
+    """Explain why SLURM would reject a GPU job, or return "" if it would not."""
+    gpu_partitions = [each.name for each in known if each.gpus]
+    if not known or (selected.gpus if selected else gpu_partitions):
         return ""
-    where = f"partition {found.name}" if found and others else "this cluster"
-    advice = f"write slurm_partition: {others[0]}" if others else "say --config device=cpu"
+    where = f"partition {selected.name}" if selected and gpu_partitions else "this cluster"
+    advice = f"set slurm_partition: {gpu_partitions[0]}" if gpu_partitions else "pass --config device=cpu"
     return f"device: cuda, but no node of {where} has a GPU; {advice}"
 
 
 def resources_of_job(device: str) -> Resources:
-    """The resources that a job on a cluster has, for the device in its plan."""
-    gpus, granted = int(device.startswith("cuda")), int(os.environ.get("SLURM_CPUS_PER_TASK", 0))
+    """Return the resources allocated to the current cluster job, for the device in its plan."""
+    gpus, allocated = int(device.startswith("cuda")), int(os.environ.get("SLURM_CPUS_PER_TASK", 0))
     return (
-        Resources(device, granted, granted, gpus, plain=granted)
-        if granted
+        Resources(device, allocated, allocated, gpus, plain=allocated)
+        if allocated
         else Resources(device, JOB_CORES, FEEDING_CORES, gpus)
     )

@@ -1,4 +1,4 @@
-"""Sends jobs to SLURM as Snakemake's plugin does, and goes on where that one waits for ever or gives up."""
+"""A subclass of Snakemake's SLURM executor that recovers where the plugin would hang or give up."""
 
 import asyncio
 import re
@@ -13,63 +13,63 @@ from snakemake_executor_plugin_slurm import Executor  # type: ignore[import-unty
 
 from features.cluster.slurm_jobs import Status, statuses, user_has_jobs
 
-# Seconds between two looks at the jobs, at most. More would keep a user waiting who ends the run.
+# Maximum seconds between status checks. A longer interval would delay a user who cancels the run.
 LONGEST_PAUSE = 30
-# Seconds after which a job that SLURM does not know has been forgotten. A job that was just sent may be unknown, too.
+# Seconds after which a job unknown to SLURM counts as purged. A job that was just submitted may be unknown too.
 FORGOTTEN = 60
-# What the plugin says of each job of an array that `sbatch` refuses, without the reason. They are sent one by one then.
+# The plugin's message for each job of an array that `sbatch` rejects. Such jobs are resubmitted one by one.
 ARRAY = "Part of failed array sbatch submission"
-# Why `sbatch` refuses a job that it takes later: too many jobs, or a controller that is busy or starts again.
+# Temporary `sbatch` errors: too many jobs, or a controller that is busy or restarting.
 LATER = re.compile(
     rf"\w*SubmitJob\w*|temporarily un\w+|Unable to contact slurm controller|timed out|Zero Bytes|{ARRAY}"
 )
-# Seconds for which SLURM may refuse jobs while the user has none in the queue. A limit on the user's own submissions
-# cannot be the reason then, and a missing or wrong account gives the same message. Other refusals can pass: the
-# controller restarts, or the jobs of colleagues end.
+# Seconds for which to retry rejected submissions while the user has no jobs in the queue. The user's own submission
+# limit cannot be the cause then, and a missing or wrong account gives the same message. Other errors may clear up when
+# the controller restarts or other users' jobs end.
 OWN_LIMIT_TIMEOUT, REFUSAL_TIMEOUT = 15, 1800
 OWN_LIMIT = re.compile(r"MaxSubmitJob")
-# Why a job waits that will start by itself.
+# Pending reasons of jobs that will start without intervention.
 USUAL = ("None", "Priority", "Resources", "Dependency", "BeginTime", "Prolog", "JobArrayTaskLimit")
 
 
 class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no types
-    """The plugin's executor, with another answer to four questions.
+    """The SLURM plugin's executor, with four changes.
 
-    - How did a job end? The plugin does not know `CANCELLED by 0`, nor jobs that the controller has forgotten.
-    - What about a job that was preempted and cancelled? It is sent again, as often as that happens.
-    - What if SLURM takes no more jobs? The others are sent when it does, unless the refusal is permanent.
-    - Why does a job not start? The reason is said once, unless it is the usual one.
+    - It recognizes `CANCELLED by 0` and jobs that the controller has purged.
+    - It resubmits jobs that were preempted and cancelled, any number of times.
+    - It retries rejected submissions until SLURM accepts them, unless the rejection is permanent.
+    - It logs an unusual reason for a pending job once.
     """
 
     def __init__(self, workflow: Any, logger: Any) -> None:
-        self._unsent: deque[Any] = deque()
-        self._told: set[str] = set()
+        self._deferred: deque[Any] = deque()
+        self._warned: set[str] = set()
         self._watched: Sequence[Any] = ()
         self._pause = 1
         self._refused_since: dict[str, float] = {}
         super().__init__(workflow, logger)  # starts the thread that calls check_active_jobs
 
     async def check_active_jobs(self, active_jobs: Sequence[Any]) -> AsyncIterator[Any]:
-        """Report the jobs that have ended, and yield the others. Send what could not be sent before."""
+        """Report finished jobs, yield the others, and resubmit deferred ones."""
         self._watched = active_jobs
-        found = await asyncio.to_thread(_look_at, active_jobs)
+        by_job = await asyncio.to_thread(_query_statuses, active_jobs)
         ended = 0
         for job in active_jobs:
-            status = found.get(job.external_jobid)
+            status = by_job.get(job.external_jobid)
             if status is None or status.word == "running" or _may_be_new(job, status):
                 if status is not None and status.state == "PENDING" and status.reason not in USUAL:
-                    self._tell(f"SLURM does not start job {job.external_jobid}: {status.reason}")
+                    self._warn_once(f"SLURM is not starting job {job.external_jobid}: {status.reason}")
                 yield job
                 continue
             ended += 1
             self._end(job, status)
         first = self.workflow.executor_settings.init_seconds_before_status_checks
         self._pause = first if ended or not active_jobs else min(self._pause + 10, max(first, LONGEST_PAUSE))
-        await asyncio.to_thread(self._send_again)
+        await asyncio.to_thread(self._resubmit)
         self._watched = ()
 
     async def sleep(self) -> None:
-        """Sleep until the next look at the jobs, or until the run ends: Snakemake waits for that."""
+        """Sleep until the next status check, or until the run ends, since Snakemake waits for this call."""
         end = monotonic() + self._pause
         while self.wait and monotonic() < end:
             await asyncio.sleep(0.5)
@@ -81,27 +81,27 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
             if not self.workflow.executor_settings.keep_successful_logs:
                 log.unlink(missing_ok=True)
         elif status.state == "PREEMPTED":
-            self._tell("SLURM preempts jobs and cancels them; they are sent again, and go on where they were")
-            self._unsent.append(job.job)
+            self._warn_once("SLURM preempted and cancelled jobs; they will be resubmitted and resume")
+            self._deferred.append(job.job)
         else:
-            said = f"SLURM says of job {job.external_jobid}: {status.state}. "
-            self.report_job_error(job, msg=said, aux_logs=[str(log)])
+            message = f"SLURM job {job.external_jobid} ended with state {status.state}. "
+            self.report_job_error(job, msg=message, aux_logs=[str(log)])
 
     def report_job_error(self, job_info: Any, msg: str | None = None, **more: Any) -> None:
-        """Report that a job has failed, unless SLURM may take it later."""
+        """Report a failed job, or defer it if SLURM may accept it later."""
         refused = LATER.search(msg or "") if job_info.external_jobid is None else None
         if refused is None:
             super().report_job_error(job_info, msg=msg, **more)
             return
         if refused[0] != ARRAY and self._is_permanent(refused[0]):
             advice = "check slurm_account in the profile's default-resources" if "SubmitJob" in refused[0] else ""
-            line = f"SLURM keeps refusing jobs although you have none in the queue ({refused[0]})"
-            self._tell(f"{line}; {advice or 'check the cluster with sinfo'}")
+            line = f"SLURM keeps rejecting jobs although you have none in the queue ({refused[0]})"
+            self._warn_once(f"{line}; {advice or 'check the cluster with sinfo'}")
             super().report_job_error(job_info, msg=msg, **more)
             return
         if refused[0] != ARRAY:
-            self._tell(f"SLURM takes no more jobs at present ({refused[0]}); the others are sent when it does")
-        self._unsent.append(job_info.job)
+            self._warn_once(f"SLURM is not accepting more jobs ({refused[0]}); the rest will be submitted later")
+        self._deferred.append(job_info.job)
 
     def _is_permanent(self, reason: str) -> bool:
         if user_has_jobs():
@@ -111,7 +111,7 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
         return waited >= (OWN_LIMIT_TIMEOUT if OWN_LIMIT.search(reason) else REFUSAL_TIMEOUT)
 
     def report_job_submission(self, *arguments: Any, **options: Any) -> None:
-        """Note that SLURM takes jobs again."""
+        """Record a submission, which shows that SLURM is accepting jobs again."""
         self._refused_since.clear()
         super().report_job_submission(*arguments, **options)
 
@@ -122,36 +122,36 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
                 job.resources.gpu_model = ""
         super().run_jobs(jobs)
 
-    def _send_again(self) -> None:
-        for _ in range(len(self._unsent)):
-            job = self._unsent.popleft()
+    def _resubmit(self) -> None:
+        for _ in range(len(self._deferred)):
+            job = self._deferred.popleft()
             self.run_job(job)
-            if self._unsent and self._unsent[-1] is job:  # it was refused again, and so would be the others
+            if self._deferred and self._deferred[-1] is job:  # rejected again, so the others would be too
                 return
 
     def get_account_arg(self, job: Any) -> Iterator[str]:
-        """The option for the account, if the user names one. SLURM knows the default, and the plugin's guess fails."""
+        """Return the account option only if the user set one. SLURM knows the default; the plugin's guess fails."""
         return super().get_account_arg(job) if job.resources.get("slurm_account") else iter([""])
 
     def cancel_jobs(self, active_jobs: Sequence[Any]) -> None:
-        """Cancel the jobs of a run that the user ends, also those that it is looking at."""
-        self._unsent.clear()
+        """Cancel the jobs of an interrupted run, including those in a status check."""
+        self._deferred.clear()
         super().cancel_jobs([*{job.external_jobid: job for job in (*self._watched, *active_jobs)}.values()])
 
-    def _tell(self, line: str) -> None:
-        """Say something once, however many jobs it is true of."""
+    def _warn_once(self, line: str) -> None:
+        """Log a warning once, however many jobs it applies to."""
         kind = re.sub(r"\d+", "", line)
-        if kind not in self._told:
-            self._told.add(kind)
+        if kind not in self._warned:
+            self._warned.add(kind)
             self.logger.warning(f"features: {line}")
 
 
-def _look_at(jobs: Sequence[Any]) -> dict[str, Status]:
-    """Number -> status of submitted jobs, each asked of the cluster that has it."""
-    found: dict[str, Status] = {}
+def _query_statuses(jobs: Sequence[Any]) -> dict[str, Status]:
+    """Return job ID -> status, querying the cluster that each job was submitted to."""
+    by_job: dict[str, Status] = {}
     for cluster, group in groupby(sorted(jobs, key=_cluster), _cluster):
-        found |= statuses([job.external_jobid for job in group], cluster)
-    return found
+        by_job |= statuses([job.external_jobid for job in group], cluster)
+    return by_job
 
 
 def _cluster(job: Any) -> str:
@@ -160,7 +160,7 @@ def _cluster(job: Any) -> str:
 
 
 def _may_be_new(job: Any, status: Status) -> bool:
-    """True if SLURM does not know the job, and it has no result, but was perhaps sent a moment ago."""
+    """Return whether a job that SLURM does not know, and that has no output, may have just been submitted."""
     if status.state or all(Path(file).exists() for file in job.job.output):
         return False
     since: float = job.aux.setdefault("unknown since", monotonic())

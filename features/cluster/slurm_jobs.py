@@ -1,4 +1,4 @@
-"""What became of jobs of SLURM. As a program it says so of one job, in the words of Snakemake's `cluster-generic`."""
+"""SLURM job status queries. Run as a script, this is a status command for Snakemake's `cluster-generic`."""
 
 import os
 import subprocess
@@ -13,10 +13,10 @@ FAILED = frozenset(
 
 @dataclass(frozen=True)
 class Status:
-    """What SLURM says of a job.
+    """The SLURM status of a job.
 
-    state   one of its states; "" if it has forgotten the job
-    reason  why a job does not start
+    state   job state; "" if SLURM has purged the job
+    reason  why the job is pending
     """
 
     state: str
@@ -26,8 +26,8 @@ class Status:
     def word(self) -> str:
         """`running`, `success` or `failed`.
 
-        A forgotten job counts as a success: Snakemake then looks for its files, and if they are missing it has failed.
-        A state that is not known here counts as running, as all do that a job can leave again.
+        A purged job counts as a success: Snakemake then checks its output files, and fails it if they are missing.
+        Unknown and non-final states count as running.
         """
         if self.state in FAILED:
             return "failed"
@@ -35,35 +35,35 @@ class Status:
 
 
 def statuses(jobs: Sequence[str], cluster: str = "") -> dict[str, Status]:
-    """Job -> its status, for all jobs that SLURM answers for.
+    """Return job ID -> status for all jobs that SLURM reports on.
 
-    The controller knows best, but it forgets jobs some minutes after their end (`MinJobAge`). Accounting never does,
-    where there is any. It says that a job was preempted also while SLURM starts it again, so it is asked second.
+    The controller (`squeue`) is authoritative, but purges jobs minutes after they end (`MinJobAge`). Accounting
+    (`sacct`), if enabled, keeps them, but reports PREEMPTED even for a requeued job, so it is queried second.
     """
     where = [f"--clusters={cluster}"] if cluster else []
     listed = f"--jobs={','.join(jobs)}"
     queue = _lines("squeue", *where, "--states=all", "--array", "--noheader", "--format=%i|%T|%r", listed)
     if queue is None:
         return {}
-    found = {job: Status(state, reason) for job, state, reason in queue}
-    if not (gone := [job for job in jobs if job not in found]):
-        return found
+    queued = {job: Status(state, reason) for job, state, reason in queue}
+    if not (gone := [job for job in jobs if job not in queued]):
+        return queued
     listed = f"--jobs={','.join(gone)}"
     ended = _lines("sacct", *where, "--allocations", "--parsable2", "--noheader", "--format=JobID,State", listed)
     if ended is None:
-        return found
-    # Here a state may have more words: `CANCELLED by 1000`.
-    return dict.fromkeys(gone, Status("")) | {job: Status(state.split()[0]) for job, state in ended} | found
+        return queued
+    # `sacct` may append words to a state: `CANCELLED by 1000`.
+    return dict.fromkeys(gone, Status("")) | {job: Status(state.split()[0]) for job, state in ended} | queued
 
 
 def user_has_jobs() -> bool:
-    """Whether the user has any pending or running job. False if the controller does not answer."""
+    """Return whether the user has any pending or running job. False if the controller does not answer."""
     return bool(_lines("squeue", f"--user={os.getuid()}", "--noheader", "--format=%i|%T|%r"))
 
 
 def _lines(*command: str) -> list[list[str]] | None:
-    """The fields of what SLURM lists. [] also if it knows no such job, or has no accounting; None if it is away."""
-    # Variables such as SQUEUE_PARTITION filter the output, so a running job would look forgotten.
+    """Return the fields of each output line: [] for an unknown job or no accounting, None if SLURM is unreachable."""
+    # Variables such as SQUEUE_PARTITION filter the output, so a running job would look purged.
     environment = {name: value for name, value in os.environ.items() if not name.startswith(("SQUEUE_", "SACCT_"))}
     try:
         done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False, env=environment)
@@ -79,7 +79,7 @@ def _lines(*command: str) -> list[list[str]] | None:
 
 
 def main(arguments: Sequence[str]) -> Iterator[str]:
-    """Say of each job `running`, `success` or `failed`. It is called as `sbatch --parsable` says it: `15;cluster`."""
+    """Yield `running`, `success` or `failed` for each job, given in `sbatch --parsable` form: `15;cluster`."""
     for argument in arguments:
         job, _, cluster = argument.partition(";")
         yield statuses([job], cluster).get(job, Status("UNKNOWN")).word

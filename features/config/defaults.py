@@ -1,4 +1,4 @@
-"""The config for a user's own videos: the best that can be had with the networks that are there."""
+"""The default config for a user's own videos, chosen according to the pretrained weights that are available."""
 
 import os
 from collections.abc import Mapping, Sequence
@@ -17,31 +17,32 @@ from features.utils.atomic import write_text
 from features.utils.paths import path_to_type
 from features.utils.quoting import in_shell
 
-# The first of these that is there is used. Without them, all that moves is judged by its speed alone.
+# The first available file of each tuple is used. Without them, moving objects are scored by speed alone.
 DETECTORS = ("yolox_nano.onnx", "rtmdet_nano.onnx", "nanodet.onnx")
 POSES = ("ultralight_simplepose_256x192.onnx", "movenet-lightning.onnx")
 FOLDERS = ("", "onnx/")
 MODEL = "unusual"
-# What is found in videos only with networks, and with which.
+# Optional analysis -> the weights that it needs. The keys appear in the JSON of `features doctor`.
 NEEDS: dict[str, tuple[tuple[str, ...], ...]] = {"how persons move and stand": (DETECTORS, POSES)}
-# The networks of the feature `things`, and how large they are.
+# Models of the `things` feature, with their download sizes.
 SEARCHING = {"facebook/detr-resnet-50": "167 MB", "google/siglip-base-patch16-224": "816 MB"}
 
+# The first line identifies generated files (see `is_own`), so it must not change.
 HEAD = """\
 # Written by a command of `features`, and written anew by the next one. To change it, copy it, and name the copy:
 #   features run --config-file COPY
-# The same by Snakemake alone, on this machine or on a cluster:
+# To run it with Snakemake directly, locally or on a cluster:
 #   {local} --cores 4 --configfile {file}
 #   {cluster} --configfile {file}
 """
 
 
 def own_features(weights: Sequence[Path]) -> dict[str, Any]:
-    """The features for videos that nobody knows.
+    """Return the default features for arbitrary videos.
 
-    Ten frames a second show how people move, and take less than half the time of all frames.
+    Sampling at 10 fps captures human motion and takes less than half the time of using every frame.
     """
-    detector, poses = (_first(names, weights) for names in (DETECTORS, POSES))
+    detector, poses = (_first_available(names, weights) for names in (DETECTORS, POSES))
     features: dict[str, Any] = {"frames": {"fps": 10, "max_side": 640}, "motion": "dis"}
     if detector and poses:
         features["boxes"] = {"backend": "onnx", "weights": detector}
@@ -51,28 +52,28 @@ def own_features(weights: Sequence[Path]) -> dict[str, Any]:
 
 
 def searchable(weights: Sequence[Path]) -> dict[str, Any]:
-    """The feature that `features find` needs. Raises MissingWeights with one command for all networks that lack."""
-    lacking = [model for model in SEARCHING if not has_model(model, weights)]
-    if lacking:
-        sizes = " and ".join(SEARCHING[model] for model in lacking)
-        get = " ".join(f"{HUB}{model}" for model in lacking)
+    """Return the feature that `features find` needs. Raises MissingWeights with one download command otherwise."""
+    missing = [model for model in SEARCHING if not has_model(model, weights)]
+    if missing:
+        sizes = " and ".join(SEARCHING[model] for model in missing)
+        names = " ".join(f"{HUB}{model}" for model in missing)
         raise MissingWeights(
-            f"--search needs networks that are not here ({sizes}); say features weights get --everywhere {get}",
-            f"{HUB}{lacking[0]}",
+            f"--search needs models that are missing ({sizes}); run features weights get --everywhere {names}",
+            f"{HUB}{missing[0]}",
         )
     return {"things": "siglip"}
 
 
 def own_model(features: Mapping[str, Any]) -> str:
-    """The model that judges videos with these features."""
+    """Return the default model for these features."""
     return "attributes" if "objects" in features and "motion" not in features else "unusual"
 
 
 def project_choices(new: Mapping[str, Any], former: Mapping[str, Any], features_given: bool) -> dict[str, Any]:
-    """The `features` and `models` of a project's `former` config, if the `new` one would replace them; else nothing.
+    """Return the `features` and `models` of a project's `former` config if the `new` one would replace them, else {}.
 
-    Defaults change between versions, and another model has other names and another score scale. Features that are only
-    added, because the user has downloaded networks for them, replace nothing.
+    Defaults change between versions, and a different model has different names and a different score scale. Features
+    that are merely added, because the user downloaded their weights, replace nothing.
     """
     if former.get("learned") or not isinstance(former.get("features"), Mapping):
         return {}
@@ -87,27 +88,30 @@ def project_choices(new: Mapping[str, Any], former: Mapping[str, Any], features_
 
 
 def not_looked_for(weights: Sequence[Path]) -> dict[str, list[str]]:
-    """What is not found in videos, since networks are missing: for each the files to get."""
-    lacking = {what: [names[0] for names in needed if not _first(names, weights)] for what, needed in NEEDS.items()}
-    return {what: files for what, files in lacking.items() if files}
+    """Return the optional analyses that lack weights, each with the files to download."""
+    missing = {
+        analysis: [names[0] for names in needed if not _first_available(names, weights)]
+        for analysis, needed in NEEDS.items()
+    }
+    return {analysis: files for analysis, files in missing.items() if files}
 
 
 def to_get(lacking: Mapping[str, Sequence[str]]) -> str:
-    """The command that gets the files of `not_looked_for`."""
+    """Return the command that downloads the files from `not_looked_for`."""
     files = dict.fromkeys(file for needed in lacking.values() for file in needed)
     return f"features weights get --everywhere {' '.join(files)}"
 
 
 def how_to_see_more(weights: Sequence[Path]) -> str:
-    """How to find people where nothing moved, and how large the download is; "" if all that is there."""
-    lacking = not_looked_for(weights)
-    sizes = [known_weights()[file].size for files in lacking.values() for file in files]
-    who = "to find people who stand or lie still, get networks"
-    return f"{who} ({' and '.join(sizes)}) and run this again: {to_get(lacking)}" if lacking else ""
+    """Return advice on detecting motionless people, with the download size, or "" if the weights are present."""
+    missing = not_looked_for(weights)
+    sizes = [known_weights()[file].size for files in missing.values() for file in files]
+    advice = f"to detect people who stand or lie still, download pretrained weights ({' and '.join(sizes)}) and rerun"
+    return f"{advice}: {to_get(missing)}" if missing else ""
 
 
-def _first(names: Sequence[str], weights: Sequence[Path]) -> str:
-    """The first weights file of these that is there, as a config names it; "" if none is."""
+def _first_available(names: Sequence[str], weights: Sequence[Path]) -> str:
+    """Return the config name of the first available weight file among `names`, or "" if there is none."""
     for name in (f"{folder}{name}" for name in names for folder in FOLDERS):
         try:
             return find_weights(name, weights).name
@@ -117,27 +121,27 @@ def _first(names: Sequence[str], weights: Sequence[Path]) -> str:
 
 
 def write_config(file: Path, values: Mapping[str, Any]) -> None:
-    """Write a config file that says how to use it. Its paths are real ones, which may hold a `$`."""
-    # Marks are rows of numbers. Each is a line.
-    form: dict[str, Any] = {"default_flow_style": None, "width": 120, "sort_keys": False, "allow_unicode": True}
-    text = yaml.safe_dump(with_paths(values, path_to_type), **form)
-    named = HEAD.format(file=in_shell(os.path.relpath(file)), local=snakemake(), cluster=snakemake("slurm"))
-    write_text(file, named + text)
+    """Write a config file with a usage header. Its paths are literal, so any `$` in them is escaped."""
+    # Flow style puts each row of numbers in a mark on one line.
+    style: dict[str, Any] = {"default_flow_style": None, "width": 120, "sort_keys": False, "allow_unicode": True}
+    text = yaml.safe_dump(with_paths(values, path_to_type), **style)
+    header = HEAD.format(file=in_shell(os.path.relpath(file)), local=snakemake(), cluster=snakemake("slurm"))
+    write_text(file, header + text)
 
 
 def is_own(file: Path) -> bool:
-    """Whether `write_config` has written a file. All others belong to the user."""
+    """Return whether `write_config` generated this file. Any other config belongs to the user."""
     return file.read_text(encoding="utf-8", errors="replace").startswith(HEAD.partition("\n")[0])
 
 
 def marks_in(values: Mapping[str, Any]) -> list[Any]:
-    """What people have called normal, in a config for own videos."""
+    """Return the false-positive marks of the default model in a config."""
     entries = _entries(values.get("models"))
     return next((entry["normal"] for entry in entries if entry.get("name") == MODEL and entry.get("normal")), [])
 
 
 def with_marks(models: Any, marks: Sequence[Any]) -> list[Any]:
-    """A config's `models`, with these marks alone."""
+    """Return a config's `models` with the default model's marks replaced by `marks`."""
     entries = _entries(models)
     for entry in (entry for entry in entries if entry.get("name") == MODEL):
         entry.pop("normal", None)
@@ -146,6 +150,6 @@ def with_marks(models: Any, marks: Sequence[Any]) -> list[Any]:
 
 
 def _entries(models: Any) -> list[dict[str, Any]]:
-    """A config's `models`, which may be one name, as mappings."""
+    """Normalize a config's `models`, which may be a single name, to a list of mappings."""
     listed = [models] if isinstance(models, str | Mapping) else models or ()
     return [dict(entry) if isinstance(entry, Mapping) else {"name": entry} for entry in listed]

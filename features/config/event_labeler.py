@@ -1,4 +1,4 @@
-"""The detector that names what is unusual, such as a bicycle: which one a config asks for, and how to get one."""
+"""Selection of the object detector that labels anomalous events, e.g. as "a bicycle" (config key `names`)."""
 
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -16,28 +16,30 @@ from features.registry import find
 
 NAMER = str(DETR["model"])
 TO_GET = f"features weights get --everywhere {HUB}{NAMER}"
-TO_LEARN = "to read what it is, such as a bicycle or a truck, get a network (167 MB) and run this again"
+TO_LEARN = "to label events, e.g. as a bicycle or a truck, download a detector (167 MB) and rerun"
 
 
 def namer(config: Config) -> BoxBackendRecipe | None:
-    """The detector of the config key `names`; None without one.
+    """Return the detector recipe for the config key `names`, or None if it is unset or off.
 
-    Raises ConfigError for what is no detector, or names nothing that is wanted, and MissingWeights.
+    Raises ConfigError if the backend is not a detector or has none of the reported classes, and MissingWeights.
     """
     if config.names in ("", OFF):
         return None
     entry = _entry(config.names)
     backend: type[BoxBackendRecipe] = find("boxes", str(entry.pop("backend")))
     if backend.origin != DETECTOR:
-        raise ConfigError(f"config key 'names': {backend.backend} is no detector; say e.g. names: {NAMER}")
+        raise ConfigError(f"config key 'names': {backend.backend} is not an object detector; use e.g. names: {NAMER}")
     recipe = backend.configured(entry, Context(config.dataset_name, config.weights, {}))
     if not {*NAMED} & {*recipe.classes.values()}:
-        raise ConfigError(f"config key 'names': this detector knows none of {', '.join(NAMED)}; say names: {NAMER}")
+        raise ConfigError(
+            f"config key 'names': this detector has none of the classes {', '.join(NAMED)}; use names: {NAMER}"
+        )
     return recipe
 
 
 def _entry(choice: Choice) -> dict[str, object]:
-    """A choice as a mapping with its `backend`: a file is an ONNX network, any other name a model of the hub."""
+    """Normalize a choice to a mapping with `backend`: an .onnx file is an ONNX model, any other name a Hub model."""
     if isinstance(choice, str):
         choice = {"backend": "onnx", "weights": choice} if choice.endswith(".onnx") else {"model": choice}
     entry = {"backend": "transformers", **choice}
@@ -45,18 +47,18 @@ def _entry(choice: Choice) -> dict[str, object]:
 
 
 def called(recipe: BoxBackendRecipe) -> str:
-    """What people call a detector: its model or its file, without the revision."""
+    """Return a detector's display name: its model or file name, without the revision."""
     network = getattr(recipe, "model", None) or getattr(recipe, "weights", None)
     return str(network.name).partition("@")[0] if network else recipe.backend
 
 
 def own_names(weights: Sequence[Path]) -> dict[str, Any]:
-    """The config key `names` for a user's own videos. Without the network it is left out, since nobody has chosen."""
+    """Return the default `names` key, or {} if the weights are missing, which is not the same as choosing `off`."""
     return {"names": NAMER} if has_model(NAMER, weights) else {}
 
 
 def names_as_in(config: Mapping[str, Any]) -> dict[str, Any]:
-    """The config keys `names` and `weights` for new videos, as in the config of those that were learned from."""
+    """Return the `names` and `weights` keys for scoring new videos, taken from the training config."""
     folders = {"weights": config["weights"]} if "weights" in config else {}
     listed = folders.get("weights", "weights")
     own = own_names([Path(folder) for folder in ([listed] if isinstance(listed, str) else listed)])

@@ -1,7 +1,7 @@
-"""From a config to recipes.
+"""Resolution of a config into recipes.
 
-A config that lists several variants of a feature stands for several configs, one for each combination. What they have
-in common is computed once. So each model is there once for each variant of what it reads.
+A config that lists several variants of a feature expands to one config per combination. Shared features are computed
+once, and each model appears once per variant of the features that it reads.
 """
 
 import re
@@ -23,7 +23,7 @@ from features.registry import find, names
 from features.store.library import Library
 
 LABEL = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
-# Takes the place of a wrong entry, so that the entries that read it can be checked too. It is never computed.
+# Placeholders for invalid entries, so that the entries that depend on them can still be checked. Never computed.
 SUBSTITUTES = {
     "frames": "native",
     "flow": "dis",
@@ -38,33 +38,35 @@ SUBSTITUTES = {
 
 
 def resolve(config: Config, dataset: str) -> Stages:
-    """The recipes of a config for a data set (its full name, e.g. `ucsdped2`), or those that it has `learned`.
+    """Resolve a config's recipes for a dataset (full name, e.g. `ucsdped2`), or load those of its `learned` run.
 
-    Raises ConfigError with every entry that is wrong, or that reads a feature that the config does not name. Nothing is
-    computed that the user did not name.
+    Raises ConfigError listing every entry that is invalid or reads a feature missing from the config. Features are
+    never added implicitly.
     """
     if config.learned:
         return learned_stages(Library(open_store(config)), config.learned, config.weights)
-    found = Combined()
+    builder = Combined()
     errors: list[FeaturesError] = []
     for labels, features in combinations(config.features):
         recipes = _features(features, Context(dataset, config.weights, {}), errors)
-        variants = {} if errors else found.add_features(recipes, labels)
+        variants = {} if errors else builder.add_features(recipes, labels)
         context = Context(dataset, config.weights, recipes)
         for number, choice in enumerate(config.models):
             label = "-".join([str(choice.get("label") or choice["name"]), *labels])
             with collecting(errors):
                 for entry in seeded({**choice, "label": label}):
-                    found.add_model(number, ModelStage(str(entry["label"]), _model(entry, context), variants=variants))
+                    builder.add_model(
+                        number, ModelStage(str(entry["label"]), _model(entry, context), variants=variants)
+                    )
     if errors:
         raise ConfigErrors.of(errors)
-    return found.stages()
+    return builder.stages()
 
 
 class Combined:
-    """The features and models of several combinations of variants, each of them once.
+    """The deduplicated features and models of several combinations of variants.
 
-    What is in no earlier combination has the labels of its own in its name.
+    An entry that first appears in a later combination has that combination's labels in its name.
     """
 
     def __init__(self) -> None:
@@ -74,40 +76,40 @@ class Combined:
         self._models: dict[tuple[str, ...], tuple[int, ModelStage]] = {}
 
     def add_features(self, recipes: Mapping[str, FeatureRecipe], labels: Sequence[str]) -> dict[str, str]:
-        """Add the features (kind -> recipe) of a combination. Returns the variants among them: kind -> name."""
+        """Add the features (kind -> recipe) of a combination. Return kind -> name for those that are variants."""
         variants: dict[str, str] = {}
         for kind, recipe in recipes.items():
-            same = (recipe.digest, *(variants.get(read, read) for read in recipe.reads))
-            if same not in self._names:
-                self._add(same, "-".join([kind, *labels]), recipe, variants)
-            if (name := self._names[same]) != kind:
+            identity = (recipe.digest, *(variants.get(read, read) for read in recipe.reads))
+            if identity not in self._names:
+                self._add(identity, "-".join([kind, *labels]), recipe, variants)
+            if (name := self._names[identity]) != kind:
                 variants[kind] = name
         return variants
 
-    def _add(self, same: tuple[str, ...], name: str, recipe: FeatureRecipe, variants: Mapping[str, str]) -> None:
-        if name in self._recipes:  # labels may hold hyphens, too
-            raise ConfigError(f"two variants are called {name!r}; give one a 'label' of its own")
-        self._names[same], self._recipes[name] = name, recipe
+    def _add(self, identity: tuple[str, ...], name: str, recipe: FeatureRecipe, variants: Mapping[str, str]) -> None:
+        if name in self._recipes:  # labels may contain hyphens too
+            raise ConfigError(f"two variants are named {name!r}; give one a different 'label'")
+        self._names[identity], self._recipes[name] = name, recipe
         if variants:
             self._variants[name] = dict(variants)
 
     def add_model(self, number: int, stage: ModelStage) -> None:
-        """Add a model, unless an earlier combination has it. `number` is its place in the config."""
+        """Add a model unless an earlier combination has it. `number` is its index in the config."""
         self._models.setdefault((str(number), stage.recipe.digest, *stage.reads.values()), (number, stage))
 
     def stages(self) -> Stages:
-        """All of them, in the order of computation. Raises ConfigError if two models have the same label."""
+        """Return all stages in computation order. Raises ConfigError if two models have the same label."""
         order = list(names("feature"))
         recipes = dict(sorted(self._recipes.items(), key=lambda pair: order.index(pair[1].kind)))
         models = [stage for _, stage in sorted(self._models.values(), key=lambda pair: pair[0])]
         for label, times in Counter(model.label for model in models).items():
             if times > 1:
-                raise ConfigError(f"two models are called {label!r}; give each a 'label' of its own in the config")
+                raise ConfigError(f"two models are named {label!r}; give each a unique 'label' in the config")
         return Stages(recipes, tuple(models), self._variants)
 
 
 def combinations(features: Mapping[str, Choices]) -> Iterator[tuple[list[str], dict[str, Choice]]]:
-    """Every combination of the variants of all features, and the labels of those that are not the first of theirs.
+    """Yield each combination of feature variants, with the labels of the variants that are not listed first.
 
     >>> list(combinations({"flow": ["dis", "raft"], "boxes": "motion"}))
     [([], {'flow': 'dis', 'boxes': 'motion'}), (['raft'], {'flow': 'raft', 'boxes': 'motion'})]
@@ -116,47 +118,49 @@ def combinations(features: Mapping[str, Choices]) -> Iterator[tuple[list[str], d
     counted = Counter(label for variants in listed.values() for label, _ in variants if label)
     for label, times in counted.items():
         if times > 1:
-            raise ConfigError(f"two variants of features are called {label!r}; give one a 'label' of its own")
+            raise ConfigError(f"two feature variants are named {label!r}; give one a different 'label'")
     for chosen in product(*listed.values()):
         yield [label for label, _ in chosen if label], dict(zip(listed, (entry for _, entry in chosen), strict=True))
 
 
 def _variants(kind: str, entry: Choices) -> list[tuple[str, Choice]]:
-    """(label, config entry) of each variant of a feature. The first one has the label "".
+    """Return (label, config entry) for each variant of a feature. The first has the label "".
 
-    A label is given in the entry, or it is the name of the backend or the preset.
+    The label is the entry's `label`, or else the name of its backend or preset.
     """
     if "-" in kind:
         raise ConfigError(f"{kind}: a hyphen marks variants; register the feature as {kind.replace('-', '_')}")
     if isinstance(entry, str | dict):
         entry = (entry,)
     if not entry:
-        raise ConfigError(f"config key 'features': {kind} is an empty list; name a preset or a backend")
+        raise ConfigError(f"config key 'features': {kind} is an empty list; specify a preset or a backend")
     if kind == "frames" and len(entry) > 1:
-        raise ConfigError("frames have no variants, since labels and times belong to them; write a config for each")
-    found: list[tuple[str, Choice]] = []
+        raise ConfigError(
+            "frames cannot have variants, because labels and timestamps depend on them; use separate configs"
+        )
+    variants: list[tuple[str, Choice]] = []
     for choice in entry:
         parameters = {"backend": choice} if isinstance(choice, str) else dict(choice)
         label = str(parameters.pop("label", None) or parameters.get("backend", parameters.get("preset", "")))
-        if found and not LABEL.fullmatch(label):
+        if variants and not LABEL.fullmatch(label):
             raise ConfigError(f"a variant of {kind} needs a 'label' of letters and digits: {choice}")
-        found.append((label if found else "", choice if isinstance(choice, str) else parameters))
-    return found
+        variants.append((label if variants else "", choice if isinstance(choice, str) else parameters))
+    return variants
 
 
 def _features(wanted: Mapping[str, Choice], context: Context, errors: list[FeaturesError]) -> dict[str, FeatureRecipe]:
-    """Kind -> recipe, in the order of computation. `frames` is always there. Wrong entries add to `errors`."""
+    """Resolve kind -> recipe in computation order, always including `frames`. Invalid entries add to `errors`."""
     recipes: dict[str, FeatureRecipe] = {}
     wanted = {"frames": "native", **wanted}
     for kind in (kind for kind in names("feature") if kind in wanted):
-        known = Context(context.dataset, context.weights, dict(recipes))
+        upstream = Context(context.dataset, context.weights, dict(recipes))
         with collecting(errors):
-            recipes[kind] = find("feature", kind).resolve(wanted[kind], known)
+            recipes[kind] = find("feature", kind).resolve(wanted[kind], upstream)
             if recipes[kind].stored:
-                _require(kind, recipes[kind].reads, known)
+                _require(kind, recipes[kind].reads, upstream)
         if kind not in recipes and kind in SUBSTITUTES:
             with allow_missing_weights(), suppress(ConfigError):  # the entry's own error is already recorded
-                recipes[kind] = find("feature", kind).resolve(SUBSTITUTES[kind], known)
+                recipes[kind] = find("feature", kind).resolve(SUBSTITUTES[kind], upstream)
     return recipes
 
 
@@ -172,11 +176,11 @@ def _model(choice: Mapping[str, Any], context: Context) -> ModelRecipe:
 def _require(what: str, reads: Sequence[str], context: Context) -> None:
     missing = [kind for kind in reads if kind not in context.recipes]
     if missing:
-        raise ConfigError(f"{what} needs {', '.join(missing)}; add it below 'features' in the config")
+        raise ConfigError(f"{what} needs {', '.join(missing)}; add it under 'features' in the config")
 
 
 def seeded(choice: Mapping[str, Any]) -> list[Mapping[str, Any]]:
-    """One entry for each of the `seeds` of a model; the entry itself if it has none.
+    """Expand a model entry with `seeds` into one entry per seed.
 
     >>> seeded({"name": "gru", "label": "gru", "seeds": [0, 1]})
     [{'name': 'gru', 'label': 'gru 0', 'seed': 0}, {'name': 'gru', 'label': 'gru 1', 'seed': 1}]

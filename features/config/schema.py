@@ -1,4 +1,4 @@
-"""The config: what the user asks for. It is checked when it is read."""
+"""The config schema, and functions that load and validate a config."""
 
 import os
 import re
@@ -20,13 +20,13 @@ from features.validation import only_known, refusal, refuse_switches
 
 Choice = str | dict[str, Any]
 Choices = Choice | tuple[Choice, ...]
-# Stands for the folder of a data set in a config for others.
+# Placeholder for the dataset folder in a config that is shared with others.
 VIDEOS = "VIDEOS"
-OFF = "off"  # of the key `names`; YAML reads it as False
+OFF = "off"  # value of the key `names`; YAML parses it as False
 
 
 class Extra(BaseModel):
-    """Features and models that are added for one data set only, e.g. because only this one has published poses."""
+    """Features and models added for one dataset only, e.g. because only it has precomputed poses."""
 
     model_config = ConfigDict(frozen=True, extra="forbid")
 
@@ -35,8 +35,8 @@ class Extra(BaseModel):
 
     @field_validator("models", mode="before", json_schema_input_type=Choice | tuple[Choice, ...] | None)
     @classmethod
-    def _named(cls, value: Any) -> Any:
-        return _by_name(value)
+    def _normalize_models(cls, value: Any) -> Any:
+        return _model_entries(value)
 
 
 class Config(BaseModel):
@@ -46,29 +46,29 @@ class Config(BaseModel):
 
     dataset: Choice = Field(
         "plaza",
-        description="the data set: its name, or a mapping with `name`, its options, and `as` for another name; with a "
-        "`root` alone it is `folder`, your own videos",
+        description="dataset name, or a mapping with `name`, the dataset's options and `as` to rename it; if only "
+        "`root` is set, the dataset is `folder` (your own videos)",
     )
-    root: Path | None = Field(None, description="folder of the data set; `plaza` needs none")
+    root: Path | None = Field(None, description="folder of the dataset; not needed for `plaza`")
     store: tuple[Path, ...] = Field(
         (Path("store"),),
-        description="folder of the feature store, or several: results are written to the first and read from all",
+        description="feature store folder, or a list of them: results are written to the first and read from all",
     )
     work: Path = Field(Path("work"), description="folder for plans, logs, checkpoints and the report")
-    weights: tuple[Path, ...] = Field((Path("weights"),), description="one or more folders with weights files")
+    weights: tuple[Path, ...] = Field((Path("weights"),), description="one or more folders to search for weight files")
     published: dict[str, Path] = Field(
         default_factory=dict,
-        description="published files: a mapping from `poses`, `boxes`, `clips` or `flow` to a folder or a file",
+        description="precomputed features: a mapping from `poses`, `boxes`, `clips` or `flow` to a folder or a file",
     )
     format: Literal["zarr", "hdf5"] = Field("zarr", description="file format of new artifacts; the store reads both")
-    device: str = Field("auto", description="`auto`, `cpu`, `cuda` or `cuda:N`")
+    device: str = Field("auto", description="device to compute on: `auto`, `cpu`, `cuda` or `cuda:N`")
     reader: Literal["pyav", "decord"] = Field(
-        "pyav", description="library that decodes videos: `pyav` or `decord`; pixels and keys are the same with either"
+        "pyav", description="video decoding library: `pyav` or `decord`; pixels and keys are the same with either"
     )
-    batch: int | None = Field(None, ge=1, description="videos in one job; without it a job takes about ten minutes")
+    batch: int | None = Field(None, ge=1, description="videos per job; by default, jobs take about ten minutes")
     features: dict[str, Choices] = Field(
         default_factory=dict,
-        description="features to compute: each with a preset, a backend, a mapping of parameters, or a list of these",
+        description="features to compute: each maps to a preset, a backend, a parameter mapping, or a list of these",
     )
     models: tuple[dict[str, Any], ...] = Field(
         (), description="models to train and score: names, or mappings with `name` and parameters"
@@ -78,36 +78,36 @@ class Config(BaseModel):
     )
     learned: str = Field(
         "",
-        description="another data set, or the config file that learned from it: its features and models are used, and "
-        "nothing is learned again",
+        description="name of another dataset, or its config file, whose features and trained models are used without "
+        "retraining",
     )
     only: dict[str, Extra] = Field(
         default_factory=dict,
-        description="`features` and `models` that are added for one data set: a mapping from its name",
+        description="mapping from a dataset name to `features` and `models` that are added for it alone",
     )
     names: Choice = Field(
         "",
-        description="a detector that says in the report what is unusual, such as a bicycle: a model of Hugging Face's "
-        "hub, an ONNX file with COCO's classes, or a mapping with `backend`; `off` for none",
+        description="object detector that labels events in the report, e.g. as a bicycle: a Hugging Face Hub model, an "
+        "ONNX file with the COCO classes, or a mapping with `backend`; `off` disables it",
     )
     protocols: tuple[str, ...] = Field(
-        ("raw",), description="how scores are smoothed and judged: one or more protocols"
+        ("raw",), description="one or more evaluation protocols, which define how scores are smoothed and evaluated"
     )
     plan: Literal["missing", "all"] = Field(
-        "missing", description="`all` also lists jobs whose results are in the store"
+        "missing", description="`all` also lists jobs whose results are already in the store"
     )
-    retry: Literal["", "failed"] = Field("", description="`failed` tries videos again that failed in an earlier run")
-    force: bool = Field(False, description="start even if the disk seems too small")
+    retry: Literal["", "failed"] = Field("", description="`failed` retries videos that failed in an earlier run")
+    force: bool = Field(False, description="start even if there seems to be too little disk space")
 
     @field_validator("dataset")
     @classmethod
-    def _callable(cls, value: Choice) -> Choice:
+    def _check_dataset(cls, value: Choice) -> Choice:
         name = value.get("as", "-") if isinstance(value, dict) else "-"
         if not isinstance(name, str) or not name.strip(". ") or "/" in name or not name.isprintable():
             how = "without slashes" if isinstance(name, str) else "in quotes"
             raise ValueError(f"'as' is {name!r}; expected a name {how}, e.g. as: lobby")
         if isinstance(value, dict) and (own := {"root", "work"} & value.keys()):
-            raise ValueError(f"{min(own)!r} is a key of its own; put it next to 'dataset'")
+            raise ValueError(f"{min(own)!r} is a top-level key; put it next to 'dataset'")
         return value
 
     @field_validator("store", "weights", mode="before", json_schema_input_type=Path | tuple[Path, ...])
@@ -117,16 +117,16 @@ class Config(BaseModel):
 
     @field_validator("store")
     @classmethod
-    def _any_store(cls, value: tuple[Path, ...]) -> tuple[Path, ...]:
+    def _check_store(cls, value: tuple[Path, ...]) -> tuple[Path, ...]:
         if not value:
-            raise ValueError("expected a folder, or several")
+            raise ValueError("expected one or more folders")
         return value
 
     @field_validator("work")
     @classmethod
     def _without_braces(cls, value: Path) -> Path:
         if has_braces(value):
-            raise ValueError("expected a folder without { and }, which Snakemake takes for a wildcard")
+            raise ValueError("expected a folder without { and }, which Snakemake treats as a wildcard")
         return value
 
     @field_validator("protocols", mode="before", json_schema_input_type=str | tuple[str, ...])
@@ -136,12 +136,12 @@ class Config(BaseModel):
 
     @field_validator("models", mode="before", json_schema_input_type=Choice | tuple[Choice, ...] | None)
     @classmethod
-    def _named(cls, value: Any) -> Any:
-        return _by_name(value)
+    def _normalize_models(cls, value: Any) -> Any:
+        return _model_entries(value)
 
     @field_validator("names", mode="before", json_schema_input_type=Choice | Literal[False] | None)
     @classmethod
-    def _named_or_off(cls, value: Any) -> Any:
+    def _normalize_names(cls, value: Any) -> Any:
         return OFF if value is False else "" if value is None else value
 
     @field_validator("device")
@@ -153,55 +153,55 @@ class Config(BaseModel):
 
     @field_validator("retry", mode="before")
     @classmethod
-    def _nothing(cls, value: Any) -> Any:
+    def _none_to_empty(cls, value: Any) -> Any:
         return value or ""
 
     @property
     def dataset_name(self) -> str:
-        """The data set's name in the registry."""
+        """The dataset's name in the registry."""
         return self.dataset if isinstance(self.dataset, str) else str(self.dataset.get("name", ""))
 
     @property
     def dataset_options(self) -> dict[str, Any]:
-        """The data set's own options, e.g. `{"part": "ped2"}`."""
+        """The dataset-specific options, e.g. `{"part": "ped2"}`."""
         options = {} if isinstance(self.dataset, str) else self.dataset
         return {name: value for name, value in options.items() if name not in ("name", "as")}
 
     @property
     def given_name(self) -> str:
-        """The name that the config gives to its data set; "" if it gives none."""
+        """The dataset name set with `as`, or "" if there is none."""
         return "" if isinstance(self.dataset, str) else unicodedata.normalize("NFC", self.dataset.get("as", ""))
 
     @property
     def own_folder(self) -> str:
-        """The folder of the user's own videos; "" for a published data set."""
+        """The folder of the user's own videos, or "" for a public dataset."""
         if self.root is None or not find("dataset", self.dataset_name).own:
             return ""
         return os.path.normpath(self.root.absolute())
 
     @property
     def asked(self) -> dict[str, Any]:
-        """What others must write into a config to compute the same features. Folders are words in capitals."""
+        """The config keys that others need to compute the same features, with uppercase placeholders for folders."""
         folders: dict[str, Any] = {} if self.root is None else {"root": VIDEOS}
         if self.published:
             folders["published"] = {role: role.upper() for role in self.published}
-        return {"dataset": _without_folders(self.dataset), **folders, "features": _without_folders(self.features)}
+        return {"dataset": _strip_local_paths(self.dataset), **folders, "features": _strip_local_paths(self.features)}
 
     def called(self, dataset: str) -> str:
-        """The data set's name in commands, in Python and in the report; `dataset` is its full name.
+        """Return the name used for the dataset in commands, Python and the report. `dataset` is its full name.
 
-        The config can give the name. Without one, a folder of the user's own videos has the folder's name.
+        This is the `as` name if set, else the folder name for the user's own videos, else `dataset`.
         """
         folder = os.fsencode(Path(self.own_folder).name).decode("utf-8", "backslashreplace")
         return self.given_name or unicodedata.normalize("NFC", folder) or dataset
 
 
-def _without_folders(value: Any) -> Any:
-    """A value as JSON. Of a path that says where something is on this machine, only the name of the file is left."""
+def _strip_local_paths(value: Any) -> Any:
+    """Convert a value to JSON, reducing machine-specific paths to their file names."""
     if isinstance(value, Mapping):
-        return {str(name): _without_folders(entry) for name, entry in value.items()}
+        return {str(name): _strip_local_paths(entry) for name, entry in value.items()}
     if isinstance(value, list | tuple):
-        return [_without_folders(entry) for entry in value]
+        return [_strip_local_paths(entry) for entry in value]
     if not isinstance(value, str | Path):
         return value
     path = Path(value)
@@ -209,17 +209,17 @@ def _without_folders(value: Any) -> Any:
 
 
 def open_store(config: Config) -> Store:
-    """The stores of a config. The first one is created if it does not exist."""
+    """Open the stores of a config, creating the first if it does not exist."""
     return Store(config.store[0], config.format, create=True, others=config.store[1:])
 
 
 def has_braces(path: Path | str) -> bool:
-    """True if Snakemake would take a part of a path for a wildcard, as in `runs/{today}`."""
+    """Return whether Snakemake would treat part of a path as a wildcard, as in `runs/{today}`."""
     return not {"{", "}"}.isdisjoint(str(path))
 
 
-def _by_name(value: Any) -> Any:
-    """One model or a list of them as a list of mappings. Anything else is refused later, by the schema."""
+def _model_entries(value: Any) -> Any:
+    """Normalize one model or a list of models to a list of mappings. The schema rejects other values later."""
     listed = [value] if isinstance(value, str | dict) else value or ()
     if not isinstance(listed, list | tuple):
         return value
@@ -227,7 +227,7 @@ def _by_name(value: Any) -> Any:
 
 
 def _with_extras(config: Config) -> Config:
-    """The config with the extras of its data set. `only` is empty then, so they are not added twice."""
+    """Merge the `only` entry of the config's dataset into the config, and clear `only` so that it applies once."""
     extra = config.only.get(config.dataset_name, Extra())
     return config.model_copy(
         update={
@@ -239,17 +239,17 @@ def _with_extras(config: Config) -> Config:
 
 
 def with_paths(values: Mapping[str, Any], change: Callable[[str], str] = typed_path) -> dict[str, Any]:
-    """The keys of a config with the real paths for `~` and for variables such as `$SCRATCH`, or other `change`s.
+    """Expand `~` and variables such as `$SCRATCH` in a config's paths, or apply another `change` to them.
 
-    Raises ConfigError if a variable has no value.
+    Raises ConfigError if a variable is not set.
     """
     return {name: each_path(value, change, among_words=name not in PATHS) for name, value in values.items()}
 
 
 def read_config(values: Mapping[str, Any], typed: bool = True) -> Config:
-    """Validate a config. If a person `typed` it, `~` and variables in its paths are expanded (`with_paths`).
+    """Validate a config. If a user `typed` it, `~` and variables in its paths are expanded (`with_paths`).
 
-    Raises ConfigError with each wrong key, its value, and the nearest valid name.
+    Raises ConfigError listing each invalid key, its value, and the closest valid name.
     """
     config, errors = read_valid_keys(values, typed)
     if errors:
@@ -258,11 +258,11 @@ def read_config(values: Mapping[str, Any], typed: bool = True) -> Config:
 
 
 def read_valid_keys(values: Mapping[str, Any], typed: bool = True) -> tuple[Config, list[FeaturesError]]:
-    """A config without its invalid keys, unknown features and unknown models, and one error for each of those."""
+    """Return a config without its invalid keys, unknown features and unknown models, and an error for each."""
     refuse_repeated(values)
     options = values.get("dataset") or {}
     if values.get("root") and isinstance(options, Mapping) and "name" not in options:
-        # A root without a dataset is a folder of the user's videos, not a place for the demo.
+        # A root without a dataset name means the user's own videos, not an output folder for the demo.
         values = {**values, "dataset": {"name": "folder", **options} if options else "folder"}
     errors: list[FeaturesError] = []
     valid: dict[str, Any] = {}
@@ -278,7 +278,7 @@ def read_valid_keys(values: Mapping[str, Any], typed: bool = True) -> tuple[Conf
     for model in _with_extras(config).models:
         with collecting(errors):
             if "name" not in model:
-                raise ConfigError(f"config key 'models': {model} has no name; there are: {', '.join(names('model'))}")
+                raise ConfigError(f"config key 'models': {model} has no name; available: {', '.join(names('model'))}")
             require_name("model", str(model["name"]))
             models.append(model)
     return config.model_copy(update={"features": features, "models": tuple(models), "only": {}}), errors
@@ -288,20 +288,20 @@ def _valid_value(key: str, value: Any, typed: bool) -> Any:
     only_known("config", [key], Config.model_fields, "key")
     expanded = with_paths({key: value})[key] if typed else value
     try:
-        alone = Config.model_validate({key: expanded})
+        single = Config.model_validate({key: expanded})
     except ValidationError as error:
-        where, what = refusal(error, Config)
-        raise ConfigError(f"config key {where!r}: {what}") from None
+        where, problem = refusal(error, Config)
+        raise ConfigError(f"config key {where!r}: {problem}") from None
     if key == "batch":
-        refuse_switches("config key 'batch'", value, alone.batch)
-    for dataset in (alone.dataset_name, *alone.only):
+        refuse_switches("config key 'batch'", value, single.batch)
+    for dataset in (single.dataset_name, *single.only):
         require_name("dataset", dataset)
     return expanded
 
 
 @contextmanager
 def collecting(errors: list[FeaturesError]) -> Iterator[None]:
-    """Append a ConfigError of the block to `errors`, and continue after it."""
+    """Catch a ConfigError raised in the block and append it to `errors`."""
     try:
         yield
     except ConfigError as error:
@@ -309,20 +309,28 @@ def collecting(errors: list[FeaturesError]) -> Iterator[None]:
 
 
 def load_config(path: Path, **changes: Any) -> Config:
-    """Read the config in a YAML file; `changes` replace single keys.
+    """Load and validate a YAML config file.
 
-    Raises ConfigError if the file is missing or not a YAML mapping.
+    Args:
+        path: The config file.
+        **changes: Top-level keys that override those of the file.
+
+    Returns:
+        The validated config.
+
+    Raises:
+        ConfigError: The file is missing, is not a YAML mapping, or has invalid keys.
     """
     return read_config({**config_keys(path), **changes})
 
 
 def config_keys(path: Path) -> dict[str, Any]:
-    """The keys of a config file as they stand there. Raises ConfigError as `load_config` does."""
+    """Return the raw keys of a config file. Raises ConfigError if it is missing or not a YAML mapping."""
     if not path.exists():
         known = config_names()
         listed = f"a file, or one of {', '.join(known)}"
-        raise ConfigError(f"no config file at {path}{nearest(path.stem, known)}; say --config-file with {listed}")
+        raise ConfigError(f"no config file at {path}{nearest(path.stem, known)}; pass --config-file with {listed}")
     values = read_yaml(path) or {}
     if not isinstance(values, dict):
-        raise ConfigError(f"{path} holds {type(values).__name__}, expected a mapping of config keys")
+        raise ConfigError(f"{path} contains {type(values).__name__}, expected a mapping of config keys")
     return values

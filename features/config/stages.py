@@ -1,7 +1,7 @@
-"""The recipes of a config's features and models, and which features each of them reads.
+"""The resolved recipes of a config's features and models, and the dependencies between them.
 
-A feature has the name of its kind. If the config lists several variants of it, all but the first have names of their
-own, and so has what is made from them: `flow: [dis, raft]` gives `flow` and `flow-raft`, `cubes` and `cubes-raft`.
+A feature is named after its kind. If the config lists several variants, all but the first get a suffix, as do the
+features derived from them: `flow: [dis, raft]` gives `flow` and `flow-raft`, `cubes` and `cubes-raft`.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -26,11 +26,11 @@ from features.store.manifest import Root
 from features.video.rate import STEADY
 from features.video.sampling import Sampling
 
-SEARCHED = "things"  # the feature that no model reads
+SEARCHED = "things"  # used only for text search; no model reads it
 
 
 class ScoresRecipe(Recipe):
-    """The recipe of a model's scores. How the model scores is part of its own recipe."""
+    """The recipe of a model's scores. Scoring parameters are part of the model's recipe."""
 
     kind = "scores"
     backend = "model"
@@ -39,10 +39,10 @@ class ScoresRecipe(Recipe):
 
 @dataclass(frozen=True)
 class ModelStage:
-    """One model of the config. Its `label` is its name in tables and file names.
+    """One model of the config. `label` is its name in tables and file names.
 
-    learned   key of the model if another data set has learned it; "" if it learns from this one
-    variants  kind -> name of the variant that it works with; it takes the first one of all others
+    learned   key of the model if it was trained on another dataset; "" if it is trained on this one
+    variants  kind -> name of the variant that it reads; other kinds use their first variant
     """
 
     label: str
@@ -51,12 +51,12 @@ class ModelStage:
     variants: Mapping[str, str] = field(default_factory=dict)
 
     def feature(self, kind: str) -> str:
-        """The name of the feature of this kind that it works with."""
+        """Return the name of the model's feature of this kind."""
         return self.variants.get(kind, kind)
 
     @property
     def reads(self) -> dict[str, str]:
-        """Kind -> name of each feature that it reads."""
+        """Kind -> name of each feature that the model reads."""
         return {kind: self.feature(kind) for kind in self.recipe.reads}
 
     @cached_property
@@ -69,8 +69,8 @@ class ModelStage:
 class Stages:
     """The recipes of all features and models of a config.
 
-    recipes   name -> recipe of every feature, in the order of computation; `frames` is always there
-    variants  name -> kind -> name of the variant that this feature works with; it takes the first one of all others
+    recipes   name -> recipe of every feature, in computation order; always includes `frames`
+    variants  feature name -> kind -> name of the variant that it reads; other kinds use their first variant
     skipped   label -> reason, for the config's models that cannot be trained on this dataset; they are not in `models`
     failed    label -> error, for models whose training or scoring failed in this run; they are not in `models` either
     """
@@ -83,47 +83,41 @@ class Stages:
 
     @cached_property
     def features(self) -> dict[str, FeatureRecipe]:
-        """Name -> recipe of the features that are stored: all, except frames that the config does not store."""
+        """Name -> recipe of the stored features: all except `frames` if the config does not store frames."""
         return {name: recipe for name, recipe in self.recipes.items() if recipe.stored}
 
     @property
     def sampling(self) -> Sampling:
-        """Which frames of a video all features see, and their size."""
+        """The frame sampling and frame size that all features share."""
         frames = self.recipes["frames"]
         assert isinstance(frames, FramesRecipe)
         return frames.sampling
 
     def feature(self, name: str) -> FeatureRecipe:
-        """The recipe of one feature.
-
-        Raises ConfigError if the config has no such feature.
-        """
+        """Return the recipe of a feature. Raises ConfigError if the config has no such feature."""
         if name not in self.features:
-            raise ConfigError(f"the config has no feature {name!r}; add it below 'features'")
+            raise ConfigError(f"the config has no feature {name!r}; add it under 'features'")
         return self.features[name]
 
     def threaded(self, name: str) -> bool:
-        """Whether more threads make a feature faster and change no number."""
+        """Return whether more threads speed up a feature without changing its values."""
         recipe = self.features.get(name)
         return isinstance(recipe, OnFrames) and recipe.threaded
 
     def reads(self, name: str) -> dict[str, str]:
-        """Kind -> name of each feature that this one reads."""
+        """Return kind -> name of each feature that this feature reads."""
         chosen = self.variants.get(name, {})
         return {kind: chosen.get(kind, kind) for kind in self.recipes[name].reads}
 
     def model(self, label: str) -> ModelStage:
-        """One model, by its label.
-
-        Raises ConfigError if the config has none with this label.
-        """
+        """Return the model with this label. Raises ConfigError if there is none."""
         for stage in self.models:
             if stage.label == label:
                 return stage
-        raise ConfigError(f"the config has no model {label!r}; there are: {[stage.label for stage in self.models]}")
+        raise ConfigError(f"the config has no model {label!r}; available: {[stage.label for stage in self.models]}")
 
     def needed(self, names: Iterable[str]) -> dict[str, FeatureRecipe]:
-        """Name -> recipe of these features and all that they are made from, in the order of computation."""
+        """Return name -> recipe of these features and their transitive dependencies, in computation order."""
         wanted = set(names)
         for name in reversed(list(self.features)):
             if name in wanted:
@@ -131,24 +125,24 @@ class Stages:
         return {name: recipe for name, recipe in self.features.items() if name in wanted}
 
     def below(self, stage: ModelStage) -> dict[str, FeatureRecipe]:
-        """Kind -> recipe of all features that a model needs, in the order of computation."""
+        """Return kind -> recipe of all features that a model depends on, in computation order."""
         return {recipe.kind: recipe for recipe in self.needed(stage.reads.values()).values()}
 
     def untrained(self, stage: ModelStage) -> tuple[str, ...]:
-        """The features that a model reads and that come from a network with random weights."""
+        """Return the model's input features that come from a randomly initialized network."""
         return tuple(name for name in stage.reads.values() if self.recipes[name].untrained)
 
     @cached_property
     def roles(self) -> tuple[str, ...]:
-        """The roles of published files that at least one feature reads."""
+        """The roles of the precomputed files that at least one feature reads."""
         return tuple(dict.fromkeys(role for recipe in self.features.values() for role in recipe.roles))
 
     def keys(
         self, source: str, files: Mapping[str, str], rate: float = STEADY, has_gaps: bool = False
     ) -> dict[str, str]:
-        """Name -> key of each feature of one video, from the digests of its source and of its published files.
+        """Compute name -> key of each feature of a video, from the digests of its source and precomputed files.
 
-        rate  of the video, see `features.video.rate.steady_rate`
+        rate  the video's frame rate, see `features.video.rate.steady_rate`
         """
         keys: dict[str, str] = {}
         for name, recipe in self.features.items():
@@ -164,7 +158,7 @@ class Stages:
         rate: float = STEADY,
         has_gaps: bool = False,
     ) -> dict[str, str]:
-        """Role -> digest or key of everything that an artifact is made from. It is recorded in the artifact.
+        """Return role -> digest or key of each input of an artifact, as recorded in the artifact.
 
         keys  name -> key of each feature of the same video
         """
@@ -174,12 +168,12 @@ class Stages:
         return {"source": source, **read, **published, **recipe.times(rate), **recipe.gap_input(has_gaps)}
 
     def to_make(self, kinds: Collection[str]) -> tuple[set[str], set[str]]:
-        """What a config must name to make these kinds: all kinds that they need, and the roles of published files."""
-        found = self.needed(name for name, recipe in self.features.items() if recipe.kind in kinds).values()
-        return {"frames", *(recipe.kind for recipe in found)}, {role for recipe in found for role in recipe.roles}
+        """Return the kinds and the roles of precomputed files that a config needs to compute these kinds."""
+        recipes = self.needed(name for name, recipe in self.features.items() if recipe.kind in kinds).values()
+        return {"frames", *(recipe.kind for recipe in recipes)}, {role for recipe in recipes for role in recipe.roles}
 
     def frozen(self) -> dict[str, Any]:
-        """The recipes as JSON, with the paths of the weights on this machine. The plan holds them."""
+        """Serialize the recipes to JSON for the plan, including the local paths of weight files."""
         variants = {
             "names": list(self.recipes),
             "variants": {name: dict(chosen) for name, chosen in self.variants.items()},
@@ -190,14 +184,14 @@ class Stages:
             "features": [recipe.frozen() for recipe in self.recipes.values()],
             "models": {stage.label: stage.recipe.frozen() for stage in self.models},
             "learned": {stage.label: stage.learned for stage in self.models if stage.learned},
-            # Stores of earlier versions have roots without variants.
+            # Manifests of earlier versions have no variants.
             **({} if plain else variants),
             **({"skipped": dict(self.skipped)} if self.skipped else {}),
         }
 
     @classmethod
     def unfrozen(cls, frozen: Mapping[str, Any]) -> Self:
-        """The recipes from what `frozen` returned. Raises ConfigError if the program has changed since."""
+        """Rebuild the stages from the output of `frozen`. Raises ConfigError if a recipe has changed since."""
         recipes = [unfrozen(recipe) for recipe in frozen["features"]]
         names = frozen.get("names", [recipe.kind for recipe in recipes])
         learned, variants = frozen["learned"], frozen.get("of_models", {})
@@ -210,9 +204,9 @@ class Stages:
 
 
 def unfrozen(value: Any) -> Any:
-    """Build a recipe, or one of its parameters, from what `Recipe.frozen` returned.
+    """Rebuild a recipe, or one of its parameters, from the output of `Recipe.frozen`.
 
-    Raises ConfigError if the recipe has another version now, or other parameters.
+    Raises ConfigError if the recipe's version or parameters have changed since.
     """
     if isinstance(value, list):
         return [unfrozen(entry) for entry in value]
@@ -225,23 +219,23 @@ def unfrozen(value: Any) -> Any:
     if recipe.version == value["version"]:
         with suppress(ValidationError):
             return recipe(**parameters)
-    raise ConfigError(f"the program's {recipe.kind} changed since the run was planned; start snakemake again")
+    raise ConfigError(f"the code for {recipe.kind} changed since the run was planned; restart snakemake")
 
 
 def _recipe_class(kind: str, backend: str) -> type[Recipe]:
-    """The class of a backend's recipe. If there is no such backend, it is the recipe of the feature itself."""
-    found: type[Recipe] = find(kind, backend) if backend in names(kind) else find("feature", kind)
-    return found
+    """Return the recipe class of a backend, or that of the feature itself if there is no such backend."""
+    recipe: type[Recipe] = find(kind, backend) if backend in names(kind) else find("feature", kind)
+    return recipe
 
 
 def learned_stages(library: Library, learned: str, weights: Sequence[Path] = (Path("weights"),)) -> Stages:
-    """The recipes of the last run that has learned, with the keys of its models.
+    """Load the recipes of the latest training run, with the keys of its trained models.
 
-    `learned` is the name of a data set, or that of a config file if several have learned from the same data set.
-    `weights` are the folders in which weights files are looked for, if they are not where they were then.
+    `learned` is a dataset name, or a config file if several configs trained on the same dataset. `weights` are the
+    folders to search for weight files that have moved since.
 
-    Raises StoreError if the store knows neither, ConfigError if no model has learned from it, or if that was another
-    version of the program, and MissingWeights.
+    Raises StoreError if the store knows neither name, ConfigError if there is no trained model or it comes from an
+    incompatible version, and MissingWeights.
     """
     root = learned_root(library, learned)
     frozen = with_weights(root.frozen, weights)
@@ -250,32 +244,32 @@ def learned_stages(library: Library, learned: str, weights: Sequence[Path] = (Pa
     except ConfigError as error:
         reason = str(error).partition("; ")[0]
         raise ConfigError(
-            f"what was learned from {learned!r} is of no use ({reason}); run that data set once more"
+            f"the model trained on {learned!r} cannot be used ({reason}); run that dataset again"
         ) from None
     by_label = {name.partition("/")[2]: key for name, key in root.named["model"].items()}
     models = [replace(model, learned=by_label[model.label]) for model in stages.models]
-    # Whoever scores a new video did not ask to search it, too. That takes far longer.
+    # Scoring a new video does not include the search embeddings, which take far longer.
     recipes = {name: recipe for name, recipe in stages.recipes.items() if recipe.kind != SEARCHED}
     return replace(stages, recipes=recipes, models=tuple(models), skipped={})
 
 
 def learned_root(library: Library, learned: str) -> Root:
-    """The root of the last run that has learned. `learned` and errors are those of `learned_stages`."""
+    """Return the manifest of the latest training run. See `learned_stages` for `learned` and the errors."""
     roots = [root for root in library.roots if root.config == learned] or library.roots_of(learned)
 
     def rank(root: Root) -> tuple[bool, bool]:
-        """Roots that trained come first. `run VIDEOS --config-file` does not displace the default detector."""
+        """Sort training runs first. `run VIDEOS --config-file` does not displace the default detector."""
         return bool(root.frozen.get("learned")), str(root.config).startswith(f"work/{learned}-")
 
     for root in sorted(roots, key=rank):
         keys = root.named.get("model", {})
         if root.frozen and keys and all(library.store.has("model", key) for key in keys.values()):
             return root
-    raise ConfigError(f"no model has learned from {learned!r} yet; run that data set with a model first")
+    raise ConfigError(f"no model has been trained on {learned!r} yet; run that dataset with a model first")
 
 
 def with_weights(frozen: Any, folders: Sequence[Path]) -> Any:
-    """Frozen recipes, or the content of recipes, whose weights files are where this machine has them now."""
+    """Update the weight file paths in frozen recipes, or recipe contents, to their current local paths."""
     if isinstance(frozen, list):
         return [with_weights(entry, folders) for entry in frozen]
     if not isinstance(frozen, Mapping):
@@ -283,12 +277,12 @@ def with_weights(frozen: Any, folders: Sequence[Path]) -> Any:
     if {"name", "sha256"} <= frozen.keys() <= {*Weights.model_fields}:
         if frozen.get("path") and Path(frozen["path"]).exists():
             return frozen
-        found = find_again(frozen["name"], folders)
-        return {**frozen, "path": found.path} if found.sha256 == frozen["sha256"] else frozen
+        located = find_again(frozen["name"], folders)
+        return {**frozen, "path": located.path} if located.sha256 == frozen["sha256"] else frozen
     return {name: with_weights(entry, folders) for name, entry in frozen.items()}
 
 
 def learned_datasets(library: Library) -> list[str]:
-    """The data sets that models have learned from. Those that were only scored are left out."""
+    """Return the datasets that models were trained on, excluding those that were only scored."""
     roots = [root for root in library.roots if root.named.get("model") and not root.frozen.get("learned")]
     return sorted({dataset for root in roots for dataset in root.datasets})

@@ -1,7 +1,7 @@
-"""Reads the YAML of a config: each key stands once, and references do not fill the memory.
+"""A strict YAML loader for configs, which rejects duplicate keys and excessive alias expansion.
 
-What people get wrong is told with its line. So is what they mean in another way than YAML: to it, `010` is 8. A folder
-that is called `01_0014` or `vids #1` keeps its name.
+Errors give the line number, as do values that YAML would misinterpret, such as `010` (octal 8). Folder names such as
+`01_0014` or `vids #1` are kept as typed.
 """
 
 import math
@@ -19,25 +19,25 @@ from features.utils.paths import typed_path
 from features.utils.safe_read import reading
 from features.utils.text_files import parse_json, read_text
 
-# References let a few lines stand for more entries than fit into memory.
+# Aliases can expand a few lines into more entries than fit in memory.
 MOST = 100_000
-# Levels of nested lists and mappings. Real configs have fewer than ten, and Python's stack ends at a few hundred.
+# Levels of nested lists and mappings. Real configs have fewer than ten; Python's stack overflows at a few hundred.
 MAX_DEPTH = 64
 _TOO_DEEP = f"the config is nested more than {MAX_DEPTH} levels deep; check its brackets and indentation"
-# The config's keys whose values are paths.
+# Config keys whose values are paths.
 PATHS = ("root", "store", "work", "weights", "published")
-_TEXT = "tag:yaml.org,2002:str"
-_NOTHING = "tag:yaml.org,2002:null"
-_INTEGER = "tag:yaml.org,2002:int"
+_STR_TAG = "tag:yaml.org,2002:str"
+_NULL_TAG = "tag:yaml.org,2002:null"
+_INT_TAG = "tag:yaml.org,2002:int"
 _COMMENT = re.compile(r"[ \t]+#[^\r\n\0]*")
-# `root:../vids`: without a space behind the colon, this is one word to YAML.
+# `root:../vids`: without a space after the colon, YAML parses this as one string.
 _UNSPACED = re.compile(r"^[ ]*([A-Za-z_]\w+):((?!//)[^\s:][^\r\n\0]*)", re.MULTILINE)
 
 
 def read_yaml(path: Path) -> Any:
-    """The content of a config file; None if it is empty.
+    """Return the content of a config file, or None if it is empty.
 
-    Raises ConfigError if it is neither YAML nor JSON, or if `parse_yaml` refuses it.
+    Raises ConfigError if it is neither YAML nor JSON, or if `parse_yaml` rejects it.
     """
     with reading(path, "valid YAML", ConfigError, "correct it"):
         text = read_text(path)
@@ -47,14 +47,14 @@ def read_yaml(path: Path) -> Any:
             raise ConfigError(f"{path}: {error}") from None
         except yaml.YAMLError as error:
             with suppress(ValueError):
-                values = parse_json(text)  # which may have tabs
+                values = parse_json(text)  # JSON may contain tabs
                 refuse_repeated(values)
                 return values
             raise ValueError(_reason(error, text)) from None
 
 
 def read_words(words: Sequence[str]) -> dict[str, Any]:
-    """The keys of --config KEY=VALUE. Values are YAML. Raises ConfigError naming the key."""
+    """Parse the KEY=VALUE arguments of --config. Values are YAML. Raises ConfigError naming the key."""
     changes: dict[str, Any] = {}
     for word in words:
         name, equals, value = word.partition("=")
@@ -63,13 +63,13 @@ def read_words(words: Sequence[str]) -> dict[str, Any]:
         try:
             changes[name] = parse_yaml(value, name)
         except (yaml.YAMLError, ValueError) as error:
-            said = _reason(error, value) if isinstance(error, yaml.YAMLError) else error
-            raise ConfigError(f"--config {name}: {value!r} is not valid YAML: {said}") from None
+            reason = _reason(error, value) if isinstance(error, yaml.YAMLError) else error
+            raise ConfigError(f"--config {name}: {value!r} is not valid YAML: {reason}") from None
     return changes
 
 
 def restore_nulls(loaded: Any, parsed: Any, key: str = "") -> Any:
-    """A config that Snakemake has `loaded`, with None wherever YAML `parsed` a null that Snakemake kept as text."""
+    """Return the config that Snakemake `loaded`, with None wherever it kept a `parsed` YAML null as a string."""
     if isinstance(loaded, dict) and isinstance(parsed, dict):
         return {
             name: restore_nulls(value, parsed[name], key or name) if name in parsed else value
@@ -82,21 +82,21 @@ def restore_nulls(loaded: Any, parsed: Any, key: str = "") -> Any:
 
 
 def parse_yaml(text: str, key: str = "") -> Any:
-    """The content of a YAML text; `key` says of which key of --config it is the value.
+    """Parse YAML text. `key` is the --config key whose value it is, if any.
 
-    Raises yaml.YAMLError if it is not valid, and ConfigError if a key stands twice, a value means something else to
-    YAML than to people, or there are too many entries or levels.
+    Raises yaml.YAMLError for invalid YAML, and ConfigError for a duplicate key, a value that YAML would misinterpret,
+    or too many entries or levels.
     """
     loader = _DepthLimitedLoader(text)
     node = loader.get_single_node()
     if node is None:
         return None
-    if key in PATHS and _is_plain(node) and node.tag != _NOTHING:
-        return text.strip()  # nobody writes comments there
+    if key in PATHS and _is_plain(node) and node.tag != _NULL_TAG:
+        return text.strip()  # on the command line, `#` is part of the path
     refuse_repeated(node)
     where = f"--config {key}: " if key else ""
-    for name, first, second in _twice(node):
-        raise ConfigError(f"{where}{name[:80]!r} is there twice, in lines {first} and {second}; make one of them")
+    for name, first, second in _duplicate_keys(node):
+        raise ConfigError(f"{where}{name[:80]!r} appears twice, in lines {first} and {second}; merge the two")
     _keep_names(node, key)
     for line, advice in _misread(node, loader.construct_object, key):
         raise ConfigError(f"{where}line {line}: {advice}")
@@ -104,7 +104,7 @@ def parse_yaml(text: str, key: str = "") -> Any:
 
 
 class _DepthLimitedLoader(yaml.SafeLoader):
-    """Stops at `MAX_DEPTH`: PyYAML recurses for each level."""
+    """A loader that stops at `MAX_DEPTH`, since PyYAML recurses for each level."""
 
     _depth = 0
 
@@ -118,24 +118,24 @@ class _DepthLimitedLoader(yaml.SafeLoader):
 
 
 def _reason(error: yaml.YAMLError, text: str) -> str:
-    """What is wrong with a YAML text, with its line first."""
+    """Describe a YAML syntax error, starting with its line."""
     if isinstance(error, yaml.reader.ReaderError):
-        return f"line {text.count(chr(10), 0, error.position) + 1} has a character that no text has"
+        return f"line {text.count(chr(10), 0, error.position) + 1} has a non-printable character"
     if not isinstance(error, yaml.MarkedYAMLError) or error.problem_mark is None:
         return " ".join(str(error).split())
     mark, begin = error.problem_mark, error.context_mark
     line = f"line {mark.line + 1}"
     if "'\\t'" in str(error.problem):
         before = (mark.buffer or "")[mark.pointer - mark.column : mark.pointer]
-        return f"{line} has a tab, where YAML takes spaces" if before.strip() else f"{line} begins with a tab"
+        return f"{line} has a tab, where YAML requires spaces" if before.strip() else f"{line} begins with a tab"
     if word := _UNSPACED.search(text):
-        return f"line {text.count(chr(10), 0, word.start(1)) + 1}: {_spaced(word)}"
-    since = f", in what begins in line {begin.line + 1}" if begin and begin.line < mark.line else ""
+        return f"line {text.count(chr(10), 0, word.start(1)) + 1}: {_space_advice(word)}"
+    since = f", in the block that starts in line {begin.line + 1}" if begin and begin.line < mark.line else ""
     return f"{line}: {error.problem}{since}"
 
 
-def _twice(node: yaml.Node | None) -> Iterator[tuple[str, int, int]]:
-    """(key, its line, its second line) of each key that stands twice in a mapping."""
+def _duplicate_keys(node: yaml.Node | None) -> Iterator[tuple[str, int, int]]:
+    """Yield (key, first line, second line) for each duplicate key in a mapping."""
     if isinstance(node, yaml.MappingNode):
         seen: dict[tuple[str, str], int] = {}
         for key, _ in node.value:
@@ -143,54 +143,54 @@ def _twice(node: yaml.Node | None) -> Iterator[tuple[str, int, int]]:
             if name in seen:
                 yield name[1], seen[name], line
             seen[name] = line
-    for inside in _inside(node):
-        yield from _twice(inside)
+    for inside in _children(node):
+        yield from _duplicate_keys(inside)
 
 
 def _misread(node: yaml.Node, read: Callable[[yaml.Node], Any], key: str) -> Iterator[tuple[int, str]]:
-    """(line, what to write) of each value that means something else to YAML than to people. `read` gives that."""
+    """Yield (line, advice) for each value that YAML would misinterpret. `read` constructs a node's value."""
     line = node.start_mark.line + 1
     if isinstance(node, yaml.MappingNode):
         if node.flow_style:
-            yield from _words_as_keys(node)
+            yield from _valueless_keys(node)
         for name, value in node.value:
             yield from _misread(value, read, str(name.value))
     elif not _is_plain(node):
-        for inside in _inside(node) if isinstance(node, yaml.SequenceNode) else ():
+        for inside in _children(node) if isinstance(node, yaml.SequenceNode) else ():
             yield from _misread(inside, read, key)
-    elif node.tag == _TEXT:
+    elif node.tag == _STR_TAG:
         begin = node.start_mark
         word = _UNSPACED.match(begin.buffer or "", begin.pointer - begin.column)
         if word and not (key and begin.pointer == 0):  # as in `--config device=cuda:0`
-            yield line, _spaced(word)
+            yield line, _space_advice(word)
         if key == "label":
-            node.value = _with_number(node)
-    elif node.tag != _NOTHING and _is_odd(node.value, value := read(node), key == "label"):
+            node.value = _restore_hash_suffix(node)
+    elif node.tag != _NULL_TAG and _is_surprising(node.value, value := read(node), key == "label"):
         yield (
             line,
-            f"YAML takes {node.value} for {value}; put a name in quotes; a number has no colon, and no 0 in front",
+            f"YAML reads {node.value} as {value}; quote a name, or write a number without colons or leading zeros",
         )
 
 
-def _words_as_keys(node: yaml.MappingNode) -> Iterator[tuple[int, str]]:
-    """The same for `{fps: 12,5}` and `{fps:12}`: to YAML, `5` and `fps:12` are keys without a value."""
+def _valueless_keys(node: yaml.MappingNode) -> Iterator[tuple[int, str]]:
+    """Yield (line, advice) for `{fps: 12,5}` and `{fps:12}`, where YAML sees `5` and `fps:12` as valueless keys."""
     before = ""
     for key, value in node.value:
         line, part = key.start_mark.line + 1, str(key.value)
-        if value.tag == _NOTHING and not value.value:
+        if value.tag == _NULL_TAG and not value.value:
             if re.fullmatch(r"[+-]?\d+", before) and part.isdecimal():
-                yield line, f"write {before}.{part} with a point, or [{before}, {part}] for two numbers"
+                yield line, f"write {before}.{part} with a decimal point, or [{before}, {part}] for two numbers"
             if _is_plain(key) and (word := _UNSPACED.match(part)):
-                yield line, _spaced(word)
+                yield line, _space_advice(word)
         before = str(value.value)
 
 
-def _spaced(word: re.Match[str]) -> str:
-    return f"write a space behind the colon: {word[1]}: {word[2]}"
+def _space_advice(word: re.Match[str]) -> str:
+    return f"add a space after the colon: {word[1]}: {word[2]}"
 
 
-def _is_odd(text: str, value: Any, name: bool) -> bool:
-    """Whether people take a text for another value than YAML does: `010`, `1:30`; as a name also `on` and `1.10`."""
+def _is_surprising(text: str, value: Any, name: bool) -> bool:
+    """Return whether YAML parses a text surprisingly: `010`, `1:30`, and for a name also `on` and `1.10`."""
     if name:
         return str(value) != text
     try:
@@ -200,77 +200,77 @@ def _is_odd(text: str, value: Any, name: bool) -> bool:
 
 
 def _is_plain(node: yaml.Node) -> bool:
-    """Whether it is a value without quotes."""
+    """Return whether a node is an unquoted scalar."""
     return isinstance(node, yaml.ScalarNode) and node.style is None
 
 
 def _keep_names(node: yaml.Node, key: str = "") -> None:
-    """Make the text that was typed of what names something: `01_0014` is a number to YAML, and `2024-05-01` a date.
+    """Retag names as strings, so that YAML does not parse `01_0014` as a number or `2024-05-01` as a date.
 
-    That is everything in the values of `PATHS`. In `dataset` it is each number that would be written in another way.
+    This applies to all values of `PATHS`, and in `dataset` to integers that would not round-trip.
     """
     if isinstance(node, yaml.MappingNode) and not key:
         for name, value in node.value:
             _keep_names(value, str(name.value) or "-")
     elif isinstance(node, yaml.ScalarNode):
-        odd = node.tag == _INTEGER and not re.fullmatch("-?[1-9][0-9]*|0", node.value)
-        if _is_plain(node) and node.tag != _NOTHING and (key in PATHS or (key == "dataset" and odd)):
-            node.tag = _TEXT
-        if _is_plain(node) and node.tag == _TEXT and key in (*PATHS, "dataset"):
-            node.value = _with_number(node)
+        odd = node.tag == _INT_TAG and not re.fullmatch("-?[1-9][0-9]*|0", node.value)
+        if _is_plain(node) and node.tag != _NULL_TAG and (key in PATHS or (key == "dataset" and odd)):
+            node.tag = _STR_TAG
+        if _is_plain(node) and node.tag == _STR_TAG and key in (*PATHS, "dataset"):
+            node.value = _restore_hash_suffix(node)
     elif key in PATHS or key == "dataset":
-        for inside in _inside(node):
+        for inside in _children(node):
             _keep_names(inside, key)
 
 
-def _with_number(node: yaml.Node) -> str:
-    """The name that was typed: of `vids #1` YAML takes the end for a comment, but there may be a folder of that name.
+def _restore_hash_suffix(node: yaml.Node) -> str:
+    """Return a name as typed. YAML treats the end of `vids #1` as a comment, but such a folder may exist.
 
-    Raises ConfigError if there is none, and it still looks like a name.
+    Raises ConfigError if no such folder exists and the comment still looks like part of the name.
     """
     comment = _COMMENT.match(node.end_mark.buffer or "", node.end_mark.pointer)
     parts = re.split(r"(?<=\S)(?=[ \t]+#)", comment[0].rstrip()) if comment else []
-    longer = [*accumulate([str(node.value), *parts])][1:]
-    if found := next((name for name in reversed(longer) if _is_there(name)), None):
-        return found
+    candidates = [*accumulate([str(node.value), *parts])][1:]
+    if existing := next((name for name in reversed(candidates) if _exists(name)), None):
+        return existing
     if parts and re.match(r"\s+#\d", parts[0]):
         line = node.start_mark.line + 1
         raise ConfigError(
-            f"line {line}: YAML takes{parts[0]} for a comment; put {longer[0]!r} in quotes, or a space behind the #"
+            f"line {line}: YAML reads{parts[0]} as a comment; put {candidates[0]!r} in quotes, or a space after the #"
         )
     return str(node.value)
 
 
-def _is_there(path: str) -> bool:
-    with suppress(ConfigError, OSError):  # a comment may name a variable, and be long
+def _exists(path: str) -> bool:
+    with suppress(ConfigError, OSError):  # a comment may contain an unset variable or be too long for a path
         return Path(typed_path(path)).exists()
     return False
 
 
 def refuse_repeated(value: Any) -> None:
     """Raise ConfigError if values or YAML nodes expand to more than `MOST` entries or `MAX_DEPTH` levels."""
-    known: dict[int, float] = {}
-    if _entries(value, known) > max(MOST, len(known)):
-        raise ConfigError(f"references (*name) in the config stand for more than {MOST:,} entries; write less")
-    # References can nest values more deeply than the text does.
+    counts: dict[int, float] = {}
+    if _count_entries(value, counts) > max(MOST, len(counts)):
+        raise ConfigError(f"aliases (*name) in the config expand to more than {MOST:,} entries; use fewer")
+    # Aliases can nest values more deeply than the text does.
     level = [value]
     for _ in range(MAX_DEPTH + 1):
-        level = [*{id(entry): entry for parent in level for entry in _inside(parent)}.values()]
+        level = [*{id(entry): entry for parent in level for entry in _children(parent)}.values()]
     if level:
         raise ConfigError(_TOO_DEEP)
 
 
-def _entries(value: Any, known: dict[int, float], depth: int = 0) -> float:
-    """Number of entries of a value. Each counts once for each reference; infinite if the value contains itself."""
+def _count_entries(value: Any, counts: dict[int, float], depth: int = 0) -> float:
+    """Count a value's entries with aliases expanded; infinite if the value contains itself."""
     if depth > MAX_DEPTH:
         raise ConfigError(_TOO_DEEP)
-    if id(value) not in known:
-        known[id(value)] = math.inf
-        known[id(value)] = 1 + sum(_entries(entry, known, depth + 1) for entry in _inside(value))
-    return known[id(value)]
+    if id(value) not in counts:
+        counts[id(value)] = math.inf
+        counts[id(value)] = 1 + sum(_count_entries(entry, counts, depth + 1) for entry in _children(value))
+    return counts[id(value)]
 
 
-def _inside(value: Any) -> Any:
+def _children(value: Any) -> Any:
     if isinstance(value, yaml.MappingNode):
         return [node for pair in value.value for node in pair]
     if isinstance(value, yaml.Node):

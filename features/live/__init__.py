@@ -1,1 +1,1 @@
-"""Live scoring of camera streams, and the alarms that it raises."""
+"""Live scoring of camera streams, and alarm handling."""

@@ -1,4 +1,4 @@
-"""Runs a command of the user at each alarm, beside the judging."""
+"""The hook that runs a user's shell command at each alarm, in a background thread."""
 
 import os
 import queue
@@ -13,14 +13,14 @@ from typing import NamedTuple
 
 from features.utils.formatting import count
 
-LONGEST_SECONDS = 60.0  # that a command may take
-WAITING = 10  # alarms that may wait for the command
-STDERR = 2  # the standard output is for alarms alone
-PICTURE = "ALARM_PICTURE"  # the variable with the path of the picture
+LONGEST_SECONDS = 60.0  # per invocation
+WAITING = 10  # maximum number of queued alarms
+STDERR = 2  # stdout is reserved for alarms
+PICTURE = "ALARM_PICTURE"  # environment variable with the image path
 
 
 class Call(NamedTuple):
-    """One run of the command: the alarm's number, its line of JSON, and the path of its picture."""
+    """One invocation of the command: the alarm's number, its JSON line, and the path of its image."""
 
     alarm: int
     line: str
@@ -28,10 +28,10 @@ class Call(NamedTuple):
 
 
 class AlarmCommand:
-    """Calls a command, one run after the other. Used as a context: at its end, the runs that wait are done first.
+    """A context manager that runs a command once per alarm, sequentially, and drains its queue on exit.
 
-    command  a line for the shell; None: there is nothing to do
-    tell     is called with one line if something is wrong
+    command  a shell command line; None to do nothing
+    tell     called with a message if something goes wrong
     hidden   environment variables that the command does not inherit: the camera's credentials
     """
 
@@ -48,7 +48,7 @@ class AlarmCommand:
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, _: TracebackType | None) -> None:
-        """Wait for the rest. After an error, or if the user is tired of waiting, what runs is stopped."""
+        """Wait for the queued calls. After an error or an interrupt, kill the running one instead."""
         if self._command is None:
             return
         try:
@@ -61,32 +61,34 @@ class AlarmCommand:
                 _stop(process)
 
     def add(self, call: Call) -> None:
-        """Run the command for an alarm as soon as those before it are done. This never waits."""
+        """Queue a call without blocking. It is dropped, with a message, if the queue is full."""
         if self._command is None:
             return
         try:
             self._waiting.put_nowait(call)
         except queue.Full:
-            self._tell(f"--run: {count(WAITING, 'alarm')} wait already, so it is not run for alarm {call.alarm}")
+            self._tell(
+                f"--run: {count(WAITING, 'alarm')} are already queued; skipping the command for alarm {call.alarm}"
+            )
 
     def _work(self) -> None:
         while (call := self._waiting.get()) and not self._ended:
             try:
-                wrong = self._run(call)
-            except OSError as error:  # no memory for another process, no shell
-                wrong = f"cannot be started ({error.strerror})"
-            if wrong and not self._ended:
-                self._tell(f"--run: the command {wrong}, at alarm {call.alarm}")
+                problem = self._run(call)
+            except OSError as error:  # out of memory, or no shell
+                problem = f"could not be started ({error.strerror})"
+            if problem and not self._ended:
+                self._tell(f"--run: the command {problem} at alarm {call.alarm}")
 
     def _run(self, call: Call) -> str:
-        """What went wrong; "" if nothing did."""
+        """Run the command once. Return a description of the failure, or "" on success."""
         inherited = {name: value for name, value in os.environ.items() if name not in self._hidden}
         process = subprocess.Popen(
             ["/bin/sh", "-c", str(self._command)],
             stdin=subprocess.PIPE,
             stdout=STDERR,
             env={**inherited, PICTURE: str(Path(call.picture).absolute()) if call.picture else ""},
-            start_new_session=True,  # so that all that it has started can be stopped
+            start_new_session=True,  # so that its child processes can be killed too
         )
         self._process = process
         try:

@@ -1,4 +1,4 @@
-"""The frames of a camera in pieces, as a model judges them. A thread of its own reads them."""
+"""Reading a live source in a background thread, in chunks of frames for the model."""
 
 import queue
 import threading
@@ -10,20 +10,20 @@ import numpy as np
 from features.video.sampling import Sampling
 from features.video.stream import Break, Shot, lasting_frames
 
-WAITING = 2  # pieces that may wait for the model
+WAITING = 2  # maximum number of chunks queued for the model
 
 
 @dataclass(frozen=True)
 class Piece:
-    """Consecutive frames: uint8 (n + 2, height, width, 3) RGB, with one more frame before and after them.
+    """A chunk of n consecutive frames plus one context frame on each side: uint8 (n + 2, height, width, 3) RGB.
 
     first    number of the first of the n frames
-    seconds  when it was shown
+    seconds  timestamp of that frame
     fps      frames per second
-    times    float64 (n + 2,): when each frame was shown, in seconds
-    size     height and width of the source's own pictures
-    lost     seconds before it that were left out, since the model was busy
-    began    the local time at which the source began, such as `2026-12-24T08:53:00`; "" if that is not known
+    times    float64 (n + 2,): timestamp of each frame, in seconds
+    size     height and width of the source's frames before resizing
+    lost     seconds of video dropped before this chunk because the model was busy
+    began    local start time of the source, such as `2026-12-24T08:53:00`; "" if unknown
     """
 
     first: int
@@ -37,10 +37,10 @@ class Piece:
 
 
 def pieces(source: str, sampling: Sampling, seconds: float, live: bool, paced: bool) -> Iterator[Piece | Break]:
-    """The frames of a source in pieces of so many seconds, and its breaks, read in a thread of their own.
+    """Yield chunks of the given duration and the interruptions of a source, read in a background thread.
 
-    At most two pieces wait. If `live`, those that come meanwhile are left out, and the next piece says so. Otherwise
-    the source waits.
+    At most two chunks are queued. If `live`, further chunks are dropped and counted in the next chunk's `lost`;
+    otherwise reading blocks.
     """
     waiting: queue.Queue[Piece | Break | BaseException | None] = queue.Queue(WAITING)
     frames = lasting_frames(source, sampling, paced)
@@ -66,36 +66,37 @@ def _read(
             except queue.Full:
                 lost += (len(part.pictures) - 2) / part.fps
         waiting.put(None)
-    except BaseException as error:  # the main thread raises it
+    except BaseException as error:  # re-raised in the main thread
         waiting.put(error)
 
 
 def cut(frames: Iterable[Shot | Break], fps: float | None, seconds: float) -> Iterator[Piece | Break]:
-    """Pieces of so many seconds. Each frame is in one piece.
+    """Group frames into chunks of the given duration. Each frame belongs to one chunk.
 
-    Without `fps`, the first piece tells the rate. A frame of another size begins a new piece, and so does a break.
+    Without `fps`, the rate is estimated from the first chunk. A change of frame size or an interruption starts a new
+    chunk.
     """
-    kept: list[Shot] = []
+    buffer: list[Shot] = []
     number = 1
 
-    def piece() -> Piece:
-        rate = fps or (len(kept) - 1) / max(kept[-1].seconds - kept[0].seconds, 1e-3)
-        times, pictures, sizes = zip(*kept, strict=True)
+    def make_chunk() -> Piece:
+        rate = fps or (len(buffer) - 1) / max(buffer[-1].seconds - buffer[0].seconds, 1e-3)
+        times, pictures, sizes = zip(*buffer, strict=True)
         return Piece(number, times[1], rate, np.stack(pictures), np.array(times), sizes[0])
 
     for shot in frames:
-        if kept and (isinstance(shot, Break) or shot.picture.shape != kept[-1].picture.shape):
-            if len(kept) > 2:
-                yield piece()
-            number, kept = number + len(kept), []
+        if buffer and (isinstance(shot, Break) or shot.picture.shape != buffer[-1].picture.shape):
+            if len(buffer) > 2:
+                yield make_chunk()
+            number, buffer = number + len(buffer), []
         if isinstance(shot, Break):
             yield shot
             continue
-        kept.append(shot)
-        enough = len(kept) >= max(1, round(seconds * fps)) + 2 if fps else shot.seconds - kept[0].seconds >= seconds
-        if enough and len(kept) > 2:
-            found = piece()
-            yield found
-            number, fps, kept = number + len(kept) - 2, found.fps, kept[-2:]
-    if len(kept) > 2:
-        yield piece()
+        buffer.append(shot)
+        enough = len(buffer) >= max(1, round(seconds * fps)) + 2 if fps else shot.seconds - buffer[0].seconds >= seconds
+        if enough and len(buffer) > 2:
+            chunk = make_chunk()
+            yield chunk
+            number, fps, buffer = number + len(buffer) - 2, chunk.fps, buffer[-2:]
+    if len(buffer) > 2:
+        yield make_chunk()

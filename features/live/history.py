@@ -1,4 +1,4 @@
-"""What a running source has shown last, and what a model says of it: enough to describe an alarm."""
+"""The recent frames and scores of a live source, kept to describe alarms."""
 
 from dataclasses import dataclass, replace
 from datetime import datetime
@@ -12,20 +12,20 @@ from features.models.events import Moment
 from features.report.annotate import annotated
 from features.report.known import Curve, Known, Thing
 
-CURVE_SECONDS = 60.0  # of scores below a picture
-KEPT_SECONDS = 2.5  # of pieces: an alarm is over when it is seen no more for a second
+CURVE_SECONDS = 60.0  # length of the score curve below an alarm image
+KEPT_SECONDS = 2.5  # of chunks; an alarm ends after one second without a high score
 
 
 @dataclass(frozen=True)
 class Sight:
-    """What is most unusual in an alarm, at the moment of its highest score so far.
+    """A snapshot of an alarm at its highest score so far.
 
-    frame    its number since the source began
-    seconds  when it was shown, since the source began
-    reason   in the model's words
-    told     how much of it there is, and how rare that is; "" if the model does not measure it
-    box      x1, y1, x2, y2 in pixels of the judged frame; None if the model scores no objects
-    picture  uint8 (h, w, 3) RGB: the frame, with what is known of it
+    frame    frame number since the start of the source
+    seconds  time since the start of the source
+    reason   the model's reason for the alarm
+    told     description of the magnitude and rarity; "" if the model takes no measurements
+    box      x1, y1, x2, y2 in pixels of the scored frame; None if the model does not score objects
+    picture  uint8 (h, w, 3) RGB: the annotated frame
     """
 
     frame: int
@@ -38,11 +38,11 @@ class Sight:
 
 @dataclass
 class Recent:
-    """The last pieces, and the scores of the last minute.
+    """The most recent chunks, and the scores of the last minute.
 
-    model      the model's name in pictures
-    fps        judged frames per second
-    threshold  a score above it is an alarm
+    model      model name to draw on images
+    fps        frame rate of the scored frames
+    threshold  alarm threshold
     """
 
     model: str
@@ -50,39 +50,41 @@ class Recent:
     threshold: float
 
     def __post_init__(self) -> None:
-        self.frames = 0  # that were judged so far
-        self._pieces: list[tuple[int, Piece, Judged]] = []  # with the number of the first frame
+        self.frames = 0  # number of frames scored so far
+        self._chunks: list[tuple[int, Piece, Judged]] = []  # each with the number of its first frame
         self._scores = np.empty(0)
 
     def add(self, piece: Piece, judged: Judged) -> None:
-        """Take what a model says of a piece."""
-        self._pieces.append((self.frames, piece, judged))
+        """Append a chunk and its scores."""
+        self._chunks.append((self.frames, piece, judged))
         self._scores = np.concatenate([self._scores, judged.frames])[-round(CURVE_SECONDS * self.fps) :]
         self.frames += len(judged.frames)
-        while len(self._pieces) > 2 and self._pieces[1][0] < self.frames - KEPT_SECONDS * self.fps:
-            del self._pieces[0]
+        while len(self._chunks) > 2 and self._chunks[1][0] < self.frames - KEPT_SECONDS * self.fps:
+            del self._chunks[0]
 
     def seconds(self, frame: int) -> float:
-        """When a frame was shown, in seconds since the source began."""
-        number, piece, _ = self._place(frame)
+        """Return the time of a frame, in seconds since the start of the source."""
+        number, piece, _ = self._locate(frame)
         return round(piece.seconds + number / self.fps, 2)
 
     def sight(self, alarm: Moment) -> Sight:
-        """What is unusual at the peak of an alarm, and where. The peak is in one of the last pieces."""
-        number, piece, judged = self._place(alarm.peak)
+        """Describe and locate the anomaly at an alarm's peak, which must be in a recent chunk."""
+        number, piece, judged = self._locate(alarm.peak)
         moment = replace(alarm, first=number, last=number, peak=number)
-        found = described(moment, judged.objects, judged.reasons, judged.names, self.fps, judged.measures)
-        score = float("nan") if found.amount else alarm.score  # what is told in words needs no number
-        thing = Thing(found.box, score=score, reason=found.reason, unusual=True)
+        event = described(moment, judged.objects, judged.reasons, judged.names, self.fps, judged.measures)
+        score = float("nan") if event.amount else alarm.score  # a description replaces the score
+        detection = Thing(event.box, score=score, reason=event.reason, unusual=True)
         now = max(0, len(self._scores) - (self.frames - alarm.peak))
         clock, curve = f"{datetime.now():%Y-%m-%d %H:%M:%S}", Curve(self._scores, self.threshold)
-        said = found.amount or found.reason
-        known = Known([thing] if found.box else [], clock, self.model, curve, now, said, bool(found.amount))
-        frame = piece.pictures[found.frame + 1 if found.box else number + 1]
-        box = [round(side) for side in found.box] if found.box else None
-        return Sight(alarm.peak, self.seconds(alarm.peak), found.reason, box, annotated(frame, known), found.told)
+        caption = event.amount or event.reason
+        annotations = Known(
+            [detection] if event.box else [], clock, self.model, curve, now, caption, bool(event.amount)
+        )
+        frame = piece.pictures[event.frame + 1 if event.box else number + 1]
+        box = [round(side) for side in event.box] if event.box else None
+        return Sight(alarm.peak, self.seconds(alarm.peak), event.reason, box, annotated(frame, annotations), event.told)
 
-    def _place(self, frame: int) -> tuple[int, Piece, Judged]:
-        """The number of a frame in its piece, and the piece. Of an older frame, the oldest piece that is kept."""
-        first, piece, judged = next((entry for entry in reversed(self._pieces) if entry[0] <= frame), self._pieces[0])
+    def _locate(self, frame: int) -> tuple[int, Piece, Judged]:
+        """Return a frame's index in its chunk, the chunk and its scores. Older frames map to the oldest kept chunk."""
+        first, piece, judged = next((entry for entry in reversed(self._chunks) if entry[0] <= frame), self._chunks[0])
         return max(0, frame - first), piece, judged

@@ -1,4 +1,4 @@
-"""Scores frames that are in memory with a model that has learned before: piece by piece, as they come from a camera."""
+"""Scoring of in-memory chunks from a live source with a trained model."""
 
 import tempfile
 from collections.abc import Iterator
@@ -23,18 +23,18 @@ from features.store.store import Store
 from features.video.index import Index
 from features.video.sampling import Sampling
 
-# Short-lived files lie in memory if the system has such a folder.
+# Temporary files go to this RAM disk if it exists.
 MEMORY = Path("/dev/shm")  # noqa: S108
 
 
 @dataclass(frozen=True)
 class PieceInput(VideoInput):
-    """A piece, for the extractors of stored videos."""
+    """A chunk, wrapped as input for the regular feature extractors."""
 
     pictures: np.ndarray = field(default_factory=lambda: np.empty((0, 1, 1, 3), np.uint8))
 
     def blocks(self, rows: int) -> Iterator[np.ndarray]:
-        """uint8 (up to `rows`, height, width, 3) RGB. They are as stored if the config stores frames."""
+        """Yield blocks of uint8 (up to `rows`, height, width, 3) RGB; the stored frames if the config stores frames."""
         if self.stored is not None:
             return StoredFrames(self.stored).blocks(rows)
         return (self.pictures[start : start + rows] for start in range(0, len(self.pictures), rows))
@@ -42,14 +42,14 @@ class PieceInput(VideoInput):
 
 @dataclass(frozen=True)
 class Judged:
-    """What a model says of the n frames of a piece.
+    """A model's output for the n frames of a chunk.
 
-    frames    float32 (n,): scores
-    objects   float32 (k, 6): frame in the piece, x1, y1, x2, y2, score
-    reasons   float32 (k, r): what each of the model's reasons adds to the score of an object; its score without reasons
-    names     the reasons in words
-    measures  of the objects; None if the model measures nothing
-    normal    what must count as normal, so that none of them is an alarm; None if none is
+    frames    float32 (n,): frame scores
+    objects   float32 (k, 6): frame in the chunk, x1, y1, x2, y2, score
+    reasons   float32 (k, r): each reason's contribution to an object's score; the score itself without reasons
+    names     names of the reasons
+    measures  measurements of the objects; None if the model takes none
+    normal    the mark that would suppress this chunk's alarms; None if there are no alarms
     """
 
     frames: np.ndarray
@@ -61,7 +61,7 @@ class Judged:
 
 
 class InMemory:
-    """A trained model whose arrays are read once."""
+    """A trained model whose arrays are cached in memory on first read."""
 
     def __init__(self, model: Artifact) -> None:
         self.meta, self.names = model.meta, model.names
@@ -74,18 +74,19 @@ class InMemory:
 
 
 class Watcher:
-    """Scores pieces by the first model of `stages`, which has learned before. `store` has the model.
+    """A scorer of chunks that uses the first model of `stages`, already trained and saved in `store`.
 
-    `shortest` is the length in seconds that a piece needs, so that the model can judge it.
+    `shortest` is the minimum chunk length that the model needs, in seconds.
 
-    Raises ConfigError if a feature is made from published files, which a camera does not have.
+    Raises ConfigError if the model needs precomputed features, which a live source does not have.
     """
 
     def __init__(self, stages: Stages, store: Store, machine: Machine) -> None:
         if stages.roles:
-            raise ConfigError(f"this model needs published {stages.roles[0]}, which a camera does not have")
+            raise ConfigError(f"this model needs precomputed {stages.roles[0]}, which a live source does not have")
         stage = stages.models[0]
-        # Whoever is seen for two windows is in a piece for a whole one. At a video's own rate, any piece will do.
+        # A track that lasts two windows fills a whole window in some chunk. At the native frame rate, there is no
+        # minimum.
         self.shortest = 2 * stage.recipe.window / stages.sampling.fps if stages.sampling.fps else 0.0
         self.label, self._features = stage.label, stages.below(stage)
         self._extractors = {kind: recipe.load(machine) for kind, recipe in self._features.items()}
@@ -93,14 +94,14 @@ class Watcher:
 
     @cached_property
     def threshold(self) -> float | None:
-        """The model's alarm threshold; None if it has learned from no normal videos."""
-        noted = self._learned.meta["statistics"].get("threshold")
-        return float(noted["value"]) if noted else None
+        """The model's alarm threshold, or None if it was trained without normal videos."""
+        recorded = self._learned.meta["statistics"].get("threshold")
+        return float(recorded["value"]) if recorded else None
 
     def judge(self, piece: Piece, alarm: float = np.inf) -> Judged:
-        """The scores of a piece. Its features are computed as for a stored video, and then forgotten.
+        """Score a chunk. Its features are computed as for a stored video, then discarded.
 
-        alarm  the score above which somebody may want to say that this was normal
+        alarm  score above which a mark is prepared, in case the user reports a false positive
         """
         with tempfile.TemporaryDirectory(prefix="features-watch-", dir=MEMORY if MEMORY.is_dir() else None) as folder:
             store = Store(Path(folder) / "store", create=True)
@@ -114,25 +115,25 @@ class Watcher:
             with store.create("scores", _key(0), recipe=self._model.recipe, inputs={}) as out:
                 self._model.score(self._learned, [video], out, _silent)
             scores = Scores(store.open("scores", _key(0)))
-            judged = _inner(scores, len(piece.pictures) - 2)
-            if not (judged.frames > alarm).any():
-                return judged
+            result = _trim_context(scores, len(piece.pictures) - 2)
+            if not (result.frames > alarm).any():
+                return result
             everything = slice(0, len(piece.pictures))
-            return replace(judged, normal=self._model.mark(self._learned, video, everything, alarm))
+            return replace(result, normal=self._model.mark(self._learned, video, everything, alarm))
 
     def _extract(self, piece: Piece, store: Store) -> None:
         count, height, width, _ = piece.pictures.shape
         seconds = tuple((piece.times - piece.times[0]).tolist())
-        # Milliseconds are all that some cameras tell.
+        # Some cameras give timestamps only in milliseconds.
         index = Index(_key(0), "none", count, height, width, 0, seconds, (), clock="frame rate", time_base=(1, 1000))
         upstream: dict[str, Artifact] = {}
         for kind, recipe in self._features.items():
-            read = {above: upstream[above] for above in recipe.reads}
+            read = {name: upstream[name] for name in recipe.reads}
             frames = upstream.get("frames")
-            seen = PieceInput(Video("live", Path(), "test"), index, Sampling(), read, frames, pictures=piece.pictures)
-            inputs = {"source": index.digest, **{above: artifact.key for above, artifact in read.items()}}
+            video = PieceInput(Video("live", Path(), "test"), index, Sampling(), read, frames, pictures=piece.pictures)
+            inputs = {"source": index.digest, **{name: artifact.key for name, artifact in read.items()}}
             with store.create(kind, _key(0), recipe=recipe, inputs=inputs) as out:
-                self._extractors[kind].extract(seen, out, _silent)
+                self._extractors[kind].extract(video, out, _silent)
             upstream[kind] = store.open(kind, _key(0))
 
 
@@ -145,11 +146,11 @@ def _open(store: Store, kind: str) -> Artifact:
 
 
 def _silent(_: Any) -> None:
-    """Report no progress."""
+    """Ignore progress updates."""
 
 
-def _inner(scores: Scores, count: int) -> Judged:
-    """The scores without those of the frames before and after the piece."""
+def _trim_context(scores: Scores, count: int) -> Judged:
+    """Return the scores without the context frames at both ends of the chunk."""
     objects = scores.objects(_key(0))
     inner = (objects[:, 0] >= 1) & (objects[:, 0] <= count)
     reasons = scores.object_reasons(_key(0)) if scores.reasons else objects[:, 5:]

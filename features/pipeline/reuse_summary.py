@@ -2,19 +2,20 @@
 
 from features.pipeline.evaluation_key import evaluation_key
 from features.pipeline.run import Run
-from features.report.summary import summary
+from features.report.summary import COLUMNS, work_table
 from features.utils.atomic import write_text
 
 
 def update_summary(run: Run) -> None:
-    """Replace the table in `summary.txt` by this run's, in which everything is reused.
+    """Replace the work table in `summary.txt` with this run's, in which everything is reused.
 
-    The report job does not run when its page is current, so the file still has the counts of the run that wrote it.
-    The results below the table still hold.
+    The report job is skipped when the report is up to date, so the file has the counts of the run that wrote it. Its
+    other paragraphs are still valid.
     """
     from features.pipeline.steps.report import work_rows
 
     file = run.config.work / "summary.txt"
-    title, _, *results = file.read_text(encoding="utf-8").split("\n\n")
-    table = summary(title, work_rows(run, [], evaluation_key(run)), []).split("\n\n")[1]
-    write_text(file, "\n\n".join([title, table, *results]))
+    table = "\n".join(work_table(work_rows(run, [], evaluation_key(run))))
+    paragraphs = file.read_text(encoding="utf-8").removesuffix("\n").split("\n\n")
+    updated = [table if tuple(text.partition("\n")[0].split()) == COLUMNS else text for text in paragraphs]
+    write_text(file, "\n\n".join(updated) + "\n")

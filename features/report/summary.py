@@ -1,4 +1,4 @@
-"""The summary of a run as plain text, for the terminal and for a file beside the report."""
+"""The plain-text summary of a run, for the terminal and `summary.txt`."""
 
 from collections.abc import Mapping, Sequence
 
@@ -9,7 +9,7 @@ from features.report.data import Failure, ReportData, Work
 from features.utils.formatting import clock, count, duration, printable, size
 
 COLUMNS = ("feature", "videos", "computed", "reused", "failed", "time", "bytes")
-NAMED = 3  # videos of one remark. The page has it on the card of each
+NAMED = 3  # videos listed per remark; the report shows the remark on each video's card
 
 
 def summary(
@@ -23,72 +23,82 @@ def summary(
     failed_models: Mapping[str, str] | None = None,
     closing: Sequence[str] = (),
 ) -> str:
-    """A table of what each feature and step did; then `notes`, every failure with its reason, and where to look.
+    """Format the summary of a run, results first.
 
-    It ends with the `figure` of the first model, if it has one, and the `closing` lines.
+    The order is: the top events (`moments`); the first model's metric (`figure`) and the `closing` lines; skipped
+    models, failures and `notes`; the table of work per feature and step. Lines of `closing` after an empty one are
+    suggestions for what to do next, and come last.
     """
-    rows = [COLUMNS, *(_cells(row) for row in work)]
-    if len(work) > 1:
-        rows.append(_cells(total(work)))
-    noted = [*map(printable, notes), ""] if notes else []
-    look = ["", "Look here:", *(f"  {printable(moment)}" for moment in moments)] if moments else []
-    last = [*filter(None, [figure]), *closing]
-    end = ["", *map(printable, last)] if last else []
-    failed = [*_failed(failures), *_model_lines("failed", failed_models or {})] or ["Nothing failed."]
+    events = ["Most unusual events:", *(f"  {printable(moment)}" for moment in moments)] if moments else []
+    gap = closing.index("") if "" in closing else len(closing)
+    metrics = [*filter(None, [figure]), *closing[:gap]]
+    failed = [*_failure_lines(failures), *_model_lines("failed", failed_models or {})] or ["Nothing failed."]
     outcome = [*_model_lines("skipped", skipped_models or {}), *failed]
-    return "\n".join([printable(title), "", *_aligned(rows), "", *noted, *outcome, *look, *end]) + "\n"
+    paragraphs = [[title], events, metrics, [*outcome, *notes], work_table(work), closing[gap + 1 :]]
+    return "\n\n".join("\n".join(map(printable, lines)) for lines in paragraphs if lines) + "\n"
+
+
+def work_table(work: Sequence[Work]) -> list[str]:
+    """Format the lines of a table of what each feature and step computed and reused."""
+    totals = [total(work)] if len(work) > 1 else []
+    return _align([COLUMNS, *(_cells(row) for row in (*work, *totals))])
 
 
 def _model_lines(outcome: str, reasons: Mapping[str, str]) -> list[str]:
-    """A heading such as "2 models skipped:" and each model's reason; nothing without models."""
+    """Format a heading such as "2 models skipped:" and each model's reason, or nothing without models."""
     lines = [f"  {printable(label)}: {printable(reason)}" for label, reason in reasons.items()]
     return [f"{count(len(lines), 'model')} {outcome}:", *lines] if lines else []
 
 
 def moments_in_words(data: ReportData, most: int = 3) -> list[str]:
-    """The most striking moments of the first model: which video, when, why, and whether it is an alarm.
+    """Describe the first model's top events: video, time, reason, and whether each is an alarm.
 
-    There is one of each video. The page shows the others.
+    At most one event per video is listed; the report shows the rest.
     """
     model = data.scorers[0] if data.scorers else ""
     threshold = data.thresholds.get(model)
     lines = []
-    for video, found in striking(data.videos, model, of_each=1)[:most]:
-        ends = (found.moment.first, found.moment.last)
+    for video, event in striking(data.videos, model, of_each=1)[:most]:
+        ends = (event.moment.first, event.moment.last)
         when = [
             clock(float(video.times[end])) if video.times is not None else f"frame {video.source_frame(end):,}"
             for end in ends
         ]
-        lines.append("  ".join(filter(None, [video.id, f"{when[0]} to {when[1]}", *_told(found, model, threshold)])))
+        lines.append(
+            "  ".join(filter(None, [video.id, f"{when[0]} to {when[1]}", *_event_fields(event, model, threshold)]))
+        )
     searched = any(model in video.moments for video in data.videos)  # a baseline has curves, but no events
     return lines or (["nothing stands out"] if searched else [])
 
 
-def _told(found: Unusual, model: str, threshold: Threshold | None) -> tuple[str, str]:
-    """What is unusual, and whether that is an alarm. The score stands there if it says more than the words."""
-    alarm = threshold is not None and found.moment.score > threshold.value
-    if found.told:
-        return "alarm" if alarm else "", found.told
-    score = f"{model} {found.moment.score:.3g}"
+def _event_fields(event: Unusual, model: str, threshold: Threshold | None) -> tuple[str, str]:
+    """Return the two text fields of an event. The score is included only if the event has no description."""
+    alarm = threshold is not None and event.moment.score > threshold.value
+    if event.told:
+        return "alarm" if alarm else "", event.told
+    score = f"{model} {event.moment.score:.3g}"
     if threshold:
-        score += f", {'an alarm' if alarm else 'no alarm'} ({threshold.value:.3g})"
-    return found.reason, f"({score})"
+        score += f", {'alarm: above' if alarm else 'no alarm: below'} the threshold of {threshold.value:.3g}"
+    return event.reason, f"({score})"
 
 
 def remarks_in_words(data: ReportData) -> list[str]:
-    """What a reader must know of the moments, and of single videos: a line for each remark."""
-    about: dict[str, list[str]] = {}
+    """Return one line per remark about the first model's events or about individual videos."""
+    videos_by_remark: dict[str, list[str]] = {}
     for video in data.videos:
         for remark in video.remarks:
-            about.setdefault(remark, []).append(video.id)
-    named = {remark: ", ".join(ids) if len(ids) <= NAMED else f"{len(ids):,} videos" for remark, ids in about.items()}
+            videos_by_remark.setdefault(remark, []).append(video.id)
+    subjects = {
+        remark: ", ".join(ids) if len(ids) <= NAMED else f"{len(ids):,} videos"
+        for remark, ids in videos_by_remark.items()
+    }
     general = data.remarks.get(data.scorers[0], ()) if data.scorers else ()
     names = [": ".join(filter(None, (data.names, data.to_name)))] if data.names else []
-    return [*general, *names, *(f"{videos}: {remark}" for remark, videos in named.items())]
+    return [*general, *names, *(f"{videos}: {remark}" for remark, videos in subjects.items())]
 
 
 def total(work: Sequence[Work]) -> Work:
-    """All rows added up."""
+    """Sum all rows."""
     return Work(
         feature="total",
         computed=sum(row.computed for row in work),
@@ -105,8 +115,8 @@ def _cells(row: Work) -> tuple[str, ...]:
     return (printable(row.feature), videos, *counts, duration(row.seconds), size(row.bytes))
 
 
-def _aligned(rows: Sequence[Sequence[str]]) -> list[str]:
-    """Rows as lines. The first column is aligned left, all others right."""
+def _align(rows: Sequence[Sequence[str]]) -> list[str]:
+    """Align rows into lines: the first column to the left, the others to the right."""
     widths = [max(len(row[column]) for row in rows) for column in range(len(COLUMNS))]
     return [
         "  ".join(
@@ -117,8 +127,8 @@ def _aligned(rows: Sequence[Sequence[str]]) -> list[str]:
     ]
 
 
-def _failed(failures: Sequence[Failure]) -> list[str]:
+def _failure_lines(failures: Sequence[Failure]) -> list[str]:
     if not failures:
         return []
-    head = f"{count(len(failures), 'failure')} (what a video itself is to blame for is tried again with retry=failed):"
+    head = f"{count(len(failures), 'failure')} (set retry=failed to retry unreadable or invalid videos):"
     return [head, *(f"  {printable(f.feature)}  {printable(f.video)}: {printable(f.reason)}" for f in failures)]

@@ -95,7 +95,7 @@ def test_the_table_names_what_needs_no_look_and_what_uses_labels(audit: Audit) -
 def test_failing_scores_end_with_1_and_the_reasons(audit: Audit) -> None:
     save("label.npz", {video: np.full(len(row), row.max()) for video, row in labels().items()})
     code, out, _ = audit("label.npz", "--ground-truth", "labels.npz")
-    assert code == 1 and out.endswith("\nnot passed\n")
+    assert code == 1 and out.endswith("\nfailed\n")
     assert re.search(r"FAIL +found within videos +AUC on abnormal videos 50.00", out)
 
 

@@ -59,7 +59,7 @@ def test_a_place_that_holds_something_else_is_broken(features: Run, tmp_path: Pa
     (tmp_path / name).write_text("not a store")
     code, out, _ = features("doctor", "--store", str(tmp_path / name.partition("/")[0]))
     assert code == 1
-    assert "holds other things; give the store a folder of its own" in out
+    assert "contains unrelated files; use a separate folder for the store" in out
 
 
 def test_it_says_what_a_cluster_grants_and_what_becomes_of_preempted_jobs(
@@ -75,9 +75,9 @@ def test_it_says_what_a_cluster_grants_and_what_becomes_of_preempted_jobs(
         (tmp_path / name).chmod(0o755)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
     found = {row["what"]: row["says"] for row in json.loads(features("doctor", "--json")[1])}
-    assert found["partition main"] == "up to any time; nodes with unknown cores, unknown memory and 0 GPUs, the default"
-    assert found["partition cheap"].endswith("2 GPUs; preempted jobs are cancelled, and sent again")
-    assert found["partition day"].endswith("0 GPUs; preempted jobs start again")
+    assert found["partition main"] == "no time limit; nodes with unknown cores, unknown memory and 0 GPUs, the default"
+    assert found["partition cheap"].endswith("2 GPUs; preempted jobs are cancelled and resubmitted")
+    assert found["partition day"].endswith("0 GPUs; preempted jobs are requeued")
 
 
 def test_a_real_frame_is_decoded(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -115,7 +115,7 @@ def test_an_old_driver_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_onnxruntime_without_cuda_is_broken_only_beside_a_gpu(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("onnxruntime.get_available_providers", lambda: ["CPUExecutionProvider"])
     monkeypatch.setattr(devices, "gpu_count", lambda: 0)
-    assert doctor.onnx_network().says == "a test network ran on cpu"
+    assert doctor.onnx_network().says == "a test model ran on cpu"
     monkeypatch.setattr(devices, "gpu_count", lambda: 1)
     check = doctor.onnx_network()
     assert check.state == "broken" and "install onnxruntime-gpu" in check.says

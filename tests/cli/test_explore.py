@@ -28,7 +28,7 @@ def test_without_the_viewer_one_line_says_what_to_install(
 ) -> None:
     monkeypatch.setattr(importlib.util, "find_spec", lambda name: None)
     assert explore(place) == 2
-    said = "features explore: the viewer Rerun is not installed; pip install rerun-sdk\n"
+    said = "features explore: the Rerun viewer is not installed; pip install rerun-sdk\n"
     assert capsys.readouterr().err == said
 
 
@@ -75,4 +75,4 @@ def test_without_a_screen_a_file_is_proposed(
     for name in ("DISPLAY", "WAYLAND_DISPLAY"):
         monkeypatch.delenv(name, raising=False)
     assert explore(place) == 2
-    assert "there is no screen here; say --save FILE.rrd" in capsys.readouterr().err
+    assert "no display found; pass --save FILE.rrd" in capsys.readouterr().err

@@ -34,7 +34,7 @@ def test_without_networks_one_command_gets_all(features: Run) -> None:
     status, _, errors = features("run", "lobby", "--search")
     assert status == 2
     assert (
-        "(167 MB and 816 MB); say features weights get --everywhere "
+        "(167 MB and 816 MB); run features weights get --everywhere "
         "hf-hub:facebook/detr-resnet-50 hf-hub:google/siglip-base-patch16-224"
     ) in errors
 

@@ -37,7 +37,7 @@ def test_only_what_no_root_names_is_deleted_and_only_on_request(features: Run, g
 
 def test_what_is_new_is_kept(features: Run, garbage: Store) -> None:
     _, out, _ = features("gc", "--delete")
-    assert out.startswith("kept: 1 unused artifact of the last 14 days\nnothing to delete")
+    assert out.startswith("kept: 1 unused artifact from the last 14 days\nnothing to delete")
     assert UNUSED in there(garbage)
 
 

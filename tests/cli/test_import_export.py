@@ -223,9 +223,9 @@ class TestExportPoses:
         ("words", "message"),
         [
             (["poses", "videos/nobody"], "no video 'nobody' in videos"),
-            (["poses", "elsewhere/1"], "begins with no data set"),
-            (["poses"], "name the videos whose poses are wanted"),
-            (["labels", "folder"], "leave out the videos"),
+            (["poses", "elsewhere/1"], "does not start with a dataset"),
+            (["poses"], "specify the videos whose poses to export"),
+            (["labels", "folder"], "omit the videos"),
             (["poses", "videos", "--format", "njustt"], "did you mean 'njust'"),
         ],
     )

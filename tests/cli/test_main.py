@@ -24,6 +24,11 @@ def test_help_lists_every_command(features: Run) -> None:
         assert all(name in out for name in COMMANDS)
 
 
+def test_help_groups_the_commands(features: Run) -> None:
+    headings = [line for line in features("--help")[1].splitlines() if line.endswith(":")]
+    assert headings == ["run:", "inspect:", "import and export:", "manage the store:"]
+
+
 @pytest.mark.parametrize("name", COMMANDS)
 def test_every_command_explains_itself_with_an_example(
     name: str, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
@@ -57,9 +62,9 @@ def test_a_mistake_is_one_line_and_exit_code_2(features: Run, tmp_path: Path) ->
     ("words", "message"),
     [
         ("watch camera --threshold 0,5", "--threshold: expected a number; found '0,5'; write 0.5 ("),
-        ("audit scores.npy --fps 12,5", "--fps: expected a number above 0; found '12,5'; write 12.5 ("),
-        ("audit scores.npy --fps none", "--fps: expected a number above 0; found 'none' ("),
-        ("run videos --cores 0", "--cores: expected a whole number from 1 on; found '0' ("),
+        ("audit scores.npy --fps 12,5", "--fps: expected a positive number; found '12,5'; write 12.5 ("),
+        ("audit scores.npy --fps none", "--fps: expected a positive number; found 'none' ("),
+        ("run videos --cores 0", "--cores: expected a positive integer; found '0' ("),
         ("weights lits", "invalid choice: 'lits'"),
     ],
 )

@@ -46,7 +46,7 @@ def test_two_data_sets_and_what_each_teaches_the_other(features: Run) -> None:
         ("attributes", "yard"),
     ]
     assert all(value is not None for row in found["rows"] for value in row["values"])
-    assert "yard: scored by what was learned from lobby" in errors
+    assert "yard: scoring with the models trained on lobby" in errors
     before = set(Path("store", "objects").glob("*/*"))
     status, said, _ = features("matrix", *files)
     assert status == 0
@@ -64,9 +64,9 @@ def test_a_data_set_without_labels_is_named(features: Run) -> None:
 @pytest.mark.parametrize(
     ("changes", "message"),
     [
-        ({"models": []}, "yard.yaml trains no model; name one below 'models'"),
+        ({"models": []}, "yard.yaml trains no model; add one under 'models'"),
         ({"store": "other"}, "yard.yaml writes to the store other"),
-        ({"dataset": {"name": "folder", "as": "lobby"}}, "both call their data set 'lobby'"),
+        ({"dataset": {"name": "folder", "as": "lobby"}}, "both name their dataset 'lobby'"),
     ],
 )
 def test_configs_that_make_no_matrix(features: Run, changes: dict[str, Any], message: str) -> None:

@@ -60,7 +60,7 @@ def features(learned: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.Capt
 
 def alarms(summary: str) -> set[str]:
     """The videos of whose moments a run says that they are alarms."""
-    lines = summary.partition("Look here:")[2].splitlines()
+    lines = summary.partition("Most unusual events:")[2].partition("\n\n")[0].splitlines()
     return {line.split()[0] for line in lines if "  alarm  " in line}
 
 
@@ -74,7 +74,7 @@ def test_the_next_run_has_no_such_alarm_and_learns_nothing(features: Run) -> Non
 
     assert "lobby  bike  0:00" in features("normal")[1]
     assert "bike has no alarm at 0:04.0; it has none" in features("normal", "bike", "0:04")[2]
-    assert features("normal", "--undo", "bike", "0:04")[1].endswith("no longer called normal\n")
+    assert features("normal", "--undo", "bike", "0:04")[1].endswith("no longer marked as normal\n")
     assert alarms(features(*LEARN)[1]) == {"car", "bike"}
 
 
@@ -92,7 +92,7 @@ def test_a_model_that_nobody_can_tell_what_is_normal(features: Run, monkeypatch:
     monkeypatch.setattr(telling, "MODEL", "another")
     _, _, errors = features("normal", "bike", "0:04")
     assert "the model unusual of lobby does not accept feedback, only the model another" in errors
-    assert "nothing was called normal yet" in features("normal")[1]
+    assert "nothing is marked as normal yet" in features("normal")[1]
 
 
 def test_a_config_of_the_user_stays_as_it_is(features: Run, learned: Path) -> None:
@@ -101,7 +101,7 @@ def test_a_config_of_the_user_stays_as_it_is(features: Run, learned: Path) -> No
     try:
         file.write_text(f"# mine\n{written}", encoding="utf-8")
         said = features("normal", "bike", 4)[1]
-        assert f"{file} is your own, and stays as it is; for its next run, give its model normal: [{{" in said
+        assert f"{file} was not changed, since you wrote it; add this to its model: normal: [{{" in said
         assert file.read_text(encoding="utf-8") == f"# mine\n{written}"
     finally:
         file.write_text(written, encoding="utf-8")
@@ -116,8 +116,8 @@ def test_a_config_of_the_user_stays_as_it_is(features: Run, learned: Path) -> No
         (("bike",), "expected a video and a time, e.g. Test003 0:14; found bike"),
         (("bike", "soon"), "expected a video and a time, e.g. Test003 0:14; found bike soon"),
         (("none.jpg",), "the alarm record none.json does not exist"),
-        (("bike", "0:04", "--model", "other"), "--model other: expected what was learned from; there are: lobby"),
-        (("--undo", "bike", "0:04"), "nobody called bike 0:04 normal"),
+        (("bike", "0:04", "--model", "other"), "--model other: expected the name of a trained model; available: lobby"),
+        (("--undo", "bike", "0:04"), "bike 0:04 is not marked as normal"),
     ],
 )
 def test_mistakes_are_one_line(features: Run, moment: tuple[str, ...], expected: str) -> None:

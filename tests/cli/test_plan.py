@@ -53,12 +53,12 @@ def test_the_table_says_what_is_guessed_what_is_needed_and_what_is_free(plan: As
     code, out, _ = plan()
     assert code == 0
     lines = out.splitlines()
-    assert lines[0] == f"data set videos, store {plan.lab.folder / 'store'}"
+    assert lines[0] == f"dataset videos, store {plan.lab.folder / 'store'}"
     assert lines[2].split() == ["feature", "videos", "there", "failed", "to", "do", "frames", "time", "size"]
     assert lines[3].split()[:6] == ["flow", "4", "0", "0", "4", "56"]
     assert "needed" in out and "free" in out
     assert "4 videos are not indexed yet, which takes about" in out
-    assert "~ estimated from frame size and codec; no run has measured" in out
+    assert "~ estimated from frame size and codec; this recipe has not been timed" in out
 
 
 def test_looking_at_a_plan_computes_nothing_and_freezes_none(plan: Asked) -> None:

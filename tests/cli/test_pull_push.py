@@ -57,7 +57,7 @@ def test_what_an_interruption_left_out_is_copied_next_time(
         assert features("push", other, "ped2")[0] == 130
     assert len(there(other)) == 1
     out = features("push", other, "ped2")[1]
-    assert out.startswith("1 artifact copied") and "1 was there already" in out
+    assert out.startswith("1 artifact copied") and "1 was already present" in out
 
 
 @pytest.mark.parametrize("at", [0.2, 0.5, 0.999])

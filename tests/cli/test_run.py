@@ -44,8 +44,10 @@ def test_from_a_folder_to_the_page_and_then_one_new_file(
 ) -> None:
     status, said, progress = features("run", "lobby", "--normal", "normal", "--cores", 2)
     assert status == 0, progress
-    assert "learning what is normal: done" in progress
-    assert "open work/lobby/report.html" in said.replace(f"{lab.folder}/", "")
+    assert "training: done" in progress
+    assert progress.startswith("lobby: 2 videos, computing motion") and "━" not in progress
+    assert said.split("\n\n")[1].startswith("Most unusual events:")
+    assert "Report: work/lobby/report.html" in said.replace(f"{lab.folder}/", "")
     page = (lab.folder / "work" / "lobby" / "report.html").read_text(encoding="utf-8")
     assert "{new}" in page
     written = yaml.safe_load((lab.folder / "work" / "lobby" / "config.yaml").read_text(encoding="utf-8"))
@@ -55,12 +57,12 @@ def test_from_a_folder_to_the_page_and_then_one_new_file(
     write_video(lab.folder / "other" / "lobby" / "a.mp4")
     for words in (("run", "other/lobby"), ("score", "lobby", "--model", "lobby")):
         status, _, errors = features(*words)
-        assert status == 2 and f"'lobby' is the name of {lab.folder}/lobby, which was learned from" in errors
+        assert status == 2 and f"'lobby' already names the training videos in {lab.folder}/lobby" in errors
 
     write_video(lab.folder / "{b}.mp4", frames=30, speed=5, seed=3)
     status, said, progress = features("score", "{b}.mp4", "--cores", 2)
     assert status == 0, progress
-    assert "learning what is normal" not in progress
+    assert "training" not in progress
     assert (lab.folder / "work" / "(b).mp4" / "report.html").is_file()
     assert (lab.folder / "work" / "(b).mp4" / "clip.mp4").is_file()
 
@@ -111,7 +113,7 @@ def test_a_run_without_one_of_its_videos_is_not_all_right(
     ("words", "reason"),
     [
         (("run", "nowhere"), "nowhere is neither a folder nor a video"),
-        (("run", "--normal", "normal"), "name the videos to look at, too"),
+        (("run", "--normal", "normal"), "also pass the videos to score"),
         (("score", "lobby"), "no feature store at"),
     ],
 )
@@ -126,8 +128,8 @@ def test_what_is_not_looked_for_is_said_with_the_command_that_changes_it(
     monkeypatch.setattr(installation, "WEIGHTS", Path("nowhere"))
     monkeypatch.setattr(running, "run_workflow", in_this_process)
     status, said, _ = features("run", "lobby", "--cores", 1)
-    assert status == 0 and said.splitlines()[0] == (
-        "not looked for: how persons move and stand; features weights get --everywhere yolox_nano.onnx "
+    assert status == 0 and said.splitlines()[-1] == (
+        "To also check how persons move and stand, run: features weights get --everywhere yolox_nano.onnx "
         "ultralight_simplepose_256x192.onnx"
     )
     assert not_looked_for([shared / "weights"]) == {}
@@ -136,7 +138,7 @@ def test_what_is_not_looked_for_is_said_with_the_command_that_changes_it(
 def test_where_nothing_moved_the_page_says_how_to_find_people(shared: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(installation, "WEIGHTS", Path("nowhere"))
     assert how_to_see_more([Path("nowhere")]) == (
-        "to find people who stand or lie still, get networks (3.7 MB and 2.4 MB) and run this again: "
+        "to detect people who stand or lie still, download pretrained weights (3.7 MB and 2.4 MB) and rerun: "
         "features weights get --everywhere yolox_nano.onnx ultralight_simplepose_256x192.onnx"
     )
     assert how_to_see_more([shared / "weights"]) == ""

@@ -27,7 +27,7 @@ def flip(store: Store, key: str, at: float = 0.4) -> Path:
 def test_a_sound_store_is_all_sound(features: Run, words: list[str]) -> None:
     code, out, _ = features("verify", *words)
     assert code == 0
-    assert out.startswith("2 artifacts, ") and out.endswith("all sound\n")
+    assert out.startswith("2 artifacts, ") and out.endswith("no damage found\n")
 
 
 @pytest.mark.parametrize("at", [0.01, 0.2, 0.5, 0.8, 0.999])
@@ -35,7 +35,7 @@ def test_a_flipped_bit_is_found_and_the_file_named(features: Run, store: Store, 
     path = flip(store, FIRST, at)
     code, out, _ = features("verify")
     assert code == 1
-    assert str(path) in out and "1 damaged file; delete them and run the pipeline again" in out
+    assert str(path) in out and "1 damaged file; delete them and rerun the pipeline" in out
     findings = json.loads(features("verify", "--json")[1])["findings"]
     assert {found["file"] for found in findings} == {str(path)}
 
@@ -48,7 +48,7 @@ def test_a_broken_root_and_a_dead_link_are_named(features: Run, store: Store) ->
     (store.path / "roots" / "theirs.json").write_text('{"version": 1, "proj')
     code, out, _ = features("verify")
     assert code == 1
-    assert f"{path}: name: it is no artifact's name, or a link to a file that is gone\n" in out
+    assert f"{path}: name: not a valid artifact name, or a broken link\n" in out
     assert f"{store.path / 'roots' / 'theirs.json'}: record: is no root" in out
 
 
@@ -83,7 +83,7 @@ def test_a_misplaced_file_is_found(features: Run, store: Store) -> None:
     path.rename(store.path / "objects" / SECOND[:2] / path.name)
     code, out, _ = features("verify")
     assert code == 1
-    assert "it is no artifact's name" in out
+    assert "not a valid artifact name" in out
 
 
 def test_deleting_what_was_named_makes_the_store_sound(features: Run, store: Store) -> None:
@@ -96,8 +96,8 @@ def test_deleting_what_was_named_makes_the_store_sound(features: Run, store: Sto
     "words, message",
     [
         (["--share", "5%"], "add --depth share"),
-        (["--depth", "share", "--share", "x"], "--share 'x' is no share"),
-        (["--recompute", "x"], "--recompute 'x' is no share"),
+        (["--depth", "share", "--share", "x"], "--share 'x' is not a valid fraction"),
+        (["--recompute", "x"], "--recompute 'x' is not a valid fraction"),
     ],
 )
 def test_a_share_that_makes_no_sense_is_refused(features: Run, words: list[str], message: str) -> None:
@@ -113,4 +113,4 @@ def test_a_store_that_may_not_be_listed_is_not_sound(features: Run, monkeypatch:
     monkeypatch.setattr(Path, "iterdir", refuse)
     code, out, err = features("verify")
     assert (code, out) == (2, "")
-    assert err.endswith("objects: Permission denied; check the path and its rights\n")
+    assert err.endswith("objects: Permission denied; check the path and its permissions\n")

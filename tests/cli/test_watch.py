@@ -108,7 +108,7 @@ def test_an_alarm_is_two_lines_a_picture_and_a_clip(lobby: Lab, features: Run) -
         "watch", lobby.folder / "run.mp4", "--store", store, "--threshold", 0.05, "--run", run
     )
     assert status == 0, progress
-    assert "the source has ended: 3.8 s judged" in progress
+    assert "the source has ended: 3.8 s scored" in progress
     first, last = (json.loads(line) for line in said.splitlines())
     assert (first["over"], last["over"]) == (False, True) and last["score"] > last["threshold"]
     assert set(first) == {"alarm", "over", "from", "at", "reason", "box", "picture", "score", "threshold"}
@@ -141,10 +141,10 @@ def test_a_camera_is_watched_over_a_break_until_somebody_stops_it(
     status, said, progress = features("watch", address, "--store", store, "--threshold", 0.05)
     assert status == 130
     assert [line.partition(": ")[2] for line in progress.splitlines()][:2] == [
-        "the source has broken off; it is asked again until it is back",
+        "the source was lost; reconnecting",
         "the source is back after 0.001 s",
     ]
-    assert "stopped: 7.6 s judged" in progress and progress.count("broken off") == 2
+    assert "stopped: 7.6 s scored" in progress and progress.count("was lost") == 2
     alarms = [json.loads(line) for line in said.splitlines()]
     assert [(alarm["alarm"], alarm["over"]) for alarm in alarms] == [(1, False), (1, True), (2, False), (2, True)]
     assert alarms[1]["to"] < alarms[2]["from"]

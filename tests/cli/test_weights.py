@@ -41,7 +41,7 @@ def test_all_that_a_config_needs_is_downloaded(here: Path, capsys: pytest.Captur
     names = ["raft_large_C_T_SKHT_V2-ff5fadd5.pth", "onnx/yolox_nano.onnx", "i3d_r50_nl_kinetics.pth"]
     assert got[:2] == [f"weights/{name}" for name in names[:2]] and len(got) == 3
     assert main(["weights", "get", "--for", "config.yaml"]) == 0
-    assert capsys.readouterr().out == "all weights are there\n"
+    assert capsys.readouterr().out == "all weights are present\n"
     (here / "config.yaml").write_text("names: rtmdet_nano.onnx")
     assert main(["weights", "get", "--for", "config.yaml"]) == 0
     assert capsys.readouterr().out == "weights/rtmdet_nano.onnx\n"

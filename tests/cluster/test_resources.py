@@ -58,7 +58,7 @@ def test_the_default_partition_or_those_that_are_named(cluster: Path) -> None:
     assert granted(known, ["gpu"]) == Partition("gpu", 720, 128, 1_000_000, 8)
     assert granted(known, ["long"]) == Partition("long", math.inf, 16, 64_000, 0)
     assert granted(known, ["gpu", "long"]) == Partition("gpu,long", 720, 16, 64_000, 8), "a job fits in each"
-    with pytest.raises(ConfigError, match=r"no partition 'gpus'.*did you mean 'gpu'.*there are: cpu, gpu, long"):
+    with pytest.raises(ConfigError, match=r"no partition 'gpus'.*did you mean 'gpu'.*available: cpu, gpu, long"):
         granted(known, ["cpu", "gpus"])
 
 
@@ -108,7 +108,7 @@ def test_a_partition_is_named_in_any_way_that_snakemake_takes(
 
 
 def test_a_name_that_means_something_in_python_needs_quotes(tmp_path: Path) -> None:
-    with pytest.raises(ConfigError, match="two kinds of quotes"):
+    with pytest.raises(ConfigError, match="quote the name twice"):
         named_partitions(profile(tmp_path, "default-resources: {slurm_partition: all}").default_resources)
     quoted = profile(tmp_path, """default-resources: {slurm_partition: "'all'"}""")
     assert named_partitions(quoted.default_resources) == ["all"]
@@ -146,7 +146,7 @@ def test_a_login_node_may_do_the_work_itself(cluster: Path) -> None:
 @pytest.mark.parametrize(
     ("device", "partition", "executor", "refused"),
     [
-        ("cuda", "cpu", "slurm", "no node of partition cpu has a GPU; write slurm_partition: gpu"),
+        ("cuda", "cpu", "slurm", "no node of partition cpu has a GPU; set slurm_partition: gpu"),
         ("cuda", "gpu", "slurm", ""),
         ("cuda", "cpu,gpu", "slurm", ""),
         ("auto", "cpu", "slurm", ""),
@@ -175,7 +175,7 @@ def test_a_cluster_without_gpus_says_so(cluster: Path) -> None:
     program(cluster / "sinfo", "main*|infinite|64|500000|(null)\n")
     for executor in ("slurm", "cluster-generic"):
         found = resources_of_run("cuda", ON_CLUSTER, Sending(executor))
-        assert found.refusal == "device: cuda, but no node of this cluster has a GPU; say --config device=cpu"
+        assert found.refusal == "device: cuda, but no node of this cluster has a GPU; pass --config device=cpu"
 
 
 def test_partitions_may_be_chosen_from_a_file(cluster: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

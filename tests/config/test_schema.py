@@ -22,17 +22,17 @@ from features.pipeline.run_loader import open_dataset
         ({"batch": 0}, "config key 'batch'"),
         ({"batch": "many"}, "found 'many'"),
         ({"retry": "everything"}, "config key 'retry'"),
-        ({"only": {"plasa": {}}}, "dataset 'plasa' is not known .did you mean 'plaza'"),
-        ({"only": {"plaza": {"feature": {}}}}, "key 'only.plaza.feature': not known .did you mean 'features'"),
-        ({"models": [{"epochs": 3}]}, "{'epochs': 3} has no name; there are: .*lbrspr, .*arnet"),
+        ({"only": {"plasa": {}}}, "unknown dataset 'plasa' .did you mean 'plaza'"),
+        ({"only": {"plaza": {"feature": {}}}}, "key 'only.plaza.feature': unknown name .did you mean 'features'"),
+        ({"models": [{"epochs": 3}]}, "{'epochs': 3} has no name; available: .*lbrspr, .*arnet"),
         ({"dataset": [1]}, r"config key 'dataset': expected text or a mapping; found \[1\]"),
         ({"dataset": {"name": "folder", "as": "a/b"}}, "key 'dataset': 'as' is 'a/b'; expected a name without slashes"),
         ({"dataset": {"name": "folder", "as": 7}}, "key 'dataset': 'as' is 7; expected a name"),
-        ({"dataset": {"name": "folder", "root": "/videos"}}, "'root' is a key of its own; put it next to 'dataset'"),
+        ({"dataset": {"name": "folder", "root": "/videos"}}, "'root' is a top-level key; put it next to 'dataset'"),
         ({"features": {"flow": 3}}, "config key 'features.flow': expected text or a mapping or a list; found 3"),
         ({"models": 3}, "config key 'models': expected a list; found 3"),
         ({"device": "gpu"}, "config key 'device': expected auto, cpu, cuda or cuda:N; found 'gpu'"),
-        ({"only": {"plaza": {"models": ["stgfn"]}}}, "model 'stgfn' is not known .did you mean 'stgnf'"),
+        ({"only": {"plaza": {"models": ["stgfn"]}}}, "unknown model 'stgfn' .did you mean 'stgnf'"),
     ],
 )
 def test_a_wrong_config_is_refused_with_the_key_and_the_nearest_name(values: dict, message: str) -> None:
@@ -98,9 +98,7 @@ def test_references_that_stand_for_more_than_any_memory_holds_are_refused(tmp_pa
     merged = "\n".join(f"a{number}: &a{number} {{<<: [*a{number - 1}, *a{number - 1}]}}" for number in range(1, 60))
     for text in (f"dataset: {{clips: [&a0 [], {doubled}]}}", f"a0: &a0 {{b: 1}}\n{merged}", "dataset: &a {a: *a}"):
         (tmp_path / "config.yaml").write_text(text, encoding="utf-8")
-        with pytest.raises(
-            ConfigError, match=r"references \(\*name\) in the config stand for more than 100,000 entries"
-        ):
+        with pytest.raises(ConfigError, match=r"aliases \(\*name\) in the config expand to more than 100,000 entries"):
             load_config(tmp_path / "config.yaml")
 
 
@@ -108,7 +106,7 @@ def test_a_config_that_snakemake_has_read_is_no_trap_either() -> None:
     value: list[object] = []
     for _ in range(60):
         value = [value, value]
-    with pytest.raises(ConfigError, match="stand for more than 100,000 entries"):
+    with pytest.raises(ConfigError, match="expand to more than 100,000 entries"):
         read_config({"dataset": {"name": "plaza", "clips": value}})
 
 

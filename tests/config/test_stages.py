@@ -24,7 +24,7 @@ def stages(features: Any = FEATURES, models: Any = ()) -> Stages:
 @pytest.mark.parametrize(
     ("features", "models", "message"),
     [
-        ({"cubes": "lbrspr"}, [], "cubes needs boxes; add it below 'features'"),
+        ({"cubes": "lbrspr"}, [], "cubes needs boxes; add it under 'features'"),
         ({"flow": "dis", "cubes": "lbrspr"}, [], "cubes needs boxes"),
         ({"boxes": "motion", "cubes": {"with_flow": True}}, [], "cubes needs flow"),
         ({"boxes": {"motion": "flow"}}, [], "needs flow; add 'flow' below 'features'"),
@@ -39,7 +39,7 @@ def test_what_is_stood_on_but_not_asked_for_is_named(features: Any, models: Any,
 @pytest.mark.parametrize("labels", [({}, {}), ({"label": "a"}, {"label": "a"}), ({"label": "lbrspr"}, {})])
 def test_two_models_of_one_label_are_refused(labels: tuple[dict, dict]) -> None:
     models = [{"name": "lbrspr", "seed": seed, **label} for seed, label in enumerate(labels)]
-    with pytest.raises(ConfigError, match=r"two models are called .* give each a 'label'"):
+    with pytest.raises(ConfigError, match=r"two models are named .* give each a unique 'label'"):
         stages(models=models)
 
 

@@ -52,9 +52,9 @@ def test_what_was_meant_is_read(name: str, expected: tuple[object, ...]) -> None
 @pytest.mark.parametrize(
     ("name", "message"),
     [
-        ("block_twice", "'features' is there twice, in lines 3 and 6"),
+        ("block_twice", "'features' appears twice, in lines 3 and 6"),
         ("tab", "line 5 begins with a tab"),
-        ("decimal_comma", "line 6: write 12.5 with a point"),
+        ("decimal_comma", "line 6: write 12.5 with a decimal point"),
     ],
 )
 def test_what_would_be_misread_is_told_with_its_line(name: str, message: str) -> None:
@@ -71,7 +71,7 @@ def test_snakemake_ends_with_the_same_line(monkeypatch: pytest.MonkeyPatch) -> N
     named = FILES / "config_block_twice.yaml"
     settings, modifier = SimpleNamespace(config_args=None), SimpleNamespace(skip_configfile=False)
     run = SimpleNamespace(configfiles=[named], config_settings=settings, modifier=modifier)
-    with pytest.raises(SystemExit, match=r"^features: .*'features' is there twice, in lines 3 and 6"):
+    with pytest.raises(SystemExit, match=r"^features: .*'features' appears twice, in lines 3 and 6"):
         workflow_of({"dataset": "folder", "features": {"objects": "corrected"}}, main=True, run=run)
     for name, message in {"tab": "line 5 begins with a tab", "utf16": "which Snakemake requires; save it"}.items():
         shutil.copy(FILES / f"config_{name}.yaml", "config.yaml")
@@ -241,24 +241,27 @@ class TestNumbersThatAreNames:
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("a:\tb\n", "line 1 has a tab, where YAML takes spaces"),
-        ("a: 1\nb: [1, 2\nc: 3\n", "line 3: expected .* in what begins in line 2"),
+        ("a:\tb\n", "line 1 has a tab, where YAML requires spaces"),
+        ("a: 1\nb: [1, 2\nc: 3\n", "line 3: expected .* in the block that starts in line 2"),
         ("features: {flow: {size: 0,05}}", "line 1: write 0.05"),
-        ("only:\n  plaza: {}\n  plaza: {}\n", "'plaza' is there twice, in lines 2 and 3"),
-        ("a: 1\nb: \x07\n", "line 2 has a character that no text has"),
-        ("- a\n", "holds list, expected a mapping"),
-        ("work: out #2\n", "line 1: YAML takes #2 for a comment; put 'out #2' in quotes"),
-        ("a: 1\nbatch: 010\n", "line 2: YAML takes 010 for 8; put a name in quotes; a number has no colon, and no 0"),
-        ("features: {frames: {max_side: 0640}}", "line 1: YAML takes 0640 for 416"),
-        ("features: {frames: {fps: 1:30}}", "line 1: YAML takes 1:30 for 90"),
-        ("models:\n- name: gru\n  label: 01_02\n", "line 3: YAML takes 01_02 for 66"),
-        ("models: [{name: gru, label: on}]", "line 1: YAML takes on for True"),
-        ("models:\n- name: gru\n  label: cam #1\n", "line 3: YAML takes #1 for a comment; put 'cam #1' in quotes"),
+        ("only:\n  plaza: {}\n  plaza: {}\n", "'plaza' appears twice, in lines 2 and 3"),
+        ("a: 1\nb: \x07\n", "line 2 has a non-printable character"),
+        ("- a\n", "contains list, expected a mapping"),
+        ("work: out #2\n", "line 1: YAML reads #2 as a comment; put 'out #2' in quotes"),
+        (
+            "a: 1\nbatch: 010\n",
+            "line 2: YAML reads 010 as 8; quote a name, or write a number without colons or leading",
+        ),
+        ("features: {frames: {max_side: 0640}}", "line 1: YAML reads 0640 as 416"),
+        ("features: {frames: {fps: 1:30}}", "line 1: YAML reads 1:30 as 90"),
+        ("models:\n- name: gru\n  label: 01_02\n", "line 3: YAML reads 01_02 as 66"),
+        ("models: [{name: gru, label: on}]", "line 1: YAML reads on as True"),
+        ("models:\n- name: gru\n  label: cam #1\n", "line 3: YAML reads #1 as a comment; put 'cam #1' in quotes"),
         ("batch: yes", "config key 'batch': expected a number; found yes, on or true"),
-        ("root:../vids", r"line 1: write a space behind the colon: root: \.\./vids"),
-        ("root:../vids\nwork: x\n", r"line 1: write a space behind the colon: root: \.\./vids"),
-        ("work: x\nfeatures:\n  flow:dis\n", "line 3: write a space behind the colon: flow: dis"),
-        ("{work: x, root:y}", "line 1: write a space behind the colon: root: y"),
+        ("root:../vids", r"line 1: add a space after the colon: root: \.\./vids"),
+        ("root:../vids\nwork: x\n", r"line 1: add a space after the colon: root: \.\./vids"),
+        ("work: x\nfeatures:\n  flow:dis\n", "line 3: add a space after the colon: flow: dis"),
+        ("{work: x, root:y}", "line 1: add a space after the colon: root: y"),
     ],
 )
 def test_other_mistakes_have_their_line_too(text: str, message: str) -> None:

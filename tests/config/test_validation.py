@@ -67,7 +67,7 @@ def test_a_wrong_value_is_told_by_its_place_what_was_expected_and_what_was_found
 def test_an_unknown_name_comes_first_with_the_nearest_that_is_known_there(values: dict[str, Any]) -> None:
     where, what = said({**values, "length": 0})
     assert where.endswith(".sied")
-    assert what == "not known (did you mean 'side'?); there are: rule, side"
+    assert what == "unknown name (did you mean 'side'?); available: rule, side"
 
 
 @pytest.mark.parametrize(
@@ -94,6 +94,6 @@ def test_what_is_no_name_at_all_is_not_known(name: Any) -> None:
 def test_names_are_checked_before_values() -> None:
     only_known("flow backend 'dis'", ["quality"], ["quality"])
     with pytest.raises(
-        ConfigError, match=r"^dataset 'ped2' has no option 'prat' \(did you mean 'part'\?\); there are: part$"
+        ConfigError, match=r"^dataset 'ped2' has no option 'prat' \(did you mean 'part'\?\); available: part$"
     ):
         only_known("dataset 'ped2'", ["prat"], ["part"], "option")

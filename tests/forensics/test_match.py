@@ -233,14 +233,14 @@ def test_the_text_begins_with_the_ranking(publish: Publish, videos: Path, weight
     first, *_, last = out.splitlines()
     assert first.startswith("ours 1.000 | theirs 0.")
     assert first.endswith("one-view: not possible, 1 crop | wide: not possible, 300-d")
-    assert last.startswith("the rest: snakemake")
+    assert last.startswith("for all videos: snakemake")
 
 
 @pytest.mark.parametrize(
     ("words", "message"),
     [
         (["nowhere"], "nowhere is not there; name a folder or a file of published clip features"),
-        (["{published}", "--weights", "x.pt"], "say where these are with --videos"),
+        (["{published}", "--weights", "x.pt"], "also pass --videos DIR"),
         (["{published}", "--videos", "{empty}"], "has no clip features for a video in"),
         (["{published}", "--frames", "{published}/a_i3d.npy"], "is no list of frames"),
     ],

@@ -29,7 +29,7 @@ def test_a_failure_is_one_line_and_the_next_alarm_has_its_turn() -> None:
     with AlarmCommand("exit 3", told.append) as command:
         command.add(Call(1, "{}", None))
         command.add(Call(2, "{}", None))
-    assert told == [f"--run: the command failed with status 3, at alarm {number}" for number in (1, 2)]
+    assert told == [f"--run: the command failed with status 3 at alarm {number}" for number in (1, 2)]
 
 
 def test_a_command_that_hangs_is_stopped_with_all_that_it_has_started(
@@ -39,7 +39,7 @@ def test_a_command_that_hangs_is_stopped_with_all_that_it_has_started(
     told: list[str] = []
     with AlarmCommand(f"(sleep 1; touch {tmp_path}/late) & wait", told.append) as command:
         command.add(Call(1, "{}", None))
-    assert told == ["--run: the command was stopped after 0 s, at alarm 1"]
+    assert told == ["--run: the command was stopped after 0 s at alarm 1"]
     time.sleep(1)
     assert not (tmp_path / "late").exists()
 
@@ -49,7 +49,7 @@ def test_what_does_not_fit_the_queue_is_told(monkeypatch: pytest.MonkeyPatch) ->
     with pytest.raises(KeyboardInterrupt), AlarmCommand("sleep 5", told.append) as command:
         for number in range(alarm_command.WAITING + 5):
             command.add(Call(number, "{}", None))
-        assert told and all("10 alarms wait already" in line for line in told)
+        assert told and all("10 alarms are already queued" in line for line in told)
         start = time.monotonic()
         raise KeyboardInterrupt  # the user does not want to wait
     assert time.monotonic() - start < 2

@@ -49,7 +49,7 @@ def test_a_recorded_failure_is_not_tried_again(ran: Lab) -> None:
 
 def test_the_summary_ends_with_the_failures_and_their_reasons(ran: Lab) -> None:
     summary = (ran.folder / "work" / "summary.txt").read_text(encoding="utf-8")
-    assert "1 failure (what a video itself" in summary
+    assert "1 failure (set retry=failed" in summary
     assert "test/broken" in summary
 
 

@@ -44,7 +44,7 @@ def test_a_data_set_that_nobody_learned(learned: Lab) -> None:
     with pytest.raises(NotStored, match=r"no data set 'loby' .*did you mean 'lobby'"):
         learned.plan(learned="loby")
     learned.run("plain", dataset={"name": "folder", "as": "plain"}, features={"flow": "dis"}, models=[])
-    with pytest.raises(ConfigError, match="no model has learned from 'plain' yet; run that data set with a model"):
+    with pytest.raises(ConfigError, match="no model has been trained on 'plain' yet; run that dataset with a model"):
         learned.plan(learned="plain")
 
 

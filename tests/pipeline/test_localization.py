@@ -61,9 +61,9 @@ def test_models_that_learn_from_masks_are_cross_validated_and_shown(lab: Lab, ca
 
     assert main(["runs", "--store", str(lab.folder / "store"), "--metric", "f1"]) == 0
     table = capsys.readouterr().out
-    assert table.count("videos    raw") == 2 and "2 runs, in per cent" in table
+    assert table.count("videos    raw") == 2 and "2 runs, in percent" in table
     assert main(["runs", "--metric", "f2"]) == 2
-    assert "the table has no metric 'f2'; there are: micro_auc" in capsys.readouterr().err
+    assert "the table has no metric 'f2'; available: micro_auc" in capsys.readouterr().err
 
     assert not computed(lab.run(**ASKED))
     write_masks(lab, 0, first=7)

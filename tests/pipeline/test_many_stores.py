@@ -80,5 +80,5 @@ def test_a_second_store_that_is_not_there_stops_the_plan(mine: Lab) -> None:
 
 
 def test_a_config_without_any_store_is_refused() -> None:
-    with pytest.raises(ConfigError, match="config key 'store': expected a folder, or several"):
+    with pytest.raises(ConfigError, match="config key 'store': expected one or more folders"):
         read_config({"store": []})

@@ -92,7 +92,7 @@ def test_a_partition_that_the_cluster_does_not_have_is_refused_by_a_dry_run(
     (lab.folder / "site" / "config.yaml").write_text(profile, encoding="utf-8")
     answer = snakemake(lab, "--profile", "site", "--dry-run")
     assert answer.returncode == 1
-    assert answer.stderr.splitlines()[-1] == "features: slurm_partition: no partition 'gpu'; there are: main"
+    assert answer.stderr.splitlines()[-1] == "features: slurm_partition: no partition 'gpu'; available: main"
     named = snakemake(lab, "--profile", "site", "--default-resources", "slurm_partition=main", "--dry-run")
     assert named.returncode == 0, named.stderr
 
@@ -104,7 +104,7 @@ def test_a_gpu_that_the_cluster_does_not_have_is_refused_by_a_dry_run(
     profile = str(Path(__file__).parents[2] / "profiles" / "slurm")
     answer = snakemake(lab, "--profile", profile, "--dry-run", device="cuda")
     assert answer.returncode == 1
-    no_gpu = "features: device: cuda, but no node of this cluster has a GPU; say --config device=cpu"
+    no_gpu = "features: device: cuda, but no node of this cluster has a GPU; pass --config device=cpu"
     assert answer.stderr.splitlines()[-1] == no_gpu
 
 

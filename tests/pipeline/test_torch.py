@@ -154,7 +154,7 @@ def test_a_stopped_epoch_goes_on_where_it_was(order: Any) -> None:
 def test_the_state_of_another_training_is_refused() -> None:
     with pytest.raises(StoreError, match="had 10 items, this one has 9"):
         Shuffled(9).restore(Shuffled(10).state(4))
-    with pytest.raises(StoreError, match="had another kind of order"):
+    with pytest.raises(StoreError, match="used a different sampler"):
         ORDERS["shuffled"]().restore(ORDERS["streamed"]().state(4))
 
 
@@ -191,7 +191,7 @@ def test_persons_are_those_who_are_tracked_all_the_time(ids: list[int], found: l
     assert joints.shape == (len(found), LENGTH, 17, 3) and joints.dtype == torch.float32
     assert joints[:, :, 0, 0].tolist() == [[57 * row + 6 for row in each] for each in found]
     window["tracks"]["frame"] = torch.zeros(8)
-    with pytest.raises(StoreError, match="not those of these poses"):
+    with pytest.raises(StoreError, match="computed from different poses"):
         persons(window)
 
 

@@ -123,7 +123,7 @@ def test_an_unknown_config_gets_the_nearest_name(
 @pytest.mark.parametrize(
     ("origin", "command"),
     [
-        ("", "pip install 'FOLDER[pipeline]', where FOLDER is the project's"),
+        ("", "pip install 'FOLDER[pipeline]', where FOLDER is the project folder"),
         ('{"url": "file:///p", "dir_info": {"editable": true}}', "pip install --editable 'file:///p[pipeline]'"),
         ('{"url": "file:///p", "dir_info": {}}', "pip install 'vad-features[pipeline] @ file:///p'"),
         (

@@ -56,7 +56,7 @@ def test_new_videos_are_judged_by_what_was_learned(lobby: Path, features: Run) -
     write_video(lobby / "new.mp4", frames=50, speed=7, seed=5)
     status, said, errors = features("score", "new.mp4", "--cores", 1)
     assert status == 0, errors
-    assert "judged by what was learned from lobby" in said
+    assert "Scored with the model trained on lobby" in said
     assert "train" not in computed("new.mp4") and {"score", "flow"} <= computed("new.mp4")
     status, said, errors = features("watch", "new.mp4", "--model", "lobby", "--threshold", 0)
     assert status == 0, errors
@@ -85,4 +85,4 @@ def test_a_model_of_another_version_of_its_recipe_is_refused_in_one_line(
     monkeypatch.setattr(AttributesRecipe, "version", AttributesRecipe.version + 1)
     status, _, errors = features("score", "normal/walk 0.mp4", "--model", "lobby", "--cores", 1)
     assert (status, errors.count("\n")) == (2, 1)
-    assert "what was learned from 'lobby' is of no use" in errors and "run that data set once more" in errors
+    assert "the model trained on 'lobby' cannot be used" in errors and "run that dataset again" in errors

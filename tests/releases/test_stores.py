@@ -73,7 +73,7 @@ READING = [
     ("ls", "train/walk", "ls folder"),
     ("du", "flow", "du"),
     ("gc", "nothing to delete", "gc --days 100"),
-    ("verify", "all sound", "verify"),
+    ("verify", "no damage found", "verify"),
     ("show", "quality: medium", "show folder/test/run/flow"),
     ("why", "fast -> medium", "why folder/test/run/flow"),
     ("provenance", "by merge", "provenance folder/test/run/boxes"),

@@ -112,9 +112,9 @@ def test_without_a_name_the_picture_is_named_after_the_video(place, tmp_path, mo
 @pytest.mark.parametrize(
     ("words", "message"),
     [
-        (["--kind", "cubes", "--out", "x.mp4"], "cubes are one picture, x.mp4 is none"),
-        (["--config-file", "none.yaml"], "/test/walk lies; say --source PATH, or its config: --config-file FILE"),
         (["--source", "{walk}", "--frames", "99:"], "--frames 99: selects none of the 8 frames"),
+        (["--kind", "cubes", "--out", "x.mp4"], "cubes are rendered as one image and cannot be written to x.mp4"),
+        (["--config-file", "none.yaml"], "/test/walk; pass --source PATH or --config-file FILE"),
         (["--source", "{walk}", "--out", "x.avi"], "expected a name that ends in .mp4, .gif, .png"),
         (["--source", "{other}"], "differs from the video stored as square/test/walk"),
     ],
@@ -161,9 +161,7 @@ def test_a_recording_is_drawn_on_a_plain_ground_of_its_size(tmp_path, monkeypatc
 def test_a_folder_that_is_not_there_is_named_before_anything_is_decoded(place, tmp_path, capsys, name):
     out = tmp_path / "nowhere" / name
     assert view(place, "--kind", "boxes", "--source", place / "walk.mp4", "--out", out) == 2
-    assert (
-        capsys.readouterr().err == f"features view: no folder {out.parent} for {name}; make it, or say another --out\n"
-    )
+    assert capsys.readouterr().err == f"features view: no folder {out.parent} for {name}; create it, or change --out\n"
 
 
 @pytest.mark.parametrize(

@@ -30,7 +30,7 @@ def test_a_failed_model_is_named_and_its_page_is_written_again(tmp_path, monkeyp
     write_report(Job(plan, "report", "report", 1))
     text = (tmp_path / "work/summary.txt").read_text(encoding="utf-8")
     assert "1 model failed:\n  unusual: out of <memory>\n" in text
-    assert "Nothing failed" not in text and "Look here" not in text
+    assert "Nothing failed" not in text and "Most unusual events" not in text
     assert "failed:</strong> out of &lt;memory&gt;" in (tmp_path / "work/report.html").read_text(encoding="utf-8")
     assert not page_digest(tmp_path / "work/report.html")
 
@@ -38,7 +38,7 @@ def test_a_failed_model_is_named_and_its_page_is_written_again(tmp_path, monkeyp
 def test_a_skipped_model_is_not_a_failure():
     skipped = {"arnet": "no training video is labelled abnormal"}
     text = summary("t", WORK, [], skipped_models=skipped)
-    assert text.endswith("1 model skipped:\n  arnet: no training video is labelled abnormal\nNothing failed.\n")
+    assert "\n\n1 model skipped:\n  arnet: no training video is labelled abnormal\nNothing failed.\n\n" in text
     assert "was skipped:</strong> no training video" in render(replace(sample(), skipped_models=skipped))
 
 

@@ -78,9 +78,14 @@ def run(lab: Lab, names: object) -> tuple[str, str]:
     return tuple((lab.folder / "work" / name).read_text("utf-8") for name in ("report.html", "summary.txt"))  # type: ignore[return-value]
 
 
+def events(summary: str) -> str:
+    """The list of events in a summary."""
+    return summary.split("Most unusual events:")[1].partition("\n\n")[0]
+
+
 def test_page_and_summary_name_what_is_unusual(lab):
     page, summary = run(lab, {"backend": "red"})
-    assert "a bicycle, " in summary.partition("Look here:")[2]
+    assert "a bicycle, " in events(summary)
     assert "<h3>a bicycle, " in page and '<span class="told">a bicycle, ' in page
     assert (
         "Objects are labelled by the detector red." in page and "objects are labelled by the detector red\n" in summary
@@ -93,7 +98,7 @@ def test_a_page_that_is_made_again_asks_only_about_new_moments(lab, monkeypatch)
     assert 0 < looked <= 6
     assert run(lab, "off")[1].count("a bicycle") == 0
     monkeypatch.setattr(Footage, "frames", lambda *_: pytest.fail("a video was decoded again"))
-    assert run(lab, {"backend": "red"})[1].partition("Look here:")[2] == before[1].partition("Look here:")[2]
+    assert events(run(lab, {"backend": "red"})[1]) == events(before[1])
     assert len(Red.looked) == looked
 
 
@@ -114,19 +119,19 @@ def test_a_run_with_nothing_to_do_leaves_the_page(lab):
 
 
 def test_a_detector_that_fails_leaves_the_words_as_they_were_and_is_tried_again(lab, monkeypatch):
-    plain = run(lab, "off")[1].partition("Look here:")[2]
+    plain = events(run(lab, "off")[1])
     monkeypatch.setattr(Red, "refused", "the file lacks parameters")
     _, summary = run(lab, {"backend": "red"})
-    assert summary.partition("Look here:")[2] == plain
     assert "\nno object labels in 1, 0: the file lacks parameters\n" in summary
+    assert events(summary) == plain
     monkeypatch.setattr(Red, "refused", "")
     assert "a bicycle, " in run(lab, {"backend": "red"})[1]
 
 
 def test_who_has_chosen_nothing_reads_how_to_have_names(lab):
     page, summary = run(lab, "")
-    assert f"(167 MB) and run this again: <code>{HOW}</code></p>" in page
-    assert f"(167 MB) and run this again: {HOW}\n" in summary
+    assert f"(167 MB) and rerun: <code>{HOW}</code></p>" in page
+    assert f"(167 MB) and rerun: {HOW}\n" in summary
     assert HOW not in run(lab, False)[0]  # YAML's word for `off`
     assert not Red.looked
 
@@ -138,7 +143,7 @@ def test_the_config_says_which_detector(tmp_path, monkeypatch):
         namer(read_config(config))
     with pytest.raises(MissingWeights, match=r"yolox_nano\.onnx"):
         namer(read_config({**config, "names": "yolox_nano.onnx"}))
-    with pytest.raises(ConfigError, match="gradient is no detector"):
+    with pytest.raises(ConfigError, match="gradient is not an object detector"):
         namer(read_config({**config, "names": {"backend": "gradient"}}))
     with pytest.raises(ConfigError, match="names"):
         read_config({**config, "names": True})
@@ -157,7 +162,7 @@ def test_own_videos_use_the_network_that_is_there(tmp_path, monkeypatch):
     recipe = namer(read_config({"weights": tmp_path, "names": NAMER}))
     assert recipe is not None and recipe.content()["parameters"]["side"] == 480
     (folder / "config.json").write_text('{"id2label": {"1": "cat"}}')
-    with pytest.raises(ConfigError, match="knows none of person"):
+    with pytest.raises(ConfigError, match="has none of the classes person"):
         namer(read_config({"weights": tmp_path, "names": NAMER}))
 
 

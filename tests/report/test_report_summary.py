@@ -17,15 +17,14 @@ from tests.report.sample import WORK
 EXPECTED = """\
 plaza: 6 videos
 
+1 failure (set retry=failed to retry unreadable or invalid videos):
+  frames  Test/a\\n.mp4: no frame could be decoded
+Test/c is not judged
+
 feature  videos  computed  reused  failed         time     bytes
 frames   6 of 7         4       2       1       12.4 s   48.3 MB
 flow                    4       2       0   1 min 35 s   61.2 MB
 total                   8       4       1   1 min 48 s  109.5 MB
-
-Test/c is not judged
-
-1 failure (what a video itself is to blame for is tried again with retry=failed):
-  frames  Test/a\\n.mp4: no frame could be decoded
 """
 
 
@@ -37,12 +36,12 @@ def test_summary():
 
 
 def test_columns_line_up():
-    table = summary.summary("t", WORK, []).splitlines()[2:11]
+    table = summary.summary("t", WORK, []).split("\n\n")[-1].splitlines()
     assert len({len(line) for line in table}) == 1
 
 
 def test_nothing_failed():
-    assert summary.summary("t", [], []).endswith("Nothing failed.\n")
+    assert "\nNothing failed.\n" in summary.summary("t", [], [])
 
 
 def test_one_feature_needs_no_total():
@@ -58,14 +57,14 @@ def test_it_can_be_written_whatever_the_names():
     assert "caf\\udce9" in summary.summary("caf\udce9", WORK, [])
 
 
-def test_it_ends_with_where_to_look():
+def test_it_starts_with_where_to_look():
     found = Unusual(Moment(73, 85, 75, 2.9), "too fast", (0, 0, 9, 9), 75)
     video = Video("new", 100, times=np.arange(100) / 10, moments={"attributes": [found]})
     threshold = Threshold(0.99, 1.8, 1.0, 2.0)
     data = ReportData("lobby", "c", "now", videos=[video], scorers=["attributes"], thresholds={"attributes": threshold})
     (said,) = summary.moments_in_words(data)
-    assert said == "new  0:07.3 to 0:08.5  too fast  (attributes 2.9, an alarm (1.8))"
-    assert summary.summary("t", WORK, [], moments=[said]).endswith(f"Look here:\n  {said}\n")
+    assert said == "new  0:07.3 to 0:08.5  too fast  (attributes 2.9, alarm: above the threshold of 1.8)"
+    assert summary.summary("t", WORK, [], moments=[said]).startswith(f"t\n\nMost unusual events:\n  {said}\n\n")
 
 
 def test_what_is_told_in_words_needs_no_score():
@@ -94,9 +93,14 @@ def test_it_names_one_moment_of_each_video():
     assert [line.split("  ")[0] for line in summary.moments_in_words(data)] == ["a", "b"]
 
 
-def test_the_figure_is_the_last_line():
+def test_the_metric_follows_the_events():
     said = summary.summary("t", WORK, [], moments=["a"], figure="net has an AUC of 96.6 %")
-    assert said.endswith("Look here:\n  a\n\nnet has an AUC of 96.6 %\n")
+    assert said.startswith("t\n\nMost unusual events:\n  a\n\nnet has an AUC of 96.6 %\n\n")
+
+
+def test_caveats_follow_the_metric_and_the_next_step_comes_last():
+    text = summary.summary("t", WORK, [], figure="AUC", closing=["a caveat", "", "try this"])
+    assert text.startswith("t\n\nAUC\na caveat\n\n") and text.endswith("\n\ntry this\n")
 
 
 @pytest.mark.parametrize(

@@ -125,19 +125,19 @@ def test_only_the_forgotten_ones_of_several_jobs_are_asked_for(programs: Path) -
 
 def test_a_run_ends_well_whatever_happens_to_its_jobs(programs: Path, tmp_path: Path) -> None:
     says = {
-        "sbatch: error: AssocMaxSubmitJobLimit": "takes no more jobs at present (AssocMaxSubmitJobLimit)",
-        "sbatch: error: QOSMaxSubmitJobPerUserLimit": "takes no more jobs at present (QOSMaxSubmitJobPerUserLimit)",
+        "sbatch: error: AssocMaxSubmitJobLimit": "is not accepting more jobs (AssocMaxSubmitJobLimit)",
+        "sbatch: error: QOSMaxSubmitJobPerUserLimit": "is not accepting more jobs (QOSMaxSubmitJobPerUserLimit)",
         "sbatch: error: Unable to contact slurm controller (connect failure)": "(Unable to contact slurm controller)",
-        "PREEMPTED": "preempts jobs and cancels them",
-        "CANCELLED": "SLURM says of job 2: CANCELLED.",
-        "accounting: CANCELLED by 0": "SLURM says of job 3: CANCELLED.",
-        "NODE_FAIL": "SLURM says of job 4: NODE_FAIL.",
+        "PREEMPTED": "preempted and cancelled jobs",
+        "CANCELLED": "SLURM job 2 ended with state CANCELLED.",
+        "accounting: CANCELLED by 0": "SLURM job 3 ended with state CANCELLED.",
+        "NODE_FAIL": "SLURM job 4 ended with state NODE_FAIL.",
         "COMPLETED": "Finished jobid",
     }
     done = run(programs, tmp_path, *says)
     assert done.returncode == 0, done.stderr
     assert [line for line in says.values() if line not in done.stderr] == []
-    assert "SLURM does not start job 1: PartitionTimeLimit" in done.stderr
+    assert "SLURM is not starting job 1: PartitionTimeLimit" in done.stderr
     assert (tmp_path / "done").exists()
 
 

@@ -197,7 +197,7 @@ def test_a_site_may_take_one_job_at_a_time(shared: Path, local: dict[str, np.nda
         run.end(run.submit())
     finally:
         said(*limit, "MaxSubmitJobs=-1")
-    assert "takes no more jobs at present (AssocMaxSubmitJobLimit)" in (run.folder / "log.txt").read_text()
+    assert "is not accepting more jobs (AssocMaxSubmitJobLimit)" in (run.folder / "log.txt").read_text()
     assert same(run.flow(), local)
 
 

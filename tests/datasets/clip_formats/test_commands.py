@@ -81,8 +81,8 @@ class TestImport:
     @pytest.mark.parametrize(
         ("words", "message"),
         [
-            (["--unpadded", "sort"], "--unpadded is no option of clips"),
-            (["--tracks", "off"], "--tracks is no option of clips"),
+            (["--unpadded", "sort"], "--unpadded does not apply to clips"),
+            (["--tracks", "off"], "--tracks does not apply to clips"),
             (["--format", "rtmf"], "did you mean 'rtfm'"),
             (["--rule", "evn"], "rule: expected 'even'"),
         ],
@@ -93,7 +93,7 @@ class TestImport:
         assert message in err and err.count("\n") == 1
 
     def test_options_of_clips_are_none_of_poses(self, features: Run) -> None:
-        assert "--layout is no option of poses" in features("import", "poses", "published", "--layout", "clips")[2]
+        assert "--layout does not apply to poses" in features("import", "poses", "published", "--layout", "clips")[2]
 
 
 class TestExport:
@@ -168,8 +168,8 @@ class TestExport:
     @pytest.mark.parametrize(
         ("words", "message"),
         [
-            (["clips"], "name the videos whose clips are wanted"),
-            (["clips", "videos", "--layout", "rtfm"], "leave out the videos"),
+            (["clips"], "specify the videos whose clips to export"),
+            (["clips", "videos", "--layout", "rtfm"], "omit the videos"),
             (["clips", "--layout", "rtmf"], "did you mean 'rtfm'"),
             (["clips", "videos", "--format", "rtmf"], "did you mean 'rtfm'"),
             (["clips", "videos", "--crop", "10"], "has 10 crops, so --crop 10 is out of range"),

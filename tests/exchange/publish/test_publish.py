@@ -97,7 +97,7 @@ def test_what_was_not_computed_is_counted(template: Lab, tmp_path: Path, capsys:
     shutil.copytree(template.folder / "store", tmp_path / "store")
     next((tmp_path / "store").glob("objects/*/*.flow.*")).unlink()
     assert main(["publish", str(tmp_path / "set"), "videos/flow", "--store", str(tmp_path / "store")]) == 0
-    assert "3 artifacts in" in (out := capsys.readouterr().out) and "1 are not in it: they were not computed" in out
+    assert "3 artifacts in" in (out := capsys.readouterr().out) and "1 not included: not computed" in out
 
 
 def test_a_part_of_a_data_set_names_no_other_videos(template: Lab, tmp_path: Path) -> None:
@@ -121,7 +121,7 @@ def test_match_names_its_recipes_and_what_differs_from_the_users_config(
     assert main(["match", str(published)]) == 0
     out = capsys.readouterr().out
     assert "videos/flow, 4 videos: dis, version 1: pairing forward" in out and "in a config: boxes: motion" in out
-    assert out.count("checked in 2 artifacts: keys and values fit") == 2 and "config.yaml" not in out
+    assert out.count("checked 2 artifacts: keys and values match") == 2 and "config.yaml" not in out
     features = {"flow": {"backend": "dis", "quality": "fast"}, "boxes": "motion"}
     mine = {"dataset": "folder", "root": str(template.videos), "features": features}
     Path("config.yaml").write_text(yaml.safe_dump(mine), encoding="utf-8")

@@ -126,7 +126,7 @@ def test_jpeg_frames_are_read_from_the_store(context):
         ({"preset": "lbrspr", "min_aera": 3}, "no parameter 'min_aera' (did you mean 'min_area'?)"),
         ({"preset": "vec", "motion": {"treshold": 3}}, "no parameter 'treshold' (did you mean 'threshold'?)"),
         ({"preset": "vec", "score": 3}, "boxes: score: expected less than or equal to 1; found 3"),
-        ({"preset": "vec", "motion": "gradeint"}, "boxes 'gradeint' is not known (did you mean 'gradient'?)"),
+        ({"preset": "vec", "motion": "gradeint"}, "unknown boxes 'gradeint' (did you mean 'gradient'?)"),
         ({"preset": "vec", "motion": "onnx"}, "backend 'onnx' cannot be used as motion; put it under 'detector'"),
         ({"preset": "vec", "motion": 3}, "motion is 3, expected off, a backend's name, or a mapping"),
         ({"preset": "motion", "detector": {"weights": "x"}}, "detector names no backend"),

@@ -50,7 +50,7 @@ def test_other_weights_do_not(reference, capsys):
 def test_another_number_of_clips_is_said(reference, capsys):
     np.savez(reference / "tiny.npz", rgb=np.zeros((5, 9), np.float32))
     assert command(reference) == 1
-    assert "tiny: 2 clips, published are 5: another recipe or another video" in capsys.readouterr().out
+    assert "tiny: 2 clips, but the reference has 5: different recipe or video" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(

@@ -183,7 +183,7 @@ def test_botsort_reads_stored_frames_that_are_nowhere_else():
 
 
 @pytest.mark.parametrize(("choice", "recipes", "problem"), [
-    ("bytetrak", {}, r"tracks 'bytetrak' is not known \(did you mean 'bytetrack'\?\); there are: .*bytetrack"),
+    ("bytetrak", {}, r"unknown tracks 'bytetrak' \(did you mean 'bytetrack'\?\); available: .*bytetrack"),
     ({"of": "box"}, {}, r"of is 'box' \(did you mean 'boxes'\?\); expected one of: poses, boxes"),
     ("ocsort", {"boxes": BOXES}, r"tracks needs poses; add it below 'features' in the config; or say of: boxes"),
     ({"of": "boxes"}, {"poses": Poses()}, r"tracks needs boxes; add it below 'features' in the config$"),

@@ -204,7 +204,7 @@ def test_a_recipe_that_another_version_of_the_program_has_changed_stops_the_job_
 ) -> None:
     frozen = resolve(read_config({"features": {"flow": "dis"}}), "plaza").frozen()
     monkeypatch.setattr(DisRecipe, "version", DisRecipe.version + 1)
-    with pytest.raises(ConfigError, match="the program's flow changed since the run was planned; start snakemake aga"):
+    with pytest.raises(ConfigError, match="the code for flow changed since the run was planned; restart snakemake"):
         Stages.unfrozen(frozen)
 
 

@@ -76,17 +76,17 @@ def test_a_plan_keeps_the_variants() -> None:
 @pytest.mark.parametrize(
     ("features", "message"),
     [
-        ({"flow": []}, "flow is an empty list; name a preset or a backend"),
-        ({"flow": ["dis", "dis", "dis"]}, "two variants of features are called 'dis'; give one a 'label' of its own"),
+        ({"flow": []}, "flow is an empty list; specify a preset or a backend"),
+        ({"flow": ["dis", "dis", "dis"]}, "two feature variants are named 'dis'; give one a different 'label'"),
         ({"flow": ["dis", {"backend": "dis", "label": "a/b"}]}, "a variant of flow needs a 'label' of letters and dig"),
-        ({"frames": ["native", "jpeg"]}, "frames have no variants"),
+        ({"frames": ["native", "jpeg"]}, "frames cannot have variants"),
         (
             {
                 "flow": ["dis", {**FAST, "label": "a"}, {**FAST, "quality": "fast", "label": "a-b"}],
                 "boxes": ["motion", {"backend": "gradient", "label": "b"}],
                 "cubes": "lbrspr",
             },
-            "two variants are called 'cubes-a-b'; give one a 'label' of its own",
+            "two variants are named 'cubes-a-b'; give one a different 'label'",
         ),
         ({"flow": ["dis", "rafd"]}, "did you mean 'raft'"),
     ],

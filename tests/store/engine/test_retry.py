@@ -76,7 +76,10 @@ def test_a_set_is_pulled_from_any_server(
 
 def test_commands_say_how_to_copy_from_an_address(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["ls", "--store", "https://a.example/set"]) == 2
-    assert "https://a.example/set is no folder; copy what you need: features pull https" in capsys.readouterr().err
+    assert (
+        "https://a.example/set is not a local folder; copy the features you need with: features pull https"
+        in capsys.readouterr().err
+    )
 
 
 def test_a_bucket_that_may_not_be_listed_is_read(web: Web, monkeypatch: pytest.MonkeyPatch) -> None:
