@@ -1,1 +1,1 @@
-"""From scores and labels to figures: protocols, metrics, and baselines that need no training."""
+"""Evaluation of anomaly scores against labels: protocols, metrics and training-free baselines."""

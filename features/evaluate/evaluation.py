@@ -1,4 +1,4 @@
-"""Models and baselines judged under declared protocols: one table of results, with all that a reader must know."""
+"""Evaluation of models and baselines under a set of protocols, giving one results table with its caveats."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
@@ -39,15 +39,17 @@ LISTED = 5
 
 @dataclass(frozen=True)
 class System:
-    """Something that scores the frames of videos. An `oracle` is made from the test labels: a bound, not a system.
+    """A model, baseline or oracle, with its frame scores.
 
-    scores        video id -> (frames,); higher is more abnormal
-    training      what a reader must know if the system was trained on the videos it is judged on
-    threshold     the system's own, if it has one
-    snapshots     video id -> (frames, snapshots): scores of earlier states of the training, the last state last;
-                  empty if there are none
-    objects       video id -> (n, 6): frame, x1, y1, x2, y2, score of each object; None if it scores frames alone
-    maps          video id -> scores of the places of each frame; None if it has none
+    Attributes:
+        name: Name in the results table.
+        role: "model", "baseline" or "oracle". An oracle uses the test labels and serves as a bound.
+        scores: Video ID -> frame scores (frames,). Higher is more anomalous.
+        training: Caveat to show if the system was trained on the evaluated videos.
+        threshold: The system's own alarm threshold, if it has one.
+        snapshots: Video ID -> scores (frames, snapshots) of the training snapshots, the final model last. May be empty.
+        objects: Maps a video ID to scored objects (n, 6): frame, x1, y1, x2, y2, score. None if only frames are scored.
+        maps: Maps a video ID to its per-cell scores. None if there are none.
     """
 
     name: str
@@ -62,14 +64,15 @@ class System:
 
 @dataclass(frozen=True)
 class Row:
-    """The figures of one system under one protocol.
+    """The metrics of one system under one protocol.
 
-    metrics     by name: micro_auc, macro_auc, ap, eer, eer_nearest_fpr, eer_nearest_fnr, f1; for annotated videos also
-                auc_abnormal, ap_trapezoid, far_normal, far; for videos of several cameras also camera_auc
-    video_auc   video id -> AUC of that video alone
-    fpr, tpr    points of the pooled ROC curve, thinned for drawing; empty if it is undefined
-    notes       what a reader of this row must know
-    classes     class of anomaly -> its AUCs, if there are several classes
+    metrics     by name: micro_auc, macro_auc, ap, eer, eer_nearest_fpr, eer_nearest_fnr, f1, f1_elsewhere; with
+                video-level labels also auc_abnormal, ap_trapezoid, far_normal, far; with several cameras also
+                camera_auc
+    video_auc   video ID -> AUC of that video alone
+    fpr, tpr    points of the pooled ROC curve, subsampled for plotting; empty if it is undefined
+    notes       caveats for this row
+    classes     anomaly class -> its AUCs, if there are several classes
     cameras     camera -> AUC of its frames, if there are several cameras
     """
 
@@ -87,10 +90,10 @@ class Row:
 
 @dataclass(frozen=True)
 class Kinds:
-    """What is published of videos, beside their labels. Figures are also made for each class and each camera.
+    """Video metadata for the per-class and per-camera metrics.
 
-    classes  video id -> class of its anomaly, or `normal`; None if that is not published
-    cameras  video id -> the camera that made it; empty if that is not published
+    classes  video ID -> anomaly class or `normal`; None if the dataset has no classes
+    cameras  video ID -> camera; empty if the dataset has no cameras
     """
 
     classes: Mapping[str, str] | None = None
@@ -99,11 +102,11 @@ class Kinds:
 
 @dataclass(frozen=True)
 class Alarms:
-    """What a model's own threshold gives on the judged frames.
+    """The performance of a model's own alarm threshold on the evaluated frames.
 
-    false_alarms   share of the normal frames with a score above the threshold
-    detections     share of the abnormal frames with a score above it
-    figures        how soon and how often there is an alarm
+    false_alarms   fraction of normal frames above the threshold
+    detections     fraction of anomalous frames above the threshold
+    figures        event-level metrics: false alarms per hour, detection rate and delay
     """
 
     system: str
@@ -115,7 +118,7 @@ class Alarms:
 
 @dataclass(frozen=True)
 class Place:
-    """How well the objects and cells that a system scored show where an anomaly is. `report.columns` explains them."""
+    """The spatial localisation metrics of one system. `report.columns` describes them."""
 
     system: str
     role: Role
@@ -124,7 +127,7 @@ class Place:
 
 @dataclass(frozen=True)
 class VideoCount:
-    """How many frames a video has, and how many of them are abnormal, and of unknown label."""
+    """The number of frames in a video: in total, anomalous, and unlabelled."""
 
     frames: int
     abnormal: int
@@ -133,7 +136,7 @@ class VideoCount:
 
 @dataclass(frozen=True)
 class ProtocolInfo:
-    """What a report says of a protocol. The fields are those of `Protocol`."""
+    """The serialisable description of a `Protocol`, with the same field meanings."""
 
     name: str
     version: int
@@ -144,7 +147,7 @@ class ProtocolInfo:
 
 @dataclass(frozen=True)
 class Evaluation:
-    """Everything that an evaluation found. `places_note` says how `places` were found."""
+    """All results of an evaluation. `places` are the localisation metrics, and `places_note` their method."""
 
     rows: tuple[Row, ...] = ()
     protocols: tuple[ProtocolInfo, ...] = ()
@@ -156,32 +159,29 @@ class Evaluation:
     places_note: str = ""
 
     def row(self, system: str, protocol: str) -> Row:
-        """The row of a system under a protocol.
-
-        Raises KeyError if there is none.
-        """
+        """Return the row of a system under a protocol, or raise KeyError."""
         for row in self.rows:
             if (row.system, row.protocol) == (system, protocol):
                 return row
         raise KeyError(f"no row for {system!r} under {protocol!r}")
 
     def to_json(self) -> dict[str, Any]:
-        """Plain JSON; `from_json` reads it back."""
+        """Return the evaluation as JSON-compatible data, for `from_json`."""
         return asdict(self)
 
     @classmethod
     def from_json(cls, value: Mapping[str, Any]) -> "Evaluation":
-        """The evaluation that `to_json` wrote, in this version or in an earlier one.
+        """Parse the output of `to_json` from this or an earlier version.
 
-        Raises StoreError if it has another shape.
+        Raises StoreError if the structure is not recognised.
         """
         try:
-            # An earlier version wrote the numbers of a threshold beside the figures that it gives.
-            alarms = [{"threshold": found, **found} for found in value.get("alarms", ())]
+            # Older evaluations store the threshold's fields inline, next to its metrics.
+            alarms = [{"threshold": entry, **entry} for entry in value.get("alarms", ())]
             return TypeAdapter(cls).validate_python({**value, "alarms": alarms})
         except (ValidationError, TypeError, AttributeError) as error:
-            place = ".".join(map(str, error.errors()[0]["loc"])) if isinstance(error, ValidationError) else "alarms"
-            raise StoreError(f"this evaluation is by another version, whose {place!r} is not known") from None
+            location = ".".join(map(str, error.errors()[0]["loc"])) if isinstance(error, ValidationError) else "alarms"
+            raise StoreError(f"this evaluation was written by another version: cannot read its {location!r}") from None
 
 
 def evaluate(
@@ -193,28 +193,36 @@ def evaluate(
     fps: Mapping[str, float] | None = None,
     cameras: Mapping[str, str] | None = None,
 ) -> Evaluation:
-    """Judge systems on the same videos. Without labels or systems, the table has no rows.
+    """Evaluate several systems on the same videos.
 
-    labels    video id -> (frames,) of 1 (abnormal), 0 (normal), -1 (unknown, not judged); says which videos are judged
-    notes     what a reader must know of the data set
-    classes   video id -> class of its anomaly, or `normal`; None if that is not published
-    fps       video id -> frames per second; None: alarms are not judged by time
-    cameras   video id -> the camera that made it; None if that is not published
+    Args:
+        systems: The models, baselines and oracles to compare.
+        labels: Video ID -> frame labels (frames,): 1 anomalous, 0 normal, -1 unknown (ignored). Only these videos are
+            evaluated.
+        protocols: Score post-processing protocols, as returned by `find_protocols`.
+        notes: Caveats about the dataset, to include in the result.
+        classes: Video ID -> anomaly class or "normal". Enables the per-class and video-level metrics.
+        fps: Video ID -> frame rate. Enables the time-based alarm metrics.
+        cameras: Video ID -> camera. Enables the per-camera metrics.
 
-    Raises DatasetError if scores and labels do not fit: see `check_labels` and `check_scores`.
+    Returns:
+        The results, with one row per system and protocol. There are no rows if `labels` or `systems` is empty.
+
+    Raises:
+        DatasetError: Labels are invalid, or a labelled video does not have one finite score per frame.
     """
-    described = tuple(ProtocolInfo(p.name, p.version, p.description, p.published, p.defect) for p in protocols)
+    infos = tuple(ProtocolInfo(p.name, p.version, p.description, p.published, p.defect) for p in protocols)
     if not labels or not systems:
-        return Evaluation(protocols=described, notes=tuple(notes))
+        return Evaluation(protocols=infos, notes=tuple(notes))
     labels = {video: check_labels(video, values) for video, values in labels.items()}
-    kinds = Kinds(classes, cameras or {})
-    rows = tuple(row for system in systems for row in _rows(system, labels, protocols, kinds))
+    groups = Kinds(classes, cameras or {})
+    rows = tuple(row for system in systems for row in _rows(system, labels, protocols, groups))
     return Evaluation(
         rows,
-        described,
-        {video: _count(values) for video, values in labels.items()},
-        tuple(dict.fromkeys([*notes, *_without_snapshots(systems, protocols)])),
-        (*_one_class(labels), *_below_chance(rows)),
+        infos,
+        {video: _count_labels(values) for video, values in labels.items()},
+        tuple(dict.fromkeys([*notes, *_missing_snapshot_notes(systems, protocols)])),
+        (*_one_class_warnings(labels), *_below_chance_warnings(rows)),
         tuple(alarms(each.name, each.threshold, each.scores, labels, fps) for each in systems if each.threshold),
     )
 
@@ -222,21 +230,21 @@ def evaluate(
 def alarms(
     system: str, threshold: Threshold, scores: Scores, labels: Labels, fps: Mapping[str, float] | None = None
 ) -> Alarms:
-    """What a threshold gives on the labelled videos."""
+    """Evaluate an alarm threshold on the labelled videos."""
     frames = pooled({video: Frames.known(values, scores[video]) for video, values in labels.items()})
-    found = AlarmTest(scores, labels, fps).figures(threshold.value) if fps else AlarmFigures()
-    return Alarms(system, threshold, *rates_above(frames, threshold.value), found)
+    event_metrics = AlarmTest(scores, labels, fps).figures(threshold.value) if fps else AlarmFigures()
+    return Alarms(system, threshold, *rates_above(frames, threshold.value), event_metrics)
 
 
-def _rows(system: System, labels: Labels, protocols: Sequence[Protocol], kinds: Kinds) -> Iterator[Row]:
+def _rows(system: System, labels: Labels, protocols: Sequence[Protocol], groups: Kinds) -> Iterator[Row]:
     scores = check_scores(system.scores, labels)
     notes = [system.training] if system.training else []
     for protocol in protocols:
         if not protocol.picks:
-            yield _row(system, protocol, scores, labels, kinds, notes)
+            yield _row(system, protocol, scores, labels, groups, notes)
         elif picked := best_snapshot(system.snapshots, labels):
             best, note = picked
-            yield _row(system, protocol, best, labels, kinds, [*notes, note])
+            yield _row(system, protocol, best, labels, groups, [*notes, note])
 
 
 def _row(
@@ -244,70 +252,70 @@ def _row(
     protocol: Protocol,
     scores: Scores,
     labels: Labels,
-    kinds: Kinds,
+    groups: Kinds,
     notes: Sequence[str],
 ) -> Row:
-    changed = protocol.apply(scores)
+    processed = protocol.apply(scores)
     skip = protocol.skip_first
-    videos = {video: Frames.known(values[skip:], changed[video][skip:]) for video, values in labels.items()}
+    videos = {video: Frames.known(values[skip:], processed[video][skip:]) for video, values in labels.items()}
     video_auc = {video: auc(frames) for video, frames in videos.items()}
-    by_camera = camera_aucs(videos, kinds.cameras)
+    by_camera = camera_aucs(videos, groups.cameras)
     metrics = all_metrics(videos, video_auc) | camera_metrics(by_camera)
     by_class = {}
-    if (classes := kinds.classes) is not None:
+    if (classes := groups.classes) is not None:
         metrics |= video_metrics(videos, {video for video in videos if classes[video] != NORMAL})
         by_class = class_aucs(videos, classes, NORMAL)
     fpr, tpr = roc_points(pooled(videos))
-    notes = (*notes, *(f"{name}: {figure.note}" for name, figure in metrics.items() if figure.note))
+    notes = (*notes, *(f"{name}: {metric.note}" for name, metric in metrics.items() if metric.note))
     return Row(system.name, system.role, protocol.name, metrics, video_auc, fpr, tpr, notes, by_class, by_camera)
 
 
 def best_snapshot(snapshots: Scores, labels: Labels) -> tuple[Scores, str] | None:
-    """The scores of the snapshot with the highest micro AUC, the first of equals, and a note on the choice.
+    """Select the snapshot with the highest micro AUC, the first in a tie. Returns its scores and a note.
 
-    `snapshots`: see `System`. None if there are no snapshots, or no AUC because all labels are of one class.
+    `snapshots` is as in `System`. Returns None if there are no snapshots, or if all labels are of one class.
 
-    Raises DatasetError if videos have different numbers of snapshots, or scores and labels do not fit.
+    Raises DatasetError if videos have different numbers of snapshots, or if the scores do not match the labels.
     """
     counts = {snapshots[video].shape[1] for video in labels} if snapshots else {0}
     if len(counts) > 1:
-        raise DatasetError(f"videos have {min(counts)} to {max(counts)} snapshots of scores; score the model anew")
+        raise DatasetError(f"videos have {min(counts)} to {max(counts)} snapshots of scores; rerun the scoring")
     (count,) = counts
-    scores = [check_scores({video: snapshots[video][:, at] for video in labels}, labels) for at in range(count)]
-    found = [auc(pooled({v: Frames.known(values, each[v]) for v, values in labels.items()})).value for each in scores]
-    reached = [value for value in found if value is not None]
-    if not reached:
+    scores = [check_scores({video: snapshots[video][:, index] for video in labels}, labels) for index in range(count)]
+    aucs = [auc(pooled({v: Frames.known(values, each[v]) for v, values in labels.items()})).value for each in scores]
+    defined = [value for value in aucs if value is not None]
+    if not defined:
         return None
-    best = reached.index(max(reached))
+    best = defined.index(max(defined))
     return scores[best], (
-        f"snapshot {best + 1} of {count}, chosen on the test labels; micro AUC of the snapshots "
-        f"{min(reached):.4f} to {max(reached):.4f}, of the last {reached[-1]:.4f}"
+        f"snapshot {best + 1} of {count}, chosen on the test labels; snapshot micro AUC ranges from "
+        f"{min(defined):.4f} to {max(defined):.4f}, final model {defined[-1]:.4f}"
     )
 
 
-def _without_snapshots(systems: Sequence[System], protocols: Sequence[Protocol]) -> list[str]:
-    picking = [protocol.name for protocol in protocols if protocol.picks]
-    named = [system.name for system in systems if system.role == "model" and not system.snapshots]
-    return [f"not judged under {name}, having no snapshots: {', '.join(named)}" for name in picking if named]
+def _missing_snapshot_notes(systems: Sequence[System], protocols: Sequence[Protocol]) -> list[str]:
+    selecting = [protocol.name for protocol in protocols if protocol.picks]
+    models = [system.name for system in systems if system.role == "model" and not system.snapshots]
+    return [f"not evaluated under {name} (no snapshots): {', '.join(models)}" for name in selecting if models]
 
 
-def _count(labels: np.ndarray) -> VideoCount:
+def _count_labels(labels: np.ndarray) -> VideoCount:
     return VideoCount(len(labels), int((labels == 1).sum()), int((labels == UNKNOWN).sum()))
 
 
-def _one_class(labels: Labels) -> list[str]:
+def _one_class_warnings(labels: Labels) -> list[str]:
     reasons = {video: Frames.known(values, values).one_class for video, values in labels.items()}
     listed = [f"{video} ({reason})" for video, reason in reasons.items() if reason]
     more = f" and {len(listed) - LISTED} more" if len(listed) > LISTED else ""
     named = ", ".join(listed[:LISTED])
-    return [f"videos without an AUC of their own, left out of the macro AUC: {named}{more}"] if listed else []
+    return [f"videos excluded from the macro AUC because their AUC is undefined: {named}{more}"] if listed else []
 
 
-def _below_chance(rows: Sequence[Row]) -> list[str]:
-    """A model below chance is more often an inverted label or score than a bad model."""
+def _below_chance_warnings(rows: Sequence[Row]) -> list[str]:
+    """Warn about models below chance, which usually indicates inverted labels or scores."""
     values = [(row, row.metrics["micro_auc"].value) for row in rows if row.role == "model"]
     return [
-        f"{row.system}: micro AUC under {row.protocol!r} is below one half; are its scores or the labels inverted?"
+        f"{row.system}: micro AUC under {row.protocol!r} is below 0.5; are its scores or the labels inverted?"
         for row, value in values
         if value is not None and value < 0.5
     ]

@@ -1,4 +1,4 @@
-"""The moments of scored videos, with what is unusual in them and where: for the report, the commands and alarms."""
+"""The top events of scored videos, with their reasons and locations, for the report, the commands and alarms."""
 
 import math
 from collections.abc import Sequence
@@ -11,21 +11,21 @@ from features.evaluate.scores import Measures, Scores
 from features.models.events import Moment, moments, steady
 from features.utils.formatting import roughly
 
-MOST = 10  # moments of one video
-AROUND_SECONDS = 0.25  # on each side of the peak: objects in these frames give the reason
-LASTING_SECONDS = 1.0  # around the peak: their mean is told
-SHARE = 0.5  # of the first reason's score that a second one needs to be named, too
+MOST = 10
+AROUND_SECONDS = 0.25  # objects within this time of the peak determine the reason
+LASTING_SECONDS = 1.0  # the reported speed is averaged over this window around the peak
+SHARE = 0.5  # a second reason is named if it reaches this fraction of the first reason's score
 
 
 @dataclass(frozen=True)
 class Unusual:
-    """A moment, and the object that is most unusual in it.
+    """An event, with its most anomalous object and a description.
 
-    reason  in the model's words, e.g. `too fast`; "" if the model gives none
-    box     (x1, y1, x2, y2) in pixels, in frame `frame`; None if the model scores no objects
-    amount  how much of it there is, e.g. `too fast: 3.1 times the usual speed here`; "" if that is not measured
-    rarity  how often normal videos have as much, in words; "" if that is not known
-    common  whether that is so often that it is not unusual
+    reason  the model's reason, such as `too fast`; "" if the model gives none
+    box     x1, y1, x2, y2 in pixels, in frame `frame`; None if the model does not score objects
+    amount  the measurement in words, such as `too fast: 3.1 times the usual speed here`; "" if there is none
+    rarity  how often this occurs in normal video, in words; "" if unknown
+    common  whether it occurs too often in normal video to be called unusual
     """
 
     moment: Moment
@@ -38,13 +38,13 @@ class Unusual:
 
     @property
     def told(self) -> str:
-        """All of it in one line; "" for a model that measures nothing, whose score says more than its reason."""
+        """The full description in one line; "" for models without measurements, whose score is more informative."""
         return "; ".join(filter(None, (self.amount, self.rarity)))
 
     def called(self, name: str) -> "Unusual":
-        """The same moment, told with the name of its object, such as `a bicycle`.
+        """Return a copy whose description starts with the object's name, such as `a bicycle`.
 
-        Without a name the words stay as they are, and so they do if nothing is unusual.
+        The event is unchanged if the name is empty or nothing is unusual.
         """
         if not name or self.amount == NOTHING:
             return self
@@ -53,12 +53,12 @@ class Unusual:
 
 
 def unusual_moments(scores: Scores, source: str, fps: float, most: int = MOST) -> list[Unusual]:
-    """The highest moments of a video, the highest first. `source` is its sha256, `fps` its scored frames per second."""
-    found = islice(moments(steady(scores.frames(source), fps), fps), most)
+    """Return up to `most` events of a video, highest first. `source` is its SHA-256, `fps` its scored frame rate."""
+    events = islice(moments(steady(scores.frames(source), fps), fps), most)
     objects = scores.objects(source)
     reasons = scores.object_reasons(source) if scores.reasons else objects[:, 5:]
     measures = scores.measures(source)
-    return [described(moment, objects, reasons, scores.reasons, fps, measures) for moment in found]
+    return [described(event, objects, reasons, scores.reasons, fps, measures) for event in events]
 
 
 def described(
@@ -69,58 +69,59 @@ def described(
     fps: float,
     measures: Measures | None = None,
 ) -> Unusual:
-    """A moment with its reasons and its most unusual object.
+    """Find an event's reasons and its most anomalous object.
 
-    objects   (n, 6): frame, x1, y1, x2, y2, score, frames rising
-    reasons   (n, r): what each reason adds to the score of each object; `names` (r,) is empty if the model gives none
-    measures  of the same objects; None if the model does not measure them
+    objects   (n, 6): frame, x1, y1, x2, y2, score; sorted by frame
+    reasons   (n, r): each reason's contribution to each object's score; `names` (r,) is empty if the model gives none
+    measures  measurements of the same objects; None if the model has none
     """
-    reach = max(1, round(AROUND_SECONDS * fps))
-    near = slice(*np.searchsorted(objects[:, 0], (moment.peak - reach, moment.peak + reach + 1)).tolist())
+    radius = max(1, round(AROUND_SECONDS * fps))
+    near = slice(*np.searchsorted(objects[:, 0], (moment.peak - radius, moment.peak + radius + 1)).tolist())
     if near.start == near.stop:
         return Unusual(moment)
-    highest = reasons[near].max(axis=0)
-    first = int(highest.argmax())
+    maxima = reasons[near].max(axis=0)
+    first = int(maxima.argmax())
     row = near.start + int(reasons[near][:, first].argmax())
     frame, *box, _ = objects[row].tolist()
-    named = (
-        [names[each] for each in np.argsort(-highest)[:2] if highest[each] >= SHARE * highest[first]] if names else []
+    top_reasons = (
+        [names[each] for each in np.argsort(-maxima)[:2] if maxima[each] >= SHARE * maxima[first]] if names else []
     )
-    found = Unusual(moment, ", ".join(named), tuple(box), int(frame))
+    event = Unusual(moment, ", ".join(top_reasons), tuple(box), int(frame))
     if measures is None:
-        return found
-    times = math.nan if np.isnan(measures.times[row]) else _lasting(objects[:, 0], measures.times, moment.peak, fps)
+        return event
+    times = (
+        math.nan
+        if np.isnan(measures.times[row])
+        else _mean_speed_ratio(objects[:, 0], measures.times, moment.peak, fps)
+    )
     compared = moment.score, measures.normal
-    return replace(found, amount=amount(named, times, *compared), rarity=rarity(*compared), common=common(*compared))
+    return replace(
+        event, amount=amount(top_reasons, times, *compared), rarity=rarity(*compared), common=common(*compared)
+    )
 
 
-def _lasting(frames: np.ndarray, times: np.ndarray, peak: int, fps: float) -> float:
-    """How many times the usual speed there is in the second around a peak: the mean over its frames.
+def _mean_speed_ratio(frames: np.ndarray, times: np.ndarray, peak: int, fps: float) -> float:
+    """Return the per-frame maximum speed ratio, averaged over the second around a peak.
 
-    The highest of them alone may be an error of a frame. Scores are means over about as long, so both rise together.
+    A single frame's value may be a flow error. Scores are smoothed over a similar window, so the two rise together.
     """
     near = slice(*np.searchsorted(frames, (peak - LASTING_SECONDS * fps / 2, peak + LASTING_SECONDS * fps / 2 + 1)))
-    highest = [
-        np.fmax.reduce(of_frame) for of_frame in np.split(times[near], np.flatnonzero(np.diff(frames[near])) + 1)
-    ]
-    return float(np.nanmean(highest))
+    maxima = [np.fmax.reduce(ratios) for ratios in np.split(times[near], np.flatnonzero(np.diff(frames[near])) + 1)]
+    return float(np.nanmean(maxima))
 
 
-# How much there is of what is unusual, and how rare that is, in the words of a user. The page, the summary, clips and
-# alarms all take their words from here. So a moment is told in the same way everywhere.
-
-FAST = "too fast"  # the reason that is measured in times of the usual speed
-# Scores are estimates. That no normal video has as much is said only of what is rarer by such a factor than they are
-# long: then it is true in 19 of 20 cases.
+FAST = "too fast"  # the reason that is measured as a multiple of the usual speed
+# Scores are estimates. An event is called "never seen" only if its return period exceeds the duration of the normal
+# video by this factor, which makes the claim true in 19 of 20 cases.
 SURE = 20
 NOTHING = "nothing unusual"
-COMMON = np.log(600)  # what normal videos have more often is not called unusual
+COMMON = np.log(600)  # events with a shorter log return period are not called unusual
 
 
 def amount(reasons: Sequence[str], times: float, score: float, normal: float) -> str:
-    """What is unusual, and how much of it there is.
+    """Describe what is unusual about an event, and by how much.
 
-    Nobody calls it too much without normal videos, or if these often have as much.
+    A speed is called "too fast" only if there are normal videos and it is rare in them.
 
     >>> amount(["too fast"], 3.14, score=9, normal=240), amount(["too fast"], 14.2, score=9, normal=0)
     ('too fast: 3.1 times the usual speed here', '14 times the usual speed here')
@@ -129,27 +130,31 @@ def amount(reasons: Sequence[str], times: float, score: float, normal: float) ->
     """
     if FAST not in reasons or np.isnan(times):
         return NOTHING if common(score, normal) else ", ".join(reasons)
-    much = f"{times:.{1 if times < 9.95 else 0}f} times the usual speed here"
+    speed = f"{times:.{1 if times < 9.95 else 0}f} times the usual speed here"
     if normal and not common(score, normal):
-        return f"{', '.join(reasons)}: {much}"
-    return ", ".join([much, *(reason for reason in reasons if reason != FAST)])
+        return f"{', '.join(reasons)}: {speed}"
+    return ", ".join([speed, *(reason for reason in reasons if reason != FAST)])
 
 
 def common(score: float, normal: float) -> bool:
-    """Whether normal videos have as much so often that it is not unusual; False without any."""
+    """Return whether a score occurs too often in normal video to be unusual. False without normal video."""
     return bool(normal and score <= COMMON)
 
 
 def rarity(score: float, normal: float) -> str:
-    """How often `normal` seconds of normal video have as much; "" without any.
+    """Describe how often a score occurs in `normal` seconds of normal video; "" if there is no normal video.
 
-    >>> rarity(np.log(2400), normal=36_000), rarity(np.log(2400), normal=600), rarity(35.1, normal=240)
-    ('normal videos have as much once in 40 minutes', 'normal videos have as much at most once in 10 minutes', \
-'none of the 4 minutes of normal video has as much')
+    >>> rarity(np.log(2400), normal=36_000)
+    'seen about once every 40 minutes in normal footage'
+    >>> rarity(np.log(2400), normal=600)
+    'seen at most once every 10 minutes in normal footage'
+    >>> rarity(35.1, normal=240)
+    'never seen in 4 minutes of normal footage'
     """
     if not normal:
         return ""
     if score > np.log(SURE * normal):
-        return f"none of the {roughly(normal)} of normal video has as much"
+        return f"never seen in {roughly(normal)} of normal footage"
     seconds = float(np.exp(score))
-    return f"normal videos have as much {'at most ' * (seconds > normal)}once in {roughly(min(seconds, normal))}"
+    period = roughly(min(seconds, normal)).removeprefix("1 ")
+    return f"seen {'at most' if seconds > normal else 'about'} once every {period} in normal footage"

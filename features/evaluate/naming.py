@@ -1,4 +1,4 @@
-"""What the object of a moment is called, by what a detector sees around it."""
+"""Naming the object in an event, such as "a bicycle", from the detections that overlap its box."""
 
 from collections.abc import Sequence
 from typing import NamedTuple
@@ -7,45 +7,51 @@ import numpy as np
 
 from features.evaluate.tracking import overlaps
 
-# Detectors find these reliably. Of small objects, such as a bench or a skateboard, they invent many.
+# Classes that detectors find reliably. Small objects, such as benches or skateboards, give many false positives.
 NAMED = ("person", "bicycle", "car", "motorcycle", "bus", "truck", "train")
 RIDDEN = ("bicycle", "motorcycle")
-SURE = 0.7  # the least score of a detection that gives a name
-FIT = 0.3  # the least overlap (intersection over union) with the moment's box
-LOW = 0.1  # of a vehicle's height: so far below it the feet of its rider may be
+SURE = 0.7  # minimum confidence of a detection
+FIT = 0.3  # minimum IoU with the event's box
+LOW = 0.1  # how far a rider's feet may be below the vehicle, as a fraction of its height
 
 Box = tuple[float, float, float, float]
 
 
 class Thing(NamedTuple):
-    """Something that a detector has named, with its corners x1, y1, x2, y2 in pixels."""
+    """A detection: its class name, and its box x1, y1, x2, y2 in pixels."""
 
     name: str
     box: Box
 
 
 def name_of(box: Box, things: Sequence[Thing]) -> str:
-    """What is in a moment's box, such as `a bicycle`; "" if nothing fits.
+    """Name the detection that best matches an event's box, such as `a bicycle`; "" if none matches.
 
-    Who rides a vehicle is a part of it. Both together, or one of them, may be what moves in the box.
+    A rider counts as part of the vehicle. The box may match the vehicle, the rider, or both together.
 
     >>> rider, bicycle = Thing("person", (4, 0, 16, 30)), Thing("bicycle", (0, 15, 20, 35))
     >>> name_of((4, 0, 16, 30), [rider, bicycle]), name_of((4, 0, 16, 30), [rider]), name_of((90, 0, 99, 9), [rider])
     ('a bicycle', 'a person', '')
     """
-    riders = {thing: [other for other in things if rides(other, thing)] for thing in things}
-    riding = {rider for found in riders.values() for rider in found}
-    best, called = FIT, ""
-    for thing in (thing for thing in things if thing not in riding):
-        parts = [thing.box, *(part for rider in riders[thing] for part in (rider.box, around(thing.box, rider.box)))]
-        fit = float(overlaps(np.array([box], np.float64), np.array(parts, np.float64)).max())
-        if fit >= best:
-            best, called = fit, f"a {thing.name}"
-    return called
+    riders = {detection: [other for other in things if rides(other, detection)] for detection in things}
+    riding = {rider for people in riders.values() for rider in people}
+    best, name = FIT, ""
+    for detection in (detection for detection in things if detection not in riding):
+        parts = [
+            detection.box,
+            *(part for rider in riders[detection] for part in (rider.box, around(detection.box, rider.box))),
+        ]
+        iou = float(overlaps(np.array([box], np.float64), np.array(parts, np.float64)).max())
+        if iou >= best:
+            best, name = iou, f"a {detection.name}"
+    return name
 
 
 def rides(person: Thing, vehicle: Thing) -> bool:
-    """Whether a person is on a vehicle: above its middle, with the feet at its height. Who walks by stands lower."""
+    """Return whether a person is riding a vehicle: within its width, head above it and feet level with it.
+
+    The feet of a pedestrian who passes in front are lower.
+    """
     if person.name != "person" or vehicle.name not in RIDDEN:
         return False
     left, top, right, bottom = vehicle.box
@@ -54,5 +60,5 @@ def rides(person: Thing, vehicle: Thing) -> bool:
 
 
 def around(one: Box, other: Box) -> Box:
-    """The smallest box around two."""
+    """Return the smallest box that contains both boxes."""
     return min(one[0], other[0]), min(one[1], other[1]), max(one[2], other[2]), max(one[3], other[3])

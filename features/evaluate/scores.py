@@ -1,4 +1,4 @@
-"""Reading a `scores` artifact, video by video. `features.models.scores` writes it."""
+"""Reader for `scores` artifacts. `features.models.scores` writes them."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -29,13 +29,13 @@ from features.utils.safe_read import from_record
 
 @dataclass(frozen=True)
 class Threshold:
-    """A model calls frames that score above `value` abnormal. The threshold comes from normal videos.
+    """A model's alarm threshold, calibrated on normal videos. Frames that score above `value` are anomalous.
 
-    quantile   the share of their frames that lie below it
-    per_hour   false alarms in an hour that it allows; None if only the quantile was asked for
-    hours      length of these videos
-    estimated  scores are logarithms of the seconds in which normal videos have as much once. So the threshold is
-               known before any score, and may be rarer than these videos are long
+    quantile   fraction of the normal frames below the threshold
+    per_hour   allowed false alarms per hour; None if the threshold was set by quantile only
+    hours      duration of the normal videos
+    estimated  whether scores are log return periods in seconds. The threshold is then computed analytically, and its
+               return period may exceed the duration of the normal videos
     """
 
     quantile: float
@@ -46,25 +46,24 @@ class Threshold:
 
     @property
     def rule(self) -> str:
-        """How it was found, in words."""
+        """A plain-language description of how the threshold was set."""
         if self.per_hour is None:
-            return f"{100 * self.quantile:g} % of its scores of normal training data lie below"
+            return f"{100 * self.quantile:g} % of the scores of normal training data are below it"
         if self.estimated:
-            often = f"what normal videos have once in {roughly(3600 / self.per_hour)}"
-            return f"{often}, estimated from {roughly(3600 * self.hours)} of them"
-        kept = f"in {duration(3600 * self.hours)} of normal videos that it did not remember"
+            period = roughly(3600 / self.per_hour).removeprefix("1 ")
+            return f"reached about once every {period}, estimated from {roughly(3600 * self.hours)} of normal footage"
+        footage = f"in {duration(3600 * self.hours)} of held-out normal footage"
         if self.per_hour * self.hours < 1:
-            return f"no false alarm {kept}; that is too short to promise {self.per_hour:g} an hour"
-        return f"at most {self.per_hour:g} false alarm{'' if self.per_hour == 1 else 's'} an hour {kept}"
+            return f"no false alarms {footage}; that is too short to guarantee at most {self.per_hour:g} per hour"
+        return f"at most {self.per_hour:g} false alarm{'' if self.per_hour == 1 else 's'} per hour {footage}"
 
 
 @dataclass(frozen=True)
 class Measures:
-    """What a model measures beside its scores and reasons, so that its moments can be told in words.
+    """Physical measurements that let a model's events be described in words instead of scores.
 
-    times   (n,): how many times the usual speed of its place each object has; NaN where that was not measured
-    normal  seconds of normal video. A score is the logarithm of the seconds in which normal videos have as much once.
-            0 without normal videos: then a score says nothing but which moment is higher
+    times   (n,): each object's speed as a multiple of the usual speed at its location; NaN if it was not measured
+    normal  seconds of normal video behind the scores, which are log return periods. If it is 0, scores only rank events
     """
 
     times: np.ndarray
@@ -72,10 +71,18 @@ class Measures:
 
 
 class Scores:
-    """The scores of many videos. `source` is always the sha256 of a video.
+    """The anomaly scores of one model for many videos. Higher scores are more anomalous.
 
-    Raises Damaged if the artifact has offsets for another number of videos. Methods raise NotStored for a video that
-    was not scored.
+    Videos are identified by `source`, the SHA-256 of their content.
+
+    Args:
+        artifact: A `scores` artifact.
+
+    Attributes:
+        sources: The SHA-256 of each scored video.
+
+    Raises:
+        Damaged: The artifact's offsets do not match its number of videos.
     """
 
     def __init__(self, artifact: Artifact) -> None:
@@ -85,73 +92,124 @@ class Scores:
         self._objects = np.asarray(artifact[OBJECT_OFFSETS][:])
         self._row = {source: row for row, source in enumerate(self.sources)}
         if not len(self._frames) == len(self._objects) == len(self.sources) + 1:
-            what = f"{len(self.sources)} videos and {len(self._frames) - 1} offsets"
+            mismatch = f"{len(self.sources)} videos but {len(self._frames) - 1} offsets"
             with artifact.naming_damage():
-                raise Damaged(f"scores {artifact.key[:12]}: {what}")
+                raise Damaged(f"scores {artifact.key[:12]}: {mismatch}")
 
     def frames(self, source: str) -> np.ndarray:
-        """float32 (frames,): the score of each frame of a video; higher is more abnormal."""
-        return self._part(SCORES, self._frames, source)
+        """Read the frame scores of one video.
+
+        Args:
+            source: SHA-256 of the video.
+
+        Returns:
+            float32 array (frames,).
+
+        Raises:
+            NotStored: The video was not scored.
+        """
+        return self._video_rows(SCORES, self._frames, source)
 
     @property
     def has_snapshots(self) -> bool:
-        """Whether earlier states of the model were scored, too."""
+        """Whether training snapshots were scored in addition to the final model."""
         return SNAPSHOT_SCORES in self._artifact.names
 
     def snapshots(self, source: str) -> np.ndarray:
-        """float32 (frames, snapshots): the scores by each snapshot of the model, in the order of the training.
+        """Read the frame scores of one video for each training snapshot.
 
-        Raises NotStored if no snapshots were kept.
+        Args:
+            source: SHA-256 of the video.
+
+        Returns:
+            float32 array (frames, snapshots), in training order.
+
+        Raises:
+            NotStored: The video was not scored, or no snapshots were kept.
         """
         if not self.has_snapshots:
-            raise NotStored(f"scores {self._artifact.key[:12]} hold no snapshots; train with `snapshots` above 0")
-        return self._part(SNAPSHOT_SCORES, self._frames, source)
+            raise NotStored(f"scores {self._artifact.key[:12]} have no snapshots; train with `snapshots` above 0")
+        return self._video_rows(SNAPSHOT_SCORES, self._frames, source)
 
     def objects(self, source: str) -> np.ndarray:
-        """float32 (n, 6): frame, x1, y1, x2, y2, score of each object of a video; empty without scored objects."""
-        return self._part(OBJECT_SCORES, self._objects, source)
+        """Read the scored objects of one video.
+
+        Args:
+            source: SHA-256 of the video.
+
+        Returns:
+            float32 array (n, 6): frame, x1, y1, x2, y2, score. Empty if the model scores only frames.
+
+        Raises:
+            NotStored: The video was not scored.
+        """
+        return self._video_rows(OBJECT_SCORES, self._objects, source)
 
     @property
     def identified(self) -> bool:
-        """Whether objects are persons with ids."""
+        """Whether the objects are people with track IDs."""
         return OBJECT_IDS in self._artifact.names
 
     def ids(self, source: str) -> np.ndarray:
-        """int64 (n,): the id of each object of a video, in the order of `objects`.
+        """Read the track ID of each object in one video.
 
-        Raises NotStored if objects have no ids.
+        Args:
+            source: SHA-256 of the video.
+
+        Returns:
+            int64 array (n,), in the order of `objects`.
+
+        Raises:
+            NotStored: The video was not scored, or the objects have no IDs.
         """
         if not self.identified:
-            raise NotStored(f"scores {self._artifact.key[:12]} do not say who is who; only models of persons do")
-        return self._part(OBJECT_IDS, self._objects, source)
+            raise NotStored(f"scores {self._artifact.key[:12]} have no track IDs; only pose-based models write them")
+        return self._video_rows(OBJECT_IDS, self._objects, source)
 
     @property
     def reasons(self) -> tuple[str, ...]:
-        """Why objects can score high, in words, e.g. "too fast"; empty if the model gives no reasons."""
-        there = OBJECT_REASONS in self._artifact.names
-        return tuple(self._artifact[OBJECT_REASONS].spec.columns or ()) if there else ()
+        """Names of the reasons that explain object scores, such as "too fast". Empty if the model has none."""
+        stored = OBJECT_REASONS in self._artifact.names
+        return tuple(self._artifact[OBJECT_REASONS].spec.columns or ()) if stored else ()
 
     def object_reasons(self, source: str) -> np.ndarray:
-        """float32 (n, reasons): how much each of `reasons` adds to the score of each object, in the order of `objects`.
+        """Read how much each reason contributes to each object's score in one video.
 
-        Raises NotStored if the model gives no reasons.
+        Args:
+            source: SHA-256 of the video.
+
+        Returns:
+            float32 array (n, reasons), in the order of `objects` and `reasons`.
+
+        Raises:
+            NotStored: The video was not scored, or the model gives no reasons.
         """
         if not self.reasons:
-            raise NotStored(f"scores {self._artifact.key[:12]} give no reasons; only some models do, e.g. attributes")
-        return self._part(OBJECT_REASONS, self._objects, source)
+            raise NotStored(f"scores {self._artifact.key[:12]} have no reasons; use a model such as attributes")
+        return self._video_rows(OBJECT_REASONS, self._objects, source)
 
     @property
     def measured(self) -> bool:
-        """Whether the model measures what it finds, so that moments can be told without scores."""
+        """Whether the model provides `measures`, so that events can be described without raw scores."""
         return OBJECT_TIMES in self._artifact.names
 
     def measures(self, source: str) -> Measures | None:
-        """What is measured of the objects of a video, in the order of `objects`; None if the model measures nothing."""
+        """Read the speed measurements of the objects in one video.
+
+        Args:
+            source: SHA-256 of the video.
+
+        Returns:
+            The measurements, in the order of `objects`, or None if the model provides none.
+
+        Raises:
+            NotStored: The video was not scored.
+        """
         if not self.measured:
             return None
-        limit, strangers = self.threshold, self._artifact.meta["statistics"].get("strangers", ())
-        normal = 3600 * limit.hours if limit and limit.estimated and source not in strangers else 0.0
-        return Measures(self._part(OBJECT_TIMES, self._objects, source), normal)
+        threshold, unseen = self.threshold, self._artifact.meta["statistics"].get("strangers", ())
+        normal = 3600 * threshold.hours if threshold and threshold.estimated and source not in unseen else 0.0
+        return Measures(self._video_rows(OBJECT_TIMES, self._objects, source), normal)
 
     @property
     def has_cells(self) -> bool:
@@ -160,18 +218,28 @@ class Scores:
 
     @property
     def has_attention(self) -> bool:
-        """Whether it also says where it looked."""
+        """Whether the model also provides attention maps."""
         return CELL_ATTENTION in self._artifact.names
 
     def maps(self, source: str) -> Maps:
-        """The scores of the cells of a video, and where the model looked."""
-        row = self._require(source)
+        """Read the per-cell scores of one video. Requires `has_cells`.
+
+        Args:
+            source: SHA-256 of the video.
+
+        Returns:
+            The cell scores and, if the model has them, the attention maps; both float32 (frames, rows, columns).
+
+        Raises:
+            NotStored: The video was not scored.
+        """
+        row = self._video_index(source)
         grids = self._artifact[CELL_GRIDS][: row + 1]
         cells = np.diff(self._frames[: row + 2]) * grids.prod(axis=1)
-        place = slice(int(cells[:-1].sum()), int(cells.sum()))
+        span = slice(int(cells[:-1].sum()), int(cells.sum()))
         shape = (-1, *grids[-1].tolist())
         scores, attention = (
-            np.asarray(self._artifact[name][place], np.float32).reshape(shape) if name in self._artifact.names else None
+            np.asarray(self._artifact[name][span], np.float32).reshape(shape) if name in self._artifact.names else None
             for name in (CELL_SCORES, CELL_ATTENTION)
         )
         assert scores is not None
@@ -179,62 +247,88 @@ class Scores:
 
     @property
     def remarks(self) -> tuple[str, ...]:
-        """What a reader of these scores must know, in the model's words."""
+        """The model's caveats about these scores."""
         return tuple(self._artifact.meta["statistics"].get("remarks", ()))
 
     def remarks_of(self, source: str) -> tuple[str, ...]:
-        """What a reader must know of one video, in the model's words."""
+        """Return the model's caveats about one video.
+
+        Args:
+            source: SHA-256 of the video.
+
+        Returns:
+            One sentence per caveat; empty if there are none.
+        """
         return tuple(self._artifact.meta["statistics"].get("of_videos", {}).get(source, ()))
 
     def object_scores(self) -> np.ndarray:
-        """float32 (n,): the score of every object of all videos."""
+        """Read the scores of all objects in all videos.
+
+        Returns:
+            float32 array (n,).
+        """
         return np.asarray(self._artifact[OBJECT_SCORES][:])[:, 5]
 
     @property
     def objects_in_all(self) -> int:
-        """The number of objects in all videos together."""
+        """The total number of objects in all videos."""
         return int(self._objects[-1])
 
     @property
     def threshold(self) -> Threshold | None:
-        """The model's own threshold, if it has one."""
-        noted = self._artifact.meta["statistics"].get("threshold")
-        return from_record(Threshold, noted) if noted else None
+        """The model's alarm threshold, or None if it has none."""
+        record = self._artifact.meta["statistics"].get("threshold")
+        return from_record(Threshold, record) if record else None
 
     @property
     def days(self) -> tuple[Mapping[str, Any], ...]:
-        """What a model noted of the days of cameras; empty if it knows none (`features.models.unusual.day`)."""
+        """Hourly activity of each camera that has a daily profile. Only the `unusual` model records it."""
         return tuple(self._artifact.meta["statistics"].get("days", ()))
 
     def by_video(self, sources: Mapping[str, str]) -> dict[str, np.ndarray]:
-        """Video id -> frame scores, from video id -> sha256. Videos that were not scored are left out."""
+        """Read the frame scores of several videos.
+
+        Args:
+            sources: Video ID -> SHA-256.
+
+        Returns:
+            Video ID -> float32 array (frames,). Videos that were not scored are omitted.
+        """
         return {video: self.frames(source) for video, source in sources.items() if source in self._row}
 
     def snapshots_by_video(self, sources: Mapping[str, str]) -> dict[str, np.ndarray]:
-        """The same for snapshots: video id -> scores (frames, snapshots). Empty if no snapshots were kept."""
+        """Read the snapshot scores of several videos.
+
+        Args:
+            sources: Video ID -> SHA-256.
+
+        Returns:
+            Video ID -> float32 array (frames, snapshots). Videos that were not scored are omitted. Empty if no
+                snapshots were kept.
+        """
         kept = sources.items() if self.has_snapshots else ()
         return {video: self.snapshots(source) for video, source in kept if source in self._row}
 
-    def _part(self, name: str, offsets: np.ndarray, source: str) -> np.ndarray:
-        row = self._require(source)
+    def _video_rows(self, name: str, offsets: np.ndarray, source: str) -> np.ndarray:
+        row = self._video_index(source)
         return np.asarray(self._artifact[name][int(offsets[row]) : int(offsets[row + 1])])
 
-    def _require(self, source: str) -> int:
+    def _video_index(self, source: str) -> int:
         if source not in self._row:
             raise NotStored(
-                f"scores {self._artifact.key[:12]} hold no video {source[:12]}; score it, or look at its id"
+                f"scores {self._artifact.key[:12]} do not include video {source[:12]}; score it or check its ID"
             )
         return self._row[source]
 
 
 def person_scores(found: People, objects: np.ndarray, ids: np.ndarray) -> np.ndarray:
-    """float64 (n,): the score of each of n people, from objects (m, 6) and their ids (m,); NaN for no score.
+    """Look up the score of each of n poses in objects (m, 6) with track `ids` (m,). Returns float64 (n,).
 
-    If a person has several scores in one frame, the highest counts.
+    Poses without a score get NaN. If a person has several scores in one frame, the highest is used.
     """
     scored: dict[tuple[int, int], float] = {}
-    who = zip(objects[:, 0].astype(np.int64).tolist(), ids.tolist(), strict=True)
-    for place, score in zip(who, objects[:, 5].tolist(), strict=True):
-        scored[place] = max(score, scored.get(place, -np.inf))
-    places = zip(found.frames.tolist(), found.ids.tolist(), strict=True)
-    return np.array([scored.get(place, np.nan) for place in places], np.float64)
+    object_keys = zip(objects[:, 0].astype(np.int64).tolist(), ids.tolist(), strict=True)
+    for key, score in zip(object_keys, objects[:, 5].tolist(), strict=True):
+        scored[key] = max(score, scored.get(key, -np.inf))
+    pose_keys = zip(found.frames.tolist(), found.ids.tolist(), strict=True)
+    return np.array([scored.get(key, np.nan) for key in pose_keys], np.float64)

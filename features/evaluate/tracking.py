@@ -1,4 +1,4 @@
-"""Metrics of tracks: MOTA and identity switches (CLEAR MOT), and the identity F1 score (IDF1).
+"""Multi-object tracking metrics: MOTA and identity switches (CLEAR MOT), and the identity F1 score (IDF1).
 
 Bernardin & Stiefelhagen, "Evaluating Multiple Object Tracking Performance: The CLEAR MOT Metrics" (EURASIP JIVP 2008);
 Ristani et al., "Performance Measures and a Data Set for Multi-Target, Multi-Camera Tracking" (ECCV workshops 2016).
@@ -11,17 +11,17 @@ import numpy as np
 
 from features.evaluate.metrics import Figure
 
-# A found box can match a true one from this overlap (IoU) on, as in the MOT Challenge.
+# Minimum IoU for a predicted box to match a ground-truth box, as in the MOT Challenge.
 LEAST = 0.5
 
 
 @dataclass(frozen=True)
 class Trajectories:
-    """Boxes with ids. An id occurs at most once in a frame. Rows with an id below 0 are ignored.
+    """Boxes with track IDs. An ID occurs at most once per frame, and rows with a negative ID are ignored.
 
     frames  int64 (n,)
     ids     int64 (n,)
-    boxes   float64 (n, 4): x1, y1, x2, y2 in pixels, edge to edge
+    boxes   float64 (n, 4): x1, y1, x2, y2 in continuous pixel coordinates
     """
 
     frames: np.ndarray
@@ -29,24 +29,24 @@ class Trajectories:
     boxes: np.ndarray
 
     def named(self) -> "Trajectories":
-        """The rows with an id."""
+        """Return the rows that have an ID."""
         keep = self.ids >= 0
         return Trajectories(self.frames[keep], self.ids[keep], self.boxes[keep])
 
     def frame(self, number: int) -> tuple[np.ndarray, np.ndarray]:
-        """Ids (k,) and boxes (k, 4) of a frame."""
+        """Return the IDs (k,) and boxes (k, 4) in one frame."""
         here = self.frames == number
         return self.ids[here], self.boxes[here]
 
 
 @dataclass(frozen=True)
 class Tally:
-    """Counts of what tracking got right and wrong. Counts of several videos can be added.
+    """The counts behind MOTA and IDF1. Counts of several videos can be added.
 
-    truth, found   numbers of true boxes and of found boxes
-    missed, false  true boxes without a match, found boxes without a match
-    switches       how often a true track goes on with another found track
-    identified     matching boxes, if each true track may match one found track only; chosen over the whole video
+    truth, found   numbers of ground-truth boxes and of predicted boxes
+    missed, false  false negatives and false positives
+    switches       identity switches
+    identified     identity true positives (IDTP): matches under the best one-to-one assignment of whole tracks
     """
 
     truth: int = 0
@@ -61,89 +61,97 @@ class Tally:
 
     @property
     def mota(self) -> Figure:
-        """1 - (missed + false + switches) / true boxes; below 0 where there are more errors than true boxes."""
+        """MOTA: 1 - (misses + false positives + switches) / ground-truth boxes. It can be negative."""
         if self.truth == 0:
-            return Figure(None, "no true box")
+            return Figure(None, "no ground-truth boxes")
         return Figure(1 - (self.missed + self.false + self.switches) / self.truth)
 
     @property
     def idf1(self) -> Figure:
-        """2 identified / (true + found boxes)."""
+        """IDF1: 2 IDTP / (ground-truth boxes + predicted boxes)."""
         if self.truth + self.found == 0:
-            return Figure(None, "no box, neither true nor found")
+            return Figure(None, "no ground-truth or predicted boxes")
         return Figure(2 * self.identified / (self.truth + self.found))
 
 
 def tally(truth: Trajectories, found: Trajectories, least: float = LEAST) -> Tally:
-    """Count one video. Boxes can match if their overlap (IoU) is `least` or more."""
+    """Count the tracking errors in one video. Boxes can match if their IoU is at least `least`."""
     truth, found = truth.named(), found.named()
     matched = switches = 0
-    continued: dict[int, int] = {}
-    holder: dict[int, int] = {}
-    for true_ids, found_ids, overlap in _frames(truth, found):
-        kept = _kept(true_ids, found_ids, overlap >= least, continued, holder)
+    last_match: dict[int, int] = {}
+    last_owner: dict[int, int] = {}
+    for true_ids, predicted_ids, overlap in _iter_frames(truth, found):
+        kept = _persistent_matches(true_ids, predicted_ids, overlap >= least, last_match, last_owner)
         for row, column in _matches(np.where(overlap >= least, overlap, 0.0), kept):
-            who, by = int(true_ids[row]), int(found_ids[column])
-            switches += continued.get(who, by) != by
-            continued[who], holder[by] = by, who
+            true_id, predicted_id = int(true_ids[row]), int(predicted_ids[column])
+            switches += last_match.get(true_id, predicted_id) != predicted_id
+            last_match[true_id], last_owner[predicted_id] = predicted_id, true_id
             matched += 1
-    count, listed = len(truth.ids), len(found.ids)
-    return Tally(count, listed, count - matched, listed - matched, switches, _identified(truth, found, least))
+    count, predicted = len(truth.ids), len(found.ids)
+    return Tally(
+        count, predicted, count - matched, predicted - matched, switches, _identity_true_positives(truth, found, least)
+    )
 
 
 def overlaps(boxes: np.ndarray, others: np.ndarray) -> np.ndarray:
-    """(n, m): intersection over union of boxes (n, 4) with others (m, 4), edge to edge; 0 for boxes without area."""
+    """Compute the pairwise IoU (n, m) of boxes (n, 4) and (m, 4) in continuous coordinates; 0 for empty boxes."""
     low = np.maximum(boxes[:, None, :2], others[None, :, :2])
     high = np.minimum(boxes[:, None, 2:], others[None, :, 2:])
-    both = np.clip(high - low, 0, None).prod(axis=2)
-    area, other = ((found[:, 2:] - found[:, :2]).prod(axis=1) for found in (boxes, others))
-    union = area[:, None] + other[None, :] - both
-    return np.asarray(np.divide(both, union, out=np.zeros_like(both), where=union > 0))
+    intersection = np.clip(high - low, 0, None).prod(axis=2)
+    area, other = ((corners[:, 2:] - corners[:, :2]).prod(axis=1) for corners in (boxes, others))
+    union = area[:, None] + other[None, :] - intersection
+    return np.asarray(np.divide(intersection, union, out=np.zeros_like(intersection), where=union > 0))
 
 
-def _frames(truth: Trajectories, found: Trajectories) -> Iterator[tuple[np.ndarray, np.ndarray, np.ndarray]]:
-    """True ids, found ids and their overlaps in each frame that has any of them."""
-    for number in np.unique(np.concatenate([truth.frames, found.frames])).tolist():
-        (true_ids, boxes), (found_ids, others) = truth.frame(number), found.frame(number)
-        yield true_ids, found_ids, overlaps(boxes, others)
+def _iter_frames(truth: Trajectories, predicted: Trajectories) -> Iterator[tuple[np.ndarray, np.ndarray, np.ndarray]]:
+    """Yield the ground-truth IDs, the predicted IDs and their IoU matrix for each frame with boxes."""
+    for number in np.unique(np.concatenate([truth.frames, predicted.frames])).tolist():
+        (true_ids, boxes), (predicted_ids, others) = truth.frame(number), predicted.frame(number)
+        yield true_ids, predicted_ids, overlaps(boxes, others)
 
 
-def _kept(
-    true_ids: np.ndarray, found_ids: np.ndarray, valid: np.ndarray, continued: dict[int, int], holder: dict[int, int]
+def _persistent_matches(
+    true_ids: np.ndarray,
+    predicted_ids: np.ndarray,
+    valid: np.ndarray,
+    last_match: dict[int, int],
+    last_owner: dict[int, int],
 ) -> list[tuple[int, int]]:
-    """Pairs (row, column) that matched last time and still overlap. They stay, even if others fit better."""
-    columns = {int(by): column for column, by in enumerate(found_ids)}
+    """Return the previous matches (row, column) that are still valid. They persist even if a better match exists."""
+    columns = {int(predicted_id): column for column, predicted_id in enumerate(predicted_ids)}
     pairs = []
-    for row, who in enumerate(true_ids.tolist()):
-        by = continued.get(who, -1)
-        if holder.get(by) == who and by in columns and valid[row, columns[by]]:
-            pairs.append((row, columns[by]))
+    for row, true_id in enumerate(true_ids.tolist()):
+        predicted_id = last_match.get(true_id, -1)
+        if last_owner.get(predicted_id) == true_id and predicted_id in columns and valid[row, columns[predicted_id]]:
+            pairs.append((row, columns[predicted_id]))
     return pairs
 
 
 def _matches(overlap: np.ndarray, kept: list[tuple[int, int]]) -> list[tuple[int, int]]:
-    """The kept pairs, and of the rest as many pairs as possible with the largest overlap. Overlap 0 is no match."""
+    """Extend the `kept` pairs by Hungarian matching, maximising the count and then the IoU. IoU 0 never matches."""
     free = overlap.copy()
     for row, column in kept:
         free[row, :] = free[:, column] = 0
-    # One more pair counts more than any overlap.
+    # The offset makes one more match worth more than any gain in IoU.
     rows, columns = _assignment(np.where(free > 0, free + free.size, 0))
-    found = [(row, column) for row, column in zip(rows.tolist(), columns.tolist(), strict=True) if free[row, column]]
-    return kept + found
+    matched = [(row, column) for row, column in zip(rows.tolist(), columns.tolist(), strict=True) if free[row, column]]
+    return kept + matched
 
 
-def _identified(truth: Trajectories, found: Trajectories, least: float) -> int:
-    """How many boxes match under the best one-to-one choice of true and found tracks."""
-    who, by = np.unique(truth.ids), np.unique(found.ids)
-    together = np.zeros((len(who), len(by)), np.int64)
-    for true_ids, found_ids, overlap in _frames(truth, found):
-        together[np.ix_(np.searchsorted(who, true_ids), np.searchsorted(by, found_ids))] += overlap >= least
-    return int(together[_assignment(together)].sum())
+def _identity_true_positives(truth: Trajectories, predicted: Trajectories, least: float) -> int:
+    """Count the identity true positives under the best one-to-one assignment of tracks."""
+    true_tracks, predicted_tracks = np.unique(truth.ids), np.unique(predicted.ids)
+    matches = np.zeros((len(true_tracks), len(predicted_tracks)), np.int64)
+    for true_ids, predicted_ids, overlap in _iter_frames(truth, predicted):
+        matches[np.ix_(np.searchsorted(true_tracks, true_ids), np.searchsorted(predicted_tracks, predicted_ids))] += (
+            overlap >= least
+        )
+    return int(matches[_assignment(matches)].sum())
 
 
 def _assignment(gains: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
-    """Rows and columns of the best one-to-one choice."""
-    from scipy.optimize import linear_sum_assignment  # slow to import, and few who import this module call it
+    """Return the rows and columns of the maximum-weight assignment (Hungarian matching)."""
+    from scipy.optimize import linear_sum_assignment  # slow to import, and rarely needed
 
     rows, columns = linear_sum_assignment(gains, maximize=True)
     return rows, columns

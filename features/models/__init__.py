@@ -1,1 +1,1 @@
-"""Models, published ones and ours: each trains on features, and scores the frames of videos."""
+"""Video anomaly detection models. Each trains on stored features and scores the frames of videos."""

@@ -1,4 +1,4 @@
-"""Bags for weakly supervised training: the clips of one video are a bag, and only the video's label is known."""
+"""Bags for multiple-instance learning (MIL): the clips of a video form a bag with one video-level label."""
 
 import tempfile
 from collections.abc import Callable, Sequence
@@ -24,12 +24,12 @@ AnyBagRecipe = TypeVar("AnyBagRecipe", bound=BagModelRecipe)
 
 @dataclass(frozen=True)
 class Bags:
-    """The features of many videos, in one mapped file.
+    """The clip features of many videos, in one memory-mapped file.
 
-    rows         float32 (rows of all videos, ...): the prepared features, one video after the other
-    offsets      int64 (videos + 1,): where the rows of each video begin
+    rows         float32 (rows of all videos, ...): the preprocessed features, concatenated
+    offsets      int64 (videos + 1,): the first row of each video
     annotations  the annotation of each video
-    keys         the key of each video's clips
+    keys         the key of each video's `clips` artifact
     """
 
     rows: np.ndarray
@@ -38,57 +38,57 @@ class Bags:
     keys: tuple[str, ...]
 
     def __len__(self) -> int:
-        """Number of videos."""
+        """Return the number of videos."""
         return len(self.annotations)
 
     def __getitem__(self, video: int) -> np.ndarray:
-        """float32 (rows, ...) of one video."""
+        """Return the features of one video, float32 (rows, ...)."""
         return self.rows[self.offsets[video] : self.offsets[video + 1]]
 
     @property
     def channels(self) -> int:
-        """How many numbers a feature has."""
+        """The feature dimension."""
         return int(self.rows.shape[-1])
 
     @property
     def abnormal(self) -> np.ndarray:
-        """bool (videos,): True if something abnormal happens in the video."""
+        """Whether each video is anomalous, bool (videos,)."""
         return np.array([annotation.abnormal for annotation in self.annotations])
 
     def identity(self, recipe: Recipe) -> str:
-        """A digest that names the training by this recipe on these videos."""
+        """Return a digest that identifies a training run with `recipe` on these videos."""
         return digest("training", [recipe.digest, self.keys, [str(annotation) for annotation in self.annotations]])
 
     def facts(self) -> dict[str, int]:
-        """Facts about the training videos, for the model artifact."""
+        """Return statistics of the training set, for the model artifact."""
         abnormal = int(self.abnormal.sum())
         return {"videos": len(self), "abnormal_videos": abnormal, "rows": len(self.rows), "channels": self.channels}
 
 
 def in_order(videos: Sequence[Features]) -> list[Features]:
-    """The videos sorted by digest. So a model does not depend on the names of its videos, as its key does not."""
+    """Sort videos by digest, so that a model, like its key, does not depend on the video names."""
     return sorted(videos, key=lambda video: (video.source, str(video.annotation)))
 
 
 def gather(videos: Sequence[Features], prepare: Prepare, folder: Path) -> Bags:
-    """Prepare the features of each video, and collect them in the order of `in_order`.
+    """Preprocess each video's clip features and collect them into bags, sorted by digest.
 
-    `prepare` gets clips (clips, crops, channels) and returns float32 (rows, ...). The file in `folder` has no name, so
-    nothing is left behind, however training ends.
+    `prepare` maps (clips, crops, channels) to float32 (rows, ...). The backing file in `folder` is anonymous, so
+    nothing is left behind if training is killed.
 
-    Raises DatasetError if a video has no annotation, or if its features are not numbers or have another shape than
-    those of the first video.
+    Raises DatasetError if a video has no annotation, or if its features are not finite or differ in shape from those of
+    the first video.
     """
-    chosen = in_order(videos)
-    annotations = tuple(annotation_of(video) for video in chosen)
+    ordered = in_order(videos)
+    annotations = tuple(annotation_of(video) for video in ordered)
     keys, lengths, shape = [], [], ()
     with tempfile.TemporaryFile(dir=folder) as file:
-        for video in chosen:
+        for video in ordered:
             with video.open("clips") as artifact:
                 rows = np.ascontiguousarray(prepare(read_clips(artifact).features), np.float32)
                 keys.append(artifact.key)
             shape = shape or rows.shape[1:]
-            _check(rows, shape, video)
+            _check_features(rows, shape, video)
             file.write(rows.data)
             lengths.append(len(rows))
         file.flush()
@@ -97,23 +97,23 @@ def gather(videos: Sequence[Features], prepare: Prepare, folder: Path) -> Bags:
 
 
 def one_view(features: LazyArray) -> np.ndarray:
-    """float32 (clips, channels): the mean over the crops of clips (clips, crops, channels)."""
+    """Average clip features (clips, crops, channels) over the crops. Returns float32 (clips, channels)."""
     parts = [features[start : start + READ_CLIPS].mean(axis=1) for start in range(0, len(features), READ_CLIPS)]
     return np.concatenate(parts)
 
 
 def annotation_of(video: Features) -> Annotation:
-    """The annotation of a training video. Raises DatasetError if it has none."""
+    """Return the annotation of a training video, or raise DatasetError if it has none."""
     if video.annotation is None:
         raise DatasetError(
-            f"training video {video.name} is neither normal nor abnormal, and the model is taught which; use a "
-            "data set that says so, such as shanghaitech-weak or ucf_crime"
+            f"training video {video.name} is not labelled as normal or abnormal, which this model requires; use a "
+            "dataset with video-level labels, such as shanghaitech-weak or ucf_crime"
         )
     return video.annotation
 
 
 def fit_sample_size(recipe: AnyBagRecipe, bags: Bags, out: ArtifactWriter, progress: Say) -> AnyBagRecipe:
-    """The recipe to train with. With `fit_sample_size`, its `sample_size` is at most the size of the smaller class."""
+    """Return the recipe, with `sample_size` capped at the size of the smaller class if `fit_sample_size` is set."""
     if not recipe.fit_sample_size:
         return recipe
     abnormal = int(bags.abnormal.sum())
@@ -124,25 +124,25 @@ def fit_sample_size(recipe: AnyBagRecipe, bags: Bags, out: ArtifactWriter, progr
 
 
 def groups(bags: Bags, size: int, both: bool = False) -> tuple[np.ndarray, np.ndarray]:
-    """int64 twice: the abnormal and the normal videos. With `both`, every video counts as both.
+    """Return the indices of the anomalous and of the normal videos. With `both`, every video is in both sets.
 
-    Raises DatasetError if there are fewer than `size` of one kind: each training step draws so many.
+    Raises DatasetError if either set is smaller than `size`, the number that each training step samples.
     """
-    found = np.flatnonzero(bags.abnormal | both), np.flatnonzero(~bags.abnormal | both)
-    for name, group in zip(("abnormal", "normal"), found, strict=True):
+    indices = np.flatnonzero(bags.abnormal | both), np.flatnonzero(~bags.abnormal | both)
+    for name, group in zip(("abnormal", "normal"), indices, strict=True):
         if len(group) < size:
             raise DatasetError(
-                f"{len(group)} of {len(bags)} training videos are {name}, and {size} of them are drawn in each step; "
-                "lower sample_size, or look at the data set's labels"
+                f"{len(group)} of {len(bags)} training videos are {name}, but each step samples {size} of them; "
+                "lower sample_size or check the dataset's labels"
             )
-    return found
+    return indices
 
 
-def _check(rows: np.ndarray, shape: tuple[int, ...], video: Features) -> None:
+def _check_features(rows: np.ndarray, shape: tuple[int, ...], video: Features) -> None:
     if rows.shape[1:] != shape:
         raise DatasetError(
-            f"features of training video {video.name} have the shape {rows.shape[1:]}, those of the first "
-            f"{shape}; give all videos features of one recipe"
+            f"features of training video {video.name} have shape {rows.shape[1:]}, but those of the first video have "
+            f"{shape}; use the same clips recipe for all videos"
         )
     if not np.isfinite(rows).all():
-        raise DatasetError(f"features of training video {video.name} are not numbers; compute its clips again")
+        raise DatasetError(f"features of training video {video.name} are not finite; recompute its clips")

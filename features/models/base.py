@@ -1,4 +1,4 @@
-"""What a model is: a recipe that says what it needs, and a worker that trains and scores."""
+"""Base classes for models: a recipe that declares the inputs, and a worker that trains and scores."""
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -22,27 +22,30 @@ if TYPE_CHECKING:
     from features.models.unusual.marks import Mark
 
 Say = Callable[[str], None]
-# What a model learns about its training videos: nothing; the category of each; also which frames are abnormal; or the
-# published labels and masks. In the last case it is trained only on videos that have these.
+# The supervision that a model receives in training: none; video-level labels; also frame-level labels; or frame labels
+# and pixel masks. With "pixels", only videos that have this ground truth are used for training.
 Taught = Literal["", "videos", "frames", "pixels"]
 
 
 @dataclass(frozen=True)
 class Features:
-    """The artifacts of one video, for a model. `open("cubes")` opens the one of that kind; arrays are read lazily.
+    """The features and metadata of one video, as passed to a model.
 
-    source   sha256 of the video; a model may keep only this name
-    frames   number of frames under the `frames` recipe
-    height, width   pixels of a frame under that recipe
-    split    `train` or `test`
-    annotation  what happens in the video; only in training, and only for models that learn from labels
-    truth    labels and masks; only in training, and only for models that learn from pixels
-    id       the video's name in the data set, only for messages: no result may depend on it
-    clock    gives `seconds`; None: the frames follow each other at 25 per second
-    camera   equal for videos of one camera, in training and in scoring; "" if the data set does not say which camera it
-             was, and for models that do not ask for it (`ModelRecipe.by_camera`)
-    began    the local time at which the video began, such as `2026-12-24T08:53:00`; "" if that is not known, and for
-             models that do not ask for it (`ModelRecipe.by_hour`)
+    Attributes:
+        source: SHA-256 of the video. This is the only identifier that a model may store.
+        frames: Number of frames under the `frames` recipe.
+        height: Frame height in pixels under that recipe.
+        width: Frame width in pixels under that recipe.
+        split: "train" or "test".
+        open: Opens the artifact of one feature, as in `open("cubes")`. Arrays are read lazily.
+        annotation: Video-level annotation. Set only in training, and only for models that use labels.
+        truth: Frame labels and masks. Set only in training, and only for models with pixel-level supervision.
+        id: Video ID in the dataset. For messages only: results must not depend on it.
+        clock: Returns the frame timestamps for `seconds`. If None, a constant 25 frames per second is assumed.
+        camera: Identifier shared by all videos of one camera, in training and scoring. Empty if the camera is unknown
+            or the recipe does not set `ModelRecipe.by_camera`.
+        began: Local start time, such as "2026-12-24T08:53:00". Empty if it is unknown or the recipe does not set
+            `ModelRecipe.by_hour`.
     """
 
     source: str
@@ -60,31 +63,33 @@ class Features:
 
     @property
     def seconds(self) -> np.ndarray:
-        """float64 (frames,): when each frame is shown.
+        """Frame timestamps in seconds, float64 (frames,).
 
-        It is read anew each time, since a model may get the times of 100,000 videos.
+        Not cached, because a model may be given 100,000 videos.
         """
         return np.arange(self.frames) / STEADY if self.clock is None else self.clock()
 
     @cached_property
     def rate(self) -> float:
-        """Mean number of frames per second."""
+        """Mean frame rate, in frames per second."""
         seconds = self.seconds
         span = float(seconds[-1] - seconds[0]) if len(seconds) else 0.0
         return (len(seconds) - 1) / span if span > 0 else STEADY
 
     @property
     def name(self) -> str:
-        """The video's name in messages."""
+        """The name to use for this video in messages."""
         return self.id or self.source[:12]
 
 
 @dataclass(frozen=True)
 class Truth:
-    """What is published of the frames of a video.
+    """Ground truth for the frames of one video.
 
-    labels  int8 (frames,): 1 abnormal, 0 normal, -1 unknown
-    masks   gives bool (height, width) for each frame, of any size; None if only the labels of frames are published
+    Attributes:
+        labels: int8 (frames,): 1 anomalous, 0 normal, -1 unknown.
+        masks: Returns an iterator over one bool (height, width) mask per frame, at any resolution. None if the dataset
+            has only frame labels.
     """
 
     labels: np.ndarray
@@ -92,87 +97,95 @@ class Truth:
 
 
 class ModelRecipe(Recipe):
-    """The recipe of a model. It says what the model needs.
+    """Base class for model recipes: the hyperparameters of a model, and the inputs that it needs.
 
-    It states what never changes as a class variable: `reads: ClassVar[tuple[str, ...]] = ("flow",)`. A change in the
-    recipe of what it reads trains it anew, so it has no parameter for that.
+    Override a constant property with a class variable, as in `reads: ClassVar[tuple[str, ...]] = ("flow",)`. The
+    recipes of the input features are already part of the model's key, so changing one retrains the model.
     """
 
     kind: ClassVar[str] = "model"
 
     @classmethod
     def resolve(cls, choice: Mapping[str, Any], context: Context) -> Self:
-        """The recipe for a config entry such as `{name: arnet, epochs: 20}`. A subclass may add published settings.
+        """Build the recipe from a config entry. Subclasses may override this to apply presets.
 
-        Raises ConfigError naming the parameter, what was found, and the nearest valid name.
+        Args:
+            choice: The config entry, such as `{name: arnet, epochs: 20}`.
+            context: The dataset name, the feature recipes and the directories to search for weights.
+
+        Returns:
+            The validated recipe.
+
+        Raises:
+            ConfigError: A parameter is unknown or invalid. The message gives its value and the closest valid name.
         """
         return checked(cls, f"model {cls.backend}", parameters_of(choice))
 
     @property
     @abstractmethod
     def reads(self) -> tuple[str, ...]:
-        """The kinds of artifact that the model reads, e.g. `("cubes",)`."""
+        """The features that the model reads, such as `("cubes",)`."""
 
     @property
     def trains_on(self) -> tuple[str, ...]:
-        """The splits that it trains on: one, both (unsupervised), or none (published weights)."""
+        """The splits used for training: one, both (unsupervised), or none (pretrained weights)."""
         return ("train",)
 
     @property
     def else_trains_on(self) -> tuple[str, ...]:
-        """The splits that it is trained on if the data set has no video for `trains_on`; empty if it needs those."""
+        """Fallback splits for datasets without videos in `trains_on`; empty if there is no fallback."""
         return ()
 
     @property
     def scores_on(self) -> tuple[str, ...]:
-        """The splits that it scores."""
+        """The splits to score."""
         return ("test",)
 
     @property
     def taught(self) -> Taught:
-        """What it learns about its training videos. A model that learns nothing about them gets normal videos only."""
+        """The level of supervision. By default there is none, and the model is trained on normal videos only."""
         return ""
 
     @property
     def one_class(self) -> bool:
-        """True if it takes all its training videos as normal, so that it must not get the abnormal ones."""
+        """Whether the model assumes that all training videos are normal, so anomalous ones must be excluded."""
         return not self.taught
 
     @property
     def by_camera(self) -> bool:
-        """True if it asks which videos one camera made. Only then do its keys depend on that."""
+        """Whether the model uses `Features.camera`. Its keys depend on the cameras only if it does."""
         return False
 
     @property
     def by_hour(self) -> bool:
-        """True if it asks when videos began. Only then do its keys depend on that."""
+        """Whether the model uses `Features.began`. Its keys depend on the start times only if it does."""
         return False
 
     @property
     def on_test(self) -> str:
-        """What a reader must know if it was trained on the test videos."""
-        labels = "with their labels" if self.taught else "without labels"
-        return f"trained, {labels}, on the very videos it is judged on"
+        """The caveat shown with the results if the model was trained on the test videos."""
+        labels = "with labels" if self.taught else "without labels"
+        return f"trained {labels} on the same videos that it is evaluated on"
 
     @property
     def window(self) -> int:
-        """Number of frames that it looks at together. Of whoever is seen for a shorter time it says nothing."""
+        """Temporal window of the model, in frames. People who are tracked for fewer frames are not scored."""
         return 1
 
     @property
     def uses_gpu(self) -> bool:
-        """True if a GPU makes it faster."""
+        """Whether the model benefits from a GPU."""
         return True
 
 
 class ClipModelRecipe(ModelRecipe):
-    """The recipe of a network that reads features of clips, or of segments, and is trained step by step with Adam.
+    """Base recipe for networks that read clip or segment features and are trained with Adam.
 
-    learning_rate, weight_decay  of Adam
-    seed       draws the initial parameters, the order of the videos, and what is chosen at random in training
-    precision  of the layers' products: `float32`; `bfloat16` is faster on processors that have it, and gives other
-               numbers
-    snapshots  states of the training that are kept and scored, equally spaced; 0: the last one alone
+    learning_rate, weight_decay  Adam hyperparameters
+    seed       random seed for initialisation, video order and sampling during training
+    precision  autocast precision: `float32`, or `bfloat16`, which is faster on hardware that supports it but changes
+               the results
+    snapshots  number of evenly spaced training checkpoints to keep and score; 0 keeps only the final model
     """
 
     reads: ClassVar[tuple[str, ...]] = ("clips",)
@@ -185,10 +198,10 @@ class ClipModelRecipe(ModelRecipe):
 
 
 class BagModelRecipe(ClipModelRecipe):
-    """The recipe of a network whose training steps draw equally many normal and abnormal videos.
+    """Base recipe for networks whose batches have equal numbers of normal and anomalous videos.
 
-    fit_sample_size  lower `sample_size` to the number of videos in the smaller class; set for you if the dataset is too
-                     small for the default
+    fit_sample_size  lower `sample_size` to the number of videos in the smaller class; set automatically if the dataset
+                     is too small for the default
     """
 
     sample_size: int = Field(30, ge=1)
@@ -201,31 +214,31 @@ class BagModelRecipe(ClipModelRecipe):
 
     @property
     def needs_normal_videos(self) -> bool:
-        """False if it can be trained on abnormal videos alone."""
+        """Whether training requires normal videos in addition to anomalous ones."""
         return True
 
     @property
     def needs_frame_labels(self) -> bool:
-        """True if it must know the abnormal frames of each abnormal training video."""
+        """Whether training requires frame-level labels for every anomalous video."""
         return False
 
     def fitted(self, sample_size: int | None = None) -> Self:
-        """A copy with `fit_sample_size`, and optionally with another `sample_size`."""
+        """Return a copy with `fit_sample_size` enabled and, optionally, another `sample_size`."""
         values = {name: getattr(self, name) for name in type(self).model_fields}
         return type(self)(**{**values, "fit_sample_size": True, "sample_size": sample_size or self.sample_size})
 
 
 def parameters_of(choice: Mapping[str, Any], *others: str) -> dict[str, Any]:
-    """The recipe's own parameters in a config entry: all except the model's name, its label, and `others`."""
+    """Return the parameters of a config entry, without `name`, `label` and the keys in `others`."""
     return {name: value for name, value in choice.items() if name not in ("name", "label", *others)}
 
 
 def published_settings(
     model: str, presets: Mapping[str, Mapping[str, Any]], preset: str | None, fits: Callable[[str], bool]
 ) -> Mapping[str, Any]:
-    """The published settings of a preset or, without one, those of the first preset whose name `fits` the data set.
+    """Return the settings of `preset` or, if it is None, of the first preset whose name `fits` the dataset.
 
-    They are empty if none fits. Raises ConfigError if there is no such preset.
+    The result is empty if no preset fits. Raises ConfigError for an unknown preset.
     """
     if preset is None:
         return next((values for name, values in presets.items() if fits(name)), {})
@@ -237,30 +250,55 @@ AnyRecipe = TypeVar("AnyRecipe", bound=ModelRecipe)
 
 
 class Model(ABC, Generic[AnyRecipe]):
-    """A model on a machine."""
+    """Base class for models. Subclasses implement `train` and `score`.
+
+    Args:
+        recipe: The model's recipe, available as `self.recipe`.
+        machine: The execution environment. Its device is available as `self.device`.
+    """
 
     def __init__(self, recipe: AnyRecipe, machine: Machine) -> None:
         self.recipe, self.device = recipe, machine.device
 
     @abstractmethod
     def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: Say) -> None:
-        """Train, or read published weights, and write the parameters into `out`.
+        """Train the model, or load pretrained weights, and write the parameters to `out`.
 
-        `resume` is a folder for checkpoints. No other training uses it.
+        Args:
+            videos: The training videos.
+            out: Writer for the model artifact.
+            resume: Directory for checkpoints, private to this training run.
+            progress: Callback that logs one line of progress.
 
-        Raises DatasetError if there is nothing to learn from, WeightsError if weights do not fit.
+        Raises:
+            DatasetError: There is no usable training data.
+            WeightsError: The pretrained weights do not match the model.
         """
 
     @abstractmethod
     def score(self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: Say) -> None:
-        """Score every frame of every video with a trained model, and write the scores into `out` by a `ScoresWriter`.
+        """Score every frame of every video, and write the scores to `out` with a `ScoresWriter`.
 
-        An error, even a SourceError, leaves all of these videos without scores.
+        Any exception, including SourceError, leaves all of `videos` without scores.
+
+        Args:
+            model: The artifact written by `train`.
+            videos: The videos to score.
+            out: Writer for the scores artifact.
+            progress: Callback that logs one line of progress.
         """
 
     def mark(self, model: Artifact, video: Features, frames: slice, alarm: float) -> "Mark | None":
-        """What must count as normal, so that these frames of a video do not score as high as an `alarm`.
+        """Build the feedback that suppresses a false alarm.
 
-        None if nothing there does, or if nobody can tell this model what is normal.
+        Args:
+            model: The artifact written by `train`.
+            video: The video with the false alarm.
+            frames: The frames that the user marked as normal.
+            alarm: The alarm threshold.
+
+        Returns:
+            A mark that keeps these frames below the threshold. None if they need none, or if the model does not support
+                feedback, which is the default.
         """
         return None

@@ -1,7 +1,7 @@
-"""The model `cells`: gradient boosting says of each cell with foreground whether it is abnormal. It needs no GPU.
+"""The `cells` model: gradient-boosted trees that classify each foreground grid cell. Runs on the CPU.
 
-sudhir5595/Anomaly_Detection does the same with one decision tree that sees a cell alone. Here a cell is seen with its
-surroundings: a cart and a walker differ less in one cell than in the nine around it.
+sudhir5595/Anomaly_Detection uses a single decision tree on isolated cells. This model adds the spatio-temporal
+neighbourhood, because a cart and a pedestrian differ less in one cell than in a 3x3 block.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -23,25 +23,25 @@ from features.store.artifact import Artifact, ArtifactWriter
 from features.store.lazy import LazyArray
 
 FOREGROUND = COLUMNS.index("foreground")
-# Frames that are looked at together.
+# Number of frames processed at a time.
 STRETCH = 500
-# Frames, rows and columns over which the surroundings of a cell are averaged.
+# Neighbourhood sizes (frames, rows, columns) over which cell features are averaged.
 AROUND = ((5, 3, 3), (11, 7, 7))
-# A frame scores as its highest cells: one cell alone may err.
+# A frame's score is the mean of its top-k cells, because a single cell is noisy.
 HIGHEST = 5
 NODE = ("feature", "limit", "left", "right", "leaf", "value")
 
 
 class CellsModelRecipe(ModelRecipe):
-    """Boosted trees on the feature `cells`.
+    """Gradient-boosted trees on the `cells` feature.
 
-    share          a cell is abnormal if this share of its pixels is
-    trees          their number
-    leaves         of a tree, at most
-    smallest       cells that a leaf needs at least
-    learning_rate  how much each tree adds
-    by_place       the trees see where in the frame a cell is. Then they remember where something abnormal went in the
-                   videos that they know, and may miss it elsewhere in new ones
+    share          fraction of anomalous pixels at which a cell is labelled anomalous
+    trees          number of trees
+    leaves         maximum number of leaves per tree
+    smallest       minimum number of cells per leaf
+    learning_rate  shrinkage applied to each tree
+    by_place       add each cell's position as a feature. The trees then memorise where anomalies occurred in the
+                   training videos, and may miss them elsewhere
     """
 
     backend: ClassVar[str] = "cells"
@@ -55,40 +55,40 @@ class CellsModelRecipe(ModelRecipe):
     leaves: int = Field(15, ge=2, le=1000)
     smallest: int = Field(100, ge=1)
     learning_rate: float = Field(0.05, gt=0, le=1)
-    # Models of earlier versions have no such parameter, and are all by place.
+    # Stored recipes without this field mean True, so True is omitted to keep their keys.
     by_place: bool = Field(True, exclude_if=lambda by_place: by_place)
 
     @classmethod
     def resolve(cls, choice: Mapping[str, Any], context: Context) -> Self:
-        """The recipe for a config entry. It is not by place unless the entry says so."""
+        """Build the recipe from a config entry, where `by_place` defaults to False."""
         return super().resolve({"by_place": False, **choice}, context)
 
 
 class CellsModel(Model[CellsModelRecipe]):
-    """Learns from labelled masks."""
+    """A cell classifier that is supervised by pixel masks."""
 
     def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: Say) -> None:
-        """Write the trees: `nodes` (all nodes, 6) and `roots` (trees,). It takes seconds, so it is never resumed."""
-        seen, known = [], []
+        """Fit the trees and write `nodes` (all nodes, 6) and `roots` (trees,). Too fast to need checkpoints."""
+        inputs, targets = [], []
         for video in videos:
             assert video.truth is not None
             if video.truth.masks is None and (self.recipe.by_place or video.truth.labels.any()):
-                progress(f"{video.name} has labels of frames only, no masks; it teaches nothing about cells")
+                progress(f"{video.name} has frame labels but no masks; it is not used for training")
                 continue
             with video.open("cells") as artifact:
                 grid = artifact["cells"].shape[1:3]
                 abnormal = abnormal_cells(video.truth, (grid[0], grid[1]), self.recipe.share)
-                for start, there, rows in stretches(artifact["cells"], self.recipe.by_place):
-                    seen.append(rows)
-                    known.append(abnormal[start : start + len(there)][there])
-        labels = np.concatenate([np.zeros(0, bool), *known])
+                for start, foreground, rows in stretches(artifact["cells"], self.recipe.by_place):
+                    inputs.append(rows)
+                    targets.append(abnormal[start : start + len(foreground)][foreground])
+        labels = np.concatenate([np.zeros(0, bool), *targets])
         if labels.all() or not labels.any():
             raise DatasetError(
-                "cells learns from normal and abnormal cells, and the masks show only one kind; "
-                "if only test videos have masks, say folds: 4"
+                "cells needs both normal and abnormal cells, but the masks contain only one class; "
+                "if only the test videos have masks, set folds: 4"
             )
-        progress(f"learns from {len(labels):,} cells, {labels.sum():,} of them abnormal")
-        nodes, roots, base = boosted(np.concatenate(seen), labels, self.recipe)
+        progress(f"training on {len(labels):,} cells, {labels.sum():,} of them abnormal")
+        nodes, roots, base = boosted(np.concatenate(inputs), labels, self.recipe)
         out.add(ArraySpec("nodes", "float64", (len(NODE),), 4096, ("node", "number"), columns=NODE))
         out.append("nodes", nodes)
         out.add(ArraySpec("roots", "int64", (), 4096, ("tree",)))
@@ -96,48 +96,49 @@ class CellsModel(Model[CellsModelRecipe]):
         out.note(start=base, cells=len(labels), abnormal=int(labels.sum()))
 
     def score(self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: Say) -> None:
-        """Write the probability of each cell, of regions, and of frames: the mean of their five highest cells."""
+        """Write anomaly probabilities for cells, regions and frames (the mean of the top five cells)."""
         trees = model["nodes"][:], model["roots"][:], float(model.meta["statistics"]["start"])
         writer = ScoresWriter(out, cells=[CELL_SCORES])
         for number, video in enumerate(videos, start=1):
             with video.open("cells") as artifact:
                 scores = probabilities(artifact["cells"], *trees, by_place=self.recipe.by_place)
-            highest = np.sort(scores.reshape(len(scores), -1), axis=1)[:, -HIGHEST:].mean(axis=1)
-            found = regions(scores, video.height, video.width)
-            writer.video(video.source, highest, found, cells={CELL_SCORES: scores})
+            frame_scores = np.sort(scores.reshape(len(scores), -1), axis=1)[:, -HIGHEST:].mean(axis=1)
+            boxes = regions(scores, video.height, video.width)
+            writer.video(video.source, frame_scores, boxes, cells={CELL_SCORES: scores})
             progress(f"video {number} of {len(videos)}: {video.frames} frames")
         writer.close()
 
 
 def stretches(cells: LazyArray | np.ndarray, by_place: bool = True) -> Iterator[tuple[int, np.ndarray, np.ndarray]]:
-    """A video in stretches of frames, so that its length takes no memory.
+    """Iterate over a video in chunks of frames, to bound memory use.
 
-    Gives the first frame; which cells have foreground, bool (frames, rows, columns); and the examples of these.
+    Yields the first frame, the foreground mask bool (frames, rows, columns), and the features of the foreground cells.
     """
-    reach = max(frames for frames, _, _ in AROUND) // 2
+    margin = max(frames for frames, _, _ in AROUND) // 2
     for start in range(0, cells.shape[0], STRETCH):
-        before = min(start, reach)
-        near = np.asarray(cells[start - before : start + STRETCH + reach])
-        stretch = slice(before, before + STRETCH)
-        there = near[stretch, ..., FOREGROUND] > 0
-        yield start, there, examples(near, by_place)[stretch][there]
+        before = min(start, margin)
+        padded = np.asarray(cells[start - before : start + STRETCH + margin])
+        chunk = slice(before, before + STRETCH)
+        foreground = padded[chunk, ..., FOREGROUND] > 0
+        yield start, foreground, examples(padded, by_place)[chunk][foreground]
 
 
 def examples(cells: np.ndarray, by_place: bool = True) -> np.ndarray:
-    """float32 (frames, rows, columns, 35): the numbers of each cell, their means around it, and its place from 0 to 1.
+    """Build the classifier input: each cell's values, their neighbourhood means, and its position in 0..1.
 
-    `cells` (frames, rows, columns, 11) is the array of the feature. Without `by_place` the last two are not there.
+    Maps the stored feature (frames, rows, columns, 11) to float32 (frames, rows, columns, 35). Without `by_place`, the
+    last two channels are omitted.
     """
-    numbers = [cells, *(uniform_filter(cells, (*size, 1), mode="nearest") for size in AROUND)]
+    channels = [cells, *(uniform_filter(cells, (*size, 1), mode="nearest") for size in AROUND)]
     if by_place:
         rows, columns = cells.shape[1:3]
-        place = np.stack(np.meshgrid(np.arange(rows) / rows, np.arange(columns) / columns, indexing="ij"), axis=-1)
-        numbers.append(np.broadcast_to(place, (len(cells), *place.shape)))
-    return np.concatenate(numbers, axis=-1, dtype=np.float32)
+        position = np.stack(np.meshgrid(np.arange(rows) / rows, np.arange(columns) / columns, indexing="ij"), axis=-1)
+        channels.append(np.broadcast_to(position, (len(cells), *position.shape)))
+    return np.concatenate(channels, axis=-1, dtype=np.float32)
 
 
 def boosted(seen: np.ndarray, labels: np.ndarray, recipe: CellsModelRecipe) -> tuple[np.ndarray, np.ndarray, float]:
-    """Trees for examples (n, numbers): `nodes` (all nodes, 6), `roots` (trees,), and where their sum starts."""
+    """Fit boosted trees to samples (n, features). Returns nodes (all nodes, 6), roots (trees,) and the base logit."""
     from sklearn.ensemble import HistGradientBoostingClassifier
 
     model = HistGradientBoostingClassifier(
@@ -148,15 +149,15 @@ def boosted(seen: np.ndarray, labels: np.ndarray, recipe: CellsModelRecipe) -> t
         early_stopping=False,
         random_state=0,
     ).fit(seen, labels)
-    # scikit-learn has no public form of these trees except pickles, and a pickle can run any program.
+    # scikit-learn's only public export of these trees is a pickle, which can execute arbitrary code.
     inner: Any = model
     trees = [predictor.nodes for (predictor,) in inner._predictors]
     roots = np.cumsum([0, *(len(tree) for tree in trees[:-1])])
     rows = []
     for tree, root in zip(trees, roots, strict=True):
-        ways = tree["left"] + root, tree["right"] + root
+        children = tree["left"] + root, tree["right"] + root
         rows.append(
-            np.column_stack([tree["feature_idx"], tree["num_threshold"], *ways, tree["is_leaf"], tree["value"]])
+            np.column_stack([tree["feature_idx"], tree["num_threshold"], *children, tree["is_leaf"], tree["value"]])
         )
     return np.concatenate(rows), roots, float(inner._baseline_prediction.item())
 
@@ -164,20 +165,20 @@ def boosted(seen: np.ndarray, labels: np.ndarray, recipe: CellsModelRecipe) -> t
 def probabilities(
     cells: LazyArray | np.ndarray, nodes: np.ndarray, roots: np.ndarray, start: float, by_place: bool = True
 ) -> np.ndarray:
-    """float32 (frames, rows, columns): how likely each cell is abnormal; 0 for a cell without foreground."""
-    found = np.zeros(cells.shape[:3], np.float32)
+    """Predict each cell's anomaly probability, float32 (frames, rows, columns). Cells without foreground get 0."""
+    scores = np.zeros(cells.shape[:3], np.float32)
     feature, limit, left, right, leaf, value = nodes.T
-    ways = feature.astype(np.int64), limit, left.astype(np.int64), right.astype(np.int64)
-    for first, there, seen in stretches(cells, by_place):
-        total = np.full(len(seen), start)
+    splits = feature.astype(np.int64), limit, left.astype(np.int64), right.astype(np.int64)
+    for first, foreground, samples in stretches(cells, by_place):
+        logits = np.full(len(samples), start)
         for root in roots:
-            total += value[_leaves(seen, int(root), leaf.astype(bool), *ways)]
-        found[first : first + len(there)][there] = 1 / (1 + np.exp(-total))
-    return found
+            logits += value[_leaves(samples, int(root), leaf.astype(bool), *splits)]
+        scores[first : first + len(foreground)][foreground] = 1 / (1 + np.exp(-logits))
+    return scores
 
 
 def _leaves(
-    seen: np.ndarray,
+    samples: np.ndarray,
     root: int,
     leaf: np.ndarray,
     feature: np.ndarray,
@@ -185,24 +186,22 @@ def _leaves(
     left: np.ndarray,
     right: np.ndarray,
 ) -> np.ndarray:
-    """int64 (n,): the leaf of a tree that each example (n, numbers) falls into."""
-    at = np.full(len(seen), root)
-    while len(going := np.flatnonzero(~leaf[at])):
-        node = at[going]
-        at[going] = np.where(seen[going, feature[node]] <= limit[node], left[node], right[node])
-    return at
+    """Return the leaf of one tree that each sample (n, features) reaches, int64 (n,)."""
+    current = np.full(len(samples), root)
+    while len(active := np.flatnonzero(~leaf[current])):
+        node = current[active]
+        current[active] = np.where(samples[active, feature[node]] <= limit[node], left[node], right[node])
+    return current
 
 
-# For all models that score the cells of a grid: what is abnormal in the masks, and which regions they mark.
-
-# Cells that score this much belong to a region. Cells are rarely abnormal, so few reach one half.
+# Minimum score of a cell in a region. Anomalous cells are rare, so few probabilities reach 0.5.
 MARKED = 0.25
 
 
 def abnormal_cells(truth: Truth, grid: Grid, share: float) -> np.ndarray:
-    """bool (frames, rows, columns): at least this share of the cell's pixels is abnormal.
+    """Label the cells in which at least the fraction `share` of pixels is anomalous, bool (frames, rows, columns).
 
-    Without masks there is no abnormal cell.
+    Without masks, all cells are normal.
     """
     if truth.masks is None:
         return np.zeros((len(truth.labels), *grid), bool)
@@ -210,16 +209,16 @@ def abnormal_cells(truth: Truth, grid: Grid, share: float) -> np.ndarray:
 
 
 def regions(scores: np.ndarray, height: int, width: int) -> np.ndarray:
-    """float32 (n, 6): frame, x1, y1, x2, y2, score of the connected regions of cells that score `MARKED` or more.
+    """Find connected regions of high-scoring cells. Returns float32 (n, 6): frame, x1, y1, x2, y2, score.
 
-    `scores` (frames, rows, columns) are probabilities. A region scores as its highest cell. Boxes are in pixels of
-    frames with this size.
+    `scores` (frames, rows, columns) are probabilities. A region's score is that of its highest cell. Boxes are in
+    pixels of a `height` x `width` frame.
     """
-    side = np.array([width / scores.shape[2], height / scores.shape[1]] * 2)
-    found = [np.empty((0, 6))]
+    cell_size = np.array([width / scores.shape[2], height / scores.shape[1]] * 2)
+    rows = [np.empty((0, 6))]
     for frame, cells in enumerate(scores):
         parts = find_objects(label(cells >= MARKED, np.ones((3, 3)))[0])
-        boxes = np.array([(x.start, y.start, x.stop, y.stop) for y, x in parts]).reshape(-1, 4) * side
-        highest = [cells[part].max() for part in parts]
-        found.append(np.column_stack([np.full(len(parts), frame), boxes, np.array(highest).reshape(-1)]))
-    return np.concatenate(found).astype(np.float32)
+        boxes = np.array([(x.start, y.start, x.stop, y.stop) for y, x in parts]).reshape(-1, 4) * cell_size
+        peaks = [cells[part].max() for part in parts]
+        rows.append(np.column_stack([np.full(len(parts), frame), boxes, np.array(peaks).reshape(-1)]))
+    return np.concatenate(rows).astype(np.float32)

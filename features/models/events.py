@@ -1,7 +1,7 @@
-"""Moments: stretches of a video in which a score is high. Functions of arrays.
+"""Event detection in frame scores, and calibration of the alarm threshold.
 
-The alarm threshold, the report, `features score` and `features watch` all use these moments. So an alarm is the same
-everywhere.
+An event is an interval of high scores. The alarm threshold, the report, `features score` and `features watch` all use
+these functions, so they agree on what an alarm is.
 """
 
 from collections.abc import Iterator, Sequence
@@ -9,14 +9,14 @@ from dataclasses import dataclass
 
 import numpy as np
 
-STEADY_SECONDS = 0.5  # a score that is high for less than half of this is a flicker of the boxes
-APART_SECONDS = 1.0  # two stretches that are less far apart are one moment
-LONGEST_SECONDS = 30.0  # on each side of the peak
+STEADY_SECONDS = 0.5  # median filter width; a peak shorter than half of this is detector flicker
+APART_SECONDS = 1.0  # intervals that are closer than this are merged into one event
+LONGEST_SECONDS = 30.0  # maximum extent of an event on each side of its peak
 
 
 @dataclass(frozen=True)
 class Moment:
-    """Frames `first` to `last` of a video. The score is highest in frame `peak`, and has the value `score` there."""
+    """An event: frames `first` to `last`, inclusive, with the maximum `score` at frame `peak`."""
 
     first: int
     last: int
@@ -25,63 +25,64 @@ class Moment:
 
 
 def steady(scores: np.ndarray, fps: float) -> np.ndarray:
-    """float64 (frames,): the running median of scores (frames,) over half a second. NaN counts as the lowest score.
+    """Smooth scores (frames,) with a half-second median filter. Returns float64 (frames,).
 
-    At both ends the frames are mirrored, so a single high frame does not stand there either.
+    NaN is replaced by the lowest score. Both ends are reflected, so single-frame spikes are removed there too.
     """
-    from scipy.ndimage import median_filter  # slow to import, and few who import this module call it
+    from scipy.ndimage import median_filter  # slow to import, and rarely needed
 
-    known = np.isfinite(scores)
-    if not known.any():
+    finite = np.isfinite(scores)
+    if not finite.any():
         return np.full(len(scores), -np.inf)
-    filled = np.where(known, scores, scores[known].min()).astype(np.float64)
+    filled = np.where(finite, scores, scores[finite].min()).astype(np.float64)
     return np.asarray(median_filter(filled, 2 * round(STEADY_SECONDS * fps / 2) + 1, mode="reflect"))
 
 
 def moments(scores: np.ndarray, fps: float) -> Iterator[Moment]:
-    """The moments of a video, the highest first, from its steady scores (frames,). A constant score has none.
+    """Yield the events in smoothed scores (frames,), highest first. Constant scores have no events.
 
-    A moment lasts as long as the score is nearer to its peak than to the video's median. Two moments do not overlap.
+    An event extends from its peak while the score is closer to the peak than to the video's median. Events do not
+    overlap.
     """
-    usual = float(np.median(scores)) if len(scores) else 0.0
-    free = np.ones(len(scores), bool)
-    apart, longest = max(1, round(APART_SECONDS * fps)), max(1, round(LONGEST_SECONDS * fps))
+    median = float(np.median(scores)) if len(scores) else 0.0
+    unclaimed = np.ones(len(scores), bool)
+    min_gap, max_extent = max(1, round(APART_SECONDS * fps)), max(1, round(LONGEST_SECONDS * fps))
     for peak in np.argsort(-scores, kind="stable").tolist():
-        if scores[peak] <= usual:
+        if scores[peak] <= median:
             return
-        if not free[peak]:
+        if not unclaimed[peak]:
             continue
-        start = max(0, peak - longest)
-        near = slice(start, peak + longest + 1)
-        high = free[near] & (scores[near] >= (scores[peak] + usual) / 2)
-        first = peak - _reach(high[: peak - start + 1][::-1], apart)
-        last = peak + _reach(high[peak - start :], apart)
-        free[max(0, first - apart) : last + apart + 1] = False
+        start = max(0, peak - max_extent)
+        near = slice(start, peak + max_extent + 1)
+        high = unclaimed[near] & (scores[near] >= (scores[peak] + median) / 2)
+        first = peak - _run_extent(high[: peak - start + 1][::-1], min_gap)
+        last = peak + _run_extent(high[peak - start :], min_gap)
+        unclaimed[max(0, first - min_gap) : last + min_gap + 1] = False
         yield Moment(first, last, peak, float(scores[peak]))
 
 
-def _reach(high: np.ndarray, gap: int) -> int:
-    """How far the high frames reach from the first one on. They may pause for less than `gap` frames."""
-    there = np.flatnonzero(high)
-    pauses = np.flatnonzero(np.diff(there) > gap)
-    return int(there[pauses[0]] if len(pauses) else there[-1])
+def _run_extent(high: np.ndarray, gap: int) -> int:
+    """Return the last index of the leading run of true values, bridging gaps shorter than `gap` frames."""
+    indices = np.flatnonzero(high)
+    breaks = np.flatnonzero(np.diff(indices) > gap)
+    return int(indices[breaks[0]] if len(breaks) else indices[-1])
 
 
 def alarm_threshold(normal: Sequence[np.ndarray], fps: Sequence[float], per_hour: float) -> float:
-    """The lowest score that gives at most `per_hour` false alarms in an hour of these normal videos.
+    """Return the lowest alarm threshold that gives at most `per_hour` false alarms per hour of normal video.
 
-    normal  steady scores (frames,) of each video, by a model that did not learn from it
-    fps     frames per second of each
+    normal  smoothed scores (frames,) of each normal video, from a model that was not trained on it
+    fps     frame rate of each video
 
-    An alarm is a moment above the threshold. Videos shorter than 1 / `per_hour` hours may have none.
+    An alarm is an event above the threshold. With less than 1 / `per_hour` hours of video, no false alarm is allowed.
     """
     hours = sum(len(scores) / rate for scores, rate in zip(normal, fps, strict=True)) / 3600
-    peaks = [moment.score for scores, rate in zip(normal, fps, strict=True) for moment in moments(scores, rate)]
+    peaks = [event.score for scores, rate in zip(normal, fps, strict=True) for event in moments(scores, rate)]
     if not peaks:
         return float(max(scores.max(initial=-np.inf) for scores in normal))
     return lowest_threshold(peaks, int(per_hour * hours))
 
 
 def lowest_threshold(peaks: Sequence[float], allowed: int) -> float:
-    """The lowest of the peaks' scores with at most `allowed` of them above it."""
+    """Return the lowest peak score that at most `allowed` peaks exceed."""
     return sorted(peaks, reverse=True)[min(allowed, len(peaks) - 1)]

@@ -1,8 +1,8 @@
-"""Cross-validation by whole videos, for every model that learns from labels.
+"""K-fold cross-validation over whole videos, for any model that uses labels.
 
     models: [{name: gru, folds: 4}]
 
-The labelled test videos are divided into folds. Each fold is scored by a model that has not seen its videos.
+The labelled test videos are split into folds. Each fold is scored by a model that was not trained on it.
 """
 
 from collections.abc import Sequence
@@ -25,10 +25,10 @@ SAME = "same-videos"
 
 
 class FoldsRecipe(ModelRecipe):
-    """A model that is trained once for each fold.
+    """A wrapper that trains a model once per fold.
 
-    folds  their number; or `same-videos`: one model learns from all videos, and is judged on these same ones. Some
-           papers do so. Such figures say nothing about new videos
+    folds  number of folds; or `same-videos` to train one model on all videos and evaluate it on the same ones, as some
+           papers do. Such results do not predict performance on new videos
     """
 
     kind: ClassVar[str] = "validation"
@@ -40,93 +40,93 @@ class FoldsRecipe(ModelRecipe):
 
     @classmethod
     def around(cls, model: ModelRecipe, folds: Any) -> "FoldsRecipe":
-        """The recipe for a model and the `folds` of its config entry.
+        """Wrap a model's recipe, using the `folds` value of its config entry.
 
-        Raises ConfigError if the model learns without labels, or for another number.
+        Raises ConfigError if the model uses no labels, or if `folds` is invalid.
         """
         if not model.taught:
-            raise ConfigError(f"model {model.backend} learns without labels, so it needs no folds; leave 'folds' out")
+            raise ConfigError(f"model {model.backend} does not use labels, so it needs no folds; remove 'folds'")
         return checked(cls, f"model {model.backend}", {"model": model, "folds": folds})
 
     @property
     def reads(self) -> tuple[str, ...]:
-        """What the model reads."""
+        """The features that the wrapped model reads."""
         return self.model.reads
 
     @property
     def taught(self) -> Taught:
-        """What the model learns from."""
+        """The wrapped model's level of supervision."""
         return self.model.taught
 
     @property
     def by_camera(self) -> bool:
-        """As the model itself."""
+        """Whether the wrapped model uses cameras."""
         return self.model.by_camera
 
     @property
     def by_hour(self) -> bool:
-        """As the model itself."""
+        """Whether the wrapped model uses start times."""
         return self.model.by_hour
 
     @property
     def trains_on(self) -> tuple[str, ...]:
-        """The model's own splits, and the test videos of the other folds."""
+        """The wrapped model's training splits, plus the test split for the other folds."""
         return tuple(dict.fromkeys((*self.model.trains_on, "test")))
 
     @property
     def uses_gpu(self) -> bool:
-        """As the model itself."""
+        """Whether the wrapped model benefits from a GPU."""
         return self.model.uses_gpu
 
     @property
     def on_test(self) -> str:
-        """How the test videos were used."""
+        """A note on how the test videos were used in training."""
         if self.folds == SAME:
-            return super().on_test + ": its figures say nothing about new videos"
-        return f"cross-validated in {self.folds} folds: each video was scored by a model that had not seen it"
+            return super().on_test + ": the results do not predict performance on new videos"
+        return f"cross-validated with {self.folds} folds: each video was scored by a model not trained on it"
 
 
 class Folds(Model[FoldsRecipe]):
-    """Trains and scores fold by fold."""
+    """Trains one model per fold, and scores each video with the model that held it out."""
 
     def __init__(self, recipe: FoldsRecipe, machine: Machine) -> None:
         super().__init__(recipe, machine)
         self.model = recipe.model.load(machine)
 
     def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: Say) -> None:
-        """Train a model for each fold. Its arrays are called `fold-0.<name>`, ..."""
+        """Train one model per fold. Their arrays are named `fold-0.<name>` and so on."""
         folds = folds_of([video.source for video in videos if video.split == "test"], self.recipe.folds)
-        facts = []
+        statistics = []
         for number, fold in enumerate(folds):
-            seen = [video for video in videos if video.source not in fold or self.recipe.folds == SAME]
-            progress(f"fold {number + 1} of {len(folds)}: learns from {len(seen)} videos")
-            part = _Part(out, _prefix(number))
+            train_videos = [video for video in videos if video.source not in fold or self.recipe.folds == SAME]
+            progress(f"fold {number + 1} of {len(folds)}: training on {len(train_videos)} videos")
+            writer = _FoldWriter(out, _prefix(number))
             folder = resume / f"fold-{number}"
             folder.mkdir(exist_ok=True)
-            self.model.train(seen, part, folder, progress)
-            facts.append(part.facts)
-        out.note(folds=folds, facts=facts)
+            self.model.train(train_videos, writer, folder, progress)
+            statistics.append(writer.facts)
+        out.note(folds=folds, facts=statistics)
 
     def score(self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: Say) -> None:
-        """Score each video with the model that has not seen it. All may score a video that was in no fold."""
-        noted = model.meta["statistics"]
-        fold_of = {source: number for number, fold in enumerate(noted["folds"]) for source in fold}
+        """Score each video with the model that held it out. Videos outside all folds use the first model."""
+        statistics = model.meta["statistics"]
+        fold_of = {source: number for number, fold in enumerate(statistics["folds"]) for source in fold}
         joined = JoinedScores(out)
-        for number, facts in enumerate(noted["facts"]):
-            mine = [video for video in videos if fold_of.get(video.source, 0) == number]
-            if mine:
-                self.model.score(_Trained(model, _prefix(number), facts), mine, joined, progress)
+        for number, fold_statistics in enumerate(statistics["facts"]):
+            held_out = [video for video in videos if fold_of.get(video.source, 0) == number]
+            if held_out:
+                self.model.score(_FoldArtifact(model, _prefix(number), fold_statistics), held_out, joined, progress)
         joined.close()
 
 
 def folds_of(sources: Sequence[str], folds: int | str) -> list[list[str]]:
-    """The videos of each fold, by their digests. So the folds are the same everywhere, and as good as drawn by lot.
+    """Split video digests into folds. Sorting by digest makes the split reproducible but effectively random.
 
     Raises DatasetError if there are fewer labelled test videos than folds.
     """
     count = 1 if isinstance(folds, str) else folds
     if len(sources) < count:
-        raise DatasetError(f"there are {len(sources)} labelled test videos, too few for {count} folds; ask for fewer")
+        raise DatasetError(f"{len(sources)} labelled test videos are too few for {count} folds; use fewer folds")
     ordered = sorted(sources)
     return [ordered[number::count] for number in range(count)]
 
@@ -135,15 +135,15 @@ def _prefix(number: int) -> str:
     return f"fold-{number}."
 
 
-class _Part:
-    """A part of a model's artifact, into which the model of one fold writes as if it were the whole."""
+class _FoldWriter:
+    """An `ArtifactWriter` proxy that prefixes the array names of one fold's model."""
 
     def __init__(self, out: ArtifactWriter, prefix: str) -> None:
         self._out, self._prefix = out, prefix
         self.facts: dict[str, Any] = {}
 
     def add(self, spec: ArraySpec) -> None:
-        """Begin an array."""
+        """Declare an array."""
         self._out.add(replace(spec, name=self._prefix + spec.name))
 
     def append(self, name: str, rows: Array) -> None:
@@ -151,12 +151,12 @@ class _Part:
         self._out.append(self._prefix + name, rows)
 
     def note(self, **facts: Any) -> None:
-        """Keep facts about this model."""
+        """Collect the statistics of this fold's model."""
         self.facts |= facts
 
 
-class _Trained:
-    """The model of one fold, as its own artifact would show it."""
+class _FoldArtifact:
+    """A view of one fold's model that behaves like its own artifact."""
 
     def __init__(self, whole: Artifact, prefix: str, facts: dict[str, Any]) -> None:
         self._whole, self._prefix = whole, prefix
@@ -164,7 +164,7 @@ class _Trained:
 
     @property
     def names(self) -> tuple[str, ...]:
-        """The names of its arrays."""
+        """The array names, without the fold prefix."""
         return tuple(name.removeprefix(self._prefix) for name in self._whole.names if name.startswith(self._prefix))
 
     def __getitem__(self, name: str) -> LazyArray:

@@ -1,4 +1,4 @@
-"""Networks in a model artifact: one array for each parameter, also for the parameters of snapshots."""
+"""Helpers shared by the neural models: autocast, initialisation, and storing weights in a model artifact."""
 
 from collections.abc import Callable, Mapping
 from pathlib import Path
@@ -18,11 +18,11 @@ Precision = Literal["float32", "bfloat16"]
 
 
 def products(precision: Precision, device: torch.device) -> torch.autocast:
-    """A context in which layers compute products in this precision. The caller converts the results to float32."""
+    """Return an autocast context for `precision`. The caller converts the results back to float32."""
     return torch.autocast(device.type, torch.bfloat16, enabled=precision == "bfloat16")
 
 
-_CHUNK_NUMBERS = 1_048_576
+_CHUNK_VALUES = 1_048_576
 
 
 def train_on(
@@ -35,32 +35,32 @@ def train_on(
     out: ArtifactWriter,
     progress: Say,
 ) -> None:
-    """Train a network on bags of clips. Write its parameters by their names, and facts about the training.
+    """Train a network on bags of clips, and write its parameters and training statistics to `out`.
 
-    The parameters of each snapshot except the last are called `snapshot-1.<name>`, ... See `train_steps`.
+    The parameters of intermediate snapshots are named `snapshot-1.<name>` and so on. See `train_steps`.
     """
     state = State(resume, bags.identity(recipe))
     schedule = Schedule(steps, recipe.learning_rate, recipe.weight_decay, recipe.seed, recipe.snapshots)
     trained = train_steps(network, losses_of, schedule, state, progress)
     write_parameters(out, trained.parameters)
     for path in trained.snapshots:
-        kept = read_state(path, state.identity)
-        assert kept is not None, path
-        write_parameters(out, kept[0], f"{path.stem}.")
+        snapshot = read_state(path, state.identity)
+        assert snapshot is not None, path
+        write_parameters(out, snapshot[0], f"{path.stem}.")
     out.note(**bags.facts(), steps=steps, seed=recipe.seed, losses=trained.losses)
 
 
 def write_parameters(out: ArtifactWriter, parameters: Mapping[str, Tensor], prefix: str = "") -> None:
-    """Write one array for each parameter."""
+    """Write each parameter as one array."""
     for name, tensor in parameters.items():
         values = np.atleast_1d(tensor.contiguous().numpy())
-        rows = max(1, _CHUNK_NUMBERS * len(values) // values.size)
+        rows = max(1, _CHUNK_VALUES * len(values) // values.size)
         out.add(ArraySpec(prefix + name, values.dtype.name, values.shape[1:], min(len(values), rows)))
         out.append(prefix + name, values)
 
 
 def xavier(network: AnyNetwork) -> AnyNetwork:
-    """The network with Xavier's uniform weights in its linear layers and convolutions, and biases zero."""
+    """Initialise linear and 1-D convolution layers with Xavier uniform weights and zero biases, in place."""
     for layer in network.modules():
         if isinstance(layer, nn.Linear | nn.Conv1d):
             nn.init.xavier_uniform_(layer.weight)
@@ -70,7 +70,7 @@ def xavier(network: AnyNetwork) -> AnyNetwork:
 
 
 def read_networks(model: Artifact, build: Callable[[], AnyNetwork], snapshots: int, device: str) -> list[AnyNetwork]:
-    """The networks of all snapshots, in eval mode. The trained network is the last, or the only one."""
+    """Load one network per snapshot, in eval mode. The final model is last."""
     networks = []
     for prefix in [*(f"snapshot-{number}." for number in range(1, snapshots)), ""]:
         network = build()
@@ -80,7 +80,7 @@ def read_networks(model: Artifact, build: Callable[[], AnyNetwork], snapshots: i
 
 
 def read_parameters(model: Artifact, network: nn.Module, prefix: str = "") -> dict[str, Tensor]:
-    """The parameters that `write_parameters` wrote, in the shapes of this network's."""
+    """Read the parameters written by `write_parameters`, reshaped to match `network`."""
     return {
         name: torch.from_numpy(np.array(model[prefix + name][:])).reshape(value.shape)
         for name, value in network.state_dict().items()

@@ -1,7 +1,4 @@
-"""Writes the arrays of a `scores` artifact, video by video; `features.evaluate.scores` reads them.
-
-For models that score clips: from scores of clips to scores of frames.
-"""
+"""Writers for `scores` artifacts. `features.evaluate.scores` reads them."""
 
 from collections.abc import Callable, Mapping, Sequence
 from types import MappingProxyType
@@ -32,20 +29,29 @@ Network = TypeVar("Network")
 
 
 class ScoresWriter:
-    """Writes the scores of one video after the other; `close` completes the artifact.
+    """Write a `scores` artifact one video at a time. Call `close` after the last video.
 
-    scores         float32 (frames of all videos)
-    object_scores  float32 (objects of all videos, 6): frame in its video, x1, y1, x2, y2 in pixels of the frame, score
-    video_offsets, object_offsets   int64 (videos + 1): where the rows of each video begin in these two
-    object_ids     int64 (objects of all videos), if objects are `identified`: the id of each in its video
-    object_reasons   float32 (objects of all videos, reasons), if a model names `reasons`, e.g. "too fast": what each
-                   adds to the object's score
-    object_times   float32 (objects of all videos), if a model says how many `times` the usual speed each has
-    snapshot_scores  float32 (frames of all videos, snapshots), if a model kept `snapshots` of its training; the last
-                   is the model itself
-    cell_scores, cell_attention   float16, if a model scores `cells`: the cells of all frames of all videos, row by row
-    cell_grids     int64 (videos, 2): rows and columns of the cells of a frame
-    statistics.sources   sha256 of each video, in the order of rows
+    The artifact has these arrays, with the rows of all videos concatenated:
+
+    - `scores`: float32 (frames,).
+    - `object_scores`: float32 (objects, 6): frame within its video, x1, y1, x2, y2 in pixels, score.
+    - `video_offsets`, `object_offsets`: int64 (videos + 1,): the first row of each video in these two arrays.
+    - `object_ids`: int64 (objects,), with `identified`.
+    - `object_reasons`: float32 (objects, reasons), with `reasons`: each reason's contribution to the score.
+    - `object_times`: float32 (objects,), with `times`.
+    - `snapshot_scores`: float32 (frames, snapshots), with `snapshots`. The last column is the final model.
+    - `cell_scores`, `cell_attention`: float16, with `cells`: the cells of all frames, flattened in row-major order.
+    - `cell_grids`: int64 (videos, 2), with `cells`: the rows and columns of each video's grid.
+
+    The statistic `sources` lists the SHA-256 of each video, in row order.
+
+    Args:
+        out: Writer for the artifact, as passed to `Model.score`.
+        identified: Whether objects have track IDs.
+        snapshots: Number of training snapshots that are scored.
+        reasons: Names of the reasons that explain an object's score, such as "too fast".
+        cells: Names of the per-cell arrays to write: "cell_scores" and, optionally, "cell_attention".
+        times: Whether objects have a speed, as a multiple of the usual speed.
     """
 
     def __init__(
@@ -95,14 +101,21 @@ class ScoresWriter:
         cells: Mapping[str, np.ndarray] = MappingProxyType({}),
         times: np.ndarray | None = None,
     ) -> None:
-        """Write one video: `scores` (frames,), and `objects` (n, 6) with their `ids` (n,) if the model scores objects.
+        """Append the scores of one video. Pass the optional arrays that were enabled in the constructor.
 
-        `snapshots` is (frames, snapshots), `reasons` (n, reasons), and `times` (n,), if there are any. `cells` has an
-        array (frames, rows, columns) for each name that the writer was given.
+        Args:
+            source: SHA-256 of the video (`Features.source`).
+            scores: Anomaly score of each frame, (frames,). Higher is more anomalous.
+            objects: Scored objects, (n, 6): frame, x1, y1, x2, y2, score.
+            ids: Track ID of each object, (n,).
+            snapshots: Frame scores of each training snapshot, (frames, snapshots).
+            reasons: Contribution of each reason to each object's score, (n, reasons).
+            cells: One array (frames, rows, columns) for each name in the constructor's `cells`.
+            times: Speed of each object as a multiple of the usual speed, (n,).
         """
-        found = np.zeros((0, 6), np.float32) if objects is None else objects
+        object_rows = np.zeros((0, 6), np.float32) if objects is None else objects
         self._out.append(SCORES, scores)
-        self._out.append(OBJECT_SCORES, found)
+        self._out.append(OBJECT_SCORES, object_rows)
         if self._identified:
             self._out.append(OBJECT_IDS, np.empty(0, np.int64) if ids is None else np.asarray(ids, np.int64))
         if self._reasons:
@@ -118,19 +131,19 @@ class ScoresWriter:
             self._out.append(CELL_GRIDS, np.array([cells[CELL_SCORES].shape[1:]], np.int64))
         self._sources.append(source)
         self._frames.append(self._frames[-1] + len(scores))
-        self._objects.append(self._objects[-1] + len(found))
+        self._objects.append(self._objects[-1] + len(object_rows))
 
     def close(self) -> None:
-        """Write the offsets, and note the sources."""
+        """Finish the artifact by writing the offsets and the list of videos."""
         self._out.append(VIDEO_OFFSETS, np.array(self._frames, np.int64))
         self._out.append(OBJECT_OFFSETS, np.array(self._objects, np.int64))
         self._out.note(sources=self._sources)
 
 
 class JoinedScores:
-    """Joins the scores that several models write, each of videos of its own, in one artifact.
+    """An `ArtifactWriter` proxy that concatenates the scores of several models, each for different videos.
 
-    Every model writes into it as if it were an artifact. `close` completes the real one.
+    Pass it to each model in place of the real writer, then call `close`.
     """
 
     def __init__(self, out: ArtifactWriter) -> None:
@@ -141,7 +154,7 @@ class JoinedScores:
         self._remarks: list[str] = []
 
     def add(self, spec: ArraySpec) -> None:
-        """Begin an array, unless an earlier model has begun it."""
+        """Declare an array, unless a previous model already declared it."""
         if spec.name not in self._arrays:
             self._out.add(spec)
             if spec.name in self._ends:
@@ -149,41 +162,41 @@ class JoinedScores:
         self._arrays.add(spec.name)
 
     def append(self, name: str, rows: np.ndarray) -> None:
-        """Append rows. Offsets go on where those of the last model ended."""
+        """Append rows, shifting offsets so that they continue from those of the previous model."""
         if name in self._ends:
             rows = rows[1:] + self._ends[name]
             self._ends[name] = int(rows[-1])
         self._out.append(name, rows)
 
     def note(self, sources: Sequence[str] = (), remarks: Sequence[str] = (), **facts: object) -> None:
-        """Keep the sources and remarks. Other facts, such as a threshold, hold for one of the models only."""
+        """Collect sources and remarks. Other statistics, such as a threshold, are model-specific and dropped."""
         self._sources += sources
         self._remarks += [remark for remark in remarks if remark not in self._remarks]
 
     def close(self, *remarks: str) -> None:
-        """Note the sources of all models, and their remarks after these."""
+        """Record the sources of all models, and `remarks` followed by the models' own remarks."""
         self._out.note(sources=self._sources, remarks=[*remarks, *self._remarks])
 
 
 def spread(scores: np.ndarray, start: np.ndarray, stop: np.ndarray, frames: int) -> np.ndarray:
-    """float64 (frames,) from scores (clips,). Each clip shows the frames start .. stop - 1, both int64 (clips,).
+    """Convert clip scores (clips,) to frame scores, float64 (frames,).
 
-    A frame gets the mean score of the clips that show it. If no clip shows it, it gets the score of the nearest clip;
-    of two equally near clips, the earlier one.
+    A clip covers the frames `start` to `stop - 1`, both int64 (clips,). Each frame gets the mean score of the clips
+    that cover it. An uncovered frame gets the score of the nearest clip, the earlier one in a tie.
 
-    Raises SourceError if there is no clip, or if a clip ends after the last frame.
+    Raises SourceError if there are no clips, or if a clip ends after the last frame.
     """
     if len(scores) == 0:
-        raise SourceError("it has no clip to score; compute its clips again")
+        raise SourceError("no clips to score; recompute the video's clips")
     if stop.max() > frames:
-        raise SourceError(f"it has {frames} frames and a clip up to frame {stop.max()}; compute its clips again")
+        raise SourceError(f"a clip ends at frame {stop.max()}, but there are only {frames} frames; recompute the clips")
     lengths = stop - start
-    shown = np.arange(lengths.sum()) + np.repeat(start - np.cumsum(lengths) + lengths, lengths)
-    clips = np.bincount(shown, minlength=frames)
-    found: np.ndarray = np.bincount(shown, np.repeat(scores, lengths), frames) / np.maximum(clips, 1)
-    bare = np.flatnonzero(clips == 0)
-    found[bare] = scores[_nearest(bare, start, stop)]
-    return found
+    covered = np.arange(lengths.sum()) + np.repeat(start - np.cumsum(lengths) + lengths, lengths)
+    coverage = np.bincount(covered, minlength=frames)
+    frame_scores: np.ndarray = np.bincount(covered, np.repeat(scores, lengths), frames) / np.maximum(coverage, 1)
+    uncovered = np.flatnonzero(coverage == 0)
+    frame_scores[uncovered] = scores[_nearest_clip(uncovered, start, stop)]
+    return frame_scores
 
 
 def score_videos(
@@ -194,34 +207,34 @@ def score_videos(
     frame_scores: Callable[[Sequence[Network], Clips, int], np.ndarray],
     progress: Say,
 ) -> None:
-    """Write the scores of some videos.
+    """Score videos from their clip features and write the scores artifact.
 
-    networks      the last one gives the scores; with `snapshots`, the scores of all are written as well
-    frame_scores  float64 (networks, frames) for the clips of a video and its number of frames
+    networks      the last one is the final model; with `snapshots`, the scores of all are also written
+    frame_scores  maps (networks, clips, number of frames) to float64 (networks, frames)
 
-    Raises SourceError, with the video's name, if a video cannot be scored or its scores are not numbers.
+    Raises SourceError, naming the video, if it cannot be scored or its scores are not finite.
     """
     writer = ScoresWriter(out, snapshots=snapshots)
     for number, video in enumerate(videos, start=1):
         try:
             with video.open("clips") as artifact:
-                found = frame_scores(networks, read_clips(artifact), video.frames)
-            if not np.isfinite(found).all():
-                raise SourceError("its scores are not numbers; look at its clips")
+                scores = frame_scores(networks, read_clips(artifact), video.frames)
+            if not np.isfinite(scores).all():
+                raise SourceError("scores are not finite; check the video's clip features")
         except SourceError as error:
             raise SourceError(f"video {video.name}: {error}") from None
-        writer.video(video.source, found[-1], snapshots=found.T if snapshots else None)
+        writer.video(video.source, scores[-1], snapshots=scores.T if snapshots else None)
         progress(f"video {number} of {len(videos)}: {video.frames} frames")
     writer.close()
 
 
-def _nearest(frames: np.ndarray, start: np.ndarray, stop: np.ndarray) -> np.ndarray:
-    """int64: the clip nearest to each of these frames, which no clip shows."""
+def _nearest_clip(frames: np.ndarray, start: np.ndarray, stop: np.ndarray) -> np.ndarray:
+    """Return the index of the clip nearest to each of the uncovered `frames`, int64."""
     by_stop, by_start = np.argsort(stop, kind="stable"), np.argsort(start, kind="stable")
     stops, starts = stop[by_stop], start[by_start]
     end = stops[np.searchsorted(stops, frames, "right") - 1]
     begin = starts[np.minimum(np.searchsorted(starts, frames), len(starts) - 1)]
-    # Before all clips there is no end: the search gives the last end, which lies after the frame. After all clips it
-    # gives the last beginning, which lies before the frame.
+    # For a frame before all clips, the search wraps around to the last end, which is after the frame. For a frame after
+    # all clips, it returns the last start, which is before the frame.
     after = (begin > frames) & ((end > frames) | (begin - frames < frames - end + 1))
     return np.where(after, by_start[np.searchsorted(starts, begin)], by_stop[np.searchsorted(stops, end)])

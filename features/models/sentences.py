@@ -1,7 +1,8 @@
-"""Scores clips without training: a network that also reads text, such as CLIP, compares them with sentences.
+"""Zero-shot anomaly scoring with a vision-language model such as CLIP.
 
-A frame is abnormal if its picture is nearer to sentences about anomalies than to sentences about everyday scenes. This
-is the simplest documented formula (prakash-nitc/multimodal-anomaly-detection @5a2dafb, PREREG_ideas.md).
+A clip is anomalous if its embedding is closer to text prompts that describe anomalies than to prompts that describe
+everyday scenes. This is the simplest documented formula (prakash-nitc/multimodal-anomaly-detection @5a2dafb,
+PREREG_ideas.md).
 """
 
 from collections.abc import Mapping, Sequence
@@ -30,7 +31,7 @@ from features.store.artifact import Artifact, ArtifactWriter
 from features.validation import only_known
 
 Sentence = Annotated[str, Field(min_length=1, max_length=300)]
-# Actions that one picture can show, four of each kind. No sentence in `NORMAL` may resemble one of them.
+# Actions that are visible in a single frame, four per category. No prompt in `NORMAL` may resemble them.
 ABNORMAL = (
     *("two people fighting", "a person punching another person", "a group of people in a brawl"),
     *("a person kicking someone on the ground", "a person pointing a gun", "a man shooting with a gun"),
@@ -55,24 +56,23 @@ NORMAL = (
     *("an empty room", "a person standing still", "a person sitting on a chair", "a person walking slowly"),
     *("two people talking calmly", "people waiting quietly"),
 )
-# Published features that were made by CLIP's ViT-B/16.
+# Provenances of the precomputed features that were extracted with CLIP ViT-B/16.
 BY_B16 = {str(PUBLISHED[name]["provenance"]) for name in ("vadclip", "lagovad", "anomalyclip")}
 DIRECTIONS = "directions"
-_ROWS = 4096
+_BATCH_CLIPS = 4096
 
 
 class SentencesRecipe(ModelRecipe):
-    """The sentences, and the network that reads them. It must be the network that made the features of the clips.
+    """The text prompts and the text encoder, which must belong to the model that embedded the clips.
 
-    network           open_clip's name of the network that made the clips; only for imported clips of which nobody says
-                      it
-    weights           its file; only for imported clips
-    source            the network that made the clips, if it is none of open_clip's. The config names it below `clips`
-    tokenizer         digest of the tokenizer files of a hub model; it is not set in the config
-    abnormal, normal  sentences that describe both; the mean of each group counts. By default 48 and 11 of many kinds
-    scale             how steep scores are: 1 / (1 + exp(-scale * difference of the cosines)). It does not change the
-                      AUC
-    smooth            scores are means over this many neighbouring clips, an odd number
+    network           open_clip name of the model that embedded the clips; only for imported clips of unknown provenance
+    weights           weights file of that model; only for imported clips
+    source            the model that embedded the clips, if it is not from open_clip; taken from `clips` in the config
+    tokenizer         digest of a Hugging Face model's tokenizer files; not set in the config
+    abnormal, normal  text prompts for each class, whose embeddings are averaged; by default 48 and 11 generic prompts
+    scale             logit scale: the score is 1 / (1 + exp(-scale * difference of the cosine similarities)). It does
+                      not change the AUC
+    smooth            width of the moving average over clips; must be odd
     """
 
     backend: ClassVar[str] = "sentences"
@@ -91,21 +91,21 @@ class SentencesRecipe(ModelRecipe):
 
     @classmethod
     def resolve(cls, choice: Mapping[str, Any], context: Context) -> Self:
-        """The recipe for a config entry such as `{name: sentences, smooth: 9}`.
+        """Build the recipe from a config entry such as `{name: sentences, smooth: 9}`.
 
-        Raises ConfigError if the network that made the clips reads no text, or if it is not known; WeightsError if its
-        file is missing.
+        Raises ConfigError if the model that embedded the clips is unknown or has no text encoder, and WeightsError if
+        its weights are missing.
         """
         entry = parameters_of(choice)
         only_known("model sentences", entry, [name for name in cls.model_fields if name not in ("source", "tokenizer")])
         clips = context.recipes.get("clips")
         source = clips.source if isinstance(clips, ClipsRecipe) else None
         if isinstance(source, ImportRecipe):
-            entry = _of_imported(entry, source, context)
+            entry = _imported_clips_entry(entry, source, context)
         elif isinstance(source, NetworkRecipe) and source.reads_text:
-            if given := [name for name in ("network", "weights") if name in entry]:
-                raise ConfigError(f"model sentences uses the network that made the clips; leave out {given[0]}")
-            if isinstance(source, ImageTextRecipe):  # keys of earlier versions have these two alone
+            if redundant := [name for name in ("network", "weights") if name in entry]:
+                raise ConfigError(f"model sentences uses the network that embedded the clips; remove {redundant[0]}")
+            if isinstance(source, ImageTextRecipe):  # only these two fields, to keep existing keys
                 entry |= {"network": source.model, "weights": source.weights}
             else:
                 entry |= {"source": source}
@@ -113,8 +113,8 @@ class SentencesRecipe(ModelRecipe):
                     entry |= {"tokenizer": tokenizer_digest(source.model)}
         elif source is not None:
             raise ConfigError(
-                f"model sentences needs a network that reads text, and the clips are by {source.backend!r}; set clips: "
-                "vadclip, or another preset of CLIP, or name a model of the hub: google/siglip-base-patch16-224"
+                f"model sentences needs a network with a text encoder, but the clips use {source.backend!r}; set "
+                "clips: vadclip, another CLIP preset, or a Hugging Face model such as google/siglip-base-patch16-224"
             )
         recipe = checked(cls, "model sentences", entry)
         if recipe.smooth % 2 == 0:
@@ -123,11 +123,11 @@ class SentencesRecipe(ModelRecipe):
 
     @property
     def untrained(self) -> bool:
-        """True if the network's weights are random."""
+        """Whether the network is randomly initialised."""
         return self.weights is None if self.source is None else self.source.untrained
 
     def vectors(self, device: str) -> np.ndarray:
-        """float32 (sentences, channels): the abnormal sentences, then the normal ones."""
+        """Embed the prompts, anomalous ones first. Returns float32 (sentences, channels)."""
         sentences = [*self.abnormal, *self.normal]
         if self.source is not None:
             return self.source.sentence_vectors(sentences, device)
@@ -135,34 +135,34 @@ class SentencesRecipe(ModelRecipe):
         return text_vectors(sentences, self.network, self.weights, device)
 
 
-def _of_imported(entry: Mapping[str, Any], source: ImportRecipe, context: Context) -> dict[str, Any]:
-    """The entry with the network that made imported clips. Their provenance tells it, or else the entry must."""
+def _imported_clips_entry(entry: Mapping[str, Any], source: ImportRecipe, context: Context) -> dict[str, Any]:
+    """Add the network and weights for imported clips to a config entry, from their provenance or the entry."""
     if source.provenance not in BY_B16 and "network" not in entry:
         raise ConfigError(
-            "model sentences: it is not known which network of CLIP made the imported clips; say provenance: "
-            "vadclip below clips, or network: ViT-B-16-quickgelu here"
+            "model sentences: cannot tell which CLIP network embedded the imported clips; set provenance: "
+            "vadclip under clips, or network: ViT-B-16-quickgelu in the model's entry"
         )
     network = entry.get("network", OPENAI)
     name = entry.get("weights") or published_weights(network)
     if name is None:
-        raise ConfigError(f"model sentences: no file of {network} is known; name one as weights")
+        raise ConfigError(f"model sentences: no known weights file for {network}; set weights")
     return {**entry, "network": network, "weights": None if name == RANDOM else find_weights(name, context.weights)}
 
 
 class Sentences(Model[SentencesRecipe]):
-    """A model of two directions: the mean of the abnormal sentences, and the mean of the normal ones."""
+    """A zero-shot model made of two text embeddings: the mean anomalous prompt and the mean normal prompt."""
 
     def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: Say) -> None:
-        """Write `directions` float32 (2, channels), of unit length. This reads no video."""
+        """Embed the prompts and write `directions`, float32 (2, channels) of unit length. No video is read."""
         recipe = self.recipe
-        progress(f"reading {len(recipe.abnormal) + len(recipe.normal)} sentences")
+        progress(f"embedding {len(recipe.abnormal) + len(recipe.normal)} sentences")
         vectors = recipe.vectors(self.device)
-        found = directions(vectors[: len(recipe.abnormal)], vectors[len(recipe.abnormal) :])
-        out.add(ArraySpec(DIRECTIONS, "float32", found.shape[1:]))
-        out.append(DIRECTIONS, found)
+        means = directions(vectors[: len(recipe.abnormal)], vectors[len(recipe.abnormal) :])
+        out.add(ArraySpec(DIRECTIONS, "float32", means.shape[1:]))
+        out.append(DIRECTIONS, means)
 
     def score(self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: Say) -> None:
-        """Score each video's frames. A frame gets the score of its clip."""
+        """Score each clip, and assign the clip scores to their frames."""
         recipe = self.recipe
 
         def frame_scores(networks: Sequence[np.ndarray], clips: Clips, frames: int) -> np.ndarray:
@@ -173,31 +173,32 @@ class Sentences(Model[SentencesRecipe]):
 
 
 def directions(abnormal: np.ndarray, normal: np.ndarray) -> np.ndarray:
-    """float32 (2, channels): the mean direction of abnormal and of normal text vectors (sentences, channels)."""
+    """Average and normalise each class's text embeddings (sentences, channels). Returns float32 (2, channels)."""
     means = [unit_length(vectors.astype(np.float64)).mean(axis=0) for vectors in (abnormal, normal)]
     return unit_length(np.stack(means)).astype(np.float32)
 
 
 def clip_scores(clips: Clips, found: np.ndarray, scale: float) -> np.ndarray:
-    """float64 (clips,), 0 to 1: how much nearer a clip is to the abnormal direction; the mean over its crops.
+    """Score clips by how much closer they are to the anomalous prompts than to the normal ones.
 
-    Raises SourceError if the clips and the text have different numbers of channels.
+    Returns float64 (clips,) in 0..1, averaged over crops. Raises SourceError if the clip and text embeddings differ in
+    dimension.
     """
     channels = clips.features.shape[2]
     if channels != found.shape[1]:
-        raise SourceError(f"its clips have {channels} numbers, the text {found.shape[1]}; compute its clips again")
-    towards = (found[0] - found[1]).astype(np.float64)
+        raise SourceError(f"clips have {channels} dimensions, but the text has {found.shape[1]}; recompute the clips")
+    axis = (found[0] - found[1]).astype(np.float64)
     parts = [np.empty(0)]
-    for first in range(0, len(clips), _ROWS):
-        nearer = unit_length(np.asarray(clips.features[first : first + _ROWS], np.float64)) @ towards
-        parts.append((1 / (1 + np.exp(-scale * nearer))).mean(axis=1))
+    for first in range(0, len(clips), _BATCH_CLIPS):
+        margin = unit_length(np.asarray(clips.features[first : first + _BATCH_CLIPS], np.float64)) @ axis
+        parts.append((1 / (1 + np.exp(-scale * margin))).mean(axis=1))
     return np.concatenate(parts)
 
 
 def smoothed(scores: np.ndarray, width: int) -> np.ndarray:
-    """float64 (clips,): the mean of the `width` scores around each. At both ends there are fewer."""
+    """Return the centred moving average of `width` scores, float64 (clips,). The window shrinks at both ends."""
     sums = np.concatenate([[0.0], np.cumsum(scores, dtype=np.float64)])
-    places = np.arange(len(scores))
-    first, after = np.maximum(places - width // 2, 0), np.minimum(places + width // 2 + 1, len(scores))
-    found: np.ndarray = (sums[after] - sums[first]) / (after - first)
-    return found
+    indices = np.arange(len(scores))
+    first, after = np.maximum(indices - width // 2, 0), np.minimum(indices + width // 2 + 1, len(scores))
+    means: np.ndarray = (sums[after] - sums[first]) / (after - first)
+    return means

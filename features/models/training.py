@@ -1,6 +1,6 @@
-"""Training step by step. A training that was stopped continues with the same numbers.
+"""A resumable, deterministic training loop and its checkpoints.
 
-Its state is one safetensors file: tensors, and facts as JSON in the metadata.
+A checkpoint is one safetensors file, with the training progress as JSON in its metadata.
 """
 
 import json
@@ -29,7 +29,7 @@ SAVE_SECONDS = 60.0
 ADAM_MOMENTS = ("exp_avg", "exp_avg_sq", "step")
 NETWORK, OPTIMISER = "network.", "optimiser."
 
-NEW_MEMORY: Any = deterministic  # its setting is none that mypy sees
+NEW_MEMORY: Any = deterministic  # typed as Any because mypy cannot see its attribute
 
 LossesOf = Callable[[int], Tensor]
 AnyNetwork = TypeVar("AnyNetwork", bound=nn.Module)
@@ -37,10 +37,10 @@ AnyNetwork = TypeVar("AnyNetwork", bound=nn.Module)
 
 @dataclass(frozen=True)
 class Schedule:
-    """The settings of a training with Adam.
+    """Hyperparameters of a training run with Adam.
 
-    steps      number of steps
-    snapshots  number of states to keep, at equal distances; the last is the state after the last step
+    steps      number of training steps
+    snapshots  number of evenly spaced snapshots to keep; the last one is the final model
 
     Raises ConfigError if there are more snapshots than steps.
     """
@@ -53,20 +53,20 @@ class Schedule:
 
     def __post_init__(self) -> None:
         if self.snapshots > self.steps:
-            raise ConfigError(f"{self.snapshots} snapshots need more than {self.steps} training steps; ask for fewer")
+            raise ConfigError(f"cannot take {self.snapshots} snapshots in {self.steps} training steps; lower snapshots")
 
     @property
     def early(self) -> dict[int, int]:
-        """Number of steps -> number of the snapshot that is taken after them, for all snapshots except the last."""
+        """The intermediate snapshots, as step count -> snapshot number. Excludes the final model."""
         return {self.steps * number // self.snapshots: number for number in range(1, self.snapshots)}
 
 
 @dataclass(frozen=True)
 class State:
-    """Where the files of a training lie.
+    """The checkpoint files of one training run.
 
-    folder    a folder that no other training uses
-    identity  a digest that names the training
+    folder    directory that is private to this run
+    identity  digest that identifies the run
     """
 
     folder: Path
@@ -74,21 +74,21 @@ class State:
 
     @property
     def file(self) -> Path:
-        """The file of the latest state."""
+        """Path of the latest checkpoint."""
         return self.folder / "training.safetensors"
 
     def snapshot(self, number: int) -> Path:
-        """The file with the parameters of a snapshot."""
+        """Return the path of a snapshot's parameters."""
         return self.folder / f"snapshot-{number}.safetensors"
 
 
 @dataclass(frozen=True)
 class Trained:
-    """The result of a training.
+    """The result of a training run.
 
-    parameters  the network's state_dict, on the CPU
-    snapshots   the files of all snapshots except the last
-    losses      the mean of every 100 steps: the total, then its parts
+    parameters  the network's state dict, on the CPU
+    snapshots   paths of the intermediate snapshots
+    losses      mean loss per 100 steps: the total, then its terms
     """
 
     parameters: dict[str, Tensor]
@@ -97,7 +97,7 @@ class Trained:
 
 
 def seeded(seed: int, build: Callable[[], AnyNetwork]) -> AnyNetwork:
-    """The network that `build` returns. The same seed gives the same network on every device."""
+    """Call `build` with a seeded generator, so that the initial weights are the same for every device."""
     with torch.random.fork_rng(devices=[]):
         torch.manual_seed(seed)
         return build()
@@ -105,18 +105,18 @@ def seeded(seed: int, build: Callable[[], AnyNetwork]) -> AnyNetwork:
 
 @contextmanager
 def repeatable(device: torch.device) -> Iterator[None]:
-    """Algorithms that always give the same bits, and full float32 products.
+    """Enable deterministic algorithms and full float32 precision within the context.
 
-    Some operations have no such algorithm on a GPU. Then PyTorch warns, and the training goes on.
+    If a GPU operation has no deterministic implementation, PyTorch warns and training continues.
     """
     with exact():
-        if device.type != "cuda":  # a CPU gives the same bits anyway
+        if device.type != "cuda":  # CPU kernels are already deterministic
             yield
             return
-        os.environ.setdefault("CUBLAS_WORKSPACE_CONFIG", ":4096:8")  # cuBLAS reads it at its first product
+        os.environ.setdefault("CUBLAS_WORKSPACE_CONFIG", ":4096:8")  # cuBLAS reads it on first use
         before = torch.get_deterministic_debug_mode()
         torch.use_deterministic_algorithms(True, warn_only=True)
-        NEW_MEMORY.fill_uninitialized_memory = False  # it takes time, and nothing is read before it is written
+        NEW_MEMORY.fill_uninitialized_memory = False  # costs time, and no uninitialised memory is read
         try:
             yield
         finally:
@@ -124,32 +124,33 @@ def repeatable(device: torch.device) -> Iterator[None]:
 
 
 def train_steps(network: nn.Module, losses_of: LossesOf, schedule: Schedule, state: State, say: Say) -> Trained:
-    """Train a network on its device. `losses_of` a step (from 0) returns the total loss and its parts, (k,).
+    """Train a network on its device with Adam, resuming from the checkpoint if there is one.
 
-    The step number seeds PyTorch's generators, which `losses_of` may use. If training is stopped and continued on a CPU
-    with the same number of threads, the result has the same bits as without the stop.
+    `losses_of` maps a 0-based step to the total loss followed by its terms, (k,). PyTorch's generators are reseeded for
+    each step, so `losses_of` may use them. On a CPU with the same number of threads, a resumed run is bit-identical to
+    an uninterrupted one.
 
-    Raises FeaturesError if the loss is not a number, or if the files are damaged or belong to another training.
+    Raises FeaturesError if the loss is not finite, or if the checkpoint is damaged or belongs to another run.
     """
-    training = _Training(network.train(), losses_of, schedule, state)
-    training.load()
-    saved = time.monotonic()
-    with repeatable(training.device):
-        while training.steps < schedule.steps:
-            say(training.stretch())
-            if time.monotonic() - saved > SAVE_SECONDS:
-                training.save()
-                saved = time.monotonic()
+    trainer = _Trainer(network.train(), losses_of, schedule, state)
+    trainer.load()
+    last_save = time.monotonic()
+    with repeatable(trainer.device):
+        while trainer.steps < schedule.steps:
+            say(trainer.stretch())
+            if time.monotonic() - last_save > SAVE_SECONDS:
+                trainer.save()
+                last_save = time.monotonic()
     parameters = {name: value.detach().cpu() for name, value in network.state_dict().items()}
-    return Trained(parameters, tuple(map(state.snapshot, schedule.early.values())), training.losses)
+    return Trained(parameters, tuple(map(state.snapshot, schedule.early.values())), trainer.losses)
 
 
-class _Training:
-    """A training between two steps.
+class _Trainer:
+    """The mutable state of a training run.
 
-    device  where the network is
-    steps   number of steps done
-    losses  the mean of every 100 steps: the total, then its parts
+    device  the network's device
+    steps   number of completed steps
+    losses  mean loss per 100 steps: the total, then its terms
     """
 
     def __init__(self, network: nn.Module, losses_of: LossesOf, schedule: Schedule, state: State) -> None:
@@ -162,7 +163,7 @@ class _Training:
         self.losses: list[list[float]] = []
 
     def stretch(self) -> str:
-        """Train until the next report; returns the report."""
+        """Train for up to `REPORT_STEPS` steps and return a progress message."""
         until, early = min(self._schedule.steps, self.steps + REPORT_STEPS), self._schedule.early
         losses: list[Tensor] = []
         while self.steps < until:
@@ -171,16 +172,16 @@ class _Training:
                 write_state(self._state.snapshot(early[self.steps]), self._state.identity, self._network.state_dict())
         self.losses.append(torch.stack(losses).double().mean(dim=0).tolist())
         if not np.isfinite(self.losses[-1]).all():
-            raise FeaturesError(f"the loss before step {self.steps} is not a number; lower learning_rate")
+            raise FeaturesError(f"the loss before step {self.steps} is not finite; lower learning_rate")
         return f"step {self.steps} of {self._schedule.steps}: loss {self.losses[-1][0]:.5f}"
 
     def save(self) -> None:
-        """Write the present state."""
+        """Write a checkpoint."""
         adam, state = moments(self._network, self._optimiser), self._state
         save_training(state.file, state.identity, self._network, adam, steps=self.steps, losses=self.losses)
 
     def load(self) -> None:
-        """Continue from the state that `save` wrote last, if there is one."""
+        """Resume from the latest checkpoint, if there is one."""
         if saved := saved_training(self._state.file, self._state.identity):
             self._network.load_state_dict(saved.parameters)
             restore_moments(self._network, self._optimiser, saved.moments)
@@ -198,7 +199,7 @@ class _Training:
 
 
 class Saved(NamedTuple):
-    """A training as it was saved: the network's parameters, the optimiser's moments, and facts."""
+    """A loaded checkpoint: the network's parameters, the optimiser state, and metadata (`facts`)."""
 
     parameters: dict[str, Tensor]
     moments: dict[str, Tensor]
@@ -206,23 +207,25 @@ class Saved(NamedTuple):
 
 
 def save_training(path: Path, identity: str, network: nn.Module, moments: Mapping[str, Tensor], **facts: Any) -> None:
-    """Replace the training saved at `path`, completely or not at all. `identity` names the training."""
+    """Atomically write the network and optimiser state to `path`. `identity` identifies the run."""
     tensors = {NETWORK + name: value for name, value in network.state_dict().items()}
     write_state(path, identity, tensors | {OPTIMISER + name: value for name, value in moments.items()}, **facts)
 
 
 def saved_training(path: Path, identity: str) -> Saved | None:
-    """What `save_training` wrote; None if there is no file.
+    """Load a checkpoint written by `save_training`, or return None if the file does not exist.
 
-    Raises FeaturesError if the file is damaged or belongs to another training.
+    Raises FeaturesError if the file is damaged or belongs to another run.
     """
     state = read_state(path, identity)
-    return None if state is None else Saved(_below(state[0], NETWORK), _below(state[0], OPTIMISER), state[1])
+    return (
+        None if state is None else Saved(_strip_prefix(state[0], NETWORK), _strip_prefix(state[0], OPTIMISER), state[1])
+    )
 
 
 def write_state(path: Path, identity: str, tensors: Mapping[str, Tensor], **facts: Any) -> None:
-    """Replace the state at `path`, completely or not at all. `identity` names the training that it belongs to."""
-    # Copies, because parameters may be views of one vector, and safetensors refuses those.
+    """Atomically write tensors and JSON metadata to `path`. `identity` identifies the run."""
+    # Clone, because parameters may be views of one vector, which safetensors rejects.
     packed = {name: value.detach().cpu().clone().contiguous() for name, value in tensors.items()}
     text = {name: json.dumps(value) for name, value in facts.items()}
     with written(path) as partial:
@@ -230,9 +233,9 @@ def write_state(path: Path, identity: str, tensors: Mapping[str, Tensor], **fact
 
 
 def read_state(path: Path, identity: str) -> tuple[dict[str, Tensor], dict[str, Any]] | None:
-    """The tensors and facts at `path`; None if there is no file.
+    """Read the tensors and metadata at `path`, or return None if the file does not exist.
 
-    Raises FeaturesError if the file is damaged or belongs to another training.
+    Raises FeaturesError if the file is damaged or belongs to another run.
     """
     if not path.exists():
         return None
@@ -240,19 +243,19 @@ def read_state(path: Path, identity: str) -> tuple[dict[str, Tensor], dict[str, 
         with safe_open(path, "pt") as file:
             metadata, tensors = file.metadata(), {name: file.get_tensor(name) for name in file.keys()}  # noqa: SIM118
     except SafetensorError as error:
-        raise FeaturesError(f"checkpoint {path} is damaged ({error}); remove it to train from the start") from None
+        raise FeaturesError(f"checkpoint {path} is damaged ({error}); delete it to train from scratch") from None
     if metadata["identity"] != identity:
-        raise FeaturesError(f"checkpoint {path} belongs to another training; remove it to train from the start")
+        raise FeaturesError(f"checkpoint {path} belongs to another training run; delete it to train from scratch")
     return tensors, {name: json.loads(value) for name, value in metadata.items() if name != "identity"}
 
 
-def _below(tensors: Mapping[str, Tensor], prefix: str) -> dict[str, Tensor]:
-    """The tensors whose names begin with `prefix`, without it."""
+def _strip_prefix(tensors: Mapping[str, Tensor], prefix: str) -> dict[str, Tensor]:
+    """Return the tensors whose names start with `prefix`, with the prefix removed."""
     return {name.removeprefix(prefix): value for name, value in tensors.items() if name.startswith(prefix)}
 
 
 def moments(network: nn.Module, optimiser: torch.optim.Optimizer) -> dict[str, Tensor]:
-    """The state of Adam, named by moment and parameter: `exp_avg.classifier.weight`."""
+    """Return Adam's state, keyed by state name and parameter, as in `exp_avg.classifier.weight`."""
     return {
         f"{kind}.{name}": optimiser.state[parameter][kind]
         for name, parameter in network.named_parameters()
@@ -261,11 +264,11 @@ def moments(network: nn.Module, optimiser: torch.optim.Optimizer) -> dict[str, T
 
 
 def restore_moments(network: nn.Module, optimiser: torch.optim.Optimizer, saved: Mapping[str, Tensor]) -> None:
-    """Restore the state of Adam that `moments` returned."""
+    """Restore Adam's state from the result of `adam_state`."""
     for name, parameter in network.named_parameters():
         state: dict[str, Tensor] = {}
         for kind in ADAM_MOMENTS:
             value = saved[f"{kind}.{name}"]
-            # The fused optimiser walks through memory, so moments must have the memory layout of their parameter.
+            # The fused optimiser requires each moment to have the same memory layout as its parameter.
             state[kind] = value.to(parameter.device) if value.ndim == 0 else torch.empty_like(parameter).copy_(value)
         optimiser.state[parameter] = state

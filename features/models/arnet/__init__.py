@@ -1,1 +1,1 @@
-"""AR-Net: learns the score of each clip from the information which videos are abnormal (Wan et al., ICME 2020)."""
+"""AR-Net: weakly supervised clip scoring with a dynamic MIL loss and a centre loss (Wan et al., ICME 2020)."""

@@ -1,4 +1,4 @@
-"""The recipe of AR-Net, with the published settings as defaults."""
+"""The recipe of AR-Net, with the reference settings as defaults."""
 
 from typing import ClassVar, Literal
 
@@ -8,17 +8,18 @@ from features.models.base import BagModelRecipe, Taught
 
 
 class ArNetRecipe(BagModelRecipe):
-    """Training and scoring of AR-Net. Defaults are the published settings: its options.py @82e18e1.
+    """Hyperparameters of AR-Net. Defaults follow the reference code: options.py @82e18e1.
 
-    network      `single`: each clip alone, the network of the paper; `mean`, `sequence`: convolutions in time over 1, 3
-                 and 5 clips
-    dropout      share of the features that the classifier does not see in training
-    loss         of the highest scores of each video: `ce`, cross entropy; `mse`, mean square error
-    k            of n clips, the ceil(n / k) highest scores count
-    dmil_weight, centre_weight  factors of the two losses, published as `--Lambda 1_20`
-    sample_size  videos of each kind in a step
-    max_seqlen   most clips of a video that a step sees
-    epochs       an epoch has as many steps as there are training videos: 4,760 in all for ShanghaiTech
+    network      `single` scores each clip independently, as in the paper; `mean` and `sequence` use temporal
+                 convolutions over 1, 3 and 5 clips
+    dropout      dropout rate before the classifier
+    loss         loss on each video's top scores: `ce` (cross-entropy) or `mse` (mean squared error)
+    k            the loss uses the top ceil(n / k) scores of a video with n clips
+    dmil_weight, centre_weight  weights of the dynamic MIL loss and the centre loss; `--Lambda 1_20` in the reference
+                                code
+    sample_size  videos per class in each step
+    max_seqlen   maximum number of clips per video in a step
+    epochs       number of epochs, each with one step per training video (4,760 steps in total for ShanghaiTech)
     """
 
     backend: ClassVar[str] = "arnet"

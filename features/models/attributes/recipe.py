@@ -1,4 +1,4 @@
-"""The recipe of `attributes`: our rules, and the published settings of AI-VAD."""
+"""The recipe of `attributes`, with corrected defaults and a preset for the AI-VAD reference settings."""
 
 from collections.abc import Mapping
 from typing import Any, ClassVar, Literal, Self
@@ -12,7 +12,7 @@ from features.models.base import ModelRecipe, parameters_of
 from features.recipe import Context
 from features.validation import only_known
 
-# talreiss/Accurate-Interpretable-VAD @88ebc02, by the beginning of the data set's name; "" is any other.
+# From talreiss/Accurate-Interpretable-VAD @88ebc02. Datasets are matched by name prefix; "" matches any other.
 PUBLISHED: dict[str, Any] = {
     "speed": "pixels",
     "regularisation": 1e-6,
@@ -29,19 +29,22 @@ PRESETS = ("corrected", "published")
 
 
 class AttributesRecipe(ModelRecipe):
-    """A memory of normal objects. A new object is as abnormal as it is far from them. Defaults are the corrected rules.
+    """AI-VAD: objects are scored by their distance from a memory bank of normal objects.
 
-    use             attributes that are added up: `velocity`, `posture`, `look`; by default all that the objects have
-    directions      of motion that are told apart: 1, 2, 4 or 8; 1 is speed alone
-    speed           `heights` of the box per second; `pixels` per frame; `persons`: the same, but for persons divided by
-                    the height of the box, as published for ShanghaiTech
-    components      Gaussians in the mixture of normal velocities
-    regularisation  added to their variances, in the squared unit of `speed`
-    memory          most normal objects that are remembered: those of frames drawn by `seed`; None: all
-    percentiles     of each attribute: the percentile of the scores of normal objects that becomes 1; by default 99.9
-    clipped         no attribute scores below 0, which a frame without objects has
-    false_alarms    alarms an hour that the threshold allows in normal videos
-    seed            draws the objects that are remembered
+    The defaults are the `corrected` preset.
+
+    use             attributes whose scores are summed: `velocity`, `posture` (pose) and `look` (appearance embedding);
+                    by default all that the objects have
+    directions      number of direction bins in the velocity histogram: 1, 2, 4 or 8; 1 uses speed only
+    speed           unit of velocity: `heights` (box heights per second), `pixels` (pixels per frame), or `persons`
+                    (pixels per frame, divided by the box height for people, as in the reference code for ShanghaiTech)
+    components      number of components in the Gaussian mixture of normal velocities
+    regularisation  value added to the mixture's variances, in the squared unit of `speed`
+    memory          maximum number of objects in the memory bank, sampled as whole frames; None keeps all
+    percentiles     for each attribute, the percentile of the normal scores that is scaled to 1; 99.9 by default
+    clipped         clip attribute scores at 0, the score of a frame without objects
+    false_alarms    false alarms per hour of normal video that the alarm threshold allows
+    seed            random seed for sampling the memory bank
     """
 
     backend: ClassVar[str] = "attributes"
@@ -62,15 +65,15 @@ class AttributesRecipe(ModelRecipe):
 
     @classmethod
     def resolve(cls, choice: Mapping[str, Any], context: Context) -> Self:
-        """The recipe for a config entry such as `{name: attributes, preset: published}`.
+        """Build the recipe from a config entry such as `{name: attributes, preset: published}`.
 
-        It uses every attribute that the objects have, unless the entry, or what is published, says otherwise.
+        Every attribute that the objects have is used, unless the entry or the preset sets `use`.
 
-        Raises ConfigError naming the parameter, what was found, and the nearest valid name.
+        Raises ConfigError for an unknown or invalid parameter.
         """
         entry, objects = parameters_of(choice), context.recipes.get("objects")
         if not isinstance(objects, ObjectsRecipe):
-            raise ConfigError("model attributes stands on objects; add 'objects: corrected' below 'features'")
+            raise ConfigError("model attributes needs objects; add 'objects: corrected' under 'features'")
         preset = entry.pop("preset", "corrected")
         only_known("model attributes", [preset], PRESETS, "preset")
         parameters = {
@@ -78,23 +81,23 @@ class AttributesRecipe(ModelRecipe):
             **(published(context.dataset) if preset == "published" else {}),
             **entry,
         }
-        made = checked(cls, "model attributes", parameters)
-        if missing := [name for name in made.use if name not in objects.attributes]:
-            there = ", ".join(objects.attributes) or "none"
-            raise ConfigError(f"model attributes: the objects have no {missing[0]}; they have: {there}")
-        return made
+        recipe = checked(cls, "model attributes", parameters)
+        if missing := [name for name in recipe.use if name not in objects.attributes]:
+            available = ", ".join(objects.attributes) or "none"
+            raise ConfigError(f"model attributes: the objects have no {missing[0]}; available: {available}")
+        return recipe
 
     @property
     def reads(self) -> tuple[str, ...]:
-        """Objects alone: they hold all attributes."""
+        """Only `objects`, which contains all the attributes."""
         return ("objects",)
 
     @property
     def else_trains_on(self) -> tuple[str, ...]:
-        """Without normal videos each test video is judged by all others."""
+        """The test split: without normal videos, each test video is scored against all the others."""
         return ("test",)
 
 
 def published(dataset: str) -> dict[str, Any]:
-    """The published settings of a data set."""
+    """Return the reference settings for a dataset."""
     return PUBLISHED | next(values for name, values in PUBLISHED_SETS.items() if dataset.startswith(name))

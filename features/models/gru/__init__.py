@@ -1,1 +1,1 @@
-"""A recurrent network with spatial attention over the maps of a CNN: when, and where in the frame."""
+"""A GRU with spatial attention over CNN feature maps, which localises anomalies in time and space."""

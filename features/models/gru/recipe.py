@@ -8,18 +8,18 @@ from features.models.base import ModelRecipe, Taught
 
 
 class GruRecipe(ModelRecipe):
-    """CNN, spatial attention and GRU, as the README of sudhir5595/Anomaly_Detection describes them (@532e52f).
+    """A CNN with spatial attention and a GRU, as described in the README of sudhir5595/Anomaly_Detection @532e52f.
 
-    That repository never held this network, so sizes and training are ours.
+    That repository has no implementation of the network, so the layer sizes and training procedure are ours.
 
-    share    a cell is abnormal if this share of its pixels is
-    frames   in a row that the network sees in training
-    hidden   numbers that it remembers, and that it has of each place
-    steps    of the training
-    batch    stretches of frames in a step
-    learning_rate, weight_decay  of Adam
-    dropout  of what it sees of each place, in training
-    seed     draws the initial parameters and the stretches of frames
+    share    fraction of anomalous pixels at which a cell is labelled anomalous
+    frames   length of a training sequence, in frames
+    hidden   size of the GRU state and of each location's embedding
+    steps    number of training steps
+    batch    sequences per step
+    learning_rate, weight_decay  Adam hyperparameters
+    dropout  dropout rate of the location embeddings
+    seed     random seed for initialisation and sequence sampling
     """
 
     backend: ClassVar[str] = "gru"

@@ -1,1 +1,4 @@
-"""The network of LAD2000: learns the class of a video and the score of each frame (Wan et al., TIP 2021)."""
+"""The LAD2000 model: fully supervised video classification and frame-level anomaly scoring.
+
+Wan, Jiang, Fang, Luo and Ding, IET Image Processing 2021.
+"""

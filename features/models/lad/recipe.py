@@ -1,4 +1,4 @@
-"""The recipe of LAD2000's network, with the published settings of each data set."""
+"""The recipe of the LAD2000 model, with the reference settings for each dataset."""
 
 from collections.abc import Mapping
 from typing import Any, ClassVar, Literal, Self
@@ -9,7 +9,7 @@ from features.extract.parameters import checked
 from features.models.base import BagModelRecipe, Taught, parameters_of, published_settings
 from features.recipe import Context
 
-# wanboyang/anomaly_detection_LAD2000 @ca51f97, the scripts *_i3d.sh, as far as they differ from LAD2000's.
+# From the *_i3d.sh scripts of wanboyang/anomaly_detection_LAD2000 @ca51f97, where they differ from the defaults.
 PRESETS: dict[str, dict[str, Any]] = {
     "shanghaitech": {"max_seqlen": 10},
     "ucf_crime": {"max_seqlen": 10},
@@ -20,18 +20,20 @@ PRESETS: dict[str, dict[str, Any]] = {
 
 
 class LadRecipe(BagModelRecipe):
-    """Training and scoring of LAD2000's network. Defaults are the published settings of LAD2000.
+    """Hyperparameters of the LAD2000 model. Defaults are the reference settings for the LAD2000 dataset.
 
-    max_seqlen            clips of a window; 10 except for LAD2000
-    class_weight, score_weight  factors of cross entropy of the classes, and of smooth L1 of the scores; published as
-                          `--Lambda 1_10`
-    sample_size           windows of each kind in a step, each of another video; 4 for Avenue and Ped2
-    tries                 draws of a window of an abnormal video, until it shows an abnormal frame
-    max_epoch, max_steps  whichever ends first; an epoch has as many steps as there are training videos; 300 epochs for
-                          Avenue and Ped2
-    windows               of scored videos: `ordered`; `published` mixes up the clips of different windows
-    unknown               abnormal training videos of which nobody says when: `refuse` them, or take all their frames as
-                          `abnormal`
+    max_seqlen            clips per window; 10 in the presets of the other datasets
+    class_weight, score_weight  weights of the classification loss (cross-entropy) and the score loss (smooth L1);
+                                `--Lambda 1_10` in the reference code
+    sample_size           normal windows, and anomalous windows, per step, each from a different video; 4 for Avenue and
+                          Ped2
+    tries                 maximum attempts to sample a window with an anomalous frame from an anomalous video
+    max_epoch, max_steps  training stops at whichever comes first; an epoch has one step per training video; 300 epochs
+                          for Avenue and Ped2
+    windows               how windows are built for scoring: `ordered`, or `published`, which reproduces a reference bug
+                          that mixes the clips of different windows
+    unknown               how to treat anomalous training videos without frame labels: `refuse` raises an error;
+                          `abnormal` labels all their frames as anomalous
     """
 
     backend: ClassVar[str] = "lad"
@@ -52,25 +54,25 @@ class LadRecipe(BagModelRecipe):
 
     @classmethod
     def resolve(cls, choice: Mapping[str, Any], context: Context) -> Self:
-        """The recipe for a config entry such as `{name: lad, windows: published}` on a data set.
+        """Build the recipe from a config entry such as `{name: lad, windows: published}`.
 
-        The published settings are those of the entry's preset, or else those of the data set, or else those of LAD2000.
+        Defaults come from the entry's preset, else from the preset that matches the dataset, else from LAD2000.
 
-        Raises ConfigError with the wrong parameter, its value, and the nearest valid name.
+        Raises ConfigError for an unknown or invalid parameter.
         """
-        published = published_settings(
+        defaults = published_settings(
             "lad", PRESETS, choice.get("preset"), lambda name: name in context.dataset.lower()
         )
         entry = parameters_of(choice, "preset")
-        recipe = checked(cls, "model lad", {**published, **entry})
+        recipe = checked(cls, "model lad", {**defaults, **entry})
         return cls.model_construct(set(entry), **dict(recipe))  # a preset's values are defaults, not explicit settings
 
     @property
     def needs_normal_videos(self) -> bool:
-        """False: without normal videos, windows of both kinds are drawn from the abnormal ones."""
+        """False: without normal videos, both halves of a batch are sampled from the anomalous videos."""
         return False
 
     @property
     def needs_frame_labels(self) -> bool:
-        """True unless all frames of a video without frame labels count as abnormal."""
+        """True, unless `unknown` treats videos without frame labels as entirely anomalous."""
         return self.unknown == "refuse"

@@ -1,1 +1,1 @@
-"""LBR-SPR: localisation-based reconstruction with self-paced refinement, unsupervised (CVPR 2022)."""
+"""LBR-SPR: unsupervised localisation-based reconstruction with self-paced refinement (CVPR 2022)."""

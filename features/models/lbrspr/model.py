@@ -1,6 +1,6 @@
-"""Training and scoring of LBR-SPR: from `cubes` to a model artifact and to scores.
+"""Training and scoring of LBR-SPR, from `cubes`.
 
-Scores are computed as published: yuguangnudt/LBR_SPR @420d334, test.py.
+Scoring follows yuguangnudt/LBR_SPR @420d334, test.py.
 """
 
 from collections.abc import Mapping, Sequence
@@ -28,25 +28,25 @@ Block = tuple[int, int]
 
 @dataclass(frozen=True)
 class Statistics:
-    """Mean and population standard deviation of one block's training errors. A deviation of 0 becomes 1."""
+    """Mean and population standard deviation of one block's training errors. A deviation of 0 is replaced by 1."""
 
     mean: float
     deviation: float
 
     @classmethod
     def of(cls, scores: np.ndarray) -> "Statistics":
-        """The statistics of training errors (n,)."""
+        """Compute the statistics of training errors (n,)."""
         deviation = float(scores.std(dtype=np.float64))
         return cls(float(scores.mean(dtype=np.float64)), deviation if deviation > 0 else 1.0)
 
     def standardised(self, scores: np.ndarray) -> np.ndarray:
-        """float64 (n,): the distance above the training mean, in standard deviations."""
+        """Return the z-scores of errors (n,), as float64."""
         return (scores.astype(np.float64) - self.mean) / self.deviation
 
 
 @dataclass(frozen=True)
 class BlockModel:
-    """One block's network with the statistics of its training errors; `of` is None without flow."""
+    """One block's network, with the error statistics for frames (`raw`) and optical flow (`of`, None if unused)."""
 
     engine: Engine
     raw: Statistics
@@ -54,12 +54,12 @@ class BlockModel:
 
 
 def block_name(block: Block) -> str:
-    """`block_0_0`: the prefix of a block's array names."""
+    """Return the prefix of a block's array names, such as `block_0_0`."""
     return f"block_{block[0]}_{block[1]}"
 
 
 def load_models(model: Artifact, recipe: LbrsprRecipe, device: torch.device) -> dict[Block, BlockModel]:
-    """The trained networks of a model artifact. Blocks that had no cubes for training are missing."""
+    """Load the network of each block from a model artifact. Blocks without training cubes are absent."""
     return {
         (entry["row"], entry["column"]): _load_block(model, entry, recipe, device)
         for entry in model.meta["statistics"]["blocks"]
@@ -75,7 +75,10 @@ def _load_block(model: Artifact, entry: Mapping[str, Any], recipe: LbrsprRecipe,
 
 
 def cube_scores(models: Mapping[Block, BlockModel], samples: Samples, recipe: LbrsprRecipe) -> np.ndarray:
-    """float32 (cubes,): the weighted standardised errors, or `big_number` if the cube's block has no model."""
+    """Score cubes by their weighted, standardised reconstruction errors, float32 (cubes,).
+
+    Cubes in a block without a model get `big_number`.
+    """
     scores = np.full(len(samples), recipe.big_number, np.float32)
     for block, model in models.items():
         rows = samples.rows_of(block)
@@ -90,9 +93,9 @@ def cube_scores(models: Mapping[Block, BlockModel], samples: Samples, recipe: Lb
 
 
 def frame_scores(frames: int, frame_of_cube: np.ndarray, scores: np.ndarray, big_number: float) -> np.ndarray:
-    """float32 (frames,): the highest score of each frame's cubes; -big_number for a frame without cubes.
+    """Return the maximum cube score of each frame, float32 (frames,); `-big_number` for frames without cubes.
 
-    The published code draws the scores into a map of pixels and takes its maximum, which is the same number.
+    This equals the reference code, which paints the scores into a pixel map and takes its maximum.
     """
     highest = np.full(frames, -big_number, np.float32)
     np.maximum.at(highest, frame_of_cube, scores)
@@ -102,39 +105,39 @@ def frame_scores(frames: int, frame_of_cube: np.ndarray, scores: np.ndarray, big
 def score_video(
     models: Mapping[Block, BlockModel], video: Features, recipe: LbrsprRecipe
 ) -> tuple[np.ndarray, np.ndarray]:
-    """Frame scores (frames,) and objects (n, 6): frame, x1, y1, x2, y2, score.
+    """Score one video. Returns frame scores (frames,) and objects (n, 6): frame, x1, y1, x2, y2, score.
 
-    Raises SourceError if the cubes were cut from another number of frames, FeaturesError if a score is not a number.
+    Raises SourceError if the cubes cover another number of frames, and FeaturesError if a score is not finite.
     """
     with video.open("cubes") as cubes:
         table = cubes.table("boxes")
         frame = table.frame_numbers()
         if table.frames != video.frames:
-            raise SourceError(f"video {video.name} has {video.frames} frames, its cubes {table.frames}")
+            raise SourceError(f"video {video.name} has {video.frames} frames, but its cubes cover {table.frames}")
         parts = [cube_scores(models, part, recipe) for part in read(cubes, recipe, video.source)]
     scores = np.concatenate([np.zeros(0, np.float32), *parts])
     if not np.isfinite(scores).all():
         bad = int((~np.isfinite(scores)).sum())
-        raise FeaturesError(f"lbrspr: {bad} of {len(scores)} cube scores of video {video.name} are not numbers")
+        raise FeaturesError(f"lbrspr: {bad} of {len(scores)} cube scores of video {video.name} are not finite")
     objects = np.column_stack([frame, table.values[:, :4], scores]).astype(np.float32)
     return frame_scores(video.frames, frame, scores, recipe.big_number), objects
 
 
 class Lbrspr(Model[LbrsprRecipe]):
-    """Unsupervised: it trains on the same cubes that it scores (mode `test`), or on all of the data set (`merge`)."""
+    """The LBR-SPR model. Unsupervised: it trains on the test cubes (mode `test`) or on all cubes (`merge`)."""
 
     def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: Say) -> None:
-        """Train one network for each block. Each epoch leaves a checkpoint in `resume`.
+        """Train one network per block, with a checkpoint in `resume` after each epoch.
 
-        Raises DatasetError if no video has a cube.
+        Raises DatasetError if there are no cubes.
         """
         recipe = self.recipe
-        chosen = in_order(videos)
-        samples = load(chosen, recipe, resume)
+        ordered = in_order(videos)
+        samples = load(ordered, recipe, resume)
         if len(samples) == 0:
-            raise DatasetError(f"lbrspr: none of {len(videos)} videos has a cube to train on; look at its boxes")
+            raise DatasetError(f"lbrspr: none of {len(videos)} videos has a cube to train on; check their boxes")
         progress(f"{len(samples)} cubes of {len(videos)} videos")
-        entries, cubes = [], [video.open("cubes").key for video in chosen]
+        entries, cubes = [], [video.open("cubes").key for video in ordered]
         for block in np.ndindex(recipe.blocks):
             rows = samples.rows_of(block)
             if len(rows):
@@ -142,11 +145,11 @@ class Lbrspr(Model[LbrsprRecipe]):
                 checkpoint = resume / f"{block_name(block)}.safetensors", identity
                 trained = train_block(samples, rows, recipe, block, torch.device(self.device), checkpoint, progress)
                 entries.append(_write_block(out, block, trained))
-        facts = {"cubes": len(samples), "videos": len(videos), "epochs": recipe.epochs, "seed": recipe.seed}
-        out.note(**facts, mode=recipe.mode, blocks=entries)
+        statistics = {"cubes": len(samples), "videos": len(videos), "epochs": recipe.epochs, "seed": recipe.seed}
+        out.note(**statistics, mode=recipe.mode, blocks=entries)
 
     def score(self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: Say) -> None:
-        """Score each video's cubes and frames."""
+        """Score the cubes and frames of each video."""
         models = load_models(model, self.recipe, torch.device(self.device))
         scores = ScoresWriter(out)
         for number, video in enumerate(videos, start=1):
@@ -157,7 +160,7 @@ class Lbrspr(Model[LbrsprRecipe]):
 
 
 def _write_block(out: ArtifactWriter, block: tuple[int, int], trained: Trained) -> dict[str, Any]:
-    """Write a block's parameters and training errors. Returns its entry for the model's statistics."""
+    """Write a block's parameters and training errors, and return its entry for the model's statistics."""
     prefix = block_name(block)
     for name, tensor in trained.parameters.items():
         _write(out, f"{prefix}.{name}", np.atleast_1d(tensor.contiguous().numpy()))

@@ -1,4 +1,4 @@
-"""The recipe of LBR-SPR, with the published settings of each data set."""
+"""The recipe of LBR-SPR, with the reference settings for each dataset."""
 
 from collections.abc import Mapping
 from typing import Any, ClassVar, Literal, Self
@@ -10,7 +10,7 @@ from features.extract.parameters import checked
 from features.models.base import ModelRecipe, parameters_of, published_settings
 from features.recipe import Context, Recipe
 
-# yuguangnudt/LBR_SPR @420d334, configs/*.cfg, by the beginning of the data set's name.
+# From yuguangnudt/LBR_SPR @420d334, configs/*.cfg. Keys are prefixes of dataset names.
 PRESETS: dict[str, dict[str, Any]] = {
     "ucsdped1": {"shrink_rate": 0.0001, "blocks": (4, 1)},
     "ucsdped2": {"shrink_rate": 0.005},
@@ -20,28 +20,29 @@ PRESETS: dict[str, dict[str, Any]] = {
 
 
 class LbrsprRecipe(ModelRecipe):
-    """Training and scoring of LBR-SPR. Defaults are the published settings of UCSD Ped2.
+    """Hyperparameters of LBR-SPR. Defaults are the reference settings for UCSD Ped2.
 
-    mode           `test`: train on the test videos, without labels; `merge`: on training and test videos
-    use_flow       use the second auto-encoder, which draws the flow from the frames; by default where the cubes have
+    mode           `test` trains on the test videos, without labels; `merge` trains on the training and test videos
+    use_flow       add a second autoencoder that predicts optical flow from the frames; on by default if the cubes have
                    flow
-    blocks         rows and columns of the frame, one model each; a cube belongs to the block with the centre of its box
-    epochs         of the training
-    batch          cubes in a step
-    learning_rate  of Adam
-    warmup         epochs in which every weight is 1
-    self_paced     how the weight of a cube follows from its error: `mixture`, `hard`, `linear` or `huber`
-    shrink_rate    how fast the thresholds fall, in standard deviations of the batch per weighted step
-    lambda_raw, lambda_of  factors of the losses of frames and flow
-    w_raw, w_of    factors of the standardised scores of both; not applied without flow
+    blocks         rows and columns of a grid over the frame, with one model per block; a cube belongs to the block that
+                   contains the centre of its box
+    epochs         number of training epochs
+    batch          cubes per step
+    learning_rate  Adam learning rate
+    warmup         number of initial epochs without self-paced weighting
+    self_paced     function that maps a cube's error to its weight: `mixture`, `hard`, `linear` or `huber`
+    shrink_rate    rate at which the self-paced threshold falls, in batch standard deviations per weighted step
+    lambda_raw, lambda_of  weights of the frame loss and the flow loss
+    w_raw, w_of    weights of the standardised frame and flow errors in the score; ignored without flow
     big_number     score of a cube whose block has no model; its negative is the score of frames without boxes
-    precision      of the layers' products: `float32`; `bfloat16` is faster on processors that have it, and gives other
-                   numbers
-    seed           draws the initial parameters and the order of the cubes
+    precision      autocast precision: `float32`, or `bfloat16`, which is faster on hardware that supports it but
+                   changes the results
+    seed           random seed for initialisation and shuffling
     """
 
     backend: ClassVar[str] = "lbrspr"
-    reads: ClassVar[tuple[str, ...]] = ("cubes",)  # they contain the flow, too
+    reads: ClassVar[tuple[str, ...]] = ("cubes",)  # the cubes include the flow
     worker: ClassVar[str] = "features.models.lbrspr.model:Lbrspr"
 
     mode: Literal["test", "merge"] = "test"
@@ -63,37 +64,36 @@ class LbrsprRecipe(ModelRecipe):
 
     @classmethod
     def resolve(cls, choice: Mapping[str, Any], context: Context) -> Self:
-        """The recipe for a config entry such as `{name: lbrspr, mode: test}` on a data set.
+        """Build the recipe from a config entry such as `{name: lbrspr, mode: test}`.
 
-        Flow is used if the cubes have it, unless the entry says otherwise. A data set without published settings gets
-        those of UCSD Ped2.
+        By default, flow is used if the cubes have it. Datasets without a preset get the UCSD Ped2 settings.
 
-        Raises ConfigError with the wrong parameter, its value, and the nearest valid name.
+        Raises ConfigError for an unknown or invalid parameter.
         """
         entry, cubes = parameters_of(choice), context.recipes.get("cubes")
         has_flow = getattr(cubes, "flow", None) is not None
         if entry.get("use_flow") and not has_flow:
-            raise ConfigError("lbrspr: use_flow is true and the cubes have no flow; add 'flow' below 'features'")
-        _fitting(cubes)
-        published = published_settings("lbrspr", PRESETS, None, context.dataset.startswith)
-        return checked(cls, "model lbrspr", {"use_flow": has_flow, **published, **entry})
+            raise ConfigError("lbrspr: use_flow is true, but the cubes have no flow; add 'flow' under 'features'")
+        _check_cube_shape(cubes)
+        defaults = published_settings("lbrspr", PRESETS, None, context.dataset.startswith)
+        return checked(cls, "model lbrspr", {"use_flow": has_flow, **defaults, **entry})
 
     @property
     def trains_on(self) -> tuple[str, ...]:
-        """The test videos, without labels; in mode `merge` also the training videos."""
+        """The test split, without labels, plus the training split in mode `merge`."""
         return ("test",) if self.mode == "test" else ("train", "test")
 
     @property
     def scores_on(self) -> tuple[str, ...]:
-        """The videos that it trains on."""
+        """The same splits that it trains on."""
         return self.trains_on
 
 
-def _fitting(cubes: Recipe | None) -> None:
-    """Raises ConfigError unless the cubes are five frames of 32x32 pixels, as the network needs them."""
-    found = getattr(cubes, "length", 5), getattr(cubes, "patch", 32)
-    if found != (5, 32):
+def _check_cube_shape(cubes: Recipe | None) -> None:
+    """Raise ConfigError unless the cubes have five frames of 32x32 pixels, as the network requires."""
+    shape = getattr(cubes, "length", 5), getattr(cubes, "patch", 32)
+    if shape != (5, 32):
         raise ConfigError(
-            f"lbrspr needs cubes of 5 frames and 32x32 pixels, the config asks for {found[0]} frames and "
-            f"{found[1]}x{found[1]} pixels; use the cubes preset 'lbrspr'"
+            f"lbrspr needs cubes of 5 frames and 32x32 pixels, but the config has {shape[0]} frames and "
+            f"{shape[1]}x{shape[1]} pixels; use the cubes preset 'lbrspr'"
         )

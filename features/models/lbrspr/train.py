@@ -1,4 +1,4 @@
-"""Training of one block's network as published: yuguangnudt/LBR_SPR @420d334, train.py."""
+"""The LBR-SPR training loop for one block, following yuguangnudt/LBR_SPR @420d334, train.py."""
 
 import time
 from collections.abc import Callable, Iterator
@@ -15,16 +15,14 @@ from features.models.lbrspr.network import FLOW_CHANNELS, PATCH, RGB_CHANNELS, A
 from features.models.lbrspr.recipe import LbrsprRecipe
 from features.models.training import moments, repeatable, restore_moments, save_training, saved_training, seeded
 
-# Self-paced weights: cubes that are rebuilt badly count less, and the more so the longer training lasts.
-#
-# Formulas of yuguangnudt/LBR_SPR @420d334, train.py. They use the errors s of one batch, their mean mu and standard
-# deviation sd (n - 1), and the number t of weighted batches before this one:
-#
-#     l1 = mu + sd,    l2 = max(mu + (4 - t r) sd, mu + sd)
-
 
 def thresholds(scores: Tensor, step: int, shrink_rate: float) -> tuple[Tensor, Tensor]:
-    """l1 and l2 of a batch, both 0-dimensional. Both are NaN for a batch of one cube: it has no standard deviation."""
+    """Compute the self-paced thresholds l1 = mu + sd and l2 = max(mu + (4 - t r) sd, l1), as scalar tensors.
+
+    mu and sd are the mean and sample standard deviation of the batch's errors, t is `step`, the number of earlier
+    weighted batches, and r is `shrink_rate`. Both thresholds are NaN for a batch of one cube. Source:
+    yuguangnudt/LBR_SPR @420d334, train.py.
+    """
     mean = scores.mean()
     deviation = scores.std() if scores.numel() > 1 else torch.full_like(mean, torch.nan)
     low = mean + deviation
@@ -32,33 +30,33 @@ def thresholds(scores: Tensor, step: int, shrink_rate: float) -> tuple[Tensor, T
 
 
 def sample_weights(scores: Tensor, step: int, shrink_rate: float, mode: str = "mixture") -> Tensor:
-    """float32 (n,) in 0..1: the weight of each cube in the loss, from its error in `scores` (n,).
+    """Compute each cube's self-paced loss weight, float32 (n,) in 0..1, from its error s in `scores` (n,).
 
-    A cube that is alone in its batch has weight 1. As published, comparisons with NaN are false and change nothing.
+    A batch of one cube gets weight 1: as in the reference code, comparisons with NaN thresholds are false.
     """
     low, high = thresholds(scores, step, shrink_rate)
     return MODES[mode](scores, low, high)
 
 
 def mixture(scores: Tensor, low: Tensor, high: Tensor) -> Tensor:
-    """1 up to l1, 0 from l2 on, l1 (l2 - s) / (s (l2 - l1)) between. If l1 and l2 are equal, 0 wins."""
+    """Return 1 up to l1, 0 from l2 on, and l1 (l2 - s) / (s (l2 - l1)) in between. If s = l1 = l2, return 0."""
     between = (scores > low) & (scores < high)
     falling = torch.where(between, low * (high - scores) / (scores * (high - low)), 1.0)
     return torch.where(scores >= high, 0.0, falling)
 
 
 def hard(scores: Tensor, low: Tensor, high: Tensor) -> Tensor:
-    """1 below l2, else 0."""
+    """Return 1 below l2, else 0."""
     return torch.where(scores >= high, 0.0, torch.ones_like(scores))
 
 
 def linear(scores: Tensor, low: Tensor, high: Tensor) -> Tensor:
-    """1 - s / l2 below l2, else 0."""
+    """Return 1 - s / l2 below l2, else 0."""
     return torch.where(scores < high, 1 - scores / high, hard(scores, low, high))
 
 
 def huber(scores: Tensor, low: Tensor, high: Tensor) -> Tensor:
-    """1 below l2, l2 / s above."""
+    """Return 1 below l2, else l2 / s."""
     return torch.where(scores >= high, high / scores, torch.ones_like(scores))
 
 
@@ -72,11 +70,11 @@ MODES: dict[str, Callable[[Tensor, Tensor, Tensor], Tensor]] = {
 
 @dataclass
 class Counters:
-    """The progress of a training. Seed and epoch give the order of cubes, so no generator has to be kept.
+    """Training progress. The seed and the epoch determine the batch order, so no generator state is needed.
 
-    epochs   number of complete epochs
-    steps    number of weighted batches: t of the self-paced thresholds
-    losses   for each epoch the mean over its batches of raw loss, flow loss, total
+    epochs   number of completed epochs
+    steps    number of weighted batches: t in the self-paced thresholds
+    losses   mean frame loss, flow loss and total loss of each epoch
     """
 
     epochs: int = 0
@@ -89,11 +87,12 @@ SAY_EVERY_SECONDS = 60.0
 
 @dataclass(frozen=True)
 class Trained:
-    """One block's result.
+    """The result of training one block.
 
-    parameters  the network's state_dict, on the CPU
-    losses      for each epoch the mean over its batches of raw loss, flow loss, total
-    raw_scores, of_scores   float32 (cubes,): errors in eval mode after training; of_scores None without flow
+    parameters  the network's state dict, on the CPU
+    losses      mean frame loss, flow loss and total loss of each epoch
+    raw_scores, of_scores  float32 (cubes,): frame and flow errors in eval mode after training; `of_scores` is None
+                           without flow
     """
 
     parameters: dict[str, Tensor]
@@ -103,21 +102,21 @@ class Trained:
 
 
 def new_network(recipe: LbrsprRecipe, block: tuple[int, int]) -> AutoEncoders:
-    """A network with PyTorch's default initial parameters. Seed and block determine them on every device."""
+    """Build a network with PyTorch's default initialisation, seeded by the recipe's seed and the block."""
     seed = int(np.random.SeedSequence([recipe.seed, *block]).generate_state(1)[0])
     return seeded(seed, lambda: AutoEncoders(recipe.use_flow))
 
 
 def batches(rows: np.ndarray, recipe: LbrsprRecipe, block: tuple[int, int], epoch: int) -> Iterator[np.ndarray]:
-    """The cubes of each step of an epoch: shuffled by seed, block and epoch. The last batch may be short."""
+    """Iterate over the shuffled batches of cube indices for one epoch. The last batch may be smaller."""
     order = np.random.default_rng([recipe.seed, *block, epoch]).permutation(rows)
     return (order[start : start + recipe.batch] for start in range(0, len(order), recipe.batch))
 
 
 def batch_losses(errors: Errors, weights: Tensor | None, recipe: LbrsprRecipe) -> Tensor:
-    """Raw loss, flow loss and total (3,) of a batch: sums of weighted errors over batch size, channels and pixels.
+    """Compute the frame loss, flow loss and total loss of a batch, (3,), as weighted mean squared errors.
 
-    The divisor is the batch size, not the sum of the weights. Both losses use the weights of the raw error.
+    The divisor uses the batch size, not the sum of the weights. Both losses use the weights of the frame error.
     """
     raw, flow = (None if each is None else each if weights is None else each * weights for each in errors)
     assert raw is not None
@@ -136,7 +135,7 @@ def train_step(
     step: int | None,
     recipe: LbrsprRecipe,
 ) -> Tensor:
-    """One step on a batch. `step`, if given, is the number of weighted batches before it, and makes it weighted."""
+    """Take one optimisation step. `step` counts the earlier weighted batches; None disables self-paced weights."""
     weights = None
     if step is not None:
         scores, _ = engine.eval_errors(frames, None)
@@ -157,14 +156,12 @@ def train_block(
     checkpoint: tuple[Path, str],
     say: Say,
 ) -> Trained:
-    """Train the network of one block on the cubes `rows`.
+    """Train one block's network on the cubes with indices `rows`.
 
-    `checkpoint` is its file, and the name of this training by recipe, block and cubes.
+    `checkpoint` is the checkpoint's path and a digest that identifies the run by its recipe, block and cubes. On a CPU
+    with the same number of threads, a resumed run is bit-identical to an uninterrupted one.
 
-    If training is stopped and continued on a CPU with the same number of threads, the result has the same bits as
-    without the stop.
-
-    Raises FeaturesError if the loss is not a number, or if the file is damaged or belongs to another training.
+    Raises FeaturesError if the loss is not finite, or if the checkpoint is damaged or belongs to another run.
     """
     engine = Engine(new_network(recipe, block), device, recipe.precision)
     optimiser = torch.optim.Adam(engine.network.parameters(), lr=recipe.learning_rate, fused=True)
@@ -177,27 +174,29 @@ def train_block(
             counters = Counters(**saved.facts["counters"])
         for epoch in range(counters.epochs, recipe.epochs):
             started = time.monotonic()
-            losses = _epoch(engine, optimiser, samples, batches(rows, recipe, block, epoch), counters, recipe, say)
+            losses = _train_epoch(
+                engine, optimiser, samples, batches(rows, recipe, block, epoch), counters, recipe, say
+            )
             if not np.isfinite(losses).all():
-                raise FeaturesError(f"lbrspr: the loss of epoch {epoch + 1} is not a number; lower learning_rate")
+                raise FeaturesError(f"lbrspr: the loss of epoch {epoch + 1} is not finite; lower learning_rate")
             counters.losses.append(losses)
             counters.epochs = epoch + 1
             adam = moments(engine.network, optimiser)
             save_training(path, identity, engine.network, adam, counters=asdict(counters))
-            say(_line(block, counters, recipe, time.monotonic() - started))
+            say(_progress_message(block, counters, recipe, time.monotonic() - started))
         raw, flow = evaluate_errors(engine, samples, rows, recipe.batch)
     parameters = {name: value.cpu() for name, value in engine.network.state_dict().items()}
     return Trained(parameters, counters.losses, raw, flow)
 
 
-def _epoch(
+def _train_epoch(
     engine: Engine,
     optimiser: torch.optim.Optimizer,
     samples: Samples,
     steps: Iterator[np.ndarray],
     counters: Counters,
     recipe: LbrsprRecipe,
-    say: Say,
+    progress: Say,
 ) -> list[float]:
     weighted = counters.epochs >= recipe.warmup
     losses: list[Tensor] = []
@@ -208,21 +207,21 @@ def _epoch(
         counters.steps += weighted
         if time.monotonic() - reported > SAY_EVERY_SECONDS:
             reported = time.monotonic()
-            say(f"epoch {counters.epochs + 1}: {len(losses)} steps, loss {losses[-1][2].item():.5f}")
+            progress(f"epoch {counters.epochs + 1}: {len(losses)} steps, loss {losses[-1][2].item():.5f}")
     mean: list[float] = torch.stack(losses).double().mean(dim=0).tolist()
     return mean
 
 
-def _line(block: tuple[int, int], counters: Counters, recipe: LbrsprRecipe, seconds: float) -> str:
-    where = "" if recipe.blocks == (1, 1) else f"block {block[0]},{block[1]} "
+def _progress_message(block: tuple[int, int], counters: Counters, recipe: LbrsprRecipe, seconds: float) -> str:
+    prefix = "" if recipe.blocks == (1, 1) else f"block {block[0]},{block[1]} "
     loss = counters.losses[-1][2]
-    return f"{where}epoch {counters.epochs} of {recipe.epochs}: loss {loss:.5f}, {seconds:.0f} s"
+    return f"{prefix}epoch {counters.epochs} of {recipe.epochs}: loss {loss:.5f}, {seconds:.0f} s"
 
 
 def evaluate_errors(
     engine: Engine, samples: Samples, rows: np.ndarray, batch: int
 ) -> tuple[np.ndarray, np.ndarray | None]:
-    """float32 (len(rows),) errors of frames and of flow (or None) in eval mode, in the order of `rows`."""
+    """Compute the frame errors and flow errors (or None) of `rows` in eval mode, float32 (len(rows),)."""
     raw = np.empty(len(rows), np.float32)
     of = None if samples.flow is None else np.empty(len(rows), np.float32)
     for start in range(0, len(rows), batch):

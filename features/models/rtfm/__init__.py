@@ -1,1 +1,1 @@
-"""RTFM: learns scores of segments from video labels, by the length of feature vectors (Tian et al., ICCV 2021)."""
+"""RTFM: weakly supervised anomaly detection by temporal feature magnitude learning (Tian et al., ICCV 2021)."""

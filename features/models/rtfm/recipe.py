@@ -1,4 +1,4 @@
-"""The recipe of RTFM, with the published settings as defaults."""
+"""The recipe of RTFM, with the reference settings as defaults."""
 
 from typing import ClassVar
 
@@ -8,15 +8,15 @@ from features.models.base import BagModelRecipe, Taught
 
 
 class RtfmRecipe(BagModelRecipe):
-    """Training and scoring of RTFM. Defaults are the published settings: its main.py and train.py @cf938f4.
+    """Hyperparameters of RTFM. Defaults follow the reference code: main.py and train.py @cf938f4.
 
-    segments     averages of neighbouring clips that a training video becomes; a scored video keeps its clips
-    k            segments that stand for the video: the longest ones
-    margin       length that abnormal features are drawn to
-    magnitude_weight, smooth_weight, sparsity_weight  of the losses beside cross entropy
-    dropout      of features in training, and of the segments among which the longest are looked for
-    sample_size  videos of each kind in a step (`batch_size` as published)
-    steps        of the training
+    segments     number of segments that a training video's clips are averaged into; scoring uses the clips as they are
+    k            number of top segments, by feature magnitude, that represent a video
+    margin       target feature magnitude of anomalous segments
+    magnitude_weight, smooth_weight, sparsity_weight  weights of these loss terms, relative to cross-entropy
+    dropout      dropout rate of the features, and of the candidate segments for top-k selection
+    sample_size  videos per class in each step (`batch_size` in the reference code)
+    steps        number of training steps
     """
 
     backend: ClassVar[str] = "rtfm"
@@ -36,7 +36,7 @@ class RtfmRecipe(BagModelRecipe):
     weight_decay: float = Field(5e-3, ge=0)
 
     @model_validator(mode="after")
-    def _fitting(self) -> "RtfmRecipe":
+    def _check_k(self) -> "RtfmRecipe":
         if self.k > self.segments:
-            raise ValueError(f"k: {self.k} of {self.segments} segments cannot be chosen; lower k")
+            raise ValueError(f"k: cannot select {self.k} of {self.segments} segments; lower k")
         return self

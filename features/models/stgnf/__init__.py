@@ -1,1 +1,1 @@
-"""STG-NF: a normalising flow over the joints of tracked persons."""
+"""STG-NF: pose-based anomaly detection with a spatio-temporal graph normalising flow."""

@@ -1,4 +1,4 @@
-"""Training and scoring of STG-NF: from `poses` and `tracks` to a model artifact and to scores."""
+"""Training and scoring of STG-NF, from `poses` and `tracks`."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -26,17 +26,17 @@ BATCH = 1024
 
 @dataclass(frozen=True)
 class Scored:
-    """The scored persons of one video.
+    """The per-person scores of one video.
 
-    objects  float64 (n, 6): frame, x1, y1, x2, y2, score, by person, then by frame
-    ids      int64 (n,): the person's id
+    objects  float64 (n, 6): frame, x1, y1, x2, y2, score; sorted by person, then by frame
+    ids      int64 (n,): track IDs
     """
 
     objects: np.ndarray
     ids: np.ndarray
 
     def frames(self, count: int) -> np.ndarray:
-        """float64 (count,): the highest score in each frame; NaN if no person has one."""
+        """Return the maximum score in each frame, float64 (count,); NaN for frames without a scored person."""
         highest = np.full(count, -np.inf)
         np.maximum.at(highest, self.objects[:, 0].astype(np.int64), self.objects[:, 5])
         return np.where(np.isneginf(highest), np.nan, highest)
@@ -45,7 +45,7 @@ class Scored:
 @exact()
 @torch.no_grad()
 def window_scores(network: NormalisingFlow, windows: np.ndarray, centre: float) -> np.ndarray:
-    """float64 (n,): negative log-likelihood of normalised windows (n, 2, t, 18) as normal ones, in bits per number."""
+    """Compute the negative log-likelihood of normalised windows (n, 2, t, 18) in bits per dimension, float64 (n,)."""
     device = next(network.parameters()).device
     parts = [
         bits(network(torch.from_numpy(windows[start : start + BATCH]).to(device)), centre).cpu().numpy()
@@ -55,9 +55,9 @@ def window_scores(network: NormalisingFlow, windows: np.ndarray, centre: float) 
 
 
 def score_persons(network: NormalisingFlow, found: Sequence[Person], height: int, recipe: StgnfRecipe) -> Scored:
-    """The persons of a video in the frames that the recipe's rule scores.
+    """Score the people in one video, in the frames that the recipe's window rule covers.
 
-    Raises SourceError if a score is not a number.
+    Raises SourceError if a score is not finite.
     """
     rule = rule_of(recipe)
     objects, ids = [np.empty((0, 6))], [np.empty(0, np.int64)]
@@ -66,7 +66,7 @@ def score_persons(network: NormalisingFlow, found: Sequence[Person], height: int
     scores = window_scores(network, np.concatenate(windows), recipe.R) if windows else np.empty(0)
     for person, cut, part in zip(found, cuts, np.split(scores, np.cumsum([len(cut) for cut in cuts])), strict=False):
         if not np.isfinite(part).all():
-            raise SourceError(f"scores of person {person.id} are not numbers; look at its joints")
+            raise SourceError(f"scores of person {person.id} are not finite; check that person's keypoints")
         frames, values = rule.on_frames(cut.starts, part, recipe.seg_len)
         objects.append(np.column_stack([frames, person.boxes_at(frames), values]))
         ids.append(np.full(len(frames), person.id, np.int64))
@@ -74,59 +74,59 @@ def score_persons(network: NormalisingFlow, found: Sequence[Person], height: int
 
 
 def with_nobody(frame_scores: Sequence[np.ndarray]) -> tuple[list[np.ndarray], float]:
-    """The frame scores of many videos, and their minimum. Frames without a scored person (NaN) get the minimum.
+    """Replace NaN frame scores with the minimum over all videos. Returns the scores and that minimum.
 
-    An empty frame is as normal as possible: orhir/STG-NF @edb5f32, utils/scoring_utils.py. The minimum is 0 if no frame
-    has a score.
+    Frames without people count as maximally normal, as in orhir/STG-NF @edb5f32, utils/scoring_utils.py. The minimum is
+    0 if no frame has a score.
     """
-    everything = np.concatenate([np.empty(0), *frame_scores])
-    known = everything[np.isfinite(everything)]
-    lowest = float(known.min()) if len(known) else 0.0
+    all_scores = np.concatenate([np.empty(0), *frame_scores])
+    finite = all_scores[np.isfinite(all_scores)]
+    lowest = float(finite.min()) if len(finite) else 0.0
     return [np.where(np.isnan(scores), lowest, scores) for scores in frame_scores], lowest
 
 
 class Stgnf(Model[StgnfRecipe]):
-    """Trains on the persons of the training videos. If the config names a published checkpoint, nothing is trained."""
+    """The STG-NF model. It is trained on pose tracks, unless the config names a pretrained checkpoint."""
 
     def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: Say) -> None:
-        """Write the parameters of the recipe's checkpoint, or train. The state after each epoch is kept.
+        """Train the flow, with a checkpoint after each epoch, or load pretrained weights, and write the parameters.
 
-        Raises DatasetError if no video has a window, or if supervised training has no abnormal window.
+        Raises DatasetError if there are no training windows, or if supervised training has no anomalous window.
         """
         recipe = self.recipe
         if recipe.weights is not None:
             checkpoint = load_weights(recipe)
             write_parameters(out, checkpoint.parameters)
-            out.note(**_rule_notes(recipe), trained=False, weights=recipe.weights.name, **checkpoint.settings)
+            out.note(**_rule_statistics(recipe), trained=False, weights=recipe.weights.name, **checkpoint.settings)
             return
-        chosen = in_order(videos)
-        samples = load(chosen, recipe)
-        _check(samples, len(videos), recipe)
+        ordered = in_order(videos)
+        samples = load(ordered, recipe)
+        _check_samples(samples, len(videos), recipe)
         progress(
-            f"{len(samples) // recipe.num_transform} windows of {len(videos)} videos, {recipe.num_transform} times"
+            f"{len(samples) // recipe.num_transform} windows from {len(videos)} videos, {recipe.num_transform} variants"
         )
-        state = resume / "stgnf.safetensors", _identity(recipe, chosen)
+        state = resume / "stgnf.safetensors", _training_identity(recipe, ordered)
         network, losses = train_network(samples, recipe, torch.device(self.device), state, progress)
         write_parameters(out, {name: value.cpu() for name, value in network.state_dict().items()})
         out.note(
-            **_rule_notes(recipe),
+            **_rule_statistics(recipe),
             trained=True,
             windows=len(samples) // recipe.num_transform,
             abnormal_windows=int((samples.labels < 0).sum()) // recipe.num_transform,
             videos=len(videos),
             losses=losses,
             seed=recipe.seed,
-            **calibrated(network, chosen, recipe),
+            **calibrated(network, ordered, recipe),
         )
 
     def score(self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: Say) -> None:
-        """Score each video's persons and frames."""
+        """Score the people and frames of each video."""
         network = NormalisingFlow(self.recipe.seg_len, self.recipe.K)
         network.load(read_parameters(model, network))
         network.to(torch.device(self.device)).eval()
         scored = []
         for number, video in enumerate(videos, start=1):
-            scored.append(_score(network, video, self.recipe))
+            scored.append(_score_video(network, video, self.recipe))
             progress(f"video {number} of {len(videos)}: {video.frames} frames")
         frames = [each.frames(video.frames) for each, video in zip(scored, videos, strict=True)]
         filled, lowest = with_nobody(frames)
@@ -139,43 +139,43 @@ class Stgnf(Model[StgnfRecipe]):
 
 
 def calibrated(network: NormalisingFlow, videos: Sequence[Features], recipe: StgnfRecipe) -> dict[str, Any]:
-    """The note `threshold`: the share `quantile` of the normal training frames has scores up to it.
+    """Calibrate the alarm threshold as the recipe's `quantile` of the scores of normal training frames.
 
-    It leaves out frames without a scored person and videos with an abnormal person, and reads no test video. Empty if
-    no frame is left.
+    Frames without a scored person and videos with an anomalous person are excluded; no test video is read. Returns the
+    `threshold` statistic, or an empty dict if no frames remain.
     """
     normal = [video for video in videos if not recipe.supervised or not abnormal_joints(video).any()]
-    scores = [_score(network, video, recipe).frames(video.frames) for video in normal]
-    known = np.concatenate([np.empty(0), *scores])
-    known = known[np.isfinite(known)]
-    if len(known) == 0:
+    scores = [_score_video(network, video, recipe).frames(video.frames) for video in normal]
+    pooled = np.concatenate([np.empty(0), *scores])
+    pooled = pooled[np.isfinite(pooled)]
+    if len(pooled) == 0:
         return {}
-    return {"threshold": {"quantile": recipe.quantile, "value": float(np.quantile(known, recipe.quantile))}}
+    return {"threshold": {"quantile": recipe.quantile, "value": float(np.quantile(pooled, recipe.quantile))}}
 
 
-def _score(network: NormalisingFlow, video: Features, recipe: StgnfRecipe) -> Scored:
-    with named(video), np.errstate(over="ignore", invalid="ignore"):  # scores that are not numbers raise an error
+def _score_video(network: NormalisingFlow, video: Features, recipe: StgnfRecipe) -> Scored:
+    with named(video), np.errstate(over="ignore", invalid="ignore"):  # non-finite scores raise SourceError
         return score_persons(network, read_persons(video), video.height, recipe)
 
 
-def _check(samples: Samples, videos: int, recipe: StgnfRecipe) -> None:
+def _check_samples(samples: Samples, videos: int, recipe: StgnfRecipe) -> None:
     if len(samples) == 0:
         raise DatasetError(
-            f"stgnf: no person in {videos} videos is tracked for {recipe.seg_len} frames; look at poses and tracks"
+            f"stgnf: no person in {videos} videos is tracked for {recipe.seg_len} frames; check the poses and tracks"
         )
     if recipe.supervised and (samples.labels > 0).all():
         raise DatasetError(
-            f"stgnf: none of the windows of {videos} videos is abnormal, so nothing can be supervised; check that the "
-            "data set gives its abnormal training videos (its option supervised) with their masks"
+            f"stgnf: supervised training needs abnormal windows, but {videos} videos have none; check that the "
+            "dataset provides its abnormal training videos (dataset option supervised) and their masks"
         )
 
 
-def _rule_notes(recipe: StgnfRecipe) -> dict[str, Any]:
-    """The notes on the rule that cuts windows."""
+def _rule_statistics(recipe: StgnfRecipe) -> dict[str, Any]:
+    """Return the statistics that describe the window rule."""
     rule = rule_of(recipe)
     return {"rule": rule.name, "differences": list(rule.differences)}
 
 
-def _identity(recipe: StgnfRecipe, videos: Sequence[Features]) -> str:
+def _training_identity(recipe: StgnfRecipe, videos: Sequence[Features]) -> str:
     kinds = ("poses", "tracks", *(("person_labels",) if recipe.supervised else ()))
     return digest("training", [recipe.digest, [video.open(kind).key for video in videos for kind in kinds]])

@@ -1,4 +1,4 @@
-"""The recipe of STG-NF, with the published settings of each data set."""
+"""The recipe of STG-NF, with the reference settings for each dataset."""
 
 from collections.abc import Mapping
 from typing import Any, ClassVar, Literal, Self
@@ -20,7 +20,7 @@ PRESETS: dict[str, dict[str, Any]] = {
     "ubnormal-supervised": {"seg_len": 16, "R": 10.0, "supervised": True},
     "aihub": {"seg_len": 24, "R": 3.0},
 }
-# Options of the published code that this network does not have. Each can only have its published value.
+# Options of the reference code that are not configurable here, with their only supported values.
 FIXED: dict[str, Any] = {
     "L": 1,
     "hidden_dim": 0,
@@ -31,7 +31,7 @@ FIXED: dict[str, Any] = {
     "temporal_kernel": None,
     "model_confidence": False,
 }
-# Parameters that only matter if a model is trained.
+# Parameters that only affect training.
 OF_TRAINING = (
     *("seg_stride", "num_transform", "epochs", "batch_size", "learning_rate", "lr_decay", "seed"),
     *("supervised", "abnormal_joints", "quantile"),
@@ -39,26 +39,27 @@ OF_TRAINING = (
 
 
 class StgnfRecipe(ModelRecipe):
-    """Training and scoring of STG-NF. Defaults are the published settings of ShanghaiTech, with the published names.
+    """Hyperparameters of STG-NF. Names follow the reference code, and defaults are its ShanghaiTech settings.
 
-    windows          how persons are cut into windows: `sound`, or `published` with all its defects
-    fill             missing joints are filled in; `sound` always does, `published` only if asked
-    frame_order      `integer`; `string` sorts frame numbers as text, as the published code does with unpadded ones;
-                     only with `published`
-    seg_len          frames of a window, a multiple of 4
-    seg_stride       frames from one training window to the next; for scoring, a window begins at every frame
-    num_transform    versions of each training window: as it is, flipped, sheared, ...
-    K                steps of the flow
-    R                training draws normal windows to +R, abnormal ones to -R
-    epochs           of the training
-    batch_size       windows in a step
-    learning_rate    of Adamax, without weight decay; gradients are clipped at 100
-    lr_decay         factor of the learning rate after each epoch but the first
-    seed             draws the initial parameters and the order of the windows
-    supervised       draw windows of abnormal persons in the training videos to -R; needs `person_labels`
-    abnormal_joints  a window is abnormal if more of its 18 joints are, in its first frame
-    quantile         the threshold is this quantile of the scores of normal training frames with persons
-    weights          a published checkpoint: nothing is trained, and no training videos are needed
+    windows          how tracks are cut into windows: `sound` (corrected), or `published`, which reproduces the defects
+                     of the reference code
+    fill             interpolate missing joints; always on with `sound`, and off by default with `published`
+    frame_order      `integer`, or `string` to sort frame numbers as text, as the reference code does when they are not
+                     zero-padded; only with `published`
+    seg_len          frames per window, a multiple of 4
+    seg_stride       stride of the training windows, in frames; scoring uses a stride of 1
+    num_transform    number of augmented variants of each training window: original, flipped, sheared, ...
+    K                number of flow steps
+    R                mean of the prior: +R for normal windows, -R for anomalous ones
+    epochs           number of training epochs
+    batch_size       windows per step
+    learning_rate    Adamax learning rate; there is no weight decay, and the gradient norm is clipped at 100
+    lr_decay         factor applied to the learning rate after each epoch except the first
+    seed             random seed for initialisation and shuffling
+    supervised       also train on the windows of anomalous people, with prior mean -R; requires `person_labels`
+    abnormal_joints  a window is anomalous if more than this many of the 18 joints in its first frame are anomalous
+    quantile         quantile of the scores of normal training frames with people that becomes the alarm threshold
+    weights          a pretrained checkpoint to use instead of training; no training videos are needed
     """
 
     backend: ClassVar[str] = "stgnf"
@@ -83,37 +84,36 @@ class StgnfRecipe(ModelRecipe):
     weights: Weights | None = None
 
     @model_validator(mode="after")
-    def _fitting(self) -> "StgnfRecipe":
+    def _check_window_options(self) -> "StgnfRecipe":
         if self.windows == "sound" and not self.fill:
-            raise ValueError("fill: windows 'sound' always fills missing joints; use windows 'published' to leave them")
+            raise ValueError("fill: windows 'sound' always fills missing joints; use windows 'published' to keep them")
         if self.windows == "sound" and self.frame_order == "string":
-            raise ValueError("frame_order: 'string' is a defect of windows 'published'; leave it out")
+            raise ValueError("frame_order: 'string' requires windows 'published'; remove frame_order")
         return self
 
     @property
     def window(self) -> int:
-        """Of a person it looks at so many frames together."""
+        """The length of a pose window, in frames."""
         return self.seg_len
 
     @classmethod
     def resolve(cls, choice: Mapping[str, Any], context: Context) -> Self:
-        """The recipe for a config entry such as `{name: stgnf, windows: published, seed: 29}` on a data set.
+        """Build the recipe from a config entry such as `{name: stgnf, windows: published, seed: 29}`.
 
-        The published settings are those of the entry's preset, or else those of the data set, or else of ShanghaiTech.
+        Defaults come from the entry's preset, else from the preset that matches the dataset, else from ShanghaiTech.
 
-        Raises ConfigError with the wrong parameter, its value, and the nearest valid name; WeightsError if there is no
-        such checkpoint.
+        Raises ConfigError for an unknown or invalid parameter, and WeightsError if the checkpoint is not found.
         """
         entry, tracks = parameters_of(choice, "preset", "weights"), context.recipes.get("tracks")
         if isinstance(tracks, TracksRecipe) and tracks.rows.kind != "poses":
             raise ConfigError(
-                f"model stgnf: the tracks are those of {tracks.rows.kind}; set tracks: {{..., of: poses}}"
+                f"model stgnf: needs tracks of poses, not of {tracks.rows.kind}; set tracks: {{..., of: poses}}"
             )
-        published = published_settings("stgnf", PRESETS, choice.get("preset"), context.dataset.startswith)
-        parameters = {**published, **_implemented(entry)}
+        defaults = published_settings("stgnf", PRESETS, choice.get("preset"), context.dataset.startswith)
+        parameters = {**defaults, **_without_fixed_options(entry)}
         if "weights" in choice:
             parameters = {
-                **_of_checkpoint(entry, parameters),
+                **_pretrained_parameters(entry, parameters),
                 "weights": find_weights(choice["weights"], context.weights),
             }
         if parameters.get("windows") == "published":
@@ -122,35 +122,35 @@ class StgnfRecipe(ModelRecipe):
 
     @property
     def reads(self) -> tuple[str, ...]:
-        """Poses and tracks; for supervised training also the labels of abnormal persons."""
+        """Poses and tracks, plus the person labels for supervised training."""
         return ("poses", "tracks", "person_labels") if self.supervised else ("poses", "tracks")
 
     @property
     def one_class(self) -> bool:
-        """Supervised training needs the abnormal training videos."""
+        """True, unless training is supervised and so needs the anomalous videos."""
         return not self.supervised
 
     @property
     def trains_on(self) -> tuple[str, ...]:
-        """The training videos; none with published weights."""
+        """The training split, or none with pretrained weights."""
         return ("train",) if self.weights is None else ()
 
 
-def _implemented(entry: Mapping[str, Any]) -> dict[str, Any]:
-    """The entry without the fixed options. It may name them, but only with their fixed values."""
+def _without_fixed_options(entry: Mapping[str, Any]) -> dict[str, Any]:
+    """Remove the fixed options from an entry, raising ConfigError if one has an unsupported value."""
     for name, value in FIXED.items():
         if name in entry and entry[name] != value:
             raise ConfigError(
-                f"model stgnf: {name} is {entry[name]!r}; only the published {name} {value!r} is possible, leave it out"
+                f"model stgnf: {name} is {entry[name]!r}; only the reference value {value!r} is supported, so remove it"
             )
     return {name: value for name, value in entry.items() if name not in FIXED}
 
 
-def _of_checkpoint(entry: Mapping[str, Any], parameters: Mapping[str, Any]) -> dict[str, Any]:
-    """Parameters of an entry with weights: none for training, and the windows of the weights' own training."""
+def _pretrained_parameters(entry: Mapping[str, Any], parameters: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the parameters for pretrained weights: no training options, and the window rule they were trained with."""
     for name in OF_TRAINING:
         if name in entry:
-            raise ConfigError(f"model stgnf: with weights nothing is trained, so {name} has no effect; leave one out")
+            raise ConfigError(f"model stgnf: {name} has no effect with pretrained weights; remove {name} or weights")
     if entry.get("windows", "published") != "published":
-        raise ConfigError("model stgnf: published weights need windows 'published'; leave out windows or weights")
+        raise ConfigError("model stgnf: pretrained weights need windows 'published'; remove windows or weights")
     return {"windows": "published", **{name: parameters[name] for name in parameters if name not in OF_TRAINING}}

@@ -1,7 +1,4 @@
-"""Windows: what the flow gets of a person. A rule cuts them, normalises them, and gives their scores to frames.
-
-First come the persons of a video, one by one, and how their missing joints are filled.
-"""
+"""Pose windows, the input of STG-NF. A window rule cuts and normalises them, and maps their scores to frames."""
 
 from abc import ABC, abstractmethod
 from dataclasses import dataclass, replace
@@ -16,13 +13,13 @@ from features.errors import SourceError
 
 @dataclass(frozen=True)
 class Person:
-    """One person of a video, in the n frames where it was found.
+    """The pose track of one person, over the n frames in which the person was detected.
 
-    id      the person's id in its video
-    frames  int64 (n,), rising
-    joints  float64 (n, 17, 3): x, y in pixels and score, in COCO's order; score 0 if the joint is missing
-    boxes   float64 (n, 4): x1, y1, x2, y2; if the source has no box, the box around the joints
-    rows    int64 (n,): the rows of the poses table
+    id      track ID within the video
+    frames  int64 (n,), increasing
+    joints  float64 (n, 17, 3): x and y in pixels and confidence, in COCO order; confidence 0 marks a missing joint
+    boxes   float64 (n, 4): x1, y1, x2, y2; the bounding box of the joints if the source has no box
+    rows    int64 (n,): row indices in the poses table
     """
 
     id: int
@@ -35,27 +32,27 @@ class Person:
         return len(self.frames)
 
     def at(self, rows: np.ndarray) -> "Person":
-        """The person in some of its frames, chosen by `rows`."""
+        """Return the track restricted to the indices `rows`."""
         return replace(
             self, frames=self.frames[rows], joints=self.joints[rows], boxes=self.boxes[rows], rows=self.rows[rows]
         )
 
     def boxes_at(self, frames: np.ndarray) -> np.ndarray:
-        """float64 (k, 4): the box in frames between the first and the last, interpolated if necessary."""
+        """Return the boxes at `frames`, float64 (k, 4), interpolating linearly across gaps."""
         return np.stack([np.interp(frames, self.frames, side) for side in self.boxes.T], axis=1)
 
 
 def persons(people: People) -> list[Person]:
-    """The tracked persons of a video, by id. Rows without an id are left out.
+    """Group a video's poses into tracks, sorted by ID. Poses without an ID are dropped.
 
-    Raises SourceError if a person is twice in one frame.
+    Raises SourceError if an ID occurs twice in one frame.
     """
     order = np.lexsort((people.frames, people.ids))
     order = order[people.ids[order] != NOBODY]
     ids, frames = people.ids[order], people.frames[order]
-    twice = np.flatnonzero((np.diff(ids) == 0) & (np.diff(frames) == 0))
-    if len(twice):
-        raise SourceError(f"person {ids[twice[0]]} is twice in frame {frames[twice[0]]}; compute its tracks again")
+    repeats = np.flatnonzero((np.diff(ids) == 0) & (np.diff(frames) == 0))
+    if len(repeats):
+        raise SourceError(f"person {ids[repeats[0]]} occurs twice in frame {frames[repeats[0]]}; recompute the tracks")
     boxes = np.where(np.isfinite(people.boxes[:, :4]), people.boxes[:, :4], around(people.keypoints))
     parts = np.split(order, np.flatnonzero(np.diff(ids)) + 1) if len(order) else []
     return [
@@ -65,50 +62,48 @@ def persons(people: People) -> list[Person]:
 
 
 def around(keypoints: np.ndarray) -> np.ndarray:
-    """float64 (n, 4): x1, y1, x2, y2 around the joints (n, j, 3) that were found; 0 if there is none."""
+    """Return the bounding boxes of the detected joints (n, j, 3), float64 (n, 4); zeros if there are none."""
     return np.asarray(np.nan_to_num(box_around(keypoints[..., :2], keypoints[..., 2] != 0), posinf=0.0, neginf=0.0))
 
 
 def filled(person: Person) -> Person:
-    """The person with every missing joint filled in. Frames without any joint are dropped.
+    """Fill in missing joints, and drop frames without any joint.
 
-    A joint is interpolated between the frames before and after; at the beginning and at the end it stays where it was
-    found. A joint that was never found gets the mean of the joints found in that frame.
+    A joint is interpolated linearly in time, and held constant before its first and after its last detection. A joint
+    that was never detected gets the mean of the detected joints in each frame.
     """
-    there = person.at(np.flatnonzero((person.joints[..., 2] > 0).any(axis=1)))
-    seen = there.joints[..., 2] > 0
-    joints = there.joints.copy()
-    middle = (joints[..., :2] * seen[..., None]).sum(axis=1) / np.maximum(seen.sum(axis=1), 1)[:, None]
+    track = person.at(np.flatnonzero((person.joints[..., 2] > 0).any(axis=1)))
+    detected = track.joints[..., 2] > 0
+    joints = track.joints.copy()
+    centre = (joints[..., :2] * detected[..., None]).sum(axis=1) / np.maximum(detected.sum(axis=1), 1)[:, None]
     for joint in range(joints.shape[1]):
-        known = seen[:, joint]
+        valid = detected[:, joint]
         for axis in range(2):
-            line = joints[known, joint, axis]
+            values = joints[valid, joint, axis]
             joints[:, joint, axis] = (
-                np.interp(there.frames, there.frames[known], line) if known.any() else middle[:, axis]
+                np.interp(track.frames, track.frames[valid], values) if valid.any() else centre[:, axis]
             )
-    return replace(there, joints=joints)
+    return replace(track, joints=joints)
 
 
 def every_frame(person: Person) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
-    """The person in every frame from its first to its last.
+    """Resample a track to every frame from its first to its last, interpolating linearly.
 
-    Returns frames int64 (m,); x and y of the joints float64 (m, 17, 2), interpolated in missing frames; and bool (m,):
-    True if the person was found.
+    Returns the frames, int64 (m,); the joint coordinates, float64 (m, 17, 2); and whether the person was detected in
+    each frame, bool (m,).
     """
     frames = np.arange(person.frames[0], person.frames[-1] + 1)
     columns = person.joints[..., :2].reshape(len(person), -1)
-    drawn = np.stack([np.interp(frames, person.frames, column) for column in columns.T], axis=1)
-    return frames, drawn.reshape(len(frames), -1, 2), np.isin(frames, person.frames)
+    interpolated = np.stack([np.interp(frames, person.frames, column) for column in columns.T], axis=1)
+    return frames, interpolated.reshape(len(frames), -1, 2), np.isin(frames, person.frames)
 
-
-# The windows.
 
 JOINTS = 18
-# This many frames of a window may be missing: orhir/STG-NF @edb5f32, utils/pose_utils.py.
+# Maximum number of missing frames in a window: orhir/STG-NF @edb5f32, utils/pose_utils.py.
 MISSING_FRAMES = 2
 
-# Matrices of the shears over pixels (x, y): orhir/STG-NF @edb5f32, dataset.py. Each is used twice, without and with a
-# flip, and each rule has its own flip.
+# Shear matrices for pixel coordinates (x, y): orhir/STG-NF @edb5f32, dataset.py. Each is used with and without a
+# horizontal flip, which each rule implements in its own way.
 SHEARS = np.array(
     [[[1, 0], [0, 1]], [[1, 0.1], [0.1, 1]], [[1, 0], [0.1, 1]], [[1, 0.1], [0, 1]]],
     np.float32,
@@ -118,11 +113,11 @@ TRANSFORMS = 2 * len(SHEARS)
 
 @dataclass(frozen=True)
 class Windows:
-    """Windows of one or many persons.
+    """Pose windows of one or more people.
 
-    joints  float32 (n, 2, seg_len, 18): x and y in pixels, in OpenPose's order
-    starts  int64 (n,): the frame of the first row
-    rows    int64 (n,): the row of the poses table that the first row is from
+    joints  float32 (n, 2, seg_len, 18): x and y in pixels, in OpenPose order
+    starts  int64 (n,): the first frame of each window
+    rows    int64 (n,): the row of each window's first pose in the poses table
     """
 
     joints: np.ndarray
@@ -134,21 +129,21 @@ class Windows:
 
 
 def no_windows(seg_len: int) -> Windows:
-    """No windows."""
+    """Return an empty set of windows."""
     return Windows(np.empty((0, 2, seg_len, JOINTS), np.float32), np.empty(0, np.int64), np.empty(0, np.int64))
 
 
 def sheared(joints: np.ndarray, transform: int) -> np.ndarray:
-    """Windows (n, 2, t, 18), sheared as version `transform` needs, but not flipped."""
+    """Apply the shear of augmentation `transform`, without its flip, to windows (n, 2, t, 18)."""
     if transform < 2:
         return joints
     return np.asarray(np.einsum("ij,njtv->nitv", SHEARS[transform // 2], joints))
 
 
 class Rule(ABC):
-    """A rule that cuts persons into windows, and gives the scores of windows to frames. Its methods are pure functions.
+    """A stateless strategy that cuts tracks into windows and maps window scores to frames.
 
-    name         its name in the config
+    name         the rule's name in the config
     differences  how it differs from the other rule, for the report
     """
 
@@ -157,19 +152,19 @@ class Rule(ABC):
 
     @abstractmethod
     def cut(self, person: Person, seg_len: int, stride: int) -> Windows:
-        """The windows of one person, in order of time. `stride` is 1 for scoring."""
+        """Cut one track into windows, in temporal order. Scoring uses a `stride` of 1."""
 
     @abstractmethod
     def augmented(self, joints: np.ndarray, transform: int) -> np.ndarray:
-        """Version `transform` of windows (n, 2, t, 18) in pixels; 0 is unchanged, 1 is flipped."""
+        """Apply augmentation `transform` to windows (n, 2, t, 18) in pixels: 0 is the identity, 1 a flip."""
 
     @abstractmethod
     def normalised(self, joints: np.ndarray, height: int) -> np.ndarray:
-        """float32 (n, 2, t, 18): windows in pixels of a picture of this height, normalised for the flow."""
+        """Normalise windows in pixels, from frames of the given `height`. Returns float32 (n, 2, t, 18)."""
 
     @abstractmethod
     def on_frames(self, starts: np.ndarray, scores: np.ndarray, seg_len: int) -> tuple[np.ndarray, np.ndarray]:
-        """Frames int64 (m,) in which a person has a score, and the scores (m,), from those of its windows (n,)."""
+        """Map one person's window scores (n,) to frames. Returns the frames, int64 (m,), and their scores (m,)."""
 
 
 ASSUMED_SIZE = np.array([856, 480])  # width, height
@@ -177,62 +172,62 @@ ASSUMED_SIZE = np.array([856, 480])  # width, height
 
 @dataclass(frozen=True)
 class PublishedRule(Rule):
-    """The rule of the published code, with its defects: orhir/STG-NF @edb5f32, dataset.py, utils/*.py.
+    """The window rule of the reference code: orhir/STG-NF @edb5f32, dataset.py and utils/*.py.
 
-    The defects are kept to compare with published figures. `differences` lists them.
+    Its defects, listed in `differences`, are kept so that results are comparable with the published ones.
 
-    fill         fill in missing joints first, as in `sound`; the published code leaves them at 0, 0
-    frame_order  `string` sorts the poses by their frame numbers as text ("10" before "9"), but not the frame numbers;
-                 the published code does so with files whose frame keys are not padded with zeros
+    fill         fill in missing joints first, as `sound` does; the reference code leaves them at (0, 0)
+    frame_order  `string` sorts the poses by frame number as text ("10" before "9"), but not the frame numbers
+                 themselves; the reference code does this if a file's frame keys are not zero-padded
     """
 
     name: ClassVar[str] = "published"
     differences: ClassVar[tuple[str, ...]] = (
-        "of n frames and windows of S it makes n - S windows: the last is lost, and a person of S frames has none",
-        "windows are cut by position: after a gap their later rows are later in time than assumed",
-        "every picture counts as 856 x 480, so poses of other proportions are distorted",
-        "missing joints stay at 0, 0 unless the recipe fills them",
-        "windows are scaled by the deviation of y, which grows when a person moves up or down in the picture",
-        "a flip mirrors the body and leaves left joints called left",
-        "the score of a window is put on one frame, so the first and the last of a person have none",
+        "n frames give n - S windows of length S: the last window is lost, and a track of exactly S frames has none",
+        "windows are cut by index, so poses after a gap are later in time than assumed",
+        "every frame is assumed to be 856 x 480, which distorts poses at other aspect ratios",
+        "missing joints stay at (0, 0) unless the recipe fills them",
+        "windows are scaled by the standard deviation of y, which grows when a person moves up or down in the frame",
+        "a flip mirrors the body without swapping left and right joints",
+        "a window's score is assigned to one frame, so the first and last frames of a track have no score",
     )
 
     fill: bool = False
     frame_order: Literal["integer", "string"] = "integer"
 
     def cut(self, person: Person, seg_len: int, stride: int) -> Windows:
-        """A window at every `stride`-th position except the last, if at most 2 of its frames are missing."""
+        """Cut a window at every `stride`-th index except the last, keeping those with at most 2 missing frames."""
         person = filled(person) if self.fill else person
         firsts = np.arange(0, len(person) - seg_len, stride)
         if len(firsts) == 0:
             return no_windows(seg_len)
         positions = firsts[:, None] + np.arange(seg_len)
         starts = person.frames[firsts]
-        near = (person.frames[positions] < starts[:, None] + seg_len).sum(axis=1)
-        kept = near >= seg_len - MISSING_FRAMES
+        present = (person.frames[positions] < starts[:, None] + seg_len).sum(axis=1)
+        kept = present >= seg_len - MISSING_FRAMES
         joints = openpose18(self._ordered(person))[..., :2].astype(np.float32)[positions[kept]]
         return Windows(joints.transpose(0, 3, 1, 2), starts[kept], person.rows[firsts][kept])
 
     def augmented(self, joints: np.ndarray, transform: int) -> np.ndarray:
-        """A flip turns x into -x. The joints keep their names."""
+        """Shear, and flip by negating x, without swapping left and right joints."""
         joints = sheared(joints, transform)
         return joints * np.array([-1, 1], np.float32)[:, None, None] if transform % 2 else joints
 
     def normalised(self, joints: np.ndarray, height: int) -> np.ndarray:
-        """Divided by 856 and 480 for every picture size, centred, and both divided by the deviation of y; in float64.
+        """Divide by 856 and 480 regardless of the frame size, centre, and divide by the standard deviation of y.
 
-        Raises SourceError if all joints of a window are at the same height.
+        Computes in float64. Raises SourceError if all joints of a window have the same y.
         """
-        shares = joints.transpose(0, 2, 3, 1) / ASSUMED_SIZE
-        centred = shares - shares.mean(axis=(1, 2), keepdims=True)
+        relative = joints.transpose(0, 2, 3, 1) / ASSUMED_SIZE
+        centred = relative - relative.mean(axis=(1, 2), keepdims=True)
         deviation = centred[..., 1].std(axis=(1, 2))
         if (deviation == 0).any():
-            raise SourceError("all joints of a window are at one height, which the published rule cannot normalise")
+            raise SourceError("all joints of a window have the same y, which the published rule cannot normalise")
         scaled = centred / deviation[:, None, None, None]
         return np.asarray(scaled.transpose(0, 3, 1, 2), np.float32)
 
     def on_frames(self, starts: np.ndarray, scores: np.ndarray, seg_len: int) -> tuple[np.ndarray, np.ndarray]:
-        """Each score belongs only to the frame `seg_len // 2` after the first of its window."""
+        """Assign each window's score to its centre frame only, `seg_len // 2` after its start."""
         return starts + seg_len // 2, scores
 
     def _ordered(self, person: Person) -> np.ndarray:
@@ -241,56 +236,56 @@ class PublishedRule(Rule):
         return person.joints[np.argsort(person.frames.astype(str), kind="stable")]
 
 
-# A body smaller than this share of the picture's height is mostly noise of its joints. It is not enlarged further.
+# Lower bound on the body size, as a fraction of the frame height. Smaller poses are mostly keypoint noise.
 LEAST_SIZE = 0.01
-# The mirrored joint of each joint, in OpenPose's order. Nose and neck stay the same.
+# The mirror image of each joint, in OpenPose order. The nose and neck map to themselves.
 MIRRORED18 = [OPENPOSE18.index((*MIRRORED, len(MIRRORED))[joint]) for joint in OPENPOSE18]
 
 
 @dataclass(frozen=True)
 class SoundRule(Rule):
-    """The rule without the defects of the published one."""
+    """The corrected window rule, without the defects of the reference code."""
 
     name: ClassVar[str] = "sound"
     differences: ClassVar[tuple[str, ...]] = (
-        "every window is made, the last one and that of a person of just its length, too",
-        "rows are one frame apart: up to 2 missing frames are drawn between their neighbours, no longer gap is",
+        "every window is used, including the last one and that of a track exactly one window long",
+        "poses are one frame apart: up to 2 missing frames are interpolated, and longer gaps are not",
         "missing joints are filled before windows are cut",
-        "x and y are divided by one number, the size of the body, whatever the picture",
+        "x and y are both divided by the body size, regardless of the frame size",
         "a flip swaps left and right joints",
-        "a frame of a person has the mean score of all windows that hold it",
+        "a person's score in a frame is the mean over all windows that contain the frame",
     )
 
     def cut(self, person: Person, seg_len: int, stride: int) -> Windows:
-        """Every window of `seg_len` consecutive frames, if at most 2 of them are missing.
+        """Cut all windows of `seg_len` consecutive frames that have at most 2 missing frames.
 
-        Missing joints are filled and missing frames interpolated, so rows are one frame apart. A window begins and
-        ends in a frame where the person was found, so long gaps are not interpolated.
+        Missing joints and frames are interpolated, so poses are one frame apart. A window must start and end with a
+        detection, so long gaps are never interpolated.
         """
         person = filled(person)
         if len(person) == 0 or person.frames[-1] - person.frames[0] + 1 < seg_len:
             return no_windows(seg_len)
-        frames, joints, found = every_frame(person)
-        missing = sliding_window_view(~found, seg_len).sum(axis=1)
-        whole = found[: len(missing)] & found[seg_len - 1 :]
-        firsts = np.flatnonzero(whole & (missing <= MISSING_FRAMES))[::stride]
+        frames, joints, detected = every_frame(person)
+        missing = sliding_window_view(~detected, seg_len).sum(axis=1)
+        ends_detected = detected[: len(missing)] & detected[seg_len - 1 :]
+        firsts = np.flatnonzero(ends_detected & (missing <= MISSING_FRAMES))[::stride]
         windows = sliding_window_view(openpose18(joints).astype(np.float32), seg_len, axis=0)[firsts]
         starts = frames[firsts]
         rows = person.rows[np.searchsorted(person.frames, starts)]
         return Windows(windows.transpose(0, 2, 3, 1), starts, rows)
 
     def augmented(self, joints: np.ndarray, transform: int) -> np.ndarray:
-        """A flip mirrors the body, and swaps the names of left and right joints."""
+        """Shear, and flip by mirroring the body and swapping left and right joints."""
         joints = sheared(joints, transform)
         if transform % 2 == 0:
             return joints
         return np.asarray(joints[..., MIRRORED18] * np.array([-1, 1], np.float32)[:, None, None])
 
     def normalised(self, joints: np.ndarray, height: int) -> np.ndarray:
-        """Centred, with x and y divided by the size of the body. The size does not depend on the picture or the motion.
+        """Centre each window and divide by the body size, which is independent of frame size and motion.
 
-        It is the root mean square distance of the joints from the middle of their frame, for each axis. So windows keep
-        how far a person moves, measured in body sizes, and whether it stands or lies.
+        The body size is the per-axis root mean square distance of the joints from their centroid in each frame. The
+        result preserves displacement, in body sizes, and whether the person is upright or lying down.
         """
         points = joints.astype(np.float64)
         body = points - points.mean(axis=3, keepdims=True)
@@ -299,6 +294,6 @@ class SoundRule(Rule):
         return np.asarray(centred / np.maximum(size, LEAST_SIZE * height)[:, None, None, None], np.float32)
 
     def on_frames(self, starts: np.ndarray, scores: np.ndarray, seg_len: int) -> tuple[np.ndarray, np.ndarray]:
-        """Every frame of a person has the mean score of the windows that contain it."""
+        """Give each frame the mean score of the windows that contain it."""
         frames, window, count = np.unique(starts[:, None] + np.arange(seg_len), return_inverse=True, return_counts=True)
         return frames, np.bincount(window.ravel(), np.repeat(scores, seg_len), len(frames)) / count

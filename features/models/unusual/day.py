@@ -1,4 +1,4 @@
-"""How much moves in each hour of the day, and how rare it is that anything moves at an hour."""
+"""The time-of-day cue: hourly activity profiles, and scores for motion during normally quiet hours."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
@@ -15,26 +15,26 @@ from features.models.unusual.speeds import Passages, usual_speeds
 
 REASON = "unusual hour"
 HOUR, DAY = 3600, 86400
-# A camera's day is known if normal videos show at least half a minute of so many hours of it.
+# A daily profile requires at least half a minute of normal video in each of this many hours of the day.
 HOURS, LEAST_SECONDS = 20, 30.0
-# Of the usual speed of its place. Noise has up to a fifth, and somebody who stands about up to a half.
+# Motion threshold, as a fraction of the location's usual speed. Noise reaches 0.2, and a person standing still 0.5.
 MOVES = 0.5
-SLOWEST = 0.1  # shorter sides per second, taken for usual where all is slower: half of it is more than noise has
-EARLY = 1800  # seconds by which somebody may come earlier or stay later than usual
-APART, VISITS = 60.0, 100  # seconds between two visits, and the most that are noted of a video, the longest ones
-QUIET = np.log(600)  # an hour in which something moves more often is not quiet
-# Other hours can make one that many times rarer than what was seen in it alone. If nothing moved in it, it counts as if
-# something had for so many seconds: then it says no more than a day of such hours.
+SLOWEST = 0.1  # floor on the usual speed, in shorter frame sides per second; half of it exceeds the noise
+EARLY = 1800  # seconds of tolerance for arriving earlier or staying later than usual
+APART, VISITS = 60.0, 100  # minimum seconds between visits; maximum visits recorded per video (the longest)
+QUIET = np.log(600)  # minimum log return period of motion in a quiet hour
+# Pooling with other quiet hours can raise an hour's return period by at most this factor. An hour without motion counts
+# as having this many seconds of it, which caps its return period at that of 24 such hours.
 BESIDE, LEAST_MOVING = 3, 1 / 8
 
 
 @dataclass(frozen=True)
 class Hours:
-    """How much moves in each hour of the day. All are float64 (24,).
+    """Activity by hour of the day. All fields are float64 (24,).
 
     seen    seconds of video
-    moving  seconds of them in which something moves
-    way     how far it moves, in shorter sides of the picture; the mean of all places
+    moving  seconds with motion
+    way     distance moved, in shorter frame sides, averaged over all locations
     """
 
     seen: np.ndarray
@@ -43,7 +43,7 @@ class Hours:
 
     @classmethod
     def none(cls) -> "Hours":
-        """Before anything was seen."""
+        """Return an empty profile."""
         return cls(*np.zeros((3, 24)))
 
     def __add__(self, other: "Hours") -> "Hours":
@@ -51,122 +51,122 @@ class Hours:
 
     @property
     def known(self) -> bool:
-        """Whether enough hours were seen to say what is usual in a day."""
+        """Whether enough hours are covered to form a daily profile."""
         return int((self.seen >= LEAST_SECONDS).sum()) >= HOURS
 
     def rarity(self, seconds: np.ndarray) -> np.ndarray:
-        """float64: how rare it is that something moves at these `seconds` of the day.
+        """Return the log return period of motion at the given `seconds` since midnight, float64.
 
-        It is the logarithm of the seconds in which it happens once, in all hours that are as quiet: one quiet hour says
-        little, a quiet night says more. It is 0 for hours that are not quiet, and for those that were not seen.
+        Each hour is pooled with all hours that are at least as quiet, because a whole quiet night is stronger evidence
+        than one quiet hour. The result is 0 for hours that are busy or were not observed.
         """
-        there = self.seen >= LEAST_SECONDS
-        share = np.where(there, self.moving / np.maximum(self.seen, 1), np.inf)
-        as_quiet = there & (share <= share[:, None])
-        together = (as_quiet @ self.seen) / (as_quiet @ self.moving + 1)
-        alone = BESIDE * self.seen / np.maximum(self.moving, LEAST_MOVING)
-        by_hour = np.log(np.maximum(np.minimum(together, alone), 1))
-        by_hour[(by_hour < QUIET) | ~there] = 0
+        observed = self.seen >= LEAST_SECONDS
+        activity = np.where(observed, self.moving / np.maximum(self.seen, 1), np.inf)
+        as_quiet = observed & (activity <= activity[:, None])
+        pooled = (as_quiet @ self.seen) / (as_quiet @ self.moving + 1)
+        cap = BESIDE * self.seen / np.maximum(self.moving, LEAST_MOVING)
+        by_hour = np.log(np.maximum(np.minimum(pooled, cap), 1))
+        by_hour[(by_hour < QUIET) | ~observed] = 0
         early, late = (((seconds + shift) // HOUR % 24).astype(np.int64) for shift in (-EARLY, EARLY))
         return np.asarray(np.minimum(by_hour[early], by_hour[late]))
 
 
 def learned(videos: Sequence[Features], passages: Passages) -> Hours | None:
-    """The usual day of a camera from its normal videos and all that passed in them; None if they show too little."""
+    """Fit a camera's daily profile from its normal videos and speed histograms; None if too few hours are covered."""
     dated = [video for video in videos if video.began]
-    seen = Hours.none()
+    coverage = Hours.none()
     for video in dated:
-        seen += _hours(_seconds(video), np.zeros((2, video.frames)), video.rate)
-    if not seen.known:
+        coverage += _hourly_activity(_seconds_since_midnight(video), np.zeros((2, video.frames)), video.rate)
+    if not coverage.known:
         return None
-    usual, found = _usual(passages), Hours.none()
+    usual, profile = _usual_speeds(passages), Hours.none()
     for video in dated:
-        found += _hours(_seconds(video), _movement(video, usual), video.rate)
-    return found
+        profile += _hourly_activity(_seconds_since_midnight(video), _frame_activity(video, usual), video.rate)
+    return profile
 
 
 def seen(video: Features, amounts: np.ndarray, usual: np.ndarray, moving: np.ndarray, others: np.ndarray) -> Seen:
-    """What moves at an unusual hour.
+    """Build the time-of-day cue, with a box around the fastest motion in each affected frame.
 
-    amounts  how rare that is in each frame, (frames,)
-    usual    speed at each place, float64 (rows, columns)
-    moving   whether something moves in each frame, (frames,)
-    others   how rare something else is in it, (frames,). The hour is told beside it, however rare that is
+    amounts  (frames,): log return period of the motion in each frame
+    usual    float64 (rows, columns): usual speed at each location
+    moving   (frames,): whether each frame has motion
+    others   (frames,): scores of the other cues. The reason gets at least this score, so it is always reported
     """
-    pixels = np.array([video.width, video.height] * 2) / np.array([usual.shape[1], usual.shape[0]] * 2)
+    cell_size = np.array([video.width, video.height] * 2) / np.array([usual.shape[1], usual.shape[0]] * 2)
     rows, first = [np.zeros((0, 5))], 0
     for speeds, _ in stretches(video) if amounts.any() else ():
         for frame in np.flatnonzero((moving * amounts)[first : first + len(speeds)]).tolist():
-            rows.append(np.array([[first + frame, *(region(speeds[frame] / usual) * pixels)]]))
+            rows.append(np.array([[first + frame, *(region(speeds[frame] / usual) * cell_size)]]))
         first += len(speeds)
     objects = np.concatenate(rows)
-    found = np.zeros((len(objects), len(REASONS) + 1), np.float32)
-    found[:, -1] = np.maximum(amounts, others)[objects[:, 0].astype(np.int64)]
-    return Seen(amounts, objects, found, np.full(len(objects), np.nan, np.float32))
+    reasons = np.zeros((len(objects), len(REASONS) + 1), np.float32)
+    reasons[:, -1] = np.maximum(amounts, others)[objects[:, 0].astype(np.int64)]
+    return Seen(amounts, objects, reasons, np.full(len(objects), np.nan, np.float32))
 
 
 def visits(video: Features, there: np.ndarray, way: np.ndarray) -> list[tuple[float, float]]:
-    """For each time that somebody came: the second in the video in which most moves, and for how long something does.
+    """Group motion at unusual hours into visits: (time of peak motion in the video, duration), in seconds.
 
-    there  numbers of the frames in which something moves at an unusual hour
-    way    how fast the whole picture moves, (frames,)
+    there  indices of the frames with motion at an unusual hour
+    way    (frames,): mean speed over the whole frame
     """
     if not len(there):
         return []
     seconds = video.seconds
     parts = np.split(there, np.flatnonzero(np.diff(seconds[there]) > APART) + 1)
-    found = [(round(float(seconds[part[way[part].argmax()]]), 2), round(len(part) / video.rate, 1)) for part in parts]
-    return sorted(sorted(found, key=lambda visit: -visit[1])[:VISITS])
+    entries = [(round(float(seconds[part[way[part].argmax()]]), 2), round(len(part) / video.rate, 1)) for part in parts]
+    return sorted(sorted(entries, key=lambda visit: -visit[1])[:VISITS])
 
 
 def by_date(video: Features, movement: np.ndarray) -> dict[str, Hours]:
-    """How much moves in a video in each hour of each date, such as `2026-12-24`."""
-    seconds, midnight = _seconds(video), _midnight(datetime.fromisoformat(video.began))
+    """Split a video's activity into one hourly profile per date, such as `2026-12-24`."""
+    seconds, midnight = _seconds_since_midnight(video), _midnight(datetime.fromisoformat(video.began))
     day = (seconds // DAY).astype(np.int64)
     return {
-        f"{midnight + timedelta(days=number):%Y-%m-%d}": _hours(
+        f"{midnight + timedelta(days=number):%Y-%m-%d}": _hourly_activity(
             seconds[day == number], movement[:, day == number], video.rate
         )
         for number in np.unique(day).tolist()
     }
 
 
-def _seconds(video: Features) -> np.ndarray:
-    """float64 (frames,): seconds since the midnight before the video began."""
-    began = datetime.fromisoformat(video.began)
-    return np.asarray(video.seconds + (began - _midnight(began)).total_seconds())
+def _seconds_since_midnight(video: Features) -> np.ndarray:
+    """Return each frame's time in seconds since midnight on the video's start date, float64 (frames,)."""
+    start = datetime.fromisoformat(video.began)
+    return np.asarray(video.seconds + (start - _midnight(start)).total_seconds())
 
 
 def _midnight(time: datetime) -> datetime:
     return time.replace(hour=0, minute=0, second=0, microsecond=0)
 
 
-def _usual(passages: Passages) -> np.ndarray:
-    """float64 (rows, columns): the usual speed at each place, also before a camera where nothing ever moves."""
-    return np.asarray(np.maximum(usual_speeds(passages), SLOWEST))
+def _usual_speeds(histograms: Passages) -> np.ndarray:
+    """Return the usual speed at each location, float64 (rows, columns), with a floor for static scenes."""
+    return np.asarray(np.maximum(usual_speeds(histograms), SLOWEST))
 
 
-def _movement(video: Features, usual: np.ndarray) -> np.ndarray:
-    """float64 (2, frames): 1 where something moves, and how fast the whole picture moves then."""
-    highest, whole = [np.zeros(0)], [np.zeros(0)]
+def _frame_activity(video: Features, usual: np.ndarray) -> np.ndarray:
+    """Return a motion flag and the mean speed of each flagged frame, float64 (2, frames)."""
+    max_ratios, mean_speeds = [np.zeros(0)], [np.zeros(0)]
     for speeds, _ in stretches(video):
-        highest.append((speeds / usual).max(axis=(1, 2)))
-        whole.append(speeds.mean(axis=(1, 2)))
-    # The steady speed: compressed videos leap at each key frame.
-    moving = steady(np.concatenate(highest), video.rate) > MOVES
-    return np.stack([moving, moving * np.concatenate(whole)])
+        max_ratios.append((speeds / usual).max(axis=(1, 2)))
+        mean_speeds.append(speeds.mean(axis=(1, 2)))
+    # Median-filter the speed, because compressed video jumps at every keyframe.
+    moving = steady(np.concatenate(max_ratios), video.rate) > MOVES
+    return np.stack([moving, moving * np.concatenate(mean_speeds)])
 
 
-def _hours(seconds: np.ndarray, movement: np.ndarray, fps: float) -> Hours:
-    """The frames at these `seconds` of the day, by hour."""
+def _hourly_activity(seconds: np.ndarray, movement: np.ndarray, fps: float) -> Hours:
+    """Accumulate per-frame activity into an hourly profile. `seconds` is each frame's time since midnight."""
     hour = (seconds // HOUR % 24).astype(np.int64)
     return Hours(*(np.bincount(hour, each, 24) / fps for each in (np.ones(len(hour)), *movement)))
 
 
 class Days:
-    """The days of cameras, while one video after the other is judged.
+    """Scores the time-of-day cue video by video, and collects each camera's activity for the report.
 
-    `reasons` are those of the model: one more if the day of any camera is known.
+    `reasons` lists the model's reasons, which include "unusual hour" if any camera has a daily profile.
     """
 
     def __init__(self, known: Iterable[Hours | None]) -> None:
@@ -176,41 +176,41 @@ class Days:
     def look(
         self, video: Features, hours: Hours | None, passages: Passages | None, others: Sequence[np.ndarray]
     ) -> list[Seen]:
-        """What is unusual at its hour in a video, in a list; [] if the day of its camera, or its own, is not known.
+        """Score one video. Returns a list with the cue, or [] if the daily profile or the start time is unknown.
 
-        others  how rare what other looks have found is in each frame
+        others  per-frame scores of the other cues
         """
         if hours is None or passages is None or not video.began:
             return []
-        usual = _usual(passages)
-        movement = _movement(video, usual)
-        amounts = hours.rarity(_seconds(video)) * smooth(movement[0], video.rate)
+        usual = _usual_speeds(passages)
+        movement = _frame_activity(video, usual)
+        amounts = hours.rarity(_seconds_since_midnight(video)) * smooth(movement[0], video.rate)
         camera = next(each for each in self._cameras if each.usual is hours)
-        for date, those in by_date(video, movement).items():
-            camera.dates[date] = camera.dates.get(date, Hours.none()) + those
+        for date, activity in by_date(video, movement).items():
+            camera.dates[date] = camera.dates.get(date, Hours.none()) + activity
         camera.example = camera.example or video.source
-        if found := visits(video, np.flatnonzero(amounts * movement[0]), movement[1]):
-            camera.visits[video.source] = {"began": video.began, "at": found}
+        if video_visits := visits(video, np.flatnonzero(amounts * movement[0]), movement[1]):
+            camera.visits[video.source] = {"began": video.began, "at": video_visits}
         return [seen(video, amounts, usual, movement[0], np.max(others, axis=0))]
 
     def widened(self, reasons: np.ndarray) -> np.ndarray:
-        """The reasons of any look, (n, r), with a column for each of `reasons`."""
+        """Zero-pad a cue's reasons (n, r) to one column for each entry of `reasons`."""
         return np.pad(reasons, ((0, 0), (0, len(self.reasons) - reasons.shape[1])))
 
     def noted(self) -> dict[str, object]:
-        """What the page shows, as JSON; {} if no video was judged by its hour."""
-        found = [camera.noted() for camera in self._cameras if camera.dates]
-        return {"days": found} if found else {}
+        """Return the `days` statistic for the report, or {} if no video was scored by time of day."""
+        days = [camera.noted() for camera in self._cameras if camera.dates]
+        return {"days": days} if days else {}
 
 
 @dataclass
 class Judged:
-    """The days of a camera.
+    """The activity of one camera over the scored videos.
 
-    usual    its usual day
-    dates    how much moved on each date that was judged
-    visits   sha256 of each video in which somebody came at an unusual hour -> when it began, and its `visits`
-    example  sha256 of one of its videos
+    usual    its daily profile from normal videos
+    dates    date -> hourly activity on that date
+    visits   video SHA-256 -> start time and visits, for videos with motion at an unusual hour
+    example  SHA-256 of one of its videos
     """
 
     usual: Hours
@@ -219,12 +219,12 @@ class Judged:
     example: str = ""
 
     def noted(self) -> dict[str, object]:
-        """As JSON."""
-        dates = {date: _noted(hours) for date, hours in sorted(self.dates.items())}
-        return {"usual": _noted(self.usual), "dates": dates, "visits": self.visits, "example": self.example}
+        """Return the activity as JSON-compatible data."""
+        dates = {date: _hourly_speeds(hours) for date, hours in sorted(self.dates.items())}
+        return {"usual": _hourly_speeds(self.usual), "dates": dates, "visits": self.visits, "example": self.example}
 
 
-def _noted(hours: Hours) -> list[float | None]:
-    """How far things move in a second of each hour; None where nothing was seen."""
-    each = zip(hours.way.tolist(), hours.seen.tolist(), strict=True)
-    return [round(way / seen, 6) if seen else None for way, seen in each]
+def _hourly_speeds(hours: Hours) -> list[float | None]:
+    """Return the mean speed in each hour, or None for hours without video."""
+    pairs = zip(hours.way.tolist(), hours.seen.tolist(), strict=True)
+    return [round(distance / seconds, 6) if seconds else None for distance, seconds in pairs]

@@ -1,6 +1,6 @@
-"""What people have called normal: a place in the picture of a camera, and how much is usual there. Plain data.
+"""False-positive feedback. A mark declares a level of activity to be normal in part of a camera's view.
 
-Places are shares of the picture's width and height. So a mark also fits pictures of another size.
+Coordinates are fractions of the frame's width and height, so a mark applies at any resolution.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
@@ -14,25 +14,25 @@ from pydantic import Field
 from features.extract.parameters import Part
 from features.utils.formatting import clock
 
-GRID = 20  # places in a row and in a column
-MORE = 1.1  # nothing passes twice at exactly the same speed
-PERSONS = ("are as fast", "move like this", "stand like this")  # in the order of `persons.REASONS`
+GRID = 20  # grid cells per row and per column
+MORE = 1.1  # margin, because an event never repeats at exactly the same speed
+PERSONS = ("move this fast", "move like this", "stand like this")  # in the order of the model's `REASONS`
 
 Area = tuple[Annotated[float, Field(ge=0, allow_inf_nan=False)], ...]
 
 
 class Mark(Part):
-    """What was normal at one moment.
+    """One event that a user marked as normal.
 
-    camera   sha256 of a video of this camera from which the model has learned
-    speeds   x1, y1, x2, y2, and the speed that is usual there, in shorter sides of the picture per second
-    persons  x1, y1, x2, y2 of their feet, and how much of each of `persons.REASONS` is usual there
+    camera   SHA-256 of one of this camera's training videos
+    speeds   areas: x1, y1, x2, y2, and the speed that is normal there, in shorter frame sides per second
+    persons  areas of foot positions: x1, y1, x2, y2, and the score that is normal there for each of the three reasons
 
-    The others are for people alone, and change no number:
+    The other fields are informational and do not affect scores:
 
-    name     the video, or the alarm
-    since, until  seconds in this video; 0 for an alarm, whose name says when it was
-    times    how many times the usual speed there was
+    name     name of the video or alarm
+    since, until  start and end in the video, in seconds; 0 for an alarm, whose name includes its time
+    times    peak speed, as a multiple of the usual speed
     """
 
     camera: str
@@ -45,25 +45,25 @@ class Mark(Part):
 
     @property
     def moment(self) -> str:
-        """When that was, as the page and the terminal show it."""
+        """The event's name and time range, as shown in the report and the terminal."""
         return f"{self.name}  {clock(self.since)} to {clock(self.until)}" if self.until else self.name
 
     def is_of(self, video: str, seconds: float) -> bool:
-        """Whether this was said of that time in a video, which may be named as a file or with its data set."""
+        """Return whether the mark covers a time in a video, whose name may include an extension or the dataset."""
         named = self.name in (video, video.rpartition(".")[0]) or video.endswith(f"/{self.name}")
         return named and self.since - 1 <= seconds <= self.until + 1
 
     def data(self) -> dict[str, Any]:
-        """The mark as JSON, for a config."""
-        return {name: _plain(value) for name in Mark.model_fields if (value := getattr(self, name))}
+        """Return the mark as JSON-compatible data for a config."""
+        return {name: _to_lists(value) for name in Mark.model_fields if (value := getattr(self, name))}
 
 
 def joined(marks: Sequence[Mark]) -> Mark:
-    """One mark that says as much as several of one camera."""
+    """Merge several marks of one camera into one equivalent mark."""
     return marks[0].model_copy(
         update={
-            "speeds": _joined([area for mark in marks for area in mark.speeds], 1),
-            "persons": _joined([area for mark in marks for area in mark.persons], 3),
+            "speeds": _merge_areas([area for mark in marks for area in mark.speeds], 1),
+            "persons": _merge_areas([area for mark in marks for area in mark.persons], 3),
             "times": max(mark.times for mark in marks),
         }
     )
@@ -71,36 +71,38 @@ def joined(marks: Sequence[Mark]) -> Mark:
 
 @dataclass(frozen=True)
 class Normal:
-    """What people have called normal before one camera: `speeds` and `persons` as in `Mark`."""
+    """All feedback for one camera: `speeds` and `persons` as in `Mark`."""
 
     speeds: tuple[Area, ...] = ()
     persons: tuple[Area, ...] = ()
 
     @classmethod
     def before(cls, sources: Collection[str], marks: Iterable[Mark]) -> "Normal":
-        """What holds for the camera that has made these videos (sha256)."""
-        ours = [mark for mark in marks if mark.camera in sources]
-        return cls(tuple(a for mark in ours for a in mark.speeds), tuple(a for mark in ours for a in mark.persons))
+        """Collect the marks for the camera that recorded the videos `sources` (SHA-256)."""
+        matching = [mark for mark in marks if mark.camera in sources]
+        return cls(
+            tuple(a for mark in matching for a in mark.speeds), tuple(a for mark in matching for a in mark.persons)
+        )
 
     def times(self, times: np.ndarray, speeds: np.ndarray) -> np.ndarray:
-        """The same `times` the usual speed, (n, rows, columns); 1 or less where `speeds` have been called normal."""
+        """Cap the speed ratios `times` (n, rows, columns) at 1 wherever `speeds` are marked as normal."""
         if not self.speeds:
             return times
         rows, columns = speeds.shape[1:]
         x, y = (np.arange(columns) + 0.5) / columns, (np.arange(rows) + 0.5) / rows
-        usual = _amounts(self.speeds, x[None, :], y[:, None], 1)[..., 0] * MORE
-        return np.where(speeds <= usual, np.minimum(times, 1), times)
+        limits = _limits_at(self.speeds, x[None, :], y[:, None], 1)[..., 0] * MORE
+        return np.where(speeds <= limits, np.minimum(times, 1), times)
 
     def rarity(self, rarity: np.ndarray, feet: np.ndarray) -> np.ndarray:
-        """The same `rarity` of persons, (n, reasons); 0 where so much has been called normal at their `feet` (n, 2)."""
+        """Zero the person scores `rarity` (n, reasons) that are marked as normal at the positions `feet` (n, 2)."""
         if not self.persons:
             return rarity
-        usual = _amounts(self.persons, feet[:, 0], feet[:, 1], rarity.shape[1]) * MORE
-        return np.where(rarity <= usual, 0, rarity).astype(rarity.dtype)
+        limits = _limits_at(self.persons, feet[:, 0], feet[:, 1], rarity.shape[1]) * MORE
+        return np.where(rarity <= limits, 0, rarity).astype(rarity.dtype)
 
 
 def areas(places: np.ndarray, amounts: np.ndarray) -> tuple[Area, ...]:
-    """Few rectangles around `places` (n, 2) and what is next to them, each with the highest `amounts` (n, k) in it."""
+    """Cover the points `places` (n, 2) and adjacent cells with rectangles, each with its maximum `amounts` (n, k)."""
     from scipy.ndimage import maximum_filter
 
     grid = np.zeros((GRID, GRID, amounts.shape[1]))
@@ -110,42 +112,42 @@ def areas(places: np.ndarray, amounts: np.ndarray) -> tuple[Area, ...]:
 
 
 def _rectangles(grid: np.ndarray) -> Iterator[Area]:
-    """One for each run of filled places in a row: how fast things seem depends on the row."""
-    for row, places in enumerate(grid):
-        for filled, run in groupby(range(GRID), lambda column: bool(places[column].any())):  # noqa: B023
+    """Yield one rectangle per horizontal run of non-empty cells. Rows stay separate because of perspective."""
+    for row, cells in enumerate(grid):
+        for filled, run in groupby(range(GRID), lambda column: bool(cells[column].any())):  # noqa: B023
             columns = list(run)
             if filled:
-                most = np.ceil(places[columns].max(axis=0) * 1000) / 1000
+                limits = np.ceil(cells[columns].max(axis=0) * 1000) / 1000
                 sides = (columns[0], row, columns[-1] + 1, row + 1)
-                yield (*(side / GRID for side in sides), *most.tolist())
+                yield (*(side / GRID for side in sides), *limits.tolist())
 
 
-def _joined(found: Sequence[Area], count: int) -> tuple[Area, ...]:
-    middle = (np.arange(GRID) + 0.5) / GRID
-    return tuple(_rectangles(_amounts(found, middle[None, :], middle[:, None], count)))
+def _merge_areas(rectangles: Sequence[Area], count: int) -> tuple[Area, ...]:
+    centres = (np.arange(GRID) + 0.5) / GRID
+    return tuple(_rectangles(_limits_at(rectangles, centres[None, :], centres[:, None], count)))
 
 
-def _amounts(found: Iterable[Area], x: np.ndarray, y: np.ndarray, count: int) -> np.ndarray:
-    """float64 (..., count): the highest amounts of the areas that hold each place; 0 outside of all."""
-    x, y = (np.clip(side, 0, 1 - 1e-6) for side in np.broadcast_arrays(x, y))  # feet may be below the picture
-    most = np.zeros((*x.shape, count))
-    for x1, y1, x2, y2, *amounts in found:
+def _limits_at(rectangles: Iterable[Area], x: np.ndarray, y: np.ndarray, count: int) -> np.ndarray:
+    """Return the maximum limits of the areas that contain each point, float64 (..., count); 0 outside all areas."""
+    x, y = (np.clip(side, 0, 1 - 1e-6) for side in np.broadcast_arrays(x, y))  # feet may be below the frame
+    limits = np.zeros((*x.shape, count))
+    for x1, y1, x2, y2, *amounts in rectangles:
         inside = (x >= x1) & (x < x2) & (y >= y1) & (y < y2)
-        most[inside] = np.maximum(most[inside], amounts)
-    return most
+        limits[inside] = np.maximum(limits[inside], amounts)
+    return limits
 
 
-def _plain(value: Any) -> Any:
-    return [_plain(entry) for entry in value] if isinstance(value, tuple) else value
+def _to_lists(value: Any) -> Any:
+    return [_to_lists(entry) for entry in value] if isinstance(value, tuple) else value
 
 
 def words(mark: Mark) -> str:
-    """What a mark calls normal, and where in the picture."""
-    found = [f"up to {mark.times:.1f} times the usual speed"] if mark.speeds else []
+    """Describe what a mark treats as normal, and where in the frame."""
+    parts = [f"up to {mark.times:.1f} times the usual speed"] if mark.speeds else []
     if mark.persons:
-        most = np.array(mark.persons)[:, 4:].max(axis=0)
-        how = [name for name, amount in zip(PERSONS, most, strict=True) if amount >= most.max() / 2]
-        found.append(f"persons who {' or '.join(how)}")
+        maxima = np.array(mark.persons)[:, 4:].max(axis=0)
+        behaviours = [name for name, amount in zip(PERSONS, maxima, strict=True) if amount >= maxima.max() / 2]
+        parts.append(f"people who {' or '.join(behaviours)}")
     sides = np.array([area[:4] for area in (*mark.speeds, *mark.persons)])
     x1, y1, x2, y2 = (f"{100 * side:.0f}%" for side in (*sides[:, :2].min(axis=0), *sides[:, 2:].max(axis=0)))
-    return f"{', '.join(found)}; from {x1},{y1} to {x2},{y2} of the picture"
+    return f"{', '.join(parts)}; from {x1},{y1} to {x2},{y2} of the frame"

@@ -1,4 +1,4 @@
-"""What is remembered of cameras, and how it is stored."""
+"""The per-camera model: matching videos to cameras by their background, and storage in a model artifact."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import astuple, dataclass
@@ -14,19 +14,17 @@ from features.models.unusual.speeds import Passages
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 
-# Which videos are of one camera: those that show the same place when nobody is there.
-
-ALIKE = 0.5  # correlation of two views of one camera; those of different places have at most 0.2
-SHIFT = 6  # pixels of a view by which a camera may have been moved
+ALIKE = 0.5  # minimum background correlation for the same camera; different scenes reach at most 0.2
+SHIFT = 6  # tolerated camera shift, in pixels of the background image
 
 
 @dataclass(frozen=True)
 class Camera:
-    """What tells a camera.
+    """The signature that identifies a camera.
 
-    name   equal for videos of one camera, if the data set says so; else ""
-    view   uint8 (height, width): what it sees when nobody is there; None for videos without pictures
-    shape  rows and columns of its places; videos of another shape have other places
+    name   identifier shared by the videos of one camera, or "" if the dataset provides none
+    view   uint8 (height, width): the background image; None if the `motion` feature is not used
+    shape  frame height and width; videos of different sizes never match
     """
 
     name: str = ""
@@ -34,24 +32,24 @@ class Camera:
     shape: tuple[int, int] = (0, 0)
 
     def alike(self, other: "Camera") -> float:
-        """From -1 to 1: how much two cameras see the same. Names count more than views."""
+        """Return the similarity of two cameras in -1..1, by name if either has one, else by background."""
         if self.shape != other.shape:
             return -1.0
         if self.name or other.name or self.view is None or other.view is None:
             return 1.0 if self.name == other.name else -1.0
-        inner = _details(self.view)[SHIFT:-SHIFT, SHIFT:-SHIFT]
-        return float(cv2.matchTemplate(_details(other.view), inner, cv2.TM_CCOEFF_NORMED).max())
+        inner = _edge_map(self.view)[SHIFT:-SHIFT, SHIFT:-SHIFT]
+        return float(cv2.matchTemplate(_edge_map(other.view), inner, cv2.TM_CCOEFF_NORMED).max())
 
 
 def found(camera: Camera, known: Sequence[Camera], least: float = ALIKE) -> int | None:
-    """The number of a camera among the known ones; None if it is a new one."""
-    likeness = [camera.alike(other) for other in known]
-    best = int(np.argmax(likeness)) if likeness else 0
-    return best if likeness and likeness[best] >= least else None
+    """Return the index of the most similar `known` camera, or None if its similarity is below `least`."""
+    similarities = [camera.alike(other) for other in known]
+    best = int(np.argmax(similarities)) if similarities else 0
+    return best if similarities and similarities[best] >= least else None
 
 
-def _details(view: np.ndarray) -> np.ndarray:
-    """The edges of a view, of equal strength everywhere: light and shade change, and edges stay."""
+def _edge_map(view: np.ndarray) -> np.ndarray:
+    """Return a contrast-normalised high-pass image, which is robust to changes in lighting."""
     grey = view.astype(np.float32)
     detail = grey - cv2.GaussianBlur(grey, (0, 0), 4)
     strength = np.sqrt(cv2.GaussianBlur(detail**2, (0, 0), 6))
@@ -60,14 +58,14 @@ def _details(view: np.ndarray) -> np.ndarray:
 
 @dataclass(frozen=True)
 class Place:
-    """What is usual before one camera.
+    """The model of normal activity for one camera.
 
-    passages  what passed before it; None if speed is not looked at
-    persons   its usual persons; None if persons are not looked at
-    rarity    look -> how often its videos have as much
-    seconds   of normal video; 0 without any
-    numbers   sha256 of a video -> its number in `persons`
-    hours     its usual day; None if its normal videos show too little of one
+    passages  speed histograms; None without the speed cue
+    persons   memory bank of poses; None without the person cue
+    rarity    cue -> return period model
+    seconds   duration of the normal videos; 0 if there are none
+    numbers   video SHA-256 -> its index in `persons`
+    hours     daily profile; None if the normal videos cover too few hours
     """
 
     camera: Camera
@@ -80,43 +78,43 @@ class Place:
 
 
 def write(out: ArtifactWriter, places: Sequence[Place]) -> None:
-    """Write arrays that begin with the number of the place, and note the rest."""
-    noted = []
-    for number, place in enumerate(places):
-        arrays = {} if place.persons is None else place.persons.arrays()
-        arrays |= {} if place.passages is None else {"rows": place.passages.rows, "passages": place.passages.places}
-        arrays |= {} if place.camera.view is None else {"view": place.camera.view}
-        arrays |= {} if place.hours is None else {"hours": np.stack(astuple(place.hours))}
+    """Write camera models to an artifact: arrays prefixed by the camera index, and the rest as statistics."""
+    entries = []
+    for index, camera in enumerate(places):
+        arrays = {} if camera.persons is None else camera.persons.arrays()
+        arrays |= {} if camera.passages is None else {"rows": camera.passages.rows, "passages": camera.passages.places}
+        arrays |= {} if camera.camera.view is None else {"view": camera.camera.view}
+        arrays |= {} if camera.hours is None else {"hours": np.stack(astuple(camera.hours))}
         for name, values in arrays.items():
-            out.add(ArraySpec(f"{number}-{name}", values.dtype.name, values.shape[1:], max(1, len(values))))
-            out.append(f"{number}-{name}", values)
-        noted.append(
+            out.add(ArraySpec(f"{index}-{name}", values.dtype.name, values.shape[1:], max(1, len(values))))
+            out.append(f"{index}-{name}", values)
+        entries.append(
             {
-                "camera": place.camera.name,
-                "shape": list(place.camera.shape),
-                "seconds": place.seconds,
-                "moving": place.passages.moving if place.passages else 0.0,
-                "rarity": {look: astuple(rarity) for look, rarity in place.rarity.items()},
-                "sources": list(place.numbers),
+                "camera": camera.camera.name,
+                "shape": list(camera.camera.shape),
+                "seconds": camera.seconds,
+                "moving": camera.passages.moving if camera.passages else 0.0,
+                "rarity": {cue: astuple(rarity) for cue, rarity in camera.rarity.items()},
+                "sources": list(camera.numbers),
             }
         )
-    out.note(places=noted)
+    out.note(places=entries)
 
 
 def read(model: Artifact) -> list[Place]:
-    """The places that `write` wrote."""
-    return [_place(model, number, noted) for number, noted in enumerate(model.meta["statistics"]["places"])]
+    """Read the camera models from a model artifact."""
+    return [_read_camera_model(model, index, entry) for index, entry in enumerate(model.meta["statistics"]["places"])]
 
 
-def _place(model: Artifact, number: int, noted: Mapping[str, Any]) -> Place:
-    start = f"{number}-"
-    arrays = {name.removeprefix(start): model[name][:] for name in model.names if name.startswith(start)}
+def _read_camera_model(model: Artifact, index: int, entry: Mapping[str, Any]) -> Place:
+    prefix = f"{index}-"
+    arrays = {name.removeprefix(prefix): model[name][:] for name in model.names if name.startswith(prefix)}
     return Place(
-        Camera(noted["camera"], arrays.get("view"), tuple(noted["shape"])),
-        Passages(arrays["rows"], arrays["passages"], noted["moving"]) if "passages" in arrays else None,
+        Camera(entry["camera"], arrays.get("view"), tuple(entry["shape"])),
+        Passages(arrays["rows"], arrays["passages"], entry["moving"]) if "passages" in arrays else None,
         UsualPersons.from_arrays(arrays) if "tracks" in arrays else None,
-        {look: Rarity(*numbers) for look, numbers in noted["rarity"].items()},
-        noted["seconds"],
-        {source: at for at, source in enumerate(noted["sources"])},
+        {cue: Rarity(*values) for cue, values in entry["rarity"].items()},
+        entry["seconds"],
+        {source: position for position, source in enumerate(entry["sources"])},
         Hours(*arrays["hours"]) if "hours" in arrays else None,
     )

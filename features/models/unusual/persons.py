@@ -1,4 +1,4 @@
-"""How rare it is, at its place, that a person moves or stands like this. Functions of arrays."""
+"""The person cue: how unusual a person's speed, limb motion and pose are at their location."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, fields
@@ -14,40 +14,38 @@ from features.models.unusual.bodies import Persons, Tracks, persons_of
 from features.models.unusual.marks import Normal
 from features.models.unusual.rarity import Seen, smooth
 
-__all__ = ["REASONS", "Persons", "UsualPersons", "frame_rarity", "persons_of"]
-
 if TYPE_CHECKING:
     from scipy.spatial import KDTree
 
 REASONS = ("too fast", "unusual movement", "unusual posture")
 REMEMBERED = 6000
-NEAR = 100  # so many remembered persons say what is usual at a place
-EVERYWHERE = 0.2  # what the whole picture adds to that, since few may have been at the place
-# What is usual of persons anywhere: speed across and down the picture (root mean square), then median, 90th percentile
-# and mean excess above it of each reason. All in heights of the body. Means of five cameras, which differ little.
+NEAR = 100  # number of nearest reference samples that define what is usual at a location
+EVERYWHERE = 0.2  # weight of the whole-frame statistics, since a location may have few samples
+# Camera-independent priors, in body heights: the RMS horizontal and vertical speed, then the median, 90th percentile
+# and mean excess over it for each reason. They are the means of five cameras, which differ little.
 PACE = np.array([0.70, 0.22])
 ANYWHERE = np.array([[1.14, 0.72, 0.35], [1.84, 1.37, 0.44], [0.75, 0.70, 0.08]])
-ENOUGH = 100  # so many normal persons count as much as what is usual anywhere
-DOUBTFUL = 0.2  # what a person counts whose video may have anomalies
-JUDGED = 2.0  # seconds around a frame from which somebody is judged
-TRUSTED = 1.0  # seconds after which a track counts fully: many short ones are no persons
-PART, LEAST_PARTS = 60.0, 4  # seconds of a part of a single video
-BLOCK = 4096  # persons that are judged at a time
+ENOUGH = 100  # weight of the prior, in normal tracks
+DOUBTFUL = 0.2  # weight of a track from a video that may contain anomalies
+JUDGED = 2.0  # seconds over which a person's scores are averaged
+TRUSTED = 1.0  # seconds after which a track has full weight; many shorter ones are false detections
+PART, LEAST_PARTS = 60.0, 4  # a single video is split into parts: maximum seconds, minimum number
+BLOCK = 4096  # number of poses scored at a time
 
 
 @dataclass(frozen=True)
 class UsualPersons:
-    """Persons of normal videos: at most `REMEMBERED`, drawn evenly from all that were seen.
+    """A memory bank of poses from normal videos: a uniform reservoir sample of bounded size.
 
-    places   float32 (m, 2): x of the middle and y of the feet in pixels
-    heights  float32 (m,): in pixels
+    places   float32 (m, 2): foot position (bottom centre of the box) in pixels
+    heights  float32 (m,): body height in pixels
     sizes    float32 (m, 4): as in `Persons`
-    videos   int64 (m,): number of the video, from 0 in the order in which they came
-    tracks   int64 (m,): number of the person in it
-    seconds  float64 (m,): time in it
-    trust    float32 (m,): what its person counts
-    draws    float64 (m,): by chance; the smallest of all stay
-    count    int64 (1,): the number of videos
+    videos   int64 (m,): video index, in order of insertion
+    tracks   int64 (m,): track ID within the video
+    seconds  float64 (m,): time within the video
+    trust    float32 (m,): weight of the track
+    draws    float64 (m,): random priority; the samples with the smallest values are kept
+    count    int64 (1,): number of videos
     """
 
     places: np.ndarray
@@ -62,93 +60,93 @@ class UsualPersons:
 
     @classmethod
     def of(cls, videos: Iterable[Persons], normal: bool = True) -> "UsualPersons":
-        """Learned from one video after the other. `normal` is False if they may have anomalies."""
+        """Build the bank one video at a time. `normal` is False if the videos may contain anomalies."""
         numbers, times = np.empty(0, np.int64), np.empty(0)
         places, sizes, heights = np.empty((0, 2), np.float32), np.empty((0, 4), np.float32), np.empty(0, np.float32)
-        nobody = cls(places, heights, sizes, numbers, numbers, times, heights, times, np.zeros(1, np.int64))
-        return nobody.with_more(videos, normal)
+        empty = cls(places, heights, sizes, numbers, numbers, times, heights, times, np.zeros(1, np.int64))
+        return empty.with_more(videos, normal)
 
     def with_more(self, videos: Iterable[Persons], normal: bool = True) -> "UsualPersons":
-        """What had been learned if these videos had come after the others from the start."""
-        found = self
+        """Return the bank with more videos added. The result equals that of building it from all videos at once."""
+        bank = self
         for persons in videos:
-            found = found._joined(persons, 1 if normal else DOUBTFUL)
-        return found
+            bank = bank._add_video(persons, 1 if normal else DOUBTFUL)
+        return bank
 
     def arrays(self) -> dict[str, np.ndarray]:
-        """All that `from_arrays` needs."""
+        """Return the fields as arrays, for `from_arrays`."""
         return {field.name: getattr(self, field.name) for field in fields(self)}
 
     @classmethod
     def from_arrays(cls, arrays: Mapping[str, np.ndarray]) -> "UsualPersons":
-        """What gave these `arrays`."""
+        """Rebuild the bank from the result of `arrays`."""
         return cls(**{field.name: np.asarray(arrays[field.name]) for field in fields(cls)})
 
     def rarity(self, persons: Persons, video: int | None = None) -> np.ndarray:
-        """float32 (n, 3): for each of `REASONS` about -ln(share of the persons there with as much), 0 for the usual.
+        """Score each pose for each of `REASONS`, float32 (n, 3), as roughly -ln(local tail probability).
 
-        It is the mean over `JUDGED` seconds of the same person, and 0 for somebody who was not followed.
+        Typical values and untracked people score 0. Scores are averaged over 2 seconds of the same track.
 
-        video  the number of the persons' video, if it was learned from: its own persons do not judge it. A single
-               video is judged by its other parts.
+        video  index of the video if it is in the bank, so that it is excluded from its own reference. If it is the only
+               video, each part is scored against the other parts
         """
-        found = np.zeros((len(persons), len(REASONS)))
-        for judges, rows in self._judges(persons, video):
-            for some in np.split(rows, range(BLOCK, len(rows), BLOCK)):
-                found[some] = judges._judged(persons, some)
+        scores = np.zeros((len(persons), len(REASONS)))
+        for reference, rows in self._leave_one_out(persons, video):
+            for batch in np.split(rows, range(BLOCK, len(rows), BLOCK)):
+                scores[batch] = reference._score_rows(persons, batch)
         tracks = Tracks(persons.tracks, persons.seconds)
-        followed = np.minimum(tracks.lasting(JUDGED) / TRUSTED, 1)
-        steady = np.nan_to_num(tracks.mean(found, JUDGED)) * followed[:, None]
-        return np.asarray(steady, np.float32)
+        track_weight = np.minimum(tracks.lasting(JUDGED) / TRUSTED, 1)
+        smoothed = np.nan_to_num(tracks.mean(scores, JUDGED)) * track_weight[:, None]
+        return np.asarray(smoothed, np.float32)
 
-    def _joined(self, persons: Persons, trust: float) -> "UsualPersons":
-        number = int(self.count[0])
-        known = np.isfinite(persons.sizes).all(axis=1) & (persons.heights > 0) & (persons.tracks != NOBODY)
+    def _add_video(self, persons: Persons, trust: float) -> "UsualPersons":
+        video = int(self.count[0])
+        valid = np.isfinite(persons.sizes).all(axis=1) & (persons.heights > 0) & (persons.tracks != NOBODY)
         new = {
-            "places": _places(persons.boxes),
+            "places": _foot_positions(persons.boxes),
             "heights": persons.heights,
             "sizes": persons.sizes,
-            "videos": np.full(len(persons), number),
+            "videos": np.full(len(persons), video),
             "tracks": persons.tracks,
             "seconds": persons.seconds,
             "trust": np.full(len(persons), trust, np.float32),
-            "draws": np.random.default_rng(number).random(len(persons)),
+            "draws": np.random.default_rng(video).random(len(persons)),
         }
-        both = {name: np.concatenate([column, new[name][known]]) for name, column in self._columns().items()}
-        kept = np.sort(np.argsort(both["draws"], kind="stable")[:REMEMBERED])
-        return UsualPersons(**{name: column[kept] for name, column in both.items()}, count=self.count + 1)
+        merged = {name: np.concatenate([column, new[name][valid]]) for name, column in self._columns().items()}
+        kept = np.sort(np.argsort(merged["draws"], kind="stable")[:REMEMBERED])
+        return UsualPersons(**{name: column[kept] for name, column in merged.items()}, count=self.count + 1)
 
     def _columns(self) -> dict[str, np.ndarray]:
         return {name: column for name, column in self.arrays().items() if name != "count"}
 
-    def _only(self, rows: np.ndarray) -> "UsualPersons":
+    def _subset(self, rows: np.ndarray) -> "UsualPersons":
         return UsualPersons(**{name: column[rows] for name, column in self._columns().items()}, count=self.count)
 
-    def _judges(self, persons: Persons, video: int | None) -> Iterator[tuple["UsualPersons", np.ndarray]]:
-        """Who may judge whom: the remembered persons, and the rows of `persons`."""
-        everybody = np.arange(len(persons))
+    def _leave_one_out(self, persons: Persons, video: int | None) -> Iterator[tuple["UsualPersons", np.ndarray]]:
+        """Yield leave-one-out pairs: a reference bank, and the rows of `persons` to score against it."""
+        all_rows = np.arange(len(persons))
         if video is None or not len(self.videos):
-            yield self, everybody
+            yield self, all_rows
             return
         own = self.videos == video
         if not own.all():
-            yield self._only(~own), everybody
+            yield self._subset(~own), all_rows
             return
         first, last = float(self.seconds.min()), float(self.seconds.max())
         part = min(PART, (last - first) / LEAST_PARTS + 1e-3)
-        theirs, ours = ((seconds - first) // part for seconds in (persons.seconds, self.seconds))
-        for number in np.unique(theirs):
-            yield self._only(ours != number), np.flatnonzero(theirs == number)
+        query_parts, bank_parts = ((seconds - first) // part for seconds in (persons.seconds, self.seconds))
+        for number in np.unique(query_parts):
+            yield self._subset(bank_parts != number), np.flatnonzero(query_parts == number)
 
     @cached_property
     def _tree(self) -> "KDTree":
-        from scipy.spatial import KDTree  # slow to import, and without poses nobody is judged
+        from scipy.spatial import KDTree  # slow to import, and only needed with poses
 
         return KDTree(self.places)
 
     @cached_property
-    def _known(self) -> float:
-        """From 0, where nobody was seen, to 1: how far these persons say what is usual."""
+    def _bank_weight(self) -> float:
+        """The weight of the bank relative to the prior, from 0 (no tracks) towards 1."""
         _, first = np.unique(np.stack([self.videos, self.tracks]), axis=1, return_index=True)
         persons = float(self.trust[first].sum())
         return persons / (persons + ENOUGH)
@@ -158,91 +156,90 @@ class UsualPersons:
         return np.asarray(self.sizes / self.heights[:, None], np.float64)
 
     @cached_property
-    def _everywhere(self) -> tuple[np.ndarray, np.ndarray]:
-        """The whole picture's mean squares of speeds (2,), and its spread (3, 3)."""
+    def _whole_frame(self) -> tuple[np.ndarray, np.ndarray]:
+        """Whole-frame statistics: the mean squared speeds (2,) and the distribution summary (3, 3)."""
         squares = (self._measures[:, :2] ** 2).mean(axis=0)
-        return squares, _spread(_amounts(self._measures, np.sqrt(self._mixed(squares, squares, PACE**2))))
+        return squares, _summarise(_reason_values(self._measures, np.sqrt(self._blend(squares, squares, PACE**2))))
 
-    def _mixed(self, here: np.ndarray, everywhere: np.ndarray, anywhere: np.ndarray) -> np.ndarray:
-        """What is usual at a place, from what is usual there, in the whole picture, and for persons anywhere."""
-        seen = (1 - EVERYWHERE) * here + EVERYWHERE * everywhere
-        return np.asarray(self._known * seen + (1 - self._known) * anywhere)
+    def _blend(self, local: np.ndarray, whole_frame: np.ndarray, prior: np.ndarray) -> np.ndarray:
+        """Blend a local statistic with its whole-frame value and the camera-independent prior."""
+        observed = (1 - EVERYWHERE) * local + EVERYWHERE * whole_frame
+        return np.asarray(self._bank_weight * observed + (1 - self._bank_weight) * prior)
 
-    def _judged(self, persons: Persons, rows: np.ndarray) -> np.ndarray:
-        """float64 (k, 3): the rarity of some persons, from one frame each."""
+    def _score_rows(self, persons: Persons, rows: np.ndarray) -> np.ndarray:
+        """Score the poses at `rows` without temporal smoothing, float64 (k, 3)."""
         heights, sizes = np.maximum(persons.heights[rows], 1), persons.sizes[rows]
         if not len(self.places):
-            return _rarity(_amounts(sizes / heights[:, None], PACE), ANYWHERE)
-        near = self._tree.query(_places(persons.boxes[rows]), range(1, min(NEAR, len(self.places)) + 1))[1]
-        # By what is seen of it, a cut body is small, and so too fast.
-        whole = np.maximum(heights, np.median(self.heights[near], axis=1))
-        heights = np.where(persons.cut[rows], whole, heights)
-        there, (squares, spread) = self._measures[near], self._everywhere
-        pace = np.sqrt(self._mixed((there[..., :2] ** 2).mean(axis=1), squares, PACE**2))
-        usual = self._mixed(_spread(_amounts(there, pace[:, None])), spread[:, None], ANYWHERE[:, None])
-        return _rarity(_amounts(sizes / heights[:, None], pace), usual)
+            return _surprisal(_reason_values(sizes / heights[:, None], PACE), ANYWHERE)
+        neighbours = self._tree.query(_foot_positions(persons.boxes[rows]), range(1, min(NEAR, len(self.places)) + 1))[
+            1
+        ]
+        # A truncated body looks too small, and therefore too fast.
+        full_heights = np.maximum(heights, np.median(self.heights[neighbours], axis=1))
+        heights = np.where(persons.cut[rows], full_heights, heights)
+        local, (squares, spread) = self._measures[neighbours], self._whole_frame
+        pace = np.sqrt(self._blend((local[..., :2] ** 2).mean(axis=1), squares, PACE**2))
+        usual = self._blend(_summarise(_reason_values(local, pace[:, None])), spread[:, None], ANYWHERE[:, None])
+        return _surprisal(_reason_values(sizes / heights[:, None], pace), usual)
 
 
 def frame_rarity(rarity: np.ndarray, frames: np.ndarray, count: int) -> np.ndarray:
-    """float64 (count,): each frame has that of its rarest person: the root of the sum of squares of its reasons.
+    """Score each frame by its most unusual person, using the L2 norm over reasons. Returns float64 (count,).
 
-    rarity  (n, 3): of persons in `frames` (n,)
+    rarity  (n, 3): scores of the poses in `frames` (n,)
     """
-    found = np.zeros(count)
-    np.maximum.at(found, frames, np.sqrt((rarity.astype(np.float64) ** 2).sum(axis=1)))
-    return found
+    maxima = np.zeros(count)
+    np.maximum.at(maxima, frames, np.sqrt((rarity.astype(np.float64) ** 2).sum(axis=1)))
+    return maxima
 
 
-def _places(boxes: np.ndarray) -> np.ndarray:
-    """float32 (n, 2): where the feet of persons are. Somebody without a box is at 0, 0, and is not judged."""
+def _foot_positions(boxes: np.ndarray) -> np.ndarray:
+    """Return the foot position of each box, float32 (n, 2). Missing boxes give (0, 0) and are not scored."""
     return np.asarray(np.nan_to_num(np.column_stack([(boxes[:, 0] + boxes[:, 2]) / 2, boxes[:, 3]])))
 
 
-def _amounts(measures: np.ndarray, pace: np.ndarray) -> np.ndarray:
-    """float64 (..., 3): how much there is of each reason in measures (..., 4); `pace` (..., 2) is the usual speed.
+def _reason_values(measures: np.ndarray, pace: np.ndarray) -> np.ndarray:
+    """Convert measures (..., 4) to one value per reason, float64 (..., 3). `pace` (..., 2) is the usual speed.
 
-    A step down the picture counts more than one across: the camera looks down, and sees the way shortened.
+    Vertical motion weighs more than horizontal motion, because a camera that looks down foreshortens it.
     """
     speed = np.sqrt(((measures[..., :2] / pace) ** 2).sum(axis=-1))
     return np.concatenate([speed[..., None], measures[..., 2:]], axis=-1)
 
 
-def _spread(amounts: np.ndarray) -> np.ndarray:
-    """float64 (3, ..., 3): median, 90th percentile and mean excess above it, of amounts (..., m, 3)."""
+def _summarise(amounts: np.ndarray) -> np.ndarray:
+    """Summarise values (..., m, 3) by median, 90th percentile and mean excess over it, float64 (3, ..., 3)."""
     ordered = np.sort(amounts, axis=-2)
     count = ordered.shape[-2]
-    highest = ordered[..., int(0.9 * count) :, :]
-    return np.stack([ordered[..., count // 2, :], highest[..., 0, :], highest.mean(axis=-2) - highest[..., 0, :]])
+    tail = ordered[..., int(0.9 * count) :, :]
+    return np.stack([ordered[..., count // 2, :], tail[..., 0, :], tail.mean(axis=-2) - tail[..., 0, :]])
 
 
-def _rarity(amounts: np.ndarray, usual: np.ndarray) -> np.ndarray:
-    """float64 (k, 3): -ln(share with as much), from a spread. Above the 90th percentile shares fall exponentially.
+def _surprisal(amounts: np.ndarray, usual: np.ndarray) -> np.ndarray:
+    """Estimate -ln(tail probability), float64 (k, 3), with an exponential tail above the 90th percentile.
 
-    0 up to the median: half of all have as much. NaN for an amount that is not known.
+    `usual` is a distribution summary. The result is 0 up to the median, and NaN for missing values.
     """
-    middle, high, excess = usual
-    below = np.log(2) + np.log(5) * (amounts - middle) / (high - middle)
+    median, high, excess = usual
+    below = np.log(2) + np.log(5) * (amounts - median) / (high - median)
     above = np.log(10) + (amounts - high) / excess
-    return np.where(amounts <= middle, 0, np.where(amounts < high, below, above))
-
-
-# Looks at tracked persons: how rare it is here that somebody moves or stands like this.
+    return np.where(amounts <= median, 0, np.where(amounts < high, below, above))
 
 
 def persons_in(video: Features) -> Persons:
-    """The persons of a video."""
+    """Read a video's poses and tracks, and measure their kinematics."""
     with video.open("poses") as poses, video.open("tracks") as tracks:
         return persons_of(read_people(poses, tracks), video.seconds)
 
 
 def feet_of(persons: Persons, video: Features) -> np.ndarray:
-    """float64 (n, 2): where persons stand, in shares of the picture's width and height."""
+    """Return the foot positions as fractions of the frame's width and height, float64 (n, 2)."""
     x1, _, x2, y2 = persons.boxes.astype(np.float64).T
     return np.asarray(np.nan_to_num(np.column_stack([(x1 + x2) / 2 / video.width, y2 / video.height])))
 
 
 def persons_seen(video: Features, usual: UsualPersons, number: int | None, said: Normal) -> Seen:
-    """How unusual the persons of a video are. `number`: see `UsualPersons.rarity`; `said`: what is called normal."""
+    """Measure the person cue in a video. `number` is its index in the bank, if any; `said` is the user feedback."""
     persons = persons_in(video)
     rarity = said.rarity(usual.rarity(persons, number), feet_of(persons, video))
     amounts = smooth(frame_rarity(rarity, persons.frames, video.frames), video.rate)

@@ -16,12 +16,12 @@ READS: dict[Look, tuple[str, ...]] = {"speed": ("motion",), "persons": ("poses",
 
 
 class UnusualRecipe(ModelRecipe):
-    """How rare is this much, at this place, in normal time? The rarest reason counts.
+    """Scores a frame by how rarely its measurements occur at that location in normal video. The rarest cue wins.
 
-    use           what is looked at: `speed` of all that moves, and how `persons` move and stand; by default all that
-                  the features allow
-    false_alarms  alarms an hour that the threshold allows in normal videos
-    normal        what people have called normal; `features normal` writes it
+    use           cues to use: `speed` (the speed of anything that moves) and `persons` (the motion and pose of people);
+                  by default all that the configured features allow
+    false_alarms  false alarms per hour of normal video that the alarm threshold allows
+    normal        events that users marked as normal; written by `features normal`
     """
 
     backend: ClassVar[str] = "unusual"
@@ -37,27 +37,27 @@ class UnusualRecipe(ModelRecipe):
 
     @classmethod
     def resolve(cls, choice: Mapping[str, Any], context: Context) -> Self:
-        """The recipe for a config entry. It uses all that the config's features allow, unless the entry says otherwise.
+        """Build the recipe from a config entry. By default it uses every cue that the configured features allow.
 
-        Raises ConfigError if a feature is missing.
+        Raises ConfigError if a required feature is missing.
         """
-        there = [look for look, kinds in READS.items() if all(kind in context.recipes for kind in kinds)]
+        available = [cue for cue, kinds in READS.items() if all(kind in context.recipes for kind in kinds)]
         entry = parameters_of(choice)
-        if not there and "use" not in entry:
-            raise ConfigError("model unusual needs motion, or poses and tracks; add 'motion: dis' below 'features'")
-        made = checked(cls, "model unusual", {"use": there, **entry})
-        for look in made.use:
-            if look not in there:
-                needed = " and ".join(READS[look])
-                raise ConfigError(f"model unusual: {look} needs {needed}; add them below 'features'")
-        return made
+        if not available and "use" not in entry:
+            raise ConfigError("model unusual needs motion, or poses and tracks; add 'motion: dis' under 'features'")
+        recipe = checked(cls, "model unusual", {"use": available, **entry})
+        for cue in recipe.use:
+            if cue not in available:
+                needed = " and ".join(READS[cue])
+                raise ConfigError(f"model unusual: {cue} needs {needed}; add them under 'features'")
+        return recipe
 
     @property
     def reads(self) -> tuple[str, ...]:
-        """The features of all that is looked at."""
+        """The features that the selected cues need."""
         return tuple(kind for look in self.use for kind in READS[look])
 
     @property
     def else_trains_on(self) -> tuple[str, ...]:
-        """Without normal videos, what is usual in the test videos is taken for normal."""
+        """The test split: without normal videos, whatever is usual in the test videos counts as normal."""
         return ("test",)

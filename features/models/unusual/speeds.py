@@ -1,6 +1,6 @@
-"""How fast something moves at each place, and what is usual there. Functions of arrays.
+"""Local speeds in a video, and a model of the usual speed at each location.
 
-Speeds are in shorter sides of the picture per second, as mean speeds of a window that is as large as a person.
+Speeds are in shorter frame sides per second, averaged over a window about the size of a person.
 """
 
 from collections.abc import Iterable, Iterator
@@ -9,39 +9,43 @@ from dataclasses import dataclass
 import numpy as np
 from scipy.ndimage import maximum_filter, uniform_filter
 
-# Takes a camera's own motion out of what moves before it. Functions of arrays.
-#
-# A camera that turns, zooms or shakes moves all that stands still in one simple way. Most of a picture stands still, so
-# medians find that way, and people who walk through the picture do not disturb them.
-
-SHAKY = 0.01  # shorter sides per second: a camera whose usual motion is faster is moving
+SHAKY = 0.01  # a camera whose median motion exceeds this, in shorter frame sides per second, is moving
 
 
 def steadied(motion: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
-    """The velocities beside the camera's own, float32 (n, 2, rows, columns), and the median speed of these, (n,).
+    """Estimate the camera's pan, rotation and zoom in each frame, and subtract them from the motion field.
 
-    motion  velocities x and y as in the feature `motion`, float32 (n, 2, rows, columns)
+    The similarity transform is estimated with medians. Most of a frame is static background, so people walking through
+    it do not bias the estimate.
+
+    motion  float32 (n, 2, rows, columns): x and y velocities, as in the `motion` feature
+
+    Returns the residual velocities, with the same shape, and the median speed of the camera motion, (n,).
     """
     rows, columns = motion.shape[2:]
-    apart = max(1, min(rows, columns) // 3)
-    (xx, yx), (xy, yy) = (_slopes(motion, apart, axis) for axis in (3, 2))  # (of x, of y) along x, and along y
-    zoom = _median(np.concatenate([xx, yy], axis=1)) / apart
-    turn = _median(np.concatenate([yx, -xy], axis=1)) / apart
+    step = max(1, min(rows, columns) // 3)
+    (xx, yx), (xy, yy) = (
+        _differences(motion, step, axis) for axis in (3, 2)
+    )  # differences of (vx, vy) along x, along y
+    zoom = _median(np.concatenate([xx, yy], axis=1)) / step
+    rotation = _median(np.concatenate([yx, -xy], axis=1)) / step
     y, x = np.mgrid[:rows, :columns] - np.array([rows - 1, columns - 1])[:, None, None] / 2
-    around = np.stack([_spread(zoom, x) - _spread(turn, y), _spread(turn, x) + _spread(zoom, y)], axis=1)
-    shift = _median((motion - around).reshape(len(motion), 2, -1))
-    own = (around + shift[..., None, None]).astype(np.float32)
-    return motion - own, _median(np.hypot(own[:, 0], own[:, 1]).reshape(len(own), -1))
+    linear = np.stack(
+        [_scale_plane(zoom, x) - _scale_plane(rotation, y), _scale_plane(rotation, x) + _scale_plane(zoom, y)], axis=1
+    )
+    shift = _median((motion - linear).reshape(len(motion), 2, -1))
+    camera = (linear + shift[..., None, None]).astype(np.float32)
+    return motion - camera, _median(np.hypot(camera[:, 0], camera[:, 1]).reshape(len(camera), -1))
 
 
-def _slopes(motion: np.ndarray, apart: int, axis: int) -> tuple[np.ndarray, np.ndarray]:
-    """How much x and y change between cells that lie so far apart, (n, pairs) each."""
-    count = motion.shape[axis] - apart
-    change = np.take(motion, range(apart, apart + count), axis) - np.take(motion, range(count), axis)
+def _differences(motion: np.ndarray, step: int, axis: int) -> tuple[np.ndarray, np.ndarray]:
+    """Return the differences in x and in y velocity between cells `step` apart along `axis`, (n, pairs) each."""
+    count = motion.shape[axis] - step
+    change = np.take(motion, range(step, step + count), axis) - np.take(motion, range(count), axis)
     return change[:, 0].reshape(len(change), -1), change[:, 1].reshape(len(change), -1)
 
 
-def _spread(factor: np.ndarray, plane: np.ndarray) -> np.ndarray:
+def _scale_plane(factor: np.ndarray, plane: np.ndarray) -> np.ndarray:
     return np.asarray(factor[:, None, None] * plane)
 
 
@@ -49,36 +53,36 @@ def _median(values: np.ndarray) -> np.ndarray:
     return np.asarray(np.median(values, axis=-1))
 
 
-WINDOW = 4  # cells on each side: an eighth of the shorter side
-BRISK = 0.6  # of all the way that was covered before a camera was covered more slowly than at its usual speed
-NEAR = 5  # cells on each side: who passed so near has passed here
-STILL = 0.01  # a window that is slower does not move
-# Rain, and the flicker of compression, move a little everywhere. So a window moves only if it is so many times as fast
-# as the quarter of the picture that is stillest.
+WINDOW = 4  # side of the averaging window, in cells: an eighth of the shorter frame side
+BRISK = 0.6  # the usual speed is this quantile of the speeds, weighted by distance covered
+NEAR = 5  # side of the neighbourhood, in cells, whose motion counts towards a location
+STILL = 0.01  # slower windows count as static
+# Rain and compression flicker add slight motion everywhere. A window counts as moving only if it is this many times
+# faster than this quantile of the frame's speeds.
 NOISE, QUIET = 3.0, 0.25
-EDGE = 2  # cells: what a moving camera sees there was not in the picture before, so its way is not known
-STEPS = 8  # of speeds in which they are counted, for each factor of e
-FASTEST = 60  # steps above `STILL`: 18 sides per second
+EDGE = 2  # border cells ignored while the camera moves: their content is new, so its flow is unreliable
+STEPS = 8  # histogram bins per factor of e in speed
+FASTEST = 60  # number of bins above the static threshold: up to 18 sides per second
 
-# A camera that looks down sees people nearer, and so faster, at the lower edge than at the upper one. It counts as one
-# that does not until so many seconds in which something moves say how much. The most is a factor of e to the third.
+# Perspective: a camera that looks down sees people nearer, and so faster, at the bottom of the frame. The slope of log
+# speed over the frame height is shrunk towards 0, with a prior worth this many seconds of motion, and capped at 3.
 TILT_SECONDS, STEEPEST = 100.0, 3.0
-# The usual speed before any camera. It counts as much as so many seconds in which something moves: who races through a
-# still picture once would else be the usual there.
+# Prior on the usual speed for any camera, and its weight in seconds of motion. Without it, one person running through a
+# static scene would define the usual speed.
 ANYWHERE, ANYWHERE_SECONDS = 0.15, 3.0
-# After so many seconds with somebody there, a place counts half by itself and half as a part of its surroundings.
+# After this many seconds of motion at a location, its own speeds weigh as much as the perspective model.
 PLACE_SECONDS = 60.0
-FARTHEST = np.log(2)  # by which a place may differ from its surroundings: one fast passage must not make it a road
+FARTHEST = np.log(2)  # cap on a location's log deviation: one fast pass must not turn it into a road
 
 
 def window_speeds(motion: Iterable[np.ndarray]) -> Iterator[tuple[np.ndarray, np.ndarray]]:
-    """For each stretch of a video the speeds in a window around each place, (n, rows, columns), and the camera's (n,).
+    """Yield the window-averaged speeds (n, rows, columns) and the camera speed (n,) for each chunk of a video.
 
-    motion  stretches of the feature `motion`, float32 (n, 2, rows, columns)
+    motion  chunks of the `motion` feature, float32 (n, 2, rows, columns)
     """
-    for stretch in motion:
-        own, camera = steadied(stretch)
-        speeds = np.hypot(own[:, 0], own[:, 1])
+    for chunk in motion:
+        residual, camera = steadied(chunk)
+        speeds = np.hypot(residual[:, 0], residual[:, 1])
         inner = np.zeros(speeds.shape[1:], bool)
         inner[EDGE:-EDGE, EDGE:-EDGE] = True
         speeds[(camera > SHAKY)[:, None, None] & ~inner] = 0
@@ -89,11 +93,11 @@ def window_speeds(motion: Iterable[np.ndarray]) -> Iterator[tuple[np.ndarray, np
 
 @dataclass(frozen=True)
 class Passages:
-    """In how many seconds something passed a place at which speed.
+    """Histograms of speed over logarithmic bins, counted in seconds.
 
-    rows    float64 (rows, speeds): by row of the picture, counted in all its places
-    places  float64 (rows, columns, speeds): by place, with what passed near it
-    moving  seconds in which anything moved
+    rows    float64 (rows, bins): per grid row, summed over its locations
+    places  float64 (rows, columns, bins): per location, including its neighbourhood
+    moving  seconds with any motion
     """
 
     rows: np.ndarray
@@ -102,7 +106,7 @@ class Passages:
 
     @classmethod
     def none(cls) -> "Passages":
-        """To begin with: nothing, of no camera."""
+        """Return an empty histogram, to start a sum."""
         return cls(np.zeros(0), np.zeros(0))
 
     def __add__(self, other: "Passages") -> "Passages":
@@ -115,81 +119,80 @@ class Passages:
 
     @classmethod
     def of(cls, speeds: np.ndarray, fps: float) -> "Passages":
-        """What passed in speeds (n, rows, columns) of consecutive frames. Each second counts with its fastest frame."""
+        """Build histograms from the speeds (n, rows, columns) of consecutive frames, using per-second maxima."""
         _, rows, columns = speeds.shape
         starts = np.unique((np.arange(len(speeds)) / fps).astype(np.int64), return_index=True)[1]
         fastest = np.maximum.reduceat(speeds, starts, axis=0)
         near = maximum_filter(fastest, (0, NEAR, NEAR))
-        by_row = _counted(fastest, np.arange(rows)[:, None], rows)
-        places = _counted(near, np.arange(rows * columns).reshape(rows, columns), rows * columns)
+        by_row = _histogram(fastest, np.arange(rows)[:, None], rows)
+        places = _histogram(near, np.arange(rows * columns).reshape(rows, columns), rows * columns)
         moving = float((fastest.max(axis=(1, 2)) > STILL).sum())
         return cls(by_row, places.reshape(rows, columns, FASTEST), moving)
 
 
-def _counted(speeds: np.ndarray, places: np.ndarray, count: int) -> np.ndarray:
-    """float64 (count, speeds): how often each speed came in each of the numbered `places`."""
+def _histogram(speeds: np.ndarray, groups: np.ndarray, count: int) -> np.ndarray:
+    """Count speeds by bin for each index in `groups`. Returns float64 (count, bins)."""
     moving = speeds > STILL
-    step = np.minimum(np.log(speeds[moving] / STILL) * STEPS, FASTEST - 1).astype(np.int64)
-    where = np.broadcast_to(places, speeds.shape)[moving]
-    return np.bincount(where * FASTEST + step, minlength=count * FASTEST).reshape(count, FASTEST).astype(np.float64)
+    bins = np.minimum(np.log(speeds[moving] / STILL) * STEPS, FASTEST - 1).astype(np.int64)
+    group = np.broadcast_to(groups, speeds.shape)[moving]
+    return np.bincount(group * FASTEST + bins, minlength=count * FASTEST).reshape(count, FASTEST).astype(np.float64)
 
 
-_LOGS = np.log(STILL) + (np.arange(FASTEST) + 0.5) / STEPS  # the logarithm of each counted speed
-_SPEEDS = np.exp(_LOGS)
+_LOG_SPEEDS = np.log(STILL) + (np.arange(FASTEST) + 0.5) / STEPS  # log speed at each bin centre
+_SPEEDS = np.exp(_LOG_SPEEDS)
 
 
 def usual_speeds(passages: Passages, by_place: bool = True) -> np.ndarray:
-    """float64 (rows, columns): the usual speed of what moves at each place.
+    """Estimate the usual speed of moving objects at each location, float64 (rows, columns).
 
-    The rows tell how near the camera is. What is usual at a single place is learned slowly, since a wrong map of
-    places costs more than none. Without `by_place` it is left out.
+    A per-row perspective model is refined by per-location deviations, unless `by_place` is False. These are strongly
+    shrunk, because a wrong speed map is worse than none.
     """
-    by_row = _by_row(passages.rows, passages.moving)
-    surroundings = np.repeat(by_row[:, None], passages.places.shape[1], axis=1)
+    by_row = _fit_perspective(passages.rows, passages.moving)
+    perspective = np.repeat(by_row[:, None], passages.places.shape[1], axis=1)
     if not by_place or not passages.places.any():
-        return np.asarray(np.exp(surroundings))
-    beside = _LOGS - surroundings[..., None]
-    there = passages.places.sum(axis=2)
-    usual = _quantile(beside.reshape(-1), passages.places.reshape(-1), 0.5)
-    half = (passages.places.cumsum(axis=2) >= there[..., None] / 2).argmax(axis=2)
-    differs = np.clip(_LOGS[half] - surroundings - usual, -FARTHEST, FARTHEST)
-    return np.asarray(np.exp(surroundings + there / (there + PLACE_SECONDS) * differs))
+        return np.asarray(np.exp(perspective))
+    residuals = _LOG_SPEEDS - perspective[..., None]
+    counts = passages.places.sum(axis=2)
+    median_residual = _weighted_quantile(residuals.reshape(-1), passages.places.reshape(-1), 0.5)
+    median_bin = (passages.places.cumsum(axis=2) >= counts[..., None] / 2).argmax(axis=2)
+    deviation = np.clip(_LOG_SPEEDS[median_bin] - perspective - median_residual, -FARTHEST, FARTHEST)
+    return np.asarray(np.exp(perspective + counts / (counts + PLACE_SECONDS) * deviation))
 
 
-def _by_row(counts: np.ndarray, moving: float) -> np.ndarray:
-    """float64 (rows,): the logarithm of the usual speed in each row, a straight line.
+def _fit_perspective(counts: np.ndarray, moving: float) -> np.ndarray:
+    """Fit the log usual speed as a linear function of the row, by quantile regression. Returns float64 (rows,).
 
-    `BRISK` of all the way is covered more slowly. So somebody who stands about for long does not count more than
-    somebody who passes.
+    Speeds are weighted by the distance covered, so a person who lingers counts no more than one who passes through.
     """
     height = (np.arange(len(counts)) + 0.5) / len(counts) - 0.5
     if not counts.any():
         return np.full(len(counts), np.log(ANYWHERE))
     row, speed = np.nonzero(counts)
-    y, found = height[row], _LOGS[speed]
-    way = counts[row, speed] * _SPEEDS[speed]
-    way *= moving / way.sum()
-    tilt = 0.0
+    y, log_speeds = height[row], _LOG_SPEEDS[speed]
+    distance = counts[row, speed] * _SPEEDS[speed]
+    distance *= moving / distance.sum()
+    slope = 0.0
     for _ in range(30):
-        level = _quantile(found - tilt * y, way, BRISK)
-        weight = way / np.maximum(abs(found - level - tilt * y), 1 / STEPS)
-        tilt = float((weight @ (y * (found - level))) / (weight @ y**2 + TILT_SECONDS / 6))
-        tilt = min(max(tilt, 0.0), STEEPEST)
+        level = _weighted_quantile(log_speeds - slope * y, distance, BRISK)
+        weight = distance / np.maximum(abs(log_speeds - level - slope * y), 1 / STEPS)
+        slope = float((weight @ (y * (log_speeds - level))) / (weight @ y**2 + TILT_SECONDS / 6))
+        slope = min(max(slope, 0.0), STEEPEST)
     level = (moving * level + ANYWHERE_SECONDS * np.log(ANYWHERE)) / (moving + ANYWHERE_SECONDS)
-    return np.asarray(level + tilt * height)
+    return np.asarray(level + slope * height)
 
 
-def _quantile(values: np.ndarray, weights: np.ndarray, share: float) -> float:
-    """The value below which this share of the weights lies."""
+def _weighted_quantile(values: np.ndarray, weights: np.ndarray, q: float) -> float:
+    """Return the weighted quantile `q` of `values`."""
     order = np.argsort(values, kind="stable")
     sums = np.cumsum(weights[order])
-    return float(values[order][np.searchsorted(sums, sums[-1] * share)])
+    return float(values[order][np.searchsorted(sums, sums[-1] * q)])
 
 
 def own_pace(passages: Passages, usual: np.ndarray) -> float:
-    """How fast a video's movers are by the usual speeds (rows, columns): 1 if as fast as usual, and for a still one."""
+    """Return a video's typical speed relative to the `usual` speeds (rows, columns), or 1 if nothing moves."""
     if not passages.rows.any():
         return 1.0
     by_row = np.log(usual).mean(axis=1)
-    beside = _LOGS - by_row[:, None]
-    return float(np.exp(_quantile(beside.ravel(), (passages.rows * _SPEEDS).ravel(), BRISK)))
+    residuals = _LOG_SPEEDS - by_row[:, None]
+    return float(np.exp(_weighted_quantile(residuals.ravel(), (passages.rows * _SPEEDS).ravel(), BRISK)))
