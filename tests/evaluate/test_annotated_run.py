@@ -141,4 +141,4 @@ def test_models_without_snapshots_are_named_where_a_protocol_picks_one() -> None
     ]
     result = evaluate(systems, labels, find_protocols(["raw", "best-on-test"]))
     assert [row.system for row in result.rows if row.protocol == "best-on-test"] == ["with"]
-    assert result.notes == ("not judged under best-on-test, having no snapshots: without",)
+    assert result.notes == ("not evaluated under best-on-test (no snapshots): without",)

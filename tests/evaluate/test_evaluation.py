@@ -47,7 +47,7 @@ def test_cameras_with_scales_of_their_own_are_judged_one_by_one() -> None:
     row = result.row("net", "raw")
     assert {camera: figure.value for camera, figure in row.cameras.items()} == {"01": 1.0, "02": 0.75, "03": None}
     assert row.metrics["camera_auc"].value == 0.875 > row.metrics["micro_auc"].value
-    assert "camera_auc: 1 of 3 cameras have one class only and are left out" in row.notes
+    assert "camera_auc: 1 of 3 cameras have only one class and are excluded" in row.notes
     assert Evaluation.from_json(json.loads(json.dumps(result.to_json(), allow_nan=False))) == result
 
 
@@ -75,7 +75,8 @@ def test_best_on_test_takes_the_snapshot_that_labels_like_best_and_says_so() -> 
     best, plain = result.row("model", "best-on-test"), result.row("model", "raw")
     assert best.metrics["micro_auc"].value == 1 and plain.metrics["micro_auc"].value == pytest.approx(7 / 9)
     assert best.notes[0] == (
-        "snapshot 2 of 3, chosen on the test labels; micro AUC of the snapshots 0.2222 to 1.0000, of the last 0.7778"
+        "snapshot 2 of 3, chosen on the test labels; snapshot micro AUC ranges from 0.2222 to 1.0000, "
+        "final model 0.7778"
     )
     assert not any("snapshot" in note for note in plain.notes)
 
@@ -154,7 +155,7 @@ def test_baselines_by_hand_with_their_rule_for_frames_that_hold_nothing(
 
 
 def test_an_artifact_of_another_length_is_named() -> None:
-    with pytest.raises(DatasetError, match="video 'v' has 4 frames and boxes of 3"):
+    with pytest.raises(DatasetError, match="video 'v' has 4 frames, but boxes for 3"):
         baseline_scores(BASELINES["widest box"], {"v": 4}, lambda video, kind: BOXES)
 
 

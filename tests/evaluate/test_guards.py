@@ -20,13 +20,13 @@ def test_videos_meet_by_id_whatever_their_order() -> None:
 
 
 def test_a_labelled_video_without_scores_is_named() -> None:
-    with pytest.raises(DatasetError, match="'Test/Test002' has labels and no scores; 1 videos are scored"):
+    with pytest.raises(DatasetError, match="'Test/Test002' has labels but no scores; 1 videos are scored"):
         check_scores({"Test/Test010": SCORES["Test/Test010"]}, LABELS)
 
 
 @pytest.mark.parametrize("scores", [np.zeros(2), np.zeros(4), np.zeros((3, 1))], ids=["short", "long", "a column"])
 def test_lengths_that_differ_name_the_video_and_the_numbers(scores: np.ndarray) -> None:
-    with pytest.raises(DatasetError, match=r"'Test/Test002' has 3 labels and scores of shape"):
+    with pytest.raises(DatasetError, match=r"'Test/Test002' has 3 labels but scores of shape"):
         check_scores({**SCORES, "Test/Test002": scores}, LABELS)
 
 

@@ -84,8 +84,10 @@ def test_trapezoids_flatter_ties() -> None:
     ("labels", "scores", "figure"),
     [
         pytest.param([0, 0, 0, 1], [0.5, 0.4, 0.9, 0.1], Figure(2 / 3), id="one half itself is an alarm"),
-        pytest.param([0, 1], [0.2, 1.5], Figure(None, "scores lie in 0.2..1.5, not in 0..1"), id="no probabilities"),
-        pytest.param([0, 1], [-0.1, 0.5], Figure(None, "scores lie in -0.1..0.5, not in 0..1"), id="below 0"),
+        pytest.param(
+            [0, 1], [0.2, 1.5], Figure(None, "scores range over 0.2..1.5, outside 0..1"), id="no probabilities"
+        ),
+        pytest.param([0, 1], [-0.1, 0.5], Figure(None, "scores range over -0.1..0.5, outside 0..1"), id="below 0"),
         pytest.param([1, 1], [0.1, 0.2], Figure(None, "no normal frame"), id="nothing normal"),
         pytest.param([-1], [0.1], Figure(None, "no normal frame"), id="nothing known"),
     ],
@@ -113,7 +115,7 @@ def test_figures_of_abnormal_videos_leave_normal_ones_out() -> None:
 
 def test_scores_that_leave_0_to_1_in_any_video_have_no_false_alarm_rate() -> None:
     found = video_metrics({**VIDEOS, "fire": frames([1, 0], [9, 0.95])}, {"fight 1", "fight 2", "fire"})
-    assert found["far_normal"] == found["far"] == Figure(None, "scores lie in 0..9, not in 0..1")
+    assert found["far_normal"] == found["far"] == Figure(None, "scores range over 0..9, outside 0..1")
 
 
 def test_classes_are_judged_alone_and_with_all_normal_videos() -> None:
@@ -192,4 +194,4 @@ def test_each_video_gets_the_threshold_that_is_best_on_the_others() -> None:
     assert f1_elsewhere({"low": low, "same": low}).value == 1
     few = Frames((np.arange(9000) == 8999).astype(int), np.arange(9000.0))
     assert f1_elsewhere({"few": few, "same": few}).value == 1
-    assert "no other video" in f1_elsewhere({"low": low}).reason
+    assert "needs at least two videos" in f1_elsewhere({"low": low}).reason

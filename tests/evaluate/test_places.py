@@ -113,7 +113,7 @@ def test_masks_of_the_frames_that_are_handed_out() -> None:
 
 
 def test_masks_that_end_too_early_are_named() -> None:
-    with pytest.raises(DatasetError, match="video 'v' has a frame 2, but its masks end before it"):
+    with pytest.raises(DatasetError, match="video 'v' has no mask for frame 2"):
         list(sampled(iter([EMPTY, EMPTY]), np.arange(4), "v"))
 
 
@@ -164,7 +164,7 @@ def test_cells_are_compared_where_a_model_scores_them() -> None:
         "cell_f1": 1,
         "attention": pytest.approx(1),
     }
-    assert found["net"]["rbdc"].reason == "it marks no regions"
+    assert found["net"]["rbdc"].reason == "no predicted regions"
     assert found["box"]["cell_ap"].value == 1 and found["box"]["rbdc"].value == 1
     none = found["everything abnormal"]
     assert none["attention"].value == pytest.approx(square.mean()) and 0 < none["cell_ap"].value < 0.5

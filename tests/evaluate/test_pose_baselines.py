@@ -105,7 +105,7 @@ def test_they_stand_wherever_all_that_they_read_is_there(kinds: list[str], there
 def test_an_artifact_of_another_length_is_named(short: str) -> None:
     found, other = artifacts(walk((0, 1, HERE)), 4), artifacts(walk((0, 1, HERE)), 3)
     read = SimpleNamespace(of=lambda video, kind: (other if kind == short else found)[kind])
-    with pytest.raises(DatasetError, match=f"video 'v' has 4 frames and {short} of 3; compute its {short} anew"):
+    with pytest.raises(DatasetError, match=f"video 'v' has 4 frames, but {short} for 3; recompute its {short}"):
         baseline_scores(SPEED, {"v": 4}, read.of)
 
 

@@ -52,5 +52,5 @@ def test_every_protocol_says_in_one_line_what_it_does() -> None:
 
 
 def test_an_undeclared_protocol_is_refused_with_the_nearest() -> None:
-    with pytest.raises(ConfigError, match=r"'lbrspr-publish' is not declared .*'lbrspr-published'"):
+    with pytest.raises(ConfigError, match=r"unknown protocol 'lbrspr-publish' .*'lbrspr-published'"):
         find_protocols(["raw", "lbrspr-publish"])

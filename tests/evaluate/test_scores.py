@@ -51,7 +51,7 @@ def test_by_video_id_leaves_out_what_was_not_scored(scores: Scores) -> None:
 
 
 def test_a_video_that_was_not_scored_is_an_error(scores: Scores) -> None:
-    with pytest.raises(NotStored, match="no video unknown"):
+    with pytest.raises(NotStored, match="do not include video unknown"):
         scores.frames("unknown")
 
 
@@ -107,7 +107,7 @@ def test_what_is_measured_is_compared_with_the_normal_videos_of_the_same_camera(
 
 def test_objects_of_unknown_identity_have_no_ids(scores: Scores) -> None:
     assert not scores.identified and scores.threshold is None and scores.measures("first") is None
-    with pytest.raises(NotStored, match="do not say who is who"):
+    with pytest.raises(NotStored, match="have no track IDs"):
         scores.ids("first")
 
 
@@ -126,7 +126,7 @@ def test_snapshots_of_a_models_training_come_back_by_video(tmp_path: Path) -> No
 
 def test_scores_without_snapshots_say_so(scores: Scores) -> None:
     assert not scores.has_snapshots and scores.snapshots_by_video({"Test/1": "first"}) == {}
-    with pytest.raises(NotStored, match="hold no snapshots"):
+    with pytest.raises(NotStored, match="have no snapshots"):
         scores.snapshots("first")
 
 

@@ -43,9 +43,9 @@ def test_errors_can_outnumber_true_boxes():
 
 def test_what_is_undefined_says_why():
     counted = tally(trajectories(), trajectories({1: "a"}))
-    assert (counted.mota.value, counted.mota.reason) == (None, "no true box")
+    assert (counted.mota.value, counted.mota.reason) == (None, "no ground-truth boxes")
     assert counted.idf1.value == 0
-    assert (Tally().idf1.value, Tally().idf1.reason) == (None, "no box, neither true nor found")
+    assert (Tally().idf1.value, Tally().idf1.reason) == (None, "no ground-truth or predicted boxes")
 
 
 def test_a_name_that_changes_is_one_switch():

@@ -69,5 +69,5 @@ def test_they_stand_where_there_is_motion_and_nowhere_else() -> None:
 
 def test_motion_of_another_length_is_named() -> None:
     artifact = {"motion": passing((NEAR, 1))}
-    with pytest.raises(DatasetError, match="video 'v' has 2 frames and motion of 1"):
+    with pytest.raises(DatasetError, match="video 'v' has 2 frames, but motion for 1"):
         baseline_scores(SPEED, {"v": 2}, lambda video, kind: artifact)

@@ -1,12 +1,12 @@
 """Moments of a model that measures what it finds are told in words."""
 
 import doctest
+import inspect
 
 import numpy as np
 import pytest
 
-from features.evaluate import moments
-from features.evaluate.moments import described
+from features.evaluate.moments import described, rarity
 from features.evaluate.scores import Measures, Threshold
 from features.models.events import Moment
 
@@ -22,15 +22,15 @@ def told(score: float, reasons: tuple[float, float], times: np.ndarray, normal: 
 
 
 def test_examples_in_docstrings() -> None:
-    assert doctest.testmod(moments).failed == 0
+    assert doctest.testmod(inspect.getmodule(rarity)).failed == 0
 
 
 @pytest.mark.parametrize(
     ("score", "normal", "expected"),
     [
-        (20.0, 240, "too fast: 3.2 times the usual speed here; none of the 4 minutes of normal video has as much"),
+        (20.0, 240, "too fast: 3.2 times the usual speed here; never seen in 4 minutes of normal footage"),
         (20.0, 0, "3.2 times the usual speed here"),
-        (3.0, 240, "3.2 times the usual speed here; normal videos have as much once in 20 seconds"),
+        (3.0, 240, "3.2 times the usual speed here; seen about once every 20 seconds in normal footage"),
     ],
     ids=["rare", "without normal videos", "common"],
 )
@@ -44,4 +44,4 @@ def test_what_is_not_measured_has_its_reason_alone() -> None:
 
 def test_a_threshold_that_is_estimated_says_from_how_much() -> None:
     rule = Threshold(0.999, 8.2, per_hour=1.0, hours=1 / 15, estimated=True).rule
-    assert rule == "what normal videos have once in 60 minutes, estimated from 4 minutes of them"
+    assert rule == "reached about once every 60 minutes, estimated from 4 minutes of normal footage"

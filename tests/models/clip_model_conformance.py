@@ -112,26 +112,30 @@ class ClipModelConformance:
 
     def test_too_few_videos_of_one_kind_are_refused(self, store: Store, tmp_path: Path) -> None:
         videos = some(store)
-        with pytest.raises(DatasetError, match="1 of 4 training videos are abnormal, and 2 of them are drawn in each"):
+        with pytest.raises(DatasetError, match="1 of 4 training videos are abnormal, but each step samples 2 of them"):
             self.train(store, "a", self.made(), [videos[0], *videos[3:]], tmp_path / "resume")
 
     def test_videos_of_which_nothing_is_known_are_refused(self, store: Store, tmp_path: Path) -> None:
         unknown = replace(some(store)[0], annotation=None)
-        with pytest.raises(DatasetError, match=f"training video {unknown.source[:12]} is neither normal nor abnormal"):
+        with pytest.raises(
+            DatasetError, match=f"training video {unknown.source[:12]} is not labelled as normal or abnormal"
+        ):
             self.train(store, "a", self.made(), [unknown], tmp_path / "resume")
 
     def test_features_of_another_recipe_among_the_others_are_refused(self, store: Store, tmp_path: Path) -> None:
         wide = clips_video(store, "wide", channels=32)
-        with pytest.raises(DatasetError, match=r"features of training video .* have the shape .* give all videos"):
+        with pytest.raises(
+            DatasetError, match=r"features of training video .* have shape .* use the same clips recipe"
+        ):
             self.train(store, "a", self.made(), [*some(store), wide], tmp_path / "resume")
 
     def test_features_that_are_no_numbers_are_refused(self, taught: Taught, tmp_path: Path) -> None:
         store, new = taught.store, clips_video(taught.store, "odd", 4)
         odd = replace(new, open=lambda kind: store.open(kind, "f" * 64))
         write_clips(store, "f" * 64, np.full((4, 1, 16), np.nan, np.float32))
-        with pytest.raises(DatasetError, match=f"features of training video {odd.source[:12]} are not numbers"):
+        with pytest.raises(DatasetError, match=f"features of training video {odd.source[:12]} are not finite"):
             self.train(store, "f", self.made(), [*taught.videos, odd], tmp_path)
-        with pytest.raises(SourceError, match=f"video {odd.source[:12]}: its scores are not numbers"):
+        with pytest.raises(SourceError, match=f"video {odd.source[:12]}: scores are not finite"):
             self.score(store, "6", taught.model, self.made(), [odd])
 
     def test_it_is_told_of_training_videos_and_scores_test_videos(self) -> None:

@@ -60,10 +60,10 @@ def test_it_is_what_a_frame_by_frame_search_gives(rows: list[tuple[float, int, i
 
 
 def test_clips_beyond_the_video_are_refused() -> None:
-    with pytest.raises(SourceError, match="it has 3 frames and a clip up to frame 4; compute its clips again"):
+    with pytest.raises(SourceError, match="a clip ends at frame 4, but there are only 3 frames; recompute the clips"):
         spread_of((1.0, 0, 4), frames=3)
 
 
 def test_a_video_without_clips_is_refused() -> None:
-    with pytest.raises(SourceError, match="it has no clip to score"):
+    with pytest.raises(SourceError, match="no clips to score"):
         spread(np.empty(0), np.empty(0, int), np.empty(0, int), 3)

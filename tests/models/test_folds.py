@@ -84,7 +84,7 @@ def test_folds_are_the_same_in_any_order_and_differ_by_one_video_at_most() -> No
     folds = folds_of(names, 4)
     assert folds == folds_of(names[::-1], 4)
     assert sorted(name for fold in folds for name in fold) == names and {len(fold) for fold in folds} == {2, 3}
-    with pytest.raises(DatasetError, match="there are 3 labelled test videos, too few for 4 folds"):
+    with pytest.raises(DatasetError, match="3 labelled test videos are too few for 4 folds"):
         folds_of(names[:3], 4)
 
 
@@ -95,7 +95,7 @@ def test_other_numbers_of_folds_are_refused(folds: Any) -> None:
 
 
 def test_a_model_without_labels_needs_no_folds() -> None:
-    with pytest.raises(ConfigError, match="model stgnf learns without labels, so it needs no folds"):
+    with pytest.raises(ConfigError, match="model stgnf does not use labels, so it needs no folds"):
         FoldsRecipe.around(StgnfRecipe.model_construct(), 3)
 
 

@@ -55,7 +55,7 @@ def test_without_an_anomaly_there_is_nothing_to_learn(name: str, store: Store, t
     calm = [video for video in some(store) if video.truth]
     for video in calm:
         object.__setattr__(video, "truth", Truth(np.zeros(video.frames, np.int8), lambda: iter(np.zeros((24, 60, 80)))))
-    with pytest.raises(DatasetError, match=f"{SHORT[name].backend} learns from normal and abnormal .* only one kind"):
+    with pytest.raises(DatasetError, match=f"{SHORT[name].backend} needs both normal and abnormal .* only one class"):
         train(store, "a", SHORT[name], calm, tmp_path / "resume")
 
 

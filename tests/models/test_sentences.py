@@ -81,7 +81,7 @@ def test_smoothing_takes_neighbours_that_are_there() -> None:
 
 def test_clips_of_another_width_are_refused(store: Store) -> None:
     model = model_of(store, np.eye(2, 8, dtype=np.float32))
-    with pytest.raises(SourceError, match="its clips have 9 numbers, the text 8"):
+    with pytest.raises(SourceError, match="clips have 9 dimensions, but the text has 8"):
         score(store, "b", model, RECIPE, [video_of(store, np.ones((2, 1, 9), np.float32))])
 
 
@@ -111,11 +111,11 @@ class TestWhichClips:
     def test_the_text_is_read_by_the_network_that_has_seen_the_clips(self) -> None:
         found = SentencesRecipe.resolve({"name": "sentences"}, context({"preset": "clip", "weights": "random"}))
         assert (found.network, found.untrained) == ("ViT-B-32-quickgelu", True)
-        with pytest.raises(ConfigError, match="uses the network that made the clips; leave out network"):
+        with pytest.raises(ConfigError, match="uses the network that embedded the clips; remove network"):
             SentencesRecipe.resolve({"network": "ViT-B-16"}, context({"preset": "clip", "weights": "random"}))
 
     def test_clips_of_other_networks_are_refused(self) -> None:
-        with pytest.raises(ConfigError, match="the clips are by 'i3d'; set clips: vadclip"):
+        with pytest.raises(ConfigError, match="the clips use 'i3d'; set clips: vadclip"):
             SentencesRecipe.resolve({}, context({"preset": "urdmu", "weights": "random"}))
 
     def test_a_network_of_the_hub_reads_them_if_it_reads_text(self, tmp_path: Path, store: Store) -> None:
@@ -128,7 +128,7 @@ class TestWhichClips:
         assert found.source is not None
         vectors = found.source.sentence_vectors(["a red car", "a dog"], "cpu")
         np.testing.assert_allclose(model[DIRECTIONS][:], directions(vectors[:1], vectors[1:]), atol=1e-6)
-        with pytest.raises(ConfigError, match="needs a network that reads text, and the clips are by 'transformers'"):
+        with pytest.raises(ConfigError, match="needs a network with a text encoder, but the clips use 'transformers'"):
             SentencesRecipe.resolve({}, context({**choice, "model": "tiny/dinov2"}, tmp_path))
 
     def test_recipes_of_earlier_versions_keep_their_keys(self) -> None:
@@ -141,7 +141,7 @@ class TestWhichClips:
             SentencesRecipe.resolve({}, vadclip)
         (tmp_path / "ViT-B-16.pt").write_bytes(b"only its digest is asked for")
         assert SentencesRecipe.resolve({}, vadclip).network == "ViT-B-16-quickgelu"
-        with pytest.raises(ConfigError, match="it is not known which network of CLIP"):
+        with pytest.raises(ConfigError, match="cannot tell which CLIP network"):
             SentencesRecipe.resolve({}, context({"backend": "import", "provenance": "rtfm"}, tmp_path))
         named = {"network": "ViT-B-16-quickgelu"}
         assert not SentencesRecipe.resolve(named, context("import", tmp_path)).untrained

@@ -54,13 +54,13 @@ def test_snapshots_are_equally_spaced_and_the_last_is_the_model(steps: int, snap
 
 
 def test_more_snapshots_than_steps_are_refused() -> None:
-    with pytest.raises(ConfigError, match="6 snapshots need more than 5 training steps; ask for fewer"):
+    with pytest.raises(ConfigError, match="cannot take 6 snapshots in 5 training steps; lower snapshots"):
         schedule(5, 6)
 
 
 def test_a_loss_that_is_no_number_ends_the_training(tmp_path: Path) -> None:
     network = line()
-    with pytest.raises(FeaturesError, match="the loss before step 5 is not a number; lower learning_rate"):
+    with pytest.raises(FeaturesError, match="the loss before step 5 is not finite; lower learning_rate"):
         train_steps(
             network, lambda step: noisy(network, step) * np.nan, schedule(5), State(tmp_path, "x"), lambda text: None
         )

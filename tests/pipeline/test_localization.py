@@ -50,9 +50,9 @@ def test_models_that_learn_from_masks_are_cross_validated_and_shown(lab: Lab, ca
     lab.run(**ASKED)
     found = result(lab)
     assert (
-        "cross-validated in 2 folds: each video was scored by a model that had not" in found.row("gru", "raw").notes[0]
+        "cross-validated with 2 folds: each video was scored by a model not trained" in found.row("gru", "raw").notes[0]
     )
-    assert "on the very videos it is judged on: its figures say nothing" in found.row("cells", "raw").notes[0]
+    assert "the same videos that it is evaluated on: the results do not predict" in found.row("cells", "raw").notes[0]
     places = {place.system: place.metrics for place in found.places}
     assert places.keys() >= {"gru", "cells", "everything abnormal"}
     assert places["cells"]["cell_ap"].value > 0.5 > places["everything abnormal"]["cell_ap"].value

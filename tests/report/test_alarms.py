@@ -36,7 +36,7 @@ def test_a_clip_is_named_after_its_video(place, tmp_path, monkeypatch, capsys):
 
 
 @pytest.mark.parametrize(
-    ("model", "message"), [("early", "hold no video"), ("lte", "no scores 'square/lte'"), ("late", "")]
+    ("model", "message"), [("early", "do not include video"), ("lte", "no scores 'square/lte'"), ("late", "")]
 )
 def test_a_model_can_be_named(place, tmp_path, capsys, model, message):
     words = ["--model", model, "--source", place / "walk.mp4", "--frames", "0:1", "--out", tmp_path / "out.png"]

@@ -251,7 +251,7 @@ def test_moments_are_told_in_words_where_there_are_any():
 def test_the_page_says_at_once_whether_there_are_alarms(limit, said):
     data = sample()
     page = Page(render(replace(data, thresholds={"lbrspr": replace(data.thresholds["lbrspr"], value=limit)})))
-    assert said in page.text and "no false alarm in 12 min 00 s of normal videos" in page.text
+    assert said in page.text and "no false alarms in 12 min 00 s of held-out normal footage" in page.text
 
 
 def test_a_video_that_nobody_scored_has_its_picture_and_says_why():
@@ -264,7 +264,7 @@ def test_what_a_model_of_persons_gives_is_told():
     page = Page(render(with_persons()))
     for text in (
         "The threshold comes from normal training data alone",
-        "99 % of its scores of normal training data lie below",
+        "99 % of the scores of normal training data are below it",
         "alarm threshold of lbrspr",
         "regions are the connected parts of the masks",
         "window rule sound",

@@ -89,7 +89,7 @@ def test_scorers_of_objects_are_judged_by_place(run):
         ("widest box", "baseline"),
     ]
     assert all(0 <= place.metrics["rbdc"].value <= 1 for place in run.result.places)
-    assert "for TBDC a region that overlaps" in run.result.places_note
+    assert "for TBDC a region continues the track of a region that it overlaps" in run.result.places_note
 
 
 def test_every_person_has_a_timeline(run):
@@ -117,7 +117,7 @@ def test_the_page_shows_all_of_it(run):
     html = render(run.data)
     for text in (
         "Alarms at the model’s own threshold",
-        "99 % of its scores of normal training data lie below",
+        "99 % of the scores of normal training data are below it",
         "window rule <bdi>sound</bdi>",
         "gaps end a track",
         "alarm threshold of pace",

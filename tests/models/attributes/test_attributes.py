@@ -111,8 +111,8 @@ def test_without_poses_it_works_and_says_so(store: Store, tmp_path: Path, video:
     normal = [video(number, use=("look",)) for number in range(3)]
     found = judged(store, tmp_path, recipe(["look"]), normal, [new])
     assert found.reasons == ("unfamiliar thing",) and found.frames(new.source).argmax() == 20
-    assert "cannot say 'too fast' or 'too slow' or 'unusual direction'" in found.remarks[0]
-    assert "cannot say 'unusual posture': it knows no posture of normal objects; that takes poses" in found.remarks[1]
+    assert "cannot detect 'too fast' or 'too slow' or 'unusual direction'" in found.remarks[0]
+    assert "detect 'unusual posture': the training objects have no posture; this needs poses" in found.remarks[1]
 
 
 def test_where_nobody_was_found_a_posture_cannot_be_judged(
@@ -133,7 +133,7 @@ def test_without_normal_videos_each_is_judged_by_the_others(
     videos = [video(number, "test", odd("look", np.full(16, 3)) if number == 0 else None) for number in range(count)]
     found = judged(store, tmp_path, recipe(percentiles={"look": 99}), videos, videos)
     assert found.frames(videos[0].source).argmax() == 20
-    assert found.remarks[0].startswith("there is one video" if count == 1 else "there are no normal videos")
+    assert found.remarks[0].startswith("only one training video" if count == 1 else "no normal videos")
     assert found.threshold is None
 
 
@@ -142,7 +142,7 @@ def test_if_something_moves_in_one_video_only_its_parts_judge_each_other(
 ) -> None:
     videos = [video(0, "test", seen=range(25, 35)), *(video(number, "test", seen=range(0)) for number in (1, 2))]
     found = judged(store, tmp_path, recipe(), videos, videos)
-    assert found.remarks[0].startswith("there is one video to learn from: it was cut into parts of 3 frames")
+    assert found.remarks[0].startswith("only one training video: it was split into parts of 3 frames")
     assert np.flatnonzero(found.frames(videos[0].source)).tolist() == list(range(25, 35))
 
 
@@ -161,13 +161,13 @@ def test_the_memory_is_bounded_and_the_same_whatever_the_order(
 
 
 def test_videos_without_objects(store: Store, tmp_path: Path, video: Callable[..., Features]) -> None:
-    with pytest.raises(DatasetError, match="too little is known of the objects in 2 videos to learn from; add videos"):
+    with pytest.raises(DatasetError, match="too few objects with attributes in 2 videos to train on; add more videos"):
         judged(store, tmp_path, recipe(["look"]), [video(n, use=()) for n in range(2)], [])
 
 
 @pytest.mark.parametrize(
     ("choice", "message"),
-    [({}, "stands on objects; add 'objects: corrected'"), ({"preset": "publisht"}, "stands on objects")],
+    [({}, "needs objects; add 'objects: corrected'"), ({"preset": "publisht"}, "needs objects")],
 )
 def test_it_needs_objects(choice: dict[str, Any], message: str) -> None:
     with pytest.raises(ConfigError) as error:

@@ -51,13 +51,15 @@ class TestLad(ClipModelConformance):
         self, store: Store, tmp_path: Path
     ) -> None:
         videos = some(store, timed=False)
-        with pytest.raises(DatasetError, match=r"the abnormal frames of training video .* or set unknown: abnormal"):
+        with pytest.raises(DatasetError, match=r"training video .* has no frame labels.* or set unknown: abnormal"):
             self.train(store, "a", self.made(), videos, tmp_path / "resume")
         model = self.train(store, "a", self.made(unknown="abnormal"), videos, tmp_path / "resume")
         assert model.meta["statistics"]["abnormal_share"] == pytest.approx((6 + 7 + 8) / (6 + 7 + 8 + 5 + 6 + 7))
 
     def test_features_that_make_no_maps_are_refused(self, store: Store, tmp_path: Path) -> None:
-        with pytest.raises(DatasetError, match="lad: features have 24 numbers, and the network needs a multiple of 16"):
+        with pytest.raises(
+            DatasetError, match="lad: features have 24 dimensions, but the network needs a multiple of 16"
+        ):
             self.train(store, "a", self.made(), some(store, channels=24), tmp_path / "resume")
 
     def test_where_no_video_is_normal_every_video_is_drawn_as_both_kinds(self, store: Store, tmp_path: Path) -> None:

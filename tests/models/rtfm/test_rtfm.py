@@ -31,7 +31,9 @@ class TestRtfm(ClipModelConformance):
         assert self.score(store, "b", model, self.made(), [new])["scores"].shape == (9 * 16,)
 
     def test_features_that_cannot_be_divided_are_refused(self, store: Store, tmp_path: Path) -> None:
-        with pytest.raises(DatasetError, match="rtfm: features have 12 numbers, and the network needs a multiple of 8"):
+        with pytest.raises(
+            DatasetError, match="rtfm: features have 12 dimensions, but the network needs a multiple of 8"
+        ):
             self.train(store, "a", self.made(), some(store, channels=12), tmp_path / "resume")
 
 
@@ -43,7 +45,7 @@ def test_defaults_are_the_published_settings() -> None:
 
 
 def test_more_segments_chosen_than_there_are_is_refused() -> None:
-    with pytest.raises(ConfigError, match="model rtfm: k: 5 of 4 segments cannot be chosen; lower k"):
+    with pytest.raises(ConfigError, match="model rtfm: k: cannot select 5 of 4 segments; lower k"):
         RtfmRecipe.resolve({"name": "rtfm", "segments": 4, "k": 5}, CONTEXT)
 
 

@@ -117,5 +117,5 @@ def test_adamax_over_one_vector_is_adamax_over_each_parameter() -> None:
 
 
 def test_a_flow_that_was_never_trained_refuses_to_score() -> None:
-    with pytest.raises(AssertionError, match="first batch of training"):
+    with pytest.raises(AssertionError, match="first training batch"):
         NormalisingFlow(8).eval()(windows(1, 8))

@@ -31,7 +31,7 @@ def test_a_video_of_nobody_has_no_persons() -> None:
 
 def test_a_person_twice_in_a_frame_is_refused() -> None:
     frames = np.array([4, 4])
-    with pytest.raises(SourceError, match="person 2 is twice in frame 4"):
+    with pytest.raises(SourceError, match="person 2 occurs twice in frame 4"):
         persons(people(frames, np.array([2, 2]), walking(1, frames)))
 
 

@@ -63,11 +63,11 @@ def test_published_windows_leave_missing_joints_unless_told(entry: dict[str, Any
         ({"preset": "shanghai"}, "no preset 'shanghai'"),
         ({"seg_len": 22}, "seg_len"),
         ({"fill": False}, "fill: windows 'sound' always fills"),
-        ({"frame_order": "string"}, "frame_order: 'string' is a defect"),
-        ({"L": 3}, "only the published L 1"),
-        ({"hidden_dim": 8}, "only the published hidden_dim 0"),
-        ({"flow_permutation": "invconv"}, "only the published flow_permutation 'permute'"),
-        ({"model_confidence": True}, "only the published model_confidence False"),
+        ({"frame_order": "string"}, "frame_order: 'string' requires windows 'published'"),
+        ({"L": 3}, "L is 3; only the reference value 1"),
+        ({"hidden_dim": 8}, "hidden_dim is 8; only the reference value 0"),
+        ({"flow_permutation": "invconv"}, "flow_permutation is 'invconv'; only the reference value 'permute'"),
+        ({"model_confidence": True}, "model_confidence is True; only the reference value False"),
         ({"num_transform": 9}, "num_transform"),
     ],
 )
@@ -82,7 +82,7 @@ def test_fixed_options_may_be_written_out() -> None:
 
 def test_tracks_of_boxes_say_nothing_of_poses() -> None:
     context = Context("folder", (), {"tracks": TracksRecipe(rows=Boxes(), tracker=ByteTrackRecipe())})
-    with pytest.raises(ConfigError, match="tracks are those of boxes"):
+    with pytest.raises(ConfigError, match="needs tracks of poses, not of boxes"):
         StgnfRecipe.resolve({"name": "stgnf"}, context)
 
 

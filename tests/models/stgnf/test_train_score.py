@@ -97,7 +97,7 @@ def test_supervised_training_knows_abnormal_windows_and_calibrates_without_them(
 
 
 def test_supervised_training_without_anything_abnormal_is_refused(store: Store, video: Made, tmp_path: Path) -> None:
-    with pytest.raises(DatasetError, match=r"none of the windows of 1 videos is abnormal.*\(its option supervised\)"):
+    with pytest.raises(DatasetError, match=r"abnormal windows, but 1 videos have none.*\(dataset option supervised\)"):
         train(store, "a", StgnfRecipe(supervised=True, **TINY), [video("a", {1: range(60)})], tmp_path)
 
 
@@ -110,11 +110,11 @@ def test_joints_that_are_nowhere_are_blamed_on_their_video_before_training(
 ) -> None:
     fine, odd = video("a", {1: range(60)}), video("b", {1: range(60)})
     displaced = moved(store, odd, value)
-    with pytest.raises(DatasetError, match=f"video {odd.source[:12]} has windows with values that are not numbers, or"):
+    with pytest.raises(DatasetError, match=f"video {odd.source[:12]} has windows with values that are not finite or"):
         train(store, "a", StgnfRecipe(windows=windows, **TINY), [fine, displaced], tmp_path)
     model = train(store, "b", StgnfRecipe(windows=windows, **TINY), [fine], tmp_path / "fine")
     if not np.isfinite(value):
-        with pytest.raises(SourceError, match=f"video {odd.source[:12]}: scores of person 1 are not numbers"):
+        with pytest.raises(SourceError, match=f"video {odd.source[:12]}: scores of person 1 are not finite"):
             score(store, "c", model, StgnfRecipe(windows=windows, **TINY), [fine, displaced])
 
 
@@ -196,7 +196,7 @@ def test_where_nobody_is_scored_every_frame_is_0() -> None:
 
 
 def test_poses_beyond_the_end_of_a_video_are_refused(store: Store, video: Made, tmp_path: Path) -> None:
-    with pytest.raises(SourceError, match="has 50 frames, its poses reach frame 59"):
+    with pytest.raises(SourceError, match="poses reach frame 59, but there are only 50 frames"):
         train(store, "a", StgnfRecipe(**TINY), [shorter(video("a", {1: range(60)}))], tmp_path)
 
 

@@ -59,7 +59,7 @@ def test_a_file_without_prior_does_not_tell_r(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     ("changed", "message"),
-    [({"seg_len": 16}, "seg_len 24, the config asks for 16"), ({"R": 10.0}, "R 3, .* for 10; set .*seg_len: 24, R: 3")],
+    [({"seg_len": 16}, "seg_len 24, but the config has 16"), ({"R": 10.0}, "R 3, .* has 10; set .*seg_len: 24, R: 3")],
 )
 def test_a_checkpoint_of_other_settings_is_refused(tmp_path: Path, changed: dict[str, Any], message: str) -> None:
     write(tmp_path / "some.tar", {**parameters(), **prior(3.0)})
@@ -82,7 +82,7 @@ WRONG = {
     "hostile.tar": (lambda path: torch.save({"state_dict": Hostile()}, path), "holds more than tensors and settings"),
     "plain.tar": (lambda path: path.write_bytes(pickle.dumps(Hostile())), "not a torch file"),
     "list.pt": (lambda path: torch.save([1, 2], path), "contains no named tensors"),
-    "other.pt": (lambda path: torch.save({"a": torch.ones(2)}, path), "holds no parameters of STG-NF"),
+    "other.pt": (lambda path: torch.save({"a": torch.ones(2)}, path), "contains no STG-NF parameters"),
 }
 
 
@@ -101,7 +101,7 @@ def test_a_file_that_is_no_checkpoint_is_refused_in_one_line_and_never_run(tmp_p
     [
         ({"flow.layers.3.extra": torch.ones(1)}, "another network: flow.layers.3.extra"),
         ({"flow.layers.0.actnorm.bias": torch.ones(2)}, r"actnorm.bias has shape \(2,\), not \(1, 2, 1, 1\)"),
-        ({"flow.layers.0.actnorm.bias": torch.full((1, 2, 1, 1), np.nan)}, "not numbers"),
+        ({"flow.layers.0.actnorm.bias": torch.full((1, 2, 1, 1), np.nan)}, "non-finite"),
     ],
 )
 def test_a_network_of_another_shape_is_refused(tmp_path: Path, change: dict[str, Any], message: str) -> None:

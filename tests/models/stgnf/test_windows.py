@@ -160,7 +160,7 @@ def test_joints_in_one_point_have_no_size_and_stay_numbers_in_sound_windows() ->
 def test_joints_at_one_height_cannot_be_normalised_as_published() -> None:
     flat = np.zeros((1, 2, 4, 18), np.float32)
     flat[:, 0] = np.arange(18)
-    with pytest.raises(SourceError, match="at one height"):
+    with pytest.raises(SourceError, match="have the same y"):
         PUBLISHED.normalised(flat, 480)
 
 

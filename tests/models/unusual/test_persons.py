@@ -7,7 +7,8 @@ import pytest
 
 from features.datasets.people import NOBODY, People, people
 from features.models.unusual import persons as module
-from features.models.unusual.persons import Persons, UsualPersons, frame_rarity, persons_of
+from features.models.unusual.bodies import Persons, persons_of
+from features.models.unusual.persons import UsualPersons, frame_rarity
 
 RATE = 25
 # A body of height 1 that stands at 0, 0: x and y of the joints in COCO's order.
