@@ -112,7 +112,7 @@ def test_a_checkpoint_leaves_nothing_to_train(tmp_path: Path, entry: dict[str, A
 
 
 def test_a_checkpoint_that_is_not_there_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(WeightsError, match="none of"):
+    with pytest.raises(WeightsError, match="not found in"):
         recipe({"weights": "none.tar"}, weights=tmp_path)
 
 

@@ -77,8 +77,8 @@ def broken(path: Path) -> None:
 WRONG = {
     "text.tar": (lambda path: path.write_text("no weights"), "not a torch file"),
     "half.pt": (broken, "not a torch file"),
-    "text.npz": (lambda path: path.write_text("no weights"), "no npz file"),
-    "pickled.npz": (lambda path: np.savez(path, a=np.array([Hostile()], object)), "no npz file"),
+    "text.npz": (lambda path: path.write_text("no weights"), "not a valid npz file"),
+    "pickled.npz": (lambda path: np.savez(path, a=np.array([Hostile()], object)), "not a valid npz file"),
     "hostile.tar": (lambda path: torch.save({"state_dict": Hostile()}, path), "holds more than tensors and settings"),
     "plain.tar": (lambda path: path.write_bytes(pickle.dumps(Hostile())), "not a torch file"),
     "list.pt": (lambda path: torch.save([1, 2], path), "contains no named tensors"),
@@ -100,7 +100,7 @@ def test_a_file_that_is_no_checkpoint_is_refused_in_one_line_and_never_run(tmp_p
     ("change", "message"),
     [
         ({"flow.layers.3.extra": torch.ones(1)}, "another network: flow.layers.3.extra"),
-        ({"flow.layers.0.actnorm.bias": torch.ones(2)}, r"actnorm.bias has shape \(2,\), not \(1, 2, 1, 1\)"),
+        ({"flow.layers.0.actnorm.bias": torch.ones(2)}, r"actnorm.bias has shape \(2,\), expected \(1, 2, 1, 1\)"),
         ({"flow.layers.0.actnorm.bias": torch.full((1, 2, 1, 1), np.nan)}, "non-finite"),
     ],
 )
