@@ -39,7 +39,7 @@ def read_yaml(path: Path) -> Any:
 
     Raises ConfigError if it is neither YAML nor JSON, or if `parse_yaml` rejects it.
     """
-    with reading(path, "valid YAML", ConfigError, "correct it"):
+    with reading(path, "YAML file", ConfigError, "correct it"):
         text = read_text(path)
         try:
             return parse_yaml(text)

@@ -86,7 +86,11 @@ def test_version(features: Run) -> None:
 
 @pytest.mark.parametrize(
     "text, message",
-    [("store: [", "no valid YAML"), ("store: elsewhere", "no feature store at elsewhere"), ("a: 1", "at store")],
+    [
+        ("store: [", "not a valid YAML file"),
+        ("store: elsewhere", "no feature store at elsewhere"),
+        ("a: 1", "at store"),
+    ],
 )
 def test_the_store_comes_from_the_config_in_the_folder(
     features: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, text: str, message: str

@@ -54,7 +54,7 @@ def test_the_table_says_what_is_guessed_what_is_needed_and_what_is_free(plan: As
     assert code == 0
     lines = out.splitlines()
     assert lines[0] == f"dataset videos, store {plan.lab.folder / 'store'}"
-    assert lines[2].split() == ["feature", "videos", "there", "failed", "to", "do", "frames", "time", "size"]
+    assert lines[2].split() == ["feature", "videos", "stored", "failed", "to", "do", "frames", "time", "size"]
     assert lines[3].split()[:6] == ["flow", "4", "0", "0", "4", "56"]
     assert "needed" in out and "free" in out
     assert "4 videos are not indexed yet, which takes about" in out
@@ -104,7 +104,7 @@ def test_without_a_config_file_the_keys_alone_are_the_config(plan: Asked) -> Non
         (["--config", "batch=none"], "config key 'batch'"),
         (["--config", "features={flwo: dis}"], "did you mean 'flow'"),
         (["--config", "features={flow: [}"], "is not valid YAML"),
-        (["--config", "root=nowhere"], "nowhere is no folder"),
+        (["--config", "root=nowhere"], "nowhere is not a folder"),
         (["--config-file", "other.yaml"], "no config file at other.yaml"),
     ],
 )

@@ -80,7 +80,7 @@ def test_a_swapped_file_is_not_copied(features: Run, store: Store, other: Path) 
 def test_an_object_store_gets_and_gives_the_same(features: Run, store: Store, other: Path, tmp_path: Path) -> None:
     address = f"memory://{tmp_path.name}"
     assert "2 artifacts copied" in features("push", address, "ped2")[1]
-    assert "2 were there already" in features("push", address, "ped2")[1]
+    assert "2 were already present" in features("push", address, "ped2")[1]
     assert "2 artifacts copied" in features("pull", address, "ped2", "--store", other)[1]
     assert features("verify", "--store", other)[0] == 0
     assert there(other) == there(store.path)

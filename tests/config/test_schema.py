@@ -85,7 +85,7 @@ def test_one_weights_folder_needs_no_list() -> None:
 
 @pytest.mark.parametrize(
     ("text", "message"),
-    [("- a\n- b\n", "expected a mapping"), ("a: [", "no valid YAML"), ("ÿ: 1", "has no key 'ÿ'")],
+    [("- a\n- b\n", "expected a mapping"), ("a: [", "not a valid YAML file"), ("ÿ: 1", "has no key 'ÿ'")],
 )
 def test_a_file_that_is_no_config_is_refused(tmp_path: Path, text: str, message: str) -> None:
     (tmp_path / "config.yaml").write_text(text, encoding="utf-8")

@@ -34,9 +34,9 @@ def examples(project: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> 
     """A package with the entry points of the page is installed."""
     groups = tomllib.loads(block(project, "toml"))["project"]["entry-points"]
     monkeypatch.syspath_prepend(install(tmp_path / "installed", groups))
-    registry._others.cache_clear()
+    registry._plugin_entries.cache_clear()
     yield
-    registry._others.cache_clear()
+    registry._plugin_entries.cache_clear()
 
 
 @pytest.fixture

@@ -130,7 +130,7 @@ def test_mistakes_are_one_line(place, tmp_path, capsys, monkeypatch, words, mess
 
 def test_an_unknown_data_set_names_those_there_are(place, capsys):
     assert main(["view", "circle/test/walk", "--store", str(place / "store")]) == 2
-    assert "there are: square" in capsys.readouterr().err
+    assert "available: square" in capsys.readouterr().err
 
 
 def test_a_recording_is_drawn_on_a_plain_ground_of_its_size(tmp_path, monkeypatch):
