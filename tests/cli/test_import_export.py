@@ -189,7 +189,7 @@ class TestExportPoses:
         code, out, _ = features("export", "poses", "videos", "--out", "out")
         assert code == 1
         assert {path.name for path in Path("out").iterdir()} == {f"{n}_alphapose_tracked_person.json" for n in (1, 2)}
-        assert "not exported\n  no videos/test/3/poses in store; it failed: test/3 has no published poses" in out
+        assert "not exported\n  no videos/test/3/poses in store; it failed: test/3 has no precomputed poses" in out
 
     def test_what_is_lost_is_told(self, features: Run) -> None:
         code, out, _ = features("export", "poses", "videos/test/2", "--format", "trajectories", "--out", "out")
