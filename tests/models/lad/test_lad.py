@@ -89,7 +89,7 @@ def test_a_data_set_has_its_published_settings(dataset: str, settings: tuple) ->
 def test_an_entry_may_name_a_preset_and_differ_from_it() -> None:
     recipe = LadRecipe.resolve({"name": "lad", "preset": "avenue", "sample_size": 3}, Context("folder", (), {}))
     assert (recipe.max_seqlen, recipe.sample_size) == (10, 3)
-    with pytest.raises(ConfigError, match=r"no preset 'avenu' \(did you mean 'avenue'\?\); there are: shanghaitech"):
+    with pytest.raises(ConfigError, match=r"no preset 'avenu' \(did you mean 'avenue'\?\); available: shanghaitech"):
         LadRecipe.resolve({"name": "lad", "preset": "avenu"}, Context("folder", (), {}))
 
 
