@@ -1,9 +1,8 @@
 """A small data set of real videos, and a run of the whole pipeline without Snakemake's start-up between the jobs."""
 
-import os
 import shutil
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import chdir, contextmanager
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -149,17 +148,14 @@ def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
 @pytest.fixture(scope="session")
 def template(tmp_path_factory: pytest.TempPathFactory) -> Lab:
     """A lab after a whole run, made once; tests work on copies."""
-    return _finished_lab(tmp_path_factory)
+    return _finished_lab(tmp_path_factory.getbasetemp() / "template")
 
 
 @cache  # pytest would run a session fixture once for each conftest.py that imports it
-def _finished_lab(tmp_path_factory: pytest.TempPathFactory) -> Lab:
-    template = Lab(tmp_path_factory.mktemp("template")).film()
-    before = Path.cwd()
-    os.chdir(template.folder)
-    with a_narrow_network():
+def _finished_lab(folder: Path) -> Lab:
+    template = Lab(folder).film()
+    with chdir(folder), a_narrow_network():
         template.run()
-    os.chdir(before)
     return template
 
 
