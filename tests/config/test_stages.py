@@ -27,7 +27,7 @@ def stages(features: Any = FEATURES, models: Any = ()) -> Stages:
         ({"cubes": "lbrspr"}, [], "cubes needs boxes; add it under 'features'"),
         ({"flow": "dis", "cubes": "lbrspr"}, [], "cubes needs boxes"),
         ({"boxes": "motion", "cubes": {"with_flow": True}}, [], "cubes needs flow"),
-        ({"boxes": {"motion": "flow"}}, [], "needs flow; add 'flow' below 'features'"),
+        ({"boxes": {"motion": "flow"}}, [], "needs flow; add 'flow' under 'features'"),
         ({"flow": "dis"}, [{"name": "lbrspr"}], "model lbrspr needs cubes"),
     ],
 )

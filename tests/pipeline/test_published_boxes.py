@@ -98,7 +98,7 @@ def test_boxes_of_the_test_videos_alone_leave_the_others_out_with_a_reason(boxed
     plan = boxed.run(**asked(boxed, published={"boxes": publish(boxed, "test")}))
     assert computed(plan)["boxes"] == TEST
     summary = (boxed.folder / "work" / "summary.txt").read_text(encoding="utf-8")
-    assert "train/walk 0 has no published boxes: the config names only a file of the other split" in summary
+    assert "train/walk 0 has no precomputed boxes: the config lists only the other split's file" in summary
 
 
 def test_videos_of_other_lengths_are_cut_where_they_begin(boxed: Lab) -> None:

@@ -149,7 +149,7 @@ def test_poses_that_count_pictures_lie_on_their_persons(cases: Path, caplog: pyt
 
     with caplog.at_level(logging.WARNING):
         assert late("frames") == {0.0, 3.0}
-    assert "leaves out 1 frame" in caplog.text and "say counted: constant rate" in caplog.text
+    assert "skips 1 frame" in caplog.text and "set counted: constant rate" in caplog.text
     assert late("constant rate") == {0.0}
 
 

@@ -1,1 +1,1 @@
-"""Boxes around objects: from detectors, from motion, or from published files; merged by the cover rule."""
+"""The `boxes` feature: object boxes from a detector, from motion, or from precomputed files."""

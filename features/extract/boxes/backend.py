@@ -1,4 +1,4 @@
-"""What a backend of `boxes` is: it gets consecutive frames, and returns a table of boxes for each."""
+"""The interface of `boxes` backends: consecutive frames in, one table of boxes per frame out."""
 
 import math
 from abc import ABC, abstractmethod
@@ -13,9 +13,9 @@ from features.extract.feature import BackendRecipe, VideoInput
 from features.store.invariants import NO_INFINITY, Invariant, probability
 
 COLUMNS = ("x1", "y1", "x2", "y2", "score", "label", "origin")
-USUAL_BOXES = 12  # in a frame, for estimates of size
-DETECTOR, MOTION, IMPORTED = 0, 1, 2  # values of the column `origin`
-# Labels of most detectors: the classes of COCO that its pictures have.
+USUAL_BOXES = 12  # per frame, for size estimates
+DETECTOR, MOTION, IMPORTED = 0, 1, 2  # values of the `origin` column
+# The 80 COCO object classes, in the label order that most detectors use.
 COCO80 = (
     *("person", "bicycle", "car", "motorcycle", "airplane", "bus", "train", "truck", "boat", "traffic light"),
     *("fire hydrant", "stop sign", "parking meter", "bench", "bird", "cat", "dog", "horse", "sheep", "cow"),
@@ -30,9 +30,9 @@ COCO80 = (
 
 
 class BoxBackendRecipe(BackendRecipe):
-    """The recipe of one way to find boxes.
+    """Base class of the recipes of `boxes` backends.
 
-    origin  where its boxes come from: DETECTOR, MOTION or IMPORTED
+    origin  source of the boxes: DETECTOR, MOTION or IMPORTED
     """
 
     kind: ClassVar[str] = "boxes"
@@ -40,39 +40,40 @@ class BoxBackendRecipe(BackendRecipe):
 
     @property
     def classes(self) -> Mapping[int, str]:
-        """Label -> name of what it can find."""
+        """Class names by label."""
         return dict(enumerate(COCO80))
 
     @property
     def person(self) -> int | None:
-        """The label of persons; None: it finds none."""
+        """The label of the person class, or None if there is no such class."""
         return next((label for label, name in self.classes.items() if name.lower() == "person"), None)
 
 
 class NamedClassesRecipe(BoxBackendRecipe):
-    """The recipe of a detector that may be trained on other classes than COCO's.
+    """Base recipe for detectors that may be trained on classes other than COCO's.
 
-    names  class names in the order of their labels; by default those of the file's metadata or the config, else COCO's
+    names  class names in label order; by default read from the file's metadata or the config, otherwise the COCO
+           classes
     """
 
     names: tuple[str, ...] = Field((), exclude_if=lambda names: not names)
 
     @property
     def classes(self) -> Mapping[int, str]:
-        """Label -> name."""
+        """Class names by label."""
         return dict(enumerate(self.names or COCO80))
 
 
 def differs_from_coco(names: Sequence[str]) -> bool:
-    """Whether any of these class names is not COCO's name for the same label."""
+    """Return whether any class name differs from the COCO name for the same label."""
     return tuple(names) != COCO80[: len(names)]
 
 
 def box_invariants(table: str, detector: BoxBackendRecipe | None) -> tuple[Invariant, ...]:
-    """The invariants of a table that begins with the columns of boxes. Imported boxes are taken as they are."""
+    """Return the invariants of a table whose first columns are boxes. Imported boxes are not range-checked."""
     if detector is not None and detector.origin == IMPORTED:
         return (NO_INFINITY,)
-    # Without names of its own, a network may know more classes than COCO.
+    # Without explicit class names, the network may have more classes than COCO.
     labels = len(detector.names) if isinstance(detector, NamedClassesRecipe) and detector.names else math.inf
     return (
         Invariant(table, COLUMNS[:4], near_frame=detector is None or not detector.untrained),
@@ -83,11 +84,11 @@ def box_invariants(table: str, detector: BoxBackendRecipe | None) -> tuple[Invar
 
 @dataclass(frozen=True)
 class Block:
-    """Consecutive frames of one video, with one more frame before and after them.
+    """Consecutive frames of one video, padded with one neighbouring frame at each end.
 
-    first    number of the first frame
-    padded   uint8 (n + 2, height, width, 3) RGB: the frame before, the n frames, the frame after. At the ends of the
-             video its first or last frame is repeated (the `hard` border of LBR-SPR)
+    first   index of the first frame
+    padded  uint8 (n + 2, height, width, 3) RGB: the previous frame, the n frames, the next frame. At the ends of the
+            video, the first or last frame is repeated (LBR-SPR's `hard` border)
     """
 
     video: VideoInput
@@ -96,28 +97,28 @@ class Block:
 
     @property
     def frames(self) -> np.ndarray:
-        """uint8 (n, height, width, 3) RGB."""
+        """The frames without padding, uint8 (n, height, width, 3) RGB."""
         return self.padded[1:-1]
 
     @property
     def numbers(self) -> range:
-        """The frames' numbers."""
+        """The frame indices."""
         return range(self.first, self.first + len(self.padded) - 2)
 
 
 class BoxBackend(ABC):
-    """Finds boxes in frames. Each backend has a file of its own, with its recipe."""
+    """Base class of box detectors. Each backend has its own module, together with its recipe."""
 
     @abstractmethod
     def boxes(self, block: Block, found: Sequence[np.ndarray]) -> list[np.ndarray]:
-        """One table float32 (k, 6) for each frame: x1, y1, x2, y2 in pixels, score (or NaN), label (or -1).
+        """Return one float32 (k, 6) table per frame: x1, y1, x2, y2 in pixels, score (or NaN), label (or -1).
 
-        `found` has the boxes (k, 4 or more) that earlier backends found in each frame. Motion leaves these places out.
+        `found` holds each frame's boxes (k, 4 or more) from earlier backends. Motion backends mask out these regions.
         """
 
 
 def blocks_with_neighbours(video: VideoInput, rows: int) -> Iterator[Block]:
-    """The video in blocks of `rows` frames; the last may be shorter. Two blocks are in memory."""
+    """Yield padded blocks of `rows` frames; the last may be shorter. Keeps two blocks in memory."""
     blocks = video.blocks(rows)
     frames = next(blocks, None)
     first, before = 0, None
@@ -130,7 +131,7 @@ def blocks_with_neighbours(video: VideoInput, rows: int) -> Iterator[Block]:
 
 
 def plain_rows(corners: np.ndarray) -> np.ndarray:
-    """float32 (k, 6) from corners (k, 4): no score (NaN), no label (-1)."""
+    """Convert corners (k, 4) to float32 (k, 6) box rows with no score (NaN) and no label (-1)."""
     rows = np.full((len(corners), 6), -1, np.float32)
     rows[:, :4] = corners
     rows[:, 4] = np.nan

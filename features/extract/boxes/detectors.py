@@ -1,4 +1,4 @@
-"""Presets of `boxes` that select one pretrained detector: name -> parameters of its backend."""
+"""The `boxes` presets that select a single pretrained detector, with their backend parameters."""
 
 from typing import Any
 

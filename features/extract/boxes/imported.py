@@ -1,4 +1,4 @@
-"""Reads published boxes from a file."""
+"""The `import` backend: precomputed boxes read from a file."""
 
 from collections.abc import Mapping, Sequence
 from functools import lru_cache
@@ -20,12 +20,12 @@ from features.video.display import Position
 
 
 class ImportRecipe(BoxBackendRecipe):
-    """Published boxes, in pixels of the source. They come from the video's published file, which holds many videos.
+    """Precomputed boxes, in source pixels. By default they come from the dataset's multi-video box file.
 
-    files        npz files to read instead: `<clip>_boxes` (n, 4) and `<clip>_offsets` (frames + 1) for each clip; frame
-                 i of a clip has the rows offsets[i] to offsets[i + 1]
-    coordinates  for images with an EXIF orientation: the boxes refer to the `upright` or to the `stored` image; `auto`:
-                 upright, unless they fit the stored image better
+    files        npz files to read instead, with `<clip>_boxes` (n, 4) and `<clip>_offsets` (frames + 1) for each clip;
+                 frame i of a clip has rows offsets[i] to offsets[i + 1]
+    coordinates  for images with an EXIF orientation, whether the boxes refer to the `upright` or the `stored` image;
+                 `auto` assumes upright unless they fit the stored image better
     """
 
     backend: ClassVar[str] = "import"
@@ -38,98 +38,98 @@ class ImportRecipe(BoxBackendRecipe):
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
-        """The recipe. `files` is the name of an npz file in one of the `weights` folders, or a list of names.
+        """Build the recipe. `files` is the name of an npz file in a `weights` directory, or a list of names.
 
-        Raises ConfigError for a file with many videos in a row: the recipe does not say where a video begins.
+        Raises ConfigError for an npy file of concatenated videos, because the recipe cannot tell where each one starts.
         """
         files = parameters.get("files", ())
         names = files if isinstance(files, list | tuple) else [files]
-        if rows := [name for name in names if str(name).endswith(".npy")]:
+        if npy_files := [name for name in names if str(name).endswith(".npy")]:
             raise ConfigError(
-                f"boxes backend 'import': {rows[0]} is not an npz file; leave out files, name it below 'published' as "
-                "boxes"
+                f"boxes backend 'import': {npy_files[0]} is not an npz file; remove 'files' and set it as 'boxes' "
+                "under 'published'"
             )
-        found = tuple(find_weights(name, context.weights) for name in names)
-        return super().configured({**parameters, "files": found}, context)
+        resolved = tuple(find_weights(name, context.weights) for name in names)
+        return super().configured({**parameters, "files": resolved}, context)
 
     @property
     def roles(self) -> tuple[str, ...]:
-        """The role of published boxes, unless the recipe names files itself."""
+        """The input role of precomputed boxes, unless the recipe lists its own files."""
         return () if self.files else (ROLE,)
 
 
 def read_clips(path: Path) -> dict[str, tuple[np.ndarray, np.ndarray]]:
-    """Boxes (n, 4) and offsets (frames + 1) of each clip in an npz file, by the clip's name.
+    """Read the boxes (n, 4) and offsets (frames + 1) of each clip in an npz file, keyed by clip name.
 
-    Raises WeightsError if the file is damaged or has no boxes.
+    Raises WeightsError if the file is corrupt or has no boxes.
     """
     with reading(path, "npz file of plain arrays", WeightsError), np.load(path, allow_pickle=False) as file:
         arrays = {name: np.asarray(file[name]) for name in file.files}
     clips = [name.removesuffix("_boxes") for name in arrays if name.endswith("_boxes")]
-    found = {
+    by_clip = {
         clip: (arrays[f"{clip}_boxes"], arrays[f"{clip}_offsets"]) for clip in clips if f"{clip}_offsets" in arrays
     }
-    if not found:
+    if not by_clip:
         raise WeightsError(f"{path} has no boxes: expected arrays <clip>_boxes and <clip>_offsets")
-    for clip, (boxes, offsets) in found.items():
-        sound = boxes.ndim == 2 and boxes.shape[1] == 4 and offsets.ndim == 1 and len(offsets) > 0
-        if not sound or offsets[0] != 0 or offsets[-1] != len(boxes) or (np.diff(offsets) < 0).any():
-            raise WeightsError(f"{path}: {clip}_offsets does not cut {clip}_boxes {boxes.shape} into frames")
-    return found
+    for clip, (boxes, offsets) in by_clip.items():
+        valid = boxes.ndim == 2 and boxes.shape[1] == 4 and offsets.ndim == 1 and len(offsets) > 0
+        if not valid or offsets[0] != 0 or offsets[-1] != len(boxes) or (np.diff(offsets) < 0).any():
+            raise WeightsError(f"{path}: {clip}_offsets does not split {clip}_boxes {boxes.shape} into frames")
+    return by_clip
 
 
 class Imported(BoxBackend):
-    """Published boxes, with unchanged values."""
+    """Backend that returns precomputed boxes without filtering them."""
 
     def __init__(self, recipe: ImportRecipe, machine: Machine) -> None:
         self.files = ", ".join(file.name for file in recipe.files)
         self.clips = {clip: rows for file in recipe.files for clip, rows in read_clips(weights_path(file)).items()}
-        # Most videos of a batch are in the same file.
+        # Most videos in a batch share one file.
         self._read_frames = lru_cache(maxsize=1)(read_frames)
         self._coordinates = recipe.coordinates
         self._oriented: tuple[VideoInput, Position] | None = None
 
     def boxes(self, block: Block, found: Sequence[np.ndarray]) -> list[np.ndarray]:
-        """One table for each frame; no scores."""
+        """Return one table per frame, without scores."""
         video = block.video
-        boxes, offsets = self._of_clip(video) if self.clips else self._of_role(video)
+        boxes, offsets = self._from_npz(video) if self.clips else self._from_dataset_file(video)
         position = self._position(video, boxes[offsets[0] : offsets[-1]])
         height, width = video.index.unstretched_size
         scale = np.array([video.width / width, video.height / height] * 2, np.float32)
-        numbers = video.numbers[block.numbers.start : block.numbers.stop]
-        of_frames = (boxes[offsets[frame] : offsets[frame + 1]] for frame in numbers)
-        return [plain_rows(upright_boxes(rows, position, video.index) * scale) for rows in of_frames]
+        indices = video.numbers[block.numbers.start : block.numbers.stop]
+        per_frame = (boxes[offsets[frame] : offsets[frame + 1]] for frame in indices)
+        return [plain_rows(upright_boxes(rows, position, video.index) * scale) for rows in per_frame]
 
     def _position(self, video: VideoInput, boxes: np.ndarray) -> Position:
-        """The transform that makes all boxes of a video upright. It is decided once for all blocks."""
+        """Return the transform that makes a video's boxes upright. It is chosen once per video."""
         if self._oriented is None or self._oriented[0] is not video:
             corners = boxes.reshape(-1, 2)
             self._oriented = video, position_to_apply(corners, video.index, self._coordinates, video.names[0])
         return self._oriented[1]
 
-    def _of_clip(self, video: VideoInput) -> tuple[np.ndarray, np.ndarray]:
-        """Boxes and offsets of the clip whose name is the last part of the video's name."""
+    def _from_npz(self, video: VideoInput) -> tuple[np.ndarray, np.ndarray]:
+        """Return the boxes and offsets of the clip named like the last component of the video's name."""
         name, frames = video.names[0], video.index.frames
         clip = name.rsplit("/", 1)[-1]
         if clip not in self.clips:
-            some = ", ".join(list(self.clips)[:3])
+            examples = ", ".join(list(self.clips)[:3])
             raise SourceError(
-                f"{self.files} has no boxes for {clip}; it has {some}{', ...' if len(self.clips) > 3 else ''}"
+                f"{self.files} has no boxes for {clip}; it has {examples}{', ...' if len(self.clips) > 3 else ''}"
             )
         boxes, offsets = self.clips[clip]
         if len(offsets) - 1 != frames:
             raise SourceError(
-                f"{name} has {frames} frames, but {self.files} has boxes for {len(offsets) - 1}; import boxes made "
-                "from this very video"
+                f"{name} has {frames} frames, but {self.files} has boxes for {len(offsets) - 1}; import boxes that "
+                "were computed from this exact video"
             )
         return boxes, offsets
 
-    def _of_role(self, video: VideoInput) -> tuple[np.ndarray, np.ndarray]:
-        """The boxes of a published file of many videos, and the offsets of this video's frames."""
+    def _from_dataset_file(self, video: VideoInput) -> tuple[np.ndarray, np.ndarray]:
+        """Return all boxes of a multi-video file, and the offsets of this video's frames."""
         if ROLE not in video.files:
             raise SourceError(
-                f"{video.names[0]} has no published boxes: the config names only a file of the other split; put both "
-                "into a folder, and name that"
+                f"{video.names[0]} has no precomputed boxes: the config lists only the other split's file; put both "
+                "files in one directory and set that instead"
             )
         boxes, offsets = self._read_frames(video.files[ROLE])
         first = video.before[ROLE]

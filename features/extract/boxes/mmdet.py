@@ -1,4 +1,4 @@
-"""Detectors of OpenMMLab's mmdet, by the name of a config and a checkpoint."""
+"""The `mmdet` backend: OpenMMLab detectors, selected by config name and checkpoint."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Self
@@ -14,9 +14,9 @@ from features.recipe import Context
 
 
 class MmdetRecipe(OpenMMLabRecipe, NamedClassesRecipe):
-    """A detector. Overlapping boxes are suppressed as its config says.
+    """An mmdet detector. Its config determines the non-maximum suppression.
 
-    floor  boxes with this score or a lower one are dropped
+    floor  score threshold; boxes at or below it are dropped
     """
 
     backend: ClassVar[str] = "mmdet"
@@ -27,14 +27,14 @@ class MmdetRecipe(OpenMMLabRecipe, NamedClassesRecipe):
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
-        """The recipe, with the class names of the config's `metainfo` unless they are COCO's."""
+        """Build the recipe, taking class names from the config's `metainfo` unless they are COCO's."""
         recipe = super().configured(parameters, context)
         names = recipe.names or declared_classes(config_path(recipe.config))
         return recipe.model_copy(update={"names": names}) if differs_from_coco(names) else recipe
 
 
 class Mmdet(BoxBackend):
-    """Detections of an mmdet network. A first pass finds out whether it can run here."""
+    """Runs an mmdet detector. A warm-up pass checks that it works on this machine."""
 
     def __init__(self, recipe: MmdetRecipe, machine: Machine) -> None:
         from features.extract.adapters.openmmlab_network import OpenMMLabNetwork
@@ -45,19 +45,22 @@ class Mmdet(BoxBackend):
         self.detect([np.zeros((64, 64, 3), np.uint8)])
 
     def boxes(self, block: Block, found: Sequence[np.ndarray]) -> list[np.ndarray]:
-        """One table for each frame, best score first."""
+        """Return one table per frame, sorted by descending score."""
         return self.detect(list(block.frames))
 
     def detect(self, frames: Sequence[np.ndarray]) -> list[np.ndarray]:
-        """float32 (k, 6) for each frame (h, w, 3) RGB: corners in the frame, score, label; best score first."""
-        found: list[np.ndarray] = []
+        """Detect objects in RGB frames (h, w, 3).
+
+        Returns float32 (k, 6) per frame: corners in frame pixels, score and label, sorted by descending score.
+        """
+        detections: list[np.ndarray] = []
         for start in range(0, len(frames), self.batch):
             bgr = [np.ascontiguousarray(frame[..., ::-1]) for frame in frames[start : start + self.batch]]
             prepared = [self.prepare({"img": frame, "img_id": 0}) for frame in bgr]
-            found += [self._table(instances) for instances in self.network.run(prepared)]
-        return found
+            detections += [self._table(instances) for instances in self.network.run(prepared)]
+        return detections
 
-    def _table(self, found: Mapping[str, np.ndarray]) -> np.ndarray:
-        table = np.column_stack([found[name] for name in ("bboxes", "scores", "labels")]).astype(np.float32)
+    def _table(self, instances: Mapping[str, np.ndarray]) -> np.ndarray:
+        table = np.column_stack([instances[name] for name in ("bboxes", "scores", "labels")]).astype(np.float32)
         table = table[table[:, 4] > self.floor]
         return table[np.argsort(-table[:, 4], kind="stable")]

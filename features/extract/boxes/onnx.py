@@ -1,4 +1,4 @@
-"""Detectors as ONNX files: YOLOX, NanoDet, YOLOv5, and the exports of Ultralytics and mmdeploy."""
+"""The `onnx` backend: YOLOX, NanoDet and YOLOv5 files, and Ultralytics and mmdeploy exports."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Literal, Self
@@ -18,27 +18,27 @@ from features.extract.pretrained.weights import weights_path
 from features.extract.runtime.onnx_session import FLOAT_INPUTS, OnnxFileRecipe, header_of, open_session, run_padded
 from features.recipe import Context
 
-MAX_EXTENT = 1000  # no detection reaches this many input sizes beyond the frame
+MAX_EXTENT = 1000  # in input sizes; no real detection extends this far beyond the frame
 CONFIDENT = 0.25
 ANY_SIZE = (320, 320)
 RTMDET_MEAN = (103.53, 116.28, 123.675)
 RTMDET_STD = (57.375, 57.12, 58.395)
-# Ultralytics' tasks whose outputs begin with upright boxes.
+# Ultralytics tasks whose outputs start with axis-aligned boxes.
 TASKS = ("detect", "pose", "segment")
 # Catalogue files that mmdeploy exported from YOLOX. Their keys must be known before they are downloaded.
 MMDEPLOY_YOLOX = ("yolox_tiny_8xb8-300e_humanart-6f3252f9.onnx", "yolox_m_8xb8-300e_humanart-c2c7a14a.onnx")
 
 
 class OnnxRecipe(OnnxFileRecipe, NamedClassesRecipe):
-    """A detector network. A file with dynamic shapes gets 320 x 320 pixels; a YOLO export, its own `imgsz` or 640.
+    """An ONNX detector. With dynamic shapes, the input is 320 x 320, or for a YOLO export its `imgsz` or 640.
 
-    input    pixel values: `plain` (BGR, 0 to 255), `normalised` (BGR, by RTMDet's and NanoDet's mean and std), `unit`
-             (RGB, 0 to 1), or `auto`: by the layout
-    floor    boxes with this score or a lower one are dropped
-    nms      of boxes of one class that overlap by more, the best is kept; files that do so themselves ignore it
-    limit    most boxes of a frame
-    layout   of the outputs: `auto`, `yolox`, `yolox-decoded`, `nanodet`, `boxes`, `yolov5`, `ultralytics`, `end-to-end`
-    decoder  revision of the decoding, set from the file; it keeps boxes of a wrong decoder from being reused
+    input    input scaling: `plain` (BGR, 0 to 255), `normalised` (BGR, with the mean and std of RTMDet and NanoDet),
+             `unit` (RGB, 0 to 1), or `auto` to choose by layout
+    floor    score threshold; boxes at or below it are dropped
+    nms      IoU threshold of per-class non-maximum suppression; ignored for files with built-in NMS
+    limit    maximum number of boxes per frame
+    layout   output layout: `auto`, `yolox`, `yolox-decoded`, `nanodet`, `boxes`, `yolov5`, `ultralytics`, `end-to-end`
+    decoder  decoder revision, set from the file; prevents the reuse of incorrectly decoded boxes
     """
 
     backend: ClassVar[str] = "onnx"
@@ -55,7 +55,7 @@ class OnnxRecipe(OnnxFileRecipe, NamedClassesRecipe):
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
-        """The recipe, completed from the file's header. Raw YOLOX, NanoDet and RTMDet need nothing from it."""
+        """Build the recipe and complete it from the file's header, which raw YOLOX, NanoDet and RTMDet do not need."""
         recipe = super().configured(parameters, context)
         header = header_of(recipe.weights)
         update: dict[str, Any] = {"decoder": 2} if was_misread(header) else {}
@@ -69,11 +69,11 @@ class OnnxRecipe(OnnxFileRecipe, NamedClassesRecipe):
 
 
 class Detector(BoxBackend):
-    """Detections of an ONNX network. A forward pass on a blank image identifies its layout.
+    """Runs an ONNX detector. A forward pass on a blank image identifies the output layout.
 
     batch       frames per forward pass
-    kind        the layout of its outputs
-    normalised  whether its input is less the mean and over the standard deviation
+    kind        output layout
+    normalised  whether the input is normalised by mean and standard deviation
     """
 
     def __init__(self, recipe: OnnxRecipe, machine: Machine) -> None:
@@ -82,22 +82,24 @@ class Detector(BoxBackend):
         self.metadata: Mapping[str, str] = self.session.get_modelmeta().custom_metadata_map
         shape = self._input_shape()
         self.batch = shape[0] if isinstance(shape[0], int) else machine.batch
-        usual = ultralytics.export_size(self.metadata)
-        self.height, self.width = recipe.input_size(shape[2:], usual if "task" in self.metadata else ANY_SIZE, "frames")
+        export_size = ultralytics.export_size(self.metadata)
+        self.height, self.width = recipe.input_size(
+            shape[2:], export_size if "task" in self.metadata else ANY_SIZE, "frames"
+        )
         blank = np.zeros((1, 3, self.height, self.width), np.float32)
         outputs = run_padded(self.session, self.name, blank)
         self.kind = self._layout(outputs)
         self._extra_channels = ultralytics.extra_channels(self.metadata, outputs)
         self.normalised = self.kind in ("nanodet", "boxes") if recipe.input == "auto" else recipe.input == "normalised"
         if self.kind in CENTRED_RGB:
-            self.height, self.width = recipe.input_size(shape[2:], usual, "frames")
+            self.height, self.width = recipe.input_size(shape[2:], export_size, "frames")
 
     def _input_shape(self) -> list[Any]:
         inputs = self.session.get_inputs()
         shape: list[Any] = inputs[0].shape if len(inputs) == 1 else []
         if len(shape) != 4 or inputs[0].type not in FLOAT_INPUTS or (isinstance(shape[1], int) and shape[1] != 3):
-            found = ", ".join(f"{entry.type} {entry.shape}" for entry in inputs)
-            raise WeightsError(f"{self.name} takes {found}, expected one image of floats (batch, 3, height, width)")
+            actual = ", ".join(f"{entry.type} {entry.shape}" for entry in inputs)
+            raise WeightsError(f"{self.name} takes {actual}, expected one float image (batch, 3, height, width)")
         return shape
 
     def _layout(self, outputs: Sequence[np.ndarray]) -> Layout:
@@ -105,7 +107,7 @@ class Detector(BoxBackend):
             raise WeightsError(f"{self.name} is a model for the task {task!r}; export one for {', '.join(TASKS)}")
         shapes = [output.shape for output in outputs]
         compatible = compatible_layouts(shapes, self.height, self.width)
-        gives = f"{self.name} gives outputs {shapes} for {self.height} x {self.width} pixels"
+        problem = f"{self.name} has outputs {shapes} for {self.height} x {self.width} pixels"
         advice = (
             f"if you know its layout, set the detector's option layout: {' or '.join(compatible)}"
             if compatible
@@ -113,31 +115,36 @@ class Detector(BoxBackend):
         )
         if self.recipe.layout != "auto":
             if self.recipe.layout not in compatible:
-                raise WeightsError(f"{gives}, which do not fit layout: {self.recipe.layout}; {advice}")
+                raise WeightsError(f"{problem}, which do not fit layout: {self.recipe.layout}; {advice}")
             return self.recipe.layout
         if layout := identify_layout(outputs, self.height, self.width, self.metadata):
             return layout
-        raise WeightsError(f"{gives}: neither raw YOLOX nor another known layout; {advice}")
+        raise WeightsError(f"{problem}: neither raw YOLOX nor another known layout; {advice}")
 
     def boxes(self, block: Block, found: Sequence[np.ndarray]) -> list[np.ndarray]:
-        """One table for each frame, best score first."""
+        """Return one table per frame, sorted by descending score."""
         return self.detect(list(block.frames))
 
     def detect(self, frames: Sequence[np.ndarray]) -> list[np.ndarray]:
-        """float32 (k, 6) for each frame (h, w, 3) RGB: corners in the frame, score, label; best score first."""
-        found: list[np.ndarray] = []
+        """Detect objects in RGB frames (h, w, 3).
+
+        Returns float32 (k, 6) per frame: corners in frame pixels, score and label, sorted by descending score.
+        """
+        detections: list[np.ndarray] = []
         for start in range(0, len(frames), self.batch):
-            some = [self._letterbox(frame) for frame in frames[start : start + self.batch]]
-            outputs = run_padded(self.session, self.name, self._input(np.stack([canvas for canvas, _, _ in some])))
-            if np.isnan(outputs[0]).any():  # NaN is above no threshold, so it would look like an empty frame
-                raise WeightsError(f"{self.name} gives NaN; export it again, in float32")
-            for row, (_, ratio, offset) in enumerate(some):
+            letterboxed = [self._letterbox(frame) for frame in frames[start : start + self.batch]]
+            outputs = run_padded(
+                self.session, self.name, self._input(np.stack([canvas for canvas, _, _ in letterboxed]))
+            )
+            if np.isnan(outputs[0]).any():  # NaN fails every threshold, so it would look like an empty frame
+                raise WeightsError(f"{self.name} outputs NaN; export it again in float32")
+            for row, (_, ratio, offset) in enumerate(letterboxed):
                 with np.errstate(over="ignore", invalid="ignore"):  # reported below
                     table = self._boxes([output[row] for output in outputs])
                 self._require_valid(table)
                 table[:, :4] = (table[:, :4] - offset) / ratio
-                found.append(table)
-        return found
+                detections.append(table)
+        return detections
 
     def _letterbox(self, frame: np.ndarray) -> tuple[np.ndarray, float, np.ndarray]:
         if self.kind in CENTRED_RGB:
@@ -156,12 +163,12 @@ class Detector(BoxBackend):
             return suppressed(self._candidates(outputs), recipe.nms, recipe.limit)
         columns = [outputs[0], outputs[1][:, None]] if self.kind == "boxes" else [outputs[0][:, :6]]
         table = np.concatenate(columns, axis=1, dtype=np.float32)
-        # A batch's tables are padded with zero rows to the longest; the floor takes them out.
+        # Tables in a batch are zero-padded to the longest one; the score threshold removes the padding.
         table = table[table[:, 4] > recipe.floor]
         return table[np.argsort(-table[:, 4], kind="stable")[: recipe.limit]]
 
     def _candidates(self, outputs: Sequence[np.ndarray]) -> np.ndarray:
-        """float32 (k, 6): the boxes on the canvas before non-maximum suppression."""
+        """Decode the boxes before non-maximum suppression, as float32 (k, 6) in canvas coordinates."""
         output, floor = outputs[0], self.recipe.floor
         if self.kind == "yolox":
             return decode_raw(output, self.height, self.width, floor)
@@ -179,9 +186,9 @@ class Detector(BoxBackend):
         return columns in counts or (rows not in counts and rows < columns)
 
     def _require_valid(self, table: np.ndarray) -> None:
-        """Raise WeightsError for values that show a misread output: networks of other kinds have the same shapes."""
+        """Raise WeightsError if the values show a misread output; other networks can have the same shapes."""
         plausible = np.abs(table[:, :4]) < MAX_EXTENT * max(self.height, self.width)
-        # Some exports, such as RT-DETR's, give fractions of the canvas where YOLO gives pixels.
+        # Some exports, such as RT-DETR's, output fractions of the canvas where YOLO outputs pixels.
         fractions = (table[:, 4] > CONFIDENT).any() and np.abs(table[:, :4]).max() < 2
         if not plausible.all() or fractions or (table[:, 4] > 1.001).any() or (table[:, 5] % 1 != 0).any():
             raise WeightsError(

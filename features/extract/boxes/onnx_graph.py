@@ -1,29 +1,30 @@
-"""What the graph of an ONNX detector reveals at planning time, without running it."""
+"""Static inspection of an ONNX detector's graph at planning time."""
 
 from features.extract.boxes.decode import cells, nanodet_cells
 from features.extract.runtime.onnx_header import OnnxHeader, Shape
 
 FOCUS_CHANNELS = 12  # YOLOX's stem stacks 2 x 2 pixels of three channels
-# Operators that rearrange or scale the values of a head.
+# Operators that only rearrange or scale the values of a head.
 _PASS_THROUGH = {
     *("Cast", "Concat", "Expand", "Flatten", "Gather", "Identity", "Mul", "Pad", "Reshape", "ScatterND", "Slice"),
     *("Split", "Squeeze", "Transpose", "Unsqueeze"),
 }
-# Of these only the first input has values; the others are shapes and indices.
+# For these, only the first input carries values; the others are shapes and indices.
 _WITH_SHAPE_INPUTS = _PASS_THROUGH - {"Concat", "Mul", "ScatterND"}
 
 
 def is_mmdeploy_yolox(header: OnnxHeader) -> bool:
-    """Whether the outputs are boxes and labels, and the first convolution is that of YOLOX's Focus stem."""
+    """Return whether the outputs are boxes and labels, and the first convolution is YOLOX's Focus stem."""
     convolution = next((node for node in header.nodes if node.operator == "Conv"), None)
     kernel = header.initializers.get(convolution.inputs[1], ()) if convolution and convolution.inputs[1:] else ()
     return [len(shape) for shape in header.outputs.values()] == [3, 2] and kernel[1:2] == (FOCUS_CHANNELS,)
 
 
 def was_misread(header: OnnxHeader) -> bool:
-    """Whether releases that took every single output for raw YOLOX or NanoDet-Plus decoded this file wrongly.
+    """Return whether decoder revision 1 misreads this file.
 
-    When in doubt it is True: the boxes are then computed once more.
+    That revision treats any single output as raw YOLOX or NanoDet-Plus. When in doubt the result is True, which only
+    causes the boxes to be recomputed.
     """
     shapes = list(header.outputs.values())
     if len(shapes) != 1 or len(shapes[0]) != 3:
@@ -44,13 +45,13 @@ def _is_grid(rows: int, input_shape: Shape) -> bool:
 
 
 def _decodes_boxes(header: OnnxHeader) -> bool:
-    """Whether the grid is added to the output, or its sizes are exponentiated. A raw head ends in convolutions."""
-    wanted = set(header.outputs)
+    """Return whether the graph adds the grid or exponentiates the sizes. A raw head ends in convolutions."""
+    needed = set(header.outputs)
     for node in reversed(header.nodes):
-        if wanted.isdisjoint(node.outputs):
+        if needed.isdisjoint(node.outputs):
             continue
         if node.operator in ("Add", "Exp"):
             return True
         if node.operator in _PASS_THROUGH:
-            wanted.update(node.inputs[:1] if node.operator in _WITH_SHAPE_INPUTS else node.inputs)
+            needed.update(node.inputs[:1] if node.operator in _WITH_SHAPE_INPUTS else node.inputs)
     return False

@@ -1,4 +1,4 @@
-"""Identifies the output layout of an ONNX detector by its signature: shapes, metadata, and values on a blank image."""
+"""Identification of an ONNX detector's output layout from its shapes, metadata and output on a blank image."""
 
 from collections.abc import Mapping, Sequence
 from typing import Literal
@@ -9,27 +9,27 @@ from features.extract.boxes import ultralytics
 from features.extract.boxes.decode import NANODET_STRIDES, PLUS_BINS, STRIDES, cells, nanodet_cells
 
 Layout = Literal["yolox", "yolox-decoded", "nanodet", "boxes", "yolov5", "ultralytics", "end-to-end"]
-# These take RGB from 0 to 1, with the frame in the centre of the canvas.
+# These layouts take RGB in 0..1, with the frame centred on the canvas.
 CENTRED_RGB: tuple[Layout, ...] = ("yolov5", "ultralytics", "end-to-end")
-# Strides of YOLO heads: the usual one, P6, P2, and the tiny networks of YOLOv3.
+# Strides of YOLO heads: standard, P6, P2 and YOLOv3-tiny.
 PYRAMIDS = (STRIDES, NANODET_STRIDES, (4, *STRIDES), (16, 32))
-ANCHORS = 3  # per cell of YOLOv5 and YOLOv7
+ANCHORS = 3  # per cell, in YOLOv5 and YOLOv7
 TRANSPOSED_COCO = 4 + 80  # columns of a transposed YOLOv8 output; also of a decoded YOLOX with 79 classes
 
 
 def cell_counts(height: int, width: int) -> set[int]:
-    """The numbers of grid cells that a YOLO head can have for an input of this size."""
+    """Return the possible numbers of grid cells of a YOLO head for this input size."""
     return {sum(-(-height // stride) * -(-width // stride) for stride in strides) for strides in PYRAMIDS}
 
 
 def compatible_layouts(shapes: Sequence[tuple[int, ...]], height: int, width: int) -> list[Layout]:
-    """The layouts that can decode outputs of these shapes, which include the batch axis."""
+    """Return the layouts that can decode outputs of these shapes, which include the batch axis."""
     if [len(shape) for shape in shapes] == [3, 2]:
         return ["boxes"] if shapes[0][2] == 5 else []
     levels = nanodet_cells(height, width).values()
     if len(shapes) > 2 and all(len(shape) == 3 and shape[1] in levels for shape in shapes):
         return ["nanodet"]
-    # Further outputs of a YOLO export are feature maps or mask prototypes.
+    # Any further outputs of a YOLO export are feature maps or mask prototypes.
     if len(shapes[0]) != 3 or any(len(shape) < 4 for shape in shapes[1:]):
         return []
     rows, columns = shapes[0][1:]
@@ -47,16 +47,18 @@ def compatible_layouts(shapes: Sequence[tuple[int, ...]], height: int, width: in
 def identify_layout(
     outputs: Sequence[np.ndarray], height: int, width: int, metadata: Mapping[str, str]
 ) -> Layout | None:
-    """The layout of a network, from its outputs for a blank image. None if no signature matches in full."""
+    """Identify the layout from the outputs for a blank image. Return None if no layout matches fully."""
     compatible = compatible_layouts([output.shape for output in outputs], height, width)
     if compatible in ([], ["boxes"], ["nanodet"]):
         return next(iter(compatible), None)
     if len(outputs) > 1 and outputs[1].ndim == 4 and "task" not in metadata:
         return None  # mask coefficients would be read as class scores
-    return _by_grid(outputs, height, width, metadata)
+    return _identify_by_grid(outputs, height, width, metadata)
 
 
-def _by_grid(outputs: Sequence[np.ndarray], height: int, width: int, metadata: Mapping[str, str]) -> Layout | None:
+def _identify_by_grid(
+    outputs: Sequence[np.ndarray], height: int, width: int, metadata: Mapping[str, str]
+) -> Layout | None:
     output = outputs[0][0]
     (rows, columns), counts = output.shape, cell_counts(height, width)
     classes, extra = len(ultralytics.class_names(metadata)), ultralytics.extra_channels(metadata, outputs)
@@ -82,5 +84,5 @@ def _by_grid(outputs: Sequence[np.ndarray], height: int, width: int, metadata: M
 
 
 def _has_pixel_centres(output: np.ndarray, height: int, width: int) -> bool:
-    """Whether the first columns cover the canvas. Raw YOLOX has offsets of about one cell there, NanoDet scores."""
+    """Return whether the first two columns span the canvas. Raw YOLOX has small offsets there, and NanoDet scores."""
     return bool(np.median(np.abs(output[:, :2])) > min(height, width) / 8)

@@ -1,4 +1,4 @@
-"""The feature `boxes`: a detector and motion find boxes in blocks of frames, which go into one table per video."""
+"""The `boxes` recipe and extractor, which merge detections and motion boxes into one table per video."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
@@ -31,15 +31,12 @@ from features.store.invariants import Invariant
 from features.store.table import TableWriter
 from features.validation import only_known
 
-# The presets of `boxes`: the published numbers of each data set, and what stands in for them elsewhere.
+# Sources of the per-dataset settings. LBR-SPR: yuguangnudt/LBR_SPR, fore_det/obj_det_with_motion.py. VEC: the same file
+# in yuguangnudt/VEC_VAD; its Ped1 row is from commit 5f0485d, as later commits omit Ped1. HF2-VAD: LiUzHiAn/hf2vad,
+# which uses VEC's settings with one change for ShanghaiTech. ShanghaiTech-HR is a subset of ShanghaiTech.
 #
-# LBR-SPR: yuguangnudt/LBR_SPR, fore_det/obj_det_with_motion.py. VEC: yuguangnudt/VEC_VAD, the same file; its row for
-# Ped1 comes from an earlier commit (5f0485d), later ones do not know Ped1. HF2-VAD: LiUzHiAn/hf2vad, the rows of VEC
-# with one difference on ShanghaiTech. ShanghaiTech-HR is a part of ShanghaiTech's clips.
-#
-# An area below 1 is a share of the frame's area. A data set that none of them knows gets the geometric mean of the four
-# shares that LBR-SPR uses: 0.0026, or 14 x 14 pixels of 320 x 240.
-
+# An area below 1 is a fraction of the frame. Other datasets use the geometric mean of LBR-SPR's four fractions: 0.0026,
+# or 14 x 14 pixels at 320 x 240.
 OTHER_AREA = 0.0026
 
 LBRSPR = {
@@ -60,7 +57,7 @@ VEC = {
 }
 VEC_OTHER = Keep(score=0.5, min_area=OTHER_AREA, clip=False)
 
-# Parameters of the backend `gradient`.
+# Parameters of the `gradient` backend.
 VEC_GRADIENT = {
     "ucsdped1": {"threshold": 15, "blur": 3, "min_area": 144},
     "ucsdped2": {"threshold": 18, "blur": 3, "min_area": 100},
@@ -71,14 +68,14 @@ VEC_GRADIENT = {
 VEC_GRADIENT_OTHER = {"threshold": 18, "blur": 5, "min_area": OTHER_AREA}
 HF2VAD_GRADIENT_AREA = {"shanghaitech": 1600, "shanghaitech-hr": 1600}
 
-# LBR-SPR's detector: YOLOv3 for pictures of 608 x 608. It also stands in for Cascade R-CNN, which VEC and HF2-VAD have,
-# and which needs compiled operators.
+# LBR-SPR's detector: YOLOv3 at 608 x 608. It also replaces the Cascade R-CNN of VEC and HF2-VAD, which needs compiled
+# operators.
 YOLOV3 = {
     "backend": "mmdet",
     "config": "yolov3_d53_8xb8-ms-608-273e_coco",
     "weights": "yolov3_d53_mstrain-608_273e_coco-139f5633.pth",
 }
-# The one that LBR-SPR has for the larger frames of these data sets: for pictures of 320 x 320.
+# LBR-SPR runs YOLOv3 at 320 x 320 on the datasets with larger frames, listed below.
 YOLOV3_320 = {
     "backend": "mmdet",
     "config": "yolov3_d53_8xb8-320-273e_coco",
@@ -90,28 +87,28 @@ PRESETS: dict[str, dict[str, dict[str, Any]]] = {
     "lbrspr": {"detector": YOLOV3, "motion": {"backend": "flow"}},  # CVPR 2022
     "vec": {"detector": YOLOV3, "motion": {"backend": "gradient"}},  # ACM MM 2020
     "hf2vad": {"detector": YOLOV3, "motion": {"backend": "gradient"}},  # ICCV 2021
-    # Ours, for running without weights. A higher threshold than VEC's leaves most shadows out. A tall closing joins the
-    # pieces of people, who stand upright.
+    # This project's preset, which needs no weights. A higher threshold than VEC's excludes most shadows. A tall closing
+    # kernel joins the fragments of upright people.
     "motion": {"motion": {"backend": "gradient", "threshold": 25, "join": (3, 15), "wrap": False}},
     **{name: {"detector": detector} for name, detector in DETECTORS.items()},
 }
 
 
 def published_backends(preset: Any, dataset: str) -> Mapping[str, Mapping[str, Any]]:
-    """What a preset says of its `detector` and its `motion`; nothing without a preset."""
+    """Return a preset's `detector` and `motion` parameters for a dataset; empty if there is no preset."""
     if preset is None:
         return {}
     only_known("boxes", [preset], PRESETS, "preset")
-    found = PRESETS[preset]
-    if found.get("detector") == YOLOV3 and dataset in SEEN_AT_320:
-        found = found | {"detector": YOLOV3_320}
+    backends = PRESETS[preset]
+    if backends.get("detector") == YOLOV3 and dataset in SEEN_AT_320:
+        backends = backends | {"detector": YOLOV3_320}
     if preset == "hf2vad" and dataset in HF2VAD_GRADIENT_AREA:
-        return found | {"motion": found["motion"] | {"min_area": HF2VAD_GRADIENT_AREA[dataset]}}
-    return found
+        return backends | {"motion": backends["motion"] | {"min_area": HF2VAD_GRADIENT_AREA[dataset]}}
+    return backends
 
 
 def published_keep(preset: str | None, dataset: str) -> Keep:
-    """Which detections a preset keeps; LBR-SPR's rule where it says nothing of them."""
+    """Return a preset's detection thresholds for a dataset, defaulting to LBR-SPR's."""
     if preset in ("vec", "hf2vad"):
         return VEC.get(dataset, VEC_OTHER)
     return LBRSPR.get(dataset, LBRSPR_OTHER)
@@ -122,25 +119,25 @@ ENTRY_KEYS = ("preset", "backend", "detector", "motion", *Keep.model_fields)
 
 
 class Boxes(Extractor):
-    """Finds the boxes of each frame with one backend after the other. Each gets the boxes that were found before.
+    """Runs the box backends in order on each frame, passing each the boxes found so far.
 
-    `keep` chooses among a detector's boxes; None keeps all. `classes` are those of a detector, unless they are COCO's.
+    `keep` filters the detector's boxes; None keeps all. `classes` holds the detector's classes unless they are COCO's.
     """
 
     def __init__(self, backends: Sequence[BoxBackendRecipe], keep: Keep | None, machine: Machine) -> None:
         self.backends = [(recipe.load(machine), recipe.origin) for recipe in backends]
         self.keep, self.batch = keep, machine.batch
-        named = [recipe.classes for recipe in backends if recipe.origin == DETECTOR]
-        self.classes = next((classes for classes in named if [*classes.values()] != [*COCO80]), None)
+        detector_classes = [recipe.classes for recipe in backends if recipe.origin == DETECTOR]
+        self.classes = next((classes for classes in detector_classes if [*classes.values()] != [*COCO80]), None)
 
     def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:
-        """Write the table `boxes`. Only a few frames are in memory."""
+        """Write the `boxes` table, keeping only a few frames in memory."""
         table = TableWriter(out, "boxes", COLUMNS)
         counts = np.zeros(3, int)
         for block in blocks_with_neighbours(video, block_rows(video.height, video.width, self.batch)):
-            for found in self.find(block):
-                table.frame(found)
-                counts += np.bincount(found[:, 6].astype(int), minlength=3)
+            for boxes in self.find(block):
+                table.frame(boxes)
+                counts += np.bincount(boxes[:, 6].astype(int), minlength=3)
             progress(block.numbers.stop)
         table.close()
         out.note(boxes=dict(zip(("detector", "motion", "imported"), counts.tolist(), strict=True)))
@@ -148,24 +145,24 @@ class Boxes(Extractor):
             out.note(classes=self.classes)
 
     def find(self, block: Block) -> list[np.ndarray]:
-        """float32 (k, 7) for each frame of a block, with the columns of the table."""
+        """Return float32 (k, 7) rows of the `boxes` table for each frame of a block."""
         height, width = block.frames.shape[1:3]
-        found = [np.empty((0, 7), np.float32)] * len(block.numbers)
+        boxes = [np.empty((0, 7), np.float32)] * len(block.numbers)
         for backend, origin in self.backends:
-            tables = backend.boxes(block, found)
+            tables = backend.boxes(block, boxes)
             if origin == DETECTOR and self.keep is not None:
                 tables = [self.keep.choose(rows, height, width) for rows in tables]
-            found = [
-                np.concatenate([known, np.column_stack([rows, np.full(len(rows), origin, np.float32)])])
-                for known, rows in zip(found, tables, strict=True)
+            boxes = [
+                np.concatenate([earlier, np.column_stack([rows, np.full(len(rows), origin, np.float32)])])
+                for earlier, rows in zip(boxes, tables, strict=True)
             ]
-        return found
+        return boxes
 
 
 class BoxesRecipe(OnFrames):
-    """Boxes of each frame: the detections that `keep` chooses, then motion where there is no detection.
+    """Per-frame boxes: the detections that pass `keep`, plus motion boxes where nothing was detected.
 
-    Imported boxes are final: `keep` is None, and nothing is dropped.
+    Imported boxes are not filtered, and `keep` is None for them.
     """
 
     kind: ClassVar[str] = "boxes"
@@ -179,39 +176,39 @@ class BoxesRecipe(OnFrames):
 
     @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "BoxesRecipe":
-        """The recipe for a config entry, e.g. `yolo`, `FILE.onnx` or `{preset: lbrspr, detector: FILE.onnx}`."""
-        entry = _entry(choice)
+        """Build the recipe from a config entry: `yolo`, `FILE.onnx`, `{preset: lbrspr, detector: FILE.onnx}`, ..."""
+        entry = _normalise_entry(choice)
         preset = entry.pop("preset", None)
-        published = published_backends(preset, context.dataset)
+        defaults = published_backends(preset, context.dataset)
         only_known("boxes", entry, ENTRY_KEYS)
-        detector = _backend("detector", published, entry, context)
-        motion = _backend("motion", published, entry, context)
+        detector = _resolve_backend("detector", defaults, entry, context)
+        motion = _resolve_backend("motion", defaults, entry, context)
         if detector is None and motion is None:
-            raise ConfigError("boxes: neither a detector nor motion; name a preset, e.g. boxes: motion")
-        keep = _keep(detector, published_keep(preset, context.dataset), entry)
+            raise ConfigError("boxes: neither a detector nor motion is set; choose a preset, e.g. boxes: motion")
+        keep = _resolve_keep(detector, published_keep(preset, context.dataset), entry)
         return cls(frames=pixels_of(context), detector=detector, motion=motion, keep=keep)
 
     @property
     def backends(self) -> tuple[BoxBackendRecipe, ...]:
-        """The recipes of its backends, the detector's first."""
+        """The backend recipes, detector first."""
         return tuple(part for part in (self.detector, self.motion) if part is not None)
 
     @property
     def invariants(self) -> tuple[Invariant, ...]:
-        """Corners near the frame, scores from 0 to 1, and known labels."""
+        """Corners must be near the frame, scores in 0..1, and labels known."""
         return box_invariants("boxes", self.detector)
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
-        """About a dozen rows of seven float32 for each frame, and the offsets."""
+        """Estimate the size as a dozen rows of seven float32 values per frame, plus offsets."""
         return frames * (USUAL_BOXES * len(COLUMNS) * 4 + 8)
 
     def load(self, machine: Machine) -> Boxes:
-        """The extractor, with the detector loaded."""
+        """Load the detector and return the extractor."""
         return Boxes(self.backends, self.keep, machine)
 
 
-def _entry(choice: str | Mapping[str, Any]) -> dict[str, Any]:
-    """The choice as a mapping. A single backend becomes the value of its role."""
+def _normalise_entry(choice: str | Mapping[str, Any]) -> dict[str, Any]:
+    """Normalise a config entry to a mapping. A lone backend is nested under its role."""
     if isinstance(choice, str) and choice.endswith(".onnx"):
         return {"detector": choice}
     reject_checkpoint_entry("boxes", choice)
@@ -223,7 +220,7 @@ def _entry(choice: str | Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _nest_detector_parameters(entry: dict[str, Any]) -> dict[str, Any]:
-    """Rewrite `{preset: yolo, weights: F}` as `{preset: yolo, detector: {weights: F}}`, for presets of one detector."""
+    """Rewrite `{preset: yolo, weights: F}` as `{preset: yolo, detector: {weights: F}}` for single-detector presets."""
     detector = DETECTORS.get(str(entry.get("preset")))
     if detector is None or "detector" in entry:
         return entry
@@ -232,15 +229,15 @@ def _nest_detector_parameters(entry: dict[str, Any]) -> dict[str, Any]:
     return {name: value for name, value in entry.items() if name in ENTRY_KEYS} | {"detector": parameters}
 
 
-def _backend(
-    role: str, published: Mapping[str, Mapping[str, Any]], entry: Mapping[str, Any], context: Context
+def _resolve_backend(
+    role: str, defaults: Mapping[str, Mapping[str, Any]], entry: Mapping[str, Any], context: Context
 ) -> BoxBackendRecipe | None:
-    """The recipe of the backend in a role, `detector` or `motion`."""
-    parameters = _parameters(role, published.get(role), entry)
+    """Build the backend recipe for a role, `detector` or `motion`."""
+    parameters = _role_parameters(role, defaults.get(role), entry)
     if parameters is None:
         return None
     if "backend" not in parameters:
-        raise ConfigError(f"boxes: {role} names no backend; there are: {', '.join(sorted(names('boxes')))}")
+        raise ConfigError(f"boxes: {role} has no backend; choose from: {', '.join(sorted(names('boxes')))}")
     name = str(parameters.pop("backend"))
     backend: type[BoxBackendRecipe] = find("boxes", name)
     if (backend.origin == MOTION) != (role == "motion"):
@@ -249,27 +246,27 @@ def _backend(
     return backend.configured(parameters, context)
 
 
-def _parameters(role: str, published: Mapping[str, Any] | None, entry: Mapping[str, Any]) -> dict[str, Any] | None:
-    """The preset's parameters of a role, changed by the entry. Another backend in the entry replaces them all."""
-    wish = entry.get(role, published)
-    if wish in OFF:
+def _role_parameters(role: str, defaults: Mapping[str, Any] | None, entry: Mapping[str, Any]) -> dict[str, Any] | None:
+    """Merge the config entry into the preset's parameters for a role. A different backend replaces them all."""
+    setting = entry.get(role, defaults)
+    if setting in OFF:
         return None
-    if isinstance(wish, str):
-        wish = {"backend": "onnx", "weights": wish} if wish.endswith(".onnx") else {"backend": wish}
-    if not isinstance(wish, Mapping):
-        raise ConfigError(f"boxes: {role} is {wish!r}, expected off, a backend's name, or a mapping with 'backend'")
-    if published is None or wish.get("backend", published["backend"]) != published["backend"]:
-        return dict(wish)
-    return {**published, **wish}
+    if isinstance(setting, str):
+        setting = {"backend": "onnx", "weights": setting} if setting.endswith(".onnx") else {"backend": setting}
+    if not isinstance(setting, Mapping):
+        raise ConfigError(f"boxes: {role} is {setting!r}, expected off, a backend name, or a mapping with 'backend'")
+    if defaults is None or setting.get("backend", defaults["backend"]) != defaults["backend"]:
+        return dict(setting)
+    return {**defaults, **setting}
 
 
-def _keep(detector: BoxBackendRecipe | None, published: Keep, entry: Mapping[str, Any]) -> Keep | None:
-    """The published thresholds, changed by the entry."""
-    wished = {field: entry[field] for field in Keep.model_fields if field in entry}
+def _resolve_keep(detector: BoxBackendRecipe | None, defaults: Keep, entry: Mapping[str, Any]) -> Keep | None:
+    """Return the preset's detection thresholds, overridden by the config entry."""
+    overrides = {field: entry[field] for field in Keep.model_fields if field in entry}
     if detector is None or detector.origin == IMPORTED:
-        if wished:
+        if overrides:
             raise ConfigError(
-                f"boxes: {', '.join(wished)} can only choose among a detector's boxes, and there is no detector"
+                f"boxes: {', '.join(overrides)} can only filter a detector's boxes, but no detector is set"
             )
         return None
-    return checked(Keep, "boxes", published.model_dump() | wished)
+    return checked(Keep, "boxes", defaults.model_dump() | overrides)

@@ -1,4 +1,4 @@
-"""Chooses detections by score, area and cover: steps 1 and 2 of LBR-SPR (fore_det/obj_det_with_motion.py)."""
+"""Filtering of detections by score, area and coverage: steps 1 and 2 of LBR-SPR (fore_det/obj_det_with_motion.py)."""
 
 import numpy as np
 from pydantic import Field
@@ -7,12 +7,12 @@ from features.extract.parameters import Part
 
 
 class Keep(Part):
-    """The thresholds.
+    """Thresholds that decide which detections are kept.
 
-    score     a detection needs a higher score
-    min_area  least area of a box, with the pixels of both borders: in pixels, or below 1 as a share of the frame
-    cover     a box is dropped if a larger one covers more than this share of it
-    clip      negative corners become 0, as in LBR-SPR; VEC leaves them
+    score     a detection must score above this
+    min_area  minimum box area, counting both border pixels, in pixels or, if below 1, as a fraction of the frame
+    cover     a box is dropped if a larger box covers more than this fraction of it
+    clip      set negative coordinates to 0, as LBR-SPR does and VEC does not
     """
 
     score: float = Field(ge=0, le=1)
@@ -21,25 +21,26 @@ class Keep(Part):
     clip: bool = True
 
     def choose(self, boxes: np.ndarray, height: int, width: int) -> np.ndarray:
-        """The chosen rows of detections (k, 6) in a frame of this size, smallest first."""
+        """Filter the detections (k, 6) of a frame of this size. The result is sorted by ascending area."""
         min_area = pixels(self.min_area, height, width)
         return uncovered(large_and_sure(boxes, self.score, min_area, self.clip), self.cover)
 
 
 def pixels(area: float, height: int, width: int) -> float:
-    """An area in pixels. Numbers below 1 are a share of the frame's area."""
+    """Convert an area to pixels. Values below 1 are a fraction of the frame."""
     return area * height * width if area < 1 else area
 
 
 def areas(boxes: np.ndarray) -> np.ndarray:
-    """Areas (k,) of boxes (k, 4 or more). As published, the pixels of both borders count."""
+    """Return the areas (k,) of boxes (k, 4 or more). Both border pixels count, as in the reference code."""
     return np.asarray((boxes[:, 2] - boxes[:, 0] + 1) * (boxes[:, 3] - boxes[:, 1] + 1))
 
 
 def large_and_sure(boxes: np.ndarray, score: float, min_area: float, clip: bool = True) -> np.ndarray:
-    """The rows of boxes (k, 6: x1, y1, x2, y2, score, label) above a score, and with at least this area.
+    """Keep the boxes (k, 6: x1, y1, x2, y2, score, label) that score above `score` and have at least `min_area`.
 
-    `clip` sets negative corners to 0 (LBR-SPR does so, VEC does not). The right and lower sides are never clipped.
+    `clip` sets negative coordinates to 0, as LBR-SPR does and VEC does not. Boxes are never clipped at the right or
+    bottom of the frame.
     """
     kept = boxes[(boxes[:, 4] > score) & (areas(boxes) >= min_area)]
     if clip:
@@ -48,10 +49,7 @@ def large_and_sure(boxes: np.ndarray, score: float, min_area: float, clip: bool 
 
 
 def uncovered(boxes: np.ndarray, threshold: float) -> np.ndarray:
-    """The rows of boxes (k, 4 or more) that no larger box covers, smallest first.
-
-    A box is dropped if a larger one covers more than `threshold` of its area.
-    """
+    """Drop each box (k, 4 or more) of which a larger box covers more than `threshold`. Sort by ascending area."""
     area = areas(boxes)
     order = np.argsort(area)
     boxes, area = boxes[order], area[order]

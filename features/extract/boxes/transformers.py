@@ -1,4 +1,4 @@
-"""Detectors of Hugging Face's hub: DETR, RT-DETR, YOLOS and their kin, by `transformers`."""
+"""The `transformers` backend: DETR, RT-DETR, YOLOS and related detectors from the Hugging Face Hub."""
 
 from collections.abc import Mapping, Sequence
 from itertools import pairwise
@@ -16,18 +16,18 @@ from features.extract.runtime.devices import inference
 from features.recipe import Context
 from features.validation import only_known
 
-# The usual detector where classes matter. With this side it finds the same vehicles as with its own, in a third of the
-# time.
+# The default detector when classes matter. At this size it finds the same vehicles as at its native size, in a third of
+# the time.
 DETR = {"backend": "transformers", "model": "facebook/detr-resnet-50", "side": 480}
 MAX_SIDE = 4096
 
 
 class TransformersRecipe(hub_models.HubRecipe, BoxBackendRecipe):
-    """A detector. Labels are the numbers of its classes.
+    """A Hugging Face detector. Labels are the model's class indices.
 
-    side   length of the picture's shorter side in pixels, for more speed; None: as the model's files say
-    floor  boxes with this score or a lower one are dropped
-    only   names of the classes that are kept, e.g. `[person, bicycle]`; without it, all
+    side   length in pixels of the input's shorter side, to trade accuracy for speed; None uses the model's setting
+    floor  score threshold; boxes at or below it are dropped
+    only   class names to keep, e.g. `[person, bicycle]`; all by default
     """
 
     task: ClassVar[str] = "ObjectDetection"
@@ -40,7 +40,7 @@ class TransformersRecipe(hub_models.HubRecipe, BoxBackendRecipe):
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
-        """The recipe, with the model by name. Raises ConfigError also for a class that the model does not know."""
+        """Build the recipe and look up the model. Raises ConfigError if `only` names a class that the model lacks."""
         recipe = super().configured(parameters, context)
         if not is_placeholder(recipe.model):
             only_known(recipe.model.name, recipe.only, sorted({*recipe.classes.values()}), "class")
@@ -49,46 +49,47 @@ class TransformersRecipe(hub_models.HubRecipe, BoxBackendRecipe):
 
     @property
     def classes(self) -> Mapping[int, str]:
-        """Label -> name. Persons are 1 in DETR, and 0 in others. A model that is missing is planned with COCO's."""
+        """Class names by label; person is 1 in DETR and 0 elsewhere. A missing model is planned with COCO's classes."""
         return super().classes if is_placeholder(self.model) else hub_models.classes(self.model)
 
 
 class Transformers(BoxBackend):
-    """Detections of a network of the hub."""
+    """Runs a Hugging Face detector."""
 
     def __init__(self, recipe: TransformersRecipe, machine: Machine) -> None:
         self.floor, self.batch, self.device = recipe.floor, machine.batch, machine.device
         self.network = recipe.built().to(machine.device)
         self.reader = hub_models.picture_reader(recipe.model)
         self.size = seen_size(self.reader.size, recipe.side)
-        wanted = [label for label, name in recipe.classes.items() if name in recipe.only]
-        self.kept = wanted if recipe.only else None
+        labels = [label for label, name in recipe.classes.items() if name in recipe.only]
+        self.kept = labels if recipe.only else None
 
     def boxes(self, block: Block, found: Sequence[np.ndarray]) -> list[np.ndarray]:
-        """One table for each frame, best score first."""
+        """Return one table per frame, sorted by descending score."""
         return self.detect(list(block.frames))
 
     def detect(self, frames: Sequence[np.ndarray]) -> list[np.ndarray]:
-        """float32 (k, 6) for each frame (h, w, 3) RGB: corners in the frame, score, label; best score first.
+        """Detect objects in RGB frames (h, w, 3).
 
-        The frames have one size: a picture that is padded to the size of another gets other boxes.
+        Returns float32 (k, 6) per frame: corners in frame pixels, score and label, sorted by descending score. All
+        frames must have the same size, because padding an image changes its boxes.
         """
-        found: list[np.ndarray] = []
+        detections: list[np.ndarray] = []
         for start in range(0, len(frames), self.batch):
-            some = list(frames[start : start + self.batch])
-            given = self.reader(images=some, size=self.size, input_data_format="channels_last", return_tensors="pt")
+            batch = list(frames[start : start + self.batch])
+            inputs = self.reader(images=batch, size=self.size, input_data_format="channels_last", return_tensors="pt")
             with inference(self.device):
-                results = self.network(**given.to(self.device))
-                sizes = [frame.shape[:2] for frame in some]
+                results = self.network(**inputs.to(self.device))
+                sizes = [frame.shape[:2] for frame in batch]
                 tables = self.reader.post_process_object_detection(results, threshold=self.floor, target_sizes=sizes)
-            found += map(_rows, tables)
-        return found if self.kept is None else [rows[np.isin(rows[:, 5], self.kept)] for rows in found]
+            detections += map(_to_rows, tables)
+        return detections if self.kept is None else [rows[np.isin(rows[:, 5], self.kept)] for rows in detections]
 
 
 def require_valid_side(model: str, config: Mapping[str, Any], side: int | None) -> None:
-    """Raise ConfigError if RT-DETR or a related network cannot take a square input of this side.
+    """Raise ConfigError if RT-DETR or a related network cannot take a square input of this size.
 
-    Each level of its feature pyramid must be exactly twice as large as the next. It also selects its queries among the
+    Each feature pyramid level must be exactly twice as large as the next. The network also selects its queries from the
     cells of all levels, so there must be enough cells.
     """
     strides = sorted(config.get("feat_strides") or ())
@@ -110,7 +111,7 @@ def require_valid_side(model: str, config: Mapping[str, Any], side: int | None) 
 
 
 def seen_size(stated: Mapping[str, Any], side: int | None) -> dict[str, int]:
-    """The size that a reader is told, with another shorter side. The limit of the longer side changes with it."""
+    """Return the image processor's `size` with the shorter side set to `side` and the longer side's limit scaled."""
     size = {name: int(value) for name, value in dict(stated).items() if value is not None}
     if side is None:
         return size
@@ -120,7 +121,7 @@ def seen_size(stated: Mapping[str, Any], side: int | None) -> dict[str, int]:
     return {"shortest_edge": side} | ({"longest_edge": limit} if limit else {})
 
 
-def _rows(table: Mapping[str, Any]) -> np.ndarray:
+def _to_rows(table: Mapping[str, Any]) -> np.ndarray:
     columns = [table[name].float().cpu().numpy() for name in ("boxes", "scores", "labels")]
     rows = np.column_stack(columns).astype(np.float32)
     return rows[np.argsort(-rows[:, 4], kind="stable")]

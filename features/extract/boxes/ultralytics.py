@@ -12,7 +12,7 @@ USUAL_SIZE = (640, 640)
 
 
 def centred_letterbox(frame: np.ndarray, height: int, width: int) -> tuple[np.ndarray, float, np.ndarray]:
-    """The frame (h, w, 3) scaled into the centre of a grey canvas, the scale, and the offset (x, y, x, y) of a box."""
+    """Resize a frame (h, w, 3) into the centre of a grey canvas. Return the canvas, scale and offset (x, y, x, y)."""
     canvas, ratio = letterbox(frame, height, width)
     top = (height - max(1, int(frame.shape[0] * ratio))) // 2
     left = (width - max(1, int(frame.shape[1] * ratio))) // 2
@@ -20,14 +20,14 @@ def centred_letterbox(frame: np.ndarray, height: int, width: int) -> tuple[np.nd
 
 
 def unit_rgb_input(canvases: np.ndarray) -> np.ndarray:
-    """float32 (b, 3, h, w), RGB from 0 to 1, from uint8 (b, h, w, 3) RGB."""
+    """Convert uint8 (b, h, w, 3) RGB to float32 (b, 3, h, w) RGB in 0..1."""
     return np.ascontiguousarray(canvases.transpose(0, 3, 1, 2), np.float32) / np.float32(255)
 
 
 def decode_ultralytics(output: np.ndarray, floor: float) -> np.ndarray:
-    """float32 (k, 6): corners on the canvas, score, label, from an output (4 + classes, cells) before NMS.
+    """Decode a pre-NMS output (4 + classes, cells) to float32 (k, 6): corners on the canvas, score, label.
 
-    Rows 0 to 3 are centre and size in pixels; the others are class scores. A cell gives its best class.
+    Rows 0 to 3 are the centre and size in pixels, and the rest are class scores. Each cell gives its best class.
     """
     cells = output.T[output[4:].max(axis=0) > floor]
     centre, half, scores = cells[:, :2], cells[:, 2:4] / 2, cells[:, 4:]
@@ -35,13 +35,13 @@ def decode_ultralytics(output: np.ndarray, floor: float) -> np.ndarray:
 
 
 def decode_with_objectness(output: np.ndarray, floor: float) -> np.ndarray:
-    """float32 (k, 6), as of `decode_ultralytics`, from YOLOv5's output (rows, 5 + classes); column 4 is objectness."""
+    """Like `decode_ultralytics`, for a YOLOv5 output (rows, 5 + classes) with the objectness in column 4."""
     rows = output[output[:, 4] > floor]
     return decode_ultralytics(np.column_stack([rows[:, :4], rows[:, 4:5] * rows[:, 5:]]).T, floor)
 
 
 def class_names(metadata: Mapping[str, str]) -> tuple[str, ...]:
-    """The class names in an ONNX file's metadata, by label; () if it has none.
+    """Return the class names in an ONNX file's metadata in label order, or () if there are none.
 
     >>> class_names({"names": "{1: 'person', 0: 'head'}"}), class_names({"names": '["cat"]'})
     (('head', 'person'), ('cat',))
@@ -54,17 +54,17 @@ def class_names(metadata: Mapping[str, str]) -> tuple[str, ...]:
 
 
 def export_size(metadata: Mapping[str, str]) -> tuple[int, int]:
-    """Height and width for a file with dynamic shapes: those of its export, else 640 x 640."""
+    """Return the input height and width for a file with dynamic shapes: its export size, or 640 x 640."""
     return _positive_pair(metadata, "imgsz") or USUAL_SIZE
 
 
 def keypoint_shape(metadata: Mapping[str, str]) -> tuple[int, int] | None:
-    """The number of keypoints of a pose model and of values for each; None for other models."""
+    """Return (keypoints, values per keypoint) for a pose model, and None for other models."""
     return _positive_pair(metadata, "kpt_shape")
 
 
 def extra_channels(metadata: Mapping[str, str], outputs: Sequence[np.ndarray]) -> int:
-    """The number of keypoint values or mask coefficients that follow the class scores of each detection."""
+    """Return the number of keypoint values or mask coefficients after each detection's class scores."""
     if metadata.get("task") == "segment" and len(outputs) == 2 and outputs[1].ndim == 4:
         return int(outputs[1].shape[1])
     return math.prod(keypoint_shape(metadata) or (0,))

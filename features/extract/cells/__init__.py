@@ -1,1 +1,1 @@
-"""The feature `cells`: motion and foreground on a grid over each frame."""
+"""The `cells` feature: motion and foreground statistics on a grid over each frame."""

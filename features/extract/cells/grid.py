@@ -1,4 +1,4 @@
-"""A grid of cells that divides a frame evenly: from pixels to cells, and back."""
+"""Conversion between pixels and the cells of a grid that divides a frame evenly."""
 
 import cv2
 import numpy as np
@@ -7,22 +7,22 @@ Grid = tuple[int, int]
 
 
 def grid_of(height: int, width: int, side: float) -> Grid:
-    """Rows and columns of cells that are about `side` pixels wide and high."""
+    """Return the rows and columns of a grid whose cells are about `side` pixels square."""
     return max(1, round(height / side)), max(1, round(width / side))
 
 
 def in_cells(values: np.ndarray, grid: Grid) -> np.ndarray:
-    """float32 (rows, columns, ...): the mean of an array (height, width, ...) in each cell.
+    """Average an array (height, width, ...) over each cell, giving float32 (rows, columns, ...).
 
-    Of a mask, that is the share of the cell that it covers.
+    For a mask, this is the fraction of each cell that it covers.
     """
     planes = values.reshape(*values.shape[:2], -1).astype(np.float32)
-    # OpenCV takes up to four planes at a time.
+    # OpenCV resizes at most four channels at a time.
     parts = [np.ascontiguousarray(planes[..., start : start + 4]) for start in range(0, planes.shape[2], 4)]
-    found = np.dstack([cv2.resize(part, grid[::-1], interpolation=cv2.INTER_AREA) for part in parts])
-    return found.reshape(*grid, *values.shape[2:])
+    means = np.dstack([cv2.resize(part, grid[::-1], interpolation=cv2.INTER_AREA) for part in parts])
+    return means.reshape(*grid, *values.shape[2:])
 
 
 def in_pixels(cells: np.ndarray, height: int, width: int) -> np.ndarray:
-    """float32 (height, width): each pixel has the number of its cell."""
+    """Upsample cell values to float32 (height, width) by nearest neighbour."""
     return np.asarray(cv2.resize(cells.astype(np.float32), (width, height), interpolation=cv2.INTER_NEAREST))

@@ -1,4 +1,4 @@
-"""The feature `cells`: in each cell of a grid, how much moves, in which directions, and how fast."""
+"""The `cells` recipe and extractor: a flow direction histogram, foreground fraction and mean speed per grid cell."""
 
 from collections.abc import Mapping
 from typing import Any, ClassVar
@@ -21,17 +21,17 @@ from features.validation import only_known
 
 DIRECTIONS = 8
 COLUMNS = ("still", *(f"to_{45 * number}" for number in range(DIRECTIONS)), "foreground", "speed")
-STEPS = 200  # of the stored numbers, in a whole; so the speed ends at 163 pixels per frame
+STEPS = 200  # quantisation steps per unit; in int16, this limits the speed to 163 pixels per frame
 CHUNK_ROWS = 32
 
 
 class CellsRecipe(PlainRecipe, OnFrames, Extractor):
-    """What sudhir5595/Anomaly_Detection measures in blocks of 10 x 10 pixels, from the store's flow.
+    """The 10 x 10 pixel block statistics of sudhir5595/Anomaly_Detection, computed from stored flow.
 
-    Foreground is what differs from a background that is learned on the way (KaewTraKulPong & Bowden, AVBS 2001).
+    The foreground comes from online mixture-of-Gaussians background subtraction (KaewTraKulPong & Bowden, AVBS 2001).
 
-    size   side of a cell in pixels, about: the grid divides the frame evenly
-    still  flow shorter than this many pixels has no direction
+    size   approximate cell size in pixels; the grid divides the frame evenly
+    still  flow magnitude in pixels below which a pixel counts as still and has no direction
     """
 
     kind: ClassVar[str] = "cells"
@@ -43,60 +43,62 @@ class CellsRecipe(PlainRecipe, OnFrames, Extractor):
 
     @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "CellsRecipe":
-        """The recipe for a config entry: `grid`, or a mapping with `size` and `still`."""
+        """Build the recipe from `grid` or a mapping with `size` and `still`."""
         if isinstance(choice, str):
             only_known("cells", [choice], ["grid"], "preset")
         if "flow" not in context.recipes:
-            raise ConfigError("cells needs flow; add it below 'features' in the config")
+            raise ConfigError("cells needs flow; add it under 'features' in the config")
         entry = {} if isinstance(choice, str) else dict(choice)
         only_known("cells", entry, ["size", "still"])
         return checked(cls, "cells", {"frames": pixels_of(context), "flow": context.recipes["flow"], **entry})
 
     @property
     def reads(self) -> tuple[str, ...]:
-        """The flow, and stored frames if these differ from the video's."""
+        """The upstream features: flow, and stored frames if they differ from the video's."""
         return ("flow", *self.frames.needed)
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
-        """Two bytes for each number, less what compression saves: four fifths."""
+        """Estimate the size as two bytes per value, of which compression saves four fifths."""
         return frames * int(np.prod(grid_of(height, width, self.size))) * len(COLUMNS) * 2 // 5
 
     def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:
         """Write `cells` (frames, rows, columns, 11).
 
-        The shares of the cell's pixels that are still, that move in each of 8 directions (0 is right, 90 down), and
-        that are foreground; and the mean length of the flow in pixels.
+        The values are the fractions of a cell's pixels that are still, that move in each of 8 directions (0 is right,
+        90 is down) and that are foreground, followed by the mean flow magnitude in pixels.
         """
         rows, columns = grid_of(video.height, video.width, self.size)
         dims = ("frame", "row", "column", "number")
         shape = (rows, columns, len(COLUMNS))
         out.add(ArraySpec("cells", "int16", shape, CHUNK_ROWS, dims, scale_factor=1 / STEPS, columns=COLUMNS))
-        background = _background()
+        background = _background_subtractor()
         flows = frame_flows(video.upstream["flow"]["flow"], range(video.frames))
         done = 0
         for block in video.blocks(block_rows(video.height, video.width, CHUNK_ROWS)):
-            found = [self._cells(frame, next(flows), background) for frame in block]
-            out.append("cells", np.stack(found))
+            cells = [self._cells(frame, next(flows), background) for frame in block]
+            out.append("cells", np.stack(cells))
             done += len(block)
             progress(done)
 
     def _cells(self, frame: np.ndarray, flow: np.ndarray, background: Any) -> np.ndarray:
-        """float32 (rows, columns, 11)."""
+        """Update the background model and return the frame's cell statistics, float32 (rows, columns, 11)."""
         foreground = background.apply(cv2.cvtColor(frame, cv2.COLOR_RGB2GRAY)) > 0
         return measured(np.nan_to_num(flow), foreground, self.size, self.still)
 
 
 def measured(flow: np.ndarray, foreground: np.ndarray, size: int, still: float) -> np.ndarray:
-    """float32 (rows, columns, 11) from the flow (height, width, 2) and the foreground, bool (height, width)."""
+    """Compute float32 (rows, columns, 11) cell statistics from flow (h, w, 2) and a bool foreground mask (h, w)."""
     speed = np.hypot(flow[..., 0], flow[..., 1])
-    # Each direction is the middle of its 45 degrees.
-    towards = np.rint(np.arctan2(flow[..., 1], flow[..., 0]) * (DIRECTIONS / (2 * np.pi))).astype(np.int8) % DIRECTIONS
-    moving = np.where(speed < still, -1, towards)
-    parts = [moving == number for number in range(-1, DIRECTIONS)]
-    return in_cells(np.stack([*parts, foreground, speed], axis=-1), grid_of(speed.shape[0], speed.shape[1], size))
+    # Each direction is the centre of a 45-degree bin.
+    direction = (
+        np.rint(np.arctan2(flow[..., 1], flow[..., 0]) * (DIRECTIONS / (2 * np.pi))).astype(np.int8) % DIRECTIONS
+    )
+    bins = np.where(speed < still, -1, direction)
+    histogram = [bins == index for index in range(-1, DIRECTIONS)]
+    return in_cells(np.stack([*histogram, foreground, speed], axis=-1), grid_of(speed.shape[0], speed.shape[1], size))
 
 
-def _background() -> Any:
+def _background_subtractor() -> Any:
     if not hasattr(cv2, "bgsegm"):
         raise PackageMissing("cells needs OpenCV's extra modules; install opencv-contrib-python-headless")
     return cv2.bgsegm.createBackgroundSubtractorMOG()

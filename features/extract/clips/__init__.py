@@ -1,1 +1,1 @@
-"""Clip features: a network turns each short part of a video into a vector."""
+"""The `clips` feature: one embedding per short clip of a video, from networks such as I3D and CLIP."""

@@ -1,4 +1,4 @@
-"""What a backend of `clips` is: it turns a video into the features of its clips."""
+"""The interface of `clips` backends: a video in, clip embeddings out."""
 
 from abc import abstractmethod
 from collections.abc import Iterator
@@ -11,24 +11,24 @@ from features.extract.clips.table import ClipRows, ClipsWriter
 from features.extract.feature import BackendRecipe, Extractor, Progress, VideoInput
 from features.store.artifact import ArtifactWriter
 
-# Describes the values of clip features in a few numbers. These tell input scaling, network and normalisation.
-
 
 class ValueStatistics:
-    """Statistics of a video's features, which come piece by piece. A feature is the vector of one crop of one clip.
+    """Running statistics of a video's embeddings, one per crop of each clip.
 
-    smallest, largest  of all numbers
+    They help to identify the input scaling, network and normalisation behind a set of features.
+
+    smallest, largest  minimum and maximum over all values
     """
 
     def __init__(self) -> None:
         self.smallest, self.largest = np.inf, -np.inf
-        self._shortest, self._longest = np.inf, -np.inf
+        self._min_norm, self._max_norm = np.inf, -np.inf
         self._clips = self._channels = self._zeros = 0
         self._sum = self._squares = self._norms = 0.0
         self._crops = np.zeros(1)
 
     def add(self, features: np.ndarray) -> None:
-        """Some more: (clips, crops, channels), at least one clip."""
+        """Add a block of features (clips, crops, channels) with at least one clip."""
         values = np.asarray(features, np.float64)
         norms = np.linalg.norm(values, axis=2)
         crops = values.sum(axis=(0, 2))
@@ -41,8 +41,8 @@ class ValueStatistics:
         self.smallest = min(self.smallest, float(values.min()))
         self.largest = max(self.largest, float(values.max()))
         self._norms += float(norms.sum())
-        self._shortest = min(self._shortest, float(norms.min()))
-        self._longest = max(self._longest, float(norms.max()))
+        self._min_norm = min(self._min_norm, float(norms.min()))
+        self._max_norm = max(self._max_norm, float(norms.max()))
 
     @property
     def _count(self) -> int:
@@ -50,21 +50,21 @@ class ValueStatistics:
 
     @property
     def mean(self) -> float:
-        """The mean of all numbers."""
+        """The mean of all values."""
         return self._sum / self._count
 
     @property
     def zeros(self) -> float:
-        """The share of numbers that are exactly 0. A rectifier leaves such numbers, resampling does not."""
+        """The fraction of values that are exactly 0. A ReLU produces exact zeros; resampling does not."""
         return self._zeros / self._count
 
     @property
     def norms(self) -> tuple[float, float, float]:
-        """The smallest, mean and largest L2 norm of a feature."""
-        return self._shortest, self._norms / (self._clips * len(self._crops)), self._longest
+        """The minimum, mean and maximum L2 norm of the embeddings."""
+        return self._min_norm, self._norms / (self._clips * len(self._crops)), self._max_norm
 
     def notes(self) -> dict[str, Any]:
-        """The statistics for the artifact. `crop_means` has the mean of each crop's numbers."""
+        """Return the statistics to store with the artifact. `crop_means` is the mean value of each crop."""
         std = float(np.sqrt(max(self._squares / self._count - self.mean**2, 0.0)))
         return {
             "clips": self._clips,
@@ -81,65 +81,65 @@ class ValueStatistics:
 
 
 def statistics(features: np.ndarray) -> ValueStatistics:
-    """The statistics of features (clips, crops, channels)."""
-    seen = ValueStatistics()
-    seen.add(features)
-    return seen
+    """Compute the statistics of features (clips, crops, channels)."""
+    stats = ValueStatistics()
+    stats.add(features)
+    return stats
 
 
 USUAL_STRIDE = 16
 
 
 class ClipBackendRecipe(BackendRecipe):
-    """The recipe of a backend of `clips`. It is the `source` of `ClipsRecipe`."""
+    """Base class of the recipes of `clips` backends; the `source` of a `ClipsRecipe`."""
 
     kind: ClassVar[str] = "clips"
 
     @property
     def crops(self) -> int | None:
-        """Number of crops of a picture that have features of their own. None: only the video's own files tell."""
+        """The number of crops per clip, or None if it depends on the video's files."""
         return None
 
     @property
     def channels(self) -> int | None:
-        """Number of channels of a feature. None: only the video's own files tell."""
+        """The embedding dimension, or None if it depends on the video's files."""
         return None
 
     def usual_clips(self, frames: int) -> int:
-        """How many clips a video with this many frames usually has."""
+        """Estimate the number of clips in a video with this many frames."""
         return frames // USUAL_STRIDE + 1
 
 
 class ClipBackend(Extractor):
-    """One way to get features of clips. Each backend has a file of its own, with its recipe."""
+    """Base class of clip feature extractors. Each backend has its own module, together with its recipe."""
 
     @abstractmethod
     def clips(self, video: VideoInput, progress: Progress) -> Iterator[ClipRows]:
-        """The clips of a video, in order, in bounded memory. It calls `progress(frames done)` now and then.
+        """Yield a video's clips in order, in bounded memory, periodically calling `progress(frames done)`.
 
-        Raises SourceError if this video cannot be used, or has no clip.
+        Raises SourceError if the video is unusable or has no clips.
         """
 
     def remarks(self) -> dict[str, object]:
-        """Facts about the backend for the artifact's statistics, e.g. `{"untrained": True}`."""
+        """Return extra entries for the artifact's statistics, e.g. `{"untrained": True}`."""
         return {}
 
     def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:
-        """Write all clips of the video (see `ClipsWriter`), and statistics of their values.
+        """Write all clips of the video (see `ClipsWriter`) and their value statistics.
 
-        Raises SourceError if there is no clip, or if a number is not finite.
+        Raises SourceError if there are no clips or a value is not finite.
         """
-        table: ClipsWriter | None = None
-        seen = ValueStatistics()
+        writer: ClipsWriter | None = None
+        stats = ValueStatistics()
         for rows in self.clips(video, progress):
             if not np.isfinite(rows.features).all():
                 raise SourceError(
-                    f"{video.path}: features from frame {rows.start[0]} on hold numbers that are not finite; check the "
-                    "weights, or with imported features their file"
+                    f"{video.path}: features from frame {rows.start[0]} on contain values that are not finite; check "
+                    "the weights, or the file if the features are imported"
                 )
-            table = table or ClipsWriter(out, *rows.features.shape[1:])
-            table.add(rows)
-            seen.add(rows.features)
-        if table is None:
-            raise SourceError(f"{video.path} has no clip; leave it out, or choose another tail rule")
-        out.note(**seen.notes(), **self.remarks())
+            writer = writer or ClipsWriter(out, *rows.features.shape[1:])
+            writer.add(rows)
+            stats.add(rows.features)
+        if writer is None:
+            raise SourceError(f"{video.path} has no clips; exclude it, or choose another tail rule")
+        out.note(**stats.notes(), **self.remarks())

@@ -1,7 +1,7 @@
-"""What a network of Hugging Face's hub is shown, as its own files say: the fields of a view.
+"""Translation of a Hugging Face model's preprocessing config into the fields of a view.
 
-The library has a reader of pictures for each family, and its results differ with what is installed. So the rules stand
-here, and the pictures are made as for all other networks.
+transformers has an image processor per model family, whose results depend on the installed packages. The rules are
+therefore reproduced here, and frames are preprocessed by the same code as for all other networks.
 """
 
 import re
@@ -12,7 +12,7 @@ from features.errors import ConfigError
 from features.extract.clips.view import View
 
 WHAT = "clips backend 'transformers'"
-# Numbers of Pillow, as the models' files have them.
+# Pillow's resampling codes, as used in the models' config files.
 FILTERS = {1: "pil-lanczos", 2: "pil-bilinear", 3: "pil-bicubic"}
 STEPS = ("do_resize", "do_rescale", "do_normalize")
 
@@ -21,88 +21,90 @@ IMAGENET = ((0.485, 0.456, 0.406), (0.229, 0.224, 0.225))
 CLIP = ((0.48145466, 0.4578275, 0.40821073), (0.26862954, 0.26130258, 0.27577711))
 
 
-def _usual(size: int | tuple[int, int], resample: int, values: Any, crop: int = 0) -> dict[str, Any]:
+def _defaults(size: int | tuple[int, int], resample: int, values: Any, crop: int = 0) -> dict[str, Any]:
     sides = {"shortest_edge": size} if isinstance(size, int) else dict(zip(("height", "width"), size, strict=True))
-    named = dict(zip(("image_mean", "image_std"), values, strict=True))
-    return {"size": sides, "resample": resample, **named, "do_center_crop": crop > 0, "crop_size": crop}
+    normalisation = dict(zip(("image_mean", "image_std"), values, strict=True))
+    return {"size": sides, "resample": resample, **normalisation, "do_center_crop": crop > 0, "crop_size": crop}
 
 
-# The readers of transformers 5.27 whose rules a view can express, and what they do where a model's file says nothing.
+# The image processors of transformers 5.27 that a view can express, with their defaults.
 READERS = {
-    "Beit": _usual((224, 224), 3, HALF),
-    "Bit": _usual(224, 3, CLIP, 224),  # also of DINOv2
-    "CLIP": _usual(224, 3, CLIP, 224),
-    "ConvNext": {**_usual(384, 3, HALF), "crop_pct": 0.875},  # also of ResNet
-    "DINOv3ViT": _usual((224, 224), 2, IMAGENET),
-    "DeiT": _usual((256, 256), 3, HALF, 224),
-    "Siglip": _usual((224, 224), 3, HALF),
-    "VJEPA2": _usual(292, 2, IMAGENET, 256),
-    "ViT": _usual((224, 224), 2, HALF),
-    "VideoMAE": _usual(224, 2, HALF, 224),
+    "Beit": _defaults((224, 224), 3, HALF),
+    "Bit": _defaults(224, 3, CLIP, 224),  # also used by DINOv2
+    "CLIP": _defaults(224, 3, CLIP, 224),
+    "ConvNext": {**_defaults(384, 3, HALF), "crop_pct": 0.875},  # also used by ResNet
+    "DINOv3ViT": _defaults((224, 224), 2, IMAGENET),
+    "DeiT": _defaults((256, 256), 3, HALF, 224),
+    "Siglip": _defaults((224, 224), 3, HALF),
+    "VJEPA2": _defaults(292, 2, IMAGENET, 256),
+    "ViT": _defaults((224, 224), 2, HALF),
+    "VideoMAE": _defaults(224, 2, HALF, 224),
 }
-# The largest pictures that ConvNext's reader crops are smaller.
+# ConvNext's processor crops only below this size.
 UNCROPPED = 384
 
 
 def picture_view(stated: Mapping[str, Any], parameters: Mapping[str, Any]) -> dict[str, Any]:
-    """The fields of a view for the picture rule that a model states, where `parameters` leave them open.
+    """Return the view fields for a model's preprocessing config, except those that `parameters` set.
 
-    `crops: whole` alone shows the whole picture, squeezed to the size that the network sees.
+    Setting only `crops: whole` resizes the whole frame to the network's input size, ignoring its aspect ratio.
 
-    Raises ConfigError for a rule that a view cannot express.
+    Raises ConfigError if a view cannot express the preprocessing.
     """
-    named = next((stated[key] for key in stated if re.fullmatch(r"(image|video)_processor_type|feature_ex.*", key)), "")
-    kind = re.sub(r"(Image|Video)Processor(Fast|Pil)?$|FeatureExtractor$", "", str(named)) or "ViT"
+    processor = next(
+        (stated[key] for key in stated if re.fullmatch(r"(image|video)_processor_type|feature_ex.*", key)), ""
+    )
+    kind = re.sub(r"(Image|Video)Processor(Fast|Pil)?$|FeatureExtractor$", "", str(processor)) or "ViT"
     rule = READERS.get(kind, {}) | {key: value for key, value in stated.items() if value is not None}
-    own = "resize" in parameters
-    if not own and (not stated or kind not in READERS or not all(rule.get(step, True) for step in STEPS)):
-        raise _unknown(str(named) or "a reader that it does not name")
+    custom_resize = "resize" in parameters
+    if not custom_resize and (not stated or kind not in READERS or not all(rule.get(step, True) for step in STEPS)):
+        raise _unsupported(str(processor) or "unnamed image processor")
     scale = 1 / rule.get("rescale_factor", 1 / 255)
-    usual = dict(zip(("image_mean", "image_std"), HALF, strict=True))
+    defaults = dict(zip(("image_mean", "image_std"), HALF, strict=True))
     values = {
-        name: tuple(round(scale * value, 6) for value in rule.get(f"image_{name}", usual[f"image_{name}"]))
+        name: tuple(round(scale * value, 6) for value in rule.get(f"image_{name}", defaults[f"image_{name}"]))
         for name in ("mean", "std")
     }
-    if own:
+    if custom_resize:
         return values
-    size = _size(rule, square="height" in READERS[kind]["size"])
+    size = _size_fields(rule, square="height" in READERS[kind]["size"])
     if parameters.get("crops") == "whole" and size["crops"] != "whole":
         size = {"resize": {**size["resize"], "rule": "exact", "size": [size["side"]] * 2}, "side": None}
     return values | size
 
 
-def _unknown(reader: str) -> ConfigError:
-    return ConfigError(f"{WHAT} cannot prepare pictures as this model states ({reader}); say resize, crops and side")
+def _unsupported(details: str) -> ConfigError:
+    return ConfigError(f"{WHAT} cannot reproduce this model's preprocessing ({details}); set resize, crops and side")
 
 
-def _size(rule: Mapping[str, Any], square: bool) -> dict[str, Any]:
-    """`resize`, `crops` and `side` of a view. `square`: one number as size means both sides."""
-    size, how = _sides(rule["size"], square), FILTERS.get(rule["resample"])
-    crop = _sides(rule["crop_size"], True) if rule["do_center_crop"] else []
-    if share := rule.get("crop_pct"):
+def _size_fields(rule: Mapping[str, Any], square: bool) -> dict[str, Any]:
+    """Return a view's `resize`, `crops` and `side`. With `square`, a scalar size applies to both sides."""
+    size, resample = _parse_size(rule["size"], square), FILTERS.get(rule["resample"])
+    crop = _parse_size(rule["crop_size"], True) if rule["do_center_crop"] else []
+    if crop_pct := rule.get("crop_pct"):
         side = size[0]
-        size, crop = ([int(side / share)], [side]) if side < UNCROPPED else ([side, side], [])
-    if how is None or not size or (crop and crop[0] != crop[-1]) or (len(size) == 1 and not crop):
-        raise _unknown(f"size {rule['size']}, crop {rule['crop_size']}, filter {rule['resample']}")
+        size, crop = ([int(side / crop_pct)], [side]) if side < UNCROPPED else ([side, side], [])
+    if resample is None or not size or (crop and crop[0] != crop[-1]) or (len(size) == 1 and not crop):
+        raise _unsupported(f"size {rule['size']}, crop {rule['crop_size']}, filter {rule['resample']}")
     resize = {"rule": "shorter", "size": size[0]} if len(size) == 1 else {"rule": "exact", "size": size}
     crops = {"crops": "centre", "side": crop[0]} if crop else {"crops": "whole", "side": None}
-    return {"resize": resize | {"filter": how}, **crops}
+    return {"resize": resize | {"filter": resample}, **crops}
 
 
-def _sides(stated: Any, square: bool) -> list[int]:
-    """`[shorter]` or `[height, width]`; [] for another rule. Older files have one number."""
-    if isinstance(stated, int):
-        return [stated, stated] if square else [stated]
-    if "shortest_edge" in stated:
-        return [int(stated["shortest_edge"])]
-    return [int(stated["height"]), int(stated["width"])] if {"height", "width"} <= stated.keys() else []
+def _parse_size(size: Any, square: bool) -> list[int]:
+    """Parse a size as `[shorter]` or `[height, width]`, or [] if unsupported. Older files have a scalar."""
+    if isinstance(size, int):
+        return [size, size] if square else [size]
+    if "shortest_edge" in size:
+        return [int(size["shortest_edge"])]
+    return [int(size["height"]), int(size["width"])] if {"height", "width"} <= size.keys() else []
 
 
 class Video(NamedTuple):
-    """A family of networks for video: how many frames of a clip it sees, and of how many pixels.
+    """The input shape of a family of video networks.
 
-    frames, side  the names of both numbers in config.json, and what holds if it does not say them
-    length        frames of a clip, as the authors take them; None: as many as the network sees
+    frames, side  the config.json key and the default of the input's frame count and side length
+    length        clip length used by the authors; None if it equals the input's frame count
     """
 
     frames: tuple[str, int]
@@ -110,52 +112,54 @@ class Video(NamedTuple):
     length: int | None = None
 
 
-# By their `model_type`.
+# Keyed by `model_type`.
 VIDEO = {
     "vjepa2": Video(("frames_per_clip", 64), ("crop_size", 256), length=64),
     "videomae": Video(("num_frames", 16), ("image_size", 224)),
 }
-PROBED = 16  # frames that V-JEPA 2's authors show to a network without a last layer
+PROBED = 16  # frames that V-JEPA 2's authors pass to a model without a classification head
 
 
 def clip_view(stated: Mapping[str, Any], parameters: Mapping[str, Any]) -> dict[str, Any]:
-    """The fields of a view for the clips of a network, by its config.json: those of its authors, or single pictures.
+    """Return the temporal view fields for a model's config.json: its authors' clips, or single frames.
 
-    V-JEPA 2   16 of 64 frames, or as many of them as its last layer was trained with (facebookresearch/vjepa2 @c2963a4,
-               configs/eval)
-    VideoMAE   16 frames in a row (OpenGVLab/VideoMAEv2 @aee2fad, extract_tad_feature.py)
+    V-JEPA 2   16 of 64 frames, or as many as its classification head was trained with (facebookresearch/vjepa2
+               @c2963a4, configs/eval)
+    VideoMAE   16 consecutive frames (OpenGVLab/VideoMAEv2 @aee2fad, extract_tad_feature.py)
 
-    Raises ConfigError for another network for video.
+    Raises ConfigError for any other video network.
     """
     family = VIDEO.get(str(stated.get("model_type")))
     if family is None:
         if {"num_frames", "frames_per_clip"} & stated.keys():
             kind = stated.get("model_type")
-            raise ConfigError(f"{WHAT} cannot use the video network {kind}; there are: {', '.join(VIDEO)}")
+            raise ConfigError(f"{WHAT} cannot use the video network {kind}; supported: {', '.join(VIDEO)}")
         return {"length": 1, "stride": 1}
-    seen = stated.get(*family.frames)
-    length = parameters.get("length", family.length or seen)
+    input_frames = stated.get(*family.frames)
+    length = parameters.get("length", family.length or input_frames)
     view = {"length": length, "stride": length, "tail": "repeat"}
     if family.length is None or parameters.keys() & {"length", "shown"}:
         return view
-    seen = seen if classifies(stated) else min(seen, PROBED)
-    return view | ({"shown": [number * length // seen for number in range(seen)]} if seen < length else {})
+    input_frames = input_frames if classifies(stated) else min(input_frames, PROBED)
+    return view | (
+        {"shown": [index * length // input_frames for index in range(input_frames)]} if input_frames < length else {}
+    )
 
 
 def classifies(stated: Mapping[str, Any]) -> bool:
-    """True for a network for video with a last layer that names what happens."""
+    """Return whether the config describes a video network with a classification head."""
     return any(name.endswith("ForVideoClassification") for name in stated["architectures"])
 
 
 def require_fitting(view: View, stated: Mapping[str, Any]) -> None:
-    """Raise ConfigError unless a network for video can see such clips. V-JEPA 2 would give wrong numbers, and go on."""
+    """Raise ConfigError unless the view fits a video network's input; V-JEPA 2 would silently give wrong values."""
     family = VIDEO.get(str(stated.get("model_type")))
     if family is None:
         return
-    seen, frames, side = len(view.shown or ()) or view.length, stated.get(*family.frames), stated.get(*family.side)
-    together = stated.get("tubelet_size", 2)
-    if seen is None or (seen % together if family.length else seen != frames):
-        wanted = f"a multiple of {together}" if family.length else frames
-        raise ConfigError(f"{WHAT}: this network sees {wanted} frames of a clip, not {seen}; change length or shown")
+    count, frames, side = len(view.shown or ()) or view.length, stated.get(*family.frames), stated.get(*family.side)
+    tubelet = stated.get("tubelet_size", 2)
+    if count is None or (count % tubelet if family.length else count != frames):
+        expected = f"a multiple of {tubelet}" if family.length else frames
+        raise ConfigError(f"{WHAT}: this network takes {expected} frames per clip, not {count}; change length or shown")
     if (view.side or view.resize.size) not in (side, (side, side)):
-        raise ConfigError(f"{WHAT}: this network sees {side} x {side} pixels; leave out resize and side")
+        raise ConfigError(f"{WHAT}: this network takes {side} x {side} pixels; remove resize and side")

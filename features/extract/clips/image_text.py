@@ -1,4 +1,4 @@
-"""CLIP by open_clip: vectors of pictures, one by one, and of sentences (Radford et al., ICML 2021)."""
+"""The `clip` backend: CLIP frame and text embeddings through open_clip (Radford et al., ICML 2021)."""
 
 from collections.abc import Mapping, Sequence
 from importlib import import_module
@@ -17,24 +17,24 @@ Network = Literal[
     "ViT-B-32-quickgelu", "ViT-B-16-quickgelu", "ViT-L-14-quickgelu", "ViT-B-32", "ViT-B-16", "ViT-L-14"
 ]  # fmt: skip
 WIDTHS: dict[Network, int] = {model: 768 if "ViT-L" in model else 512 for model in get_args(Network)}
-# Entries of OpenAI's files that are not parameters. open_clip computes the mask of the text itself.
+# Entries in OpenAI's files that are not parameters. open_clip builds the text attention mask itself.
 SETTINGS = ("input_resolution", "context_length", "vocab_size", "attn_mask")
-# The network of VadCLIP and its followers.
+# The model used by VadCLIP and follow-up work.
 OPENAI: Network = "ViT-B-16-quickgelu"
 
 
 def published_weights(model: str) -> str | None:
-    """OpenAI's file, if the model is one of theirs."""
+    """Return the name of OpenAI's weights file for a model, or None if it is not one of theirs."""
     name = model.removesuffix("-quickgelu")
     return f"{name}.pt" if name != model else None
 
 
 class ImageTextRecipe(NetworkRecipe):
-    """CLIP's features of pictures, not normalised. If the network sees several pictures of a clip, it is their mean.
+    """Unnormalised CLIP image embeddings, averaged over the input frames of each clip.
 
-    model      open_clip's name of the network; OpenAI's weights belong to those that end in `quickgelu`
-    precision  of the layers' products. Published features were made with `float16`, on GPUs; `float32` differs from
-               them by 0.16 %
+    model      open_clip model name; OpenAI's weights need a name that ends in `quickgelu`
+    precision  autocast precision. The precomputed features were extracted with `float16` on GPUs; `float32` differs
+               from them by 0.16 %
     """
 
     backend: ClassVar[str] = "clip"
@@ -44,72 +44,74 @@ class ImageTextRecipe(NetworkRecipe):
 
     @property
     def published(self) -> Mapping[str, str]:
-        """OpenAI's file, where the model is one of theirs."""
+        """OpenAI's pretrained file, if the model is one of theirs."""
         name = published_weights(self.model)
         return {"weights": name} if name else {}
 
     @property
     def width(self) -> int:
-        """512, or 768 for the large model."""
+        """The embedding dimension: 512, or 768 for ViT-L."""
         return WIDTHS[self.model]
 
     def networks(self, device: str) -> Mapping[str, Embed]:
-        """The image encoder."""
+        """Load the image encoder."""
         from features.extract.runtime.networks import Running, loaded, over_pictures
 
-        what = f"CLIP's {self.model}"
-        encoder = loaded(lambda: clip_network(self.model).visual, self.weights, self.seed, what, _visual).to(device)
+        label = f"CLIP's {self.model}"
+        encoder = loaded(lambda: clip_network(self.model).visual, self.weights, self.seed, label, _image_parameters).to(
+            device
+        )
         return {"rgb": Running(over_pictures(encoder), device, self.precision)}
 
     @property
     def reads_text(self) -> bool:
-        """CLIP has a part for text."""
+        """True, because CLIP has a text encoder."""
         return True
 
     def sentence_vectors(self, sentences: Sequence[str], device: str) -> np.ndarray:
-        """float32 (sentences, channels), not normalised: comparable with the vectors of pictures."""
+        """Return unnormalised float32 (sentences, channels) text embeddings in the image embedding space."""
         return text_vectors(sentences, self.model, self.weights, device)
 
 
 def text_vectors(sentences: Sequence[str], model: str, weights: Weights | None, device: str) -> np.ndarray:
-    """float32 (sentences, channels), not normalised: comparable with the vectors of pictures.
+    """Return unnormalised float32 (sentences, channels) text embeddings in the image embedding space.
 
-    `weights` is the file of the whole network; None: random weights.
+    `weights` is the checkpoint of the full model, or None for random weights.
     """
     import torch
 
     from features.extract.runtime.networks import loaded, read_back
 
-    def text_part() -> Any:
+    def text_encoder() -> Any:
         network = clip_network(model)
         network.visual = torch.nn.Identity()
         return network
 
-    network = loaded(text_part, weights, 0, f"CLIP's {model}", _textual).to(device)
+    network = loaded(text_encoder, weights, 0, f"CLIP's {model}", _text_parameters).to(device)
     tokens = open_clip().get_tokenizer(model)(list(sentences)).to(device)
     with inference(device):
-        found = network.encode_text(tokens)
-    return read_back(found)
+        embeddings = network.encode_text(tokens)
+    return read_back(embeddings)
 
 
 def clip_network(model: str) -> Any:
-    """open_clip's network for pictures and text, with random parameters."""
+    """Build a randomly initialised open_clip model with both encoders."""
     package = open_clip()
     return package.CLIP(**package.get_model_config(model))
 
 
 def open_clip() -> Any:
-    """The package. Raises PackageMissing if it is not installed."""
+    """Import open_clip. Raises PackageMissing if it is not installed."""
     if find_spec("open_clip") is None:
         raise PackageMissing("open_clip is not installed; install it: pip install open-clip-torch")
     from features.extract.runtime.torchvision_shim import torchvision
 
-    torchvision()  # open_clip imports it, which by itself fails where its extension does not load
+    torchvision()  # open_clip imports torchvision, which needs the shim if its extension does not load
     return import_module("open_clip")
 
 
-def _visual(weights: Weights) -> dict[str, Any]:
-    """The image encoder's parameters among those of OpenAI's or open_clip's whole network."""
+def _image_parameters(weights: Weights) -> dict[str, Any]:
+    """Load the image encoder's parameters from a full OpenAI or open_clip checkpoint."""
     from features.extract.pretrained.weights import load_torch
 
     prefix = "visual."
@@ -117,12 +119,12 @@ def _visual(weights: Weights) -> dict[str, Any]:
         name.removeprefix(prefix): value for name, value in load_torch(weights).items() if name.startswith(prefix)
     }
     if not visual:
-        raise WeightsError(f"{weights.name} has no image encoder (visual.*); export the whole network's state_dict")
+        raise WeightsError(f"{weights.name} has no image encoder (visual.*); export the full model's state_dict")
     return {name: value.float() for name, value in visual.items()}
 
 
-def _textual(weights: Weights) -> dict[str, Any]:
-    """The text encoder's parameters among those of the whole network."""
+def _text_parameters(weights: Weights) -> dict[str, Any]:
+    """Load the text encoder's parameters from a full checkpoint."""
     from features.extract.pretrained.weights import load_torch
 
     return {

@@ -1,4 +1,4 @@
-"""Reads published clip features from files."""
+"""The `import` backend: precomputed clip features read from files."""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
@@ -22,7 +22,8 @@ AUTO = "auto"
 _INCEPTION = "Inception I3D, 1024"
 _TEN_CROPS = "TenCrop(224): corners, centre, then mirrored"
 
-# Who published features -> parameters of the backend `import`. `provenance` says in words how they were made.
+# Parameters of the `import` backend for known feature releases. `provenance` describes how the features were extracted;
+# it is part of the recipe's key, so its text must not change.
 PUBLISHED: Mapping[str, Mapping[str, Any]] = {
     "rtfm": {
         "provenance": f"ResNet-50 I3D, 2048, {_TEN_CROPS} (tianyu0207/RTFM @cf938f4, ShanghaiTech)",
@@ -46,7 +47,7 @@ PUBLISHED: Mapping[str, Mapping[str, Any]] = {
         "tail": "repeat",
     },
     "deepmil": {
-        # floor((n - 1) / 16) clips, but n / 16 of eleven videos: `auto` finds either.
+        # floor((n - 1) / 16) clips, but n / 16 for eleven videos; `auto` handles both.
         "provenance": f"{_INCEPTION}, crops: centre, corners, then mirrored (Roc-Ng/DeepMIL @f11b964)",
         "tail": "auto",
     },
@@ -98,19 +99,19 @@ PUBLISHED: Mapping[str, Mapping[str, Any]] = {
 
 
 class ImportRecipe(ClipBackendRecipe):
-    """Published features of clips, or of segments. Their numbers are kept; the recipe says where they lie in time.
+    """Precomputed clip or segment features. The values are unchanged; the recipe maps each row to its frames.
 
-    provenance  how the features were made, in your words; or a known name, which sets the other options, too
-    format      the name of a format, or `auto`: by the names of the files
-    crop_axis   which axis of arrays with three axes counts the crops, `first` or `second`; `auto`: the one with 1, 5 or
-                10 entries
-    layout      what a row is: one of the `clips`, or of `segments`, which are means of neighbouring clips
-    length      frames of a clip
-    stride      frames from the start of a clip to the start of the next
-    tail        the rule for the frames after the last whole clip; `auto`: the first that gives the right number of
-                clips
-    counts      if no rule fits: `refuse` the file, or `spread` the clips evenly over the video
-    rule        which frames belong to a segment: `even` parts, or by the rule that made it
+    provenance  a description of how the features were extracted, or the name of a known release, which also sets the
+                other options
+    format      name of the file format, or `auto` to detect it from the file names
+    crop_axis   the crop axis of three-dimensional arrays, `first` or `second`; `auto` picks the axis of size 1, 5 or 10
+    layout      whether the rows are `clips` or `segments` (means of adjacent clips)
+    length      clip length in frames
+    stride      frames between the starts of consecutive clips
+    tail        rule for the frames after the last full clip; `auto` picks the first rule that gives the right clip
+                count
+    counts      what to do if no tail rule fits: `refuse` the file, or `spread` the clips evenly over the video
+    rule        how frames are assigned to segments: in `even` parts, or by the rule that produced the segments
     """
 
     backend: ClassVar[str] = "import"
@@ -130,50 +131,50 @@ class ImportRecipe(ClipBackendRecipe):
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
-        """The recipe: the parameters of a name in `PUBLISHED`, with the config's changes."""
+        """Build the recipe, starting from the parameters in `PUBLISHED` if `provenance` names a known release."""
         provenance = str(parameters.get("provenance", ""))
-        known = PUBLISHED.get(provenance, {})
-        if not known and " " not in provenance and (near := nearest(provenance, PUBLISHED)):
-            raise ConfigError(f"provenance {provenance!r} is not known{near}; else say it in several words")
-        changed = {name: value for name, value in parameters.items() if name != "provenance" or not known}
-        found = super().configured({**known, **changed}, context)
-        if found.format != AUTO:
-            require_name("clip-format", found.format)
-        return found
+        defaults = PUBLISHED.get(provenance, {})
+        if not defaults and " " not in provenance and (suggestion := nearest(provenance, PUBLISHED)):
+            raise ConfigError(f"unknown provenance {provenance!r}{suggestion}; for a description, use several words")
+        overrides = {name: value for name, value in parameters.items() if name != "provenance" or not defaults}
+        recipe = super().configured({**defaults, **overrides}, context)
+        if recipe.format != AUTO:
+            require_name("clip-format", recipe.format)
+        return recipe
 
 
 class Imported(ClipBackend):
-    """Published features of each video: one file, one for each crop, or one for all videos."""
+    """Reads precomputed features from one file per video, one per crop, or one for all videos."""
 
     def __init__(self, recipe: ImportRecipe, machine: Machine) -> None:
         self.recipe = recipe
         self._rule = ""
 
     def clips(self, video: VideoInput, progress: Progress) -> Iterator[ClipRows]:
-        """The rows of a video's files, in order, float32, a few megabytes at a time."""
+        """Yield a video's float32 rows in order, a few megabytes at a time."""
         paths = published_files(video, "clips", ".npy")
-        known_format = detect(paths) if self.recipe.format == AUTO else clip_format(self.recipe.format)
-        found = known_format.load(paths, video.names[0].rsplit("/", 1)[-1], self.recipe.crop_axis)
-        places = among_sampled(self._places(found, video.index), video.numbers)
-        self._rule = places.rule
-        for first, features in found.blocks():
+        file_format = detect(paths) if self.recipe.format == AUTO else clip_format(self.recipe.format)
+        file = file_format.load(paths, video.names[0].rsplit("/", 1)[-1], self.recipe.crop_axis)
+        spans = among_sampled(self._spans(file, video.index), video.numbers)
+        self._rule = spans.rule
+        for first, features in file.blocks():
             rows = slice(first, first + len(features))
-            yield ClipRows(features, places.start[rows], places.stop[rows], places.valid[rows])
-            progress(int(places.stop[rows][-1]))
+            yield ClipRows(features, spans.start[rows], spans.stop[rows], spans.valid[rows])
+            progress(int(spans.stop[rows][-1]))
 
     def remarks(self) -> dict[str, object]:
-        """The rule that gave the rows of the last video their places in time."""
+        """Return the rule that mapped the most recent video's rows to frames."""
         return {"placed_by": self._rule}
 
-    def _places(self, found: ClipFile, index: Index) -> Places:
+    def _spans(self, file: ClipFile, index: Index) -> Places:
         recipe, frames = self.recipe, index.frames
         cut = Cut(recipe.length, recipe.stride, recipe.tail)
         if recipe.layout == "segments":
-            return segment_places(found.name, found.rows, frames, cut, recipe.rule)
-        if found.segments:
-            raise SourceError(f"{found.name} holds segments, not clips; say layout: segments, and the rule they follow")
-        # Without pictures, the number of frames is often that of the clips times their stride, as in published labels.
-        # Then the clips follow each other without a gap, whatever the tail rule was.
-        if index.reader == "none" and frames == found.rows * recipe.stride:
+            return segment_places(file.name, file.rows, frames, cut, recipe.rule)
+        if file.segments:
+            raise SourceError(f"{file.name} holds segments, not clips; set layout: segments and the matching rule")
+        # For a source without frames, the frame count is often clips times stride, as in the published labels. The
+        # clips are then contiguous, whatever the tail rule was.
+        if index.reader == "none" and frames == file.rows * recipe.stride:
             cut = replace(cut, tail="drop")
-        return clip_places(found.name, found.rows, frames, cut, recipe.counts == "spread")
+        return clip_places(file.name, file.rows, frames, cut, recipe.counts == "spread")

@@ -1,4 +1,4 @@
-"""torchvision's MobileNetV2: 1280 numbers a picture, fast on a CPU (Sandler et al., CVPR 2018)."""
+"""The `mobilenet` backend: 1280-dimensional frame embeddings, fast on a CPU (Sandler et al., CVPR 2018)."""
 
 from collections.abc import Mapping
 from typing import Any, ClassVar
@@ -10,14 +10,14 @@ PUBLISHED = "mobilenet_v2_imagenet.pt"
 
 
 class MobileNetRecipe(NetworkRecipe):
-    """torchvision's mobilenet_v2 without its classifier. The vector of a clip is the mean of its pictures' vectors."""
+    """torchvision's mobilenet_v2 without its classifier. A clip's embedding is the mean over its frames."""
 
     backend: ClassVar[str] = "mobilenet"
     published: ClassVar[Mapping[str, str]] = {"weights": PUBLISHED}
     width: ClassVar[int] = 1280
 
     def networks(self, device: str) -> Mapping[str, Embed]:
-        """The network up to the mean over its last maps."""
+        """Load the network up to its global average pool."""
         from features.extract.runtime.accelerate import accelerated
         from features.extract.runtime.networks import Running, loaded, over_pictures
 
@@ -26,7 +26,7 @@ class MobileNetRecipe(NetworkRecipe):
 
 
 def mobilenet() -> Any:
-    """torchvision's network, with random parameters, without its classifier."""
+    """Build a randomly initialised torchvision MobileNetV2 without its classifier."""
     from torch import nn
 
     from features.extract.runtime.torchvision_shim import torchvision
@@ -37,12 +37,12 @@ def mobilenet() -> Any:
 
 
 def parameters_of_file(weights: Weights) -> dict[str, Any]:
-    """The parameters of a file under torchvision's names of today, less those of a classifier.
+    """Load a checkpoint under torchvision's current parameter names, without the classifier.
 
-    Older files have the same parameters in the same order, but number the layers of a block one by one.
+    Older checkpoints have the same parameters in the same order, but number a block's layers consecutively.
     """
     from features.extract.pretrained.weights import load_torch
 
-    found = {name: value for name, value in load_torch(weights).items() if not name.startswith("classifier.")}
-    old = "features.1.conv.0.weight" in found
-    return dict(zip(mobilenet().state_dict(), found.values(), strict=False)) if old else found
+    parameters = {name: value for name, value in load_torch(weights).items() if not name.startswith("classifier.")}
+    legacy_names = "features.1.conv.0.weight" in parameters
+    return dict(zip(mobilenet().state_dict(), parameters.values(), strict=False)) if legacy_names else parameters

@@ -1,4 +1,4 @@
-"""Networks as backends of `clips`: what they share is here, and each has a file of its own."""
+"""The recipe and extractor shared by all `clips` backends that run a network."""
 
 from abc import abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -21,29 +21,29 @@ from features.recipe import Context, Weights
 from features.validation import only_known
 from features.video.windows import clip_count
 
-# Features of clips: float32 (n, width) for float32 (n, 3 or 2, length, height, width), which are already normalised.
+# Maps normalised float32 clips (n, 3 or 2, length, height, width) to float32 embeddings (n, width).
 Embed = Callable[[np.ndarray], np.ndarray]
 
 ROLES = {"rgb": "weights", "flow": "flow_weights"}
-_OR_RANDOM = f"; or, for an untrained network, set weights: {RANDOM} below clips"
+_OR_RANDOM = f"; or, for an untrained network, set weights: {RANDOM} under clips"
 
 
 class NetworkRecipe(ClipBackendRecipe):
-    """What the features of every network depend on. The recipe of each network adds its own parameters.
+    """Base recipe of clip embedding networks. Each network's recipe adds its own parameters.
 
-    view          what the network gets
-    weights       of the network for pictures: a file in the folders `weights`, by default the published one; `random`:
-                  `seed` draws them
-    flow_weights  the same of the network for flow
-    seed          draws random weights
+    view          input preprocessing
+    weights       weights of the RGB network: a file in the `weights` directories, by default the pretrained weights;
+                  `random` initialises them from `seed`
+    flow_weights  weights of the flow network, given like `weights`
+    seed          seed for random weights
 
-    Random weights are None here, and the artifact says `untrained`.
+    Random weights are stored as None, and the artifact is marked `untrained`.
 
-    streams  what the network can read: `rgb`, `flow`
-    step     if the network gives several vectors for a clip: frames from one to the next; each is for 2 `step` frames
-    shared   `Machine.batch` times this many frames go through the network together. With 8 these are two clips of 16 on
-             a CPU and eight on a GPU. Most networks are not faster with more, and need more memory. With 16 the matrix
-             products of small last maps are faster on a CPU
+    streams  supported input streams: `rgb`, `flow`
+    step     for networks with several embeddings per clip, the frames between them; each covers 2 `step` frames
+    shared   a forward pass takes `Machine.batch` times this many frames. 8 means two 16-frame clips on a CPU and eight
+             on a GPU; more only costs memory for most networks. 16 speeds up the matrix products of small final feature
+             maps on a CPU
     """
 
     streams: ClassVar[tuple[str, ...]] = ("rgb",)
@@ -59,73 +59,75 @@ class NetworkRecipe(ClipBackendRecipe):
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
-        """The recipe for one flat mapping: parameters of the view and of the network, and names of weights files."""
-        what = f"clips backend {cls.backend!r}"
-        own = [name for name in cls.model_fields if name != "view"]
-        only_known(what, parameters, ["preset", "backend", *own, *View.model_fields])
-        if wrong := [stream for stream in streams_of(parameters.get("stream", "rgb")) if stream not in cls.streams]:
+        """Build the recipe from a flat mapping of view parameters, network parameters and weights file names."""
+        label = f"clips backend {cls.backend!r}"
+        fields = [name for name in cls.model_fields if name != "view"]
+        only_known(label, parameters, ["preset", "backend", *fields, *View.model_fields])
+        if unsupported := [
+            stream for stream in streams_of(parameters.get("stream", "rgb")) if stream not in cls.streams
+        ]:
             raise ConfigError(
-                f"{what} sees {', '.join(cls.streams)} only, not {wrong[0]}; set stream: {cls.streams[0]}"
+                f"{label} supports only {', '.join(cls.streams)}, not {unsupported[0]}; set stream: {cls.streams[0]}"
             )
-        given = {name: parameters[name] for name in own if parameters.get(name) is not None}
-        files = {role: given.pop(role) for role in ROLES.values() if role in given}
-        view = view_of({name: parameters[name] for name in View.model_fields if name in parameters}, what, context)
-        recipe = checked(cls, what, given | {"view": view})
-        return recipe.model_copy(update=recipe._found(files, what, context))
+        values = {name: parameters[name] for name in fields if parameters.get(name) is not None}
+        files = {role: values.pop(role) for role in ROLES.values() if role in values}
+        view = view_of({name: parameters[name] for name in View.model_fields if name in parameters}, label, context)
+        recipe = checked(cls, label, values | {"view": view})
+        return recipe.model_copy(update=recipe._find_weights(files, label, context))
 
-    def _found(self, files: Mapping[str, Any], what: str, context: Context) -> dict[str, Weights]:
-        """The weights of each stream that the view has, by role. `files` are those that the config names."""
+    def _find_weights(self, files: Mapping[str, Any], label: str, context: Context) -> dict[str, Weights]:
+        """Locate the weights of each stream in the view, by role. `files` are the names given in the config."""
         named = [role for role, name in files.items() if name != RANDOM]
         if len(named) < len(files):
             if named:
-                raise ConfigError(f"{what}: weights: {RANDOM} holds for all its networks; leave out {named[0]}")
+                raise ConfigError(f"{label}: weights: {RANDOM} applies to all its networks; remove {named[0]}")
             return {}
-        shown = {ROLES[stream]: stream for stream in self.view.streams}
+        used = {ROLES[stream]: stream for stream in self.view.streams}
         for stream, role in ROLES.items():
-            if role in files and role not in shown:
+            if role in files and role not in used:
                 raise ConfigError(
-                    f"{what}: {role} are given, but it is shown no {stream}; set stream: both, or leave them"
+                    f"{label}: {role} is set, but the {stream} stream is not used; set stream: both, or remove it"
                 )
         files = {**self.published, **files}
-        if missing := [role for role in shown if role not in files]:
-            raise ConfigError(f"{what} needs {missing[0]}: name a file{_OR_RANDOM}")
+        if missing := [role for role in used if role not in files]:
+            raise ConfigError(f"{label} needs {missing[0]}: set it to a file name{_OR_RANDOM}")
         try:
-            return {role: find_weights(files[role], context.weights) for role in shown}
+            return {role: find_weights(files[role], context.weights) for role in used}
         except MissingWeights as error:
-            raise MissingWeights(f"{what}: {error}{_OR_RANDOM}", error.name) from None
+            raise MissingWeights(f"{label}: {error}{_OR_RANDOM}", error.name) from None
 
     @property
     def published(self) -> Mapping[str, str]:
-        """`weights` and `flow_weights` of the published network. They are used if the config names none."""
+        """The pretrained file names for `weights` and `flow_weights`, used unless the config sets them."""
         return {}
 
     @property
     def untrained(self) -> bool:
-        """True if the weights of a stream are random."""
+        """Whether any stream has random weights."""
         return any(getattr(self, ROLES[stream]) is None for stream in self.view.streams)
 
     @property
     def reads(self) -> tuple[str, ...]:
-        """The flow, if the network reads flow."""
+        """The upstream features: flow, if the view has a flow stream."""
         return ("flow",) if "flow" in self.view.streams else ()
 
     @property
     def crops(self) -> int:
-        """The number of crops of the view."""
+        """The number of crops in the view."""
         return CROPS[self.view.crops]
 
     @property
     def width(self) -> int | None:
-        """How many numbers the network gives for a clip of one stream. None: only the loaded network tells."""
+        """The embedding dimension of one stream, or None if it is only known after loading."""
         return None
 
     @property
     def channels(self) -> int | None:
-        """That of all streams, whose vectors are joined."""
+        """The dimension of the concatenated embeddings of all streams."""
         return None if self.width is None else self.width * len(self.view.streams)
 
     def usual_clips(self, frames: int) -> int:
-        """The number of clips of the view. Only roughly, with another frame rate or a vector at each step."""
+        """Estimate the number of clips. It is approximate with a different frame rate or per-step embeddings."""
         view = self.view
         if view.length is None:
             return frames // self.step + 1
@@ -133,26 +135,26 @@ class NetworkRecipe(ClipBackendRecipe):
 
     @abstractmethod
     def networks(self, device: str) -> Mapping[str, Embed]:
-        """The network of each stream that is shown, with its weights, as a function.
+        """Load the embedding function of each stream in the view.
 
-        Where the recipe asks for a vector at each step, it gives (n, steps, width): vector j is of the frames from
-        `step` j on. Torch is imported only here: that takes seconds, and planning needs recipes only.
+        If the recipe asks for per-step embeddings, the function returns (n, steps, width), where embedding j starts at
+        frame j * `step`. Import torch only here: that takes seconds, and planning needs only recipes.
 
-        Raises WeightsError if a file is of another network.
+        Raises WeightsError if a file belongs to a different network.
         """
 
     @property
     def reads_text(self) -> bool:
-        """Whether it has `sentence_vectors`."""
+        """Whether the network has a text encoder, and so implements `sentence_vectors`."""
         return False
 
     def sentence_vectors(self, sentences: Sequence[str], device: str) -> np.ndarray:
-        """float32 (sentences, channels), not normalised: comparable with the vectors of pictures."""
-        raise NotImplementedError(f"{self.backend} reads no text")
+        """Return unnormalised float32 (sentences, channels) text embeddings in the image embedding space."""
+        raise NotImplementedError(f"{self.backend} has no text encoder")
 
 
 def advised(embed: Embed, advice: str) -> Embed:
-    """The same function, but a ValueError of the network becomes a SourceError with advice."""
+    """Wrap an embedding function so that a ValueError becomes a SourceError that ends in `advice`."""
 
     def checked_embed(clips: np.ndarray) -> np.ndarray:
         try:
@@ -165,45 +167,45 @@ def advised(embed: Embed, advice: str) -> Embed:
 
 
 class NetworkBackend(ClipBackend):
-    """Features from one network for each stream. `networks` may give networks that are loaded already."""
+    """Extracts clip embeddings with one network per stream. Pass `networks` to reuse loaded networks."""
 
     def __init__(self, recipe: NetworkRecipe, machine: Machine, networks: Mapping[str, Embed] | None = None) -> None:
         self.recipe, self.machine = recipe, machine
         self.networks = recipe.networks(machine.device) if networks is None else networks
 
     def clips(self, video: VideoInput, progress: Progress) -> Iterator[ClipRows]:
-        """The clips of a video, in order. The next batch is prepared while the network computes one."""
+        """Yield a video's clips in order, prefetching the next batch while the network runs."""
         view = self.recipe.view
         video = input_for(view, video)
         cuts = cuts_of(view, video)
         size, crops = self.together(cuts.length(0)), self.recipe.crops
-        waiting: list[np.ndarray] = []
+        pending: list[np.ndarray] = []
         clip = 0
-        with closing(ahead(batches(view, cuts, video, size))) as coming:
-            for batch in coming:
-                vectors = [self.networks[stream](clips) for stream, clips in batch.inputs.items()]
-                features = np.concatenate(vectors, axis=-1)  # (rows, channels) or (rows, steps, channels)
-                waiting += list(features.reshape(len(batch.rows), -1, features.shape[-1]))
-                while len(waiting) >= crops:
-                    yield self._rows(cuts, clip, np.stack(waiting[:crops], axis=1), several=features.ndim == 3)
-                    del waiting[:crops]
+        with closing(ahead(batches(view, cuts, video, size))) as prefetched:
+            for batch in prefetched:
+                embeddings = [self.networks[stream](clips) for stream, clips in batch.inputs.items()]
+                features = np.concatenate(embeddings, axis=-1)  # (rows, channels) or (rows, steps, channels)
+                pending += list(features.reshape(len(batch.rows), -1, features.shape[-1]))
+                while len(pending) >= crops:
+                    yield self._rows(cuts, clip, np.stack(pending[:crops], axis=1), several=features.ndim == 3)
+                    del pending[:crops]
                     clip += 1
                 progress(batch.frames)
 
     def together(self, length: int) -> int:
-        """Number of clips with this many frames that go through the network together."""
+        """Return the batch size for clips of this length."""
         return max(1, self.machine.batch * self.recipe.shared // length)
 
     def remarks(self) -> dict[str, object]:
-        """The rule that gives the number of clips, and a note if the weights are random."""
+        """Return the rule that determines the clip count, and an `untrained` flag for random weights."""
         view = self.recipe.view
         rule = {"length": view.length, "stride": view.stride, "tail": view.tail}
         return {"clip_rule": rule} | ({"untrained": True} if self.recipe.untrained else {})
 
     def _rows(self, cuts: Cuts, clip: int, features: np.ndarray, several: bool) -> ClipRows:
-        """Features (steps, crops, channels) of a clip, with its place in time, or with the place of each step."""
+        """Attach frame ranges to a clip's features (steps, crops, channels): one per step if `several`."""
         step = self.recipe.step
         count = 2 * step if several else None
-        places = [cuts.place(clip, number * step, count) for number in range(len(features))]
-        start, stop, valid = np.array(places, np.int64).T
+        spans = [cuts.place(clip, index * step, count) for index in range(len(features))]
+        start, stop, valid = np.array(spans, np.int64).T
         return ClipRows(features, start, stop, valid)

@@ -1,4 +1,4 @@
-"""Finds out which frames of its video each row of a published file shows."""
+"""Mapping of the rows of a precomputed feature file to frame ranges of the video."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -11,15 +11,15 @@ from features.extract.clips.segments import SEGMENT_RULES, SEGMENTS
 from features.video.windows import Tail, clip_count, windows
 
 SegmentRule = Literal["even", "linspace", "sultani", "arnet"]
-# The rules that published clips follow, in the order in which `auto` tries them.
+# Tail rules used by precomputed features, in the order that `auto` tries them.
 TAILS: tuple[Tail, ...] = ("drop", "repeat", "repeat-extra", "drop-last", "one-more")
-# The tail rule of the clips from which segments were made, if the config names none.
+# Default tail rule of the clips that each segment rule averages.
 SEGMENT_TAILS: dict[SegmentRule, Tail] = {"linspace": "drop", "sultani": "drop", "arnet": "drop-last"}
 
 
 @dataclass(frozen=True)
 class Places:
-    """The frames of the source that each row shows, and the rule by which they were found.
+    """The source frame range of each row, and the rule that produced it.
 
     start, stop, valid  int64 (rows,): see `features.extract.clips.table.ClipRows`
     """
@@ -32,7 +32,7 @@ class Places:
 
 @dataclass(frozen=True)
 class Cut:
-    """How clips were cut out of a video: `length` frames each, one every `stride`, and the `tail` rule for the end."""
+    """How a video was divided into clips: `length` frames every `stride` frames, with a `tail` rule for the end."""
 
     length: int
     stride: int
@@ -43,29 +43,29 @@ class Cut:
 
 
 def clip_places(name: str, rows: int, frames: int, cut: Cut, spread: bool) -> Places:
-    """The places of clips in a video with this many frames. `name` is the file's name in messages.
+    """Return the frame ranges of `rows` clips in a video of `frames` frames. `name` is the file name for errors.
 
-    With tail `auto`, the first rule of `TAILS` that gives this number of clips is used. If no rule does, `spread`
-    distributes the clips evenly over the video.
+    With tail `auto`, the first rule in `TAILS` that gives this clip count is used. If none does and `spread` is set,
+    the clips are distributed evenly over the video.
 
-    Raises SourceError if the number does not fit, with the numbers that each rule gives.
+    Raises SourceError if the count does not match, listing the count that each rule gives.
     """
     tails = TAILS if cut.tail == "auto" or cut.tail in TAILS else (cut.tail, *TAILS)
     counts = {tail: clip_count(frames, cut.length, cut.stride, tail) for tail in tails}
-    fitting = [tail for tail, count in counts.items() if count == rows]
-    for tail in fitting:
+    matching = [tail for tail, count in counts.items() if count == rows]
+    for tail in matching:
         if cut.tail in ("auto", tail):
-            found = windows(frames, cut.length, cut.stride, tail)
-            return Places(found.start, found.stop, found.valid, tail)
+            clips = windows(frames, cut.length, cut.stride, tail)
+            return Places(clips.start, clips.stop, clips.valid, tail)
     if spread:
         return even_places(rows, frames)
-    expected = "" if cut.tail == "auto" else f"by tail {cut.tail!r} there are {counts[cut.tail]}; "
-    advice = _advice(rows, counts, fitting)
-    raise SourceError(f"{name} has {rows} clips, the video {frames} frames ({cut}): {expected}{advice}")
+    expected = "" if cut.tail == "auto" else f"tail {cut.tail!r} gives {counts[cut.tail]}; "
+    advice = _advice(rows, counts, matching)
+    raise SourceError(f"{name} has {rows} clips, but the video has {frames} frames ({cut}): {expected}{advice}")
 
 
 def segment_places(name: str, rows: int, frames: int, cut: Cut, rule: SegmentRule) -> Places:
-    """The places of segments. With `even` a segment is a part of the frames, with other rules a part of the clips.
+    """Return the frame ranges of segments. `even` divides the frames; the other rules divide the clips.
 
     Raises SourceError if the video is too short for a clip.
     """
@@ -74,14 +74,14 @@ def segment_places(name: str, rows: int, frames: int, cut: Cut, rule: SegmentRul
     tail = SEGMENT_TAILS[rule] if cut.tail == "auto" else cut.tail
     clips = windows(frames, cut.length, cut.stride, tail)
     if not len(clips):
-        raise SourceError(f"{name}: a video of {frames} frames has no clip ({cut}, tail {tail!r}); say rule: even")
+        raise SourceError(f"{name}: a video of {frames} frames has no clips ({cut}, tail {tail!r}); set rule: even")
     first, after = SEGMENT_RULES[rule](len(clips), rows)
     start, stop = clips.start[first], clips.stop[after - 1]
     return Places(start, stop, stop - start, rule)
 
 
 def even_places(rows: int, frames: int) -> Places:
-    """Row i shows frames floor(i frames / rows) to floor((i + 1) frames / rows), but at least one frame."""
+    """Assign row i the frames floor(i * frames / rows) to floor((i + 1) * frames / rows), at least one."""
     edges = np.arange(rows + 1, dtype=np.int64) * frames // rows
     start = np.minimum(edges[:-1], frames - 1)
     stop = np.maximum(edges[1:], start + 1)
@@ -89,20 +89,20 @@ def even_places(rows: int, frames: int) -> Places:
 
 
 def among_sampled(places: Places, numbers: np.ndarray) -> Places:
-    """The same places among the sampled frames, at least one frame each. `numbers` are the sampled frames, sorted."""
+    """Convert source frame ranges to non-empty ranges of sampled frames. `numbers` are their sorted indices."""
     start = np.minimum(np.searchsorted(numbers, places.start), len(numbers) - 1)
     stop = np.maximum(np.searchsorted(numbers, places.stop), start + 1)
     return Places(start, stop, places.valid, places.rule)
 
 
-def _advice(rows: int, counts: Mapping[Tail, int], fitting: Sequence[Tail]) -> str:
-    """Advice if the number of rows is not that of the tail rule."""
-    if fitting:
-        others = " or ".join(map(repr, fitting))
-        return f"{rows} are given by {others}; name the tail by which they were cut, or tail: auto"
+def _advice(rows: int, counts: Mapping[Tail, int], matching: Sequence[Tail]) -> str:
+    """Return the remedy for a row count that does not match the tail rule."""
+    if matching:
+        others = " or ".join(map(repr, matching))
+        return f"{others} gives {rows}; set the tail rule that produced the clips, or tail: auto"
     listed = ", ".join(f"{tail} {count}" for tail, count in counts.items())
-    hint = " (of 32 segments: layout: segments)" if rows == SEGMENTS else ""
+    hint = " (for 32 segments, set layout: segments)" if rows == SEGMENTS else ""
     return (
-        f"no tail rule gives {rows} ({listed}); is it another video, or one cut or re-timed? counts: spread "
-        f"stretches the clips over it{hint}"
+        f"no tail rule gives {rows} ({listed}); check whether the video is different, trimmed or re-timed, or set "
+        f"counts: spread to stretch the clips over it{hint}"
     )

@@ -1,4 +1,4 @@
-"""torchvision's R(2+1)D with 18 layers: 512 numbers for each clip (Tran et al., CVPR 2018)."""
+"""The `r2plus1d` backend: R(2+1)D-18, with 512-dimensional clip embeddings (Tran et al., CVPR 2018)."""
 
 from collections.abc import Mapping
 from typing import ClassVar
@@ -7,14 +7,14 @@ from features.extract.clips.network import Embed, NetworkRecipe
 
 
 class R2Plus1dRecipe(NetworkRecipe):
-    """torchvision's r2plus1d_18. Its vector is the mean of all positions of the last maps."""
+    """torchvision's r2plus1d_18. The embedding is the global average of the last feature maps."""
 
     backend: ClassVar[str] = "r2plus1d"
     published: ClassVar[Mapping[str, str]] = {"weights": "r2plus1d_18-91a641e6.pth"}
     width: ClassVar[int] = 512
 
     def networks(self, device: str) -> Mapping[str, Embed]:
-        """The network without its classifier."""
+        """Load the network without its classifier."""
         from features.extract.clips.r2plus1d_network import R2Plus1d
         from features.extract.runtime.accelerate import accelerated
         from features.extract.runtime.networks import Running, loaded

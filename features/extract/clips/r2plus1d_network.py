@@ -1,7 +1,7 @@
-"""R(2+1)D with 18 layers, with torchvision's names of parameters and its random numbers.
+"""The R(2+1)D-18 network, with torchvision's parameter names and random initialisation.
 
-Tran et al., "A Closer Look at Spatiotemporal Convolutions for Action Recognition" (CVPR 2018): each convolution of a
-3D ResNet becomes one in space and one in time. torchvision has the same network, but takes 1.5 s to import.
+Tran et al., "A Closer Look at Spatiotemporal Convolutions for Action Recognition" (CVPR 2018): each convolution of a 3D
+ResNet is factored into a spatial and a temporal one. torchvision has the same network, but takes 1.5 s to import.
 """
 
 from collections import OrderedDict
@@ -13,42 +13,42 @@ FEATURES = 512
 
 
 class R2Plus1d(nn.Module):
-    """The network. As a function it gives the maps of its last layer."""
+    """R(2+1)D-18. The forward pass returns the last feature maps."""
 
     def __init__(self, classes: int = 400) -> None:
         super().__init__()
-        stem = _factored(3, 45, 64, side=7, stride=(1, 2))
+        stem = _factored_conv(3, 45, 64, side=7, stride=(1, 2))
         self.stem = nn.Sequential(*stem, nn.BatchNorm3d(64), nn.ReLU(inplace=True))
         self.layer1 = nn.Sequential(Block(64, 64), Block(64, 64))
         self.layer2 = nn.Sequential(Block(64, 128), Block(128, 128))
         self.layer3 = nn.Sequential(Block(128, 256), Block(256, 256))
         self.layer4 = nn.Sequential(Block(256, FEATURES), Block(FEATURES, FEATURES))
         self.fc = nn.Linear(FEATURES, classes)
-        for module in self.modules():  # as torchvision does: a seed gives the same network
+        for module in self.modules():  # same order as torchvision, so a seed gives the same network
             if isinstance(module, nn.Conv3d):
                 nn.init.kaiming_normal_(module.weight, mode="fan_out", nonlinearity="relu")
         nn.init.normal_(self.fc.weight, 0, 0.01)
         nn.init.zeros_(self.fc.bias)
 
     def layers(self) -> nn.Sequential:
-        """Every layer before the classifier, in order."""
+        """Return the layers before the classifier."""
         return nn.Sequential(OrderedDict(entry for entry in self.named_children() if entry[0] != "fc"))
 
     def forward(self, clips: Tensor) -> Tensor:
-        """(n, 512, t', h', w') for (n, 3, t, h, w)."""
+        """Map clips (n, 3, t, h, w) to feature maps (n, 512, t', h', w')."""
         maps: Tensor = self.layers()(clips)
         return maps
 
 
 class Block(nn.Module):
-    """Two convolutions, each in space and then in time, and a shortcut around them. More channels halve the maps."""
+    """A residual block of two (2+1)D convolutions. It downsamples by 2 when the channel count changes."""
 
     def __init__(self, inputs: int, outputs: int) -> None:
         super().__init__()
         stride = 1 if inputs == outputs else 2
-        between = 27 * inputs * outputs // (9 * inputs + 3 * outputs)  # as many parameters as 3x3x3 would have
-        first = _factored(inputs, between, outputs, stride=(stride, stride))
-        second = _factored(outputs, between, outputs)
+        hidden = 27 * inputs * outputs // (9 * inputs + 3 * outputs)  # matches a 3x3x3 convolution's parameter count
+        first = _factored_conv(inputs, hidden, outputs, stride=(stride, stride))
+        second = _factored_conv(outputs, hidden, outputs)
         self.conv1 = nn.Sequential(first, nn.BatchNorm3d(outputs), nn.ReLU(inplace=True))
         self.conv2 = nn.Sequential(second, nn.BatchNorm3d(outputs))
         self.downsample: nn.Sequential | None = None
@@ -57,19 +57,19 @@ class Block(nn.Module):
             self.downsample = nn.Sequential(shortcut, nn.BatchNorm3d(outputs))
 
     def forward(self, maps: Tensor) -> Tensor:
-        """(n, outputs, t / stride, h / stride, w / stride)."""
-        past = maps if self.downsample is None else self.downsample(maps)
-        return functional.relu_(self.conv2(self.conv1(maps)).add_(past))
+        """Return feature maps (n, outputs, t / stride, h / stride, w / stride)."""
+        shortcut = maps if self.downsample is None else self.downsample(maps)
+        return functional.relu_(self.conv2(self.conv1(maps)).add_(shortcut))
 
 
-def _factored(
-    inputs: int, between: int, outputs: int, side: int = 3, stride: tuple[int, int] = (1, 1)
+def _factored_conv(
+    inputs: int, hidden: int, outputs: int, side: int = 3, stride: tuple[int, int] = (1, 1)
 ) -> nn.Sequential:
-    """A convolution in space, and one of 3 frames in time. `stride` is that in time, and that in space."""
+    """Build a spatial convolution followed by a 3-frame temporal one. `stride` is (temporal, spatial)."""
     time, space = stride
     return nn.Sequential(
-        nn.Conv3d(inputs, between, (1, side, side), (1, space, space), (0, side // 2, side // 2), bias=False),
-        nn.BatchNorm3d(between),
+        nn.Conv3d(inputs, hidden, (1, side, side), (1, space, space), (0, side // 2, side // 2), bias=False),
+        nn.BatchNorm3d(hidden),
         nn.ReLU(inplace=True),
-        nn.Conv3d(between, outputs, (3, 1, 1), (time, 1, 1), (1, 0, 0), bias=False),
+        nn.Conv3d(hidden, outputs, (3, 1, 1), (time, 1, 1), (1, 0, 0), bias=False),
     )

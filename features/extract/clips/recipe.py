@@ -1,4 +1,4 @@
-"""The recipe of `clips`: frames, and the backend that turns clips into features."""
+"""The `clips` recipe, which combines the frames with a clip embedding backend."""
 
 import logging
 from collections.abc import Mapping
@@ -22,12 +22,12 @@ from features.video.rate import rounding_matters
 LOGGER = logging.getLogger(__name__)
 
 USUAL_CHANNELS = 2048
-# Parameters that have parameters of their own. A config entry changes these one by one.
+# Nested parameters, which a config entry overrides key by key.
 GROUPED = ("resize", "flow")
 
 
 class ClipsRecipe(OnFrames):
-    """One vector for each clip, or one for each crop of it. `source` is the backend's recipe."""
+    """One embedding per clip, or per crop of each clip. `source` is the backend's recipe."""
 
     kind: ClassVar[str] = "clips"
     backend: ClassVar[str] = "clips"
@@ -37,61 +37,60 @@ class ClipsRecipe(OnFrames):
 
     @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "ClipsRecipe":
-        """The recipe for a config entry: `rtfm`, `import`, `{preset: urdmu, weights: i3d_rgb.pt}`, `{backend: import}`.
+        """Build the recipe from a config entry: `rtfm`, `import`, `{preset: urdmu, weights: i3d_rgb.pt}`, ...
 
-        Other parameters of the entry change the preset. Another backend than the preset's gets the same view, but takes
-        nothing else from the preset.
+        Other parameters in the entry override the preset. If the entry selects a different backend, only the preset's
+        view is used.
         """
         entry = entry_of("clips", choice, NETWORK_PRESETS | PRESETS)
         preset = entry.pop("preset", None)
-        parameters = merged(_published(preset, entry), entry) if preset is not None else entry
+        parameters = merged(_preset_parameters(preset, entry), entry) if preset is not None else entry
         if "backend" not in parameters:
-            raise ConfigError(
-                f"clips names no preset; there are: {', '.join(sorted(NETWORK_PRESETS | PRESETS))}, and backend: import"
-            )
+            presets = ", ".join(sorted(NETWORK_PRESETS | PRESETS))
+            raise ConfigError(f"clips has no preset; choose from: {presets}, or set backend: import")
         backend: type[ClipBackendRecipe] = find("clips", str(parameters.pop("backend")))
         return cls(frames=pixels_of(context), source=backend.configured(parameters, context))
 
     def mistimed(self, rate: float) -> bool:
-        """As of its frames, or of those that the network sees."""
+        """Return whether rounding this frame rate changes the sampled frames or the network's input frames."""
         view = getattr(self.source, "view", None)
         return super().mistimed(rate) or bool(view and view.fps and rounding_matters(rate, view.fps))
 
     @property
     def invariants(self) -> tuple[Invariant, ...]:
-        """Embeddings are finite; imported ones may have NaN."""
+        """Embeddings must be finite; imported ones may contain NaN."""
         return (NO_INFINITY,) if self.roles else (Invariant(FEATURES),)
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
-        """float32 for every clip, crop and channel, and three numbers for a clip's place in time."""
-        numbers = (self.source.crops or 1) * (self.source.channels or USUAL_CHANNELS)
-        return self.source.usual_clips(frames) * (4 * numbers + 24)
+        """Estimate the size as one float32 per clip, crop and channel, plus three int64 values per clip."""
+        values = (self.source.crops or 1) * (self.source.channels or USUAL_CHANNELS)
+        return self.source.usual_clips(frames) * (4 * values + 24)
 
     def load(self, machine: Machine) -> Any:
-        """The backend. The log says if its weights are random."""
+        """Load the backend, logging a warning if its weights are random."""
         if self.untrained:
-            LOGGER.warning("clips: the network has random weights, so its features mean nothing; name a weights file")
+            LOGGER.warning("clips: the network has random weights, so its features are meaningless; set a weights file")
         return self.source.load(machine)
 
 
 def merged(published: Mapping[str, Any], entry: Mapping[str, Any]) -> dict[str, Any]:
-    """A preset with the changes of an entry. Parameters of `resize` and `flow` change one by one, too."""
-    parts = {
+    """Merge a config entry into a preset's parameters, merging `resize` and `flow` key by key."""
+    nested = {
         name: {**published[name], **entry[name]}
         for name in GROUPED
         if isinstance(entry.get(name), Mapping) and published.get(name) is not None
     }
-    return {**published, **entry, **parts}
+    return {**published, **entry, **nested}
 
 
-def _published(name: str, entry: Mapping[str, Any]) -> dict[str, Any]:
-    """The parameters of a preset, without those of flow or of its network if they are not used."""
+def _preset_parameters(name: str, entry: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a preset's parameters, omitting its flow or network settings if the entry does not use them."""
     only_known("clips", [name], sorted(NETWORK_PRESETS | PRESETS), "preset")
     preset = (NETWORK_PRESETS | PRESETS)[name]
     if preset.missing:
         raise ConfigError(f"clips: preset {name!r} {preset.missing}")
-    other = entry.get("backend", preset.backend) != preset.backend
-    parameters = {"backend": preset.backend, **preset.view, **({} if other else preset.network)}
+    other_backend = entry.get("backend", preset.backend) != preset.backend
+    parameters = {"backend": preset.backend, **preset.view, **({} if other_backend else preset.network)}
     if entry.get("stream", parameters.get("stream", "rgb")) == "rgb":
         parameters.pop("flow", None)
     if "flow" in parameters:

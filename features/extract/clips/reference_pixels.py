@@ -1,4 +1,4 @@
-"""Gives reference presets the pixels that their papers used. No published extractor applies a pixel aspect ratio."""
+"""Input geometry for reference presets. Their extractors ignore the pixel aspect ratio, so these presets do too."""
 
 from dataclasses import replace
 from functools import cache
@@ -10,9 +10,9 @@ from features.video.display import SQUARE
 
 
 def input_for(view: View, video: VideoInput) -> VideoInput:
-    """Return a video with its stored pixel aspect ratio if the view is that of a reference preset, else unchanged.
+    """Return the video without aspect ratio correction if the view is a reference preset's, otherwise unchanged.
 
-    Stored JPEG frames and flow have square pixels already, so a view that reads them is left alone.
+    Stored JPEG frames and flow already have square pixels, so views that read them are not affected.
     """
     if video.index.display.aspect == SQUARE or (video.stored is not None and "frames" not in video.stored.names):
         return video
@@ -23,6 +23,6 @@ def input_for(view: View, video: VideoInput) -> VideoInput:
 
 @cache
 def _reference_views() -> tuple[View, ...]:
-    """The RGB views of the presets, without `fps`, which a view drops if the frames have that rate already."""
+    """Return the presets' RGB views without `fps`, which a view drops if the frames already have that rate."""
     rgb = {"stream": "rgb", "flow": None, "fps": None}
     return tuple(View.model_validate({**preset.view, **rgb}) for preset in PRESETS.values() if not preset.missing)

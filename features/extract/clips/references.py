@@ -1,6 +1,7 @@
-"""Checks weights files with published features of a sample video.
+"""Verification of weights files against reference features of a sample video.
 
-v-iashin/video_features, before commit b21f330, had the features that its authors computed for this video on a GPU.
+The reference features were computed on a GPU by the authors of v-iashin/video_features, and were in that repository
+before commit b21f330.
 """
 
 from dataclasses import dataclass
@@ -20,17 +21,17 @@ from features.registry import nearest
 from features.video.reading import make_index
 
 VIDEO = "v_GGSY1Qvo990.mp4"
-# Two runs of the authors agree to 2e-6; with and without TF32, to about 1e-3. Other resizing gives more than 1e-2.
+# Two of the authors' runs agree to 2e-6, or to about 1e-3 with and without TF32. Different resizing exceeds 1e-2.
 SAME, ALIKE = 1e-2, 0.9999
 
 
 @dataclass(frozen=True)
 class Reference:
-    """Published features of the sample video.
+    """Reference features of the sample video.
 
-    weights   the file that they were made with
-    choice    the config entry that makes them, without weights
-    file      the file that has them, in the array `array`
+    weights  name of the weights file that produced them
+    choice   the config entry that reproduces them, without weights
+    file     name of the file that holds them, in the array named by `array`
     """
 
     weights: str
@@ -53,12 +54,12 @@ REFERENCES = {
 
 @dataclass(frozen=True)
 class Verdict:
-    """The comparison of features with the published ones.
+    """The result of comparing computed features with reference features.
 
-    clips       number of clips found, and number published
-    cosine      the smallest between a feature and its published one; NaN if the numbers of clips or channels differ
-    largest     largest absolute difference of a number, or NaN
-    scale       the mean absolute published number
+    clips    number of computed clips and of reference clips
+    cosine   minimum cosine similarity to the reference; NaN if the clip or channel counts differ
+    largest  maximum absolute difference, or NaN
+    scale    mean absolute value of the reference
     """
 
     name: str
@@ -69,42 +70,42 @@ class Verdict:
 
     @property
     def same(self) -> bool:
-        """True if these are the published features, except for differences between machines."""
+        """Whether the features match the reference, up to numerical differences between machines."""
         return self.cosine >= ALIKE and self.largest <= SAME
 
 
 def verify(name: str, weights: Path, reference: Path, machine: Machine) -> Verdict:
-    """Compute the features of the sample video in `reference` with the weights in the folder `weights`, and compare.
+    """Compute the sample video's features with the files in `weights` and compare them with those in `reference`.
 
-    Raises ConfigError if there is no reference for the name or in the folder, WeightsError if the weights are missing.
+    Raises ConfigError if the name or the directory has no reference, and WeightsError if the weights are missing.
     """
     if name not in REFERENCES:
-        known = ", ".join(REFERENCES)
-        raise ConfigError(f"no reference for weights {name!r}{nearest(name, REFERENCES)}; there are: {known}")
-    known_as = REFERENCES[name]
-    recipe = recipe_of(known_as, weights)
-    for path in (reference / VIDEO, reference / known_as.file):
+        available = ", ".join(REFERENCES)
+        raise ConfigError(f"no reference for weights {name!r}{nearest(name, REFERENCES)}; choose from: {available}")
+    entry = REFERENCES[name]
+    recipe = recipe_of(entry, weights)
+    for path in (reference / VIDEO, reference / entry.file):
         if not path.is_file():
-            raise ConfigError(f"{path} is not there; name the folder of the reference features with --reference")
-    with np.load(reference / known_as.file, allow_pickle=False) as published:
-        expected = np.asarray(published[known_as.array], np.float64)
+            raise ConfigError(f"{path} does not exist; pass the directory of the reference features with --reference")
+    with np.load(reference / entry.file, allow_pickle=False) as arrays:
+        expected = np.asarray(arrays[entry.array], np.float64)
     return compared(name, features_of(reference / VIDEO, recipe, machine).astype(np.float64), expected)
 
 
 def features_of(path: Path, recipe: ClipsRecipe, machine: Machine) -> np.ndarray:
-    """float32 (clips, channels): the first crop's features of all clips of a video file. No store is needed."""
+    """Compute the first crop's float32 (clips, channels) features of a video file, without a store."""
     video = VideoInput(Video(path.name, path, "test"), make_index(path), recipe.frames.sampling, {}, None)
     return joined(list(recipe.source.load(machine).clips(video, lambda frames: None))).features[:, 0]
 
 
 def recipe_of(reference: Reference, weights: Path) -> ClipsRecipe:
-    """The recipe that makes reference features."""
+    """Return the recipe that reproduces the reference features."""
     context = Context("reference", (weights,), {"frames": FramesRecipe.resolve("native")})
     return ClipsRecipe.resolve({**reference.choice, "weights": reference.weights}, context)
 
 
 def compared(name: str, found: np.ndarray, expected: np.ndarray) -> Verdict:
-    """Compare features (clips, channels) with published ones (clips, channels)."""
+    """Compare computed features (clips, channels) with reference features of the same layout."""
     clips, scale = (len(found), len(expected)), float(np.abs(expected).mean())
     if found.shape != expected.shape:
         return Verdict(name, clips, float("nan"), float("nan"), scale)

@@ -1,7 +1,7 @@
-"""ResNet-50 for clips, with and without non-local blocks, as it was published.
+"""The ResNet-50 I3D network, with optional non-local blocks.
 
-Wang et al., "Non-local Neural Networks" (CVPR 2018), in the form of Tushar-N/pytorch-resnet3d @8d3e1da
-(models/resnet.py), which loads the authors' Caffe2 weights. Gowtham's extractor is a copy of it.
+Wang et al., "Non-local Neural Networks" (CVPR 2018), following Tushar-N/pytorch-resnet3d @8d3e1da (models/resnet.py),
+which loads the authors' Caffe2 weights. Gowtham's extractor is a copy of it.
 """
 
 import re
@@ -21,21 +21,21 @@ from features.recipe import Weights
 from features.utils.safe_read import reading
 
 FEATURES = 2048
-# For each layer: the width of its blocks, and how many steps of time each block's first convolution reads on each side.
+# For each layer: the block width, and the temporal radius of each block's first convolution.
 LAYERS: tuple[tuple[int, tuple[int, ...]], ...] = (
     (64, (1, 1, 1)),
     (128, (1, 0, 1, 0)),
     (256, (1, 0, 1, 0, 1, 0)),
     (512, (0, 1, 0)),
 )
-NON_LOCAL_LAYERS = (1, 2)  # counted from 0; a non-local block follows every second block there
+NON_LOCAL_LAYERS = (1, 2)  # zero-based; in these layers, a non-local block follows every second block
 EXPANSION = 4
-# The initial scale of what a block adds to its input. It is so small that the maps of random weights keep their size.
+# Initial BatchNorm scale of residual branches, small enough to keep activations stable with random weights.
 FIRST_SCALE = 0.25
 
 
 class NonLocal(nn.Module):
-    """Attention between all positions of a clip. The result is added to the input."""
+    """A non-local block: residual self-attention over all spatio-temporal positions."""
 
     def __init__(self, channels: int) -> None:
         super().__init__()
@@ -46,17 +46,17 @@ class NonLocal(nn.Module):
         nn.init.constant_(self.bn.weight, FIRST_SCALE)
 
     def forward(self, maps: Tensor) -> Tensor:
-        """(n, channels, t, h, w), as the input."""
+        """Return feature maps of the input's shape, (n, channels, t, h, w)."""
         coarse = functional.max_pool3d(maps, (1, 2, 2), (1, 2, 2))
         queries = self.theta(maps).flatten(2).transpose(1, 2)
         weights = torch.softmax(queries @ self.phi(coarse).flatten(2) * self.inner**-0.5, dim=-1)
-        seen = weights @ self.g(coarse).flatten(2).transpose(1, 2)
-        answer: Tensor = self.bn(self.out(seen.transpose(1, 2).reshape(-1, self.inner, *maps.shape[2:])))
-        return answer + maps
+        attended = weights @ self.g(coarse).flatten(2).transpose(1, 2)
+        residual: Tensor = self.bn(self.out(attended.transpose(1, 2).reshape(-1, self.inner, *maps.shape[2:])))
+        return residual + maps
 
 
 class Bottleneck(nn.Module):
-    """1x1x1 or 3x1x1, 1x3x3, 1x1x1, and a shortcut around them."""
+    """A bottleneck residual block: 1x1x1 or 3x1x1, then 1x3x3 and 1x1x1 convolutions."""
 
     def __init__(self, inputs: int, width: int, stride: int, reach: int, shortcut: bool, non_local: bool) -> None:
         super().__init__()
@@ -75,16 +75,16 @@ class Bottleneck(nn.Module):
         self.nl: NonLocal | None = NonLocal(outputs) if non_local else None
 
     def forward(self, maps: Tensor) -> Tensor:
-        """(n, 4 width, t, h / stride, w / stride)."""
-        past = maps if self.downsample is None else self.downsample(maps)
+        """Return feature maps (n, 4 * width, t, h / stride, w / stride)."""
+        shortcut = maps if self.downsample is None else self.downsample(maps)
         inner = functional.relu_(self.bn1(self.conv1(maps)))
         inner = functional.relu_(self.bn2(self.conv2(inner)))
-        result = functional.relu_(self.bn3(self.conv3(inner)).add_(past))
+        result = functional.relu_(self.bn3(self.conv3(inner)).add_(shortcut))
         return result if self.nl is None else self.nl(result)
 
 
 class ResNet3d(nn.Module):
-    """The network, with the parameter names of Tushar-N/pytorch-resnet3d."""
+    """ResNet-50 I3D, with the parameter names of Tushar-N/pytorch-resnet3d."""
 
     def __init__(self, non_local: bool = False, classes: int = 400) -> None:
         super().__init__()
@@ -92,36 +92,36 @@ class ResNet3d(nn.Module):
         self.bn1 = nn.BatchNorm3d(64)
         self.relu = nn.ReLU(inplace=True)
         self.maxpool1 = nn.MaxPool3d((2, 3, 3), 2)
-        self.layer1 = _layer(0, 64, non_local)
+        self.layer1 = _make_layer(0, 64, non_local)
         self.maxpool2 = nn.MaxPool3d((2, 1, 1), (2, 1, 1))
         self.layer2, self.layer3, self.layer4 = (
-            _layer(number, 256 * 2 ** (number - 1), non_local) for number in (1, 2, 3)
+            _make_layer(number, 256 * 2 ** (number - 1), non_local) for number in (1, 2, 3)
         )
         self.fc = nn.Linear(FEATURES, classes)
 
     def layers(self) -> nn.Sequential:
-        """Every layer up to layer4, in order."""
+        """Return the layers up to and including layer4."""
         return nn.Sequential(OrderedDict(entry for entry in self.named_children() if entry[0] != "fc"))
 
     def forward(self, clips: Tensor) -> Tensor:
-        """The maps of layer4, (n, 2048, t', h', w'), for (n, 3, t, h, w)."""
+        """Map clips (n, 3, t, h, w) to the layer4 feature maps (n, 2048, t', h', w')."""
         maps: Tensor = self.layers()(clips)
         return maps
 
 
-def _layer(number: int, inputs: int, non_local: bool) -> nn.Sequential:
-    width, reaches = LAYERS[number]
+def _make_layer(index: int, inputs: int, non_local: bool) -> nn.Sequential:
+    width, reaches = LAYERS[index]
     blocks = []
     for block, reach in enumerate(reaches):
-        attention = non_local and number in NON_LOCAL_LAYERS and block % 2 == 1
-        stride = 2 if number and not block else 1
-        entering = inputs if not block else EXPANSION * width
-        blocks.append(Bottleneck(entering, width, stride, reach, not block, attention))
+        attention = non_local and index in NON_LOCAL_LAYERS and block % 2 == 1
+        stride = 2 if index and not block else 1
+        in_channels = inputs if not block else EXPANSION * width
+        blocks.append(Bottleneck(in_channels, width, stride, reach, not block, attention))
     return nn.Sequential(*blocks)
 
 
-# Entries that a training run stores in addition to the parameters.
-_OTHERS = re.compile(r".*momentum.*|lr|model_iter|.*_LR|optimizer_iteration.*")
+# Training state that checkpoints store alongside the parameters.
+_TRAINING_STATE = re.compile(r".*momentum.*|lr|model_iter|.*_LR|optimizer_iteration.*")
 # `riv` is Caffe2's name for the running variance.
 _PARTS = {"s": "weight", "b": "bias", "rm": "running_mean", "riv": "running_var", "w": "weight"}
 _BRANCHES = {"2a": "1", "2b": "2", "2c": "3"}
@@ -132,10 +132,10 @@ _HEADS = {"conv1": "conv1", "res_conv1_bn": "bn1", "pred": "fc"}
 
 
 def read_parameters(weights: Weights) -> dict[str, Tensor]:
-    """The parameters of a torch file, or of the authors' Caffe2 file (a `.pkl` with a pickle of arrays), by name.
+    """Load a state dict from a torch file or from the authors' Caffe2 checkpoint (a `.pkl` of arrays).
 
-    Names are changed as in Tushar-N/pytorch-resnet3d @8d3e1da (utils/convert_weights.py).
-    Raises WeightsError if the file has anything but arrays by name.
+    Parameters are renamed as in Tushar-N/pytorch-resnet3d @8d3e1da (utils/convert_weights.py). Raises WeightsError if
+    the file is not a mapping of names to arrays.
     """
     if not weights.name.endswith(".pkl"):
         return load_torch(weights)
@@ -144,28 +144,28 @@ def read_parameters(weights: Weights) -> dict[str, Tensor]:
         content = read_plain(path)
     blobs = content.get("blobs", content) if isinstance(content, dict) else None
     if not isinstance(blobs, dict):
-        raise WeightsError(f"{weights.name} does not hold arrays by name; get i3d_baseline_32x2_IN_pretrain_400k.pkl")
+        raise WeightsError(f"{weights.name} is not a mapping of arrays; use i3d_baseline_32x2_IN_pretrain_400k.pkl")
     named = torch_names(blobs)
     if not all(isinstance(entry, np.ndarray) and entry.dtype == np.float32 for entry in named.values()):
-        raise WeightsError(f"{weights.name} has parameters that are not float32 arrays; get it again")
+        raise WeightsError(f"{weights.name} has parameters that are not float32 arrays; download it again")
     return {name: torch.from_numpy(entry) for name, entry in named.items()}
 
 
 def torch_names(blobs: Mapping[str, Entry]) -> dict[str, Entry]:
-    """The parameters with their new names. Unknown names are not changed, so that a strict loader refuses them."""
-    return {_renamed(name): entry for name, entry in blobs.items() if not _OTHERS.fullmatch(name)}
+    """Rename Caffe2 blobs to torch parameters. Unknown names are kept, so that strict loading rejects them."""
+    return {_torch_name(name): entry for name, entry in blobs.items() if not _TRAINING_STATE.fullmatch(name)}
 
 
-def _renamed(name: str) -> str:
-    if found := _BLOCK.fullmatch(name):
-        layer, block, branch, norm, part = found.groups()
-        place = f"layer{int(layer) - 1}.{block}"
+def _torch_name(name: str) -> str:
+    if match := _BLOCK.fullmatch(name):
+        layer, block, branch, norm, part = match.groups()
+        prefix = f"layer{int(layer) - 1}.{block}"
         if branch == "1":
-            return f"{place}.downsample.{1 if norm else 0}.{_PARTS.get(part, part)}"
-        return f"{place}.{'bn' if norm else 'conv'}{_BRANCHES[branch]}.{_PARTS.get(part, part)}"
-    if found := _NON_LOCAL.fullmatch(name):
-        layer, block, module, part = found.groups()
+            return f"{prefix}.downsample.{1 if norm else 0}.{_PARTS.get(part, part)}"
+        return f"{prefix}.{'bn' if norm else 'conv'}{_BRANCHES[branch]}.{_PARTS.get(part, part)}"
+    if match := _NON_LOCAL.fullmatch(name):
+        layer, block, module, part = match.groups()
         return f"layer{int(layer) - 1}.{block}.nl.{module}.{_PARTS.get(part, part)}"
-    if found := _HEAD.fullmatch(name):
-        return f"{_HEADS[found[1]]}.{_PARTS.get(found[2], found[2])}"
+    if match := _HEAD.fullmatch(name):
+        return f"{_HEADS[match[1]]}.{_PARTS.get(match[2], match[2])}"
     return name

@@ -1,4 +1,4 @@
-"""Writes the arrays of a `clips` artifact block by block, and reads them."""
+"""Writer and reader for the arrays of a `clips` artifact."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -10,17 +10,17 @@ from features.store.artifact import Artifact, ArtifactWriter
 from features.store.lazy import LazyArray
 
 FEATURES, START, STOP, VALID = "features", "start", "stop", "valid"
-_CHUNK_NUMBERS = 262_144
-_CLIPS = 4096
+_CHUNK_VALUES = 262_144
+_INDEX_CHUNK_ROWS = 4096
 
 
 @dataclass(frozen=True)
 class ClipRows:
-    """Some clips of a video, in order.
+    """Consecutive clips of a video.
 
     features     float32 (k, crops, channels)
-    start, stop  int64 (k,): a clip lies in the sampled frames `start` to `stop` - 1; start < stop
-    valid        int64 (k,): how many of the frames that the network saw are the video's own; the others are repeated
+    start, stop  int64 (k,): each clip covers the sampled frames `start` to `stop` - 1; start < stop
+    valid        int64 (k,): number of the network's input frames that are real; the rest are repeated as padding
     """
 
     features: np.ndarray
@@ -30,8 +30,8 @@ class ClipRows:
 
 
 def joined(rows: Sequence[ClipRows]) -> ClipRows:
-    """All rows as one."""
-    parts = ([getattr(some, name) for some in rows] for name in (FEATURES, START, STOP, VALID))
+    """Concatenate blocks of rows."""
+    parts = ([getattr(block, name) for block in rows] for name in (FEATURES, START, STOP, VALID))
     return ClipRows(*(np.concatenate(part) for part in parts))
 
 
@@ -44,13 +44,13 @@ class ClipsWriter:
 
     def __init__(self, out: ArtifactWriter, crops: int, channels: int) -> None:
         self._out = out
-        rows = max(1, _CHUNK_NUMBERS // (crops * channels))
+        rows = max(1, _CHUNK_VALUES // (crops * channels))
         out.add(ArraySpec(FEATURES, "float32", (crops, channels), rows, ("clip", "crop", "channel")))
         for name in (START, STOP, VALID):
-            out.add(ArraySpec(name, "int64", (), _CLIPS, ("clip",)))
+            out.add(ArraySpec(name, "int64", (), _INDEX_CHUNK_ROWS, ("clip",)))
 
     def add(self, rows: ClipRows) -> None:
-        """Write the next clips."""
+        """Append clips."""
         self._out.append(FEATURES, rows.features.astype(np.float32, copy=False))
         for name, values in ((START, rows.start), (STOP, rows.stop), (VALID, rows.valid)):
             self._out.append(name, np.asarray(values, np.int64))
@@ -58,7 +58,7 @@ class ClipsWriter:
 
 @dataclass(frozen=True)
 class Clips:
-    """The clips of a video, as stored. Slicing `features` reads from the store."""
+    """The stored clips of a video. `features` is read lazily; see `ClipRows` for the fields."""
 
     features: LazyArray
     start: np.ndarray
@@ -66,11 +66,18 @@ class Clips:
     valid: np.ndarray
 
     def __len__(self) -> int:
-        """Number of clips."""
+        """Return the number of clips."""
         return len(self.start)
 
 
 def read_clips(artifact: Artifact) -> Clips:
-    """The clips of an artifact of kind `clips`."""
+    """Open the clip features of a video.
+
+    Args:
+        artifact: A `clips` artifact.
+
+    Returns:
+        The lazily read `features` (clips, crops, channels), with each clip's `start`, `stop` and `valid`.
+    """
     start, stop, valid = (np.asarray(artifact[name][:], np.int64) for name in (START, STOP, VALID))
     return Clips(artifact[FEATURES], start, stop, valid)

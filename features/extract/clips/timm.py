@@ -1,4 +1,4 @@
-"""Any image network of timm: pictures one by one, prepared as the model itself states."""
+"""The `timm` backend: frame embeddings from any timm model, with the model's own preprocessing."""
 
 from collections.abc import Mapping
 from math import floor
@@ -18,13 +18,12 @@ FILTERS = {"bicubic": "pil-bicubic", "bilinear": "pil-bilinear", "lanczos": "pil
 
 
 class TimmRecipe(NetworkRecipe):
-    """An image network without its last layer. The vector of a clip is the mean of its pictures' vectors.
+    """A timm image model without its head. A clip's embedding is the mean over its frames.
 
-    model      timm's name of the network, also with its weights, as `resnet50.a1_in1k`; or a folder that timm has
-               written
-    arguments  of the architecture, as config.json states them
-    head       the last layer stays: of CLIP's networks it gives the vector that can be compared with texts
-    release    timm's version: another may build another network under the same name
+    model      timm model name, optionally with a weights tag, e.g. `resnet50.a1_in1k`, or a directory saved by timm
+    arguments  architecture arguments from config.json
+    head       keep the final layer; for CLIP models, it projects into the space shared with text
+    release    timm version, because another version may build a different network under the same name
     """
 
     backend: ClassVar[str] = "timm"
@@ -36,14 +35,14 @@ class TimmRecipe(NetworkRecipe):
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
-        """The recipe for `model`, and what else `parameters` say. What they leave out of the view, the model states."""
+        """Build the recipe for `model`. View fields that `parameters` omit come from the model's config."""
         only_known(WHAT, parameters, ["preset", "model", "weights", "head", "seed", *View.model_fields])
-        fields, rule = timm_models.described(WHAT, parameters, context)
-        size = {} if "resize" in parameters else picture_size(rule)
+        fields, preprocessing = timm_models.described(WHAT, parameters, context)
+        size = {} if "resize" in parameters else picture_size(preprocessing)
         return super().configured({"length": 1, "stride": 1, **size, **fields}, context)
 
     def networks(self, device: str) -> Mapping[str, Embed]:
-        """The network."""
+        """Load the network."""
         from features.extract.runtime.networks import Running, over_pictures
 
         network = timm_models.built(self.model, self.arguments, self.weights, self.seed, self.release)
@@ -53,20 +52,20 @@ class TimmRecipe(NetworkRecipe):
 
 
 def picture_size(rule: Mapping[str, Any]) -> dict[str, Any]:
-    """`resize`, `crops` and `side` of a view that shows what timm's own transform does.
+    """Return the view's `resize`, `crops` and `side` that reproduce timm's evaluation transform.
 
-    As in timm 1.0.31, data/transforms_factory.py, transforms_imagenet_eval: the picture is made larger than the input
-    by 1 / crop_pct, and its centre cut out.
+    Follows transforms_imagenet_eval in timm 1.0.31, data/transforms_factory.py: resize to the input size divided by
+    crop_pct, then take the centre crop.
 
-    Raises ConfigError for a rule that a view cannot express.
+    Raises ConfigError if a view cannot express the transform.
     """
     _, height, width = rule["input_size"]
     scaled = [floor(side / rule["crop_pct"]) for side in (height, width)]
-    mode, how = rule["crop_mode"], FILTERS.get(rule["interpolation"])
+    mode, resample = rule["crop_mode"], FILTERS.get(rule["interpolation"])
     whole = mode == "squash" and scaled == [height, width]
-    if how is None or mode not in ("center", "squash") or (height != width and not whole):
-        stated = f"{height} x {width}, crop mode {mode!r}, {rule['interpolation']}"
-        raise ConfigError(f"{WHAT} cannot prepare pictures as this model states ({stated}); say resize, crops and side")
+    if resample is None or mode not in ("center", "squash") or (height != width and not whole):
+        details = f"{height} x {width}, crop mode {mode!r}, {rule['interpolation']}"
+        raise ConfigError(f"{WHAT} cannot reproduce this model's preprocessing ({details}); set resize, crops and side")
     resize = {"rule": "exact", "size": scaled} if mode == "squash" else {"rule": "shorter", "size": scaled[0]}
     crops = {"crops": "whole", "side": None} if whole else {"crops": "centre-rounded", "side": height}
-    return {"resize": resize | {"filter": how}, **crops}
+    return {"resize": resize | {"filter": resample}, **crops}

@@ -1,6 +1,6 @@
-"""Networks of Hugging Face's hub that describe pictures or clips, by `transformers`.
+"""The `transformers` backend: frame or clip embeddings from models on the Hugging Face Hub.
 
-Pictures: SigLIP, CLIP, DINOv2, ViT, ResNet and their kin. Video: V-JEPA 2 and VideoMAE.
+Image models include SigLIP, CLIP, DINOv2, ViT and ResNet. The video models are V-JEPA 2 and VideoMAE.
 """
 
 import logging
@@ -28,13 +28,13 @@ LOGGER = logging.getLogger(__name__)
 
 PICTURES = ("", "ImageClassification")
 CLIPS = ("", "VideoClassification", "PreTraining")
-LITTLE = 0.75  # a smaller part of the picture is worth a warning
+LITTLE = 0.75  # warn if the crop covers a smaller fraction of the frame
 
 
 class TransformersRecipe(NetworkRecipe):
-    """A network for pictures or for video. Of pictures, the vector of a clip is the mean of their vectors.
+    """A Hugging Face image or video model. For image models, a clip's embedding is the mean over its frames.
 
-    model  OWNER/NAME on the hub, or another folder below `weights`
+    model  OWNER/NAME on the Hub, or another directory under `weights`
     """
 
     backend: ClassVar[str] = "transformers"
@@ -44,126 +44,127 @@ class TransformersRecipe(NetworkRecipe):
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
-        """The recipe for `model`, and what else `parameters` say. What they leave out of the view, the model states."""
+        """Build the recipe for `model`. View fields that `parameters` omit come from the model's config."""
         only_known(WHAT, parameters, ["preset", "model", "weights", "seed", *View.model_fields])
-        found = hub_models.described(WHAT, parameters, context.weights)
-        model, weights = found["model"], found["weights"]
+        fields = hub_models.described(WHAT, parameters, context.weights)
+        model, weights = fields["model"], fields["weights"]
         if is_placeholder(model):
             provisional = {**_provisional_parameters(parameters), "model": model, "weights": RANDOM}
-            made = super().configured(provisional, context)
-            return made.model_copy(update={"weights": weights})
-        stated = hub_models.stated(model)
-        hub_models.require_task(WHAT, model, CLIPS if stated.get("model_type") in VIDEO else PICTURES)
-        with reading(model.path or Path(), "model that says what it sees", ConfigError, "get it again"):
-            view = picture_view(hub_models.picture_rule(model), parameters) | clip_view(stated, parameters)
+            recipe = super().configured(provisional, context)
+            return recipe.model_copy(update={"weights": weights})
+        config = hub_models.stated(model)
+        hub_models.require_task(WHAT, model, CLIPS if config.get("model_type") in VIDEO else PICTURES)
+        with reading(model.path or Path(), "model with a preprocessing config", ConfigError, "download it again"):
+            view = picture_view(hub_models.picture_rule(model), parameters) | clip_view(config, parameters)
         file = RANDOM if weights is None else str(weights.path)
-        made = super().configured({**view, **parameters, "model": model, "weights": file}, context)
-        with reading(model.path or Path(), "model that says what it sees", ConfigError, "get it again"):
-            require_fitting(made.view, stated)
-        return made.model_copy(update={"weights": weights})
+        recipe = super().configured({**view, **parameters, "model": model, "weights": file}, context)
+        with reading(model.path or Path(), "model with a preprocessing config", ConfigError, "download it again"):
+            require_fitting(recipe.view, config)
+        return recipe.model_copy(update={"weights": weights})
 
     def networks(self, device: str) -> Mapping[str, Embed]:
-        """The part of the network that sees."""
+        """Load the vision encoder."""
         from features.extract.runtime.networks import Running, over_pictures
 
-        stated = hub_models.stated(self.model)
-        if stated.get("model_type") in VIDEO:
-            return {"rgb": Running(_of_clips(self._built(classifies(stated)).to(device)), device)}
-        running = Running(over_pictures(_of_pictures(self._built().to(device))), device)
-        return {"rgb": advised(running, "leave out resize, crops and side")}
+        config = hub_models.stated(self.model)
+        if config.get("model_type") in VIDEO:
+            return {"rgb": Running(_video_encoder(self._build(classifies(config)).to(device)), device)}
+        embed = Running(over_pictures(_image_encoder(self._build().to(device))), device)
+        return {"rgb": advised(embed, "remove resize, crops and side")}
 
     @property
     def reads_text(self) -> bool:
-        """SigLIP and CLIP have a part for text. DINOv2 has none. A model that is missing is assumed to have one."""
+        """Whether the model has a text encoder, like SigLIP and CLIP. Assumed for a model that is missing."""
         return is_placeholder(self.model) or "text_config" in hub_models.stated(self.model)
 
     def sentence_vectors(self, sentences: Sequence[str], device: str) -> np.ndarray:
-        """float32 (sentences, channels), not normalised: comparable with the vectors of pictures."""
+        """Return unnormalised float32 (sentences, channels) text embeddings in the image embedding space."""
         from features.extract.runtime.networks import read_back
 
         if not self.reads_text:
             raise ConfigError(
-                f"{self.model.name} reads no text; name a model that does: google/siglip-base-patch16-224"
+                f"{self.model.name} has no text encoder; use a model that has one, e.g. google/siglip-base-patch16-224"
             )
-        network = self._built()
-        reader = hub_models.package().AutoTokenizer.from_pretrained(
+        network = self._build()
+        tokenizer = hub_models.package().AutoTokenizer.from_pretrained(
             self.model.path, local_files_only=True, trust_remote_code=False
         )
-        # SigLIP was trained with sentences of one length, and saw what fills them up. Others give other vectors.
-        given = reader(list(sentences), padding="max_length", truncation=True, return_tensors="pt").to(device)
+        # SigLIP was trained on fixed-length text and attends to the padding, so other padding changes its embeddings.
+        tokens = tokenizer(list(sentences), padding="max_length", truncation=True, return_tensors="pt").to(device)
         if network.config.model_type.startswith("siglip"):
-            given.pop("attention_mask", None)
+            tokens.pop("attention_mask", None)
         with inference(device):
-            found = network.to(device).get_text_features(**given)
-        return read_back(found.pooler_output)
+            output = network.to(device).get_text_features(**tokens)
+        return read_back(output.pooler_output)
 
-    def _built(self, classifier: bool = False) -> Any:
+    def _build(self, classifier: bool = False) -> Any:
         task = "AutoModelForVideoClassification" if classifier else "AutoModel"
         return hub_models.built(task, self.model, self.weights, self.seed)
 
 
 class TransformersBackend(NetworkBackend):
-    """It also says how much of the picture the network sees."""
+    """A network backend that also records the fraction of the frame that the crop covers."""
 
-    _told = False
+    _warned = False
 
     def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:
-        """As all networks. A crop in the middle, as many models want it, hides the sides of a wide picture."""
+        """Extract the clips, and warn once if the model's centre crop hides much of a wide frame."""
         super().extract(video, out, progress)
-        seen = seen_share(self.recipe.view, video.height, video.width)
-        out.note(seen=round(seen, 3))
-        if seen < LITTLE and not self._told:
-            self._told = True
+        coverage = seen_share(self.recipe.view, video.height, video.width)
+        out.note(seen=round(coverage, 3))
+        if coverage < LITTLE and not self._warned:
+            self._warned = True
             LOGGER.warning(
-                "clips: the network sees the middle %.0f %% of these pictures; with crops: whole it sees all of them",
-                100 * seen,
+                "clips: the network sees only the central %.0f %% of each frame; set crops: whole to use all of it",
+                100 * coverage,
             )
 
 
 def _provisional_parameters(parameters: Mapping[str, Any]) -> dict[str, Any]:
-    """Parameters for planning a missing model, whose files would state the view. CLIP's preprocessing is assumed."""
+    """Return parameters for planning a model that is not downloaded yet, assuming CLIP's preprocessing."""
     view = picture_view({"image_processor_type": "CLIPImageProcessor"}, parameters) | clip_view({}, parameters)
     # These two are only valid for some clip lengths, and the length is not known yet.
     return view | {name: value for name, value in parameters.items() if name not in ("shown", "tail")}
 
 
 def seen_share(view: View, height: int, width: int) -> float:
-    """The part of a picture of this size that lies in a crop in its middle; 1 for other crops."""
+    """Return the fraction of a frame of this size that the centre crop covers, or 1 for other crop orders."""
     if view.side is None or not view.crops.startswith("centre") or view.crops == "centre-first":
         return 1.0
     height, width, _ = target(view.resize, height, width)
     return view.side**2 / (height * width)
 
 
-def _of_pictures(network: Any) -> Callable[[Any], Any]:
-    """The vector that the network's authors take: the pooled one, or that of the class token; else the tokens' mean."""
+def _image_encoder(network: Any) -> Callable[[Any], Any]:
+    """Return an image encoder that outputs the pooled embedding, else the class token, else the token mean."""
     pooled = getattr(network, "get_image_features", network)
-    classed = hasattr(getattr(network, "embeddings", None), "cls_token")
+    has_cls_token = hasattr(getattr(network, "embeddings", None), "cls_token")
 
-    def encoder(pictures: Any) -> Any:
-        found = pooled(pixel_values=pictures)
-        vectors = getattr(found, "pooler_output", None)
+    def encoder(images: Any) -> Any:
+        output = pooled(pixel_values=images)
+        vectors = getattr(output, "pooler_output", None)
         if vectors is None:
-            tokens = found.last_hidden_state
-            vectors = tokens[:, 0] if classed else tokens.mean(1)
+            tokens = output.last_hidden_state
+            vectors = tokens[:, 0] if has_cls_token else tokens.mean(1)
         vectors = vectors.flatten(1)
-        if len(vectors) != len(pictures):
-            raise WeightsError(f"a {type(network).__name__} does not give a vector for each picture; name another")
+        if len(vectors) != len(images):
+            raise WeightsError(f"a {type(network).__name__} does not give one embedding per image; use another model")
         return vectors
 
     return encoder
 
 
-def _of_clips(network: Any) -> Callable[[Any], Any]:
-    """For clips (n, 3, frames, height, width) what the last layer sees; without one, the mean of all tokens.
+def _video_encoder(network: Any) -> Callable[[Any], Any]:
+    """Return an encoder of clips (n, 3, frames, height, width) that outputs the classifier's input.
 
-    The last layer of VideoMAE sees the normalised mean, that of V-JEPA 2 what its attentive probe makes of the tokens.
+    That input is the normalised token mean for VideoMAE, and the attentive probe's output for V-JEPA 2. Without a
+    classifier, the encoder outputs the token mean.
     """
     import torch
 
     if hasattr(network, "classifier"):
         network.classifier = torch.nn.Identity()
         return lambda clips: network(clips.transpose(1, 2)).logits
-    # V-JEPA 2 has a second part, which guesses what it does not see.
+    # Skip V-JEPA 2's predictor, which reconstructs masked tokens.
     tokens = getattr(network, "get_vision_features", None) or (lambda clips: network(clips).last_hidden_state)
     return lambda clips: tokens(clips.transpose(1, 2)).mean(1)

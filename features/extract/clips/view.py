@@ -1,4 +1,4 @@
-"""What a network is shown of a video: the frames of a clip, their size, crops and values."""
+"""Views: the input preprocessing of a clip network (frame sampling, resizing, cropping and normalisation)."""
 
 from collections.abc import Mapping
 from typing import Annotated, Any, Literal, Self, get_args
@@ -21,19 +21,19 @@ CropOrder = Literal[
 Side = Annotated[int, Field(ge=16)]
 Channels = tuple[float, float, float]
 
-# How many crops each order has: ten, but for these. `features.extract.clips.pictures.crops_of` says where they lie.
+# Crop orders with fewer than ten crops. `features.extract.clips.pictures.crops_of` defines the positions.
 FEWER: dict[CropOrder, int] = {"whole": 1, "centre": 1, "centre-rounded": 1, "centre-corners": 5}
 CROPS: dict[CropOrder, int] = dict.fromkeys(get_args(CropOrder), 10) | FEWER
 
 
 class Resize(Part):
-    """How a picture is resized.
+    """How frames are resized.
 
-    rule    `none`: not at all; `exact`: to `size`, whatever the shape of the picture; `shorter`: the shorter side
-            becomes `size`, the other one keeps the shape, rounded down; `at-least`: enlarged so, if the shorter side is
-            below `size`
-    size    one side in pixels; for `exact`, `[height, width]`
-    filter  library and interpolation: results of Pillow and torch differ from those of OpenCV by many grey levels
+    rule    `none`: no resizing; `exact`: resize to `size`, ignoring the aspect ratio; `shorter`: resize the shorter
+            side to `size`, keeping the aspect ratio and rounding down; `at-least`: the same, but only if the shorter
+            side is below `size`
+    size    side length in pixels, or `[height, width]` for `exact`
+    filter  library and interpolation method; Pillow and torch differ from OpenCV by many grey levels
     """
 
     rule: ResizeRule
@@ -41,28 +41,28 @@ class Resize(Part):
     filter: Filter = "cv2-bilinear"
 
     @model_validator(mode="after")
-    def _agrees(self) -> Self:
+    def _check_consistency(self) -> Self:
         expected = {"none": "no size", "exact": "size: [height, width]"}.get(self.rule, "one number as size")
-        found = {type(None): "no size", tuple: "size: [height, width]"}.get(type(self.size), "one number as size")
-        if found != expected:
+        actual = {type(None): "no size", tuple: "size: [height, width]"}.get(type(self.size), "one number as size")
+        if actual != expected:
             raise ValueError(f"rule {self.rule!r} takes {expected}, found {self.size!r}")
         return self
 
 
 class FlowView(Part):
-    """How vectors become the two channels that a network sees.
+    """How optical flow is converted to a network's two input channels.
 
-    backend     the backend of `flow` that the network was published with; another one is refused, except `import`.
-                None: any
-    at          `source`: vectors become grey levels, and these are resized like pictures, as denseflow does; `resized`:
-                vectors are resized and scaled with the picture, then become grey levels
-    levels      `rounded`: round(255 (f + bound) / (2 bound)) from 0 to 255, as denseflow stores them: 128 is no motion;
-                `float`: round(128 + 255 / (2 bound) f), as video_features computes them: +bound is 256
-    bound       longest motion in pixels per frame; longer vectors are cut
+    backend     the `flow` backend that the network's authors used; any other except `import` is rejected. None accepts
+                any
+    at          `source`: quantise to grey levels, then resize like an image, as denseflow does; `resized`: resize and
+                rescale the vectors, then quantise
+    levels      `rounded`: round(255 (f + bound) / (2 bound)) in 0..255, as denseflow stores it, with 128 for no motion;
+                `float`: round(128 + 255 / (2 bound) f), as in video_features, with 256 for +bound
+    bound       maximum motion in pixels per frame; larger values are clipped
     components  `xy`, or `xx` as in AR-Net's released extractor
-    resize      if flow is resized in another way than pictures
-    multiple    the picture is padded to a multiple of it before the crop, with its border repeated, as for RAFT
-    mean, std   the network sees (level - mean) / std
+    resize      resize rule for flow, if it differs from the rule for RGB frames
+    multiple    edge-pad to a multiple of this size before cropping, as for RAFT
+    mean, std   input normalisation, (level - mean) / std
     """
 
     backend: str | None = None
@@ -77,22 +77,22 @@ class FlowView(Part):
 
 
 class View(Part):
-    """What a network is shown.
+    """The input preprocessing of a clip network.
 
-    stream     `rgb`, `flow`, or `both`: features of pictures, then those of flow, side by side
-    fps        frames per second, by true timestamps; None: every frame
-    length     frames of a clip; the tails `whole` and `long` have none
-    stride     frames from the start of a clip to the start of the next
-    tail       the rule for the frames after the last whole clip
-    shown      the frames of a clip that the network sees, counted from 0: `[0]` is the first alone. The network has
-               less to do then. None: all
-    resize     how pictures are resized: `rule`, `size`, `filter`
-    crops      which parts of the picture the network sees, and in which order
-    side       of the crops, in pixels; `whole` has none
-    colour     order of the colours
-    mean, std  three numbers each: the network sees (value - mean) / std of values from 0 to 255, in the order of
+    stream     `rgb`, `flow`, or `both` to concatenate the RGB and flow features
+    fps        frame rate to resample to, using the true timestamps; None uses every frame
+    length     clip length in frames; not set for the tails `whole` and `long`
+    stride     frames between the starts of consecutive clips
+    tail       rule for the frames after the last full clip
+    shown      zero-based indices of the clip's frames to pass to the network, e.g. `[0]` for only the first; fewer
+               frames run faster. None uses all
+    resize     how frames are resized: `rule`, `size`, `filter`
+    crops      which crops to take, and in what order
+    side       crop size in pixels; not set for `whole`
+    colour     channel order
+    mean, std  input normalisation, (value - mean) / std, for values from 0 to 255; three numbers each, in the order of
                `colour`
-    flow       how the network sees flow
+    flow       preprocessing of the flow stream
     """
 
     stream: Literal["rgb", "flow", "both"] = "rgb"
@@ -112,8 +112,8 @@ class View(Part):
     flow: FlowView | None = None
 
     @model_validator(mode="after")
-    def _agrees(self) -> Self:
-        """Parameters of what was not chosen are refused: they would make another key for the same numbers."""
+    def _check_consistency(self) -> Self:
+        """Reject parameters that have no effect, because they would give the same values a different key."""
         whole = self.tail in ("whole", "long")
         if (self.length is None) != whole or (self.stride is None) != whole:
             raise ValueError(f"tail {self.tail!r} {'has no' if whole else 'needs a'} length and stride")
@@ -129,32 +129,32 @@ class View(Part):
 
     def _check_shown(self, shown: tuple[int, ...]) -> None:
         if self.length is None:
-            raise ValueError(f"shown chooses frames of clips, and tail {self.tail!r} has no length; leave it out")
+            raise ValueError(f"shown selects frames within a clip, but tail {self.tail!r} has no length; remove shown")
         if list(shown) != sorted({*shown}) or shown[-1] >= self.length:
-            raise ValueError(f"shown: expected rising numbers from 0 to {self.length - 1}, found {list(shown)}")
+            raise ValueError(f"shown: expected increasing indices from 0 to {self.length - 1}, found {list(shown)}")
         if len(shown) == self.length:
-            raise ValueError("shown names all frames of a clip; leave it out")
+            raise ValueError("shown lists all frames of a clip; remove it")
 
     @property
     def streams(self) -> tuple[str, ...]:
-        """`rgb`, `flow`, or both."""
+        """The input streams: `rgb`, `flow`, or both."""
         return streams_of(self.stream)
 
 
 def streams_of(stream: str) -> tuple[str, ...]:
-    """The streams that a choice of `stream` means."""
+    """Expand a `stream` setting to the names of its streams."""
     return ("rgb", "flow") if stream == "both" else (stream,)
 
 
 def view_of(parameters: Mapping[str, Any], what: str, context: Context) -> View:
-    """The view for the parameters of a config entry. `what` is the backend's name in messages.
+    """Build a view from a config entry's parameters. `what` names the backend in error messages.
 
-    Where the sampled frames have the rate of the view already, all of them are shown: `fps` is None then.
+    If the sampled frames already have the view's frame rate, `fps` is set to None and all of them are used.
 
-    Raises ConfigError.
+    Raises ConfigError for invalid parameters.
     """
     if "resize" not in parameters:
-        raise ConfigError(f"{what} is not told what to show its network; name a preset, and change what differs")
+        raise ConfigError(f"{what} has no preprocessing settings; choose a preset and override what differs")
     view = checked(View, what, parameters)
     if view.fps is not None and view.fps == pixels_of(context).fps:
         view = view.model_copy(update={"fps": None})
@@ -162,22 +162,22 @@ def view_of(parameters: Mapping[str, Any], what: str, context: Context) -> View:
     return view
 
 
-def _check_flow(view: View, what: str, context: Context) -> None:
+def _check_flow(view: View, label: str, context: Context) -> None:
     flow = context.recipes.get("flow")
     if view.flow is None or not isinstance(flow, FlowRecipe):
         return
     if view.fps is not None:
         raise ConfigError(
-            f"{what}: flow leads from each frame to the next, and {view.fps:g} fps leave frames out; "
+            f"{label}: flow is computed between consecutive frames, but {view.fps:g} fps skips frames; "
             f"set frames: {{fps: {view.fps:g}}}, or fps: null here"
         )
     if flow.pairing != "forward":
-        raise ConfigError(f"{what} reads flow with pairing 'forward', found {flow.pairing!r}; change it below 'flow'")
+        raise ConfigError(f"{label} reads flow with pairing 'forward', found {flow.pairing!r}; change it under 'flow'")
     if view.flow.backend is not None:
         require_name("flow", view.flow.backend)
-    # Imported flow may be of any backend: the config's author knows which.
+    # Imported flow may come from any backend; only the config's author knows which.
     if view.flow.backend not in (None, flow.backend) and flow.backend != "import":
         raise ConfigError(
-            f"{what} is shown flow by {view.flow.backend!r}, and the config's is by {flow.backend!r}; set "
-            f"flow: {view.flow.backend}, or say flow: {{backend: {flow.backend}}} here, for other features"
+            f"{label} expects flow from {view.flow.backend!r}, but the config uses {flow.backend!r}; set "
+            f"flow: {view.flow.backend}, or set flow: {{backend: {flow.backend}}} here to accept different features"
         )

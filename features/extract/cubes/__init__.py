@@ -1,1 +1,1 @@
-"""Spatio-temporal cubes: each box is cut out of its frame and the frames around it, and scaled to one size."""
+"""The `cubes` feature: spatio-temporal cubes, made by cropping each box from a window of frames and resizing it."""

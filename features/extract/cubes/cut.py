@@ -1,4 +1,4 @@
-"""Cuts boxes out of a frame and the frames around it, as in LBR-SPR (vad_datasets.py). Functions of arrays."""
+"""Cropping of spatio-temporal cubes from a window of frames, as in LBR-SPR (vad_datasets.py)."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Literal
@@ -10,13 +10,15 @@ Border = Literal["hard", "elastic", "predict"]
 
 
 def window(frame: int, frames: int, context: int, border: Border) -> np.ndarray:
-    """int64 (n,): the numbers of the frames around one frame of a clip of `frames` frames, oldest first.
+    """Return the int64 indices of the temporal window around `frame` in a clip of `frames` frames, oldest first.
 
-    hard      frame - c .. frame + c; outside the clip, its first and last frame are repeated
-    elastic   2c + 1 frames, moved until they lie in the clip
-    predict   frame - c .. frame; before the clip, its first frame is repeated
+    With c = `context`, the border modes are:
 
-    If a clip is shorter than its window, its last frame is repeated; the published code fails then.
+    hard      frame - c .. frame + c; the first and last frames are repeated outside the clip
+    elastic   2c + 1 frames, shifted to fit inside the clip
+    predict   frame - c .. frame; the first frame is repeated before the clip
+
+    If the clip is shorter than the window, its last frame is repeated. The reference code fails in that case.
     """
     first, length = frame - context, 2 * context + 1
     if border == "predict":
@@ -27,41 +29,41 @@ def window(frame: int, frames: int, context: int, border: Border) -> np.ndarray:
 
 
 def windows(rows: Iterable[np.ndarray], frames: int, context: int, border: Border) -> Iterator[list[np.ndarray]]:
-    """The rows in the window of each frame of a clip. `rows` is read once, and only one window is in memory."""
+    """Yield the window of rows around each frame of a clip, reading `rows` once and keeping one window in memory."""
     source = iter(rows)
-    held: dict[int, np.ndarray] = {}
+    buffer: dict[int, np.ndarray] = {}
     read = 0
     for frame in range(frames):
-        numbers = window(frame, frames, context, border).tolist()
-        while read <= numbers[-1]:
-            held[read] = next(source)
+        indices = window(frame, frames, context, border).tolist()
+        while read <= indices[-1]:
+            buffer[read] = next(source)
             read += 1
-        for number in [number for number in held if number < numbers[0]]:
-            del held[number]
-        yield [held[number] for number in numbers]
+        for index in [index for index in buffer if index < indices[0]]:
+            del buffer[index]
+        yield [buffer[index] for index in indices]
 
 
 def corners(boxes: np.ndarray, height: int, width: int) -> np.ndarray:
-    """int64 (k, 4) x1, y1, x2, y2: what to cut for boxes (k, 4 or more). x2 and y2 themselves are not included.
+    """Return the int64 (k, 4) crop bounds x1, y1, x2, y2 of boxes (k, 4 or more); x2 and y2 are exclusive.
 
-    As published, all corners are rounded up. Corners outside the frame are moved to its border.
+    Coordinates are rounded up, as in the reference code, and clipped to the frame.
     """
     limits = np.array([width, height, width, height])
-    places: np.ndarray = np.clip(np.ceil(boxes[:, :4]), 0, limits).astype(np.int64)
-    return places
+    bounds: np.ndarray = np.clip(np.ceil(boxes[:, :4]), 0, limits).astype(np.int64)
+    return bounds
 
 
 def hold_pixels(boxes: np.ndarray, height: int, width: int) -> np.ndarray:
-    """bool (k,): True if the box contains at least one pixel of the frame."""
-    places = corners(boxes, height, width)
-    return np.asarray((places[:, 2] > places[:, 0]) & (places[:, 3] > places[:, 1]))
+    """Return a bool (k,) mask of the boxes that contain at least one pixel of the frame."""
+    bounds = corners(boxes, height, width)
+    return np.asarray((bounds[:, 2] > bounds[:, 0]) & (bounds[:, 3] > bounds[:, 1]))
 
 
 def cut(images: Sequence[np.ndarray], boxes: np.ndarray, size: int) -> np.ndarray:
-    """(k, T, size, size, C): boxes (k, 4 or more) cut out of T images (h, w, C), uint8 or float32.
+    """Crop boxes (k, 4 or more) from T uint8 or float32 images (h, w, C) into cubes (k, T, size, size, C).
 
-    The same box is cut out of every image of the window, and scaled with OpenCV's defaults: bilinear, half-pixel
-    centres, no antialiasing, uint8 in fixed point. Every box must contain a pixel.
+    The same box is cropped from every image and resized with OpenCV's defaults: bilinear, half-pixel centres, no
+    antialiasing, fixed-point arithmetic for uint8. Every box must contain a pixel.
     """
     height, width, channels = images[0].shape
     cubes = np.empty((len(boxes), len(images), size, size, channels), images[0].dtype)

@@ -1,4 +1,4 @@
-"""The feature `cubes`: each box is cut out of its frame and the frames around it, and out of their flow."""
+"""The `cubes` recipe and extractor, which crop each box from the surrounding frames and their optical flow."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import chain, repeat
@@ -32,11 +32,11 @@ ROWS = 64  # cubes per chunk
 
 
 class CubesRecipe(PlainRecipe, OnFrames, Extractor):
-    """Boxes cut out of the frames around them. If there is a flow recipe, they are cut out of the flow, too.
+    """Spatio-temporal cubes cropped from the frames around each box, and from the flow if there is a flow recipe.
 
-    context  frames before and after the box's own frame; with `predict` only before it
-    border   what stands in for frames outside the video: `hard`, `elastic` or `predict`
-    patch    side of a cube in pixels; LBR-SPR's network needs 32
+    context  number of frames before and after the box's frame; with `predict`, only before it
+    border   how windows are handled at the ends of the video: `hard`, `elastic` or `predict`
+    patch    side length of a cube in pixels; LBR-SPR's network needs 32
     """
 
     kind: ClassVar[str] = "cubes"
@@ -50,9 +50,9 @@ class CubesRecipe(PlainRecipe, OnFrames, Extractor):
 
     @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "CubesRecipe":
-        """The recipe for a config entry: a preset, or a mapping such as `{preset: lbrspr, with_flow: false}`.
+        """Build the recipe from a preset name or a mapping such as `{preset: lbrspr, with_flow: false}`.
 
-        There are flow cubes if the config has the feature flow, unless `with_flow` is false.
+        Flow cubes are included if the config has the `flow` feature, unless `with_flow` is false.
         """
         entry = {"preset": choice} if isinstance(choice, str) else dict(choice)
         only_known("cubes", entry, CHOICES)
@@ -63,29 +63,32 @@ class CubesRecipe(PlainRecipe, OnFrames, Extractor):
             raise ConfigError(f"cubes: with_flow is {with_flow!r}, expected true or false")
         needed = ["boxes", "flow"] if with_flow else ["boxes"]
         if missing := [kind for kind in needed if kind not in context.recipes]:
-            raise ConfigError(f"cubes needs {' and '.join(missing)}; add it below 'features' in the config")
+            raise ConfigError(f"cubes needs {' and '.join(missing)}; add it under 'features' in the config")
         upstream = {"flow": None, **{kind: context.recipes[kind] for kind in needed}, "frames": pixels_of(context)}
         return checked(cls, "cubes", upstream | PRESETS[preset] | entry)
 
     @property
     def length(self) -> int:
-        """Frames of a cube."""
+        """The number of frames in a cube."""
         return self.context + 1 if self.border == "predict" else 2 * self.context + 1
 
     @property
     def reads(self) -> tuple[str, ...]:
-        """Boxes, and flow if there are flow cubes."""
+        """The upstream features: boxes, and flow if there are flow cubes."""
         return (*super().reads, "boxes", *(["flow"] if self.flow else []))
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
-        """A dozen cubes per frame. With flow, a pixel takes 1.6 bytes on UCSD Ped2, and more in colour."""
+        """Estimate the size for a dozen cubes per frame.
+
+        With flow, a pixel takes 1.6 bytes on UCSD Ped2, more in colour.
+        """
         return int(frames * USUAL_BOXES * self.length * self.patch**2 * (1.8 if self.flow else 1.3))
 
     def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:
-        """Write one row for each box that contains a pixel, in order of frames. Only one window is in memory.
+        """Write one cube per non-empty box, in frame order, keeping one window in memory.
 
-        Flow is stored in pixels of the frame. Multiplied by `flow_grid` of the statistics, it is in pixels of its
-        working size, as in published code.
+        Flow is stored in frame pixels. Multiply it by the `flow_grid` statistic to get pixels at the flow's working
+        size, as in the reference code.
         """
         for array in self.arrays():
             out.add(array)
@@ -93,13 +96,13 @@ class CubesRecipe(PlainRecipe, OnFrames, Extractor):
         boxes = video.upstream["boxes"].table("boxes")
         empty = total = 0
         for frame, (images, flows) in enumerate(self._windows(video)):
-            found = boxes.frame(frame)
-            whole = found[hold_pixels(found, video.height, video.width)]
-            out.append("cubes", cut(images, whole, self.patch))
+            frame_boxes = boxes.frame(frame)
+            nonempty = frame_boxes[hold_pixels(frame_boxes, video.height, video.width)]
+            out.append("cubes", cut(images, nonempty, self.patch))
             if flows is not None:
-                out.append("flow_cubes", np.moveaxis(cut(flows, whole, self.patch), -1, 2))
-            table.frame(whole)
-            empty, total = empty + len(found) - len(whole), total + len(whole)
+                out.append("flow_cubes", np.moveaxis(cut(flows, nonempty, self.patch), -1, 2))
+            table.frame(nonempty)
+            empty, total = empty + len(frame_boxes) - len(nonempty), total + len(nonempty)
             progress(frame + 1)
         table.close()
         out.note(cubes=total, boxes_without_pixels=empty, frame_size=[video.height, video.width])
@@ -108,7 +111,7 @@ class CubesRecipe(PlainRecipe, OnFrames, Extractor):
             out.note(flow_grid={"x": x, "y": y})
 
     def arrays(self) -> list[ArraySpec]:
-        """The arrays of an artifact, except the table of boxes."""
+        """Return the specs of the artifact's arrays, excluding the table of boxes."""
         length, patch, flow = self.length, self.patch, self.flow
         cubes = ArraySpec("cubes", "uint8", (length, patch, patch, 3), ROWS, ("cube", "frame", "y", "x", "channel"))
         if flow is None:
@@ -126,7 +129,7 @@ class CubesRecipe(PlainRecipe, OnFrames, Extractor):
         return [cubes, flow_cubes]
 
     def _windows(self, video: VideoInput) -> Iterator[tuple[list[np.ndarray], list[np.ndarray] | None]]:
-        """The frames and the flow around each frame."""
+        """Return the window of frames and of flow around each frame."""
 
         def around(rows: Iterable[np.ndarray]) -> Iterator[list[np.ndarray]]:
             return windows(rows, video.frames, self.context, self.border)

@@ -1,1 +1,1 @@
-"""The feature `maps`: what a CNN sees at each place of a frame."""
+"""The `maps` feature: CNN feature maps of each frame."""

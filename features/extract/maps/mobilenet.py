@@ -1,4 +1,4 @@
-"""Maps of torchvision's MobileNetV2, fast on a CPU (Sandler et al., CVPR 2018)."""
+"""Feature maps from torchvision's MobileNetV2, which is fast on a CPU (Sandler et al., CVPR 2018)."""
 
 from collections.abc import Mapping
 from typing import Any, ClassVar, Self
@@ -7,22 +7,22 @@ from features.extract.clips.mobilenet import PUBLISHED, mobilenet, parameters_of
 from features.extract.maps.recipe import Look, MapsRecipe
 from features.recipe import Context
 
-# Stride -> number of blocks up to the last one that has it.
+# Stride -> number of blocks up to and including the last one with that stride.
 BLOCKS = {4: 4, 8: 7, 16: 14, 32: 18}
 
 
 class MobileNetMapsRecipe(MapsRecipe):
-    """24, 32, 96 or 320 channels, for a stride of 4, 8, 16 or 32 pixels."""
+    """MobileNetV2 feature maps, with 24, 32, 96 or 320 channels at a stride of 4, 8, 16 or 32 pixels."""
 
     backend: ClassVar[str] = "mobilenet"
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
-        """The recipe for the parameters of all backends of maps."""
+        """Build the recipe, defaulting to the pretrained weights."""
         return super().configured({"weights": PUBLISHED, **parameters}, context)
 
     def network(self, device: str) -> Look:
-        """The first blocks of the network."""
+        """Load the network, truncated after the last block with this stride."""
         from features.extract.runtime.accelerate import accelerated
         from features.extract.runtime.networks import Running, loaded
 

@@ -1,4 +1,4 @@
-"""Maps of any network of timm that can give them, e.g. ResNet-18 and VGG-16."""
+"""Feature maps from any timm model that exposes them, such as ResNet-18 or VGG-16."""
 
 from collections.abc import Mapping
 from typing import Any, ClassVar, Self
@@ -12,12 +12,11 @@ from features.recipe import Context
 
 
 class TimmMapsRecipe(MapsRecipe):
-    """A network of timm.
+    """Feature maps from a timm model.
 
-    model      timm's name of the network, also with its weights, as `resnet18.a1_in1k`; or a folder that timm has
-               written
-    arguments  of the architecture, as config.json states them
-    release    timm's version: another may build another network under the same name
+    model      timm model name, optionally with a weights tag, e.g. `resnet18.a1_in1k`, or a directory saved by timm
+    arguments  architecture arguments from config.json
+    release    timm version, because another version may build a different network under the same name
     """
 
     backend: ClassVar[str] = "timm"
@@ -28,24 +27,22 @@ class TimmMapsRecipe(MapsRecipe):
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
-        """The recipe for `model`, and for the parameters of all backends of maps. Mean and std are the model's own."""
-        fields, rule = timm_models.described("maps backend 'timm'", parameters, context)
-        if rule.get("fixed_input_size"):
-            raise ConfigError(
-                f"maps: {fields['model']} takes pictures of one size only; choose a CNN, e.g. resnet18.a1_in1k"
-            )
+        """Build the recipe for `model`, using the model's own mean and std."""
+        fields, preprocessing = timm_models.described("maps backend 'timm'", parameters, context)
+        if preprocessing.get("fixed_input_size"):
+            raise ConfigError(f"maps: {fields['model']} has a fixed input size; choose a CNN, e.g. resnet18.a1_in1k")
         return super().configured(fields, context)
 
     def network(self, device: str) -> Look:
-        """The network up to the last of its published layers that has this stride."""
+        """Load the network and return its last intermediate feature map with this stride."""
         from features.extract.runtime.networks import Running
 
         network = timm_models.built(self.model, self.arguments, self.weights, self.seed, self.release)
         strides = [layer["reduction"] for layer in getattr(network, "feature_info", ())]
         if self.stride not in strides or not hasattr(network, "forward_intermediates"):
-            raise ConfigError(f"maps: {self.model} has no maps of stride {self.stride}; it has: {strides or 'none'}")
+            raise ConfigError(f"maps: {self.model} has no maps of stride {self.stride}; available: {strides or 'none'}")
         last = len(strides) - 1 - strides[::-1].index(self.stride)
         network = network.to(device)
         return Running(
-            lambda pictures: network.forward_intermediates(pictures, indices=[last], intermediates_only=True)[0], device
+            lambda images: network.forward_intermediates(images, indices=[last], intermediates_only=True)[0], device
         )

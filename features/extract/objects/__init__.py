@@ -1,1 +1,1 @@
-"""Objects: how each box moves, how the body in it stands, and what it looks like."""
+"""The `objects` feature: the velocity, pose and appearance embedding of each box, as used by AI-VAD."""

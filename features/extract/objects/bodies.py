@@ -1,4 +1,4 @@
-"""Bodies in boxes: which pose belongs to which box, and its joints as seen from the box. Functions of arrays."""
+"""Matching of poses to boxes, and normalisation of keypoints to their box."""
 
 import numpy as np
 
@@ -9,47 +9,47 @@ LEAST_OVERLAP = 0.3
 
 
 def matched(boxes: np.ndarray, persons: np.ndarray) -> np.ndarray:
-    """int64 (n,): for each box (n, 4) the person (m, 4) in it, -1 without. Nobody is in two boxes.
+    """Match boxes (n, 4) one-to-one to person boxes (m, 4), greedily by descending IoU.
 
-    The pair with the largest overlap comes first. An overlap below 0.3 does not count.
+    Returns the int64 (n,) index of each box's person, or -1. Pairs with an IoU below 0.3 are not matched.
     """
-    found = np.full(len(boxes), -1, np.int64)
-    shared = overlaps(boxes, persons)
-    while shared.size and shared.max() >= LEAST_OVERLAP:
-        box, person = np.unravel_index(shared.argmax(), shared.shape)
-        found[box] = person
-        shared[box], shared[:, person] = 0, 0
-    return found
+    matches = np.full(len(boxes), -1, np.int64)
+    iou = overlaps(boxes, persons)
+    while iou.size and iou.max() >= LEAST_OVERLAP:
+        box, person = np.unravel_index(iou.argmax(), iou.shape)
+        matches[box] = person
+        iou[box], iou[:, person] = 0, 0
+    return matches
 
 
 def postures(people: People, boxes: np.ndarray) -> np.ndarray:
-    """float32 (n, 34): x and y of each joint in the person's box (n, 4), from 0 to 1, top left to bottom right.
+    """Return float32 (n, 34) keypoint coordinates relative to each box (n, 4), 0 at top left and 1 at bottom right.
 
-    A joint that is missing is drawn on a line between the frames of the person in which it was seen. If there is none,
-    it lies in the middle of the joints that were found. NaN for a person without any joint.
+    A missing keypoint is linearly interpolated from the frames of the same track where it is visible. If there are
+    none, it is set to the mean of the visible keypoints. A pose without any keypoint is NaN.
     """
     size = np.maximum(boxes[:, 2:4] - boxes[:, :2], 1)
-    inside = (people.keypoints[..., :2] - boxes[:, None, :2]) / size[:, None]
-    seen = people.keypoints[..., 2] > 0
-    count = np.where(seen.any(axis=1), seen.sum(axis=1), np.nan)
-    middle = np.where(seen[..., None], inside, 0).sum(axis=1) / count[:, None]
-    inside = np.where(seen[..., None], inside, middle[:, None])
+    relative = (people.keypoints[..., :2] - boxes[:, None, :2]) / size[:, None]
+    visible = people.keypoints[..., 2] > 0
+    count = np.where(visible.any(axis=1), visible.sum(axis=1), np.nan)
+    centroid = np.where(visible[..., None], relative, 0).sum(axis=1) / count[:, None]
+    relative = np.where(visible[..., None], relative, centroid[:, None])
     tracked = by_person(people)
     for rows in np.split(tracked, np.flatnonzero(np.diff(people.ids[tracked])) + 1):
-        _draw(inside, seen, people.frames, rows)
-    inside[~seen.any(axis=1)] = np.nan
-    return np.asarray(inside.reshape(-1, 2 * seen.shape[1]), np.float32)
+        _interpolate_missing(relative, visible, people.frames, rows)
+    relative[~visible.any(axis=1)] = np.nan
+    return np.asarray(relative.reshape(-1, 2 * visible.shape[1]), np.float32)
 
 
 def by_person(people: People) -> np.ndarray:
-    """int64 (k,): the rows of all tracked persons, person by person, each in order of time."""
-    known = np.flatnonzero(people.ids != NOBODY)
-    return np.asarray(known[np.lexsort((people.frames[known], people.ids[known]))])
+    """Return the int64 (k,) indices of all tracked rows, sorted by track and then by frame."""
+    tracked = np.flatnonzero(people.ids != NOBODY)
+    return np.asarray(tracked[np.lexsort((people.frames[tracked], people.ids[tracked]))])
 
 
-def _draw(inside: np.ndarray, seen: np.ndarray, frames: np.ndarray, rows: np.ndarray) -> None:
-    """Fill the missing joints of one person (its `rows`) from its other frames."""
-    for joint in np.flatnonzero(seen[rows].any(axis=0) & ~seen[rows].all(axis=0)):
-        known, missing = rows[seen[rows, joint]], rows[~seen[rows, joint]]
+def _interpolate_missing(relative: np.ndarray, visible: np.ndarray, frames: np.ndarray, rows: np.ndarray) -> None:
+    """Interpolate in place the missing keypoints of one track, given by its `rows`."""
+    for joint in np.flatnonzero(visible[rows].any(axis=0) & ~visible[rows].all(axis=0)):
+        present, missing = rows[visible[rows, joint]], rows[~visible[rows, joint]]
         for axis in range(2):
-            inside[missing, joint, axis] = np.interp(frames[missing], frames[known], inside[known, joint, axis])
+            relative[missing, joint, axis] = np.interp(frames[missing], frames[present], relative[present, joint, axis])

@@ -1,8 +1,8 @@
-"""How fast boxes and bodies move, and where to. Functions of arrays.
+"""Velocity histograms of boxes (from optical flow) and of poses (from keypoint motion).
 
-Speed is |x| + |y| as in AI-VAD (Reiss & Hoshen, TMLR 2025), in pixels for each frame. A velocity is 8 numbers, one for
-each eighth of the circle: the speed of all that moves that way, divided by the number of all pixels or joints. So the
-sum of the 8 is the mean speed.
+Speed is |x| + |y| in pixels per frame, as in AI-VAD (Reiss & Hoshen, TMLR 2025). A velocity is a histogram over 8
+directions: each bin sums the speeds in that direction, divided by the total number of pixels or keypoints. The bins
+therefore add up to the mean speed.
 """
 
 from dataclasses import dataclass
@@ -21,12 +21,12 @@ DIRECTIONS = 8
 
 @dataclass(frozen=True)
 class Steps:
-    """The steps between frames that are not equally far apart, for velocities at one `rate` (frames per second).
+    """Time steps of unevenly spaced frames, used to normalise velocities to one `rate` (frames per second).
 
-    picture  int64 (frames,): frames that show the same picture again have one number, counted from 0
-    to       int64 (frames,): the frame to which the step leads that gives a frame its velocity. A picture that is shown
-             again keeps it; the first picture has that of the next one
-    factors  float32 (frames,): a usual step over this one
+    picture  int64 (frames,): zero-based index of each frame's distinct image; duplicated frames share one
+    to       int64 (frames,): the frame at the end of the step that defines each frame's velocity. Duplicates share it,
+             and the first image uses that of the second
+    factors  float32 (frames,): the nominal step divided by the actual step
     """
 
     rate: float
@@ -36,31 +36,31 @@ class Steps:
 
     @classmethod
     def between(cls, seconds: np.ndarray, rate: float) -> "Steps":
-        """The steps between frames, by when their pictures are first shown. A picture may come several times."""
-        _, first, picture = np.unique(seconds, return_index=True, return_inverse=True)
-        to = first[np.maximum(picture, min(1, len(first) - 1))]
-        true = seconds[to] - seconds[np.maximum(to - 1, 0)]
-        factors = np.divide(1 / rate, true, out=np.ones(len(to)), where=true > 0)
-        return cls(rate, picture, to, factors.astype(np.float32))
+        """Compute the steps from the time at which each frame's image first appears. Times may repeat."""
+        _, first, image = np.unique(seconds, return_index=True, return_inverse=True)
+        to = first[np.maximum(image, min(1, len(first) - 1))]
+        actual = seconds[to] - seconds[np.maximum(to - 1, 0)]
+        factors = np.divide(1 / rate, actual, out=np.ones(len(to)), where=actual > 0)
+        return cls(rate, image, to, factors.astype(np.float32))
 
 
 def directions(x: np.ndarray, y: np.ndarray) -> np.ndarray:
-    """int64 (h, w): the eighth of the circle in which vectors point, with x and y float32 (h, w).
+    """Return the int64 (h, w) direction bin of vectors with float32 (h, w) components `x` and `y`.
 
-    Direction b holds angles from 45 b to 45 (b + 1) degrees, from +x towards +y. 8 is the same as 0: OpenCV rounds
-    angles a little below 360 degrees to 360.
+    Bin b covers 45 b to 45 (b + 1) degrees, measured from +x towards +y. Bin 8 is equivalent to 0; it occurs because
+    OpenCV rounds angles just below 360 degrees up.
     """
     angles = cv2.phase(np.ascontiguousarray(x), np.ascontiguousarray(y), angleInDegrees=True)
     return np.asarray((angles * (DIRECTIONS / 360)).astype(np.int64))
 
 
 def flow_velocities(flow: np.ndarray, boxes: np.ndarray, side: int | None = None) -> np.ndarray:
-    """float32 (n, 8): the velocity in each of the boxes (n, 4 or more), which must hold a pixel.
+    """Return the float32 (n, 8) velocity histogram of each non-empty box (n, 4 or more).
 
-    flow  float32 (2, height, width): x and y; what is no number counts as 0
-    side  as the published code: the flow in a box is first resized to `side` x `side`
+    flow  float32 (2, height, width): x and y; NaN counts as 0
+    side  if set, each box's flow is first resized to `side` x `side`, as in the reference code
     """
-    found = np.empty((len(boxes), DIRECTIONS), np.float32)
+    velocities = np.empty((len(boxes), DIRECTIONS), np.float32)
     for row, (x1, y1, x2, y2) in enumerate(corners(boxes, *flow.shape[1:]).tolist()):
         vectors = np.nan_to_num(flow[:, y1:y2, x1:x2]).transpose(1, 2, 0)
         if side is not None:
@@ -68,16 +68,17 @@ def flow_velocities(flow: np.ndarray, boxes: np.ndarray, side: int | None = None
         x, y = vectors[..., 0], vectors[..., 1]
         speed = np.abs(x) + np.abs(y)
         sums = np.bincount(directions(x, y).ravel(), speed.ravel(), DIRECTIONS + 1) / speed.size
-        if side is None:  # the published code loses what points to 360 degrees
+        if side is None:  # the reference code drops vectors at exactly 360 degrees
             sums[0] += sums[DIRECTIONS]
-        found[row] = sums[:DIRECTIONS]
-    return found
+        velocities[row] = sums[:DIRECTIONS]
+    return velocities
 
 
 def arriving(pairing: Pairing, frames: int) -> np.ndarray:
-    """int64 (frames,): the row of the flow that leads to each frame from the one before it.
+    """Return, for each frame, the int64 index of the flow field that leads to it from the previous frame.
 
-    A frame without such a row, as the first, has the next row in which anything can move. Empty where there is none.
+    A frame without such a field, like the first, uses the next field between two distinct frames. The result is empty
+    if there is none.
 
     >>> arriving("forward", 4).tolist()
     [0, 0, 1, 2]
@@ -91,28 +92,28 @@ def arriving(pairing: Pairing, frames: int) -> np.ndarray:
 
 
 def body_velocities(people: People, steps: Steps | None = None) -> np.ndarray:
-    """float32 (n, 8): the velocity of each person since the picture before, over the joints seen in both.
+    """Return each pose's float32 (n, 8) velocity since the previous image, over the keypoints visible in both.
 
-    In the first of several pictures it is the velocity to the next one. NaN where a person is in neither.
+    The first pose of a run uses the velocity towards the next image. It is NaN if the person is in neither.
     """
-    found = np.full((len(people), DIRECTIONS), np.nan, np.float32)
-    everybody = by_person(people)
-    frames, ids = people.frames[everybody], people.ids[everybody]
-    pictures = frames if steps is None else steps.picture[frames]
-    new = np.append(True, (np.diff(ids) != 0) | (np.diff(pictures) != 0))[: len(ids)]
-    rows, ids, pictures = everybody[new], ids[new], pictures[new]
-    follows = (np.diff(ids) == 0) & (np.diff(pictures) == 1)
+    velocities = np.full((len(people), DIRECTIONS), np.nan, np.float32)
+    tracked = by_person(people)
+    frames, ids = people.frames[tracked], people.ids[tracked]
+    images = frames if steps is None else steps.picture[frames]
+    new = np.append(True, (np.diff(ids) != 0) | (np.diff(images) != 0))[: len(ids)]
+    rows, ids, images = tracked[new], ids[new], images[new]
+    follows = (np.diff(ids) == 0) & (np.diff(images) == 1)
     before, after = rows[:-1][follows], rows[1:][follows]
-    seen = (people.keypoints[before, :, 2] > 0) & (people.keypoints[after, :, 2] > 0)
-    moved = people.keypoints[after, :, :2] - people.keypoints[before, :, :2]
-    x, y = np.where(seen, moved.transpose(2, 0, 1), 0).astype(np.float32)
+    visible = (people.keypoints[before, :, 2] > 0) & (people.keypoints[after, :, 2] > 0)
+    displacement = people.keypoints[after, :, :2] - people.keypoints[before, :, :2]
+    x, y = np.where(visible, displacement.transpose(2, 0, 1), 0).astype(np.float32)
     velocity = np.zeros((len(after), DIRECTIONS))
     if len(after):
         np.add.at(velocity, (np.arange(len(after))[:, None], directions(x, y) % DIRECTIONS), np.abs(x) + np.abs(y))
-    velocity /= np.where(seen.any(axis=1), seen.sum(axis=1), np.nan)[:, None]
+    velocity /= np.where(visible.any(axis=1), visible.sum(axis=1), np.nan)[:, None]
     if steps is not None:
         velocity *= steps.factors[people.frames[after]][:, None]
-    found[before] = velocity
-    found[after] = np.where(np.isnan(velocity), found[after], velocity)
-    found[everybody] = found[rows][np.cumsum(new) - 1]
-    return found
+    velocities[before] = velocity
+    velocities[after] = np.where(np.isnan(velocity), velocities[after], velocity)
+    velocities[tracked] = velocities[rows][np.cumsum(new) - 1]
+    return velocities

@@ -1,1 +1,1 @@
-"""Labels of persons for training: which are abnormal, found with masks of abnormal objects."""
+"""The `person_labels` feature: per-person anomaly labels for training, derived from instance masks."""

@@ -1,4 +1,4 @@
-"""The feature `person_labels`: for each pose, how many of its joints lie on abnormal objects."""
+"""The `person_labels` recipe and extractor, which count each pose's keypoints on anomalous objects."""
 
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -26,33 +26,36 @@ from features.store.table import Table
 from features.validation import only_known
 
 ABNORMAL_JOINTS = "abnormal_joints"
-_ROWS = 65_536
+_CHUNK_ROWS = 65_536
 
 
 def masks_of(video: VideoInput) -> list[Path]:
-    """The instance masks of a video, one for each frame of the source.
+    """Return the paths of a video's instance masks, one per source frame.
 
-    Raises SourceError if masks or list are missing, or if their number differs from that of the frames.
+    Raises SourceError if the masks or the object list are missing, or the mask count differs from the frame count.
     """
     name = video.names[0]
-    for role, what in (("masks", "a list of abnormal objects but no instance masks"), ("tracks", "masks but no list")):
+    for role, problem in (
+        ("masks", "a list of abnormal objects but no instance masks"),
+        ("tracks", "masks but no list"),
+    ):
         if role not in video.files:
-            raise SourceError(f"{name} has {what}; give files of both roles, masks and tracks, or of none")
+            raise SourceError(f"{name} has {problem}; provide both masks and tracks files, or neither")
     paths = instance_masks(video.files["masks"])
     if len(paths) != video.index.frames:
         raise SourceError(
             f"{name} has {video.index.frames} frames, but {video.files['masks']} has {len(paths)} masks; "
-            "give the masks of this very video"
+            "provide the masks of this exact video"
         )
     return paths
 
 
 def joints_on(keypoints: np.ndarray, instances: np.ndarray, abnormal: Sequence[int]) -> np.ndarray:
-    """int16 (persons,): how many of 18 joints (OpenPose's order, with the neck) lie on abnormal objects.
+    """Count how many of each person's 18 OpenPose keypoints (with the neck) are on anomalous objects, as int16.
 
-    keypoints  (persons, 17, 2 or more): x, y in pixels of the mask, rounded down; outside, the nearest pixel is used
-    instances  uint8 (height, width): the number of each pixel's object
-    abnormal   numbers of the abnormal objects
+    keypoints  (persons, 17, 2 or more): x, y in mask pixels, rounded down and clamped to the mask
+    instances  uint8 (height, width): the instance ID of each pixel
+    abnormal   IDs of the anomalous instances
     """
     height, width = instances.shape
     points = np.floor(openpose18(keypoints)[..., :2]).clip(0, (width - 1, height - 1)).astype(np.intp)
@@ -64,12 +67,12 @@ USUAL_PERSONS = 8
 
 
 class PersonLabelsRecipe(PlainRecipe, FeatureRecipe, Extractor):
-    """How many of 18 joints of each person lie on objects that are marked as abnormal.
+    """The number of each person's 18 keypoints that fall on objects labelled as anomalous.
 
-    A video without files of the roles `masks` and `tracks` is normal: all its counts are 0.
+    A video without `masks` and `tracks` files is normal, and all its counts are 0.
 
-    rule  when an object is abnormal: `inclusive`, from its first frame to its last, as in the data set's own labels;
-          `published`, not in its last frame (orhir/STG-NF @edb5f32, utils/pose_utils.py)
+    rule  the frames in which an object is anomalous: `inclusive` covers its first to its last frame, as in the
+          dataset's own labels; `published` excludes the last frame (orhir/STG-NF @edb5f32, utils/pose_utils.py)
     """
 
     kind: ClassVar[str] = "person_labels"
@@ -83,20 +86,20 @@ class PersonLabelsRecipe(PlainRecipe, FeatureRecipe, Extractor):
 
     @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "PersonLabelsRecipe":
-        """The recipe for a config entry: `inclusive`, `published`, or a mapping with `rule`."""
+        """Build the recipe from `inclusive`, `published`, or a mapping with `rule`."""
         entry = {"rule": choice} if isinstance(choice, str) else dict(choice)
         if "poses" not in context.recipes:
-            raise ConfigError("person_labels needs poses; add it below 'features' in the config")
+            raise ConfigError("person_labels needs poses; add it under 'features' in the config")
         only_known("person_labels", entry, ["rule"])
         return checked(cls, "person_labels", {"poses": context.recipes["poses"], **entry})
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
-        """One small number for each person."""
+        """Estimate the size as one byte per person."""
         return frames * USUAL_PERSONS
 
     def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:
-        """Write a count for each row of the poses. Masks are read only for frames with persons and abnormal objects."""
-        out.add(ArraySpec(ABNORMAL_JOINTS, "int16", (), _ROWS, ("row",)))
+        """Write one count per pose. Masks are read only for frames with both people and anomalous objects."""
+        out.add(ArraySpec(ABNORMAL_JOINTS, "int16", (), _CHUNK_ROWS, ("row",)))
         poses = video.upstream["poses"].table(POSES)
         counts = np.zeros(len(poses), np.int16)
         if set(self.roles) & set(video.files):
@@ -109,18 +112,18 @@ class PersonLabelsRecipe(PlainRecipe, FeatureRecipe, Extractor):
         progress(video.frames)
 
     def _counts(self, video: VideoInput, poses: Table, progress: Progress) -> np.ndarray:
-        """int16 (rows,)."""
+        """Return the int16 (rows,) count of anomalous keypoints of each pose."""
         masks, objects = masks_of(video), read_tracks(video.files["tracks"])
-        # Masks are cut to the smallest height and width among them, as in orhir/STG-NF @edb5f32, utils/pose_utils.py.
+        # Masks are cropped to their smallest height and width, as in orhir/STG-NF @edb5f32, utils/pose_utils.py.
         height, width = np.min([picture_size(mask) for mask in masks], axis=0)
         scale = np.divide(video.index.unstretched_size[::-1], [video.width, video.height])
         counts = np.zeros(len(poses), np.int16)
-        for frame, number in enumerate(video.numbers.tolist()):
-            abnormal = abnormal_at(objects, number, last_included=self.rule == "inclusive")
+        for frame, source_frame in enumerate(video.numbers.tolist()):
+            abnormal = abnormal_at(objects, source_frame, last_included=self.rule == "inclusive")
             rows = slice(*poses.frame_offsets[frame : frame + 2])
             if abnormal and rows.stop > rows.start:
                 keypoints = poses.values[rows, JOINTS].astype(np.float64).reshape(-1, 17, 3)[..., :2] * scale
-                instances = read_instances(masks[number])[:height, :width]
+                instances = read_instances(masks[source_frame])[:height, :width]
                 counts[rows] = joints_on(keypoints, instances, abnormal)
             progress(frame + 1)
         return counts

@@ -1,1 +1,1 @@
-"""Poses: persons with their keypoints in every frame."""
+"""The `poses` feature: the COCO keypoints of every person in each frame."""

@@ -1,7 +1,7 @@
-"""Poses by AlphaPose, which the user has installed. It runs as a program for one video after the other.
+"""The `alphapose` backend, which runs a user-installed AlphaPose as a subprocess for each video.
 
-The command is that of gen_data.py of orhir/STG-NF @edb5f32, which made published poses. That script ignores the exit
-status, results of earlier runs, and errors that the program only prints. They are checked here.
+The command line is that of gen_data.py in orhir/STG-NF @edb5f32, which produced the precomputed poses. Unlike that
+script, this backend checks for a failing exit status, stale results, and errors that AlphaPose only prints.
 """
 
 import os
@@ -34,27 +34,27 @@ from features.video.source import list_images
 WHAT = "poses backend 'alphapose'"
 PROGRAM = "scripts/demo_inference.py"
 RESULTS = "alphapose-results.json"
-# The program's main loop catches every exception, prints it and then this. Then it hangs, or ends with status 0.
+# AlphaPose's main loop catches every exception, prints it followed by this text, then hangs or exits with status 0.
 GAVE_UP = "An error as above occurs when processing the images"
 TRACKER = "trackers/tracker_cfg.py"
-# A line of the tracker's settings with the name of a weights file: `cfg.loadmodel = "trackers/weights/osnet_....pth"`.
+# Matches a weights file in the tracker's config: `cfg.loadmodel = "trackers/weights/osnet_....pth"`.
 NAMED = re.compile(r"""^[^#\n]*?["']([^"'\n]+\.pth)["']""", re.MULTILINE)
 # The network that gen_data.py uses.
 CFG = "configs/coco/resnet/256x192_res152_lr1e-3_1x-duc.yaml"
 CHECKPOINT = "pretrained_models/fast_421_res152_256x192.pth"
-# Default time limit in seconds: for loading the networks, and for each frame on a slow CPU.
+# Default timeout in seconds: for loading the networks, and per frame on a slow CPU.
 START_SECONDS, FRAME_SECONDS = 900.0, 10.0
-LOOK_EVERY = 0.5  # seconds between two looks at what the program prints
+LOOK_EVERY = 0.5  # seconds between checks of the program's output
 TAIL_LINES = 3
 START = EXEC_WITH_PARENT  # the released name
 
 
 class Checkout(Part):
-    """An AlphaPose on this machine.
+    """A local AlphaPose installation.
 
-    folder   the folder of its sources
-    python   the interpreter of its environment
-    timeout  time limit for a video in seconds; None: by its length
+    folder   its source directory
+    python   the Python interpreter of its environment
+    timeout  timeout per video in seconds; None scales it with the video's length
     """
 
     folder: Path
@@ -63,14 +63,13 @@ class Checkout(Part):
 
 
 class AlphaPoseRecipe(PoseBackendRecipe):
-    """A pose network of AlphaPose, with its detector and tracker.
+    """An AlphaPose pose network with its detector and tracker.
 
-    cfg, checkpoint  the network, as paths below the checkout
-    detector         `yolo` is YOLOv3-SPP; UBnormal's published poses were made with `yolox-x`
-    track            persons are followed (`--pose_track`), and overlapping poses stay
-    own              settings and weights of the detector and, with `track`, of the tracker, if they are in their usual
-                     places
-    checkout         where AlphaPose is on this machine; not part of the key
+    cfg, checkpoint  the network's config and weights, as paths inside the checkout
+    detector         person detector; `yolo` is YOLOv3-SPP, and UBnormal's precomputed poses used `yolox-x`
+    track            track people (`--pose_track`); overlapping poses are then kept
+    own              configs and weights of the detector and, with `track`, the tracker, if at their default paths
+    checkout         location of AlphaPose on this machine; not part of the key
     """
 
     backend: ClassVar[str] = "alphapose"
@@ -87,67 +86,67 @@ class AlphaPoseRecipe(PoseBackendRecipe):
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
-        """The recipe for `cfg`, `checkpoint` (paths in the checkout, by default gen_data.py's), `detector`, `track`.
+        """Build the recipe. `cfg` and `checkpoint` are paths in the checkout, and default to gen_data.py's.
 
-        Three more parameters are about this machine: `checkout` (a folder, or its name in a folder of weights),
-        `python` (the interpreter of its environment) and `timeout` (time limit for a video in seconds).
+        Three parameters are machine-specific: `checkout` (a directory, or its name in a weights directory), `python`
+        (the interpreter of its environment) and `timeout` (seconds per video).
         """
-        wished = dict(parameters)
-        folder = _folder(str(wished.pop("checkout", None) or "AlphaPose"), context.weights)
-        python = _interpreter(str(wished.pop("python", None) or "python"))
-        checkout = Checkout(folder=folder, python=python, timeout=_seconds(wished.pop("timeout", None)))
+        options = dict(parameters)
+        folder = _find_checkout(str(options.pop("checkout", None) or "AlphaPose"), context.weights)
+        python = _find_interpreter(str(options.pop("python", None) or "python"))
+        checkout = Checkout(folder=folder, python=python, timeout=_parse_timeout(options.pop("timeout", None)))
         files = {
-            "cfg": _find_in_checkout(wished.get("cfg", CFG), folder),
-            "checkpoint": _find_in_checkout(wished.get("checkpoint", CHECKPOINT), folder),
+            "cfg": _find_in_checkout(options.get("cfg", CFG), folder),
+            "checkpoint": _find_in_checkout(options.get("checkpoint", CHECKPOINT), folder),
         }
-        recipe = super().configured({**wished, **files, "own": (), "checkout": checkout}, context)
-        return recipe.model_copy(update={"own": _own(folder, recipe)})
+        recipe = super().configured({**options, **files, "own": (), "checkout": checkout}, context)
+        return recipe.model_copy(update={"own": _implicit_files(folder, recipe)})
 
     @property
     def identified(self) -> bool:
-        """True if persons are tracked."""
+        """Whether people are tracked, and so have IDs."""
         return self.track
 
 
 class AlphaPose(PoseBackend):
-    """Poses of an AlphaPose checkout, with ids if persons are tracked."""
+    """Estimates poses with an AlphaPose checkout, with track IDs if tracking is enabled."""
 
     recipe: AlphaPoseRecipe
 
     def __init__(self, recipe: AlphaPoseRecipe, machine: Machine) -> None:
         super().__init__(recipe, machine)
         if recipe.checkout is None:
-            raise WeightsError("AlphaPose's checkout was not looked up; name it by 'checkout' below features, poses")
+            raise WeightsError("AlphaPose's checkout is not resolved; set 'checkout' under features.poses")
         self.checkout = recipe.checkout
         self.gpu = machine.device.partition(":")[2] or "-1"
         if machine.device.startswith("cuda") and not finds_gpu(self.checkout.python):
-            cannot_use(machine, "the torch of AlphaPose's environment finds no GPU", "install torch for CUDA there")
+            cannot_use(machine, "torch in AlphaPose's environment finds no GPU", "install torch for CUDA there")
 
     def poses(self, video: VideoInput) -> Iterator[FramePoses]:
-        """The persons of each frame in the program's order, in pixels of the scaled frames."""
+        """Yield each frame's poses in AlphaPose's order, in pixels of the scaled frames."""
         for rows, ids in sampled_people(self.people(video), video):
             yield rows, ids if self.recipe.track else None
 
     def people(self, video: VideoInput) -> People:
-        """The persons that the program finds in the source. Frames have the source's numbers, from 0.
+        """Run AlphaPose on the source and return its poses, with zero-based source frame indices.
 
-        Raises SourceError if the program fails, or if its result does not belong to this video.
+        Raises SourceError if AlphaPose fails or its result does not match the video.
         """
         seconds = self.checkout.timeout or START_SECONDS + FRAME_SECONDS * video.index.frames
         with tempfile.TemporaryDirectory(prefix="features-alphapose-") as name:
-            # Each run has a new folder, so the results of another run cannot be there.
+            # A fresh directory per run rules out stale results.
             folder = Path(name)
             results = folder / "results"
             results.mkdir()
-            command = self.command(_source(video, folder / "images"), results)
+            command = self.command(_source_options(video, folder / "images"), results)
             run(command, self.checkout.folder, folder, seconds)
             if not (results / RESULTS).is_file():
-                raise SourceError(f"AlphaPose reported success but wrote no {RESULTS}; check that it runs by itself")
-            found = AlphaPoseResults().read(results / RESULTS)
-        return self._checked(found, video.index.frames)
+                raise SourceError(f"AlphaPose reported success but wrote no {RESULTS}; check that it runs on its own")
+            people = AlphaPoseResults().read(results / RESULTS)
+        return self._validate(people, video.index.frames)
 
     def command(self, source: Sequence[str], results: Path) -> list[str]:
-        """The program's command line. Every path is a separate argument."""
+        """Return the AlphaPose command line, with every path as a separate argument."""
         return [
             *(self.checkout.python, PROGRAM, "--sp", "--gpus", self.gpu),
             *("--cfg", str(weights_path(self.recipe.cfg).absolute())),
@@ -158,30 +157,30 @@ class AlphaPose(PoseBackend):
             *source,
         ]
 
-    def _checked(self, found: People, frames: int) -> People:
-        if len(found) and not 0 <= found.frames[0] <= found.frames[-1] < frames:
-            last = found.frames[-1]
-            raise SourceError(f"AlphaPose found a person in frame {last}, but the video has {frames}, numbered from 0")
-        if self.recipe.track and (found.ids == NOBODY).any():
-            raise SourceError("AlphaPose gave poses without a track although it was told to track; say track: false")
-        return found
+    def _validate(self, people: People, frames: int) -> People:
+        if len(people) and not 0 <= people.frames[0] <= people.frames[-1] < frames:
+            last = people.frames[-1]
+            raise SourceError(f"AlphaPose found a person in frame {last}, but the video has {frames} frames (from 0)")
+        if self.recipe.track and (people.ids == NOBODY).any():
+            raise SourceError("AlphaPose returned untracked poses although tracking is enabled; set track: false")
+        return people
 
 
 def finds_gpu(python: str) -> bool:
-    """Whether the torch of an interpreter can use a GPU. If not, the program takes the CPU, and does not say so."""
+    """Return whether an interpreter's torch can use a GPU. If not, AlphaPose silently falls back to the CPU."""
     code = "import sys, torch; sys.exit(not torch.cuda.is_available())"
     return subprocess.run([python, "-c", code], capture_output=True, check=False).returncode == 0
 
 
 def run(command: Sequence[str], folder: Path, logs: Path, seconds: float) -> None:
-    """Run a command in a folder until it ends or gives up. Its output goes to files in `logs`.
+    """Run a command in `folder` until it exits or prints a fatal error, writing its output to files in `logs`.
 
-    None of its processes remains afterwards. Raises SourceError, with the last lines of the output, if it fails or runs
+    All of its processes are killed afterwards. Raises SourceError, with the last lines of output, if it fails or runs
     longer than `seconds`.
     """
     name = Path(command[1]).name
-    printed, errors = logs / "stdout", logs / "stderr"
-    with printed.open("wb") as out, errors.open("wb") as err:
+    stdout, stderr = logs / "stdout", logs / "stderr"
+    with stdout.open("wb") as out, stderr.open("wb") as err:
         process = subprocess.Popen(
             killed_with_parent(command),
             cwd=folder,
@@ -192,88 +191,88 @@ def run(command: Sequence[str], folder: Path, logs: Path, seconds: float) -> Non
             start_new_session=True,
         )
         try:
-            _wait(process, printed, seconds, name)
+            _wait(process, stdout, seconds, name)
         finally:
-            _end(process)
-    if (said := _before_giving_up(printed)) is not None:
-        raise SourceError(f"{name} failed: {_last_lines(said)}")
+            _kill_group(process)
+    if (output := _output_before_error(stdout)) is not None:
+        raise SourceError(f"{name} failed: {_last_lines(output)}")
     if process.returncode:
-        raise SourceError(f"{name} ended with status {process.returncode}: {_last_lines(_text(errors))}")
+        raise SourceError(f"{name} exited with status {process.returncode}: {_last_lines(_read_text(stderr))}")
 
 
-def _wait(process: subprocess.Popen[bytes], printed: Path, seconds: float, name: str) -> None:
-    """Wait until the program ends or gives up: then it may hang. Raises SourceError if that takes too long."""
+def _wait(process: subprocess.Popen[bytes], stdout: Path, seconds: float, name: str) -> None:
+    """Wait until the program exits or prints a fatal error, after which it may hang. Raises SourceError on timeout."""
     deadline = time.monotonic() + seconds
-    while _before_giving_up(printed) is None:
+    while _output_before_error(stdout) is None:
         with suppress(subprocess.TimeoutExpired):
             process.wait(LOOK_EVERY)
             return
         if time.monotonic() > deadline:
-            raise SourceError(f"{name} did not end within {seconds:.0f} s and was killed; raise its 'timeout'")
+            raise SourceError(f"{name} did not finish within {seconds:.0f} s and was killed; increase its 'timeout'")
 
 
-def _end(process: subprocess.Popen[bytes]) -> None:
-    """Kill all processes that remain in the program's group, and wait until they have ended.
+def _kill_group(process: subprocess.Popen[bytes]) -> None:
+    """Kill the program's process group and wait for its processes to exit.
 
-    Until then they may write into the folder of this run, or hold the memory that the next run needs.
+    Until they do, they may write to the run's directory or hold memory that the next run needs.
     """
     with suppress(ProcessLookupError, PermissionError):
         os.killpg(process.pid, signal.SIGKILL)
-        while any(_runs_in(process.pid, other) for other in psutil.process_iter()):
+        while any(_is_running_in(process.pid, other) for other in psutil.process_iter()):
             time.sleep(0.01)
     process.wait()
 
 
-def _runs_in(group: int, process: psutil.Process) -> bool:
-    """Whether a process of a group still runs. A zombie does not: it only waits until somebody notes its end."""
+def _is_running_in(group: int, process: psutil.Process) -> bool:
+    """Return whether a process belongs to the group and is running. Zombies do not count."""
     try:
         return os.getpgid(process.pid) == group and process.status() != psutil.STATUS_ZOMBIE
     except (OSError, psutil.Error):
         return False
 
 
-def _before_giving_up(printed: Path) -> str | None:
-    """What the program printed before it gave up. None if it did not."""
-    said, gave_up, _ = _text(printed).partition(GAVE_UP)
-    return said if gave_up else None
+def _output_before_error(stdout: Path) -> str | None:
+    """Return the output that precedes the fatal error message, or None if there is no such message."""
+    output, marker, _ = _read_text(stdout).partition(GAVE_UP)
+    return output if marker else None
 
 
-def _text(path: Path) -> str:
+def _read_text(path: Path) -> str:
     return path.read_text(encoding="utf-8", errors="replace")
 
 
 def _last_lines(text: str) -> str:
-    """The end of a text as one line. Progress bars overwrite themselves with carriage returns."""
+    """Join the last lines of output into one. Carriage returns from progress bars count as line breaks."""
     lines = [line.strip() for line in text.replace("\r", "\n").split("\n") if line.strip()]
-    return " | ".join(lines[-TAIL_LINES:]) or "it printed nothing"
+    return " | ".join(lines[-TAIL_LINES:]) or "no output"
 
 
-def _source(video: VideoInput, links: Path) -> list[str]:
-    """The options that name the video to the program.
+def _source_options(video: VideoInput, links: Path) -> list[str]:
+    """Return the command-line options that pass the video to AlphaPose.
 
-    The program sorts a folder's images by their names, and uses these as names of frames. So it gets a folder of links
-    to the images, numbered from 0 in the order of the frames.
+    AlphaPose sorts a directory's images by name and uses the names as frame IDs, so it is given a directory of symlinks
+    numbered from 0 in frame order.
     """
     if video.index.reader == "none":
-        raise SourceError(f"{video.path} was published without pictures; use poses: import")
+        raise SourceError(f"{video.path} was published without frames; use poses: import")
     if not video.path.is_dir():
         return ["--video", str(video.path.absolute())]
     links.mkdir()
-    for number, image in enumerate(list_images(video.path)):
-        (links / f"{number:08d}{image.suffix}").symlink_to(image.absolute())
+    for index, image in enumerate(list_images(video.path)):
+        (links / f"{index:08d}{image.suffix}").symlink_to(image.absolute())
     return ["--indir", str(links)]
 
 
 def _find_in_checkout(name: str, folder: Path) -> Weights:
-    """A file of the checkout. A missing one gets its full path, since it does not belong in the weights folder."""
-    found = find_weights(name, [folder])
-    return found if found.path else placeholder(str(folder.absolute() / name))
+    """Locate a file in the checkout. A missing file keeps its full path, as it does not belong with the weights."""
+    file = find_weights(name, [folder])
+    return file if file.path else placeholder(str(folder.absolute() / name))
 
 
-def _own(folder: Path, recipe: AlphaPoseRecipe) -> tuple[Weights, ...]:
-    """Files that change the numbers but are not on the command line (AlphaPose's detector/apis.py and trackers).
+def _implicit_files(folder: Path, recipe: AlphaPoseRecipe) -> tuple[Weights, ...]:
+    """Return the files that affect the results but are not on the command line (see detector/apis.py and trackers).
 
-    Raises WeightsError if the tracker's settings name weights that do not exist.
+    Raises WeightsError if the tracker's config names weights that do not exist.
     """
     detector = recipe.detector
     if detector == "yolo":
@@ -281,35 +280,35 @@ def _own(folder: Path, recipe: AlphaPoseRecipe) -> tuple[Weights, ...]:
     else:
         file = "yolox_x" if detector == "yolox" else detector.replace("-", "_")
         names = ["detector/yolox_cfg.py", f"detector/yolox/data/{file}.pth"]
-    found = [find_weights(name, [folder]) for name in names if (folder / name).is_file()]
-    return (*found, *(_tracker(folder) if recipe.track else ()))
+    files = [find_weights(name, [folder]) for name in names if (folder / name).is_file()]
+    return (*files, *(_tracker_files(folder) if recipe.track else ()))
 
 
-def _tracker(folder: Path) -> Iterator[Weights]:
-    """The tracker's settings, and the weights that they name. With these it recognises persons."""
+def _tracker_files(folder: Path) -> Iterator[Weights]:
+    """Yield the tracker's config and the re-identification weights that it names."""
     if (folder / TRACKER).is_file():
         yield find_weights(TRACKER, [folder])
         settings = (folder / TRACKER).read_text(encoding="utf-8", errors="replace")
         yield from (_find_in_checkout(name, folder) for name in NAMED.findall(settings))
 
 
-def _folder(name: str, folders: Sequence[Path]) -> Path:
-    places = [Path(folder) / name for folder in folders] or [Path(name)]
-    for place in places:
-        if (place / PROGRAM).is_file():
-            return place.absolute()
-    looked = ", ".join(map(str, places))
-    raise ConfigError(f"{WHAT}: no AlphaPose ({PROGRAM}) at {looked}; name its folder by 'checkout'")
+def _find_checkout(name: str, folders: Sequence[Path]) -> Path:
+    candidates = [Path(folder) / name for folder in folders] or [Path(name)]
+    for candidate in candidates:
+        if (candidate / PROGRAM).is_file():
+            return candidate.absolute()
+    searched = ", ".join(map(str, candidates))
+    raise ConfigError(f"{WHAT}: cannot find AlphaPose ({PROGRAM}) at {searched}; set 'checkout' to its directory")
 
 
-def _interpreter(name: str) -> str:
-    found = shutil.which(name)
-    if found is None:
-        raise ConfigError(f"{WHAT}: no interpreter {name!r}; name that of AlphaPose's environment by 'python'")
-    return str(Path(found).absolute())
+def _find_interpreter(name: str) -> str:
+    path = shutil.which(name)
+    if path is None:
+        raise ConfigError(f"{WHAT}: cannot find interpreter {name!r}; set 'python' to AlphaPose's interpreter")
+    return str(Path(path).absolute())
 
 
-def _seconds(value: Any) -> float | None:
+def _parse_timeout(value: Any) -> float | None:
     if value is None or (isinstance(value, int | float) and value > 0):
         return value
-    raise ConfigError(f"{WHAT}: timeout is {value!r}, expected seconds above 0")
+    raise ConfigError(f"{WHAT}: timeout is {value!r}, expected a positive number of seconds")

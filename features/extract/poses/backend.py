@@ -1,4 +1,4 @@
-"""What a backend of `poses` is: it finds the persons in each frame of a video; and how they are stored."""
+"""The interface of `poses` backends, which find the people in each frame, and their shared writer."""
 
 from abc import abstractmethod
 from collections.abc import Iterator
@@ -12,17 +12,17 @@ from features.extract.poses.table import BOX, PosesWriter, rows_of
 from features.store.artifact import ArtifactWriter
 from features.video.display import SQUARE
 
-# The rows of one frame, with the columns of `features.extract.poses.table`, and the persons' ids if they are known.
+# One frame's rows, with the columns of `features.extract.poses.table`, and the track IDs if known.
 FramePoses = tuple[np.ndarray, np.ndarray | None]
-# The scores whose mean is noted, with their columns.
+# Column indices of the scores whose means are stored as statistics.
 SCORES = {"box_score": BOX.index("box_score"), "score": len(BOX)}
 
 
 class PoseBackendRecipe(BackendRecipe):
-    """The recipe of one way to get poses.
+    """Base class of the recipes of `poses` backends.
 
-    dtype        of the table; float64 for published files, so that their numbers do not change
-    third_party  the poses come from another program, so their scores may have any range
+    dtype        dtype of the table; float64 for precomputed poses, to preserve their values
+    third_party  whether the poses come from another program, so that scores may have any range
     """
 
     kind: ClassVar[str] = "poses"
@@ -31,25 +31,25 @@ class PoseBackendRecipe(BackendRecipe):
 
     @property
     def identified(self) -> bool:
-        """True if persons have ids."""
+        """Whether the poses come with track IDs."""
         return False
 
 
 class PoseBackend(Extractor):
-    """One way to get poses. Each backend has a file of its own, with its recipe."""
+    """Base class of pose estimators. Each backend has its own module, together with its recipe."""
 
     def __init__(self, recipe: PoseBackendRecipe, machine: Machine) -> None:
         self.recipe, self.machine = recipe, machine
 
     @abstractmethod
     def poses(self, video: VideoInput) -> Iterator[FramePoses]:
-        """(k, 57) rows, and int64 (k,) ids or None, for each frame of the video, in order, in bounded memory.
+        """Yield (k, 57) rows and int64 (k,) IDs or None for each frame, in order and in bounded memory.
 
-        Raises SourceError if this video cannot be used.
+        Raises SourceError if the video is unusable.
         """
 
     def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:
-        """Write one table for the video, and note the number of persons and their mean scores, None without any."""
+        """Write the video's pose table, and record the number of poses and their mean scores (None if empty)."""
         table = PosesWriter(out, self.recipe.dtype, self.recipe.identified)
         persons = frames = 0
         sums, counts = np.zeros((2, len(SCORES)))
@@ -64,29 +64,29 @@ class PoseBackend(Extractor):
         means = [float(total / count) if count else None for total, count in zip(sums, counts, strict=True)]
         out.note(persons=persons, frames_with_persons=frames, mean_scores=dict(zip(SCORES, means, strict=True)))
         if video.index.display.aspect != SQUARE:
-            out.note(stretched=True)  # an export must undo that
+            out.note(stretched=True)  # exports must undo the aspect ratio correction
 
 
 def estimated_rows(boxes: np.ndarray, joints: np.ndarray) -> np.ndarray:
-    """float32 (k, 57): rows of the table from boxes (k, 5) with scores and joints (k, 17, 3) in pixels of the frame.
+    """Build float32 (k, 57) table rows from scored boxes (k, 5) and keypoints (k, 17, 3) in frame pixels.
 
-    A person's score is the mean of the joints' scores; the box has its own. A joint without a positive score was not
-    found. Its position has no meaning, so x = y = score = 0, as for all missing joints.
+    The pose score is the mean keypoint score, separate from the box score. A keypoint without a positive score was not
+    detected, so it is stored like any missing keypoint, with x = y = score = 0.
     """
-    found = np.where(joints[:, :, 2:] > 0, joints, 0)
-    scores = found[:, :, 2].mean(axis=1, keepdims=True)
-    flat = found.reshape(len(found), 3 * len(COCO17))
+    keypoints = np.where(joints[:, :, 2:] > 0, joints, 0)
+    scores = keypoints[:, :, 2].mean(axis=1, keepdims=True)
+    flat = keypoints.reshape(len(keypoints), 3 * len(COCO17))
     return np.concatenate([boxes, scores, flat], axis=1, dtype=np.float32)
 
 
 def sampled_people(found: People, video: VideoInput) -> Iterator[tuple[np.ndarray, np.ndarray]]:
-    """float64 (k, 57) rows and int64 (k,) ids for each frame that the video's sampling keeps.
+    """Yield float64 (k, 57) rows and int64 (k,) IDs for each sampled frame.
 
-    `found` are the persons in all frames of the source. Their coordinates are scaled like the frames.
+    `found` holds the poses of all source frames. Their coordinates are scaled like the frames.
     """
     height, width = video.index.unstretched_size
     x, y = video.width / width, video.height / height
     rows = rows_of(found) * np.array([x, y, x, y, 1, 1, *([x, y, 1] * len(COCO17))])
-    for number in video.numbers:
-        frame = slice(*np.searchsorted(found.frames, [number, number + 1]))
+    for index in video.numbers:
+        frame = slice(*np.searchsorted(found.frames, [index, index + 1]))
         yield rows[frame], found.ids[frame]

@@ -1,4 +1,4 @@
-"""Reads published poses from a file."""
+"""The `import` backend: precomputed poses read from a file."""
 
 import logging
 from collections.abc import Iterator, Mapping
@@ -22,10 +22,10 @@ from features.video.rate import at_constant_rate
 from features.video.source import list_images
 
 AUTO = "auto"
-# Logs what is unusual in a file that is imported nevertheless.
+# Logs irregularities in files that are still imported.
 REMARKS = logging.getLogger(f"{__name__}.remarks")
 
-# How published poses were made, as far as it is documented: by the publisher's name.
+# How known pose releases were produced, as far as documented. These texts are part of recipe keys and must not change.
 PROVENANCE = {
     "gepc": "AlphaPose with PoseFlow (amirmk89/gepc; the skeletons of STG-NF's ShanghaiTech)",
     "stgnf": "AlphaPose: FastPose-DUC SE-ResNet152, OSNet-AIN tracker, YOLOX-X for UBnormal (orhir/STG-NF)",
@@ -37,18 +37,18 @@ PROVENANCE = {
 
 
 class ImportRecipe(PoseBackendRecipe):
-    """Published poses, from one file or folder of CSV files for each video. Their numbers do not change.
+    """Precomputed poses, from one file or one directory of CSV files per video. The values are unchanged.
 
-    format       the name of a format, or `auto`: found by the beginning of the file
-    provenance   how the poses were made, in your words; or `gepc`, `stgnf`, `njust`, `njust-hrnet`, `trajectories` or
-                 `poselift`, which stand for the documented words
-    first_frame  the number of a video's first frame in the files, 0 or 1; not used if they name the images of a folder
-    counted      what the files count: the `frames` of the video, or pictures that FFmpeg wrote of it at a `constant
+    format       name of the file format, or `auto` to detect it from the start of the file
+    provenance   a description of how the poses were produced, or one of the known releases `gepc`, `stgnf`, `njust`,
+                 `njust-hrnet`, `trajectories` or `poselift`
+    first_frame  index of a video's first frame in the files, 0 or 1; ignored if the files refer to images by name
+    counted      what the frame indices count: the video's `frames`, or images that FFmpeg extracted at a `constant
                  rate`
-    unpadded     frame keys that sort in another way as text than as numbers: `refuse` the file, or `sort` them as
-                 numbers
-    coordinates  for images with an EXIF orientation: the poses refer to the `upright` or to the `stored` image; `auto`:
-                 upright, unless they fit the stored image better
+    unpadded     what to do if frame keys sort differently as text and as numbers: `refuse` the file, or `sort`
+                 numerically
+    coordinates  for images with an EXIF orientation, whether the poses refer to the `upright` or the `stored` image;
+                 `auto` assumes upright unless they fit the stored image better
     """
 
     backend: ClassVar[str] = "import"
@@ -68,82 +68,82 @@ class ImportRecipe(PoseBackendRecipe):
 
     @field_validator("provenance")
     @classmethod
-    def _in_words(cls, value: str) -> str:
+    def _expand_provenance(cls, value: str) -> str:
         return PROVENANCE.get(value, value)
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
-        """The recipe for the parameters of a config entry."""
-        found = super().configured(parameters, context)
-        if found.format != AUTO:
-            require_name("format", found.format)
-        return found
+        """Build the recipe and check that the format exists."""
+        recipe = super().configured(parameters, context)
+        if recipe.format != AUTO:
+            require_name("format", recipe.format)
+        return recipe
 
 
 class Imported(PoseBackend):
-    """The published poses of each video, with their ids."""
+    """Reads each video's precomputed poses and their track IDs."""
 
     recipe: ImportRecipe
 
     def poses(self, video: VideoInput) -> Iterator[FramePoses]:
-        """float64 (k, 57) rows and int64 (k,) ids for each frame of the video."""
+        """Yield float64 (k, 57) rows and int64 (k,) IDs for each frame."""
         path = published_files(video, "poses", "_alphapose_tracked_person.json")[0]
         return sampled_people(self._read(path, video), video)
 
     def _read(self, path: Path, video: VideoInput) -> People:
-        chosen = detect(path) if self.recipe.format == AUTO else pose_format(self.recipe.format)
-        file = chosen.load(path, _image_names(video))
+        file_format = detect(path) if self.recipe.format == AUTO else pose_format(self.recipe.format)
+        file = file_format.load(path, _image_names(video))
         if file.permuted and self.recipe.unpadded == "refuse":
             raise SourceError(
-                f"{path.name}: {file.permuted}; pad the keys, or say unpadded: sort to sort them by number"
+                f"{path.name}: {file.permuted}; pad the keys, or set unpadded: sort to sort them by number"
             )
         first = 0 if file.matched else self.recipe.first_frame
-        found = counted_from_zero(file.people, first, path.name)
-        index, said = video.index, ""
+        people = counted_from_zero(file.people, first, path.name)
+        index, warning = video.index, ""
         if not (file.matched or index.rate):
-            found, said = self._counted(found, at_constant_rate(np.asarray(index.seconds)), path.name)
-        found = self._upright(found, video)
-        remarks = (said, *check_against(found, index.frames, *index.unstretched_size, path.name))
+            people, warning = self._map_frame_indices(people, at_constant_rate(np.asarray(index.seconds)), path.name)
+        people = self._make_upright(people, video)
+        remarks = (warning, *check_against(people, index.frames, *index.unstretched_size, path.name))
         for remark in filter(None, (*file.remarks, file.permuted, *remarks)):
             REMARKS.warning("%s: %s", video.names[0], remark)
-        return found
+        return people
 
-    def _upright(self, found: People, video: VideoInput) -> People:
-        """People in pixels of the upright frames. Missing joints stay at 0."""
-        index, points = video.index, found.keypoints[..., :2]
+    def _make_upright(self, people: People, video: VideoInput) -> People:
+        """Transform poses to the upright frames' coordinates. Missing keypoints stay at 0."""
+        index, points = video.index, people.keypoints[..., :2]
         position = position_to_apply(points, index, self.recipe.coordinates, video.names[0])
         if not any(position):
-            return found
-        keypoints, boxes = found.keypoints.copy(), found.boxes.copy()
-        present = found.keypoints.any(axis=-1)
+            return people
+        keypoints, boxes = people.keypoints.copy(), people.boxes.copy()
+        present = people.keypoints.any(axis=-1)
         keypoints[present, :2] = position.orient_points(points[present], index.height, index.width)
         boxes[:, :4] = upright_boxes(boxes[:, :4], position, index)
-        return replace(found, keypoints=keypoints, boxes=boxes)
+        return replace(people, keypoints=keypoints, boxes=boxes)
 
-    def _counted(self, found: People, pictures: np.ndarray, name: str) -> tuple[People, str]:
-        """People by the frames of a video, and what to say if it leaves some out.
+    def _map_frame_indices(self, people: People, image_indices: np.ndarray, name: str) -> tuple[People, str]:
+        """Map frame indices to the video's frames. Also return a warning ("" if none) about dropped frames.
 
-        pictures  the number of each frame among those that FFmpeg writes
+        `image_indices` is the index of each frame among the images that FFmpeg extracts at a constant rate.
 
-        Raises SourceError if the file has more pictures than the video gives.
+        Raises SourceError if the file refers to more images than FFmpeg extracts.
         """
-        left_out = int(pictures[-1]) + 1 - len(pictures)
-        if self.recipe.counted == "frames" and left_out > 0:
-            return found, (
-                f"the video leaves out {count(left_out, 'frame')}; if {name} counts pictures that FFmpeg wrote at a "
-                "constant rate, its poses lie late: then say counted: constant rate"
+        skipped = int(image_indices[-1]) + 1 - len(image_indices)
+        if self.recipe.counted == "frames" and skipped > 0:
+            return people, (
+                f"the video skips {count(skipped, 'frame')}; if {name} counts images that FFmpeg extracted at a "
+                "constant rate, its poses lag behind: in that case set counted: constant rate"
             )
-        if self.recipe.counted == "frames" or left_out <= 0:
-            return found, ""
-        if len(found) and found.frames.max() > pictures[-1]:
+        if self.recipe.counted == "frames" or skipped <= 0:
+            return people, ""
+        if len(people) and people.frames.max() > image_indices[-1]:
             raise SourceError(
-                f"{name} has poses of picture {found.frames.max()}, and FFmpeg writes pictures 0 to {pictures[-1]} of "
-                "the video; they are of another video, or counted otherwise: leave out counted"
+                f"{name} has poses for image {people.frames.max()}, but FFmpeg extracts images 0 to "
+                f"{image_indices[-1]}; they belong to another video, or are counted differently: remove counted"
             )
-        kept = found.only(np.isin(found.frames, pictures))  # others repeat a frame
-        return replace(kept, frames=np.searchsorted(pictures, kept.frames)), ""
+        kept = people.only(np.isin(people.frames, image_indices))  # the other images duplicate a frame
+        return replace(kept, frames=np.searchsorted(image_indices, kept.frames)), ""
 
 
 def _image_names(video: VideoInput) -> list[str]:
-    """The names of the images in a folder, one for each frame, in order of decoding; [] for a video file."""
+    """Return the image file name of each frame in decoding order, or [] for a video file."""
     return [image.name for image in list_images(video.path)] if video.index.reader == "images" else []

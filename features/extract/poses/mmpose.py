@@ -1,4 +1,4 @@
-"""Pose networks of OpenMMLab's mmpose, by the name of a config and a checkpoint: top-down and one-stage ones."""
+"""The `mmpose` backend: OpenMMLab top-down and one-stage pose networks, selected by config name and checkpoint."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, ClassVar, Self
@@ -19,12 +19,12 @@ TOP_DOWN, ONE_STAGE = "TopdownPoseEstimator", "BottomupPoseEstimator"
 
 
 class MmposeRecipe(OpenMMLabRecipe, PoseBackendRecipe):
-    """A pose network. Joints are read as its config says.
+    """An mmpose network. Its config determines how keypoints are decoded.
 
-    A top-down network is shown `boxes`, a one-stage network whole frames.
+    A top-down network runs on `boxes`, and a one-stage network on whole frames.
 
-    origins    which boxes are used: those of a `detector` (persons alone), of `motion`, `imported` ones
-    min_score  least score of a person's box; boxes of motion and imported ones have none
+    origins    which boxes to use: `detector` (people only), `motion` or `imported`
+    min_score  minimum score of a person box; motion and imported boxes have no score
     """
 
     backend: ClassVar[str] = "mmpose"
@@ -35,29 +35,29 @@ class MmposeRecipe(OpenMMLabRecipe, PoseBackendRecipe):
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
-        """The recipe, with `config` and `weights` by name. The boxes of a top-down network are those of the config."""
+        """Build the recipe, looking up `config` and `weights`. A top-down network uses the config's boxes."""
         recipe = super().configured({**parameters, "boxes": None}, context)
         kind = model_type(config_path(recipe.config))
         if kind == ONE_STAGE:
             return recipe
         if kind != TOP_DOWN:
-            raise ConfigError(f"config {recipe.config.name} is of a {kind}; name one of a {TOP_DOWN} or {ONE_STAGE}")
+            raise ConfigError(f"config {recipe.config.name} defines a {kind}; use a {TOP_DOWN} or {ONE_STAGE}")
         boxes = boxes_of(context)
         require_origins(recipe.origins, boxes, cls.backend)
         return recipe.model_copy(update={"boxes": boxes})
 
     @property
     def reads(self) -> tuple[str, ...]:
-        """Boxes, for a top-down network."""
+        """The upstream features: boxes, for a top-down network."""
         return () if self.boxes is None else ("boxes",)
 
     def load(self, machine: Machine) -> PoseBackend:
-        """The network with its weights."""
+        """Load the network."""
         return OneStage(self, machine) if self.boxes is None else TopDown(self, machine)
 
 
 class _Mmpose(PoseBackend):
-    """What both kinds share: pictures with what is known of them in, instances out."""
+    """Shared base of the top-down and one-stage estimators: images and metadata in, instances out."""
 
     recipe: MmposeRecipe
 
@@ -69,64 +69,66 @@ class _Mmpose(PoseBackend):
         self.joints = self.network.joints()
         if tuple(self.joints["keypoint_id2name"].values()) != COCO17:
             names = ", ".join(self.joints["keypoint_id2name"].values())
-            raise WeightsError(f"{recipe.config.name} gives the joints {names}; name a network for COCO's 17")
+            raise WeightsError(f"{recipe.config.name} has the joints {names}; use a network for COCO's 17")
         self.prepare = self.network.preparation("LoadImage")
 
     def instances(self, pictures: Sequence[Mapping[str, Any]]) -> list[dict[str, np.ndarray]]:
-        """What the network finds in pictures (`img`, BGR) with what else its preparation needs."""
-        return self.network.run([self.prepare({**picture, **self.joints}) for picture in pictures])
+        """Run the network on inputs that each hold a BGR `img` and any other fields its pipeline needs."""
+        return self.network.run([self.prepare({**sample, **self.joints}) for sample in pictures])
 
 
 class TopDown(_Mmpose):
-    """Poses in the boxes of each frame. Where there is no box, there is nobody."""
+    """Estimates one pose per box with an mmpose network."""
 
     def __init__(self, recipe: MmposeRecipe, machine: Machine) -> None:
         super().__init__(recipe, machine)
         self.persons([np.zeros((64, 64, 3), np.uint8)], [np.array([[0, 0, 64, 64]])])
 
     def poses(self, video: VideoInput) -> Iterator[FramePoses]:
-        """Persons in the order of their boxes; a block of frames in memory at a time."""
+        """Yield each frame's poses in the order of its boxes, keeping one block of frames in memory."""
         return in_boxes(self.recipe, video, self.machine.batch, self.persons)
 
     def persons(self, frames: np.ndarray | Sequence[np.ndarray], boxes: Sequence[np.ndarray]) -> list[np.ndarray]:
-        """float32 (k, 17, 3) for each frame (h, w, 3) RGB and its boxes (k, 4 or more), in pixels of the frame.
+        """Return float32 keypoints (k, 17, 3) in frame pixels for each RGB frame and its boxes (k, 4 or more).
 
-        Boxes of all frames share the batches.
+        Boxes are batched across frames.
         """
-        pictures = [
+        samples = [
             {"img": bgr, "bbox": np.float32(box[None, :4]), "bbox_score": np.ones(1, np.float32)}
             for bgr, rows in zip(map(_bgr, frames), boxes, strict=True)
             for box in rows
         ]
-        found = np.empty((len(pictures), len(COCO17), 3), np.float32)
+        keypoints = np.empty((len(samples), len(COCO17), 3), np.float32)
         size = CROPS_PER_FRAME * self.machine.batch
-        for start in range(0, len(pictures), size):
+        for start in range(0, len(samples), size):
             part = slice(start, start + size)
-            found[part] = [_joints(instances)[0] for instances in self.instances(pictures[part])]
-        return np.split(found, np.cumsum([len(rows) for rows in boxes])[:-1])
+            keypoints[part] = [_joints(instances)[0] for instances in self.instances(samples[part])]
+        return np.split(keypoints, np.cumsum([len(rows) for rows in boxes])[:-1])
 
 
 class OneStage(_Mmpose):
-    """Poses of whole frames, with the boxes that the network gives."""
+    """Estimates poses and their boxes from whole frames."""
 
     def __init__(self, recipe: MmposeRecipe, machine: Machine) -> None:
         super().__init__(recipe, machine)
         self.persons([np.zeros((64, 64, 3), np.uint8)])
 
     def poses(self, video: VideoInput) -> Iterator[FramePoses]:
-        """Persons by falling score of their boxes; a block of frames in memory at a time."""
+        """Yield each frame's poses by descending box score, keeping one block of frames in memory."""
         for frames in video.blocks(block_rows(video.height, video.width, self.machine.batch)):
             for start in range(0, len(frames), self.machine.batch):
                 for boxes, joints in self.persons(list(frames[start : start + self.machine.batch])):
                     yield estimated_rows(boxes, joints), None
 
     def persons(self, frames: Sequence[np.ndarray]) -> list[tuple[np.ndarray, np.ndarray]]:
-        """Boxes (k, 5) and joints (k, 17, 3) in pixels of each frame (h, w, 3) RGB."""
-        return [self._sure(instances) for instances in self.instances([{"img": _bgr(frame)} for frame in frames])]
+        """Return boxes (k, 5) and keypoints (k, 17, 3) in frame pixels for each RGB frame (h, w, 3)."""
+        return [
+            self._filter_by_score(instances) for instances in self.instances([{"img": _bgr(frame)} for frame in frames])
+        ]
 
-    def _sure(self, instances: Mapping[str, np.ndarray]) -> tuple[np.ndarray, np.ndarray]:
+    def _filter_by_score(self, instances: Mapping[str, np.ndarray]) -> tuple[np.ndarray, np.ndarray]:
         if "bboxes" not in instances or "bbox_scores" not in instances:
-            raise WeightsError(f"{self.recipe.config.name} gives no boxes of persons; name a top-down network, or RTMO")
+            raise WeightsError(f"{self.recipe.config.name} outputs no person boxes; use a top-down network or RTMO")
         boxes = np.column_stack([instances["bboxes"], instances["bbox_scores"]])
         order = np.argsort(-boxes[:, 4], kind="stable")
         order = order[boxes[order, 4] >= self.recipe.min_score]
@@ -134,7 +136,7 @@ class OneStage(_Mmpose):
 
 
 def _joints(instances: Mapping[str, np.ndarray]) -> np.ndarray:
-    """(k, 17, 3): x, y and score."""
+    """Return the keypoints as (k, 17, 3): x, y and score."""
     return np.concatenate([instances["keypoints"], instances["keypoint_scores"][..., None]], axis=2)
 
 

@@ -1,4 +1,4 @@
-"""A pose network in an onnxruntime session: pictures in, finite numbers out."""
+"""An onnxruntime session for a pose network, with input normalisation and output checks."""
 
 from typing import Literal
 
@@ -15,10 +15,10 @@ Channels = tuple[float, float, float]
 
 
 class NetworkRecipe(OnnxFileRecipe, PoseBackendRecipe):
-    """A network and what it takes.
+    """Base recipe of ONNX pose networks, with their input normalisation.
 
-    colour     order of the colours with which the network was trained: `rgb` by mmpose and GluonCV, `bgr` by rtmlib
-    mean, std  the network sees (value - mean) / std of values from 0 to 255, in the order of `colour`
+    colour     channel order used in training: `rgb` for mmpose and GluonCV, `bgr` for rtmlib
+    mean, std  input normalisation, (value - mean) / std, for values from 0 to 255, in the order of `colour`
     """
 
     colour: Literal["rgb", "bgr"]
@@ -34,11 +34,11 @@ class NetworkRecipe(OnnxFileRecipe, PoseBackendRecipe):
 
 
 class Network:
-    """A network with one image input: floats (batch, 3, height, width), or MoveNet's int32 (batch, height, width, 3).
+    """An ONNX network with one image input: float (batch, 3, h, w), or MoveNet's int32 (batch, h, w, 3).
 
-    MoveNet sees RGB from 0 to 255, whatever the recipe says of colours.
+    MoveNet takes RGB in 0..255, regardless of the recipe's normalisation.
 
-    Raises WeightsError for a file that is no such network, or of another size than the recipe says.
+    Raises WeightsError if the file has a different input, or its size conflicts with the recipe.
     """
 
     def __init__(self, recipe: NetworkRecipe, machine: Machine, usual: Size) -> None:
@@ -46,34 +46,34 @@ class Network:
         self.session = open_session(str(weights_path(recipe.weights)), self.name, machine)
         inputs = self.session.get_inputs()
         shape = inputs[0].shape
-        self._plain = inputs[0].type == "tensor(int32)"
-        channels = shape[3 if self._plain else 1] if len(shape) == 4 else 0
-        typed = self._plain or inputs[0].type in FLOAT_INPUTS
-        if len(inputs) != 1 or not typed or (isinstance(channels, int) and channels != 3):
-            found = ", ".join(f"{entry.type} {entry.shape}" for entry in inputs)
-            raise WeightsError(f"{self.name} takes {found}, expected one float32 image (batch, 3, height, width)")
-        self._fixed: int | None = shape[0] if isinstance(shape[0], int) else None
-        stated = shape[1:3] if self._plain else shape[2:]
-        self.height, self.width = recipe.input_size(stated, usual, "images")
+        self._integer_input = inputs[0].type == "tensor(int32)"
+        channels = shape[3 if self._integer_input else 1] if len(shape) == 4 else 0
+        valid_type = self._integer_input or inputs[0].type in FLOAT_INPUTS
+        if len(inputs) != 1 or not valid_type or (isinstance(channels, int) and channels != 3):
+            actual = ", ".join(f"{entry.type} {entry.shape}" for entry in inputs)
+            raise WeightsError(f"{self.name} takes {actual}, expected one float32 image (batch, 3, height, width)")
+        self._fixed_batch: int | None = shape[0] if isinstance(shape[0], int) else None
+        declared = shape[1:3] if self._integer_input else shape[2:]
+        self.height, self.width = recipe.input_size(declared, usual, "images")
         self._colour = recipe.colour
         self._mean, self._std = (np.array(values, np.float32)[:, None, None] for values in (recipe.mean, recipe.std))
 
     def batch(self, wished: int) -> int:
-        """How many images to give it at a time: the file's own number, or the wished one where it takes any."""
-        return self._fixed or wished
+        """Return the batch size: the file's fixed size, or `wished` if it is dynamic."""
+        return self._fixed_batch or wished
 
     def run(self, images: np.ndarray) -> list[np.ndarray]:
-        """All outputs for uint8 (n, height, width, 3) RGB, n up to `batch`; the first axis of each is n.
+        """Run the network on uint8 (n, height, width, 3) RGB images, n <= `batch`, and return all outputs.
 
-        Raises WeightsError if an output has other rows, or numbers that are not finite.
+        Raises WeightsError if an output does not have n rows, or has values that are not finite.
         """
-        outputs = run_padded(self.session, self.name, self._given(images))
+        outputs = run_padded(self.session, self.name, self._preprocess(images))
         if not all(np.isfinite(output).all() for output in outputs):
-            raise WeightsError(f"{self.name} gives numbers that are not finite; export it again, in float32")
+            raise WeightsError(f"{self.name} outputs values that are not finite; export it again in float32")
         return outputs
 
-    def _given(self, images: np.ndarray) -> np.ndarray:
-        if self._plain:
+    def _preprocess(self, images: np.ndarray) -> np.ndarray:
+        if self._integer_input:
             return images.astype(np.int32)
         channels = images.transpose(0, 3, 1, 2)
         ordered = channels if self._colour == "rgb" else channels[:, ::-1]

@@ -1,9 +1,4 @@
-"""Top-down poses: each box is cut out and shown to a network, which gives heat maps, SimCC, or places (MoveNet).
-
-Conventions of top-down estimators (open-mmlab/mmpose 1.3.2: GetBBoxCenterScale, TopdownAffine): the box grown about its
-centre, widened to the network's aspect, scaled without turning. The centre of a pixel lies at whole coordinates, beyond
-the frame all is black.
-"""
+"""The `onnx` backend: top-down pose networks that output heatmaps, SimCC or coordinates (MoveNet), and YOLO pose."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Annotated, Any, ClassVar, Literal, Protocol, Self
@@ -25,66 +20,68 @@ from features.extract.pretrained.weights import is_placeholder
 from features.extract.runtime.onnx_session import header_of
 from features.recipe import Context
 
-# From the output of a network to joints in pixels of its input. Functions of arrays.
-#
-# As in open-mmlab/mmpose 1.3.2 (codecs/utils/post_processing.py, refinement.py, gaussian_heatmap.py): SimCC (Li et
-# al., ECCV 2022), heat maps with a shift of a quarter pixel (`MSRAHeatmap`, after Xiao et al., ECCV 2018), and DARK
-# (Zhang et al., CVPR 2020).
-
-# The position of a joint for which the network gives no positive value.
+# The coordinate of a keypoint for which the network outputs no positive value.
 NOWHERE = -1.0
 SHIFT = 0.25
 FLOOR = 1e-10
 
 
 def simcc(x: np.ndarray, y: np.ndarray, split: float, score: Literal["min", "mean"]) -> np.ndarray:
-    """float32 (n, joints, 3): x, y, score from one row of values per axis, (n, joints, bins), `split` bins per pixel.
+    """Decode SimCC outputs (n, joints, bins), with `split` bins per pixel, to float32 (n, joints, 3): x, y, score.
 
-    The score is the smaller of both maxima, as in mmpose, or their mean, as in rtmlib 0.0.16.
+    The score is the smaller of the two maxima, as in mmpose, or their mean, as in rtmlib 0.0.16. See Li et al., ECCV
+    2022, and open-mmlab/mmpose 1.3.2, codecs/utils/post_processing.py.
     """
-    places = np.stack([x.argmax(axis=2), y.argmax(axis=2)], axis=2).astype(np.float32)
-    tops = np.stack([x.max(axis=2), y.max(axis=2)], axis=2)
-    scores = tops.min(axis=2) if score == "min" else tops.mean(axis=2)
-    places[scores <= 0] = NOWHERE
-    return np.concatenate([places / split, scores[..., None]], axis=2, dtype=np.float32)
+    positions = np.stack([x.argmax(axis=2), y.argmax(axis=2)], axis=2).astype(np.float32)
+    maxima = np.stack([x.max(axis=2), y.max(axis=2)], axis=2)
+    scores = maxima.min(axis=2) if score == "min" else maxima.mean(axis=2)
+    positions[scores <= 0] = NOWHERE
+    return np.concatenate([positions / split, scores[..., None]], axis=2, dtype=np.float32)
 
 
 def shifted(maps: np.ndarray, stride: tuple[float, float]) -> np.ndarray:
-    """float32 (n, joints, 3) from heat maps (n, joints, h, w): the highest cell, moved 1/4 to its higher neighbour.
+    """Decode heatmaps (n, joints, h, w) to float32 (n, joints, 3) by argmax and a quarter-cell shift.
 
-    `stride` is the size of a cell in pixels of the input, (width, height). The score is the highest value.
+    The peak moves towards its higher neighbour, as in `MSRAHeatmap` of mmpose 1.3.2 (Xiao et al., ECCV 2018). `stride`
+    is the cell size in input pixels, (width, height). The score is the peak value.
     """
     cells, scores = peaks(maps)
-    around = _Around(maps, cells)
-    # As published, each axis has its own rule at the border.
-    across = np.where((around.x > 1) & (around.x < around.width - 1) & (around.y > 0), around(1, 0) - around(-1, 0), 0)
-    down = np.where((around.y > 1) & (around.y < around.height - 1) & (around.x > 0), around(0, 1) - around(0, -1), 0)
-    return _placed(cells + SHIFT * np.sign(np.stack([across, down], axis=2)), scores, stride)
+    around = _Neighbourhood(maps, cells)
+    # As in the reference code, each axis has its own border rule.
+    dx = np.where((around.x > 1) & (around.x < around.width - 1) & (around.y > 0), around(1, 0) - around(-1, 0), 0)
+    dy = np.where((around.y > 1) & (around.y < around.height - 1) & (around.x > 0), around(0, 1) - around(0, -1), 0)
+    return _to_keypoints(cells + SHIFT * np.sign(np.stack([dx, dy], axis=2)), scores, stride)
 
 
 def dark(maps: np.ndarray, stride: tuple[float, float], blur: int) -> np.ndarray:
-    """float32 (n, joints, 3) from heat maps (n, joints, h, w): the top of a Gaussian through the highest cell.
+    """Decode heatmaps (n, joints, h, w) to float32 (n, joints, 3) with DARK (Zhang et al., CVPR 2020).
 
-    It takes one Newton step on the logarithm of the maps, smoothed with a kernel of `blur` cells (11 for maps that
-    were trained with a sigma of 2 cells, 17 for 3). The score is the highest value of the original map.
+    Takes one Newton step from the peak on the log of the heatmap, after smoothing with a kernel of `blur` cells (11 for
+    heatmaps trained with sigma 2, 17 for sigma 3). The score is the unsmoothed peak value. Follows mmpose 1.3.2,
+    codecs/utils/refinement.py and gaussian_heatmap.py.
     """
     cells, scores = peaks(maps)
-    around = _Around(np.log(np.maximum(smoothed(maps, blur), FLOOR)), cells)
-    slope = np.stack([around(1, 0) - around(-1, 0), around(0, 1) - around(0, -1)], axis=2) / 2
-    here = 2 * around(0, 0)
-    xx = (around(2, 0) - here + around(-2, 0)) / 4
-    yy = (around(0, 2) - here + around(0, -2)) / 4
+    around = _Neighbourhood(np.log(np.maximum(smoothed(maps, blur), FLOOR)), cells)
+    gradient = np.stack([around(1, 0) - around(-1, 0), around(0, 1) - around(0, -1)], axis=2) / 2
+    twice_peak = 2 * around(0, 0)
+    xx = (around(2, 0) - twice_peak + around(-2, 0)) / 4
+    yy = (around(0, 2) - twice_peak + around(0, -2)) / 4
     xy = (around(1, 1) - around(-1, 1) - around(1, -1) + around(-1, -1)) / 4
-    curvature = xx * yy - xy**2
+    determinant = xx * yy - xy**2
     inner = (around.x > 1) & (around.x < around.width - 2) & (around.y > 1) & (around.y < around.height - 2)
-    usable = inner & (curvature != 0)
-    solved = np.stack([yy * slope[..., 0] - xy * slope[..., 1], xx * slope[..., 1] - xy * slope[..., 0]], axis=2)
-    step = np.divide(-solved, curvature[..., None], out=np.zeros_like(solved), where=usable[..., None])
-    return _placed(cells + step, scores, stride)
+    usable = inner & (determinant != 0)
+    solved = np.stack(
+        [yy * gradient[..., 0] - xy * gradient[..., 1], xx * gradient[..., 1] - xy * gradient[..., 0]], axis=2
+    )
+    step = np.divide(-solved, determinant[..., None], out=np.zeros_like(solved), where=usable[..., None])
+    return _to_keypoints(cells + step, scores, stride)
 
 
 def peaks(maps: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
-    """Column and row of the highest cell, float32 (n, joints, 2), or (-1, -1) if none is > 0; its value (n, joints)."""
+    """Return each heatmap's argmax as float32 (n, joints, 2) column and row, and its value (n, joints).
+
+    The position is (-1, -1) if no value is positive.
+    """
     flat = maps.reshape(*maps.shape[:2], -1)
     rows, columns = np.divmod(flat.argmax(axis=2), maps.shape[3])
     scores = flat.max(axis=2)
@@ -94,19 +91,19 @@ def peaks(maps: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
 
 
 def smoothed(maps: np.ndarray, kernel: int) -> np.ndarray:
-    """The maps after a Gaussian with this kernel size (zero outside), each scaled to its old maximum."""
-    soft = np.stack(
+    """Gaussian-blur heatmaps with zero padding, then rescale each to its original maximum."""
+    blurred = np.stack(
         [
-            [cv2.GaussianBlur(one, (kernel, kernel), 0, borderType=cv2.BORDER_CONSTANT) for one in person]
+            [cv2.GaussianBlur(heatmap, (kernel, kernel), 0, borderType=cv2.BORDER_CONSTANT) for heatmap in person]
             for person in maps.astype(np.float32)
         ]
     )
-    tops = np.maximum(soft.max(axis=(2, 3), keepdims=True), np.finfo(np.float32).tiny)
-    return np.asarray(soft * (maps.max(axis=(2, 3), keepdims=True) / tops))
+    maxima = np.maximum(blurred.max(axis=(2, 3), keepdims=True), np.finfo(np.float32).tiny)
+    return np.asarray(blurred * (maps.max(axis=(2, 3), keepdims=True) / maxima))
 
 
-class _Around:
-    """Values of maps (n, joints, h, w) at an offset from cells (n, joints, 2). Outside, the border is repeated."""
+class _Neighbourhood:
+    """Samples heatmaps (n, joints, h, w) at an offset from cells (n, joints, 2), repeating the border."""
 
     def __init__(self, maps: np.ndarray, cells: np.ndarray) -> None:
         self.height, self.width = maps.shape[2:]
@@ -117,22 +114,22 @@ class _Around:
     def __call__(self, right: int, below: int) -> np.ndarray:
         rows = (self.y + below).clip(0, self.height - 1)
         columns = (self.x + right).clip(0, self.width - 1)
-        found: np.ndarray = self._maps[self._map, self._joint, rows, columns]
-        return found
+        values: np.ndarray = self._maps[self._map, self._joint, rows, columns]
+        return values
 
 
-def _placed(cells: np.ndarray, scores: np.ndarray, stride: tuple[float, float]) -> np.ndarray:
+def _to_keypoints(cells: np.ndarray, scores: np.ndarray, stride: tuple[float, float]) -> np.ndarray:
     return np.concatenate([cells * np.array(stride, np.float32), scores[..., None]], axis=2, dtype=np.float32)
 
 
 USUAL_SIZE = (256, 192)
-# Crops are small: so many go through the network where one frame would.
+# Crops are small, so a batch holds this many in place of each frame.
 CROPS_PER_FRAME = 4
 PERSON = 0
 Origin = Literal["detector", "motion", "imported"]
 ORIGINS: dict[Origin, int] = {"detector": DETECTOR, "motion": MOTION, "imported": IMPORTED}
 SCORE, LABEL, ORIGIN = (COLUMNS.index(name) for name in ("score", "label", "origin"))
-# Where boxes of persons may come from: one origin or several, kept in the order of ORIGINS.
+# One or more origins of person boxes, normalised to the order of ORIGINS.
 Origins = Annotated[
     tuple[Origin, ...],
     BeforeValidator(lambda value: (value,) if isinstance(value, str) else value),
@@ -140,25 +137,26 @@ Origins = Annotated[
     Field(min_length=1),
 ]
 
-# Joints (k, 17, 3) for each frame (h, w, 3) RGB and its boxes (k, 4 or more), in pixels of the frame.
+# Maps RGB frames (h, w, 3) and their boxes (k, 4 or more) to keypoints (k, 17, 3) in frame pixels.
 Persons = Callable[[np.ndarray, Sequence[np.ndarray]], list[np.ndarray]]
 
 
 class OnnxRecipe(NetworkRecipe):
-    """A network for one person at a time with the boxes it is shown, or a YOLO pose model for whole frames.
+    """A top-down pose network that runs on boxes, or a YOLO pose model that runs on whole frames.
 
-    By default, mean and std are ImageNet's, as mmpose and GluonCV train with.
+    The default mean and std are ImageNet's, as used by mmpose and GluonCV.
 
-    origins    which boxes are used: those of a `detector` (persons alone), of `motion`, `imported` ones
-    min_score  least score of a person's box; boxes of motion and imported ones have none
-    padding    how much the box is enlarged; 1.25 as in mmpose, AlphaPose and GluonCV
-    heatmap    how a joint is read from a heat map: `shift`, a quarter cell towards the higher neighbour; `dark` is more
-               exact
-    blur       cells of the kernel of `dark`, odd: 11 for maps trained with a sigma of 2, 17 for 3
-    simcc      score of a SimCC joint: `min`, the smaller of both maxima, as in mmpose; `mean` as in rtmlib
-    nms        of persons that a YOLO pose model finds and that overlap by more, the best is kept
+    origins    which boxes to use: `detector` (people only), `motion` or `imported`
+    min_score  minimum score of a person box; motion and imported boxes have no score
+    padding    factor by which boxes are enlarged; 1.25 as in mmpose, AlphaPose and GluonCV
+    heatmap    heatmap decoding: `shift` moves the peak a quarter cell towards its higher neighbour; `dark` is more
+               accurate
+    blur       kernel size for `dark` in cells, odd: 11 for heatmaps trained with sigma 2, 17 for sigma 3
+    simcc      keypoint score for SimCC: the `min` of both maxima, as in mmpose, or their `mean`, as in rtmlib
+    nms        IoU threshold of non-maximum suppression, for YOLO pose models
 
-    Networks with heat maps ignore `simcc`, those with SimCC the other two. MoveNet ignores all three, and the colours.
+    Heatmap networks ignore `simcc`, and SimCC networks ignore `heatmap` and `blur`. MoveNet ignores all three, and the
+    input normalisation.
     """
 
     backend: ClassVar[str] = "onnx"
@@ -185,7 +183,7 @@ class OnnxRecipe(NetworkRecipe):
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
-        """The recipe for `weights` (a file's name) and what else `parameters` say, with the config's boxes."""
+        """Build the recipe for the `weights` file. A top-down network uses the config's boxes."""
         recipe = super().configured({**parameters, "boxes": None}, context)
         if is_yolo_pose(header_of(recipe.weights)):
             return super().configured({**YOLO_DEFAULTS, **parameters, "boxes": None}, context)
@@ -197,19 +195,16 @@ class OnnxRecipe(NetworkRecipe):
 
     @property
     def reads(self) -> tuple[str, ...]:
-        """Boxes, for a top-down network."""
+        """The upstream features: boxes, for a top-down network."""
         return () if self.boxes is None else ("boxes",)
 
     def load(self, machine: Machine) -> PoseBackend:
-        """The network with its weights."""
+        """Load the network."""
         return YoloPose(self, machine) if self.boxes is None else TopDown(self, machine)
 
 
 class TopDown(PoseBackend):
-    """Poses in the boxes of each frame. Where there is no box, there is nobody.
-
-    A first pass finds out what the network puts out.
-    """
+    """Estimates one pose per box with an ONNX network. A warm-up pass checks the output format."""
 
     recipe: OnnxRecipe
 
@@ -221,20 +216,20 @@ class TopDown(PoseBackend):
         self.joints(np.zeros((1, self.height, self.width, 3), np.uint8))
 
     def poses(self, video: VideoInput) -> Iterator[FramePoses]:
-        """Persons in the order of their boxes; a block of frames in memory at a time."""
+        """Yield each frame's poses in the order of its boxes, keeping one block of frames in memory."""
         return in_boxes(self.recipe, video, self.machine.batch, self.persons)
 
     def joints(self, crops: np.ndarray) -> np.ndarray:
-        """float32 (n, 17, 3): x, y in pixels of the crops and score, for uint8 (n, height, width, 3) RGB, n <= batch.
+        """Map uint8 RGB crops (n, height, width, 3), n <= batch, to float32 (n, 17, 3): x, y in crop pixels, score.
 
-        Raises WeightsError where the output is neither heat maps, nor SimCC, nor places of 17 joints.
+        Raises WeightsError unless the output is heatmaps, SimCC or coordinates for 17 keypoints.
         """
         outputs = self.network.run(crops)
         shapes = [output.shape[1:] for output in outputs]
-        if shapes == [(1, len(COCO17), 3)]:  # MoveNet: y, x in parts of the picture, score
+        if shapes == [(1, len(COCO17), 3)]:  # MoveNet: y and x as fractions of the input, then score
             return outputs[0][:, 0][:, :, [1, 0, 2]] * np.array([self.width, self.height, 1], np.float32)
         if any(len(shape) < 2 or shape[0] != len(COCO17) for shape in shapes):
-            raise WeightsError(f"{self.network.name} gives {shapes} per person, expected {len(COCO17)} joints (COCO's)")
+            raise WeightsError(f"{self.network.name} outputs {shapes} per person, expected {len(COCO17)} COCO joints")
         if [len(shape) for shape in shapes] == [3]:
             stride = (self.width / shapes[0][2], self.height / shapes[0][1])
             if self.recipe.heatmap == "shift":
@@ -244,50 +239,50 @@ class TopDown(PoseBackend):
         if [len(shape) for shape in shapes] == [2, 2] and splits[0] == splits[1]:
             return simcc(outputs[0], outputs[1], splits[0], self.recipe.simcc)
         raise WeightsError(
-            f"{self.network.name} gives {shapes} per person of {self.height} x {self.width} pixels: neither heat maps "
-            "(17, h, w) nor SimCC (17, width x split), (17, height x split), nor MoveNet's places (1, 17, 3)"
+            f"{self.network.name} outputs {shapes} per person of {self.height} x {self.width} pixels: neither heatmaps "
+            "(17, h, w), SimCC (17, width x split), (17, height x split), nor MoveNet coordinates (1, 17, 3)"
         )
 
     def persons(self, frames: np.ndarray | Sequence[np.ndarray], boxes: Sequence[np.ndarray]) -> list[np.ndarray]:
-        """float64 (k, 17, 3) for each frame (h, w, 3) RGB and its boxes (k, 4 or more), in pixels of the frame.
+        """Return float64 keypoints (k, 17, 3) in frame pixels for each RGB frame and its boxes (k, 4 or more).
 
-        Boxes of all frames share the batches.
+        Boxes are batched across frames.
         """
         counts = [len(rows) for rows in boxes]
-        owners = np.repeat(np.arange(len(frames)), counts)
-        places = regions(np.concatenate([rows[:, :4] for rows in boxes]), self.width / self.height, self.recipe.padding)
-        found = np.empty((len(owners), len(COCO17), 3))
-        for start in range(0, len(owners), self.batch):
+        frame_indices = np.repeat(np.arange(len(frames)), counts)
+        areas = regions(np.concatenate([rows[:, :4] for rows in boxes]), self.width / self.height, self.recipe.padding)
+        keypoints = np.empty((len(frame_indices), len(COCO17), 3))
+        for start in range(0, len(frame_indices), self.batch):
             part = slice(start, start + self.batch)
-            pairs = zip(owners[part], places[part], strict=True)
-            crops = np.stack([cut(frames[owner], place, self.height, self.width) for owner, place in pairs])
-            found[part] = put_back(self.joints(crops), places[part], self.height, self.width)
-        return np.split(found, np.cumsum(counts)[:-1])
+            pairs = zip(frame_indices[part], areas[part], strict=True)
+            crops = np.stack([cut(frames[index], area, self.height, self.width) for index, area in pairs])
+            keypoints[part] = put_back(self.joints(crops), areas[part], self.height, self.width)
+        return np.split(keypoints, np.cumsum(counts)[:-1])
 
 
 class OnBoxes(Protocol):
-    """What the recipes of top-down networks say of the boxes that these are shown."""
+    """The box selection settings shared by the recipes of top-down networks."""
 
     @property
     def boxes(self) -> BoxesRecipe | None:
-        """How they are found."""
+        """The recipe of the boxes."""
 
     @property
     def origins(self) -> Origins:
-        """Which of them are used."""
+        """The origins of the boxes to use."""
 
     @property
     def min_score(self) -> float:
-        """The least score of a person's box."""
+        """The minimum score of a person box."""
 
 
 def in_boxes(recipe: OnBoxes, video: VideoInput, batch: int, persons: Persons) -> Iterator[FramePoses]:
-    """The poses of each frame, in the order of its boxes; a block of frames in memory at a time."""
+    """Yield each frame's poses in the order of its boxes, keeping one block of frames in memory."""
     detector = recipe.boxes and recipe.boxes.detector
     label = detector.person if detector else None
     table, first = video.upstream["boxes"].table("boxes"), 0
     for frames in video.blocks(block_rows(video.height, video.width, batch)):
-        tables = [table.frame(first + number) for number in range(len(frames))]
+        tables = [table.frame(first + offset) for offset in range(len(frames))]
         boxes = [shown(rows, recipe.origins, recipe.min_score, label) for rows in tables]
         for rows, joints in zip(boxes, persons(frames, boxes), strict=True):
             yield estimated_rows(rows, joints), None
@@ -295,44 +290,46 @@ def in_boxes(recipe: OnBoxes, video: VideoInput, batch: int, persons: Persons) -
 
 
 def boxes_of(context: Context) -> BoxesRecipe:
-    """The recipe of the config's boxes. Raises ConfigError where it has none."""
+    """Return the config's `boxes` recipe. Raises ConfigError if there is none."""
     boxes = context.recipes.get("boxes")
     if not isinstance(boxes, BoxesRecipe):
-        raise ConfigError("poses stands on boxes; add it below 'features' in the config")
+        raise ConfigError("poses needs boxes; add it under 'features' in the config")
     return boxes
 
 
 def require_origins(origins: Origins, boxes: BoxesRecipe, backend: str) -> None:
-    """Raise ConfigError unless there are boxes from each of the origins, and a detector finds persons."""
-    numbers = {part.origin for part in boxes.backends}
-    there = [origin for origin, number in ORIGINS.items() if number in numbers]
-    if missing := [origin for origin in origins if origin not in there]:
+    """Raise ConfigError unless the boxes include each origin, and any detector used has a person class."""
+    codes = {part.origin for part in boxes.backends}
+    available = [origin for origin, code in ORIGINS.items() if code in codes]
+    if missing := [origin for origin in origins if origin not in available]:
         raise ConfigError(
-            f"poses backend {backend!r}: origins: no box comes from {', '.join(missing)}; boxes are {', '.join(there)}"
+            f"poses backend {backend!r}: origins: no boxes come from {', '.join(missing)}; "
+            f"available: {', '.join(available)}"
         )
     if "detector" in origins and boxes.detector and boxes.detector.person is None:
         raise ConfigError(
-            f"poses backend {backend!r}: the detector of boxes knows no persons; name one that does, or give one of "
-            "its classes the name 'person'"
+            f"poses backend {backend!r}: the box detector has no person class; use one that has, or name one of its "
+            "classes 'person'"
         )
 
 
 def shown(boxes: np.ndarray, origins: Origins, min_score: float, label: int | None = PERSON) -> np.ndarray:
-    """float32 (k, 5): corners and score of the rows of the table `boxes` that the network is shown.
+    """Select the rows of a `boxes` table to estimate poses in, as float32 (k, 5) corners and score.
 
-    `label` is that of the detector's persons. Boxes without an inside hold nobody.
+    `label` is the detector's person label. Boxes with no area are dropped.
     """
     chosen = np.isin(boxes[:, ORIGIN], [ORIGINS[origin] for origin in origins])
     person = (boxes[:, LABEL] == label) & (boxes[:, SCORE] >= min_score)
-    solid = (boxes[:, 2:4] > boxes[:, :2]).all(axis=1)
-    kept: np.ndarray = boxes[chosen & solid & (person | (boxes[:, ORIGIN] != DETECTOR)), : SCORE + 1]
+    nonempty = (boxes[:, 2:4] > boxes[:, :2]).all(axis=1)
+    kept: np.ndarray = boxes[chosen & nonempty & (person | (boxes[:, ORIGIN] != DETECTOR)), : SCORE + 1]
     return kept
 
 
 def regions(boxes: np.ndarray, aspect: float, padding: float) -> np.ndarray:
-    """float64 (k, 4): left, top, width, height of what is cut for boxes (k, 4 or more: x1, y1, x2, y2).
+    """Return the float64 (k, 4) crop regions (left, top, width, height) of boxes (k, 4 or more: x1, y1, x2, y2).
 
-    Sides are grown to `padding` times theirs, then the shorter one until width is `aspect` times height.
+    Each box is scaled about its centre by `padding`, then extended until width / height equals `aspect`, as in
+    GetBBoxCenterScale and TopdownAffine of open-mmlab/mmpose 1.3.2.
     """
     corners = boxes[:, :4].astype(np.float64)
     centres = (corners[:, :2] + corners[:, 2:]) / 2
@@ -342,15 +339,18 @@ def regions(boxes: np.ndarray, aspect: float, padding: float) -> np.ndarray:
 
 
 def cut(frame: np.ndarray, region: np.ndarray, height: int, width: int) -> np.ndarray:
-    """uint8 (height, width, 3): a region (4,) of a frame (h, w, 3), bilinear."""
-    left, top, wide, tall = region
-    across, down = width / wide, height / tall
-    matrix = np.array([[across, 0, -left * across], [0, down, -top * down]])
+    """Warp a region (4,) of a frame (h, w, 3) to uint8 (height, width, 3), bilinearly and without rotation.
+
+    As in mmpose, pixel centres have integer coordinates and the area outside the frame is black.
+    """
+    left, top, region_width, region_height = region
+    scale_x, scale_y = width / region_width, height / region_height
+    matrix = np.array([[scale_x, 0, -left * scale_x], [0, scale_y, -top * scale_y]])
     return np.asarray(cv2.warpAffine(frame, matrix, (width, height), flags=cv2.INTER_LINEAR))
 
 
 def put_back(joints: np.ndarray, found_in: np.ndarray, height: int, width: int) -> np.ndarray:
-    """float64 (k, joints, 3): joints in pixels of the network's input, in pixels of the frame; scores as they are."""
-    placed = joints.astype(np.float64)
-    placed[:, :, :2] = placed[:, :, :2] / (width, height) * found_in[:, None, 2:] + found_in[:, None, :2]
-    return placed
+    """Map keypoints (k, joints, 3) from crop pixels to float64 frame pixels. `found_in` holds the crop regions."""
+    mapped = joints.astype(np.float64)
+    mapped[:, :, :2] = mapped[:, :, :2] / (width, height) * found_in[:, None, 2:] + found_in[:, None, :2]
+    return mapped

@@ -1,4 +1,4 @@
-"""Presets of `poses`: name -> parameters of a pretrained pose estimator for COCO's 17 keypoints."""
+"""Presets of `poses`: the parameters of pretrained estimators of the 17 COCO keypoints."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""The recipe of `poses`: frames, and the backend that finds the persons in them."""
+"""The `poses` recipe, which combines the frames with a pose estimation backend."""
 
 from collections.abc import Mapping
 from typing import Any, ClassVar
@@ -22,7 +22,7 @@ USUAL_PERSONS = 6
 
 
 class PosesRecipe(OnFrames):
-    """Persons of each frame with their joints. `estimator` is the backend's recipe."""
+    """The keypoints of the people in each frame. `estimator` is the backend's recipe."""
 
     kind: ClassVar[str] = "poses"
     backend: ClassVar[str] = "persons"
@@ -32,23 +32,23 @@ class PosesRecipe(OnFrames):
 
     @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "PosesRecipe":
-        """The recipe for a config entry: a preset, a backend, an ONNX file, or a mapping with a preset or backend."""
+        """Build the recipe from a preset, a backend, an ONNX file, or a mapping with a preset or backend."""
         if isinstance(choice, str) and choice.endswith(".onnx"):
             choice = {"backend": "onnx", "weights": choice}
         reject_checkpoint_entry("poses", choice)
         parameters = _apply_preset(entry_of("poses", choice, PRESETS))
         if "backend" not in parameters:
             raise ConfigError(
-                f"poses names no backend; set preset: rtmpose, or a backend: {', '.join(sorted(names('poses')))}"
+                f"poses has no backend; set preset: rtmpose, or a backend: {', '.join(sorted(names('poses')))}"
             )
         backend: type[PoseBackendRecipe] = find("poses", str(parameters.pop("backend")))
         return cls(frames=pixels_of(context), estimator=backend.configured(parameters, context))
 
     @property
     def invariants(self) -> tuple[Invariant, ...]:
-        """Estimated boxes are near the frame, with scores from 0 to 1.
+        """Estimated boxes must be near the frame, with scores in 0..1.
 
-        Heat maps and SimCC give joint scores above 1. Other programs have their own ranges.
+        Keypoint scores are not checked, because heatmaps and SimCC can exceed 1. Other programs have their own ranges.
         """
         if self.estimator.third_party:
             return (NO_INFINITY,)
@@ -57,16 +57,16 @@ class PosesRecipe(OnFrames):
         return NO_INFINITY, corners, probability(POSES, "box_score")
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
-        """About half a dozen rows of 57 numbers for each frame, and the offsets."""
+        """Estimate the size as half a dozen rows of 57 values per frame, plus offsets."""
         return frames * (USUAL_PERSONS * len(COLUMNS) * np.dtype(self.estimator.dtype).itemsize + 8)
 
     def load(self, machine: Machine) -> Any:
-        """The backend with its network."""
+        """Load the backend and its network."""
         return self.estimator.load(machine)
 
 
 def _apply_preset(entry: dict[str, Any]) -> dict[str, Any]:
-    """The preset's parameters, overridden by the entry. Another backend in the entry replaces all of them."""
+    """Merge the entry into its preset's parameters. A different backend replaces them all."""
     name = entry.pop("preset", None)
     if name is None:
         return entry

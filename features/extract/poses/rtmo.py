@@ -1,8 +1,8 @@
-"""One-stage poses: RTMO gets the whole frame, and gives boxes and joints at once (Lu et al., CVPR 2024).
+"""The `rtmo` backend: one-stage estimation of boxes and keypoints from whole frames (Lu et al., CVPR 2024).
 
-Conventions of the exported files as in rtmlib 0.0.16 (tools/pose_estimation/rtmo.py): the frame in the upper left of a
-canvas of grey 114, 0..255 in the order B, G, R; boxes (batch, n, 5) and joints (batch, n, 17, 3) in pixels of the
-input. There are two differences: boxes are kept, and a frame without a detection has no person.
+Follows rtmlib 0.0.16 (tools/pose_estimation/rtmo.py): the input is BGR in 0..255, letterboxed at the top left of a grey
+(114) canvas, and the outputs are boxes (batch, n, 5) and keypoints (batch, n, 17, 3) in input pixels. Unlike rtmlib,
+this backend keeps the boxes and returns no pose for a frame without detections.
 """
 
 from collections.abc import Iterator, Sequence
@@ -23,11 +23,11 @@ BOX = 5
 
 
 class RtmoRecipe(NetworkRecipe):
-    """A network for whole frames. The defaults are rtmlib's.
+    """An RTMO network, which runs on whole frames. The defaults are rtmlib's.
 
-    min_score  least score of a person
-    nms        of persons that overlap by more, the best is kept
-    limit      most persons of a frame
+    min_score  minimum score of a person
+    nms        IoU threshold of non-maximum suppression
+    limit      maximum number of people per frame
     """
 
     backend: ClassVar[str] = "rtmo"
@@ -43,7 +43,7 @@ class RtmoRecipe(NetworkRecipe):
 
 
 class Rtmo(PoseBackend):
-    """Poses of an RTMO network. It needs no boxes."""
+    """Estimates poses with an RTMO network, which needs no boxes."""
 
     recipe: RtmoRecipe
 
@@ -54,16 +54,16 @@ class Rtmo(PoseBackend):
         self.persons([np.zeros((self.network.height, self.network.width, 3), np.uint8)])
 
     def poses(self, video: VideoInput) -> Iterator[FramePoses]:
-        """Persons in order of falling box scores. One block of frames is in memory."""
+        """Yield each frame's poses by descending box score, keeping one block of frames in memory."""
         for frames in video.blocks(block_rows(video.height, video.width, self.machine.batch)):
             for start in range(0, len(frames), self.batch):
                 for boxes, joints in self.persons(list(frames[start : start + self.batch])):
                     yield estimated_rows(boxes, joints), None
 
     def persons(self, frames: Sequence[np.ndarray]) -> list[tuple[np.ndarray, np.ndarray]]:
-        """Boxes (k, 5) and joints (k, 17, 3) in pixels of each frame (h, w, 3) RGB; not more than `batch` frames.
+        """Return boxes (k, 5) and keypoints (k, 17, 3) in frame pixels for up to `batch` RGB frames (h, w, 3).
 
-        Raises WeightsError if the network's output has another form.
+        Raises WeightsError if the network's output has a different layout.
         """
         size = self.network.height, self.network.width
         canvases, ratios = zip(*(letterbox(frame, *size) for frame in frames), strict=True)
@@ -71,17 +71,17 @@ class Rtmo(PoseBackend):
         shapes = [output.shape[1:] for output in outputs]
         if [shape[1:] for shape in shapes] != [(BOX,), (len(COCO17), 3)] or shapes[0][0] != shapes[1][0]:
             raise WeightsError(
-                f"{self.network.name} gives {shapes} per frame, expected boxes (n, 5) and joints (n, {len(COCO17)}, 3)"
+                f"{self.network.name} outputs {shapes} per frame, expected boxes (n, 5) and joints (n, 17, 3)"
             )
-        found = zip(*outputs, ratios, strict=True)
-        return [self._best(boxes, joints, ratio) for boxes, joints, ratio in found]
+        per_frame = zip(*outputs, ratios, strict=True)
+        return [self._postprocess(boxes, joints, ratio) for boxes, joints, ratio in per_frame]
 
-    def _best(self, boxes: np.ndarray, joints: np.ndarray, ratio: float) -> tuple[np.ndarray, np.ndarray]:
-        sure = boxes[:, BOX - 1] >= self.recipe.min_score
-        # All rows have the same label, so a person suppresses any other.
+    def _postprocess(self, boxes: np.ndarray, joints: np.ndarray, ratio: float) -> tuple[np.ndarray, np.ndarray]:
+        confident = boxes[:, BOX - 1] >= self.recipe.min_score
+        # One shared label makes the suppression class-agnostic.
         label = np.zeros((len(boxes), 1), np.float32)
         flat = joints.reshape(len(joints), 3 * len(COCO17))
-        rows = np.concatenate([boxes, label, flat], axis=1)[sure]
+        rows = np.concatenate([boxes, label, flat], axis=1)[confident]
         rows = suppressed(rows, self.recipe.nms, self.recipe.limit)
-        placed = rows[:, BOX + 1 :].reshape(-1, len(COCO17), 3) / np.array([ratio, ratio, 1])
-        return rows[:, :BOX] / np.array([ratio] * 4 + [1]), placed
+        keypoints = rows[:, BOX + 1 :].reshape(-1, len(COCO17), 3) / np.array([ratio, ratio, 1])
+        return rows[:, :BOX] / np.array([ratio] * 4 + [1]), keypoints

@@ -1,8 +1,8 @@
-"""The arrays of `poses` and `tracks` artifacts, and how to read both as people.
+"""Writers and readers for the arrays of `poses` and `tracks` artifacts.
 
-`poses` has the table `poses`, with a row for each person of a frame: box, the detector's score, the person's score,
-then x, y and score of each joint. It also has `ids` if a published file has them. `tracks` has `ids` for the rows of
-a table, -1 for rows without a track.
+A `poses` artifact has the table `poses`, with one row per person and frame: box, box score, pose score, then x, y and
+score of each keypoint. It also has `ids` if they were imported. A `tracks` artifact has `ids` for the rows of a table,
+with -1 for untracked rows.
 """
 
 import numpy as np
@@ -17,20 +17,20 @@ POSES, IDS = "poses", "ids"
 BOX = ("x1", "y1", "x2", "y2", "box_score")
 COLUMNS = (*BOX, "score", *(f"{joint}_{part}" for joint in COCO17 for part in ("x", "y", "score")))
 JOINTS = slice(len(BOX) + 1, len(COLUMNS))
-_ROWS = 65_536
+_CHUNK_ROWS = 65_536
 
 
 class PosesWriter:
-    """Writes a `poses` artifact, frame by frame. `dtype` is float64 for published files: it keeps their numbers."""
+    """Writes a `poses` artifact frame by frame. Precomputed poses use float64 to preserve their values."""
 
     def __init__(self, out: ArtifactWriter, dtype: str = "float32", identified: bool = False) -> None:
         self._table = TableWriter(out, POSES, COLUMNS, dtype)
         self._out, self._identified = out, identified
         if identified:
-            out.add(ArraySpec(IDS, "int64", (), _ROWS, ("row",)))
+            out.add(ArraySpec(IDS, "int64", (), _CHUNK_ROWS, ("row",)))
 
     def frame(self, rows: np.ndarray, ids: np.ndarray | None = None) -> None:
-        """Write the persons of the next frame: (k, 57) as in `COLUMNS`, and their ids if they are known."""
+        """Append the next frame's poses, (k, 57) as in `COLUMNS`, and their IDs if known."""
         self._table.frame(rows)
         if self._identified:
             self._out.append(IDS, np.full(len(rows), NOBODY, np.int64) if ids is None else ids)
@@ -42,34 +42,44 @@ class PosesWriter:
 
 def write_tracks(out: ArtifactWriter, ids: np.ndarray, offsets: np.ndarray) -> None:
     """Write a `tracks` artifact: `ids` int64 (rows,), and the table's `frame_offsets` int64 (frames + 1,)."""
-    out.add(ArraySpec(IDS, "int64", (), _ROWS, ("row",)))
-    out.add(ArraySpec(OFFSETS, "int64", (), _ROWS, ("frame",)))
+    out.add(ArraySpec(IDS, "int64", (), _CHUNK_ROWS, ("row",)))
+    out.add(ArraySpec(OFFSETS, "int64", (), _CHUNK_ROWS, ("frame",)))
     out.append(IDS, ids)
     out.append(OFFSETS, offsets)
 
 
 def rows_of(found: People) -> np.ndarray:
-    """float64 (n, 57): people as rows of the table."""
+    """Convert people to float64 (n, 57) table rows."""
     joints = found.keypoints.reshape(-1, 3 * len(COCO17))
     return np.concatenate([found.boxes, found.scores[:, None], joints], axis=1)
 
 
 def tracks_of(poses: Artifact, tracks: Artifact) -> bool:
-    """True if the tracks were made from these poses, not from boxes or other poses."""
+    """Return whether the tracks were computed from these poses, rather than from boxes or other poses."""
     return bool(tracks.meta["inputs"].get(POSES) == poses.key)
 
 
 def read_people(poses: Artifact, tracks: Artifact | None = None) -> People:
-    """All persons of a video, with ids if there are `tracks`. Frames are numbered as in the artifact.
+    """Read all poses of a video.
 
-    Raises StoreError if the tracks were not made from these poses (`tracks_of`): their ids belong to other rows.
+    Args:
+        poses: A `poses` artifact.
+        tracks: The `tracks` artifact computed from these poses. Without it, the IDs are the imported ones, or -1.
+
+    Returns:
+        One entry per person and frame, with frames numbered as in the artifact.
+
+    Raises:
+        StoreError: The tracks were not computed from these poses, so their IDs refer to other rows.
     """
     if tracks is not None and not tracks_of(poses, tracks):
-        raise StoreError(f"tracks {tracks.key[:12]} are not of poses {poses.key[:12]}; set tracks: {{..., of: poses}}")
+        raise StoreError(
+            f"tracks {tracks.key[:12]} do not belong to poses {poses.key[:12]}; set tracks: {{..., of: poses}}"
+        )
     table = poses.table(POSES)
     values = table.values.astype(np.float64)
-    named = tracks if tracks is not None else poses if IDS in poses.names else None
-    ids = np.full(len(values), NOBODY, np.int64) if named is None else np.asarray(named[IDS][:], np.int64)
+    id_source = tracks if tracks is not None else poses if IDS in poses.names else None
+    ids = np.full(len(values), NOBODY, np.int64) if id_source is None else np.asarray(id_source[IDS][:], np.int64)
     return People(
         table.frame_numbers(),
         ids,
@@ -80,11 +90,11 @@ def read_people(poses: Artifact, tracks: Artifact | None = None) -> People:
 
 
 def boxes_of(people: People) -> np.ndarray:
-    """float64 (n, 4): the box of each person.
+    """Return the float64 (n, 4) box of each pose.
 
-    Where the source has no box, it is the smallest one around the joints with a score above 0; NaN if there are none.
+    A pose without a box gets the bounding box of its keypoints with a positive score, or NaN if there are none.
     """
     points = np.where(people.keypoints[..., 2:] > 0, people.keypoints[..., :2], np.nan)
-    around = np.concatenate([np.fmin.reduce(points, axis=1), np.fmax.reduce(points, axis=1)], axis=1)
+    bounds = np.concatenate([np.fmin.reduce(points, axis=1), np.fmax.reduce(points, axis=1)], axis=1)
     boxes = people.boxes[:, :4]
-    return np.where(np.isnan(boxes).any(axis=1, keepdims=True), around, boxes)
+    return np.where(np.isnan(boxes).any(axis=1, keepdims=True), bounds, boxes)

@@ -1,4 +1,4 @@
-"""Pose networks of Hugging Face's hub, which see one person at a time: ViTPose and its kin, by `transformers`."""
+"""The `transformers` backend: ViTPose and related top-down pose networks from the Hugging Face Hub."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, ClassVar, Self
@@ -17,14 +17,14 @@ from features.extract.runtime.devices import inference
 from features.recipe import Context, Weights
 
 SIDES = {"l": "left", "r": "right"}
-LEAST = 4  # rows of a picture
+LEAST = 4  # minimum image height in pixels
 
 
 class TransformersRecipe(hub_models.HubRecipe, PoseBackendRecipe):
-    """A network for one person at a time, which is shown `boxes`.
+    """A Hugging Face top-down pose network, which runs on `boxes`.
 
-    origins    which boxes are used: those of a `detector` (persons alone), of `motion`, `imported` ones
-    min_score  least score of a person's box; boxes of motion and imported ones have none
+    origins    which boxes to use: `detector` (people only), `motion` or `imported`
+    min_score  minimum score of a person box; motion and imported boxes have no score
     """
 
     task: ClassVar[str] = "PoseEstimation"
@@ -37,17 +37,14 @@ class TransformersRecipe(hub_models.HubRecipe, PoseBackendRecipe):
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
-        """The recipe, with the model by name and the config's boxes."""
+        """Build the recipe, looking up the model and using the config's boxes."""
         recipe = super().configured({**parameters, "boxes": boxes_of(context)}, context)
         require_origins(recipe.origins, recipe.boxes, cls.backend)
         return recipe
 
 
 class TopDown(PoseBackend):
-    """Poses in the boxes of each frame. Where there is no box, there is nobody.
-
-    The library cuts the boxes out, and reads the joints from the heat maps.
-    """
+    """Estimates one pose per box. transformers crops the boxes and decodes the heatmaps."""
 
     recipe: TransformersRecipe
 
@@ -56,52 +53,52 @@ class TopDown(PoseBackend):
         self.network = recipe.built().to(machine.device)
         require_joints(recipe.model, self.network.config.num_labels)
         self.reader = hub_models.picture_reader(recipe.model)
-        # ViTPose+ has a part for each data set that it was trained on. The first one is for COCO.
+        # ViTPose+ has one expert per training dataset; the first is COCO's.
         experts = getattr(getattr(self.network.config, "backbone_config", None), "num_experts", 1)
         self.several = experts > 1
 
     def poses(self, video: VideoInput) -> Iterator[FramePoses]:
-        """Persons in the order of their boxes; a block of frames in memory at a time."""
+        """Yield each frame's poses in the order of its boxes, keeping one block of frames in memory."""
         return in_boxes(self.recipe, video, self.machine.batch, self.persons)
 
     def persons(self, frames: np.ndarray | Sequence[np.ndarray], boxes: Sequence[np.ndarray]) -> list[np.ndarray]:
-        """float32 (k, 17, 3) for each frame (h, w, 3) RGB and its boxes (k, 4 or more), in pixels of the frame.
+        """Return float32 keypoints (k, 17, 3) in frame pixels for each RGB frame and its boxes (k, 4 or more).
 
-        Boxes of all frames share the batches.
+        Boxes are batched across frames.
         """
         pairs = [(frame, box[:4]) for frame, rows in zip(frames, boxes, strict=True) for box in rows]
-        found = np.empty((len(pairs), len(COCO17), 3), np.float32)
+        keypoints = np.empty((len(pairs), len(COCO17), 3), np.float32)
         size = CROPS_PER_FRAME * self.machine.batch
         for start in range(0, len(pairs), size):
-            found[start : start + size] = self._joints(pairs[start : start + size])
-        return np.split(found, np.cumsum([len(rows) for rows in boxes])[:-1])
+            keypoints[start : start + size] = self._joints(pairs[start : start + size])
+        return np.split(keypoints, np.cumsum([len(rows) for rows in boxes])[:-1])
 
     def _joints(self, pairs: Sequence[tuple[np.ndarray, np.ndarray]]) -> list[np.ndarray]:
-        """(17, 3) for each picture with one box."""
+        """Return keypoints (17, 3) for each (frame, box) pair."""
         import torch
 
-        places = [[[x1, y1, x2 - x1, y2 - y1]] for x1, y1, x2, y2 in (box.tolist() for _, box in pairs)]
-        pictures = [_tall(frame) for frame, _ in pairs]
-        given = self.reader(pictures, boxes=places, input_data_format="channels_last", return_tensors="pt")
-        given = given.to(self.machine.device)
+        boxes = [[[x1, y1, x2 - x1, y2 - y1]] for x1, y1, x2, y2 in (box.tolist() for _, box in pairs)]
+        images = [_pad_height(frame) for frame, _ in pairs]
+        inputs = self.reader(images, boxes=boxes, input_data_format="channels_last", return_tensors="pt")
+        inputs = inputs.to(self.machine.device)
         if self.several:
-            given["dataset_index"] = torch.zeros(len(pairs), dtype=torch.long, device=self.machine.device)
+            inputs["dataset_index"] = torch.zeros(len(pairs), dtype=torch.long, device=self.machine.device)
         with inference(self.machine.device):
-            results = self.network(**given)
-            people = self.reader.post_process_pose_estimation(results, boxes=places)
-        return [np.column_stack([one["keypoints"].numpy(), one["scores"].numpy()]) for (one,) in people]
+            results = self.network(**inputs)
+            people = self.reader.post_process_pose_estimation(results, boxes=boxes)
+        return [np.column_stack([person["keypoints"].numpy(), person["scores"].numpy()]) for (person,) in people]
 
 
 def require_joints(model: Weights, count: int) -> None:
-    """Raise WeightsError unless a model's joints are COCO's. It may call them `L_Eye`, or not name them."""
+    """Raise WeightsError unless the model has the COCO keypoints. They may be unnamed or spelled like `L_Eye`."""
     names = [name.lower().split("_") for name in hub_models.classes(model).values()]
     joints = tuple("_".join([SIDES.get(first, first), *rest]) for first, *rest in names)
     if joints not in ((), COCO17) or count != len(COCO17):
-        said = f": {', '.join(joints[:5])}, ..." if joints else ""
-        raise WeightsError(f"{model.name} gives {count} joints{said}; name a network for COCO's 17")
+        examples = f": {', '.join(joints[:5])}, ..." if joints else ""
+        raise WeightsError(f"{model.name} has {count} joints{examples}; use a network for COCO's 17")
 
 
-def _tall(frame: np.ndarray) -> np.ndarray:
-    """The frame with black rows below, if it has so few rows that the library takes them for colours."""
+def _pad_height(frame: np.ndarray) -> np.ndarray:
+    """Pad a frame with black rows if it is so short that transformers would mistake its rows for channels."""
     missing = max(0, LEAST - len(frame))
     return np.pad(frame, ((0, missing), (0, 0), (0, 0))) if missing else frame

@@ -21,20 +21,20 @@ if TYPE_CHECKING:
 
 JOINTS = len(COCO17)
 BOX = 6  # corners, score, label
-# Ultralytics' defaults, in place of those of top-down networks.
+# Ultralytics' defaults, which replace those of top-down networks.
 DEFAULTS = {"mean": (0.0, 0.0, 0.0), "std": (255.0, 255.0, 255.0), "min_score": 0.25}
 MAX_PERSONS = 300
 
 
 def is_yolo_pose(header: OnnxHeader) -> bool:
-    """Whether a file is a YOLO pose export, by its metadata or else by the shape of its output."""
+    """Return whether a file is a YOLO pose export, judging by its metadata or else its output shape."""
     shapes = [shape for shape in header.outputs.values() if len(header.outputs) == 1 and len(shape) == 3]
     by_shape = any(shape[1] == 5 + 3 * JOINTS or shape[2] == BOX + 3 * JOINTS for shape in shapes)
     return header.metadata["task"] == "pose" if "task" in header.metadata else by_shape
 
 
 class YoloPose(PoseBackend):
-    """Poses of a YOLO pose model. It needs no boxes."""
+    """Estimates poses with a YOLO pose model, which needs no boxes."""
 
     recipe: "OnnxRecipe"
 
@@ -53,24 +53,24 @@ class YoloPose(PoseBackend):
         self.persons([np.zeros((self.network.height, self.network.width, 3), np.uint8)])
 
     def poses(self, video: VideoInput) -> Iterator[FramePoses]:
-        """Persons by descending box score. One block of frames is in memory."""
+        """Yield each frame's poses by descending box score, keeping one block of frames in memory."""
         for frames in video.blocks(block_rows(video.height, video.width, self.machine.batch)):
             for start in range(0, len(frames), self.batch):
                 for boxes, joints in self.persons(list(frames[start : start + self.batch])):
                     yield estimated_rows(boxes, joints), None
 
     def persons(self, frames: Sequence[np.ndarray]) -> list[tuple[np.ndarray, np.ndarray]]:
-        """Boxes (k, 5) and joints (k, 17, 3) in pixels of each frame (h, w, 3) RGB; at most `batch` frames.
+        """Return boxes (k, 5) and keypoints (k, 17, 3) in frame pixels for up to `batch` RGB frames (h, w, 3).
 
-        Raises WeightsError if the network's output has another layout.
+        Raises WeightsError if the network's output has a different layout.
         """
         boxed = [ultralytics.centred_letterbox(frame, self.network.height, self.network.width) for frame in frames]
         outputs = self.network.run(np.stack([canvas for canvas, _, _ in boxed]))[0]
         pairs = zip(outputs, boxed, strict=True)
-        return [self._in_frame(self._decode(output), ratio, offset) for output, (_, ratio, offset) in pairs]
+        return [self._to_frame(self._decode(output), ratio, offset) for output, (_, ratio, offset) in pairs]
 
     def _decode(self, output: np.ndarray) -> np.ndarray:
-        """(k, 6 + keypoint values): the persons on the canvas, best score first."""
+        """Decode one output to (k, 6 + keypoint values) in canvas coordinates, by descending score."""
         recipe, values = self.recipe, JOINTS * self._values_per_joint
         channels = 4 + self._classes + values
         counts = cell_counts(self.network.height, self.network.width)
@@ -82,11 +82,11 @@ class YoloPose(PoseBackend):
             rows = output[(output[:, 4] > recipe.min_score) & (output[:, 5] == self._person)]
             return np.asarray(rows[np.argsort(-rows[:, 4], kind="stable")[:MAX_PERSONS]])
         raise WeightsError(
-            f"{self.network.name} gives {output.shape} per frame, expected ({channels}, cells) or (n, {BOX + values}); "
-            "export the pose model with its default options"
+            f"{self.network.name} outputs {output.shape} per frame, expected ({channels}, cells) or "
+            f"(n, {BOX + values}); export the pose model with its default options"
         )
 
-    def _in_frame(self, rows: np.ndarray, ratio: float, offset: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+    def _to_frame(self, rows: np.ndarray, ratio: float, offset: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
         joints = np.ones((len(rows), JOINTS, 3), np.float32)  # models without visibility give no scores
         joints[:, :, : self._values_per_joint] = rows[:, BOX:].reshape(len(rows), JOINTS, self._values_per_joint)
         joints[:, :, :2] = (joints[:, :, :2] - offset[:2]) / ratio

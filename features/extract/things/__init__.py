@@ -1,1 +1,1 @@
-"""The feature `things`: objects seen once a second, each with a picture, and a vector to compare with sentences."""
+"""The `things` feature: objects detected once a second, each with a thumbnail and an embedding for text search."""

@@ -1,8 +1,8 @@
-"""The feature `things`: what `features find` searches.
+"""The `things` recipe and extractor, which build the index that `features find` searches.
 
-`objects` describes the boxes of every frame. On a CPU, a network that also reads sentences takes half a second for each
-box, and a good detector more than a second for a frame. So this feature looks at one frame a second, finds its objects
-itself, and cuts them from the video's own pixels: `frames` are often smaller.
+Unlike `objects`, this feature samples only one frame per second: on a CPU, an image-text model takes half a second per
+box, and a good detector more than a second per frame. It runs its own detector and crops from the source video, because
+`frames` are often downscaled.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -44,33 +44,34 @@ from features.video.sampling import Sampling
 
 THINGS, LOOK, PICTURE = "things", "look", "picture"
 SIGLIP = {"backend": "transformers", "model": "google/siglip-base-patch16-224"}
-# The classes of COCO that detectors get right: persons, vehicles and animals. Small things are found where there are
-# none: a frisbee is the lid of a drain.
+# The COCO classes that detectors get right: people, vehicles and animals. Small classes give false positives, such as a
+# drain cover detected as a frisbee.
 KINDS = (
     *("person", "bicycle", "car", "motorcycle", "airplane", "bus", "train", "truck", "boat"),
     *("bird", "cat", "dog", "horse", "sheep", "cow", "elephant", "bear", "zebra", "giraffe"),
 )
 PICTURE_SIDE, PICTURE_BYTES = 160, 8192
-SAME = 0.6  # two squares show the same if their intersection has this share of their union
-# So a thing is the same as before: that share, and the mean difference in grey levels, which persons who stand exceed.
+SAME = 0.6  # two crops with a higher IoU show the same object
+# An object is unchanged if its IoU reaches the first value and the mean difference in grey levels is below the second,
+# which even people standing still exceed.
 STAYS, NOISE = 0.8, 3.0
-_ROWS = 1024
+_CHUNK_ROWS = 1024
 
 
 class ThingsRecipe(OnFrames):
-    """Persons, vehicles and animals, looked for at a constant rate.
+    """People, vehicles and animals, detected at a constant rate and embedded for text search.
 
-    detector  finds them: a backend of `boxes`
-    look      the network that describes the picture of each. It also reads sentences
-    fps       frames a second in which they are looked for
-    score     objects with a lower score are left out
-    margin    what is seen on each side of an object, as a share of its longer side
+    detector  the detector, a backend of `boxes`
+    look      the image-text model that embeds each crop
+    fps       number of frames per second to run the detector on
+    score     minimum detection score
+    margin    context included on each side of an object, as a fraction of its longer side
     """
 
     kind: ClassVar[str] = THINGS
     backend: ClassVar[str] = "crops"
     memory: ClassVar[int] = 4000
-    reads: ClassVar[tuple[str, ...]] = ()  # always the video itself, in its own size
+    reads: ClassVar[tuple[str, ...]] = ()  # always reads the source video at full size
     worker: ClassVar[str] = "features.extract.things.recipe:Things"
 
     detector: SerializeAsAny[BoxBackendRecipe]
@@ -81,147 +82,147 @@ class ThingsRecipe(OnFrames):
 
     @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "ThingsRecipe":
-        """The recipe for a config entry: `siglip`, `clip`, or a mapping such as `{look: clip, fps: 0.5}`."""
+        """Build the recipe from `siglip`, `clip`, or a mapping such as `{look: clip, fps: 0.5}`."""
         entry = {"look": choice} if isinstance(choice, str) else dict(choice)
         only_known("things", entry, [name for name in cls.model_fields if name != "frames"])
         frames = pixels_of(context)
-        finder = entry.pop("detector", DETR)
-        boxes = None if finder in OFF else BoxesRecipe.resolve({"detector": finder, "motion": "off"}, context)
+        detector = entry.pop("detector", DETR)
+        boxes = None if detector in OFF else BoxesRecipe.resolve({"detector": detector, "motion": "off"}, context)
         if boxes is None or boxes.detector is None or boxes.detector.origin != DETECTOR:
-            raise ConfigError("things: detector must look at pictures; leave it out, or name a detector of boxes")
-        wish = entry.pop("look", "siglip")
-        look = look_of(SIGLIP if wish == "siglip" else wish, context, what="things", filter_="pil-bicubic")
+            raise ConfigError("things: detector must be an object detector; remove it, or use a detector of boxes")
+        model = entry.pop("look", "siglip")
+        look = look_of(SIGLIP if model == "siglip" else model, context, what="things", filter_="pil-bicubic")
         if look is None or not look.reads_text:
-            raise ConfigError(f"things: look is {wish!r}, which reads no sentences; choose siglip or clip")
+            raise ConfigError(f"things: look is {model!r}, which has no text encoder; choose siglip or clip")
         return checked(cls, "things", {"frames": frames, "detector": boxes.detector, "look": look, **entry})
 
     @property
     def labels(self) -> dict[int, str]:
-        """The classes that are kept: the detector's number -> name. All, if it knows none of ours."""
-        named = dict(self.detector.classes)
-        return {number: name for number, name in named.items() if name in KINDS} or named
+        """The names of the classes to keep, by label; all of the detector's if none is in `KINDS`."""
+        classes = dict(self.detector.classes)
+        return {label: name for label, name in classes.items() if name in KINDS} or classes
 
     @property
     def invariants(self) -> tuple[Invariant, ...]:
-        """Those of boxes, and finite embeddings."""
+        """The invariants of boxes, and finite embeddings."""
         return (*box_invariants(THINGS, self.detector), Invariant(LOOK))
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
-        """For a dozen objects a second, a vector of some hundred numbers and a small picture of 4 kB each."""
+        """Estimate the size as a dozen objects per sampled frame, each with an embedding and a 4 kB thumbnail."""
         seconds = frames / (self.frames.fps or 25)
         return int(seconds * self.fps * USUAL_BOXES * ((self.look.channels or 768) * 2 + 4096))
 
 
 @dataclass(frozen=True)
 class Seen:
-    """A thing as the network has seen it: the square (4,) around it, its pixels (h, w, 3), and the vector."""
+    """An embedded object: its square crop region (4,), the crop's pixels (h, w, 3), and the embedding."""
 
     square: np.ndarray
     pixels: np.ndarray
     vector: np.ndarray
 
     def still_there(self, frame: np.ndarray, square: np.ndarray) -> bool:
-        """Whether a square of another frame of the video shows the same thing, which has not changed."""
+        """Return whether a square in another frame shows this same object, unchanged."""
         if overlaps(square[None], self.square[None])[0, 0] < STAYS:
             return False
         return float(cv2.absdiff(cut_out(frame, self.square), self.pixels).mean()) < NOISE
 
 
 class Things(Extractor):
-    """Finds and describes objects."""
+    """Detects objects and embeds their crops."""
 
     def __init__(self, recipe: ThingsRecipe, machine: Machine) -> None:
-        # A CPU takes a sixth less time for pictures one by one.
+        # On a CPU, a batch size of 1 takes a sixth less time.
         self.recipe, self.machine = recipe, replace(machine, batch=1) if machine.device == "cpu" else machine
         self.detector: BoxBackend = recipe.detector.load(self.machine)
         self.network = recipe.look.networks(machine.device)["rgb"]
 
     def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:
-        """Write a row for each object. Most frames have none, since only some are looked at.
+        """Write one row per detection. Most frames have none, because only some are sampled.
 
-        things   the table of the boxes, columns as in the feature `boxes`
-        look     float16 (n, d): the network's vector, of length 1
-        picture  uint8 (n, 8192): a small JPEG file of what the network saw, and zeros after its end
+        things   table of boxes, with the columns of the `boxes` feature
+        look     float16 (n, d): L2-normalised embeddings
+        picture  uint8 (n, 8192): a JPEG thumbnail of the crop, padded with zeros
         """
-        seen = replace(video, sampling=Sampling("fps", fps=self.recipe.fps), stored=None)
-        # The frame of `frames` that is shown when an object is seen.
-        places = np.maximum(0, np.searchsorted(video.numbers, seen.numbers, side="right") - 1).tolist()
-        scale = np.array([video.width / seen.width, video.height / seen.height] * 2, np.float32)
-        found = [np.empty((0, len(COLUMNS)), np.float32)] * video.frames
-        things, there = 0, list[Seen]()
-        for place, (frame, rows) in zip(places, self._detections(seen), strict=True):
-            rows, cuts = self._kept(rows, seen.height, seen.width)
-            there = self._described(frame, cuts, there)
+        sampled = replace(video, sampling=Sampling("fps", fps=self.recipe.fps), stored=None)
+        # For each sampled frame, the index in `frames` of the frame displayed at that time.
+        indices = np.maximum(0, np.searchsorted(video.numbers, sampled.numbers, side="right") - 1).tolist()
+        scale = np.array([video.width / sampled.width, video.height / sampled.height] * 2, np.float32)
+        frame_rows = [np.empty((0, len(COLUMNS)), np.float32)] * video.frames
+        total, embedded = 0, list[Seen]()
+        for index, (frame, rows) in zip(indices, self._detections(sampled), strict=True):
+            rows, regions = self._filter(rows, sampled.height, sampled.width)
+            embedded = self._embed(frame, regions, embedded)
             if len(rows):
-                _write(there, out, first=not things)
-                things += len(rows)
+                _write_crops(embedded, out, first=not total)
+                total += len(rows)
                 rows = np.column_stack([rows[:, :4] * scale, rows[:, 4:6], np.full(len(rows), DETECTOR)])
-                found[place] = np.concatenate([found[place], rows.astype(np.float32)])
-            progress(place + 1)
+                frame_rows[index] = np.concatenate([frame_rows[index], rows.astype(np.float32)])
+            progress(index + 1)
         table = TableWriter(out, THINGS, COLUMNS)
-        for rows in found:
+        for rows in frame_rows:
             table.frame(rows)
         table.close()
-        out.note(things=things, classes={str(number): name for number, name in self.recipe.labels.items()})
+        out.note(things=total, classes={str(label): name for label, name in self.recipe.labels.items()})
         progress(video.frames)
 
     def _detections(self, video: VideoInput) -> Iterator[tuple[np.ndarray, np.ndarray]]:
-        """Each frame with all that the detector finds there."""
+        """Yield each frame with its unfiltered detections."""
         for block in blocks_with_neighbours(video, block_rows(video.height, video.width, self.machine.batch)):
-            nothing = [np.empty((0, len(COLUMNS)), np.float32)] * len(block.numbers)
-            yield from zip(block.frames, self.detector.boxes(block, nothing), strict=True)
+            no_boxes = [np.empty((0, len(COLUMNS)), np.float32)] * len(block.numbers)
+            yield from zip(block.frames, self.detector.boxes(block, no_boxes), strict=True)
 
-    def _kept(self, rows: np.ndarray, height: int, width: int) -> tuple[np.ndarray, np.ndarray]:
-        """The detections that are sure enough, and of a kind that detectors get right; and a square around each.
+    def _filter(self, rows: np.ndarray, height: int, width: int) -> tuple[np.ndarray, np.ndarray]:
+        """Keep the confident detections of reliable classes, and return them with their square crop regions.
 
-        Of several that show nearly the same, such as a rider and the bicycle, the surest is left.
+        Non-maximum suppression on the squares merges near-identical crops, such as a rider and their bicycle.
         """
         wanted = np.isin(rows[:, 5], [*self.recipe.labels])
         rows = rows[(rows[:, 4] >= self.recipe.score) & wanted & hold_pixels(rows, height, width)]
-        cuts = squares(rows, height, width, self.recipe.margin)
-        numbered = np.column_stack([cuts, rows[:, 4], np.zeros(len(rows)), np.arange(len(rows))])
-        left = suppressed(numbered, SAME, len(rows))[:, 6].astype(int)
-        return rows[left], cuts[left]
+        regions = squares(rows, height, width, self.recipe.margin)
+        indexed = np.column_stack([regions, rows[:, 4], np.zeros(len(rows)), np.arange(len(rows))])
+        keep = suppressed(indexed, SAME, len(rows))[:, 6].astype(int)
+        return rows[keep], regions[keep]
 
-    def _described(self, frame: np.ndarray, cuts: np.ndarray, before: Sequence[Seen]) -> list[Seen]:
-        """What each square of a frame shows. The network does not look again at what has not changed: a parked car."""
-        found = [next((seen for seen in before if seen.still_there(frame, cut)), None) for cut in cuts]
-        new = [row for row, seen in enumerate(found) if seen is None]
-        vectors = unit_length(self.network(shown(frame, cuts[new], self.recipe.look.view))) if new else ()
-        for row, vector in zip(new, vectors, strict=True):
-            found[row] = Seen(cuts[row], cut_out(frame, cuts[row]).copy(), vector)
-        return [seen for seen in found if seen is not None]
+    def _embed(self, frame: np.ndarray, regions: np.ndarray, previous: Sequence[Seen]) -> list[Seen]:
+        """Embed each crop region of a frame, reusing the embeddings of unchanged objects such as parked cars."""
+        crops = [next((crop for crop in previous if crop.still_there(frame, region)), None) for region in regions]
+        new = [row for row, crop in enumerate(crops) if crop is None]
+        embeddings = unit_length(self.network(shown(frame, regions[new], self.recipe.look.view))) if new else ()
+        for row, embedding in zip(new, embeddings, strict=True):
+            crops[row] = Seen(regions[row], cut_out(frame, regions[row]).copy(), embedding)
+        return [crop for crop in crops if crop is not None]
 
 
 def cut_out(frame: np.ndarray, square: np.ndarray) -> np.ndarray:
-    """The pixels of a frame in a square (4,)."""
+    """Crop a square region (4,) from a frame."""
     [[x1, y1, x2, y2]] = corners(square[None], *frame.shape[:2]).tolist()
     return frame[y1:y2, x1:x2]
 
 
-def _write(things: Sequence[Seen], out: ArtifactWriter, first: bool) -> None:
-    vectors = np.stack([seen.vector for seen in things]).astype(np.float16)
+def _write_crops(crops: Sequence[Seen], out: ArtifactWriter, first: bool) -> None:
+    embeddings = np.stack([crop.vector for crop in crops]).astype(np.float16)
     if first:
-        out.add(ArraySpec(LOOK, "float16", vectors.shape[1:], _ROWS, ("thing", "channel")))
-        out.add(ArraySpec(PICTURE, "uint8", (PICTURE_BYTES,), _ROWS // 16, ("thing", "byte")))
-    out.append(LOOK, vectors)
-    out.append(PICTURE, np.stack([small_jpeg(seen.pixels) for seen in things]))
+        out.add(ArraySpec(LOOK, "float16", embeddings.shape[1:], _CHUNK_ROWS, ("thing", "channel")))
+        out.add(ArraySpec(PICTURE, "uint8", (PICTURE_BYTES,), _CHUNK_ROWS // 16, ("thing", "byte")))
+    out.append(LOOK, embeddings)
+    out.append(PICTURE, np.stack([small_jpeg(crop.pixels) for crop in crops]))
 
 
 def squares(boxes: np.ndarray, height: int, width: int, margin: float) -> np.ndarray:
-    """float32 (n, 4): a square around each box (n, 4 or more). Networks squeeze what is no square.
+    """Return a float32 (n, 4) square around each box (n, 4 or more), so that resizing does not distort the crop.
 
-    At the border of the frame the square moves inwards. A side that is longer than the frame is cut.
+    Squares are shifted to fit inside the frame, and a side longer than the frame is clipped.
     """
-    middle, sides = (boxes[:, :2] + boxes[:, 2:4]) / 2, boxes[:, 2:4] - boxes[:, :2]
+    centre, sides = (boxes[:, :2] + boxes[:, 2:4]) / 2, boxes[:, 2:4] - boxes[:, :2]
     size = np.array([width, height], np.float32)
     side = np.minimum(sides.max(axis=1, keepdims=True) * (1 + 2 * margin), size)
-    start = np.clip(middle - side / 2, 0, size - side)
+    start = np.clip(centre - side / 2, 0, size - side)
     return np.column_stack([start, start + side]).astype(np.float32)
 
 
 def small_jpeg(picture: np.ndarray) -> np.ndarray:
-    """uint8 (8192,): a picture (h, w, 3) as a JPEG file of at most 160 pixels a side, with zeros after its end."""
+    """Encode an image (h, w, 3) as a JPEG of at most 160 pixels per side, zero-padded to uint8 (8192,)."""
     scale = PICTURE_SIDE / max(picture.shape[:2])
     if scale < 1:
         height, width = (max(1, round(side * scale)) for side in picture.shape[:2])

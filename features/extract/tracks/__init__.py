@@ -1,1 +1,1 @@
-"""Tracks: which rows of a table belong to the same person."""
+"""The `tracks` feature: track IDs that link poses or boxes across frames."""

@@ -1,4 +1,4 @@
-"""What a backend of `tracks` is: it gives each box of a table an id."""
+"""The interface of `tracks` backends, which assign a track ID to each box of a table."""
 
 from abc import ABC, abstractmethod
 from collections.abc import Mapping
@@ -12,11 +12,11 @@ from features.extract.feature import BackendRecipe, Progress, VideoInput
 
 @dataclass(frozen=True)
 class Detections:
-    """The boxes to track in one video: the rows of its table of poses, or of its table of boxes.
+    """The boxes to track in one video, taken from its table of poses or boxes.
 
-    boxes    float64 (n, 4): x1, y1, x2, y2 in pixels of the frame, NaN if a row has no box
-    scores   float64 (n,): the detector's, NaN if there is none
-    offsets  int64 (frames + 1,): frame i has the rows `offsets[i]` to `offsets[i + 1]`
+    boxes    float64 (n, 4): x1, y1, x2, y2 in frame pixels, NaN for a row without a box
+    scores   float64 (n,): detection scores, NaN where missing
+    offsets  int64 (frames + 1,): frame i has rows `offsets[i]` to `offsets[i + 1]`
     """
 
     boxes: np.ndarray
@@ -25,35 +25,35 @@ class Detections:
 
     @property
     def frames(self) -> np.ndarray:
-        """int64 (n,): the frame of each row."""
+        """The frame index of each row, int64 (n,)."""
         return np.repeat(np.arange(len(self.offsets) - 1), np.diff(self.offsets))
 
 
 @dataclass(frozen=True)
 class Tracked:
-    """The tracks of one video: `ids` int64 (n,), -1 for rows without a track; `notes` for the statistics."""
+    """A tracker's result for one video: int64 (n,) `ids`, -1 for untracked rows, and `notes` for the statistics."""
 
     ids: np.ndarray
     notes: Mapping[str, Any] = field(default_factory=dict)
 
 
 class TrackBackendRecipe(BackendRecipe):
-    """The recipe of one way to track."""
+    """Base class of the recipes of `tracks` backends."""
 
     kind: ClassVar[str] = "tracks"
 
     @property
     def decodes(self) -> bool:
-        """False for most trackers: they only use boxes."""
+        """Whether frames are decoded. Most trackers use only boxes."""
         return False
 
 
 class TrackBackend(ABC):
-    """One way to track. Each backend has a file of its own, with its recipe."""
+    """Base class of trackers. Each backend has its own module, together with its recipe."""
 
     @abstractmethod
     def track(self, video: VideoInput, detections: Detections, progress: Progress) -> Tracked:
-        """The ids of all rows of a video. Earlier videos do not matter. An id comes only once in a frame.
+        """Assign track IDs to all rows of a video, independently of other videos. IDs are unique within a frame.
 
-        Raises SourceError if this video cannot be tracked.
+        Raises SourceError if the video cannot be tracked.
         """

@@ -1,4 +1,4 @@
-"""BoT-SORT (Aharon et al., 2022) without appearance: ByteTrack that also follows the motion of the camera."""
+"""BoT-SORT (Aharon et al., 2022) without re-identification: ByteTrack with camera motion compensation."""
 
 import logging
 from collections.abc import Mapping
@@ -11,23 +11,23 @@ from features.extract.frames.recipe import FramesRecipe, pixels_of
 from features.extract.tracks.online import OnlineRecipe, watched
 from features.recipe import Context
 
-# The library's names for the ways to find the camera's motion.
+# The names of the camera motion compensation methods in `trackers`.
 METHODS = {"flow": "sparseOptFlow", "orb": "orb"}
 
 
 class BotSortRecipe(OnlineRecipe):
-    """Names and defaults are those of `trackers` 2.6, except for the camera.
+    """BoT-SORT. Parameter names and defaults follow `trackers` 2.6, except for camera motion.
 
-    track_activation_threshold  least score of a box that begins a track
-    minimum_consecutive_frames  boxes that make a track
+    track_activation_threshold  minimum score of a box that starts a track
+    minimum_consecutive_frames  number of matched boxes needed to confirm a track
     minimum_iou_threshold_first_assoc, minimum_iou_threshold_second_assoc, minimum_iou_threshold_unconfirmed_assoc
-               least overlap with the predicted box, times the score: for sure boxes, then for doubtful ones, then for
-               sure ones with tracks that are not confirmed
-    high_conf_det_threshold  least score of a sure box; boxes of 0.1 and below are left out
-    instant_first_frame_activation  tracks of the first frame need no second box
-    camera     how its motion is found: `flow` follows corners by optical flow, `orb` matches ORB features; `still`
-               supposes that there is none, and reads no frames
-    downscale  for the camera's motion, frames are shrunk by this factor
+               minimum IoU with the predicted box, times the score: for high-confidence boxes, for low-confidence
+               boxes, and for high-confidence boxes against unconfirmed tracks
+    high_conf_det_threshold  minimum score of a high-confidence box; boxes that score 0.1 or less are ignored
+    instant_first_frame_activation  confirm the tracks of the first frame without a second box
+    camera     camera motion estimation: `flow` tracks corners by optical flow, `orb` matches ORB features, and `still`
+               assumes no motion and reads no frames
+    downscale  factor by which frames are downscaled to estimate camera motion
     frames     the frames that the tracker reads; None for a still camera
     """
 
@@ -46,31 +46,31 @@ class BotSortRecipe(OnlineRecipe):
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
-        """The recipe for these parameters, except `frames`, which come from the config."""
+        """Build the recipe, taking `frames` from the config."""
         if "frames" in parameters:
-            raise ConfigError("tracks backend 'botsort' reads the config's frames; leave out its parameter 'frames'")
+            raise ConfigError("tracks backend 'botsort' reads the config's frames; remove its 'frames' parameter")
         if parameters.get("camera") != "still":
             return super().configured({**parameters, "frames": pixels_of(context)}, context)
         if "downscale" in parameters:
-            raise ConfigError("tracks backend 'botsort': downscale belongs to a camera that moves; leave it out")
+            raise ConfigError("tracks backend 'botsort': downscale applies only to a moving camera; remove it")
         return super().configured({**parameters, "frames": None, "downscale": None}, context)
 
     @property
     def reads(self) -> tuple[str, ...]:
-        """Stored frames, if the video itself does not give the same pixels."""
+        """The upstream features: stored frames, if they differ from the video's."""
         return self.frames.needed if self.frames is not None else ()
 
     @property
     def decodes(self) -> bool:
-        """True unless the camera is still."""
+        """Whether frames are decoded, which a still camera does not need."""
         return self.frames is not None
 
     def tracker(self, fps: float) -> Any:
-        """The library's BoT-SORT."""
+        """Create a BoT-SORT tracker."""
         from trackers import BoTSORTTracker
         from trackers.utils.state_representations import XCYCWHStateEstimator
 
-        # It warns about each frame in which it finds no motion. `notes` counts these frames instead.
+        # The library warns for every frame where it finds no motion; `notes` counts those frames instead.
         logging.getLogger("trackers.cmc").setLevel(logging.ERROR)
         camera: dict[str, Any] = {"enable_cmc": False}
         if self.camera != "still":
@@ -83,5 +83,5 @@ class BotSortRecipe(OnlineRecipe):
         )
 
     def notes(self, tracker: Any) -> dict[str, Any]:
-        """The number of frames in which too few points agreed on a motion. There the camera counts as still."""
+        """Return the number of frames where motion estimation had too few inliers and assumed a still camera."""
         return {} if tracker.cmc is None else {"frames_without_camera_motion": tracker.cmc.frames_failed}

@@ -1,4 +1,4 @@
-"""ByteTrack (Zhang et al., ECCV 2022): matches sure boxes first, then uses doubtful ones to continue tracks."""
+"""ByteTrack (Zhang et al., ECCV 2022): matches high-confidence boxes first, then extends tracks with the rest."""
 
 from typing import Any, ClassVar
 
@@ -8,12 +8,12 @@ from features.extract.tracks.online import OnlineRecipe, watched
 
 
 class ByteTrackRecipe(OnlineRecipe):
-    """Names and defaults are those of `trackers` 2.6.
+    """ByteTrack. Parameter names and defaults follow `trackers` 2.6.
 
-    track_activation_threshold  least score of a box that begins a track
-    minimum_consecutive_frames  boxes in a row that make a track
-    minimum_iou_threshold  least overlap with the predicted box
-    high_conf_det_threshold  least score of a sure box; sure boxes are matched first
+    track_activation_threshold  minimum score of a box that starts a track
+    minimum_consecutive_frames  number of consecutive boxes needed to confirm a track
+    minimum_iou_threshold  minimum IoU with the predicted box
+    high_conf_det_threshold  minimum score of a high-confidence box; these are matched first
     """
 
     backend: ClassVar[str] = "bytetrack"
@@ -24,7 +24,7 @@ class ByteTrackRecipe(OnlineRecipe):
     high_conf_det_threshold: float = Field(0.6, ge=0, le=1)
 
     def tracker(self, fps: float) -> Any:
-        """The library's ByteTrack."""
+        """Create a ByteTrack tracker."""
         from trackers import ByteTrackTracker
         from trackers.utils.state_representations import XYXYStateEstimator
 

@@ -1,4 +1,4 @@
-"""Published tracks: the ids in a table of imported poses."""
+"""The `import` backend: the track IDs that come with imported poses."""
 
 from typing import ClassVar
 
@@ -12,19 +12,19 @@ from features.extract.tracks.backend import Detections, TrackBackend, TrackBacke
 
 
 class ImportRecipe(PlainRecipe, TrackBackendRecipe, TrackBackend):
-    """The ids that were published with the poses, unchanged."""
+    """The track IDs of the imported poses, unchanged."""
 
     backend: ClassVar[str] = "import"
 
     def track(self, video: VideoInput, detections: Detections, progress: Progress) -> Tracked:
-        """The ids in the poses artifact.
+        """Return the IDs stored in the `poses` artifact.
 
-        Raises SourceError if it has none: estimated poses, and files without ids.
+        Raises SourceError if there are none, as for estimated poses and files without IDs.
         """
         poses = video.upstream.get("poses")
-        held = None if poses is None or IDS not in poses.names else np.asarray(poses[IDS][:], np.int64)
-        if held is None or (len(held) and (held == NOBODY).all()):
+        ids = None if poses is None or IDS not in poses.names else np.asarray(poses[IDS][:], np.int64)
+        if ids is None or (len(ids) and (ids == NOBODY).all()):
             raise SourceError(
-                f"{video.names[0]}: its poses have no ids; import poses with ids, or say tracks: bytetrack"
+                f"{video.names[0]}: its poses have no ids; import poses with ids, or set tracks: bytetrack"
             )
-        return Tracked(held)
+        return Tracked(ids)

@@ -1,4 +1,4 @@
-"""OC-SORT (Cao et al., CVPR 2023): SORT that trusts the last boxes and their direction more than its prediction."""
+"""OC-SORT (Cao et al., CVPR 2023): SORT that favours recent observations and their direction over its prediction."""
 
 from typing import Any, ClassVar
 
@@ -8,13 +8,13 @@ from features.extract.tracks.online import OnlineRecipe, watched
 
 
 class OcSortRecipe(OnlineRecipe):
-    """Names and defaults are those of `trackers` 2.6.
+    """OC-SORT. Parameter names and defaults follow `trackers` 2.6.
 
-    minimum_consecutive_frames  boxes in a row that make a track
-    minimum_iou_threshold  least overlap with the predicted box
-    direction_consistency_weight  weight of the direction; the overlap has weight 1
-    high_conf_det_threshold  boxes with a lower score are left out
-    delta_t  frames over which the direction is taken
+    minimum_consecutive_frames  number of consecutive boxes needed to confirm a track
+    minimum_iou_threshold  minimum IoU with the predicted box
+    direction_consistency_weight  weight of the direction term, relative to a weight of 1 for IoU
+    high_conf_det_threshold  boxes with a lower score are ignored
+    delta_t  number of frames over which the direction is estimated
     """
 
     backend: ClassVar[str] = "ocsort"
@@ -26,7 +26,7 @@ class OcSortRecipe(OnlineRecipe):
     delta_t: int = Field(3, ge=1)
 
     def tracker(self, fps: float) -> Any:
-        """The library's OC-SORT."""
+        """Create an OC-SORT tracker."""
         from trackers import OCSORTTracker
         from trackers.utils.state_representations import XCYCSRStateEstimator
 

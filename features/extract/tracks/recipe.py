@@ -1,4 +1,4 @@
-"""The feature `tracks`: an id for each row of a stored table of poses or boxes."""
+"""The `tracks` recipe and extractor, which assign a track ID to each row of a stored table of poses or boxes."""
 
 from collections.abc import Mapping
 from typing import Any, ClassVar
@@ -21,23 +21,25 @@ TABLES = (POSES, BOXES)
 
 
 class Tracks(Extractor):
-    """Gives each row of the table `poses` or `boxes` an id. The table itself does not change."""
+    """Assigns a track ID to each row of the `poses` or `boxes` table, without changing the table."""
 
     def __init__(self, table: str, tracker: TrackBackend) -> None:
         self.table, self.tracker = table, tracker
 
     def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:
-        """Write `ids` (rows,) and `frame_offsets`. The table's boxes and ids and one block of frames are in memory."""
+        """Write `ids` (rows,) and `frame_offsets`, keeping all boxes and IDs and one block of frames in memory."""
         detections = detections_of(video.upstream[self.table])
         tracked = self.tracker.track(video, detections, progress)
         write_tracks(out, tracked.ids, detections.offsets)
-        nobody = tracked.ids == NOBODY
-        out.note(tracks=len(np.unique(tracked.ids[~nobody])), rows_without_track=int(nobody.sum()), **tracked.notes)
+        untracked = tracked.ids == NOBODY
+        out.note(
+            tracks=len(np.unique(tracked.ids[~untracked])), rows_without_track=int(untracked.sum()), **tracked.notes
+        )
         progress(video.frames)
 
 
 def detections_of(artifact: Artifact) -> Detections:
-    """The rows of a `poses` or a `boxes` artifact. A pose without a box gets the smallest box around its joints."""
+    """Read the detections of a `poses` or `boxes` artifact. A pose without a box uses its keypoints' bounding box."""
     if artifact.kind == BOXES:
         table = artifact.table(BOXES)
         corners = np.asarray(table.values[:, :4], np.float64)
@@ -47,9 +49,9 @@ def detections_of(artifact: Artifact) -> Detections:
 
 
 class TracksRecipe(FeatureRecipe):
-    """Ids for the rows of a table.
+    """Track IDs for the rows of a table.
 
-    rows     the recipe of the table, of poses or of boxes
+    rows     recipe of the tracked table, poses or boxes
     tracker  the backend's recipe
     """
 
@@ -62,38 +64,38 @@ class TracksRecipe(FeatureRecipe):
 
     @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "TracksRecipe":
-        """The recipe for a config entry: a backend, or a mapping such as `{backend: botsort, of: boxes}`.
+        """Build the recipe from a backend name or a mapping such as `{backend: botsort, of: boxes}`.
 
-        By default, ByteTrack tracks poses. `of: boxes` tracks boxes, `backend` chooses another tracker.
+        The default is ByteTrack on poses. `of: boxes` tracks boxes instead.
         """
         entry = {"backend": choice} if isinstance(choice, str) else dict(choice)
         of = str(entry.pop("of", "poses"))
         backend: type[TrackBackendRecipe] = find("tracks", str(entry.pop("backend", "bytetrack")))
-        return cls(rows=_table(of, context), tracker=backend.configured(entry, context))
+        return cls(rows=_tracked_recipe(of, context), tracker=backend.configured(entry, context))
 
     @property
     def reads(self) -> tuple[str, ...]:
-        """The table, and what the tracker reads."""
+        """The upstream features: the tracked table, and whatever the tracker reads."""
         return (*super().reads, self.rows.kind)
 
     @property
     def splits_at_gaps(self) -> bool:
-        """True for the built-in trackers. Imported IDs stay as the file gives them."""
+        """Whether tracks end at recording gaps, as with the built-in trackers. Imported IDs are left unchanged."""
         return isinstance(self.tracker, OnlineRecipe)
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
-        """About a dozen ids of eight bytes for each frame, and the offsets. Both compress to about a quarter."""
+        """Estimate the size as a dozen int64 IDs and an offset per frame, compressed to about a quarter."""
         return frames * (USUAL_BOXES + 1) * 2
 
     def load(self, machine: Machine) -> Tracks:
-        """The extractor with its tracker."""
+        """Load the tracker and return the extractor."""
         return Tracks(self.rows.kind, self.tracker.load(machine))
 
 
-def _table(of: str, context: Context) -> Recipe:
+def _tracked_recipe(of: str, context: Context) -> Recipe:
     if of not in TABLES:
         raise ConfigError(f"tracks: of is {of!r}{nearest(of, TABLES)}; expected one of: {', '.join(TABLES)}")
     if of not in context.recipes:
-        other = "; or say of: boxes" if of == "poses" and "boxes" in context.recipes else ""
-        raise ConfigError(f"tracks needs {of}; add it below 'features' in the config{other}")
+        alternative = "; or set of: boxes" if of == "poses" and "boxes" in context.recipes else ""
+        raise ConfigError(f"tracks needs {of}; add it under 'features' in the config{alternative}")
     return context.recipes[of]

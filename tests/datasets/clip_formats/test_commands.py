@@ -75,8 +75,8 @@ class TestImport:
     def test_clips_of_another_number_fail_their_video_with_both_rules(self, features: Run) -> None:
         code, out, _ = features("import", "clips", "published", "--tail", "drop")
         assert code == 1
-        assert "1_i3d.npy has 3 clips, the video 40 frames" in out
-        assert "by tail 'drop' there are 2; 3 are given by 'repeat' or 'repeat-extra'; name the tail" in out
+        assert "1_i3d.npy has 3 clips, but the video has 40 frames" in out
+        assert "tail 'drop' gives 2; 'repeat' or 'repeat-extra' gives 3; set the tail" in out
 
     @pytest.mark.parametrize(
         ("words", "message"),

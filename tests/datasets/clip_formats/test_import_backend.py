@@ -90,13 +90,13 @@ def test_segments_lie_where_their_rule_says(store: Store, tmp_path: Path) -> Non
 
 def test_segments_are_no_clips_until_that_is_said(store: Store, tmp_path: Path) -> None:
     files = published(tmp_path, clips(6), "sultani")
-    with pytest.raises(SourceError, match=r"01_0014_C\.txt holds segments, not clips; say layout: segments"):
+    with pytest.raises(SourceError, match=r"01_0014_C\.txt holds segments, not clips; set layout: segments"):
         imported(store, PublishedVideo(files))
 
 
 def test_clips_of_another_number_are_refused_until_they_may_be_spread(store: Store, tmp_path: Path) -> None:
     video = PublishedVideo(published(tmp_path, clips(9)))
-    with pytest.raises(SourceError, match=r"01_0014_i3d\.npy has 9 clips, the video 100 frames"):
+    with pytest.raises(SourceError, match=r"01_0014_i3d\.npy has 9 clips, but the video has 100 frames"):
         imported(store, video)
     assert imported(store, video, counts="spread")[0].stop[-1] == 100
 
@@ -123,9 +123,7 @@ def test_of_a_recording_whose_frames_were_counted_by_its_clips_they_lie_side_by_
 
 def test_of_a_video_with_pictures_a_named_rule_holds(store: Store, tmp_path: Path) -> None:
     files = published(tmp_path, clips(6), "arnet")
-    with pytest.raises(
-        SourceError, match="by tail 'drop-last' there are 5; 6 are given by 'drop' or 'repeat'; name the"
-    ):
+    with pytest.raises(SourceError, match="tail 'drop-last' gives 5; 'drop' or 'repeat' gives 6; set the"):
         imported(store, PublishedVideo(files, total=96), provenance="arnet")
 
 
@@ -158,7 +156,7 @@ def test_a_provenance_stands_for_what_is_known_of_it(name: str) -> None:
 
 
 def test_a_mistyped_provenance_is_not_taken_for_words() -> None:
-    with pytest.raises(ConfigError, match=r"provenance 'rtmf' is not known \(did you mean 'rtfm'"):
+    with pytest.raises(ConfigError, match=r"unknown provenance 'rtmf' \(did you mean 'rtfm'"):
         ImportRecipe.configured({"provenance": "rtmf"}, CONTEXT)
 
 

@@ -50,17 +50,18 @@ def test_auto_is_the_first_rule_that_gives_as_many_clips(frames: int, clips: int
         (
             Cut(16, 16, "drop"),
             31,
-            r"v\.npy has 31 clips, the video 481 frames \(16 frames, one every 16\): by tail 'drop' there are 30; "
-            r"31 are given by 'repeat' or 'repeat-extra'; name the tail",
+            r"v\.npy has 31 clips, but the video has 481 frames \(16 frames, one every 16\): tail 'drop' gives 30; "
+            r"'repeat' or 'repeat-extra' gives 31; set the tail",
         ),
         (
             Cut(16, 16, "drop"),
             25,
-            r"by tail 'drop' there are 30; no tail rule gives 25 \(drop 30, repeat 31, repeat-extra 31, drop-last 30, "
-            r"one-more 30\); is it another video, or one cut or re-timed\? counts: spread stretches the clips over it",
+            r"tail 'drop' gives 30; no tail rule gives 25 \(drop 30, repeat 31, repeat-extra 31, drop-last 30, "
+            r"one-more 30\); check whether the video is different, trimmed or re-timed, "
+            r"or set counts: spread to stretch the clips over it",
         ),
         (BY_SIXTEEN, 25, r"481 frames \(16 frames, one every 16\): no tail rule gives 25 \(drop 30, "),
-        (BY_SIXTEEN, 32, r"\(of 32 segments: layout: segments\)"),
+        (BY_SIXTEEN, 32, r"\(for 32 segments, set layout: segments\)"),
     ],
 )
 def test_clips_that_do_not_fit_are_refused_with_both_rules_and_numbers(cut: Cut, clips: int, message: str) -> None:
@@ -94,7 +95,7 @@ def test_segments_of_arnet_are_of_the_clips_of_its_lists() -> None:
 
 
 def test_a_video_too_short_for_a_clip_has_no_such_segments() -> None:
-    with pytest.raises(SourceError, match=r"a video of 12 frames has no clip .*say rule: even"):
+    with pytest.raises(SourceError, match=r"a video of 12 frames has no clips .*set rule: even"):
         segment_places("v.npy", 32, 12, BY_SIXTEEN, "linspace")
     assert segment_places("v.npy", 32, 12, BY_SIXTEEN, "even").stop[-1] == 12
 

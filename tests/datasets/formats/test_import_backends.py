@@ -147,7 +147,7 @@ def test_unpadded_keys_that_reorder_frames_are_an_error_until_it_is_said(store: 
     path.write_text(json.dumps({"1": tracked(["10", "9"])}))
     video = PublishedVideo({"poses": path}, np.arange(20))
     video.index = Index("0" * 64, "pyav", 20, 480, 856, 0, tuple(np.arange(20) / 25), (0,))
-    with pytest.raises(SourceError, match=r"sort differently as text \('10' before '9'\).* say unpadded: sort"):
+    with pytest.raises(SourceError, match=r"sort differently as text \('10' before '9'\).* set unpadded: sort"):
         imported(store, video)
     assert imported(store, video, unpadded="sort").frames.tolist() == [9, 10]
 
@@ -229,7 +229,7 @@ class TestTracks:
     def test_a_file_that_names_nobody_is_an_error(self, store: Store, tmp_path: Path) -> None:
         found = crowd()
         found.ids[:] = NOBODY
-        with pytest.raises(SourceError, match="its poses have no ids; import poses with ids, or say tracks: byt"):
+        with pytest.raises(SourceError, match="its poses have no ids; import poses with ids, or set tracks: byt"):
             self.tracks(store, tmp_path, found)
 
     def test_a_video_with_nobody_has_no_tracks(self, store: Store, tmp_path: Path) -> None:

@@ -128,16 +128,19 @@ def test_jpeg_frames_are_read_from_the_store(context):
         ({"preset": "vec", "score": 3}, "boxes: score: expected less than or equal to 1; found 3"),
         ({"preset": "vec", "motion": "gradeint"}, "unknown boxes 'gradeint' (did you mean 'gradient'?)"),
         ({"preset": "vec", "motion": "onnx"}, "backend 'onnx' cannot be used as motion; put it under 'detector'"),
-        ({"preset": "vec", "motion": 3}, "motion is 3, expected off, a backend's name, or a mapping"),
-        ({"preset": "motion", "detector": {"weights": "x"}}, "detector names no backend"),
+        ({"preset": "vec", "motion": 3}, "motion is 3, expected off, a backend name, or a mapping"),
+        ({"preset": "motion", "detector": {"weights": "x"}}, "detector has no backend"),
         ({"preset": "motion", "motion": "off"}, "neither a detector nor motion"),
         (
             {"preset": "motion", "score": 0.3},
-            "score can only choose among a detector's boxes, and there is no detector",
+            "score can only filter a detector's boxes, but no detector is set",
         ),
         ({"backend": "onnx"}, "needs weights: the name of an ONNX file"),
-        ({"backend": "import", "files": "ped2_bboxes_test.npy"}, "is not an npz file; leave out files, name it below"),
-        ({}, "neither a detector nor motion; name a preset"),
+        (
+            {"backend": "import", "files": "ped2_bboxes_test.npy"},
+            "is not an npz file; remove 'files' and set it as 'boxes' under",
+        ),
+        ({}, "neither a detector nor motion is set; choose a preset"),
     ],
 )
 def test_mistakes_name_the_place_and_the_nearest_valid_name(context, choice, message):
@@ -147,7 +150,7 @@ def test_mistakes_name_the_place_and_the_nearest_valid_name(context, choice, mes
 
 
 def test_flow_boxes_without_flow_say_what_to_add(context):
-    with pytest.raises(ConfigError, match="needs flow; add 'flow' below 'features', or say motion: off"):
+    with pytest.raises(ConfigError, match="needs flow; add 'flow' under 'features', or set motion: off"):
         BoxesRecipe.resolve("lbrspr", context(flow=False))
 
 

@@ -127,7 +127,7 @@ def test_an_ambiguous_layout_names_the_option_that_reads_it(tmp_path):
     save_network(
         tmp_path / "net.onnx", one_row(CELLS + 1, [*CENTRED, 0, 0.9, *[0] * 78]), background=grid(CELLS + 1, 84)
     )
-    with pytest.raises(WeightsError, match=r"net\.onnx gives outputs .* option layout: .*ultralytics"):
+    with pytest.raises(WeightsError, match=r"net\.onnx has outputs .* option layout: .*ultralytics"):
         detector(tmp_path).load(Machine())
     with pytest.raises(WeightsError, match="do not fit layout: boxes"):
         detector(tmp_path, layout="boxes").load(Machine())
@@ -141,7 +141,7 @@ def test_an_ambiguous_layout_names_the_option_that_reads_it(tmp_path):
         (one_row(CELLS, [*CENTRED, 0, 0.9, 0.3]).T, DETECT | {"task": "obb"}, "for the task 'obb'"),
         (one_row(CELLS, [*CENTRED, 0, 0.9, 0.3]).T, DETECT, "nor another known layout"),
         (one_row(30, [0.3, 0.5, 0.1, 0.3, 0.9, 1]), DETECT, "its values are not boxes"),
-        (V8 * np.nan, DETECT, "gives NaN"),
+        (V8 * np.nan, DETECT, "outputs NaN"),
     ],
     ids=["oriented boxes", "more channels than names", "fractions of the canvas", "NaN"],
 )

@@ -83,7 +83,7 @@ class TestPlaces:
     @pytest.mark.parametrize(
         ("frames", "tail", "message"),
         [
-            (3, "drop", r"film.mp4: 3 frames are too few for a clip of 4 \(tail rule 'drop'\); leave the video out"),
+            (3, "drop", r"film.mp4: 3 frames are too few for a clip of 4 \(tail rule 'drop'\); exclude the video"),
             (4, "one-more", "4 frames are too few"),
         ],
     )
@@ -94,7 +94,9 @@ class TestPlaces:
     def test_features_that_are_no_numbers_fail_their_video_and_say_where(self, extract, monkeypatch):
         whole = Tiny.embed
         monkeypatch.setattr(Tiny, "embed", lambda *given: np.where(whole(*given) > 44, np.nan, whole(*given)))
-        with pytest.raises(SourceError, match=r"film.mp4: features from frame \d+ on hold numbers that are not finite"):
+        with pytest.raises(
+            SourceError, match=r"film.mp4: features from frame \d+ on contain values that are not finite"
+        ):
             extract(Film(counted(10)), TINY)
 
     def test_a_video_too_long_for_one_clip_is_refused(self, extract):
@@ -125,7 +127,7 @@ class TestWhatIsSeen:
         np.testing.assert_allclose(clips.features[0][[6, 5, 8, 7], 0], clips.features[0, :4, 0], atol=1e-4)
 
     def test_a_picture_smaller_than_the_crop_is_refused(self, extract):
-        with pytest.raises(SourceError, match="a crop of 24 x 24 does not fit a picture of 30 x 20; choose a resize"):
+        with pytest.raises(SourceError, match="a crop of 24 x 24 does not fit an image of 30 x 20; choose a resize"):
             extract(Film(counted(4)), TINY | {"crops": "centre", "side": 24})
 
 
@@ -175,7 +177,7 @@ class TestFlow:
 
     def test_a_single_frame_has_no_flow(self, extract):
         entry = TINY | {"stream": "flow", "flow": LEVELS, "length": 1, "stride": 1}
-        with pytest.raises(SourceError, match="one frame alone has no flow"):
+        with pytest.raises(SourceError, match="a single frame has no flow"):
             extract(Film(counted(1)), entry, flow=self.flow[:0])
 
 
@@ -304,7 +306,7 @@ class TestStatistics:
 
     def test_weights_that_were_drawn_are_told_of(self, extract, context, caplog):
         assert extract(Film(counted(8)), TINY).untrained
-        assert "the network has random weights, so its features mean nothing" in caplog.text
+        assert "the network has random weights, so its features are meaningless" in caplog.text
         recipe = ClipsRecipe.resolve(TINY, context)
         trained = recipe.source.model_copy(update={"weights": Weights(name="net.pt", sha256="0" * 64)})
         assert "untrained" not in trained.load(Machine()).remarks() and recipe.untrained
@@ -339,17 +341,17 @@ class TestRecipe:
             ({"flow": {}}, "stream 'rgb' has no 'flow'"),
             ({"std": (1, 0, 1)}, "std: expected numbers above 0"),
             ({"resize": {"rule": "shorter"}}, "resize: rule 'shorter' takes one number as size"),
-            ({"weights": "a.pt", "flow_weights": "a.pt"}, "flow_weights are given, but it is shown no flow"),
+            ({"weights": "a.pt", "flow_weights": "a.pt"}, "flow_weights is set, but the flow stream is not used"),
             (
                 {"stream": "both", "flow": {}, "weights": "a.pt"},
-                "needs flow_weights: name a file; or, for an untrained",
+                "needs flow_weights: set it to a file name; or, for an untrained",
             ),
-            ({"flow_weights": "a.pt"}, "weights: random holds for all its networks; leave out flow_weights"),
+            ({"flow_weights": "a.pt"}, "weights: random applies to all its networks; remove flow_weights"),
             (
                 {"weights": None},
-                "clips backend 'tiny' needs weights: name a file; or, for an untrained network, set wei",
+                "clips backend 'tiny' needs weights: set it to a file name; or, for an untrained network, set wei",
             ),
-            ({"stream": "flow", "flow": {}, "fps": 5}, r"5 fps leave frames out; set frames: \{fps: 5\}"),
+            ({"stream": "flow", "flow": {}, "fps": 5}, r"5 fps skips frames; set frames: \{fps: 5\}"),
         ],
     )
     def test_a_wrong_choice_is_refused(self, context, tmp_path, changes, message):

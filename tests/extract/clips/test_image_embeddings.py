@@ -136,7 +136,7 @@ class TestCrops:
         )
 
     def test_a_picture_smaller_than_a_crop_has_none(self):
-        with pytest.raises(ValueError, match="a crop of 224 x 224 does not fit a picture of 320 x 200"):
+        with pytest.raises(ValueError, match="a crop of 224 x 224 does not fit an image of 320 x 200"):
             crops_of("centre", 200, 320, 224)
 
 

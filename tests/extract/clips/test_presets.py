@@ -90,10 +90,10 @@ def test_frames_at_the_rate_of_the_preset_are_all_seen():
         ("rftm", r"no preset or backend 'rftm' \(did you mean 'rtfm'\?\)"),
         ({"preset": "rftm"}, r"no preset 'rftm' \(did you mean 'rtfm'\?\)"),
         ("sultani", "preset 'sultani' needs the Caffe network C3D"),
-        ({"weights": "a.pt"}, "clips names no preset; there are: anomalyclip, arnet-fixed, .* and backend: import"),
-        ("tiny", "is not told what to show its network; name a preset"),
-        ({"preset": "xd", "stream": "both"}, r"24 fps leave frames out; set frames: \{fps: 24\}"),
-        ({"preset": "rtfm", "stream": "flow"}, "sees rgb only, not flow; set stream: rgb"),
+        ({"weights": "a.pt"}, "clips has no preset; choose from: anomalyclip, arnet-fixed, .* or set backend: import"),
+        ("tiny", "has no preprocessing settings; choose a preset"),
+        ({"preset": "xd", "stream": "both"}, r"24 fps skips frames; set frames: \{fps: 24\}"),
+        ({"preset": "rtfm", "stream": "flow"}, "supports only rgb, not flow; set stream: rgb"),
         ({"preset": "mist", "stream": "flow"}, "stream 'flow' needs 'flow'"),
         ({"preset": "arnet-fixed", "flow": {"backend": "tvl"}}, r"unknown flow 'tvl' \(did you mean 'tvl1'\?\)"),
     ],
@@ -115,9 +115,9 @@ def test_flow_between_other_frames_is_refused():
     [
         (
             "arnet-fixed",
-            "shown flow by 'tvl1', and the config's is by 'dis'; set flow: tvl1, or say flow: {backend: dis}",
+            "expects flow from 'tvl1', but the config uses 'dis'; set flow: tvl1, or set flow: {backend: dis}",
         ),
-        ({"preset": "video_features", "stream": "both"}, "shown flow by 'raft', and the config's is by 'dis'"),
+        ({"preset": "video_features", "stream": "both"}, "expects flow from 'raft', but the config uses 'dis'"),
     ],
 )
 def test_flow_by_another_backend_than_the_preset_s_has_to_be_asked_for(choice, message):

@@ -65,7 +65,7 @@ class TestAsking:
         assert f"weights '{name}' ({known.size}, " in said
         assert f"; run features weights get {name} --weights {context.weights[0]}; or, for" in said
         assert known.size and known.licence in said and known.url in said
-        assert said.endswith("; or, for an untrained network, set weights: random below clips")
+        assert said.endswith("; or, for an untrained network, set weights: random under clips")
 
     def test_a_run_is_refused_when_it_is_planned(self, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.chdir(tmp_path)

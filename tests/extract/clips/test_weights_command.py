@@ -58,8 +58,8 @@ def test_another_number_of_clips_is_said(reference, capsys):
     [
         ("tinny", None, ConfigError, r"no reference for weights 'tinny' \(did you mean 'tiny'\?\)"),
         ("tiny", "tiny.pt", WeightsError, "weights 'tiny.pt' not found in"),
-        ("tiny", VIDEO, ConfigError, f"{VIDEO} is not there; name the folder of the reference features"),
-        ("tiny", "tiny.npz", ConfigError, "tiny.npz is not there"),
+        ("tiny", VIDEO, ConfigError, f"{VIDEO} does not exist; pass the directory of the reference features"),
+        ("tiny", "tiny.npz", ConfigError, "tiny.npz does not exist"),
     ],
 )
 def test_what_is_missing_is_named(reference, name, lost, error, message):

@@ -185,7 +185,7 @@ def test_cubes_with_and_without_flow_are_different_artifacts():
         ({"pathc": 8}, True, "no parameter 'pathc' (did you mean 'patch'?)"),
         ({"border": "soft"}, True, "cubes: border: expected 'hard', 'elastic' or 'predict'; found 'soft'"),
         ({"with_flow": "yes"}, True, "with_flow is 'yes', expected true or false"),
-        ({"with_flow": True}, False, "cubes needs flow; add it below 'features'"),
+        ({"with_flow": True}, False, "cubes needs flow; add it under 'features'"),
     ],
 )
 def test_mistakes_name_the_place_and_the_nearest_valid_name(choice, with_flow, message):

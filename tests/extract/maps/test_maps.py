@@ -58,5 +58,5 @@ def test_mobilenet_stops_at_the_last_layer_of_a_stride(stride: int) -> None:
 
 
 def test_a_network_for_pictures_of_one_size_is_refused() -> None:
-    with pytest.raises(ConfigError, match="maps: vit_tiny_patch16_224 takes pictures of one size only"):
+    with pytest.raises(ConfigError, match="maps: vit_tiny_patch16_224 has a fixed input size"):
         made(backend="timm", model="vit_tiny_patch16_224", stride=8)

@@ -184,11 +184,11 @@ def test_a_person_that_was_lost_does_not_jump() -> None:
 @pytest.mark.parametrize(
     ("choice", "kinds", "message"),
     [
-        ("corrected", ["flow"], "objects stands on boxes, or on poses; add one"),
+        ("corrected", ["flow"], "objects needs boxes or poses; add one"),
         ("corected", ["boxes"], "no preset 'corected' (did you mean 'corrected'?)"),
-        ({"look": "off"}, ["boxes"], "nothing describes the boxes; add flow or poses"),
+        ({"look": "off"}, ["boxes"], "the boxes have no attributes; add flow or poses"),
         ({"rules": "published", "look": "off"}, ["boxes", "flow"], "pairing 'hf2vad', found 'forward'"),
-        ({"look": {"preset": "r2plus1d", "weights": "random"}}, ["boxes"], "does not see single pictures"),
+        ({"look": {"preset": "r2plus1d", "weights": "random"}}, ["boxes"], "is not a single-image model"),
     ],
 )
 def test_mistakes_say_what_to_do(choice: Any, kinds: list[str], message: str) -> None:

@@ -138,8 +138,8 @@ def test_masks_are_cut_to_the_smallest_of_them(count: Count, files: dict[str, Pa
 
 
 @pytest.mark.parametrize("missing, message", [
-    ("masks", "has a list of abnormal objects but no instance masks; give files of both roles"),
-    ("tracks", "has masks but no list; give files of both roles"),
+    ("masks", "has a list of abnormal objects but no instance masks; provide both masks and tracks files"),
+    ("tracks", "has masks but no list; provide both masks and tracks files"),
 ])  # fmt: skip
 def test_masks_without_their_list_are_refused(count: Count, files: dict[str, Path], missing: str, message: str) -> None:
     del files[missing]
@@ -167,7 +167,7 @@ def test_poses_are_read_and_so_are_both_files() -> None:
 @pytest.mark.parametrize("choice, recipes, message", [
     ("publishd", {"poses": POSES}, "person_labels: rule: expected 'inclusive' or 'published'"),
     ({"rul": "published"}, {"poses": POSES}, r"no parameter 'rul' \(did you mean 'rule'\?\)"),
-    ("published", {}, "person_labels needs poses; add it below 'features'"),
+    ("published", {}, "person_labels needs poses; add it under 'features'"),
 ])  # fmt: skip
 def test_mistakes_name_the_place(choice: Any, recipes: dict[str, Recipe], message: str) -> None:
     with pytest.raises(ConfigError, match=message):

@@ -134,7 +134,7 @@ def test_the_program_runs_on_the_jobs_device(checkout, tmp_path, monkeypatch, de
 
 def test_a_gpu_that_the_program_cannot_use_is_refused_before_it_starts(checkout):
     recipe(checkout, python="true").load(Machine("cuda:0"))
-    with pytest.raises(ConfigError, match="device cuda:0: the torch of AlphaPose's environment finds no GPU; install"):
+    with pytest.raises(ConfigError, match="device cuda:0: torch in AlphaPose's environment finds no GPU; install"):
         recipe(checkout, python="false").load(Machine("cuda:0"))
 
 
@@ -144,13 +144,13 @@ class TestFailures:
     @pytest.mark.parametrize(
         ("mode", "message"),
         [
-            ("crash", r"demo_inference.py ended with status 1: .*\| RuntimeError: CUDA out of memory$"),
+            ("crash", r"demo_inference.py exited with status 1: .*\| RuntimeError: CUDA out of memory$"),
             ("give up", r"demo_inference.py failed: .*\| KeyError\('conv'\)$"),
             ("give up and hang", r"demo_inference.py failed: .*\| KeyError\('conv'\)$"),
             ("no file", "reported success but wrote no alphapose-results.json"),
             ("cut off", "alphapose-results.json"),
-            ("one more", "found a person in frame 2, but the video has 2, numbered from 0"),
-            ("untracked", "poses without a track although it was told to track"),
+            ("one more", r"found a person in frame 2, but the video has 2 frames \(from 0\)"),
+            ("untracked", "untracked poses although tracking is enabled"),
         ],
     )
     def test_what_goes_wrong_is_said(self, checkout, tmp_path, mode, message):
@@ -166,7 +166,7 @@ class TestFailures:
 
     def test_one_that_never_ends_is_ended_with_all_its_processes(self, checkout, tmp_path, monkeypatch):
         monkeypatch.setattr(alphapose.time, "monotonic", lambda: 3.0 if hanging(checkout) else 0.0)
-        with pytest.raises(SourceError, match="did not end within 2 s and was killed; raise its 'timeout'"):
+        with pytest.raises(SourceError, match="did not finish within 2 s and was killed; increase its 'timeout'"):
             poses(backend(checkout, "hang", timeout=2), folder_video(tmp_path / "images", spots(1)))
         assert len(hanging(checkout)) == 2 and all(map(gone, hanging(checkout)))
 
@@ -201,7 +201,7 @@ class TestFailures:
     def test_videos_without_pictures_are_refused(self, checkout, tmp_path):
         video = folder_video(tmp_path / "images", spots(1))
         video.index = video.index.__class__(**{**vars(video.index), "reader": "none"})
-        with pytest.raises(SourceError, match="published without pictures; use poses: import"):
+        with pytest.raises(SourceError, match="published without frames; use poses: import"):
             poses(backend(checkout), video)
 
 
@@ -273,9 +273,13 @@ class TestRecipe:
     @pytest.mark.parametrize(
         ("parameters", "error", "message"),
         [
-            ({"checkout": "nowhere"}, ConfigError, r"no AlphaPose \(scripts/demo_inference.py\) at .*nowhere; name"),
-            ({"python": "no-such-python"}, ConfigError, "no interpreter 'no-such-python'"),
-            ({"timeout": 0}, ConfigError, "timeout is 0, expected seconds above 0"),
+            (
+                {"checkout": "nowhere"},
+                ConfigError,
+                r"cannot find AlphaPose \(scripts/demo_inference.py\) at .*nowhere; set",
+            ),
+            ({"python": "no-such-python"}, ConfigError, "cannot find interpreter 'no-such-python'"),
+            ({"timeout": 0}, ConfigError, "timeout is 0, expected a positive number of seconds"),
             ({"detector": "rcnn"}, ConfigError, "detector: .* found 'rcnn'"),
             ({"detectr": "yolo"}, ConfigError, r"no parameter 'detectr' \(did you mean 'detector'\?\)"),
             ({"cfg": None}, ConfigError, "weights is None, expected a file name"),

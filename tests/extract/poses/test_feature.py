@@ -118,7 +118,7 @@ class TestRecipe:
         ("choice", "message"),
         [
             ("onxx", r"poses has no preset or backend 'onxx' \(did you mean 'onnx'\?\)"),
-            ({"weights": "net.onnx"}, "poses names no backend; set preset: rtmpose, or a backend: .*alphapose, .*onnx"),
+            ({"weights": "net.onnx"}, "poses has no backend; set preset: rtmpose, or a backend: .*alphapose, .*onnx"),
             ("onnx", "needs weights"),
         ],
     )

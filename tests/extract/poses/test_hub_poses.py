@@ -86,7 +86,7 @@ def test_persons_are_found_by_the_label_that_the_detector_gives_them(tmp_path: P
         assert len(rows) == 1, label
     saved(tmp_path, "detr", id2label={0: "cat", 1: "dog"})
     cats = BoxesRecipe.resolve({"backend": "transformers", "model": "tiny/detr"}, context)
-    with pytest.raises(ConfigError, match="the detector of boxes knows no persons; name one that does"):
+    with pytest.raises(ConfigError, match="the box detector has no person class; use one that has"):
         recipe(tmp_path, cats)
 
 
@@ -94,18 +94,18 @@ def test_names_of_joints_are_read_as_published_ones_have_them(tmp_path: Path) ->
     saved(tmp_path, "vitpose", id2label=dict(enumerate(PUBLISHED)))
     assert "L_Eye" in PUBLISHED and recipe(tmp_path).load(Machine())
     saved(tmp_path, "vitpose", id2label=dict(enumerate(PUBLISHED[::-1])))
-    with pytest.raises(WeightsError, match=r"tiny/vitpose gives 17 joints: right_ankle, .*; name a network for"):
+    with pytest.raises(WeightsError, match=r"tiny/vitpose has 17 joints: right_ankle, .*; use a network for"):
         recipe(tmp_path).load(Machine())
     saved(tmp_path, "vitpose", id2label={number: f"LABEL_{number}" for number in range(16)})
-    with pytest.raises(WeightsError, match=r"tiny/vitpose gives 16 joints; name a network"):
+    with pytest.raises(WeightsError, match=r"tiny/vitpose has 16 joints; use a network"):
         recipe(tmp_path).load(Machine())
 
 
 def test_mistakes_in_a_config_entry(folder: Path) -> None:
     saved(folder, "detr")
     for boxes, given, message in (
-        (None, {}, "poses stands on boxes; add it below 'features'"),
-        (MOVED, {}, "poses backend 'transformers': origins: no box comes from detector; boxes are motion"),
+        (None, {}, "poses needs boxes; add it under 'features'"),
+        (MOVED, {}, "poses backend 'transformers': origins: no boxes come from detector; available: motion"),
         (DETECTED, {"model": "tiny/detr"}, "tiny/detr is a DetrForObjectDetection, which is for another task; choose"),
         (DETECTED, {"min_scor": 1}, "no parameter 'min_scor'"),
     ):

@@ -82,11 +82,11 @@ def test_a_top_down_network_reads_the_boxes_of_the_config():
 @pytest.mark.parametrize(
     ("given", "message"),
     [
-        ({"boxes": None}, "poses stands on boxes; add it below 'features'"),
-        ({"boxes": MOVED}, "poses backend 'mmpose': origins: no box comes from detector; boxes are motion"),
+        ({"boxes": None}, "poses needs boxes; add it under 'features'"),
+        ({"boxes": MOVED}, "poses backend 'mmpose': origins: no boxes come from detector; available: motion"),
         ({"config": "rtmpose-t"}, "mmpose has no config 'rtmpose-t'"),
         ({"config": "vid-pl_hrnet-w32"}, "mmpose has no config"),
-        ({"config": "image-pose-lift_tcn_8xb64-200e_h36m"}, "is of a PoseLifter; name one of a TopdownPoseEstimator"),
+        ({"config": "image-pose-lift_tcn_8xb64-200e_h36m"}, "defines a PoseLifter; use a TopdownPoseEstimator"),
     ],
 )
 def test_mistakes_in_a_config_entry(given, message):
@@ -95,7 +95,7 @@ def test_mistakes_in_a_config_entry(given, message):
 
 
 def test_other_joints_than_those_of_coco_are_refused():
-    with pytest.raises(WeightsError, match=r"mpii-256x256 gives the joints right_ankle, .*; name a network for COCO"):
+    with pytest.raises(WeightsError, match=r"mpii-256x256 has the joints right_ankle, .*; use a network for COCO"):
         recipe("td-hm_res50_8xb64-210e_mpii-256x256").load(Machine())
 
 

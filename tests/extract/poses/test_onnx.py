@@ -197,7 +197,7 @@ class TestRecipe:
     @pytest.mark.parametrize(
         ("parameters", "message"),
         [
-            ({"origins": "motion"}, "origins: no box comes from motion; boxes are detector"),
+            ({"origins": "motion"}, "origins: no boxes come from motion; available: detector"),
             ({"blur": 4}, "blur: expected an odd number; found 4"),
             ({"colour": "grey"}, "colour: .* found 'grey'"),
             ({"std": (1, 0, 1)}, "std: expected numbers above 0"),
@@ -210,7 +210,7 @@ class TestRecipe:
             recipe(self.folder, **parameters)
 
     def test_without_boxes_it_says_what_to_add(self):
-        with pytest.raises(ConfigError, match="poses stands on boxes; add it below 'features'"):
+        with pytest.raises(ConfigError, match="poses needs boxes; add it under 'features'"):
             OnnxRecipe.configured({"weights": "net.onnx"}, Context("plaza", (self.folder,), {"frames": FRAMES}))
 
     def test_without_weights_it_says_what_to_name(self):
@@ -224,16 +224,20 @@ class TestOtherNetworks:
     @pytest.mark.parametrize(
         ("make", "parameters", "message"),
         [
-            (lambda path: heatmap_net(path, joints=18), {}, r"gives \[\(18, 16, 12\)\] per person, expected 17 joints"),
+            (
+                lambda path: heatmap_net(path, joints=18),
+                {},
+                r"outputs \[\(18, 16, 12\)\] per person, expected 17 COCO joints",
+            ),
             (heatmap_net, {"size": (32, 32)}, r"only accepts images of size \(64, 48\), but 'size' is \(32, 32\)"),
-            (lambda path: heatmap_net(path, gain=np.nan), {}, "numbers that are not finite; export it again"),
-            (lambda path: simcc_net(path, turned=True), {}, "neither heat maps .* nor SimCC"),
+            (lambda path: heatmap_net(path, gain=np.nan), {}, "values that are not finite; export it again"),
+            (lambda path: simcc_net(path, turned=True), {}, "neither heatmaps .*, SimCC"),
             (
                 lambda path: constant_net(path, {"x": np.zeros((1, 17, 96)), "y": np.zeros((1, 17, 64))}),
                 {},
-                "neither heat maps .* nor SimCC",
+                "neither heatmaps .*, SimCC",
             ),
-            (lambda path: constant_net(path, {"joints": np.zeros((1, 17, 3))}), {}, "neither heat maps"),
+            (lambda path: constant_net(path, {"joints": np.zeros((1, 17, 3))}), {}, "neither heatmaps"),
             (lambda path: constant_net(path, {"maps": np.zeros((5, 17, 3, 3))}), {}, "expected one row per image"),
             (
                 lambda path: path.write_bytes(b"no network"),

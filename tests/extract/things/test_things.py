@@ -46,9 +46,9 @@ def test_a_detector_is_asked_for_its_classes_by_name(context: Context) -> None:
 @pytest.mark.parametrize(
     ("entry", "reason"),
     [
-        ({"look": {"preset": "mobilenet", "weights": "random"}}, "which reads no sentences; choose siglip or clip"),
-        ({"look": "off"}, "which reads no sentences"),
-        ({"detector": "off"}, "detector must look at pictures"),
+        ({"look": {"preset": "mobilenet", "weights": "random"}}, "which has no text encoder; choose siglip or clip"),
+        ({"look": "off"}, "which has no text encoder"),
+        ({"detector": "off"}, "detector must be an object detector"),
         ({"size": 3}, "things has no parameter 'size'"),
     ],
 )

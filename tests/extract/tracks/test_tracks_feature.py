@@ -111,7 +111,7 @@ def test_ids_of_other_rows_are_refused(extract, poses):
     one, other = (poses([posed(crossing(frame)) for frame in range(FRAMES)]) for _ in range(2))
     tracks = extract("ocsort", one)
     assert tracks_of(one, tracks) and not tracks_of(other, tracks)
-    with pytest.raises(StoreError, match=r"tracks .* are not of poses .*; set tracks: \{..., of: poses\}"):
+    with pytest.raises(StoreError, match=r"tracks .* do not belong to poses .*; set tracks: \{..., of: poses\}"):
         read_people(other, tracks)
 
 
@@ -185,8 +185,8 @@ def test_botsort_reads_stored_frames_that_are_nowhere_else():
 @pytest.mark.parametrize(("choice", "recipes", "problem"), [
     ("bytetrak", {}, r"unknown tracks 'bytetrak' \(did you mean 'bytetrack'\?\); available: .*bytetrack"),
     ({"of": "box"}, {}, r"of is 'box' \(did you mean 'boxes'\?\); expected one of: poses, boxes"),
-    ("ocsort", {"boxes": BOXES}, r"tracks needs poses; add it below 'features' in the config; or say of: boxes"),
-    ({"of": "boxes"}, {"poses": Poses()}, r"tracks needs boxes; add it below 'features' in the config$"),
+    ("ocsort", {"boxes": BOXES}, r"tracks needs poses; add it under 'features' in the config; or set of: boxes"),
+    ({"of": "boxes"}, {"poses": Poses()}, r"tracks needs boxes; add it under 'features' in the config$"),
     ({"dela_t": 2, "backend": "ocsort"}, {"poses": Poses()}, r"no parameter 'dela_t' \(did you mean 'delta_t'\?\)"),
 ])  # fmt: skip
 def test_wrong_entries_are_refused_with_what_is_right(choice, recipes, problem):

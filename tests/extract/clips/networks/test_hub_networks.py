@@ -176,7 +176,7 @@ def test_the_artifact_and_the_log_say_how_much_a_crop_hides(tmp_path: Path, capl
             with store.create("clips", key * 64, recipe=found, inputs={}) as out:
                 backend.extract(Film(panned(2, 48, 96, (1, 1))), out, lambda frames: None)
     assert [record.message for record in caplog.records] == [
-        "clips: the network sees the middle 32 % of these pictures; with crops: whole it sees all of them"
+        "clips: the network sees only the central 32 % of each frame; set crops: whole to use all of it"
     ]
     assert store.open("clips", "a" * 64).meta["statistics"]["seen"] == 0.32
 
@@ -184,9 +184,9 @@ def test_the_artifact_and_the_log_say_how_much_a_crop_hides(tmp_path: Path, capl
 @pytest.mark.parametrize(
     ("name", "given", "message"),
     [
-        ("vjepa2", {"length": 7}, "this network sees a multiple of 2 frames of a clip, not 7; change length or shown"),
-        ("videomae", {"length": 8}, "this network sees 16 frames of a clip, not 8"),
-        ("vjepa2", {"side": 16}, "this network sees 32 x 32 pixels; leave out resize and side"),
+        ("vjepa2", {"length": 7}, "this network takes a multiple of 2 frames per clip, not 7; change length or shown"),
+        ("videomae", {"length": 8}, "this network takes 16 frames per clip, not 8"),
+        ("vjepa2", {"side": 16}, "this network takes 32 x 32 pixels; remove resize and side"),
         ("detr", {}, "tiny/detr is a DetrForObjectDetection, which is for another task; choose a ...Model or"),
         (
             "siglip",
@@ -194,7 +194,7 @@ def test_the_artifact_and_the_log_say_how_much_a_crop_hides(tmp_path: Path, capl
             "weights is 'mine.pth'; remove it to use the model's own, or set random",
         ),
         ("siglip", {"modle": 1}, "no parameter 'modle'"),
-        ("siglip", {"stream": "flow"}, "sees rgb only, not flow"),
+        ("siglip", {"stream": "flow"}, "supports only rgb, not flow"),
     ],
 )
 def test_mistakes_in_a_config_entry(tmp_path: Path, name: str, given: dict[str, Any], message: str) -> None:
@@ -208,21 +208,19 @@ def test_what_a_view_cannot_express_has_to_be_said(tmp_path: Path) -> None:
     stated = json.loads(place.read_text())
     for changed in ({"image_processor_type": "LevitImageProcessor"}, {"do_resize": False}, {"resample": 0}):
         place.write_text(json.dumps({**stated, **changed}))
-        with pytest.raises(
-            ConfigError, match=r"cannot prepare pictures as this model states \(.*\); say resize, crops"
-        ):
+        with pytest.raises(ConfigError, match=r"cannot reproduce this model's preprocessing \(.*\); set resize, crops"):
             made(tmp_path, "vit")
     own = {"resize": {"rule": "exact", "size": [32, 32]}, "crops": "whole", "side": None}
     assert features(made(tmp_path, "vit", **own)).shape == (3, 16)
     own["resize"] = {"rule": "exact", "size": [48, 48]}
-    with pytest.raises(SourceError, match=r"48 x 48 .*doesn't match.*; leave out resize, crops and side"):
+    with pytest.raises(SourceError, match=r"48 x 48 .*doesn't match.*; remove resize, crops and side"):
         features(made(tmp_path, "vit", **own))
 
 
 def test_another_network_for_video_is_refused(tmp_path: Path) -> None:
     place = saved(tmp_path, "vit") / "config.json"
     place.write_text(json.dumps({"model_type": "vivit", "num_frames": 32}))
-    with pytest.raises(ConfigError, match="cannot use the video network vivit; there are: vjepa2, videomae"):
+    with pytest.raises(ConfigError, match="cannot use the video network vivit; supported: vjepa2, videomae"):
         made(tmp_path, "vit")
 
 
@@ -236,7 +234,9 @@ def test_sentences_are_compared_with_pictures(tmp_path: Path) -> None:
         expected = theirs(place).get_text_features(torch.tensor([[2, 3, *[0] * 6], [2, 3, 4, *[0] * 5]])).pooler_output
     assert difference(found, expected) < 1e-5
     saved(tmp_path, "dinov2")
-    with pytest.raises(ConfigError, match="tiny/dinov2 reads no text; name a model that does: google/siglip"):
+    with pytest.raises(
+        ConfigError, match=r"tiny/dinov2 has no text encoder; use a model that has one, e\.g\. google/siglip"
+    ):
         made(tmp_path, "dinov2").source.sentence_vectors(["a person"], "cpu")
 
 

@@ -171,7 +171,7 @@ def test_the_rules_of_nearly_all_models_can_be_followed() -> None:
         try:
             backend.picture_size(timm_models.USUAL | stated)
         except ConfigError as error:
-            assert "cannot prepare pictures as this model states" in str(error)
+            assert "cannot reproduce this model's preprocessing" in str(error)
             refused.append(name)
     assert len(refused) < 10
 

@@ -172,5 +172,5 @@ def test_the_window_takes_no_other_maps_than_its_own(found: str) -> None:
 
 
 def test_a_single_frame_is_too_short_for_the_old_port() -> None:
-    with pytest.raises(ValueError, match="1 where 2 are needed"):
+    with pytest.raises(ValueError, match="size 1 at a layer that needs 2"):
         network(3, "port_old")[0](torch.zeros(1, 3, 1, 32, 32))

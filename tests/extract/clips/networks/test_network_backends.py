@@ -92,7 +92,7 @@ def test_both_streams_have_networks_of_their_own() -> None:
 
 
 def test_pictures_of_another_size_than_the_window_takes_are_refused() -> None:
-    with pytest.raises(SourceError, match=r"16 frames of 112 x 112 end in maps of 2 x 4 x 4.*set pooling: mean"):
+    with pytest.raises(SourceError, match=r"16 frames of 112 x 112 give feature maps of 2 x 4 x 4.*set pooling: mean"):
         backend("urdmu").networks["rgb"](shown((16, 112, 112)))
 
 
@@ -128,7 +128,7 @@ def test_a_file_with_other_classes_gives_features_but_no_logits(tmp_path: Path, 
     few = {name: value[:157] if name.startswith("logits") else value for name, value in parameters.items()}
     choice = saved(tmp_path, few)
     assert backend(choice, tmp_path).networks["rgb"](shown((16, 32, 32))).shape == (1, 1024)
-    with pytest.raises(WeightsError, match=r"i3d\.pt knows 157 classes"):
+    with pytest.raises(WeightsError, match=r"i3d\.pt has 157 classes"):
         backend({**choice, "layer": "logits"}, tmp_path)
 
 

@@ -130,8 +130,8 @@ class Evil:
 @pytest.mark.parametrize(
     ("content", "reason"),
     [
-        (Evil(), "wants builtins.exec"),
-        ([1, 2], "does not hold arrays by name"),
+        (Evil(), "refers to builtins.exec"),
+        ([1, 2], "is not a mapping of arrays"),
         ({"blobs": {"conv1_w": np.zeros(3)}}, "parameters that are not float32 arrays"),
         ({"blobs": {"conv1_w": "text"}}, "parameters that are not float32 arrays"),
     ],
