@@ -1,1 +1,1 @@
-"""What people look at after a run: the HTML page with its charts and pictures, and the summary."""
+"""Run reports: the HTML page with its charts and previews, and the text summary."""

@@ -1,6 +1,6 @@
-"""A frame and what is known of it become one picture: boxes, skeletons, an alarm bar and the curve of the scores.
+"""Frame annotation: boxes, skeletons, an alarm bar and a score curve.
 
-It needs arrays in memory alone, no store. So all commands that show scored frames use it.
+Works on in-memory arrays without a store, so every command that shows scored frames can use it.
 """
 
 import math
@@ -16,45 +16,56 @@ from features.report.drawing import JOINT_SCORE, LABELLED, PAPER, Pen, draw_peop
 from features.report.known import Curve, Known, Thing
 from features.report.overlays import HIGHEST, OTHERS
 
-READABLE = 480  # pixels: pictures are enlarged until their shorter side has about so many
-ENLARGED = 4 * READABLE  # pixels: the longer side of an enlarged picture has no more
+READABLE = 480  # pixels: target length of the shorter side when upscaling
+ENLARGED = 4 * READABLE  # pixels: upper limit for the longer side when upscaling
 PANEL: Colour = (24, 26, 30)
 CALM: Colour = (112, 124, 138)
 TRACKS = tuple(colour for colour in IDS if colour != HIGHEST)
-YET_TO_COME = 0.45  # brightness of the curve after the present frame
+YET_TO_COME = 0.45  # brightness of the curve after the current frame
 
 
 def annotated(frame: np.ndarray, known: Known, limit: float = JOINT_SCORE) -> np.ndarray:
-    """The frame uint8 (h, w, 3) RGB with what is known of it; small frames are enlarged.
+    """Draw detections, skeletons and scores on a frame. Small frames are upscaled.
 
-    Below it lie an alarm bar and the curve of the scores, if there are any. Joints that score below `limit` are left
-    out.
+    Args:
+        frame: RGB image, uint8 (h, w, 3). It is not modified.
+        known: Detections, time stamp and scores of the frame.
+        limit: Minimum confidence of a keypoint to be drawn.
+
+    Returns:
+        A new RGB image, uint8. An alarm bar is appended below the frame if there is a time stamp or a score curve,
+            followed by the curve itself.
     """
     zoom = max(1, min(round(READABLE / min(frame.shape[:2])), ENLARGED // max(frame.shape[:2])))
-    picture = cv2.resize(frame, None, fx=zoom, fy=zoom, interpolation=cv2.INTER_CUBIC) if zoom > 1 else frame.copy()
-    pen = Pen.of(picture)
+    image = cv2.resize(frame, None, fx=zoom, fy=zoom, interpolation=cv2.INTER_CUBIC) if zoom > 1 else frame.copy()
+    pen = Pen.of(image)
     pen = replace(pen, edge=pen.height // 3)
     low, high = known.curve.scale if known.curve else (0.0, 1.0)
-    ranked = sorted(known.things, key=lambda thing: (thing.unusual, np.nan_to_num(thing.score, nan=-np.inf)))
-    told = len(ranked) - max(LABELLED, sum(thing.unusual for thing in ranked))
-    texts = [label(thing, low, high) if place >= told else "" for place, thing in enumerate(ranked)]
-    picture = draw_skeletons(picture, ranked, texts, zoom, limit)
-    draw_boxes(picture, ranked, texts, zoom, pen)
-    below = [alarm_bar(known, picture.shape[1], pen)] if known.clock or known.curve else []
+    ranked = sorted(
+        known.things, key=lambda detection: (detection.unusual, np.nan_to_num(detection.score, nan=-np.inf))
+    )
+    first_labelled = len(ranked) - max(LABELLED, sum(detection.unusual for detection in ranked))
+    texts = [label(detection, low, high) if rank >= first_labelled else "" for rank, detection in enumerate(ranked)]
+    image = draw_skeletons(image, ranked, texts, zoom, limit)
+    draw_boxes(image, ranked, texts, zoom, pen)
+    panels = [alarm_bar(known, image.shape[1], pen)] if known.clock or known.curve else []
     if known.curve:
-        below.append(draw_curve(known.curve, known.now, (max(READABLE // 16, picture.shape[0] // 8), picture.shape[1])))
-    return np.concatenate([picture, *below])
+        panels.append(draw_curve(known.curve, known.now, (max(READABLE // 16, image.shape[0] // 8), image.shape[1])))
+    return np.concatenate([image, *panels])
 
 
 def label(thing: Thing, low: float, high: float) -> str:
-    """The text beside a thing: what it is, and its score between `low` and `high`; the reason if it is unusual."""
+    """Return the label of a detection: class, track ID, the reason if it is anomalous, and the score.
+
+    `low` and `high` are the score range, which sets the number of digits.
+    """
     name = thing.name if thing.track == NOBODY else f"{thing.name} {thing.track}"
     score = short(thing.score, low, high) if np.isfinite(thing.score) else ""
     return " · ".join(part for part in (name.strip(), thing.reason if thing.unusual else "", score) if part)
 
 
 def short(score: float, low: float, high: float) -> str:
-    """A score in as few digits as its place on a scale from `low` to `high` needs.
+    """Format a score with just enough digits for the range from `low` to `high`.
 
     >>> short(0.00272, 0, 5.9), short(13.0127, 12.9, 13.1), short(1.234e-9, 0, 2e-9)
     ('0', '13.013', '1.23e-09')
@@ -64,7 +75,7 @@ def short(score: float, low: float, high: float) -> str:
 
 
 def colour_of(thing: Thing) -> Colour:
-    """One strong colour for all that is unusual; a colour for each track."""
+    """Return the highlight colour for an anomalous detection, otherwise the colour of its track."""
     if thing.unusual:
         return HIGHEST
     return OTHERS if thing.track == NOBODY else TRACKS[thing.track % len(TRACKS)]
@@ -73,7 +84,7 @@ def colour_of(thing: Thing) -> Colour:
 def draw_skeletons(
     picture: np.ndarray, things: Sequence[Thing], texts: Sequence[str], zoom: int, limit: float
 ) -> np.ndarray:
-    """A copy of the picture with the persons whose joints are known."""
+    """Return the image with the skeletons of all detections that have keypoints. The input is not modified."""
     bodies = [
         (thing.joints, thing, text) for thing, text in zip(things, texts, strict=True) if thing.joints is not None
     ]
@@ -85,12 +96,12 @@ def draw_skeletons(
 
 
 def boxed(thing: Thing) -> bool:
-    """Whether its box is drawn: a skeleton shows well enough where a person is, unless the person is unusual."""
+    """Return whether to draw the box of a detection. People with a skeleton get one only if they are anomalous."""
     return thing.box is not None and (thing.unusual or thing.joints is None)
 
 
 def draw_boxes(picture: np.ndarray, things: Sequence[Thing], texts: Sequence[str], zoom: int, pen: Pen) -> None:
-    """Draw the boxes into the picture, those of unusual things with a broad line."""
+    """Draw boxes in place, with a thicker line for anomalous detections."""
     for thing, text in zip(things, texts, strict=True):
         if thing.box is None or not boxed(thing):
             continue
@@ -102,45 +113,48 @@ def draw_boxes(picture: np.ndarray, things: Sequence[Thing], texts: Sequence[str
 
 
 def alarm_bar(known: Known, width: int, pen: Pen) -> np.ndarray:
-    """uint8 (height, width, 3): the time, the reason, the model and its score. It is filled during an alarm."""
-    ground = HIGHEST if known.alarm else PANEL
-    ink = readable_on(ground)
-    bar = np.full((round(2.4 * pen.height), width, 3), ground, np.uint8)
-    margin, line = pen.height, round(1.7 * pen.height)
-    pen.write(bar, known.clock, (margin, line), ink)
+    """Draw the status bar, uint8 (height, width, 3), with the time, reason, model and score.
+
+    The bar is highlighted during an alarm.
+    """
+    background = HIGHEST if known.alarm else PANEL
+    ink = readable_on(background)
+    bar = np.full((round(2.4 * pen.height), width, 3), background, np.uint8)
+    margin, baseline = pen.height, round(1.7 * pen.height)
+    pen.write(bar, known.clock, (margin, baseline), ink)
     bold = replace(pen, weight=2)
     reason = known.reason or ("unusual" if known.alarm else "")
-    begins = (width - bold.width_of(reason)) // 2
-    bold.write(bar, reason, (begins, line), ink)
+    reason_x = (width - bold.width_of(reason)) // 2
+    bold.write(bar, reason, (reason_x, baseline), ink)
     if known.curve and np.isfinite(known.score) and not known.told:
         score = f"{known.model} {short(known.score, *known.curve.scale)}".strip()
-        place = width - margin - pen.width_of(score)
-        if place > width - begins:  # long reasons need the room
-            pen.write(bar, score, (place, line), ink)
+        score_x = width - margin - pen.width_of(score)
+        if score_x > width - reason_x:  # omit the score if a long reason would overlap it
+            pen.write(bar, score, (score_x, baseline), ink)
     return bar
 
 
 def draw_curve(curve: Curve, now: int, size: tuple[int, int]) -> np.ndarray:
-    """uint8 (height, width, 3): the curve, strong where it is above the threshold, pale after the frame `now`."""
+    """Draw a score curve as uint8 (height, width, 3), highlighted above the threshold and dimmed after frame `now`."""
     height, width = size
     low, high = curve.scale
     values = columns(np.where(np.isfinite(curve.scores), curve.scores, low), width)
-    shares = np.clip((values - low) / (high - low or 1.0), 0.02, 1)
+    fractions = np.clip((values - low) / (high - low or 1.0), 0.02, 1)
     levels = np.arange(height, 0, -1)[:, None] / height
     alarm = values > (np.inf if curve.threshold is None else curve.threshold)
     colours = np.where(alarm[:, None], HIGHEST, CALM).astype(np.float64)
-    present = round((now + 0.5) / len(curve.scores) * width)
-    colours[present:] = PANEL + YET_TO_COME * (colours[present:] - PANEL)
-    picture = np.where((levels <= shares)[..., None], colours.astype(np.uint8), np.array(PANEL, np.uint8))
+    cursor = round((now + 0.5) / len(curve.scores) * width)
+    colours[cursor:] = PANEL + YET_TO_COME * (colours[cursor:] - PANEL)
+    image = np.where((levels <= fractions)[..., None], colours.astype(np.uint8), np.array(PANEL, np.uint8))
     if curve.threshold is not None and low <= curve.threshold < high:
-        picture[min(height - 1, int(height * (high - curve.threshold) / (high - low)))] = GREY
-    thick = max(1, width // 480)
-    picture[:, max(0, present - thick // 2) : present + thick] = PAPER
-    return picture
+        image[min(height - 1, int(height * (high - curve.threshold) / (high - low)))] = GREY
+    thickness = max(1, width // 480)
+    image[:, max(0, cursor - thickness // 2) : cursor + thickness] = PAPER
+    return image
 
 
 def columns(scores: np.ndarray, width: int) -> np.ndarray:
-    """float64 (width,): the curve of scores (n,) in `width` columns. Each has its highest score, so no peak is lost."""
+    """Resample scores (n,) to float64 (width,). Downsampling uses max pooling to preserve peaks."""
     if len(scores) < width:
         return np.asarray(np.interp(np.linspace(0, len(scores) - 1, width), np.arange(len(scores)), scores))
     return np.maximum.reduceat(scores, np.linspace(0, len(scores), width, endpoint=False).astype(int))

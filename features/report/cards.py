@@ -1,4 +1,4 @@
-"""What the page shows of videos: the most striking moments of all, and a card for each video."""
+"""The video sections of the report: the top events across all videos, and one card per video."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -14,22 +14,22 @@ from features.report.data import Film, ReportData, Timeline, Video
 from features.report.framecharts import score_curves, thin, ticks, timelines
 from features.utils import formatting as text
 
-STRIKING = 12  # moments of each model at the top of the page
-CARDS = 500  # videos with a picture and curves
-CURVES = 3  # on one card
-PERSONS = 12  # on one card, those with the highest scores
-NAMED = 3  # moments named on a card
-HEADROOM = 1.5  # the most that a scale is longer for a threshold above all scores
+STRIKING = 12  # events per model at the top of the page
+CARDS = 500  # videos with a preview and score curves
+CURVES = 3  # per card
+PERSONS = 12  # per card, highest scores first
+NAMED = 3  # events listed per card
+HEADROOM = 1.5  # maximum factor by which the score axis is extended to include a high threshold
 
 
 @dataclass(frozen=True)
 class Scene:
-    """A moment as the page tells it.
+    """An event, formatted for the report.
 
-    when   from when to when, in words
-    at     its peak in the film of the video, in seconds
-    film   of this moment alone; None if it has none
-    amount, rarity   as in `Unusual`. Where they are there, nobody needs the score
+    when            start and end, as text
+    at              time of the peak in the video's preview, in seconds
+    film            preview clip of this event, or None
+    amount, rarity  as in `Unusual`; shown instead of the score when present
     """
 
     video: str
@@ -45,13 +45,13 @@ class Scene:
 
 @dataclass(frozen=True)
 class Scenes:
-    """The most striking moments of all videos by one model.
+    """The top events of one model across all videos.
 
-    threshold  a moment with a higher score is an alarm; "" if the model has no threshold
-    rule       how the threshold was found, in words
-    alarms     in all videos
-    alarmed    how many videos have any
-    remarks    what a reader must know, in the words of a model that measures what it finds
+    threshold  formatted alarm threshold; "" if the model has none
+    rule       description of how the threshold was chosen
+    alarms     number of alarms in all videos
+    alarmed    number of videos with at least one alarm
+    remarks    caveats from a model that reports measurements
     """
 
     model: str
@@ -65,16 +65,16 @@ class Scenes:
 
 @dataclass(frozen=True)
 class Card:
-    """One video with its charts.
+    """A video's card with its charts.
 
-    score    of its highest moment; "" if it has none, or if the moments are told in words
-    scenes   its highest moments
-    chart    the curves; None without scores
-    ticks    times below the chart: (per cent of the width, text)
-    verdict  the AUC, or why there is none
-    persons  the timelines of persons; None without persons
-    names    the persons of the timelines
-    which    which persons they are, in words; "" for all persons
+    score    formatted score of the top event; "" without events, or if they are described by measurements
+    scenes   top events
+    chart    score curves; None without scores
+    ticks    time axis ticks: (per cent of the width, label)
+    verdict  the AUC, or why it is undefined
+    persons  per-person score timelines; None without people
+    names    track IDs of the timelines
+    which    description of the subset of people shown; "" if all are shown
     """
 
     video: Video
@@ -90,111 +90,116 @@ class Card:
 
 
 def striking(videos: Sequence[Video], scorer: str, of_each: int | None = None) -> list[tuple[Video, Unusual]]:
-    """The highest moment of each video, the highest first; then their second ones, and so on, `of_each` at most.
+    """Return the top events across videos, at most `of_each` per video.
 
-    So a video with many high moments does not hide what is unusual in the others.
+    Each video's best event comes first, sorted by score, then each video's second best, and so on. This keeps one video
+    with many high scores from crowding out the others.
     """
-    found = [
-        (place, video, moment)
-        for video in videos
-        for place, moment in enumerate(video.moments.get(scorer, ())[:of_each])
+    candidates = [
+        (rank, video, event) for video in videos for rank, event in enumerate(video.moments.get(scorer, ())[:of_each])
     ]
-    found.sort(key=lambda each: (each[0], -each[2].moment.score))
-    return [(video, moment) for _, video, moment in found[:STRIKING]]
+    candidates.sort(key=lambda candidate: (candidate[0], -candidate[2].moment.score))
+    return [(video, event) for _, video, event in candidates[:STRIKING]]
 
 
 def pictured(videos: Sequence[Video], scorer: str) -> list[Video]:
-    """The videos that have a card, those with the highest moments first."""
-    return sorted(videos, key=lambda video: -_highest(video, scorer))[:CARDS]
+    """Return the videos that get a card, sorted by descending top event score."""
+    return sorted(videos, key=lambda video: -_top_score(video, scorer))[:CARDS]
 
 
-def _highest(video: Video, scorer: str) -> float:
-    return max((found.moment.score for found in video.moments.get(scorer, ())), default=-np.inf)
+def _top_score(video: Video, scorer: str) -> float:
+    return max((event.moment.score for event in video.moments.get(scorer, ())), default=-np.inf)
 
 
 class Videos:
-    """The videos of a report, with what their scores have in common: scales, thresholds and colours."""
+    """Builds event lists and video cards with shared score ranges, thresholds and line styles."""
 
     def __init__(self, data: ReportData, drawn: Mapping[str, Look]) -> None:
-        self._data, self._drawn = data, drawn
+        self._data, self._styles = data, drawn
         self._lead = data.scorers[0] if data.scorers else ""
-        self._scales = _scales(data)
+        self._score_ranges = _score_ranges(data)
 
     def scenes(self) -> list[Scenes]:
-        """The most striking moments by each scorer that found any, the first scorer first."""
-        found = [(name, striking(self._data.videos, name)) for name in self._data.scorers]
-        return [self._scenes(name, moments) for name, moments in found if moments]
+        """Return the top events of each scorer that has any, in scorer order."""
+        by_scorer = [(name, striking(self._data.videos, name)) for name in self._data.scorers]
+        return [self._event_list(name, events) for name, events in by_scorer if events]
 
     def cards(self) -> list[Card]:
-        """A card for each video, those with the highest moments first."""
+        """Return the video cards, sorted by descending top event score."""
         return [self._card(video) for video in pictured(self._data.videos, self._lead)]
 
     def legend(self) -> list[tuple[Markup, str]]:
-        """A sample of each line in the curves, with its name."""
+        """Return a swatch and a name for each line in the score charts."""
         names = dict.fromkeys(name for video in self._data.videos for name in list(video.curves)[:CURVES])
-        lines = [(charts.swatch(self._drawn[name]), name) for name in names]
+        lines = [(charts.swatch(self._styles[name]), name) for name in names]
         levels = [name for name in names if name == self._lead and name in self._data.thresholds]
-        return lines + [(charts.swatch(_level(self._drawn[name])), f"alarm threshold of {name}") for name in levels]
+        return lines + [
+            (charts.swatch(_threshold_style(self._styles[name])), f"alarm threshold of {name}") for name in levels
+        ]
 
-    def _alarms(self, video: Video, scorer: str) -> int:
-        return sum(self._is_alarm(found, scorer) for found in video.moments.get(scorer, ()))
+    def _count_alarms(self, video: Video, scorer: str) -> int:
+        return sum(self._is_alarm(event, scorer) for event in video.moments.get(scorer, ()))
 
-    def _is_alarm(self, found: Unusual, scorer: str) -> bool:
+    def _is_alarm(self, event: Unusual, scorer: str) -> bool:
         threshold = self._data.thresholds.get(scorer)
-        return threshold is not None and found.moment.score > threshold.value
+        return threshold is not None and event.moment.score > threshold.value
 
-    def _scenes(self, scorer: str, moments: Sequence[tuple[Video, Unusual]]) -> Scenes:
+    def _event_list(self, scorer: str, events: Sequence[tuple[Video, Unusual]]) -> Scenes:
         threshold = self._data.thresholds.get(scorer)
-        alarms = [self._alarms(video, scorer) for video in self._data.videos]
+        alarms = [self._count_alarms(video, scorer) for video in self._data.videos]
         return Scenes(
             scorer,
-            [self._scene(video, found, scorer) for video, found in moments],
-            text.score(threshold.value, *self._scales[scorer]) if threshold else "",
+            [self._event_view(video, event, scorer) for video, event in events],
+            text.score(threshold.value, *self._score_ranges[scorer]) if threshold else "",
             threshold.rule if threshold else "",
             sum(alarms),
             sum(map(bool, alarms)),
             self._data.remarks.get(scorer, ()),
         )
 
-    def _scene(self, video: Video, found: Unusual, scorer: str) -> Scene:
-        moment = found.moment
-        score = text.score(moment.score, *self._scales[scorer])
+    def _event_view(self, video: Video, event: Unusual, scorer: str) -> Scene:
+        interval = event.moment
+        score = text.score(interval.score, *self._score_ranges[scorer])
         at = 0.0
         if video.film:
-            at = video.film.seconds * moment.peak / video.frames if video.times is None else video.times[moment.peak]
-        alarm, film = self._is_alarm(found, scorer), video.clips.get((scorer, moment.peak))
-        when = _when(video, moment.first, moment.last)
-        return Scene(video.id, when, float(at), score, found.reason, alarm, film, found.amount, found.rarity)
+            at = (
+                video.film.seconds * interval.peak / video.frames if video.times is None else video.times[interval.peak]
+            )
+        alarm, preview = self._is_alarm(event, scorer), video.clips.get((scorer, interval.peak))
+        when = _format_interval(video, interval.first, interval.last)
+        return Scene(video.id, when, float(at), score, event.reason, alarm, preview, event.amount, event.rarity)
 
     def _card(self, video: Video) -> Card:
-        lead, found = self._lead, video.moments.get(self._lead, ())
-        persons, which = most_suspect(video.persons)
+        lead, events = self._lead, video.moments.get(self._lead, ())
+        persons, subset = most_suspect(video.persons)
         return Card(
             video,
-            text.score(_highest(video, lead), *self._scales[lead]) if found and not found[0].amount else "",
-            self._alarms(video, lead),
-            [self._scene(video, each, lead) for each in found[:NAMED]],
+            text.score(_top_score(video, lead), *self._score_ranges[lead]) if events and not events[0].amount else "",
+            self._count_alarms(video, lead),
+            [self._event_view(video, event, lead) for event in events[:NAMED]],
             self._chart(video),
             ticks(video) if video.frames else [],
             verdict(video),
             self._timelines(video, persons) if persons else None,
             [str(person.person) for person in persons],
-            which,
+            subset,
         )
 
     def _chart(self, video: Video) -> Markup | None:
-        """The video's first curves, each on its scorer's scale, with the moments and the threshold of the first."""
+        """Plot the video's first curves, each in its scorer's range, with the lead scorer's events and threshold."""
         curves, levels = [], []
         for name, scores in list(video.curves.items())[:CURVES]:
-            low, high = self._scales[name]
+            low, high = self._score_ranges[name]
             x, y = thin(np.where(np.isfinite(scores), scores, np.nan))
-            curves.append(Curve(x, np.minimum((y - low) / (high - low), 1.0), self._drawn[name]))
+            curves.append(Curve(x, np.minimum((y - low) / (high - low), 1.0), self._styles[name]))
             if name == self._lead and name in self._data.thresholds:
-                levels.append(((self._data.thresholds[name].value - low) / (high - low), _level(self._drawn[name])))
+                levels.append(
+                    ((self._data.thresholds[name].value - low) / (high - low), _threshold_style(self._styles[name]))
+                )
         if not curves:
             return None
-        found = video.moments.get(self._lead, ())
-        marked = [(each.moment, self._is_alarm(each, self._lead)) for each in reversed(found)]
+        events = video.moments.get(self._lead, ())
+        marked = [(event.moment, self._is_alarm(event, self._lead)) for event in reversed(events)]
         label = f"Scores of video {video.id} over {text.count(video.frames, 'frame')}; {verdict(video)}"
         return score_curves(video, curves, marked, levels, text.printable(label))
 
@@ -204,21 +209,22 @@ class Videos:
             steps = np.full(video.frames, -1, np.int64)
             steps[person.frames] = heat_steps(person.scores, *self._data.heat)
             lanes.append(steps)
-        label = f"Scores of {text.count(len(persons), 'person')} of video {video.id} over its frames"
+        label = f"Scores of {text.count(len(persons), 'person')} in video {video.id} over time"
         return timelines(video, lanes, text.printable(label))
 
 
-def _scales(data: ReportData) -> dict[str, tuple[float, float]]:
-    """Scorer -> the ends of its scale on all cards: its lowest score, and its highest one that is not far out.
+def _score_ranges(data: ReportData) -> dict[str, tuple[float, float]]:
+    """Return each scorer's axis range, shared by all cards: from its minimum to its upper outlier fence.
 
-    There is room for the threshold, so that calm videos look calm. One that is far above lies at the upper edge.
+    The range is extended towards the threshold so that normal videos look flat. A threshold far above all scores is
+    drawn at the top edge.
     """
-    listed: dict[str, list[np.ndarray]] = {name: [] for name in data.scorers}
+    finite_scores: dict[str, list[np.ndarray]] = {name: [] for name in data.scorers}
     for video in data.videos:
         for name, scores in video.curves.items():
-            listed.setdefault(name, []).append(np.asarray(scores, np.float64)[np.isfinite(scores)])
+            finite_scores.setdefault(name, []).append(np.asarray(scores, np.float64)[np.isfinite(scores)])
     scales = {}
-    for name, parts in listed.items():
+    for name, parts in finite_scores.items():
         pooled = np.concatenate([*parts, np.zeros(0)])
         low, high = (float(pooled.min()), min(float(pooled.max()), far_out(pooled))) if len(pooled) else (0.0, 1.0)
         if name in data.thresholds:
@@ -227,20 +233,20 @@ def _scales(data: ReportData) -> dict[str, tuple[float, float]]:
     return scales
 
 
-def _level(look: Look) -> Look:
-    return Look(look.colour, (2, 3), 1.25)
+def _threshold_style(style: Look) -> Look:
+    return Look(style.colour, (2, 3), 1.25)
 
 
-def _when(video: Video, first: int, last: int) -> str:
-    """From when to when a moment lasts."""
+def _format_interval(video: Video, first: int, last: int) -> str:
+    """Format the start and end of an event as times, or as frame numbers without timestamps."""
     if video.times is None:
         return f"frames {video.source_frame(first):,} to {video.source_frame(last):,}"
-    begins, ends = text.clock(video.times[first]), text.clock(video.times[last])
-    return f"{begins} to {ends}" if begins != ends else begins
+    start, end = text.clock(video.times[first]), text.clock(video.times[last])
+    return f"{start} to {end}" if start != end else start
 
 
 def verdict(video: Video) -> str:
-    """The AUC of a video, or why there is none."""
+    """Format a video's AUC, or the reason why it is undefined."""
     if video.auc.value is not None:
         return f"AUC {text.percent(video.auc.value)} %"
     if video.labels is None:
@@ -249,15 +255,15 @@ def verdict(video: Video) -> str:
 
 
 def most_suspect(persons: Sequence[Timeline], most: int = PERSONS) -> tuple[list[Timeline], str]:
-    """The `most` persons with the highest scores, in the order in which they appear; and in words which ones."""
+    """Return the `most` highest-scoring people in order of appearance, and a description of the subset."""
     scored = [person for person in persons if np.isfinite(person.scores).any()]
     kept = sorted(scored, key=lambda person: -float(np.nanmax(person.scores)))[:most]
-    words = f"the {most} with the highest scores of {len(scored)} persons" if len(scored) > most else ""
-    return sorted(kept, key=lambda person: (int(person.frames[0]), person.person)), words
+    description = f"the {most} highest-scoring of {len(scored)} people" if len(scored) > most else ""
+    return sorted(kept, key=lambda person: (int(person.frames[0]), person.person)), description
 
 
 def heat_legend(data: ReportData) -> tuple[Markup, str, str] | None:
-    """The colours of persons' scores, and the scores at both ends; None if no person was scored."""
+    """Return the colour bar for per-person scores and its two end labels, or None if no person was scored."""
     if not any(video.persons for video in data.videos):
         return None
     low, high = data.heat

@@ -1,7 +1,7 @@
-"""Charts in one style: for the report as inline SVG, for documentation and benchmarks as files.
+"""Matplotlib charts in a common style: inline SVG for the report, files for docs and benchmarks.
 
-Readers with any common colour blindness can tell the colours apart (Okabe & Ito, 2008). Lines also differ in dashes,
-for black-and-white printers. Equal data give equal bytes, whatever the date, the fonts and matplotlib's settings.
+The palette is colour-blind safe (Okabe & Ito, 2008), and dash patterns keep lines distinct in black and white. Output
+is byte-for-byte reproducible, regardless of the date, installed fonts and matplotlib settings.
 """
 
 import io
@@ -34,7 +34,7 @@ PALETTE = {**OKABE_ITO, **TONES}
 
 DASHES: tuple[tuple[float, ...], ...] = ((5, 2), (1.5, 1.5), (7, 2, 1.5, 2), (3, 1.5), (9, 3), (1, 3))
 PIXEL = 1 / 96  # inches, CSS's reference pixel
-POINTS = 600  # of one drawn curve: more than a chart has pixels
+POINTS = 600  # maximum per curve; more than a chart is wide in pixels
 
 STYLE: dict[str, Any] = {
     "figure.facecolor": "none",
@@ -72,7 +72,7 @@ STYLE: dict[str, Any] = {
 
 @dataclass(frozen=True)
 class Look:
-    """How a scorer's line looks in every chart of a page: a name in `PALETTE`, dashes (none: solid), and width."""
+    """A scorer's line style in all charts of a page: a `PALETTE` name, a dash pattern (empty for solid) and a width."""
 
     colour: str
     dashes: tuple[float, ...] = ()
@@ -80,14 +80,14 @@ class Look:
 
     @property
     def line(self) -> dict[str, Any]:
-        """Keywords for matplotlib's `plot`."""
+        """Keyword arguments for matplotlib's `plot`."""
         style = (0, self.dashes) if self.dashes else "solid"
         return {"color": PALETTE[self.colour], "linestyle": style, "linewidth": self.width}
 
 
 @dataclass(frozen=True)
 class Curve:
-    """A line through (x, y) in the look of its scorer."""
+    """A line through the points (x, y), with its style."""
 
     x: np.ndarray
     y: np.ndarray
@@ -95,24 +95,32 @@ class Curve:
 
 
 def looks(models: Sequence[str], baselines: Sequence[str]) -> dict[str, Look]:
-    """A look for every scorer: models in solid lines, baselines thinner and dashed.
+    """Assign a line style to each scorer: solid for models, thinner and dashed for baselines.
 
-    After six scorers the colours repeat with other dashes, so that 36 scorers can be told apart.
+    After six scorers the colours repeat with different dash patterns, which gives 36 distinct styles.
     """
     colours = list(OKABE_ITO)
-    made: dict[str, Look] = {}
+    styles: dict[str, Look] = {}
     for number, name in enumerate(dict.fromkeys([*models, *baselines])):
-        again, place = divmod(number, len(colours))
+        cycle, index = divmod(number, len(colours))
         if name in models:
-            made[name] = Look(colours[place], DASHES[(again - 1) % len(DASHES)] if again else ())
+            styles[name] = Look(colours[index], DASHES[(cycle - 1) % len(DASHES)] if cycle else ())
         else:
-            made[name] = Look(colours[place], DASHES[(place + again) % len(DASHES)], 1.25)
-    return made
+            styles[name] = Look(colours[index], DASHES[(index + cycle) % len(DASHES)], 1.25)
+    return styles
 
 
 @contextmanager
 def drawing(width: int, height: int) -> Iterator[Figure]:
-    """An empty figure of `width` x `height` CSS pixels in this style. Draw and save it inside the `with` block."""
+    """Create an empty figure in the report's style. Draw and save it inside the `with` block.
+
+    Args:
+        width: Width in CSS pixels.
+        height: Height in CSS pixels.
+
+    Yields:
+        A matplotlib figure without axes.
+    """
     with mpl.rc_context():
         mpl.rcdefaults()
         mpl.rcParams.update(STYLE)
@@ -120,26 +128,31 @@ def drawing(width: int, height: int) -> Iterator[Figure]:
 
 
 def save(figure: Figure, path: Path) -> None:
-    """Write a figure for documentation on white: SVG or PNG, by the ending of the name."""
+    """Save a figure on a white background.
+
+    Args:
+        figure: Figure created by `drawing`.
+        path: Output file. The suffix selects the format, `.svg` or `.png`.
+    """
     metadata = {"Date": None} if path.suffix == ".svg" else {}
     figure.savefig(path, dpi=192, facecolor="white", metadata=metadata)
 
 
 def inline(figure: Figure, label: str) -> Markup:
-    """A figure as an `<svg>` element in the page's fonts and colours. Screen readers read `label`."""
+    """Render a figure as an `<svg>` element that uses the page's fonts and colours. `label` is for screen readers."""
     buffer = io.StringIO()
     figure.savefig(buffer, format="svg", metadata={"Date": None, "Creator": None, "Format": None, "Type": None})
-    drawn = buffer.getvalue()
-    box = re.search(r'viewBox="([^"]+)"', drawn)
-    body = re.sub(r"^.*?</defs>|</svg>\s*$", "", drawn, flags=re.DOTALL)
+    svg = buffer.getvalue()
+    box = re.search(r'viewBox="([^"]+)"', svg)
+    body = re.sub(r"^.*?</defs>|</svg>\s*$", "", svg, flags=re.DOTALL)
     head = Markup('<svg class="chart" role="img" aria-label="{}" viewBox="{}">').format(label, box[1] if box else "")
-    return head + Markup(_lean(body)) + Markup("</svg>")  # noqa: S704 (matplotlib escapes the texts it draws)
+    return head + Markup(_minify_svg(body)) + Markup("</svg>")  # noqa: S704 (matplotlib escapes the texts it draws)
 
 
-def _lean(svg: str) -> str:
-    """Matplotlib's SVG without comments, ids, clipping, fonts, and digits below 1/100 pt.
+def _minify_svg(svg: str) -> str:
+    """Strip comments, IDs, clip paths, fonts and digits below 1/100 pt from matplotlib's SVG.
 
-    Ids of several charts would collide in one page. Clipping is not needed, since axes span their data.
+    IDs would collide between charts on one page. Clipping is unnecessary because the axes span their data.
     """
     svg = re.sub(r"<!--.*?-->|<clipPath.*?</clipPath>", "", svg, flags=re.DOTALL)
     svg = re.sub(r' clip-path="[^"]*"| id="[\w.]+_\d+"|<defs>\s*</defs>', "", svg)
@@ -151,7 +164,7 @@ def _lean(svg: str) -> str:
 
 
 def heat_bar() -> Markup:
-    """The colours of scores from low to high, for legends."""
+    """Render the score colour map, from low to high, for legends."""
     cells = Markup("").join(
         Markup('<rect x="{}" y="0" width="9" height="10" style="fill: {}"/>').format(9 * number, as_hex(colour))
         for number, colour in enumerate(HEAT)
@@ -160,7 +173,7 @@ def heat_bar() -> Markup:
 
 
 def swatch(look: Look) -> Markup:
-    """A short piece of a scorer's line, for legends."""
+    """Render a short sample of a line style, for legends."""
     dashes = ",".join(f"{dash * look.width:g}" for dash in look.dashes)
     return Markup(
         '<svg class="swatch" viewBox="0 0 30 8" aria-hidden="true"><line x1="1" y1="4" x2="29" y2="4" '
@@ -169,29 +182,29 @@ def swatch(look: Look) -> Markup:
 
 
 def roc(curves: Sequence[Curve], label: str) -> Markup:
-    """ROC curves and the diagonal of guessing, in per cent."""
+    """Plot ROC curves and the chance diagonal, in per cent."""
     with drawing(400, 380) as figure:
         axes = framed(figure, left=52, right=14, top=10, bottom=46)
         axes.plot([0, 100], [0, 100], color=TONES["muted"], linewidth=0.75)
         for curve in reversed(curves):
             x, y = along(curve.x, curve.y)
             axes.plot(100 * x, 100 * y, **curve.look.line)
-        axes.set(xlim=(0, 100), ylim=(0, 100), xlabel="false alarms (% of normal frames)")
-        axes.set_ylabel("detections (% of abnormal frames)")
+        axes.set(xlim=(0, 100), ylim=(0, 100), xlabel="false positive rate (% of normal frames)")
+        axes.set_ylabel("true positive rate (% of anomalous frames)")
         return inline(figure, label)
 
 
 def bars(rows: Mapping[str, float], texts: Sequence[str], quantity: str, label: str) -> Markup:
-    """One horizontal bar for each row, from top to bottom, with its value as text."""
+    """Plot one horizontal bar per row, top to bottom, labelled with `texts`."""
     height = 26 * max(len(rows), 1)
     with drawing(420, height + 52) as figure:
         axes = framed(figure, left=84, right=64, top=6, bottom=46)
-        places = np.arange(len(rows))
-        axes.barh(places, list(rows.values()), height=0.62, color=PALETTE["blue"], linewidth=0)
-        for place, value, text in zip(places, rows.values(), texts, strict=True):
-            axes.annotate(text, (value, place), (4, 0), textcoords="offset points", va="center")
+        positions = np.arange(len(rows))
+        axes.barh(positions, list(rows.values()), height=0.62, color=PALETTE["blue"], linewidth=0)
+        for position, value, text in zip(positions, rows.values(), texts, strict=True):
+            axes.annotate(text, (value, position), (4, 0), textcoords="offset points", va="center")
         names = [name if len(name) <= 12 else name[:11] + "…" for name in rows]
-        axes.set(yticks=places, yticklabels=names, xlabel=quantity, ylim=(len(rows) - 0.4, -0.6))
+        axes.set(yticks=positions, yticklabels=names, xlabel=quantity, ylim=(len(rows) - 0.4, -0.6))
         axes.set_xlim(0, max(rows.values(), default=0.0) or 1.0)
         axes.xaxis.set_major_locator(MaxNLocator(4))
         axes.grid(axis="y", visible=False)
@@ -200,16 +213,16 @@ def bars(rows: Mapping[str, float], texts: Sequence[str], quantity: str, label: 
 
 
 def framed(figure: Figure, left: int, right: int, top: int, bottom: int) -> Any:
-    """Axes with margins in CSS pixels, so that charts side by side line up."""
+    """Add axes with margins in CSS pixels, so that adjacent charts line up."""
     width, height = (side / PIXEL for side in figure.get_size_inches())
     return figure.add_axes((left / width, bottom / height, 1 - (left + right) / width, 1 - (top + bottom) / height))
 
 
 def along(x: np.ndarray, y: np.ndarray, points: int = POINTS) -> tuple[np.ndarray, np.ndarray]:
-    """At most `points` points of a ROC curve, at equal distances along it, with both ends."""
+    """Subsample a ROC curve to about `points` points, evenly spaced along the curve and including both ends."""
     if len(x) <= points:
         return x, y
-    way = np.asarray(x, np.float64) + np.asarray(y, np.float64)
-    kept = np.searchsorted(way, np.linspace(way[0], way[-1], points), side="left").clip(0, len(x) - 1)
+    distance = np.asarray(x, np.float64) + np.asarray(y, np.float64)
+    kept = np.searchsorted(distance, np.linspace(distance[0], distance[-1], points), side="left").clip(0, len(x) - 1)
     kept = np.unique([0, *kept, len(x) - 1])
     return x[kept], y[kept]

@@ -1,13 +1,13 @@
-"""Colours as RGB, and the scale that turns scores into colours.
+"""RGB palettes and the mapping from scores to colours.
 
-Readers with any common colour blindness can tell the colours apart.
+The palettes are distinguishable with the common forms of colour blindness.
 """
 
 import numpy as np
 
 Colour = tuple[int, int, int]
 
-# The light colours of Okabe & Ito (2008). They can be seen on dark pictures; on light ones they have a dark halo.
+# The light colours of Okabe & Ito (2008). They stand out on dark frames; a dark halo helps on light ones.
 IDS: tuple[Colour, ...] = (
     (86, 180, 233),
     (230, 159, 0),
@@ -17,8 +17,8 @@ IDS: tuple[Colour, ...] = (
     (204, 121, 167),
     (0, 114, 178),
 )
-# Eight steps of matplotlib's `plasma` from 0.2 to 0.92, from dark to light. The darkest part is left out: it cannot be
-# seen on dark pages and in shadows.
+# Eight steps of matplotlib's `plasma` from 0.2 to 0.92, dark to light. The darkest part is omitted because it is
+# invisible on dark pages and in shadows.
 HEAT: tuple[Colour, ...] = (
     (106, 0, 168),
     (145, 14, 163),
@@ -33,7 +33,7 @@ GREY: Colour = (160, 165, 170)
 
 
 def as_hex(colour: Colour) -> str:
-    """A colour as CSS writes it.
+    """Format a colour as a CSS hex string.
 
     >>> as_hex((86, 180, 233))
     '#56b4e9'
@@ -42,33 +42,32 @@ def as_hex(colour: Colour) -> str:
 
 
 def heat(score: float, low: float, high: float) -> Colour:
-    """The colour of a score on the scale from `low` to `high`; grey for NaN."""
+    """Return the colour of a score in the range from `low` to `high`, or grey for NaN."""
     if not np.isfinite(score):
         return GREY
     return HEAT[int(heat_steps(np.array([score]), low, high)[0])]
 
 
 def heat_steps(scores: np.ndarray, low: float, high: float) -> np.ndarray:
-    """int64 (n,): the place in `HEAT` of each score on the scale from `low` to `high`; -1 for NaN."""
-    known = np.isfinite(scores)
-    share = (np.where(known, scores, low) - low) / (high - low) if high > low else np.ones(len(scores))
-    return np.where(known, (share * len(HEAT)).clip(0, len(HEAT) - 1).astype(np.int64), -1)
+    """Quantise scores in the range from `low` to `high` to indices into `HEAT`, int64 (n,); -1 for NaN."""
+    finite = np.isfinite(scores)
+    fraction = (np.where(finite, scores, low) - low) / (high - low) if high > low else np.ones(len(scores))
+    return np.where(finite, (fraction * len(HEAT)).clip(0, len(HEAT) - 1).astype(np.int64), -1)
 
 
 def score_scale(scores: np.ndarray) -> tuple[float, float]:
-    """The scores at the lowest and highest colour: the 1st and the 99th percentile, the latter `far_out` at most."""
-    known = scores[np.isfinite(scores)]
-    if len(known) == 0:
+    """Return the score range of the colour map: the 1st to the 99th percentile, capped at `far_out`."""
+    finite = scores[np.isfinite(scores)]
+    if len(finite) == 0:
         return 0.0, 1.0
-    low, high = np.percentile(known, (1, 99)).tolist()
-    return low, min(high, far_out(known))
+    low, high = np.percentile(finite, (1, 99)).tolist()
+    return low, min(high, far_out(finite))
 
 
 def far_out(scores: np.ndarray) -> float:
-    """The score above which finite `scores` are far out: three interquartile ranges above the third quartile.
+    """Return Tukey's upper outer fence of finite `scores`: Q3 + 3 IQR (Exploratory Data Analysis, 1977).
 
-    Scales end here, so that a few extreme scores do not make all others look equal (Tukey, Exploratory Data Analysis,
-    1977). If half of all scores are equal, nothing is far out, and the highest score is returned.
+    Score axes end here so that a few outliers do not flatten all other scores. If the IQR is zero, returns the maximum.
     """
-    first, third = np.percentile(scores, (25, 75)).tolist()
-    return third + 3 * (third - first) if third > first else float(np.max(scores))
+    q1, q3 = np.percentile(scores, (25, 75)).tolist()
+    return q3 + 3 * (q3 - q1) if q3 > q1 else float(np.max(scores))

@@ -1,4 +1,4 @@
-"""The columns of result tables: which metrics a page shows, and how it explains them."""
+"""Columns of the result tables: the metrics shown and their glossary entries."""
 
 from dataclasses import dataclass
 
@@ -9,12 +9,13 @@ from features.validation import only_known
 
 @dataclass(frozen=True)
 class Metric:
-    """A column of a table.
+    """A metric column of a result table.
 
-    key       the metric's name in `Row.metrics`
-    text      its entry in the glossary
-    always    in every table; other metrics only if any row has them
-    compared  whether models have to beat baselines in it: a system that never alarms has no false alarms
+    key       name of the metric in `Row.metrics`
+    text      glossary entry
+    always    whether to show the column even if no row has a value
+    compared  whether models are compared with baselines on it. False for false alarm rates, which a scorer minimises by
+              never raising an alarm
     """
 
     key: str
@@ -26,87 +27,100 @@ class Metric:
 
 
 METRICS = (
-    Metric("micro_auc", "Micro AUC", "Area under the ROC curve of all frames of all test videos pooled.", always=True),
+    Metric("micro_auc", "Micro AUC", "Frame-level area under the ROC curve, pooled over all test videos.", always=True),
     Metric(
         "auc_abnormal",
         "AUC, abnormal videos",
-        "Micro AUC over the abnormal videos alone: whether an anomaly is found within its video. One half is guessing.",
+        "Micro AUC on the abnormal videos only, which measures temporal localisation. Chance level is 50 %.",
     ),
     Metric(
         "macro_auc",
         "Macro AUC",
-        "Mean of the AUCs of the videos that have both normal and abnormal frames.",
+        "Mean per-video AUC, over the videos that have both normal and abnormal frames.",
         always=True,
     ),
     Metric(
         "camera_auc",
         "AUC by camera",
-        "Mean of the AUCs of single cameras. Unlike the micro AUC, it does not ask that their scores have one scale.",
+        "Mean per-camera AUC. Unlike the micro AUC, it does not require scores to be comparable across cameras.",
     ),
     Metric(
         "ap",
         "AP",
-        "Average precision: the precision at each recall, weighted by its gain, of all frames pooled.",
+        "Average precision: precision at each threshold, weighted by the gain in recall, pooled over all frames.",
         always=True,
     ),
     Metric(
         "ap_trapezoid",
         "AP, trapezoid",
-        "Area under the precision-recall curve joined by straight lines, as papers on XD-Violence report AP.",
+        "Area under the precision-recall curve with linear interpolation, which XD-Violence papers report as AP.",
     ),
     Metric(
         "eer",
         "EER",
-        "Equal error rate: where false alarms and misses are equally frequent; less is better.",
+        "Equal error rate: the point where the false positive and false negative rates are equal. Lower is better.",
         more_is_better=False,
         always=True,
     ),
     Metric(
         "far_normal",
         "FAR, normal videos",
-        "Share of the frames of normal videos that score 0.5 or more; of scores in 0..1 only; less is better.",
+        "False alarm rate: the fraction of frames in normal videos that score 0.5 or more. Only defined for scores "
+        "between 0 and 1. Lower is better.",
         more_is_better=False,
         compared=False,
     ),
     Metric(
         "far",
         "FAR",
-        "Share of all normal frames that score 0.5 or more, of any video; less is better.",
+        "False alarm rate: the fraction of normal frames in all videos that score 0.5 or more. Lower is better.",
         more_is_better=False,
         compared=False,
     ),
-    Metric("f1", "F1", "Best F1 over all thresholds: chosen with the labels, so an upper bound."),
+    Metric(
+        "f1", "F1", "Best F1 over all thresholds. An upper bound, because the threshold is tuned on the test labels."
+    ),
     Metric(
         "f1_elsewhere",
-        "F1, others' threshold",
-        "F1 where the threshold of each video is the one that is best on the others.",
+        "F1, leave-one-out",
+        "F1 with each video's threshold tuned on all other videos.",
     ),
 )
 HEADLINE = METRICS[0]
 PLACES = (
-    Metric("rbdc", "RBDC", "Region-based detection: share of abnormal regions met, over false regions per frame."),
     Metric(
-        "tbdc", "TBDC", "Track-based detection: share of anomalies met in a tenth of their frames, in the same way."
+        "rbdc",
+        "RBDC",
+        "Region-based detection criterion: the fraction of anomalous regions detected, integrated over false positive "
+        "regions per frame.",
     ),
-    Metric("pixel_auc", "Pixel AUC", "AUC where an abnormal frame counts once 40 % of its abnormal pixels are marked."),
-    Metric("pixel_eer", "Pixel EER", "Equal error rate of the same criterion; less is better.", False),
     Metric(
-        "cell_ap", "Cell AP", "Average precision of the cells of a grid. A cell is abnormal if half of its pixels are."
+        "tbdc",
+        "TBDC",
+        "Track-based detection criterion: like RBDC, but counts the anomalies detected in at least 10 % of their "
+        "frames.",
     ),
-    Metric("cell_f1", "Cell F1", "F1 of the same cells, with the threshold that is best on the other videos."),
-    Metric("attention", "Attention", "Share of the model's attention that lies on the anomaly, in abnormal frames."),
+    Metric(
+        "pixel_auc",
+        "Pixel AUC",
+        "Pixel-level AUC: an abnormal frame counts as detected once 40 % of its abnormal pixels are marked.",
+    ),
+    Metric("pixel_eer", "Pixel EER", "Equal error rate under the pixel-level criterion. Lower is better.", False),
+    Metric("cell_ap", "Cell AP", "Average precision over grid cells. A cell is abnormal if half of its pixels are."),
+    Metric("cell_f1", "Cell F1", "F1 over grid cells, with each video's threshold tuned on all other videos."),
+    Metric("attention", "Attention", "Fraction of the model's attention that falls on the anomaly in abnormal frames."),
 )
 
 
 def find_metric(name: str) -> Metric:
-    """The metric of this name. Raises ConfigError with the nearest one."""
-    known = {metric.key: metric for metric in METRICS}
-    only_known("the table", [name], known, "metric")
-    return known[name]
+    """Look up a metric by key. Raises ConfigError, suggesting the closest match, if it is unknown."""
+    by_key = {metric.key: metric for metric in METRICS}
+    only_known("the table", [name], by_key, "metric")
+    return by_key[name]
 
 
 def columns(evaluation: Evaluation) -> tuple[Metric, ...]:
-    """The metrics to show."""
+    """Return the frame-level metrics to show for an evaluation."""
     return tuple(
         metric
         for metric in METRICS
@@ -115,20 +129,20 @@ def columns(evaluation: Evaluation) -> tuple[Metric, ...]:
 
 
 def place_columns(evaluation: Evaluation) -> tuple[Metric, ...]:
-    """The metrics of places that any system has."""
+    """Return the localisation metrics that at least one scorer has."""
     return tuple(metric for metric in PLACES if any(metric.key in place.metrics for place in evaluation.places))
 
 
 def figure_of(row: Row | Place, metric: Metric) -> Figure:
-    """The row's figure in a column."""
+    """Return a row's result for a metric, which is undefined if the row lacks it."""
     return row.metrics.get(metric.key, Figure())
 
 
 def value_of(row: Row | Place, metric: Metric) -> float | None:
-    """The value of the row's figure in a column; None if it is undefined."""
+    """Return a row's value for a metric, or None if it is undefined."""
     return figure_of(row, metric).value
 
 
 def better(value: float, than: float, metric: Metric) -> bool:
-    """Whether `value` beats `than`; a tie does not."""
+    """Return whether `value` is strictly better than `than` for this metric."""
     return value > than if metric.more_is_better else value < than

@@ -1,4 +1,4 @@
-"""What a report shows, as plain records. Drawing the page opens no artifact and no store."""
+"""The content of a report as plain records. Rendering the page needs no store or artifact."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import InitVar, dataclass, field
@@ -13,12 +13,10 @@ from features.evaluate.moments import Unusual
 from features.evaluate.scores import Threshold
 from features.report.feature_data import FeatureSection
 
-# Figures as programs gave them to a report until version 968d828. `ReportData` still takes them.
-
 
 @dataclass(frozen=True)
 class Protocol:
-    """What the page says of a protocol."""
+    """A protocol description in the legacy format."""
 
     name: str
     text: str
@@ -28,7 +26,7 @@ class Protocol:
 
 @dataclass(frozen=True)
 class Result:
-    """The figures of one system under one protocol, from 0 to 1; None where undefined."""
+    """The metrics of one scorer under one protocol in the legacy format: 0 to 1, or None if undefined."""
 
     name: str
     is_baseline: bool
@@ -39,7 +37,7 @@ class Result:
 
 
 def evaluation_of(protocols: Sequence[Protocol], results: Sequence[Result]) -> Evaluation:
-    """The same as an evaluation."""
+    """Convert legacy protocols and results to an `Evaluation`."""
     return Evaluation(
         tuple(_row(result) for result in results),
         tuple(ProtocolInfo(each.name, 1, each.text, each.published, each.defect) for each in protocols),
@@ -54,13 +52,13 @@ def _row(result: Result) -> Row:
 
 @dataclass(frozen=True)
 class ModelInfo:
-    """What the page says of a model besides its figures.
+    """Information about a model other than its metrics.
 
-    family       equal for models that differ by their seed alone; "" for a model of its own
-    untrained    the kinds of features that it reads and that a network with random weights made
-    rule         the rule by which it cuts tracks into windows; "" if it notes none
-    differences  in what that rule differs from others
-    ground_truth  the features it depends on that are a synthetic dataset's ground truth
+    family        shared by models that differ only in their seed; "" for a standalone model
+    untrained     kinds of input features that were computed with random weights
+    rule          rule for cutting tracks into windows; "" if the model records none
+    differences   how that rule differs from the others
+    ground_truth  input features that are a synthetic dataset's ground truth
     """
 
     name: str
@@ -72,17 +70,18 @@ class ModelInfo:
 
 
 def family_of(unseeded: str, variants: Mapping[str, str]) -> str:
-    """The family of a model, from its recipe without the seed and the variants of features that it works with."""
+    """Return a model's family ID, given its recipe without the seed and its feature variants."""
     return "/".join([unseeded, *variants.values()])
 
 
 @dataclass(frozen=True)
 class Film:
-    """A film of a video, or of a moment in it. Paths are relative to the page.
+    """A preview clip of a video or event. Paths are relative to the page.
 
-    mp4      path of the film; "" if there is only the picture
-    jpeg     path of the picture that is shown until the film plays
-    seconds  how long the film is; `start` is the time of the picture in it
+    mp4      path of the clip; "" if there is only a poster image
+    jpeg     path of the poster image
+    seconds  duration of the clip
+    start    time of the poster image within the clip, in seconds
     """
 
     mp4: str
@@ -95,10 +94,10 @@ class Film:
 
 @dataclass(frozen=True)
 class Timeline:
-    """The scores of one person of a video.
+    """The scores of one person in a video.
 
-    frames   int64 (n,), rising: the frames in which the person was scored
-    scores   (n,); higher is more abnormal
+    frames  int64 (n,), ascending: the frames in which the person was scored
+    scores  (n,); higher is more anomalous
     """
 
     person: int
@@ -108,20 +107,27 @@ class Timeline:
 
 @dataclass(frozen=True)
 class Video:
-    """One video with `frames` sampled frames.
+    """A video in the report.
 
-    seconds   length in time, without gaps; None if the source has no clock
-    times     float64 (frames,): when each frame is shown, in seconds; None if the source has no clock
-    labels    int8 (frames,): 1 abnormal, 0 normal, -1 unknown; None without ground truth
-    curves    name of the scorer -> steady scores (frames,) on any scale, NaN for a frame without a score
-    auc       AUC of the first curve in this video
-    moments   name of the scorer -> its moments in this video, the highest first
-    film      the whole video in few frames per second; None if it could not be read
-    clips     (scorer, frame of the peak) -> the film of that moment, if it has one
-    persons   the scores of each person, by the first model that scores persons
-    trouble   why nobody judged this video, or not all of it; "" if nothing is wrong
-    remarks   what a reader must know of it, e.g. that nothing moved
-    numbers   int64 (frames,): the number of each frame in the source, from 0; None if no frame was left out
+    Attributes:
+        id: Video ID.
+        frames: Number of sampled frames.
+        split: Dataset split, such as "test".
+        seconds: Duration without gaps, or None if the source has no timestamps.
+        times: Frame timestamps in seconds, float64 (frames,), or None if the source has none.
+        labels: Ground truth, int8 (frames,): 1 abnormal, 0 normal, -1 unknown. None if unlabelled.
+        curves: Smoothed scores (frames,) by scorer name, on any scale. NaN marks unscored frames.
+        auc: AUC of the first curve on this video.
+        moments: Events by scorer name, highest score first.
+        film: Low-frame-rate preview of the whole video, or None if it could not be read.
+        clips: Event previews by (scorer name, peak frame).
+        persons: Per-person scores from the first model that scores people.
+        trouble: Why the video was not evaluated, or only in part; "" if there is no problem.
+        remarks: Caveats, such as that nothing moved.
+        numbers: Zero-based source frame numbers, int64 (frames,), or None if no frame was skipped.
+
+    Raises:
+        ValueError: The labels or a curve do not have one value per frame.
     """
 
     id: str
@@ -141,11 +147,11 @@ class Video:
     numbers: np.ndarray | None = None
 
     def source_frame(self, frame: int) -> int:
-        """The number that a sampled frame has in the source. Users are shown these numbers."""
+        """Return the source frame number of a sampled frame, which is the number shown to users."""
         return frame if self.numbers is None else int(self.numbers[frame])
 
     def __post_init__(self) -> None:
-        """Raises ValueError where labels or scores are not one per frame."""
+        """Raise ValueError unless labels and scores have one value per frame."""
         rows = {} if self.labels is None else {"labels": self.labels}
         for name, values in {**rows, **self.curves}.items():
             if np.shape(values) != (self.frames,):
@@ -154,11 +160,11 @@ class Video:
 
 @dataclass(frozen=True)
 class Visit:
-    """Somebody who came at an unusual hour.
+    """Activity at an unusual time of day.
 
-    began    when the video began, such as `2026-12-24T08:53:00`
-    at       when most moves, in seconds in the video
-    seconds  for how long something moves
+    began    start time of the video, such as `2026-12-24T08:53:00`
+    at       time of peak motion within the video, in seconds
+    seconds  duration of the motion
     """
 
     video: str
@@ -168,23 +174,23 @@ class Visit:
 
     @property
     def time(self) -> datetime:
-        """When that was."""
+        """The date and time of peak motion."""
         return datetime.fromisoformat(self.began) + timedelta(seconds=self.at)
 
     @property
     def when(self) -> str:
-        """The same in words, such as `Tuesday 22 December, 3:11`."""
+        """The formatted date and time, such as `Tuesday 22 December, 3:11`."""
         return f"{self.time:%A} {self.time.day} {self.time:%B}, {self.time.hour}:{self.time:%M}"
 
 
 @dataclass(frozen=True)
 class CameraDay:
-    """The usual day of a camera, and the days that were judged.
+    """The typical daily activity of a camera, and the activity on the scored days.
 
-    video   id of a video that it made
-    usual   how much moves in each hour, from midnight on; None where that is not known
-    dates   the same of each judged date, such as `2026-12-24`
-    visits  at unusual hours
+    video   ID of a video from this camera
+    usual   typical amount of motion per hour, starting at midnight; None where unknown
+    dates   amount of motion per hour for each scored date, such as `2026-12-24`
+    visits  activity at unusual hours
     """
 
     video: str
@@ -195,11 +201,11 @@ class CameraDay:
 
 @dataclass(frozen=True)
 class Work:
-    """What one feature or step did in this run, over all videos.
+    """Work statistics of one feature or step in this run, over all videos.
 
-    seconds    time of computing in this run, summed over jobs
-    bytes      size in the store of all its artifacts, computed and reused
-    used       how many videos it has, or works with, of `total` videos
+    seconds  compute time in this run, summed over jobs
+    bytes    stored size of all its artifacts, computed and reused
+    used     number of videos that it covers, out of `total`
     """
 
     feature: str
@@ -214,7 +220,7 @@ class Work:
 
 @dataclass(frozen=True)
 class Failure:
-    """Why a video does not have a feature."""
+    """The reason why a feature failed for a video."""
 
     video: str
     feature: str
@@ -223,11 +229,12 @@ class Failure:
 
 @dataclass(frozen=True)
 class Provenance:
-    """How one kind of artifact was made.
+    """How one kind of artifact was computed.
 
-    recipe    its full JSON content, and the `digest` of it
-    keys      name (a video id, or the artifact's own name) -> key
-    facts     seed, device, epochs and the like, as short texts
+    recipe  full recipe as JSON
+    digest  digest of the recipe
+    keys    artifact keys by video ID or artifact name
+    facts   seed, device, epochs and similar, as short strings
     """
 
     title: str
@@ -239,33 +246,39 @@ class Provenance:
 
 @dataclass(frozen=True)
 class ReportData:
-    """All that the page shows.
+    """The content of a report page.
 
-    config      name of the config that the run was made with
-    when        date and time as text, e.g. `2025-03-01 14:05 UTC`
-    shows       hex digest of what the page shows, "" for none; planning reads it from the page's head
-    evaluation  all figures; the headline speaks of its first protocol
-    models      what is known of models besides their figures
-    scorers     names of the models, or of the best baseline; the page leads with the moments of the first
-    thresholds  name of the scorer -> its alarm threshold, if it has one
-    remarks     name of the scorer -> what a reader must know of its moments, if it measures what it finds
-    names       who names what is unusual, or how to have it named; "" if nothing has to be said
-    to_name     the command for that
-    labelling   how to give labels to videos that have none, as the end of a sentence
-    files       path -> content of the films that are part of the page; the page refers to all others
-    persons     name of the model whose scores of persons are shown
-    places      whether the films show how abnormal each place of a frame is
-    heat        the scores at the lowest and at the highest colour of persons
-    days        of cameras whose usual day the first scorer knows
-    software    package -> version
-    machine     fact -> text
-    baselines   the untrained and ground-truth inputs of each baseline
-    skipped_models  label -> why a model of the config was not trained
-    failed_models   label -> the error of a model whose training or scoring failed
-    caveats     what a reader must know before trusting a result, as "Topic: sentence"
-    features    the Features section; without `models`, it is the page's only one
-
-    In place of the evaluation, it takes `protocols` and `results`, as earlier versions did.
+    Attributes:
+        dataset: Dataset name, used as the title.
+        config: Name of the run's config.
+        when: Formatted date and time, such as `2025-03-01 14:05 UTC`.
+        shows: Hex digest of the page's content, or "". The planner reads it from the page's `<head>`.
+        videos: Videos to show.
+        evaluation: All metrics. The headline uses the first protocol.
+        models: Information about the models other than their metrics.
+        scorers: Names of the models, or of the best baseline. The page leads with the first one's events.
+        thresholds: Alarm thresholds by scorer name.
+        remarks: Caveats about the events by scorer name, for scorers that report measurements.
+        names: Which model labels the events, or how to enable labelling; "" to show nothing.
+        to_name: Command that enables event labelling.
+        labelling: How to add ground truth to unlabelled videos, phrased as the end of a sentence.
+        files: Contents of the embedded media files by path. The page links to all others.
+        persons: Name of the model whose per-person scores are shown.
+        places: Whether the previews show anomaly maps.
+        heat: Score range of the per-person colour map.
+        days: Daily activity of the cameras for which the first scorer has a profile.
+        work: Work statistics per feature or step.
+        failures: Failed videos with their reasons.
+        provenance: Recipes and keys of the artifacts.
+        software: Versions by package name.
+        machine: Facts about the machine by name.
+        protocols: Legacy alternative to `evaluation`, together with `results`.
+        results: Legacy alternative to `evaluation`, together with `protocols`.
+        baselines: Untrained and ground-truth inputs of each baseline.
+        skipped_models: Reasons why configured models were not trained, by label.
+        failed_models: Training or scoring errors, by label.
+        caveats: Caveats about the results, each as "Topic: sentence".
+        features: The Features section. Without `models`, it replaces the sections on scores.
     """
 
     dataset: str
@@ -301,7 +314,7 @@ class ReportData:
 
     @property
     def features_only(self) -> bool:
-        """Whether the page shows features in place of scores."""
+        """Whether the page shows features instead of scores."""
         return self.features is not None and not self.models
 
     def __post_init__(self, protocols: Sequence[Protocol], results: Sequence[Result]) -> None:

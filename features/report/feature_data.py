@@ -1,4 +1,4 @@
-"""Plain records for the report's Features section: the graph of a run, and one instant of each video."""
+"""Plain records for the report's Features section: the feature graph, and a sample frame of each video."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -9,12 +9,12 @@ Origin = Literal["pretrained", "weight-free", "imported", "ground truth", "untra
 
 @dataclass(frozen=True)
 class Node:
-    """A feature or a model in the graph.
+    """A feature or model in the graph.
 
-    backend  what computes it, such as `raft`
-    origin   where its values come from; for a model, whether it was trained
-    status   what the run did, such as `computed 2, reused 1`
-    inputs   names of the features that it reads
+    backend  backend name, such as `raft`
+    origin   source of its values; for a model, whether it was trained
+    status   outcome in this run, such as `computed 2, reused 1`
+    inputs   names of its input features
     weights  names of its weight files
     """
 
@@ -48,7 +48,7 @@ class ArtifactFacts:
 
 @dataclass(frozen=True)
 class Tile:
-    """One image with the features that it shows. `image` is a path relative to the page, or "" with a `note` why."""
+    """An image and the features it shows. `image` is a path relative to the page, or "" with the reason in `note`."""
 
     artifacts: Sequence[ArtifactFacts]
     image: str = ""
@@ -57,11 +57,11 @@ class Tile:
 
 @dataclass(frozen=True)
 class Instant:
-    """The features of one video at one frame.
+    """The features of one video at a sample frame.
 
-    seconds  time of the frame; None if the source has no clock
+    seconds  timestamp of the frame; None if the source has no timestamps
     size     height and width of the images
-    problem  why the video cannot be used at all; it has no tiles then
+    problem  why the video is unusable, in which case it has no tiles
     row      index of the frame in the stored arrays, if sampling makes it differ from the source's `frame`
     """
 
@@ -78,7 +78,7 @@ class Instant:
 
 @dataclass(frozen=True)
 class FeatureSection:
-    """The whole section. `setup` is the Python code that the tiles' lines need; `videos` counts the whole dataset."""
+    """The Features section. `setup` is the code to run before the tiles' snippets; `videos` is the dataset size."""
 
     nodes: Sequence[Node]
     instants: Sequence[Instant]

@@ -1,4 +1,4 @@
-"""Lays out the graph of features and models from left to right. `features.html` draws it as SVG."""
+"""Left-to-right layout of the DAG of features and models, which `features.html` draws as SVG."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -9,7 +9,7 @@ from features.report.feature_data import Node
 
 WIDTH, HEIGHT = 150, 82  # of a node, in CSS pixels
 COLUMN_GAP, ROW_GAP = 27, 14
-LANE = 4  # the height reserved for an edge that passes a column
+LANE = 4  # height reserved for an edge that crosses a column
 
 
 @dataclass(frozen=True)
@@ -23,9 +23,9 @@ class Graph:
 
 
 def direct_inputs(nodes: Sequence[Node]) -> list[list[int]]:
-    """The indices of each node's inputs, less those that another input depends on (the transitive reduction).
+    """Return the indices of each node's inputs after transitive reduction.
 
-    Inputs must come before the nodes that read them.
+    `nodes` must be in topological order.
     """
     features = {node.name: index for index, node in enumerate(nodes) if not node.is_model}
     ancestors: list[set[int]] = []
@@ -39,7 +39,7 @@ def direct_inputs(nodes: Sequence[Node]) -> list[list[int]]:
 
 
 def layout(nodes: Sequence[Node]) -> Graph:
-    """Put each node one column right of its last input. Edges never pass through a node."""
+    """Place each node one column to the right of its last input. Edges never pass through a node."""
     inputs = direct_inputs(nodes)
     columns = _columns(nodes, inputs)
     parents: dict[int, list[int]] = {index: [] for index in range(len(nodes))}
@@ -65,7 +65,7 @@ def layout(nodes: Sequence[Node]) -> Graph:
 
 
 def _columns(nodes: Sequence[Node], inputs: Sequence[Sequence[int]]) -> list[int]:
-    """The column of each node. Models that did not run have no inputs, and go into the last one."""
+    """Return the column of each node. Models that did not run have no inputs and go in the last column."""
     columns: list[int] = []
     for sources in inputs:
         columns.append(max((columns[source] + 1 for source in sources), default=0))
@@ -74,7 +74,7 @@ def _columns(nodes: Sequence[Node], inputs: Sequence[Sequence[int]]) -> list[int
 
 
 def _middles(columns: Sequence[int], parents: Mapping[int, Sequence[int]], heights: Sequence[int]) -> dict[int, int]:
-    """The vertical centre of each node and lane: level with its parents, or as close below as there is space."""
+    """Return the vertical centre of each node and lane: level with its parents, or the nearest free spot below."""
     middles: dict[int, int] = {}
     for column in range(max(columns, default=-1) + 1):
         members = [index for index, own in enumerate(columns) if own == column]
@@ -87,7 +87,7 @@ def _middles(columns: Sequence[int], parents: Mapping[int, Sequence[int]], heigh
 
 
 def _path(stops: Sequence[tuple[int, int]]) -> str:
-    """An SVG path through the (left, middle) of a source, its lanes and its target."""
+    """Return an SVG path through the (left, middle) points of a source, its lanes and its target."""
     parts = [f"M{stops[0][0] + WIDTH} {stops[0][1]}"]
     for (left, start), (end_x, end) in pairwise(stops):
         bend = left + WIDTH + COLUMN_GAP // 3

@@ -1,4 +1,4 @@
-"""Images of features for the report and for `features view`. All are uint8 (height, width, 3) RGB."""
+"""Feature visualisations for the report and `features view`. All images are RGB, uint8 (height, width, 3)."""
 
 from collections.abc import Sequence
 
@@ -13,7 +13,7 @@ from features.store.artifact import Artifact
 Size = tuple[int, int]  # height, width
 
 LARGEST: Size = (480, 640)
-# The page shows a tile at half its size, so that it is sharp on dense screens; lines and text must survive that.
+# Tiles are displayed at half size for high-DPI screens, so lines and text must stay legible when scaled down.
 PEN = Pen(line=2, dot=2, edge=1, font=0.55, weight=1)
 DIMMED = 0.72  # brightness of the frame behind boxes and skeletons
 CUBE_COLUMNS = 2
@@ -22,13 +22,13 @@ MARGINS = (12, 14, 34, 62)  # of a heat map: top, right, bottom, left
 
 
 def tile_size(height: int, width: int) -> Size:
-    """The size of a frame scaled to fit `LARGEST`."""
+    """Return the size of a frame scaled to fit `LARGEST`."""
     scale = min(LARGEST[0] / height, LARGEST[1] / width)
     return max(1, round(height * scale)), max(1, round(width * scale))
 
 
 def resized(image: np.ndarray, size: Size) -> np.ndarray:
-    """The image at this size."""
+    """Resize an image, with area interpolation when shrinking and cubic when enlarging."""
     method = cv2.INTER_AREA if size[1] < image.shape[1] else cv2.INTER_CUBIC
     return np.asarray(cv2.resize(image, size[::-1], interpolation=method))
 
@@ -38,7 +38,7 @@ def _dimmed(frame: np.ndarray) -> np.ndarray:
 
 
 def flow_image(flow: np.ndarray, size: Size, floor: float, unit: str) -> np.ndarray:
-    """Flow (2, h, w) in the colours of the wheel, with its legend. Magnitudes below `floor` stay pale."""
+    """Colour-code optical flow (2, h, w) and add a legend. Magnitudes below `floor` stay pale."""
     vectors = np.ascontiguousarray(np.moveaxis(flow, 0, -1))
     lengths = np.nan_to_num(np.hypot(vectors[..., 0], vectors[..., 1]))
     # People are a small part of a surveillance frame. Without the floor, noise would fill a still scene.
@@ -54,14 +54,14 @@ def flow_image(flow: np.ndarray, size: Size, floor: float, unit: str) -> np.ndar
 
 
 def boxes_image(frame: np.ndarray, boxes: np.ndarray, scale: float, labels: Sequence[str] = ()) -> np.ndarray:
-    """Rows of a boxes table on a frame that was resized by `scale`. Labels that would overlap are left out."""
+    """Draw rows of a boxes table on a frame that was resized by `scale`. Overlapping labels are omitted."""
     scaled = np.array(boxes, np.float64)
     scaled[:, :4] *= scale
     return draw_boxes(_dimmed(frame), scaled, _without_overlaps(labels, scaled, frame.shape[1]), PEN)
 
 
 def _without_overlaps(labels: Sequence[str], boxes: np.ndarray, width: int) -> list[str]:
-    """The labels, with "" for each one that would cover an earlier one."""
+    """Replace each label that would overlap an earlier one with ""."""
     kept, taken = [], list[tuple[float, float, float]]()
     for label, (x, y) in zip(labels, boxes[:, :2].tolist(), strict=False):
         length = PEN.width_of(label) + 4
@@ -74,7 +74,7 @@ def _without_overlaps(labels: Sequence[str], boxes: np.ndarray, width: int) -> l
 
 
 def tracked_boxes_image(frame: np.ndarray, boxes: np.ndarray, scale: float, ids: Sequence[int]) -> np.ndarray:
-    """Boxes in the colours of their track IDs; grey without a track."""
+    """Draw boxes coloured by track ID; grey if untracked."""
     image = _dimmed(frame)
     for (x1, y1, x2, y2), track in zip(np.rint(boxes[:, :4] * scale).astype(int).tolist(), ids, strict=True):
         cv2.rectangle(image, (x1, y1), (x2, y2), id_colour(track), PEN.line)
@@ -84,19 +84,19 @@ def tracked_boxes_image(frame: np.ndarray, boxes: np.ndarray, scale: float, ids:
 
 
 def skeletons_image(frame: np.ndarray, keypoints: np.ndarray, scale: float, ids: Sequence[int]) -> np.ndarray:
-    """Keypoints (k, 17, 3) with their track IDs on a frame that was resized by `scale`; grey without a track."""
+    """Draw keypoints (k, 17, 3) with track IDs on a frame that was resized by `scale`; grey if untracked."""
     colours, tags = [id_colour(track) for track in ids], [id_tag(track) for track in ids]
     return draw_people(_dimmed(frame), keypoints * (scale, scale, 1), colours, tags, pen=PEN)
 
 
 def cubes_per_image(size: Size, length: int, with_flow: bool) -> int:
-    """How many cubes of `length` frames fill an image of this size."""
+    """Return how many cubes of `length` frames fit in an image of this size."""
     cell_height = size[1] / CUBE_COLUMNS / length * (1 + with_flow) + 16
     return CUBE_COLUMNS * int(np.clip(round(size[0] / cell_height), 1, 4))
 
 
 def cubes_image(cubes: np.ndarray, flow_cubes: np.ndarray | None, size: Size) -> np.ndarray:
-    """The contact sheet of some cubes, centred on a white image."""
+    """Draw a contact sheet of cubes, centred on a white image."""
     sheet = contact_sheet(cubes, flow_cubes, columns=CUBE_COLUMNS if len(cubes) > 2 else 1)
     scale = min(size[0] / sheet.shape[0], size[1] / sheet.shape[1])
     height, width = (max(1, int(side * scale)) for side in sheet.shape[:2])
@@ -107,10 +107,10 @@ def cubes_image(cubes: np.ndarray, flow_cubes: np.ndarray | None, size: Size) ->
 
 
 def clips_image(clips: Artifact, rows: Sequence[int], size: Size, current: int | None = None) -> np.ndarray:
-    """A heat map of the first crop of these clips: one row per clip, one column per channel.
+    """Draw a heat map of clip features (first crop), with one row per clip and one column per channel.
 
-    Rows are labelled with their first frame, and the clip `current` has a marker. Colours span the 1st to the 99th
-    percentile. Clips are read one by one, so memory does not depend on the length of the video.
+    Rows are labelled with their first frame, and the clip `current` is marked. Colours span the 1st to the 99th
+    percentile. Clips are read one at a time, so memory use does not depend on the video's length.
     """
     values = np.stack([clips[FEATURES][row, 0] for row in rows])
     size = max(size[0], 160), max(size[1], 320)
@@ -140,14 +140,14 @@ def clips_image(clips: Artifact, rows: Sequence[int], size: Size, current: int |
 
 
 def clips_overview(clips: Artifact) -> np.ndarray:
-    """The heat map of a whole video: all clips, or `MOST_CLIPS` evenly spaced ones."""
+    """Draw the heat map of a whole video, using at most `MOST_CLIPS` evenly spaced clips."""
     count = len(clips[FEATURES])
     rows = np.linspace(0, count - 1, min(count, MOST_CLIPS)).round().astype(int).tolist()
     return clips_image(clips, rows, (MARGINS[0] + MARGINS[2] + 2 * MOST_CLIPS, MARGINS[1] + MARGINS[3] + 1024))
 
 
 def marked_untrained(image: np.ndarray) -> np.ndarray:
-    """A copy of the image with a warning, which stays with it if it is copied out of the page."""
+    """Return a copy of the image stamped as untrained, so that the warning survives copying it from the page."""
     marked = np.ascontiguousarray(image).copy()
     pen, text = Pen(2, 2, 6, 0.6, 1), "UNTRAINED: random weights"
     plate(marked, text, ((marked.shape[1] - pen.width_of(text)) // 2, 0), (230, 159, 0), pen)

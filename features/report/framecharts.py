@@ -1,7 +1,7 @@
-"""Charts over the time of one video: curves of scores, and below them timelines of persons.
+"""Per-video SVG charts over time: score curves and per-person timelines.
 
-The browser stretches a chart to the width of its card. So a place in it is a share of the video's length, and holds no
-text. Equal data give equal bytes.
+The browser stretches each chart to the width of its card, so x is a fraction of the video's length and the charts
+contain no text. Output is byte-for-byte reproducible.
 """
 
 from collections.abc import Iterator, Sequence
@@ -18,27 +18,27 @@ from features.report.data import Video
 from features.utils import formatting as text
 from features.video.rate import without_gaps
 
-WIDE, HIGH = 1000, 100  # the chart's own units
-CEILING, FLOOR = 3, 94  # curves lie between them, marks of moments below
-POINTS = 300  # of one drawn curve: about as many as a card has pixels
-STEPS = 160  # along one lane; nobody can see colours that are narrower than two pixels
-TICKS = 5  # at most
+WIDE, HIGH = 1000, 100  # SVG user units
+CEILING, FLOOR = 3, 94  # curves are drawn between these; event markers go below
+POINTS = 300  # maximum per curve; about the width of a card in pixels
+STEPS = 160  # colour segments per lane; segments narrower than two pixels are invisible
+TICKS = 5
 SECONDS = (1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 18000, 36000, 86400)
 
 
 def edges(video: Video) -> np.ndarray:
-    """float64 (frames + 1,): where each frame begins in a chart, and where the last one ends."""
+    """Return the x coordinates of the frame boundaries, float64 (frames + 1,)."""
     if video.times is None or not video.seconds:
         return np.linspace(0, WIDE, video.frames + 1)
     return np.append(without_gaps(video.times), video.seconds) * (WIDE / video.seconds)
 
 
 def ticks(video: Video) -> list[tuple[float, str]]:
-    """Marks of the time axis: (per cent of the width, text). Frames are counted if the video has no clock."""
+    """Return the time axis ticks as (per cent of the width, label). Uses frame numbers without timestamps."""
     if video.seconds:
         step = next((step for step in SECONDS if video.seconds <= TICKS * step), SECONDS[-1])
         marks = range(0, int(0.96 * video.seconds) + 1, step)
-        return [(100 * at / video.seconds, text.clock(at + _left_out(video, at), 0)) for at in marks]
+        return [(100 * at / video.seconds, text.clock(at + _gap_seconds_before(video, at), 0)) for at in marks]
     sizes = (base * 10**power for power in range(12) for base in (1, 2, 5))
     numbers = np.arange(video.frames) if video.numbers is None else video.numbers
     total = int(numbers.max(initial=-1)) + 1
@@ -47,8 +47,8 @@ def ticks(video: Video) -> list[tuple[float, str]]:
     return [(100 * float(np.interp(at, numbers, rows)) / video.frames, f"{at:,}") for at in range(0, total, step)]
 
 
-def _left_out(video: Video, at: float) -> float:
-    """Seconds of the gaps before a place in a chart."""
+def _gap_seconds_before(video: Video, at: float) -> float:
+    """Return the total duration of the recording gaps before chart time `at`, in seconds."""
     if video.times is None:
         return 0.0
     played = without_gaps(video.times)
@@ -63,34 +63,34 @@ def score_curves(
     levels: Sequence[tuple[float, Look]],
     label: str,
 ) -> Markup:
-    """Scores of one video (x: frames, y: from 0 to 1), with the ground truth shaded and its moments marked.
+    """Plot a video's scores (x in frames, y from 0 to 1), with the ground truth shaded and events marked.
 
-    marked  moments, and whether each is an alarm
-    levels  drawn as level lines, such as thresholds; one outside 0..1 lies at the edge
+    marked  events, and whether each is an alarm
+    levels  horizontal lines such as thresholds, clipped to 0..1
     """
     at = edges(video)
-    parts = [*_shades(video.labels, at)]
-    for moment, alarm in marked:
-        parts.append(_bar("alarm" if alarm else "moment", at[moment.first], at[moment.last + 1], FLOOR))
-    for level, look in levels:
-        y = _height(min(max(level, 0.0), 1.0))
-        parts.append(_line(f"M0 {y}H{WIDE}", look))
+    parts = [*_ground_truth_bars(video.labels, at)]
+    for event, alarm in marked:
+        parts.append(_bar("alarm" if alarm else "moment", at[event.first], at[event.last + 1], FLOOR))
+    for level, style in levels:
+        y = _score_to_y(min(max(level, 0.0), 1.0))
+        parts.append(_line(f"M0 {y}H{WIDE}", style))
     parts += [_line(_path(at[curve.x], curve.y), curve.look) for curve in reversed(curves)]
     return _chart("curves", HIGH, parts, label)
 
 
 def timelines(video: Video, lanes: Sequence[np.ndarray], label: str) -> Markup:
-    """One row for each person over the time of a video, in the colours of the scores.
+    """Plot one row per person over time, coloured by score.
 
-    lanes  the colour of each frame, for each person: a place in `HEAT`, -1 for no score
+    lanes  for each person, the index into `HEAT` of each frame; -1 if unscored
     """
     at = edges(video)
-    parts = [*_shades(video.labels, at)]
+    parts = [*_ground_truth_bars(video.labels, at)]
     for step, colour in enumerate(HEAT):
         bars = [
             f"M{at[start]:.0f} {10 * row + 2}H{at[stop]:.0f}v6H{at[start]:.0f}z"
             for row, lane in enumerate(lanes)
-            for start, stop in spans(_coarse(lane), step)
+            for start, stop in spans(_max_pool(lane), step)
         ]
         if bars:
             parts.append(Markup('<path style="fill: {}" d="{}"/>').format(as_hex(colour), "".join(bars)))
@@ -104,7 +104,7 @@ def _chart(kind: str, height: int, parts: Sequence[Markup], label: str) -> Marku
 
 
 def _bar(kind: str, start: float, stop: float, top: int = 0) -> Markup:
-    """A stretch of time, from `top` down to the lower edge."""
+    """Return a rectangle that covers a time interval, from `top` to the bottom edge."""
     width = max(stop - start, 2)
     return Markup('<rect class="{}" x="{:.0f}" y="{}" width="{:.0f}" height="100%"/>').format(kind, start, top, width)
 
@@ -116,43 +116,43 @@ def _line(path: str, look: Look) -> Markup:
 
 
 def _path(x: np.ndarray, y: np.ndarray) -> str:
-    """A path through points with y from 0 to 1. It is interrupted where y is NaN."""
-    known = np.isfinite(y)
-    places = np.column_stack([np.rint(x), _height(np.where(known, y, 0.0))]).astype(int)
-    pieces = []
-    for start, stop in _runs(known):
-        steps = np.diff(places[start:stop], axis=0).ravel().tolist()
-        pieces.append(f"M{places[start, 0]} {places[start, 1]}l{' '.join(map(str, steps or [1, 0]))}")
-    return "".join(pieces)
+    """Return an SVG path through points with y from 0 to 1, with breaks where y is NaN."""
+    finite = np.isfinite(y)
+    points = np.column_stack([np.rint(x), _score_to_y(np.where(finite, y, 0.0))]).astype(int)
+    segments = []
+    for start, stop in _runs(finite):
+        steps = np.diff(points[start:stop], axis=0).ravel().tolist()
+        segments.append(f"M{points[start, 0]} {points[start, 1]}l{' '.join(map(str, steps or [1, 0]))}")
+    return "".join(segments)
 
 
-def _height(share: np.ndarray | float) -> np.ndarray:
-    """The y of a score from 0 to 1. The line stays inside the chart and above the marks of moments."""
-    return np.asarray(np.rint(CEILING + (FLOOR - 2 * CEILING) * (1 - np.asarray(share))), np.int64)
+def _score_to_y(fraction: np.ndarray | float) -> np.ndarray:
+    """Map a score from 0 to 1 to a y coordinate inside the chart and above the event markers."""
+    return np.asarray(np.rint(CEILING + (FLOOR - 2 * CEILING) * (1 - np.asarray(fraction))), np.int64)
 
 
-def _coarse(steps: np.ndarray) -> np.ndarray:
-    """Steps of a long video in `STEPS` stretches. Each has its highest step, so that short peaks stay visible."""
-    stretch = -(-len(steps) // STEPS)
-    if stretch <= 1:
+def _max_pool(steps: np.ndarray) -> np.ndarray:
+    """Max-pool colour indices into `STEPS` segments, keeping the length, so that short peaks stay visible."""
+    size = -(-len(steps) // STEPS)
+    if size <= 1:
         return steps
-    highest = np.maximum.reduceat(steps, np.arange(0, len(steps), stretch))
-    return np.repeat(highest, stretch)[: len(steps)]
+    highest = np.maximum.reduceat(steps, np.arange(0, len(steps), size))
+    return np.repeat(highest, size)[: len(steps)]
 
 
-def _shades(labels: np.ndarray | None, at: np.ndarray) -> Iterator[Markup]:
-    """The ground truth behind a chart over frames."""
+def _ground_truth_bars(labels: np.ndarray | None, at: np.ndarray) -> Iterator[Markup]:
+    """Yield the background rectangles for unlabelled and abnormal frames."""
     for value, kind in ((UNKNOWN, "unknown"), (1, "shade")):
         for start, stop in spans(labels, value):
             yield _bar(kind, at[start], at[stop])
 
 
 def thin(values: np.ndarray, points: int = POINTS) -> tuple[np.ndarray, np.ndarray]:
-    """x and y of a curve over 0, 1, 2, ... in at most `points` points: the lowest and the highest of each stretch."""
+    """Downsample a curve to at most `points` (x, y) points by keeping the minimum and maximum of each bin."""
     if len(values) <= points:
         return np.arange(len(values)), values
     borders = np.linspace(0, len(values), points // 2 + 1).astype(int)
-    kept = [start + place for start, stop in pairwise(borders) for place in _extremes(values[start:stop])]
+    kept = [start + offset for start, stop in pairwise(borders) for offset in _extremes(values[start:stop])]
     x = np.unique(kept)
     return x, values[x]
 
@@ -165,7 +165,7 @@ def _extremes(block: np.ndarray) -> tuple[int, ...]:
 
 
 def spans(labels: np.ndarray | None, value: int, pieces: int = POINTS) -> list[tuple[int, int]]:
-    """The runs [start, stop) of labels that equal `value`. In a long video, their ends are rounded outwards."""
+    """Return the runs [start, stop) where labels equal `value`. For long videos, the ends are rounded outwards."""
     if labels is None or len(labels) == 0:
         return []
     step = -(-len(labels) // pieces)
@@ -174,6 +174,6 @@ def spans(labels: np.ndarray | None, value: int, pieces: int = POINTS) -> list[t
 
 
 def _runs(hits: np.ndarray) -> list[tuple[int, int]]:
-    """The runs [start, stop) in which `hits` is true."""
+    """Return the runs [start, stop) where `hits` is true."""
     ends = np.flatnonzero(np.diff(np.concatenate([[False], hits, [False]]).astype(np.int8)))
     return [(int(start), int(stop)) for start, stop in ends.reshape(-1, 2)]

@@ -1,4 +1,4 @@
-"""What is known of one frame, as plain records. `features.report.annotate` draws them."""
+"""Per-frame detections and scores as plain records, drawn by `features.report.annotate`."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -11,15 +11,16 @@ from features.datasets.people import NOBODY
 
 @dataclass(frozen=True)
 class Thing:
-    """An object or a person in a frame.
+    """An object or person detected in a frame.
 
-    box      x1, y1, x2, y2 in pixels of the frame; None if unknown
-    joints   (17, 3): x, y in pixels and score, in COCO's order; None if unknown
-    name     its class, e.g. `person`
-    track    its number in the whole video; NOBODY without one
-    score    higher is more abnormal; NaN without one
-    reason   what is most unusual in it, in the model's words, e.g. `too fast`
-    unusual  whether the picture points to it
+    Attributes:
+        box: x1, y1, x2, y2 in frame pixels, or None if unknown.
+        joints: Keypoints (17, 3) in COCO order: x and y in pixels, and confidence. None if unknown.
+        name: Class name, such as `person`.
+        track: Track ID, or `NOBODY` if untracked.
+        score: Anomaly score (higher is more anomalous), or NaN if unscored.
+        reason: The model's main reason for the score, such as `too fast`.
+        unusual: Whether to highlight the detection as anomalous.
     """
 
     box: Sequence[float] | None = None
@@ -33,35 +34,43 @@ class Thing:
 
 @dataclass(frozen=True)
 class Curve:
-    """The scores (frames,) of a whole video, or of its last minutes. A score above `threshold` is an alarm."""
+    """The anomaly scores of a video, or of the last minutes of a stream.
+
+    Attributes:
+        scores: Frame scores (frames,).
+        threshold: Scores above this value are alarms. None disables alarms.
+    """
 
     scores: np.ndarray
     threshold: float | None = None
 
     @cached_property
     def scale(self) -> tuple[float, float]:
-        """The scores at the bottom and at the top.
+        """The range of the score axis.
 
-        The threshold is between them, even if some scores are far above it. If it is far above all scores, it is left
-        out, so that the curve is seen.
+        Includes the threshold even if some scores are far above it. A threshold far above all scores is excluded so
+        that the curve stays visible.
         """
-        known = self.scores[np.isfinite(self.scores)]
-        low, high = (float(known.min()), float(known.max())) if len(known) else (0.0, 1.0)
-        below = 0.0 if self.threshold is None else self.threshold - low
-        if not 0 < below <= 2 * (high - low):
+        finite = self.scores[np.isfinite(self.scores)]
+        low, high = (float(finite.min()), float(finite.max())) if len(finite) else (0.0, 1.0)
+        threshold_offset = 0.0 if self.threshold is None else self.threshold - low
+        if not 0 < threshold_offset <= 2 * (high - low):
             return low, high
-        return low, low + min(max(high - low, 1.5 * below), 4 * below)
+        return low, low + min(max(high - low, 1.5 * threshold_offset), 4 * threshold_offset)
 
 
 @dataclass(frozen=True)
 class Known:
-    """What is known of a frame. Everything may be missing.
+    """The information to draw on a frame. All fields are optional.
 
-    clock   the time, as it is written into the picture
-    model   whose scores these are
-    curve   the scores of this frame and of those around it; this frame has the place `now` among them
-    reason  what is unusual now, in the model's words
-    told    whether these words say how much there is, so that nobody needs the score as a number
+    Attributes:
+        things: Detections in the frame.
+        clock: Time stamp text.
+        model: Name of the model that produced the scores.
+        curve: Scores of this frame and the frames around it.
+        now: Index of this frame in `curve`.
+        reason: The model's description of the current anomaly.
+        told: Whether `reason` includes a measurement, in which case the numeric score is hidden.
     """
 
     things: Sequence[Thing] = ()
@@ -74,7 +83,7 @@ class Known:
 
     @property
     def score(self) -> float:
-        """The frame's score; NaN without one."""
+        """The frame's score, or NaN if there is none."""
         return float("nan") if self.curve is None else float(self.curve.scores[self.now])
 
     @property

@@ -1,6 +1,6 @@
-"""What a model saw, drawn on the frames of a film: scored boxes, skeletons, or the one object that is unusual.
+"""Overlays of model output on preview frames: scored boxes, skeletons, anomaly maps, or the anomalous object.
 
-Objects are rows (n, 6): frame, x1, y1, x2, y2, score; frames rising.
+Objects are rows (n, 6) of frame, x1, y1, x2, y2 and score, sorted by frame.
 """
 
 from collections.abc import Callable, Mapping
@@ -17,114 +17,112 @@ from features.report.colours import Colour
 from features.report.drawing import draw_scores, people_at
 
 HIGHEST: Colour = (213, 94, 0)  # Okabe & Ito's vermillion
-OTHERS: Colour = (86, 180, 233)  # their sky blue
+OTHERS: Colour = (86, 180, 233)  # Okabe & Ito's sky blue
 HALO: Colour = (0, 0, 0)
 WHITE: Colour = (255, 255, 255)
-TINT = 0.7  # of the colour of a place that is surely abnormal
-SAME = 0.3  # the least overlap (intersection over union) of an object's boxes in two frames
-GAP = 5  # frames in which a followed object may have no box
+TINT = 0.7  # opacity of an anomaly map at score 1
+SAME = 0.3  # minimum IoU to match an object's boxes across frames
+GAP = 5  # maximum number of frames for which a tracked object may have no box
 
-# From a picture uint8 (h, w, 3) RGB, its frame number, and the scale from the video's frames to the picture, to a copy
-# with something drawn on it.
+# (RGB image uint8 (h, w, 3), frame number, scale from video to image coordinates) -> annotated copy of the image
 Draw = Callable[[np.ndarray, int, float], np.ndarray]
 
 
 def boxes(objects: np.ndarray) -> Draw:
-    """Draws all objects of a frame; the highest lies on top, in a colour of its own."""
+    """Return an overlay of all objects in a frame, with the highest-scoring one highlighted and on top."""
 
     def draw(picture: np.ndarray, number: int, scale: float) -> np.ndarray:
-        there = _at(objects, number)
-        drawn = picture.copy()
-        for rank, row in enumerate(np.argsort(there[:, 5]).tolist(), start=1):
-            _box(drawn, there[row, 1:5] * scale, HIGHEST if rank == len(there) else OTHERS)
-        return drawn
+        rows = _objects_at(objects, number)
+        canvas = picture.copy()
+        for rank, row in enumerate(np.argsort(rows[:, 5]).tolist(), start=1):
+            _draw_box(canvas, rows[row, 1:5] * scale, HIGHEST if rank == len(rows) else OTHERS)
+        return canvas
 
     return draw
 
 
 def skeletons(found: People, scores: np.ndarray, ends: tuple[float, float]) -> Draw:
-    """Draws people in the colours of their scores (n,), on a scale with these `ends`."""
+    """Return an overlay of skeletons coloured by score (n,). `ends` is the score range of the colour map."""
 
     def draw(picture: np.ndarray, number: int, scale: float) -> np.ndarray:
-        there = slice(*np.searchsorted(found.frames, (number, number + 1)).tolist())
+        rows = slice(*np.searchsorted(found.frames, (number, number + 1)).tolist())
         people = people_at(found, number)
         people = replace(people, keypoints=people.keypoints * (scale, scale, 1))
-        return draw_scores(picture, people, scores[there], *ends)
+        return draw_scores(picture, people, scores[rows], *ends)
 
     return draw
 
 
 def places(maps: Maps, masks: Mapping[int, np.ndarray]) -> Draw:
-    """Draws how abnormal each place is; below it, where the model looked, if it says so.
+    """Return an overlay of the anomaly map, with the attention map in a second panel if the model has one.
 
-    `masks` has, for the frames that are drawn, what is known to be abnormal: bool (height, width). A white line goes
-    around it.
+    `masks` holds the ground-truth masks, bool (height, width), of the frames to draw. They are outlined in white.
     """
 
     def draw(picture: np.ndarray, number: int, scale: float) -> np.ndarray:
-        # Attention sums to 1, so its highest place is the measure.
-        looked = [] if maps.attention is None else [maps.attention[number] / maps.attention[number].max()]
-        panels = [_tinted(picture, maps.scores[number], HIGHEST), *(_tinted(picture, each, OTHERS) for each in looked)]
+        # Attention sums to 1, so normalise it by its maximum.
+        attention = [] if maps.attention is None else [maps.attention[number] / maps.attention[number].max()]
+        panels = [_blend(picture, maps.scores[number], HIGHEST), *(_blend(picture, each, OTHERS) for each in attention)]
         for panel in panels:
-            _outline(panel, masks.get(number))
+            _draw_outline(panel, masks.get(number))
         return np.asarray(np.concatenate(panels))
 
     return draw
 
 
-def _tinted(picture: np.ndarray, cells: np.ndarray, colour: Colour) -> np.ndarray:
-    """The picture, in which the places (rows, columns) from 0 to 1 have more and more of a colour."""
-    height, width = picture.shape[:2]
-    share = cv2.resize(cells.clip(0, 1), (width, height), interpolation=cv2.INTER_LINEAR)[..., None]
-    tinted: np.ndarray = picture * (1 - TINT * share) + np.array(colour) * (TINT * share)
+def _blend(image: np.ndarray, cells: np.ndarray, colour: Colour) -> np.ndarray:
+    """Blend a colour into the image, weighted by a map (rows, columns) with values from 0 to 1."""
+    height, width = image.shape[:2]
+    weight = cv2.resize(cells.clip(0, 1), (width, height), interpolation=cv2.INTER_LINEAR)[..., None]
+    tinted: np.ndarray = image * (1 - TINT * weight) + np.array(colour) * (TINT * weight)
     return tinted.astype(np.uint8)
 
 
-def _outline(picture: np.ndarray, mask: np.ndarray | None) -> None:
-    """Draw a white line around the mask into the picture."""
+def _draw_outline(image: np.ndarray, mask: np.ndarray | None) -> None:
+    """Draw the white outline of a mask in place."""
     if mask is not None and mask.any():
-        size = picture.shape[1::-1]
-        there = cv2.resize(mask.astype(np.uint8), size, interpolation=cv2.INTER_NEAREST)
-        around, _ = cv2.findContours(there, cv2.RETR_EXTERNAL, cv2.CHAIN_APPROX_NONE)
-        cv2.drawContours(picture, around, -1, WHITE, 1)
+        size = image.shape[1::-1]
+        resized = cv2.resize(mask.astype(np.uint8), size, interpolation=cv2.INTER_NEAREST)
+        contours, _ = cv2.findContours(resized, cv2.RETR_EXTERNAL, cv2.CHAIN_APPROX_NONE)
+        cv2.drawContours(image, contours, -1, WHITE, 1)
 
 
 def unusual(objects: np.ndarray, found: Unusual, below: Draw | None = None) -> Draw:
-    """Draws the object that is most unusual in a moment, wherever it goes; on top of what `below` draws."""
-    places = followed(objects, found.frame, np.array(found.box)) if found.box else {}
+    """Return an overlay that follows an event's most anomalous object, drawn on top of the overlay `below`."""
+    track = followed(objects, found.frame, np.array(found.box)) if found.box else {}
 
     def draw(picture: np.ndarray, number: int, scale: float) -> np.ndarray:
-        drawn = below(picture, number, scale) if below else picture.copy()
-        if number in places:
-            _box(drawn, places[number] * scale, HIGHEST)
-        return drawn
+        canvas = below(picture, number, scale) if below else picture.copy()
+        if number in track:
+            _draw_box(canvas, track[number] * scale, HIGHEST)
+        return canvas
 
     return draw
 
 
 def followed(objects: np.ndarray, frame: int, box: np.ndarray) -> dict[int, np.ndarray]:
-    """Frame -> the box (4,) of the object that has this `box` in `frame`, as long as its boxes overlap."""
-    places = {frame: box}
+    """Track the object with `box` in `frame` forwards and backwards by IoU. Returns its box (4,) by frame."""
+    track = {frame: box}
     for step in (1, -1):
-        seen = number = frame
-        while abs(number - seen) <= GAP:
+        last_seen = number = frame
+        while abs(number - last_seen) <= GAP:
             number += step
-            there = _at(objects, number)[:, 1:5]
-            overlap = overlaps(places[seen][None], there)[0] if len(there) else np.zeros(1)
-            if overlap.max() >= SAME:
-                places |= dict.fromkeys(range(seen + step, number, step), places[seen])
-                places[number] = there[overlap.argmax()]
-                seen = number
-    return places
+            candidates = _objects_at(objects, number)[:, 1:5]
+            iou = overlaps(track[last_seen][None], candidates)[0] if len(candidates) else np.zeros(1)
+            if iou.max() >= SAME:
+                track |= dict.fromkeys(range(last_seen + step, number, step), track[last_seen])
+                track[number] = candidates[iou.argmax()]
+                last_seen = number
+    return track
 
 
-def _at(objects: np.ndarray, number: int) -> np.ndarray:
-    """The objects of one frame."""
+def _objects_at(objects: np.ndarray, number: int) -> np.ndarray:
+    """Return the objects in one frame."""
     return objects[slice(*np.searchsorted(objects[:, 0], (number, number + 1)).tolist())]
 
 
-def _box(picture: np.ndarray, place: np.ndarray, colour: Colour) -> None:
-    """Draw a box with a dark halo into the picture."""
-    x1, y1, x2, y2 = np.rint(place).astype(int).tolist()
-    for reach, width, line in ((1, 4, HALO), (1, 2, colour)):
-        cv2.rectangle(picture, (x1 - reach, y1 - reach), (x2 + reach, y2 + reach), line, width)
+def _draw_box(image: np.ndarray, box: np.ndarray, colour: Colour) -> None:
+    """Draw a box with a dark halo in place."""
+    x1, y1, x2, y2 = np.rint(box).astype(int).tolist()
+    for margin, width, line in ((1, 4, HALO), (1, 2, colour)):
+        cv2.rectangle(image, (x1 - margin, y1 - margin), (x2 + margin, y2 + margin), line, width)

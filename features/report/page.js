@@ -1,29 +1,29 @@
-// The page can be read without this script. It ties the curves to the films, and finds and sorts videos and rows.
-const FIRST = 12; // videos that are shown before somebody asks for more
+// Optional enhancements: synchronise score curves with previews, and filter and sort videos and table rows.
+const INITIAL_CARDS = 12; // videos shown until the user asks for more
 const at = id => document.getElementById(id);
 const list = at("cards");
 
-// A film has a large button until it plays, then the browser's own controls.
+// Show a large play button until a preview starts, then the browser's native controls.
 document.documentElement.classList.add("live");
-document.querySelectorAll("video").forEach(film => { film.controls = false; });
+document.querySelectorAll("video").forEach(player => { player.controls = false; });
 document.addEventListener("click", event => {
   if (!event.target.matches(".play")) return;
-  const film = event.target.previousElementSibling;
+  const player = event.target.previousElementSibling;
   event.target.remove();
-  film.controls = true;
-  film.focus();
-  film.play();
+  player.controls = true;
+  player.focus();
+  player.play();
 });
 
 if (list) {
   const cards = [...list.children];
 
-  // A slider lies over the curves of each video. It and the film show the same time.
+  // A slider overlays each video's curves and stays in sync with its preview.
   const show = (card, seconds) => {
-    const film = card.querySelector("video");
+    const player = card.querySelector("video");
     card.querySelector("input").value = seconds;
-    film.preload = "auto";
-    film.currentTime = seconds;
+    player.preload = "auto";
+    player.currentTime = seconds;
   };
   list.addEventListener("input", event => show(event.target.closest(".card"), event.target.valueAsNumber));
   list.addEventListener("click", event => {
@@ -37,7 +37,7 @@ if (list) {
     if (slider && !event.target.seeking) slider.value = event.target.currentTime;
   }, true);
 
-  // A link to a moment shows the card of its video at that time.
+  // A link to an event reveals the video's card and seeks to that time.
   document.addEventListener("click", event => {
     const link = event.target.closest("[data-video]");
     const card = link && cards.find(each => each.dataset.name === link.dataset.video);
@@ -48,32 +48,32 @@ if (list) {
     card.scrollIntoView({ block: "center" });
   });
 
-  // The cards come with the highest scores first.
+  // The cards are initially sorted by descending score.
   const order = {
     "": () => 0,
     alarms: (a, b) => b.dataset.alarms - a.dataset.alarms,
     auc: (a, b) => a.dataset.auc - b.dataset.auc,
     name: (a, b) => a.dataset.name.localeCompare(b.dataset.name, undefined, { numeric: true }),
   };
-  let most = FIRST;
+  let limit = INITIAL_CARDS;
   const arrange = () => {
     const words = at("find").value.toLowerCase();
-    const found = cards.filter(card => card.dataset.name.toLowerCase().includes(words)).sort(order[at("sort").value]);
+    const matches = cards.filter(card => card.dataset.name.toLowerCase().includes(words)).sort(order[at("sort").value]);
     cards.forEach(card => { card.hidden = true; });
-    found.slice(0, most).forEach(card => { card.hidden = false; });
-    list.append(...found);
-    at("found").value = `${found.length} of ${cards.length} videos`;
-    at("more").hidden = found.length <= most;
-    at("more").textContent = `Show all ${found.length}`;
+    matches.slice(0, limit).forEach(card => { card.hidden = false; });
+    list.append(...matches);
+    at("found").value = `${matches.length} of ${cards.length} videos`;
+    at("more").hidden = matches.length <= limit;
+    at("more").textContent = `Show all ${matches.length}`;
   };
   at("order").hidden = cards.length < 2;
   at("order").addEventListener("input", arrange);
   at("order").addEventListener("submit", event => event.preventDefault());
-  at("more").addEventListener("click", () => { most = Infinity; arrange(); });
+  at("more").addEventListener("click", () => { limit = Infinity; arrange(); });
   arrange();
 }
 
-// The title of a column sorts its table: first by falling numbers or rising words, then the other way.
+// Clicking a column header sorts the table (numbers descending, text ascending); clicking again reverses the order.
 const content = cell => cell.dataset.value ?? cell.textContent.trim();
 const compare = (a, b) => (a === "") - (b === "") || a - b || a.localeCompare(b, undefined, { numeric: true });
 for (const table of document.querySelectorAll(".sortable")) {
@@ -91,14 +91,14 @@ for (const table of document.querySelectorAll(".sortable")) {
       head.ariaSort = order;
       const sorted = [...body.rows].sort((one, two) => {
         const [a, b] = [one, two].map(row => content(row.cells[column]));
-        return compare(a, b) * (order === "descending" && a !== "" && b !== "" ? -1 : 1); // empty cells stay below
+        return compare(a, b) * (order === "descending" && a !== "" && b !== "" ? -1 : 1); // empty cells sort last
       });
       body.append(...sorted);
     });
   });
 }
 
-// A row is found if it has all the words.
+// A row matches the filter if it contains all the words.
 for (const form of document.querySelectorAll("form.find")) {
   const rows = [...form.parentElement.querySelectorAll("tbody tr")];
   const find = () => {
@@ -112,11 +112,11 @@ for (const form of document.querySelectorAll("form.find")) {
   find();
 }
 
-// A link may lead into a part that is folded.
+// Open any collapsed sections that contain the link target.
 const unfold = () => {
-  let place = at(decodeURIComponent(location.hash.slice(1)));
-  for (let fold = place; fold; fold = fold.parentElement?.closest("details")) fold.open = true;
-  place?.scrollIntoView();
+  let target = at(decodeURIComponent(location.hash.slice(1)));
+  for (let fold = target; fold; fold = fold.parentElement?.closest("details")) fold.open = true;
+  target?.scrollIntoView();
 };
 addEventListener("hashchange", unfold);
 unfold();

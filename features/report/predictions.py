@@ -1,4 +1,4 @@
-"""What is known of a whole video, as arrays in memory; and from it, what is known of each frame."""
+"""A video's detections and predictions as in-memory arrays, with per-frame access for drawing."""
 
 import math
 from collections.abc import Iterator, Mapping
@@ -19,7 +19,7 @@ from features.store.table import Table
 
 
 def class_name(label: float, classes: Mapping[int, str] | None = None) -> str:
-    """The name of a detector's class; "" for a number without one, such as -1. Without `classes` they are COCO's 80.
+    """Return the class name of a label, or "" if it has none (such as -1). Defaults to the 80 COCO classes.
 
     >>> class_name(2.0), class_name(-1.0), class_name(80.0), class_name(2.0, {2: "bicycle"})
     ('car', '', '', 'bicycle')
@@ -30,28 +30,28 @@ def class_name(label: float, classes: Mapping[int, str] | None = None) -> str:
 
 
 def classes_in(boxes: Artifact) -> dict[int, str] | None:
-    """Label -> name, for boxes of a detector that has classes of its own; else None."""
-    noted = boxes.meta["statistics"].get("classes")
-    return None if noted is None else {int(label): str(name) for label, name in noted.items()}
+    """Return the class names by label if the detector has custom classes, otherwise None."""
+    classes = boxes.meta["statistics"].get("classes")
+    return None if classes is None else {int(label): str(name) for label, name in classes.items()}
 
 
 Mark = int | tuple[int, ...]
-MOMENTS = 100  # of a video. Later alarms have the reason of the nearest one
+MOMENTS = 100  # per video; any further alarm takes the reason of the nearest event
 
 
 @dataclass(frozen=True)
 class Verdict:
-    """What a model says of a video.
+    """A model's predictions for a video.
 
-    model      its name
+    model      model name
     fps        scored frames per second
-    scores     (frames,): higher is more abnormal
-    threshold  a steady score above it is an alarm; None if the model has none
-    objects    (n, 6): frame, x1, y1, x2, y2, score; frames rising
-    tracks     int64 (n,): the numbers of the persons that were scored; None if the model does not know them
-    reasons    (n, r): what each reason adds to the score of each object
-    words      the r reasons in words, e.g. `too fast`
-    measures   of the objects; None if the model measures nothing
+    scores     (frames,); higher is more anomalous
+    threshold  smoothed scores above it are alarms; None if the model has none
+    objects    (n, 6): frame, x1, y1, x2, y2, score; sorted by frame
+    tracks     int64 (n,): track IDs of the scored people; None if the model has none
+    reasons    (n, r): contribution of each reason to each object's score
+    words      names of the r reasons, such as `too fast`
+    measures   per-object measurements; None if the model reports none
     """
 
     model: str
@@ -66,29 +66,29 @@ class Verdict:
 
     @cached_property
     def curve(self) -> Curve:
-        """The steady scores, from which alarms are made everywhere."""
+        """The smoothed scores, on which all alarms are based."""
         return Curve(steady(self.scores, self.fps), self.threshold)
 
     @cached_property
     def moments(self) -> list[Unusual]:
-        """The highest moments, the highest first."""
+        """The top events, highest score first."""
         reasons = self.objects[:, 5:] if self.reasons is None else self.reasons
-        found = islice(moments(self.curve.scores, self.fps), MOMENTS)
-        return [described(moment, self.objects, reasons, self.words, self.fps, self.measures) for moment in found]
+        events = islice(moments(self.curve.scores, self.fps), MOMENTS)
+        return [described(event, self.objects, reasons, self.words, self.fps, self.measures) for event in events]
 
     @cached_property
     def alarms(self) -> np.ndarray:
-        """bool (frames,): whether the score is above the threshold."""
+        """Whether each frame's smoothed score is above the threshold, bool (frames,)."""
         return np.asarray(self.curve.scores > (np.inf if self.threshold is None else self.threshold))
 
     def unusual(self, frame: int) -> bool:
-        """Whether a frame belongs to an alarm; in a video without alarms, to the highest moment."""
+        """Return whether a frame is part of an alarm or, in a video without alarms, of the top event."""
         if self.alarms.any():
             return bool(self.alarms[frame])
         return any(_distance(each, frame) == 0 for each in self.moments[:1])
 
     def reason(self, frame: int) -> str:
-        """What is unusual in a frame, in words; "" if nothing is, and for alarms without a reason."""
+        """Describe the anomaly in a frame. Returns "" for normal frames and for alarms without a reason."""
         if not self.unusual(frame):
             return ""
         nearest = min(self.moments, key=lambda each: _distance(each, frame), default=None)
@@ -98,48 +98,48 @@ class Verdict:
         return reason if self.alarms[frame] else ": ".join(filter(None, ("highest score", reason)))
 
     def things(self, frame: int) -> Iterator[Thing]:
-        """The scored objects of a frame. In an unusual moment the picture points to the highest one.
+        """Yield the scored objects of a frame.
 
-        It also points to all others above the threshold.
+        In an anomalous frame, the top object and all others above the threshold are highlighted.
         """
         first, last = np.searchsorted(self.objects[:, 0], (frame, frame + 1)).tolist()
         scores = self.objects[first:last, 5]
-        pointed = scores == np.max(scores, initial=-np.inf)
+        highlighted = scores == np.max(scores, initial=-np.inf)
         if self.threshold is not None:
-            pointed |= scores > self.threshold
-        pointed &= self.unusual(frame)
+            highlighted |= scores > self.threshold
+        highlighted &= self.unusual(frame)
         for row in range(first, last):
             yield Thing(
                 box=self.objects[row, 1:5].tolist(),
                 track=NOBODY if self.tracks is None else int(self.tracks[row]),
                 score=float("nan") if self.measures else float(self.objects[row, 5]),
                 reason=self._reason(row),
-                unusual=bool(pointed[row - first]),
+                unusual=bool(highlighted[row - first]),
             )
 
     def _reason(self, row: int) -> str:
         if self.reasons is None or not self.reasons[row].max(initial=0) > 0:
             return ""
-        # Below the picture stands how much there is. Without an alarm, nobody says that it is too much.
+        # The status bar already shows the measurement. A reason such as "too fast" is only justified by an alarm.
         if self.measures and not (self.threshold is not None and self.objects[row, 5] > self.threshold):
             return ""
         return self.words[int(self.reasons[row].argmax())]
 
 
-def _distance(unusual: Unusual, frame: int) -> int:
-    """How many frames lie between a moment and a frame; 0 inside it."""
-    return max(unusual.moment.first - frame, frame - unusual.moment.last, 0)
+def _distance(event: Unusual, frame: int) -> int:
+    """Return the distance in frames between an event and a frame; 0 inside the event."""
+    return max(event.moment.first - frame, frame - event.moment.last, 0)
 
 
 @dataclass(frozen=True)
 class Facts:
-    """What is known of a video. Everything but the times may be missing.
+    """The detections, poses and predictions of a video. Only `seconds` is required.
 
-    seconds  (frames,): when each frame is shown
-    boxes    the table of found boxes: x1, y1, x2, y2, score, label, origin
-    tracks   int64 (boxes,): the number of each box's object in the video, NOBODY without one
-    classes  label of a box -> name, if the detector has classes of its own
-    numbers  (frames,): the source's number of each frame, shown in place of the time; None if the source has a clock
+    seconds  (frames,): frame timestamps
+    boxes    table of detections: x1, y1, x2, y2, score, label, origin
+    tracks   int64 (boxes,): track ID of each box; NOBODY if untracked
+    classes  class names by label, if the detector has custom classes
+    numbers  (frames,): source frame numbers, shown instead of the time; None if the source has timestamps
     """
 
     seconds: np.ndarray
@@ -151,29 +151,29 @@ class Facts:
     numbers: np.ndarray | None = None
 
     def at(self, frame: int) -> Known:
-        """What is known of a frame."""
-        things, clock = self.things(frame), clock_text(float(self.seconds[frame]))
+        """Return the information to draw on a frame."""
+        detections, clock = self.things(frame), clock_text(float(self.seconds[frame]))
         if self.numbers is not None:
             clock = f"frame {self.numbers[frame]:,}"
         if self.verdict is None:
-            return Known(things, clock)
-        reason, told = self.verdict.reason(frame), self.verdict.measures is not None
-        return Known(things, clock, self.verdict.model, self.verdict.curve, frame, reason, told)
+            return Known(detections, clock)
+        reason, measured = self.verdict.reason(frame), self.verdict.measures is not None
+        return Known(detections, clock, self.verdict.model, self.verdict.curve, frame, reason, measured)
 
     def things(self, frame: int) -> list[Thing]:
-        """The objects and persons of a frame. What boxes, poses and scores say of the same one is put together."""
+        """Return the detections of a frame, merging boxes, poses and scores that belong to the same object."""
         scored = self.verdict.things(frame) if self.verdict else ()
-        found: list[Thing] = []
-        places: dict[Mark, int] = {}
-        for thing in (*self._boxes(frame), *self._people(frame), *scored):
-            marks = _marks(thing)
-            place = next((places[mark] for mark in marks if mark in places), len(found))
-            if place == len(found):
-                found.append(thing)
+        merged: list[Thing] = []
+        indices: dict[Mark, int] = {}
+        for detection in (*self._boxes(frame), *self._people(frame), *scored):
+            keys = _match_keys(detection)
+            index = next((indices[key] for key in keys if key in indices), len(merged))
+            if index == len(merged):
+                merged.append(detection)
             else:
-                found[place] = joined(found[place], thing)
-            places |= dict.fromkeys(marks, place)
-        return found
+                merged[index] = joined(merged[index], detection)
+            indices |= dict.fromkeys(keys, index)
+        return merged
 
     def _boxes(self, frame: int) -> Iterator[Thing]:
         if self.boxes is None:
@@ -190,14 +190,14 @@ class Facts:
             yield Thing(corners, self.people.keypoints[row], track=int(self.people.ids[row]))
 
 
-def _marks(thing: Thing) -> list[Mark]:
-    """What all records of one thing have in common: its track, and its box in whole pixels."""
-    track: list[Mark] = [thing.track] if thing.track != NOBODY else []
-    return track if thing.box is None else [*track, tuple(round(side) for side in thing.box)]
+def _match_keys(detection: Thing) -> list[Mark]:
+    """Return the keys that identify a detection across sources: its track ID, and its box in whole pixels."""
+    track: list[Mark] = [detection.track] if detection.track != NOBODY else []
+    return track if detection.box is None else [*track, tuple(round(side) for side in detection.box)]
 
 
 def joined(one: Thing, other: Thing) -> Thing:
-    """What two records say of a thing. Where they differ, the first one counts."""
+    """Merge two records of the same detection. The first takes precedence where both have a value."""
     return Thing(
         box=other.box if one.box is None else one.box,
         joints=other.joints if one.joints is None else one.joints,
@@ -210,7 +210,7 @@ def joined(one: Thing, other: Thing) -> Thing:
 
 
 def clock_text(seconds: float) -> str:
-    """Seconds as a clock shows them.
+    """Format seconds as `m:ss.t` or `h:mm:ss.t`.
 
     >>> clock_text(14.26), clock_text(3725.0)
     ('0:14.2', '1:02:05.0')

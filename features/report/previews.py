@@ -1,7 +1,6 @@
-"""Small films for the page: some frames of a video, with what a model saw drawn on them.
+"""Preview clips for the report: small MP4 files with model output drawn on the frames.
 
-They lie in a folder beside the page. Their names say what they show, so a film that is there is never made again.
-`Footage` has the frames of a video for all who draw on them.
+Previews are cached in a folder next to the page and named by a digest of their content, so each is encoded only once.
 """
 
 import os
@@ -32,15 +31,15 @@ from features.video.reading import LIMITS, read_chosen
 from features.video.sampling import Sampling, frame_size, sampled_frames
 
 PLAIN = (232, 234, 237)
-TALLEST = 4  # times the width: H.264 has a largest size, and nobody looks at a film like a ribbon
+TALLEST = 4  # maximum height / width: H.264 limits the frame size, and very narrow previews are useless
 
 
 @dataclass(frozen=True)
 class Footage:
-    """The frames of a video that its features were computed from. They are decoded again: the store holds none.
-    Several `threads` may do it.
+    """The sampled frames of a video from which its features were computed.
 
-    A recording has no pictures (its index has the reader `none`). It gives plain frames of the recorded size.
+    Frames are decoded again from the source, on `threads` threads. A source without images (its index has the reader
+    `none`) yields blank frames of the recorded size.
     """
 
     path: Path
@@ -50,17 +49,17 @@ class Footage:
 
     @cached_property
     def sampled(self) -> np.ndarray:
-        """int64 (count,): the numbers of the sampled frames in the video."""
+        """The indices of the sampled frames in the video, int64 (count,)."""
         return sampled_frames(self.index, self.sampling)
 
     @property
     def source_numbers(self) -> np.ndarray:
-        """int64 (count,): the same as users count them, including frames that are missing in the source."""
+        """The frame numbers shown to users, int64 (count,). They count frames that are missing from the source."""
         return np.asarray(self.index.whole[self.sampled])
 
     @property
     def count(self) -> int:
-        """How many frames were sampled."""
+        """The number of sampled frames."""
         return len(self.sampled)
 
     @property
@@ -70,25 +69,25 @@ class Footage:
 
     @cached_property
     def times(self) -> np.ndarray:
-        """float64 (count,): when each sampled frame is shown, in seconds."""
+        """The timestamps of the sampled frames in seconds, float64 (count,)."""
         return np.take(self.index.seconds, self.sampled)
 
     @cached_property
     def played(self) -> np.ndarray:
-        """The same without gaps: a film does not show them."""
+        """The timestamps with recording gaps removed, as played in a preview."""
         return without_gaps(self.times)
 
     def size(self, width: int | None = None) -> tuple[int, int]:
-        """Height and width of the sampled frames; scaled down to `width` pixels if they are wider, or far too tall."""
-        height, own, _ = frame_size(self.index, self.sampling)
-        if width is None or (own <= width and height <= TALLEST * width):
-            return height, own
-        if height > TALLEST * own:
-            return TALLEST * width, max(1, round(TALLEST * width * own / height))
-        return max(1, round(height * width / own)), width
+        """Return the frames' height and width, scaled down to fit `width` and the maximum aspect ratio."""
+        height, full_width, _ = frame_size(self.index, self.sampling)
+        if width is None or (full_width <= width and height <= TALLEST * width):
+            return height, full_width
+        if height > TALLEST * full_width:
+            return TALLEST * width, max(1, round(TALLEST * width * full_width / height))
+        return max(1, round(height * width / full_width)), width
 
     def frames(self, numbers: Sequence[int], width: int | None = None) -> Iterator[np.ndarray]:
-        """uint8 (h, w, 3) RGB: these sampled frames, numbers rising, in the size that `size` says."""
+        """Yield the sampled frames with these ascending indices as RGB uint8 (h, w, 3), resized as by `size`."""
         size = self.size(width)
         if self.index.reader == "none":
             return (np.full((*size, 3), PLAIN, np.uint8) for _ in numbers)
@@ -97,25 +96,23 @@ class Footage:
         return read_chosen(self.path, self.index, chosen, size, quick=width is not None, limits=limits)
 
 
-# The films.
-
-WIDTH = 400  # pixels: a card is about as wide
-QUALITY = 30  # of H.264; 0 is lossless, 51 the worst
+WIDTH = 400  # pixels; about the width of a card
+QUALITY = 30  # H.264 constant rate factor: 0 is lossless, 51 is the worst
 JPEG_QUALITY = 75
-KEYED = 5  # the fewest pictures from one key frame to the next
-TICKS = 1000  # of the clock of a film, in a second
-EMBEDDED_BYTES = 30_000_000  # of all films together; if they are larger, the page refers to them
+KEYED = 5  # minimum number of frames between keyframes
+TICKS = 1000  # time base of a preview, in ticks per second
+EMBEDDED_BYTES = 30_000_000  # total size above which media files are linked instead of embedded
 
 
 @dataclass(frozen=True)
 class Take:
-    """A film to make. Frame numbers are those of the sampled frames of a video.
+    """The specification of a preview. Frame numbers are indices of sampled frames.
 
-    name     of its files: a digest of all that it shows
-    numbers  the frames that it shows, rising; a single one gives a picture only
-    poster   the one of them that stands for the film until it plays
-    drawing  gives the function that draws on the frames; called only if the film is made
-    panels   pictures that it makes of each frame, one below the other
+    name     file stem: a digest of the content
+    numbers  frames to show, ascending; a single frame gives only a poster image
+    poster   frame to use as the poster image
+    drawing  factory for the overlay; called only if the preview is not cached
+    panels   number of vertically stacked images that the overlay produces per frame
     """
 
     name: str
@@ -126,79 +123,79 @@ class Take:
 
 
 def shoot(footage: Footage, takes: Sequence[Take], folder: Path) -> list[Film]:
-    """The films of one video. Those that the folder lacks are made; for that the video is decoded once.
+    """Return the previews of one video, encoding those missing from `folder` in a single decoding pass.
 
-    Raises SourceError if the video cannot be read. Then nothing is left in the folder.
+    Raises SourceError if the video cannot be read. No partial files are left behind.
     """
-    if missing := [take for take in takes if not _is_there(folder / f"{take.name}.mp4")]:
-        _make(footage, missing, folder)
-    return [_film(footage, take, folder.name) for take in takes]
+    if missing := [spec for spec in takes if not _touch_cached(folder / f"{spec.name}.mp4")]:
+        _encode_previews(footage, missing, folder)
+    return [_preview_record(footage, spec, folder.name) for spec in takes]
 
 
-def _is_there(film: Path) -> bool:
-    """True if a film is there, with its picture. It counts as new again, so that no other run removes it."""
-    for path in (film, film.with_suffix(".jpg")):
-        with suppress(OSError):  # a single picture has no film; or it is a colleague's
+def _touch_cached(clip: Path) -> bool:
+    """Return whether a preview is cached, and update its mtime so that concurrent runs do not delete it."""
+    for path in (clip, clip.with_suffix(".jpg")):
+        with suppress(OSError):  # a poster may have no clip, or the file may belong to another user
             os.utime(path)
-    return film.with_suffix(".jpg").exists()
+    return clip.with_suffix(".jpg").exists()
 
 
-def _film(footage: Footage, take: Take, folder: str) -> Film:
-    first, last = footage.played[take.numbers[0]], footage.played[take.numbers[-1]]
-    path = f"{folder}/{take.name}"
-    mp4 = f"{path}.mp4" if len(take.numbers) > 1 else ""
-    lasts, start = float(last - first) + 1 / footage.fps, float(footage.played[take.poster] - first)
+def _preview_record(footage: Footage, spec: Take, folder: str) -> Film:
+    first, last = footage.played[spec.numbers[0]], footage.played[spec.numbers[-1]]
+    path = f"{folder}/{spec.name}"
+    mp4 = f"{path}.mp4" if len(spec.numbers) > 1 else ""
+    duration, start = float(last - first) + 1 / footage.fps, float(footage.played[spec.poster] - first)
     height, width = footage.size(WIDTH)
-    return Film(mp4, f"{path}.jpg", take.panels * height, width, lasts, start)
+    return Film(mp4, f"{path}.jpg", spec.panels * height, width, duration, start)
 
 
-def _make(footage: Footage, takes: Sequence[Take], folder: Path) -> None:
-    """Make films in one pass over the video. Raises SourceError if it cannot be read, or if it makes no film."""
+def _encode_previews(footage: Footage, specs: Sequence[Take], folder: Path) -> None:
+    """Encode previews in one pass over the video. Raises SourceError if decoding or encoding fails."""
     import av
 
-    numbers = sorted(set().union(*(take.numbers for take in takes)))
+    numbers = sorted(set().union(*(spec.numbers for spec in specs)))
     try:
         with ExitStack() as stack:
-            reels = [stack.enter_context(_reel(folder, take, footage)) for take in takes]
+            writers = [stack.enter_context(_preview_writer(folder, spec, footage)) for spec in specs]
             for number, frame in zip(numbers, footage.frames(numbers, WIDTH), strict=True):
-                for reel in reels:
-                    reel(number, frame)
+                for writer in writers:
+                    writer(number, frame)
     except (av.FFmpegError, cv2.error) as error:
-        raise SourceError(f"{footage.path}: no film can be made of it ({error_text(error)})") from error
+        raise SourceError(f"{footage.path}: cannot create a preview ({error_text(error)})") from error
 
 
 @contextmanager
-def _reel(folder: Path, take: Take, footage: Footage) -> Iterator[Callable[[int, np.ndarray], None]]:
-    """A function that takes all frames of a video with their numbers. It draws on those of one film and writes them."""
+def _preview_writer(folder: Path, spec: Take, footage: Footage) -> Iterator[Callable[[int, np.ndarray], None]]:
+    """Yield a function that receives every (number, frame), and draws and writes those that belong to one preview."""
     height, width = footage.size(WIDTH)
-    draw, shown, scale = take.drawing(), set(take.numbers), width / footage.size()[1]
-    times = footage.played - footage.played[take.numbers[0]]
-    rate = len(take.numbers) / (times[take.numbers[-1]] or 1)
-    path, poster = folder / f"{take.name}.mp4", b""
-    with _encoder(path, take.panels * height, width, rate) if len(shown) > 1 else nullcontext() as encode:
+    draw, shown, scale = spec.drawing(), set(spec.numbers), width / footage.size()[1]
+    times = footage.played - footage.played[spec.numbers[0]]
+    rate = len(spec.numbers) / (times[spec.numbers[-1]] or 1)
+    path, poster = folder / f"{spec.name}.mp4", b""
+    with _encoder(path, spec.panels * height, width, rate) if len(shown) > 1 else nullcontext() as encode:
 
         def add(number: int, frame: np.ndarray) -> None:
             nonlocal poster
             if number not in shown:
                 return
-            picture = draw(frame, number, scale)
+            image = draw(frame, number, scale)
             if encode:
-                encode(float(times[number]), picture)
-            if number == take.poster:
+                encode(float(times[number]), image)
+            if number == spec.poster:
                 quality = [cv2.IMWRITE_JPEG_QUALITY, JPEG_QUALITY]
-                poster = cv2.imencode(".jpg", picture[..., ::-1], quality)[1].tobytes()
+                poster = cv2.imencode(".jpg", image[..., ::-1], quality)[1].tobytes()
 
         yield add
-    # The picture comes last: if it is there, the film is whole.
+    # Write the poster last, so that its presence implies a complete preview.
     with written(path.with_suffix(".jpg")) as partial:
         partial.write_bytes(poster)
 
 
 @contextmanager
 def _encoder(path: Path, height: int, width: int, rate: float) -> Iterator[Callable[[float, np.ndarray], None]]:
-    """A function that writes pictures uint8 (height, width, 3) RGB into an MP4 file, each with its time in seconds.
+    """Yield a function that appends an RGB frame, uint8 (height, width, 3), to an MP4 file at a time in seconds.
 
-    About `rate` pictures come in a second. There is a key frame every second, so that players can jump to any time.
+    `rate` is the approximate frame rate. One keyframe per second lets players seek to any time.
     """
     import av
 
@@ -208,17 +205,17 @@ def _encoder(path: Path, height: int, width: int, rate: float) -> Iterator[Calla
         stream.height, stream.width = height + height % 2, width + width % 2  # 4:2:0 needs even sides
         stream.pix_fmt = "yuv420p"
         stream.codec_context.time_base = Fraction(1, TICKS)
-        stream.codec_context.thread_count = 1  # the bytes depend on the number of threads
+        stream.codec_context.thread_count = 1  # the output bytes depend on the thread count
         stream.options = {"crf": str(QUALITY), "preset": "veryfast", "bf": "0", "g": str(max(KEYED, rate))}
 
         last = -1
 
-        def encode(seconds: float, picture: np.ndarray) -> None:
+        def encode(seconds: float, image: np.ndarray) -> None:
             nonlocal last
-            if round(seconds * TICKS) <= last:  # a sampled frame may come twice
+            if round(seconds * TICKS) <= last:  # sampling may repeat a frame
                 return
             last = round(seconds * TICKS)
-            even = np.pad(picture, ((0, height % 2), (0, width % 2), (0, 0)), mode="edge")
+            even = np.pad(image, ((0, height % 2), (0, width % 2), (0, 0)), mode="edge")
             frame = av.VideoFrame.from_ndarray(np.ascontiguousarray(even), format="rgb24")
             frame.pts, frame.time_base = last, Fraction(1, TICKS)
             file.mux(stream.encode(frame))
@@ -228,46 +225,43 @@ def _encoder(path: Path, height: int, width: int, rate: float) -> Iterator[Calla
 
 
 def embedded(folder: Path, paths: Collection[str]) -> dict[str, bytes]:
-    """Path -> content of these files of the folder, to be part of the page; nothing if they are large together."""
+    """Read media files for embedding in the page, by path. Returns nothing if their total size is too large."""
     files = {path: folder / Path(path).name for path in paths}
-    whole = sum(file.stat().st_size for file in files.values())
-    return {path: file.read_bytes() for path, file in files.items()} if whole <= EMBEDDED_BYTES else {}
+    total_bytes = sum(file.stat().st_size for file in files.values())
+    return {path: file.read_bytes() for path, file in files.items()} if total_bytes <= EMBEDDED_BYTES else {}
 
 
 def remove_others(folder: Path, paths: Collection[str]) -> None:
-    """Delete the films and pictures of earlier pages from the folder: all that are not among these files.
+    """Delete the previews and images in the folder that are not in `paths`.
 
-    Those of the last day stay. Another run may be making its page of them.
+    Files from the last day are kept, because a concurrent run may be using them.
     """
     used = {Path(path).name for path in paths}
     for entry in folder.iterdir() if folder.exists() else ():
         if re.fullmatch(r"[0-9a-f]{32}\.(mp4|jpg)", entry.name) and entry.name not in used:
-            with suppress(OSError):  # another run was faster; or it is a colleague's
+            with suppress(OSError):  # another run deleted it first, or it belongs to another user
                 if time.time() - entry.stat().st_mtime > LEFT_SECONDS:
                     entry.unlink()
 
 
-# The persons that a model scores: how films draw them, and when each of them scored how high.
-
-
 @dataclass(frozen=True)
 class ScoredPersons:
-    """The persons of all videos, as one model scored them. `source` is always the sha256 of a video."""
+    """One model's per-person scores for all videos. `source` is the sha256 of a video."""
 
     scores: Scores
 
     @cached_property
     def scale(self) -> tuple[float, float]:
-        """The scores at the lowest and at the highest colour, for all videos."""
+        """The score range of the colour map, shared by all videos."""
         return score_scale(self.scores.object_scores())
 
     def drawing(self, source: str, found: People) -> Draw:
-        """Draws the people of a video in the colours of their scores."""
+        """Return an overlay of a video's skeletons, coloured by score."""
         values = person_scores(found, self.scores.objects(source), self.scores.ids(source))
         return skeletons(found, values, self.scale)
 
     def timelines(self, source: str) -> list[Timeline]:
-        """The scores of each person of a video who has an id."""
+        """Return the score timeline of each tracked person in a video."""
         objects, ids = self.scores.objects(source), self.scores.ids(source)
         order = np.lexsort((objects[:, 0], ids))
         order = order[ids[order] != NOBODY]

@@ -1,4 +1,4 @@
-"""What the figures say: tables, each model against the best baseline and over its seeds, and the headline."""
+"""Result tables, comparisons with the best baseline, means over seeds, and the headline sentence."""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -14,17 +14,17 @@ from features.report.data import ModelInfo, ReportData
 from features.utils.formatting import count, percent
 
 AnyRow = TypeVar("AnyRow", Row, Place)
-# Models whose curves are drawn, beside the best baseline: more would hide each other.
+# Number of models plotted in addition to the best baseline; more curves would hide each other.
 MOST_CURVES = 2
 BEST_BASELINES = 3  # in the short table
 
 
 @dataclass(frozen=True)
 class Table(Generic[AnyRow]):
-    """Rows of systems that were judged alike, best first.
+    """Rows of scorers that were evaluated in the same way, best first.
 
-    compared  all rows that were judged alike: a model has to beat the best baseline among them
-    families  system -> its family, if the rows are means over seeds
+    compared  all comparable rows; a model has to beat the best baseline among them
+    families  seed family by scorer name, if the rows are means over seeds
     """
 
     rows: Sequence[AnyRow]
@@ -33,7 +33,7 @@ class Table(Generic[AnyRow]):
     families: Mapping[str, "Family"] = field(default_factory=dict)
 
     def short_of(self, row: AnyRow, metric: Metric) -> str:
-        """The best baseline by this metric if a model does not beat it, else ""."""
+        """Return the name of the best baseline on this metric if the model does not beat it, otherwise ""."""
         rival = best_baseline(self.compared, metric) if row.role == "model" and metric.compared else None
         value = value_of(row, metric)
         if rival is None or value is None or better(value, value_of(rival, metric) or 0.0, metric):
@@ -41,27 +41,30 @@ class Table(Generic[AnyRow]):
         return rival.system
 
     def verdict(self, row: AnyRow) -> tuple[bool | None, str]:
-        """Whether a model beats the best baseline, and in words by how much; what oracles reach stands beside it."""
-        beats, words = judge(row, best_baseline(self.compared, HEADLINE))
-        return beats, words + _within(row, self.compared)
+        """Return whether a model beats the best baseline, and a description that includes the oracle bound."""
+        beats, description = judge(row, best_baseline(self.compared, HEADLINE))
+        return beats, description + _oracle_note(row, self.compared)
 
 
 @dataclass(frozen=True)
 class Family:
-    """The rows of models that differ by their seed alone, under one protocol. Most families have one member."""
+    """The rows of models that differ only in their seed, under one protocol. Most families have one member."""
 
     members: tuple[Row, ...]
 
     @property
     def name(self) -> str:
-        """The members' common name: without a number, or "seed" and a number, at the end."""
+        """The members' common name, without a trailing number or "seed" suffix."""
         names = [member.system for member in self.members]
         stems = {re.sub(r"[\W_]*(seed)?[\W_]*\d*$", "", name, flags=re.IGNORECASE) for name in names}
         return names[0] if len(names) == 1 or len(stems) > 1 else stems.pop() or names[0]
 
     @cached_property
     def mean(self) -> Row:
-        """The first member's row with the means of all members. A figure that one member lacks has no mean."""
+        """The first member's row with metrics averaged over all members.
+
+        A metric is undefined if any member lacks it.
+        """
         keys = dict.fromkeys(key for member in self.members for key in member.metrics)
         return replace(self.members[0], metrics={key: self._mean(key) for key in keys}, notes=())
 
@@ -72,51 +75,53 @@ class Family:
         return Figure(None, next(filter(None, reasons), ""))
 
     def values(self, key: str) -> list[float]:
-        """A figure of all members; empty if one member lacks it."""
-        found = [member.metrics.get(key, Figure()).value for member in self.members]
-        known = [value for value in found if value is not None]
-        return known if len(known) == len(found) else []
+        """Return a metric's value for each member, or an empty list if any member lacks it."""
+        values = [member.metrics.get(key, Figure()).value for member in self.members]
+        defined = [value for value in values if value is not None]
+        return defined if len(defined) == len(values) else []
 
     @property
     def spreads(self) -> dict[str, float]:
-        """Metric's key -> sample standard deviation over the members, of the figures that all members have."""
-        several = {key: self.values(key) for key in self.mean.metrics}
-        return {key: stdev(values) for key, values in several.items() if len(values) > 1}
+        """The sample standard deviation over the members, for each metric that all of them have."""
+        by_metric = {key: self.values(key) for key in self.mean.metrics}
+        return {key: stdev(values) for key, values in by_metric.items() if len(values) > 1}
 
 
 def families(rows: Sequence[Row], models: Sequence[ModelInfo]) -> list[Family]:
-    """The models among the rows of one protocol. A family stands in the place of its first member."""
+    """Group the model rows of one protocol into seed families, in order of first appearance."""
     family_of = {model.name: model.family for model in models}
-    found: dict[str, list[Row]] = {}
+    groups: dict[str, list[Row]] = {}
     for row in rows:
         if row.role == "model":
-            found.setdefault(family_of.get(row.system) or f"name {row.system}", []).append(row)
-    return [Family(tuple(members)) for members in found.values()]
+            groups.setdefault(family_of.get(row.system) or f"name {row.system}", []).append(row)
+    return [Family(tuple(members)) for members in groups.values()]
 
 
 def by_protocol(evaluation: Evaluation) -> list[tuple[ProtocolInfo, list[Row]]]:
-    """The protocols that have rows, with their rows."""
-    found = [(each, [row for row in evaluation.rows if row.protocol == each.name]) for each in evaluation.protocols]
-    return [(protocol, rows) for protocol, rows in found if rows]
+    """Return each protocol that has rows, with its rows."""
+    groups = [(each, [row for row in evaluation.rows if row.protocol == each.name]) for each in evaluation.protocols]
+    return [(protocol, rows) for protocol, rows in groups if rows]
 
 
 def headline_rows(evaluation: Evaluation) -> list[Row]:
-    """The rows of the first protocol that has any: the headline speaks of them."""
+    """Return the rows of the first non-empty protocol, which the headline reports."""
     return next((rows for _, rows in by_protocol(evaluation)), [])
 
 
 def tables(data: ReportData) -> list[Table[Row]]:
-    """One table for each protocol. Notes on the whole evaluation stand beside each model."""
-    whole = (*data.evaluation.notes, *data.evaluation.warnings)
-    made = []
+    """Build one table per protocol. Notes on the whole evaluation are attached to each model's row."""
+    general_notes = (*data.evaluation.notes, *data.evaluation.warnings)
+    result = []
     for protocol, rows in by_protocol(data.evaluation):
-        noted = [replace(row, notes=(*row.notes, *whole)) if row.role == "model" else row for row in rows]
-        made.append(Table(best_first(noted), rows, protocol))
-    return made
+        annotated_rows = [
+            replace(row, notes=(*row.notes, *general_notes)) if row.role == "model" else row for row in rows
+        ]
+        result.append(Table(best_first(annotated_rows), rows, protocol))
+    return result
 
 
 def short_table(data: ReportData) -> Table[Row] | None:
-    """The models and the best baselines under the first protocol; None without figures."""
+    """Build the summary table of models and best baselines under the first protocol; None without results."""
     for table in tables(data)[:1]:
         best = [row for row in table.rows if row.role == "baseline"][:BEST_BASELINES]
         return replace(table, rows=[replace(row, notes=()) for row in table.rows if row.role == "model" or row in best])
@@ -124,40 +129,40 @@ def short_table(data: ReportData) -> Table[Row] | None:
 
 
 def seed_tables(data: ReportData) -> list[Table[Row]]:
-    """The same over seeds: a row of means for each family of several models."""
-    made = []
+    """Build one table per protocol with a row of means for each family that has several seeds."""
+    result = []
     for protocol, rows in by_protocol(data.evaluation):
-        several = {each.mean.system: each for each in families(rows, data.models) if len(each.members) > 1}
-        if several:
-            made.append(Table(best_first([each.mean for each in several.values()]), rows, protocol, several))
-    return made
+        multi_seed = {each.mean.system: each for each in families(rows, data.models) if len(each.members) > 1}
+        if multi_seed:
+            result.append(Table(best_first([each.mean for each in multi_seed.values()]), rows, protocol, multi_seed))
+    return result
 
 
 def place_table(evaluation: Evaluation) -> Table[Place]:
-    """Systems that score objects, models before baselines, with the figures of `PLACES`."""
-    ordered = sorted(evaluation.places, key=lambda place: (place.role != "model", _rank(place, PLACES[0])))
+    """Build the table of localisation metrics, with models before baselines."""
+    ordered = sorted(evaluation.places, key=lambda row: (row.role != "model", _rank(row, PLACES[0])))
     return Table(ordered, evaluation.places)
 
 
 def class_rows(evaluation: Evaluation) -> list[Row]:
-    """The rows with figures for each class of anomaly, under the first protocol that has any; models first."""
-    return _of_one_protocol([row for row in evaluation.rows if row.classes])
+    """Return the rows with per-class metrics under the first protocol that has any, models first."""
+    return _first_protocol_rows([row for row in evaluation.rows if row.classes])
 
 
 def camera_rows(evaluation: Evaluation) -> list[Row]:
-    """The rows with figures for each camera, in the same way."""
-    return _of_one_protocol([row for row in evaluation.rows if row.cameras])
+    """Return the rows with per-camera metrics under the first protocol that has any, models first."""
+    return _first_protocol_rows([row for row in evaluation.rows if row.cameras])
 
 
-def _of_one_protocol(rows: Sequence[Row]) -> list[Row]:
-    """Those under the protocol of the first row: models first, then the best first."""
+def _first_protocol_rows(rows: Sequence[Row]) -> list[Row]:
+    """Keep the rows that share the first row's protocol. Sorts models first, then by descending micro AUC."""
     return sorted(
         best_first([row for row in rows if row.protocol == rows[0].protocol]), key=lambda row: row.role != "model"
     )
 
 
 def best_first(rows: Sequence[Row]) -> list[Row]:
-    """The rows by falling micro AUC, those without one last."""
+    """Sort rows by descending micro AUC, with undefined values last."""
     return sorted(rows, key=_rank)
 
 
@@ -167,48 +172,52 @@ def _rank(row: Row | Place, metric: Metric = HEADLINE) -> float:
 
 
 def best_baseline(rows: Sequence[AnyRow], metric: Metric) -> AnyRow | None:
-    """The baseline with the best value of a metric, the first of equals; None if no baseline has a value."""
-    known = [(value, row) for row in rows if row.role == "baseline" and (value := value_of(row, metric)) is not None]
+    """Return the best baseline on a metric (the first in a tie), or None if no baseline has a value."""
+    candidates = [
+        (value, row) for row in rows if row.role == "baseline" and (value := value_of(row, metric)) is not None
+    ]
     choose = max if metric.more_is_better else min
-    return choose(known, key=lambda pair: pair[0])[1] if known else None
+    return choose(candidates, key=lambda pair: pair[0])[1] if candidates else None
 
 
 def judge(row: Row | Place, baseline: Row | Place | None) -> tuple[bool | None, str]:
-    """Whether a model's micro AUC beats the best baseline's, and the verdict in words. None: nobody can tell."""
+    """Return whether a model's micro AUC beats the baseline's (None if undecidable), and a description."""
     value = value_of(row, HEADLINE)
     if value is None:
-        return None, f"cannot be judged: its micro AUC is undefined{_why(row)}"
+        return None, f"cannot be compared: its micro AUC is undefined{_undefined_reason(row)}"
     if baseline is None:
-        return None, "no baseline to judge it by"
-    bar = value_of(baseline, HEADLINE) or 0.0
-    if value > bar:
-        return True, f"{100 * (value - bar):+.2f} points over {baseline.system}"
-    return False, f"has shown nothing beyond {baseline.system} ({percent(bar)})"
+        return None, "no baseline to compare with"
+    baseline_value = value_of(baseline, HEADLINE) or 0.0
+    if value > baseline_value:
+        return True, f"{100 * (value - baseline_value):+.2f} points over {baseline.system}"
+    return False, f"does not beat {baseline.system} ({percent(baseline_value)})"
 
 
-def _within(row: Row | Place, compared: Sequence[Row | Place]) -> str:
-    """The lowest oracle that a model does not exceed, in words; "" if it exceeds them all."""
+def _oracle_note(row: Row | Place, compared: Sequence[Row | Place]) -> str:
+    """Describe the weakest oracle that the model does not beat; "" if it beats them all."""
     value = value_of(row, HEADLINE)
     bounds = [(value_of(each, HEADLINE), each.system) for each in compared if each.role == "oracle"]
-    over = sorted((bar, name) for bar, name in bounds if bar is not None and value is not None and bar >= value)
-    return f"; within what {over[0][1]} gives ({percent(over[0][0])})" if over else ""
+    unbeaten = sorted(
+        (bound, name) for bound, name in bounds if bound is not None and value is not None and bound >= value
+    )
+    return f"; does not exceed the oracle {unbeaten[0][1]} ({percent(unbeaten[0][0])})" if unbeaten else ""
 
 
 def beaten(data: ReportData) -> bool:
-    """Whether no model beats the best baseline under the first protocol; of several seeds, their mean counts."""
+    """Return whether no model beats the best baseline under the first protocol. Seeds are averaged."""
     rows = headline_rows(data.evaluation)
     baseline = best_baseline(rows, HEADLINE)
-    judged = [judge(family.mean, baseline)[0] for family in families(rows, data.models)]
-    return False in judged and True not in judged
+    outcomes = [judge(family.mean, baseline)[0] for family in families(rows, data.models)]
+    return False in outcomes and True not in outcomes
 
 
 def ranked_families(evaluation: Evaluation, models: Sequence[ModelInfo]) -> list[Family]:
-    """The models under the first protocol, best mean micro AUC first."""
+    """Return the seed families under the first protocol, by descending mean micro AUC."""
     return sorted(families(headline_rows(evaluation), models), key=lambda family: _rank(family.mean))
 
 
 def curves_to_show(evaluation: Evaluation, models: Sequence[ModelInfo]) -> list[str]:
-    """The systems whose curves are drawn: the first model of the config, the best other model, the best baseline."""
+    """Return the scorers to plot: the config's first model, the best other model and the best baseline."""
     names = [model.name for model in models]
     best = [family.mean.system for family in ranked_families(evaluation, models)] or names
     baseline = best_baseline(headline_rows(evaluation), HEADLINE)
@@ -216,29 +225,30 @@ def curves_to_show(evaluation: Evaluation, models: Sequence[ModelInfo]) -> list[
 
 
 def unjudged(data: ReportData) -> tuple[str, str] | None:
-    """Why there are no figures though videos were scored, and what to do about it; None if there are figures."""
+    """Return the reason and remedy if videos were scored but not evaluated, otherwise None."""
     if not data.videos or not data.scorers or data.evaluation.rows:
         return None
     if any(video.labels is not None for video in data.videos):
-        return "no protocol of the config can judge these scores", "add the protocol raw"
+        return "none of the configured protocols applies to these scores", "add the protocol raw"
     return "no test video has labels", data.labelling
 
 
 def headline(data: ReportData) -> str:
-    """The result in one sentence, with the protocol that it holds under."""
+    """Summarise the result and its protocol in one sentence."""
     if not data.videos:
-        why = "could be used: the failures below say why" if data.failures else "is in this data set"
-        return f"No test video {why}."
+        if data.failures:
+            return "No test video could be used; see the failures below."
+        return "This dataset has no test videos."
     if not data.evaluation.rows:
         videos = count(len(data.videos), "video")
         if reason := unjudged(data):
-            return f"{videos} scored by {', '.join(data.scorers)}; there are no figures, because {reason[0]}."
-        return f"Features of {videos} were made; nothing was scored."
+            return f"{videos} scored by {', '.join(data.scorers)}; there are no metrics because {reason[0]}."
+        return f"Features were extracted from {videos}; nothing was scored."
     protocol, rows = by_protocol(data.evaluation)[0]
     baseline = best_baseline(rows, HEADLINE)
     ranked = ranked_families(data.evaluation, data.models)
     if ranked and value_of(ranked[0].mean, HEADLINE) is not None:
-        return _of_model(ranked, baseline, [*data.models, *data.baselines], protocol.name)
+        return _model_headline(ranked, baseline, [*data.models, *data.baselines], protocol.name)
     if baseline is not None:
         value = percent(value_of(baseline, HEADLINE) or 0.0)
         name = _with_untrained(baseline.system, data.baselines)
@@ -246,11 +256,13 @@ def headline(data: ReportData) -> str:
             f"No model was scored; {name}, which needs no training, has a micro AUC of {value} % under the "
             f"protocol “{protocol.name}”."
         )
-    return f"The micro AUC under the protocol “{protocol.name}” is undefined for every scorer{_why(rows[0])}."
+    return (
+        f"The micro AUC under the protocol “{protocol.name}” is undefined for every scorer{_undefined_reason(rows[0])}."
+    )
 
 
 def figure_in_words(data: ReportData, label: str = "") -> str:
-    """The AUC of a model (by default the first) and of the best baseline in one line; "" if the model has none."""
+    """Summarise the AUC of a model (default: the first) and the best baseline in one line; "" if it has no AUC."""
     wanted = [label] if label else data.scorers[:1]
     rows = headline_rows(data.evaluation)
     model = next((row for row in rows if row.role == "model" and row.system in wanted), None)
@@ -258,45 +270,45 @@ def figure_in_words(data: ReportData, label: str = "") -> str:
     if model is None or value is None:
         return ""
     baseline = best_baseline(rows, HEADLINE)
-    bar = (value_of(baseline, HEADLINE) or 0.0) if baseline else 0.0
-    digits = 1 if f"{100 * value:.1f}" != f"{100 * bar:.1f}" else 2
-    said = f"{_with_untrained(model.system, data.models)} has an AUC of {100 * value:.{digits}f} %"
+    baseline_value = (value_of(baseline, HEADLINE) or 0.0) if baseline else 0.0
+    digits = 1 if f"{100 * value:.1f}" != f"{100 * baseline_value:.1f}" else 2
+    sentence = f"{_with_untrained(model.system, data.models)} has an AUC of {100 * value:.{digits}f} %"
     if baseline is None:
-        return said
-    rival = f"{_with_untrained(baseline.system, data.baselines)}, {100 * bar:.{digits}f} %"
-    if value > bar:
-        return f"{said} (best baseline: {rival})"
-    return f"{said}; a baseline is {'better' if bar > value else 'as good'}: {rival}"
+        return sentence
+    rival = f"{_with_untrained(baseline.system, data.baselines)}, {100 * baseline_value:.{digits}f} %"
+    if value > baseline_value:
+        return f"{sentence} (best baseline: {rival})"
+    return f"{sentence}; a baseline is {'better' if baseline_value > value else 'equally good'}: {rival}"
 
 
-def _why(row: Row | Place) -> str:
-    """Why a micro AUC is undefined, in brackets."""
+def _undefined_reason(row: Row | Place) -> str:
+    """Return the reason for an undefined micro AUC, in parentheses."""
     why = figure_of(row, HEADLINE).reason
     return f" ({why})" if why else ""
 
 
-def _of_model(ranked: Sequence[Family], baseline: Row | None, models: Sequence[ModelInfo], protocol: str) -> str:
+def _model_headline(ranked: Sequence[Family], baseline: Row | None, models: Sequence[ModelInfo], protocol: str) -> str:
     best = ranked[0]
     name = _with_untrained(best.mean.system, models, best.name)
-    who = name if len(ranked) == 1 else f"{name}, the best of {len(ranked)} models,"
+    subject = name if len(ranked) == 1 else f"{name}, the best of {len(ranked)} models,"
     value = value_of(best.mean, HEADLINE) or 0.0
-    result = f"{who} has a micro AUC of {percent(value)} %{_over_seeds(best)} under the protocol “{protocol}”"
+    result = f"{subject} has a micro AUC of {percent(value)} %{_seed_note(best)} under the protocol “{protocol}”"
     if baseline is None:
-        return f"{result}; there is no baseline to judge it by."
-    bar = value_of(baseline, HEADLINE) or 0.0
-    rival = f"{_with_untrained(baseline.system, models)}, the best baseline that needs no training ({percent(bar)} %)"
-    if value > bar:
-        return f"{result}, {percent(value - bar)} points above {rival}."
-    return f"{result} and has shown nothing beyond {rival}."
+        return f"{result}; there is no baseline to compare with."
+    baseline_value = value_of(baseline, HEADLINE) or 0.0
+    rival = f"{_with_untrained(baseline.system, models)}, the best training-free baseline ({percent(baseline_value)} %)"
+    if value > baseline_value:
+        return f"{result}, {percent(value - baseline_value)} points above {rival}."
+    return f"{result} and does not beat {rival}."
 
 
 def _with_untrained(model: str, models: Sequence[ModelInfo], called: str = "") -> str:
-    """What a model is `called`, with those of its features that come from a network with random weights."""
+    """Return a model's name (or `called`), followed by any input features computed with random weights."""
     untrained = next((info.untrained for info in models if info.name == model), ())
     return f"{called or model} on untrained {' and '.join(untrained)}" if untrained else called or model
 
 
-def _over_seeds(family: Family) -> str:
+def _seed_note(family: Family) -> str:
     values = family.values(HEADLINE.key)
     if len(values) < 2:
         return ""

@@ -1,4 +1,4 @@
-"""Runs: the models that were evaluated with a store, each beside the best baselines of its own evaluation."""
+"""The evaluated models in a store, each with the best baselines from the same evaluation."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass
@@ -16,18 +16,19 @@ from features.store.library import Library
 from features.store.manifest import Root
 from features.utils.safe_read import readable
 
-DIGITS = 8  # of a run's key in tables
+DIGITS = 8  # digits of a run's key shown in tables
 
 
 @dataclass(frozen=True)
 class Run:
-    """A model as a config evaluated it. Models that differ by their seed alone are one run.
+    """A model as evaluated by one config. Models that differ only in their seed form one run.
 
-    key         of its scores, or of those by its first seed
-    evaluation  key of the evaluation; `result` is what it found
-    families    protocol -> the figures of the model
-    root        what the config refers to
-    earlier     whether the config has been changed since
+    key         key of its scores (of the first seed, if there are several)
+    evaluation  key of the evaluation
+    result      content of the evaluation
+    families    the model's results by protocol
+    root        the config's manifest
+    earlier     whether the config has changed since this run
     """
 
     key: str
@@ -45,49 +46,51 @@ class Run:
 
     @property
     def models(self) -> tuple[str, ...]:
-        """The names of the model, one for each seed."""
+        """The model names, one per seed."""
         return tuple(member.system for member in next(iter(self.families.values())).members)
 
     @property
     def name(self) -> str:
-        """The name of the model, without a seed if there are several."""
+        """The model name, without the seed suffix if there are several seeds."""
         return next(iter(self.families.values())).name
 
     @property
     def when(self) -> str:
-        """Date and time of the run."""
+        """The formatted date and time of the run."""
         return f"{datetime.fromtimestamp(self.root.time):%Y-%m-%d %H:%M}"
 
 
 @dataclass(frozen=True)
 class Entry:
-    """The figures of a run under one protocol: a row of the table."""
+    """The results of a run under one protocol: one row of the table."""
 
     run: Run
     protocol: str
 
     @property
     def family(self) -> Family:
-        """The figures over all seeds."""
+        """The results of all seeds."""
         return self.run.families[self.protocol]
 
     def value(self, metric: Metric) -> float | None:
-        """A figure; the mean over seeds if there are several."""
+        """Return a metric's value, averaged over seeds."""
         return value_of(self.family.mean, metric)
 
     def baseline(self, metric: Metric) -> Row | None:
-        """The best baseline by a metric; None if models need not beat baselines in it."""
+        """Return the best baseline on a metric, or None if the metric is not compared with baselines."""
         rows = [row for row in self.run.result.rows if row.protocol == self.protocol]
         return best_baseline(rows, metric) if metric.compared else None
 
     def short_of(self, metric: Metric) -> bool:
-        """Whether the figure is no better than that of the best baseline."""
-        value, bar = self.value(metric), self.baseline(metric)
-        return value is not None and bar is not None and not better(value, value_of(bar, metric) or 0.0, metric)
+        """Return whether the run fails to beat the best baseline on a metric."""
+        value, baseline = self.value(metric), self.baseline(metric)
+        return (
+            value is not None and baseline is not None and not better(value, value_of(baseline, metric) or 0.0, metric)
+        )
 
     def to_json(self) -> dict[str, Any]:
-        """Plain JSON."""
-        bars = {metric.key: bar for metric in METRICS if (bar := self.baseline(metric))}
+        """Return a JSON-serialisable dict."""
+        baselines = {metric.key: row for metric in METRICS if (row := self.baseline(metric))}
         run = self.run
         return {
             **{"run": run.key, "dataset": run.dataset, "protocol": self.protocol, "config": run.config},
@@ -95,33 +98,35 @@ class Entry:
             "videos": len(run.result.videos),
             "figures": {name: figure.value for name, figure in self.family.mean.metrics.items()},
             "deviations": self.family.spreads,
-            "best_baselines": {key: {"name": bar.system, "value": bar.metrics[key].value} for key, bar in bars.items()},
+            "best_baselines": {
+                key: {"name": row.system, "value": row.metrics[key].value} for key, row in baselines.items()
+            },
         }
 
 
 def stored_runs(library: Library, earlier: bool = False) -> list[Run]:
-    """The runs of the chosen configs, the newest first; with `earlier` also those before a config was changed."""
-    found: dict[tuple[str, str, str], Run] = {}
-    roots = [(root, False) for root in library.roots]
-    roots += [(root, True) for root in library.earlier_roots] if earlier else []
-    places = [
+    """List the runs of the library's configs, newest first. `earlier` includes earlier versions of the configs."""
+    runs: dict[tuple[str, str, str], Run] = {}
+    manifests = [(root, False) for root in library.roots]
+    manifests += [(root, True) for root in library.earlier_roots] if earlier else []
+    evaluations = [
         (root, dataset, key, changed)
-        for root, changed in roots
+        for root, changed in manifests
         for dataset, key in root.named.get("evaluation", {}).items()
         if library.store.has("evaluation", key)
     ]
-    for run in chain.from_iterable(readable(places, lambda place: _runs(library, *place))):
-        found.setdefault((run.root.project, run.config, run.key), run)  # a change may leave a model as it is
-    return sorted(found.values(), key=lambda run: -run.root.time)
+    for run in chain.from_iterable(readable(evaluations, lambda evaluation: _read_runs(library, *evaluation))):
+        runs.setdefault((run.root.project, run.config, run.key), run)  # a config change may leave a model unchanged
+    return sorted(runs.values(), key=lambda run: -run.root.time)
 
 
-def _runs(library: Library, root: Root, dataset: str, key: str, earlier: bool) -> list[Run]:
-    """The runs of one evaluation. Raises StoreError if it cannot be read."""
+def _read_runs(library: Library, root: Root, dataset: str, key: str, earlier: bool) -> list[Run]:
+    """Return the runs of one evaluation. Raises StoreError if it cannot be read."""
     with library.store.open("evaluation", key) as artifact:
         try:
             result = Evaluation.from_json(artifact.meta["statistics"]["result"])
         except StoreError as error:
-            raise StoreError(f"{dataset} in {root.path} is left out: {error}; run its config once more") from None
+            raise StoreError(f"skipping {dataset} in {root.path}: {error}; run its config again") from None
     recipes = root.frozen.get("models", {})
     infos = [ModelInfo(name, family_of(unseeded(recipe), root.variants(name))) for name, recipe in recipes.items()]
     by_model: dict[str, dict[str, Family]] = {}
@@ -130,49 +135,46 @@ def _runs(library: Library, root: Root, dataset: str, key: str, earlier: bool) -
             by_model.setdefault(family.mean.system, {})[protocol.name] = family
     scores = root.named["scores"]
     return [
-        Run(scores[f"{dataset}/{model}"], dataset, key, result, found, root, earlier)
-        for model, found in by_model.items()
+        Run(scores[f"{dataset}/{model}"], dataset, key, result, by_name, root, earlier)
+        for model, by_name in by_model.items()
     ]
 
 
 def entries(runs: Sequence[Run], protocol: str | None = None) -> list[Entry]:
-    """A row for each run that was judged under a protocol; None: under the first one of its config."""
+    """Return a row for each run evaluated under `protocol`. None selects each run's first protocol."""
     chosen = [(run, protocol or next(iter(run.families))) for run in runs]
     return [Entry(run, name) for run, name in chosen if name in run.families]
 
 
 def best_first(listed: Sequence[Entry], metric: Metric) -> list[Entry]:
-    """The rows by data set and protocol, and there by a figure, the best first. Other figures do not compare."""
+    """Sort rows best first by a metric, within each dataset and protocol, since only those are comparable."""
     sign = -1 if metric.more_is_better else 1
 
-    def place(entry: Entry) -> tuple[str, str, float]:
+    def sort_key(entry: Entry) -> tuple[str, str, float]:
         value = entry.value(metric)
         return entry.run.dataset, entry.protocol, float("inf") if value is None else sign * value
 
-    return sorted(listed, key=place)
+    return sorted(listed, key=sort_key)
 
 
 def find_run(runs: Sequence[Run], word: str) -> Run:
-    """The run that a user means by the first digits of its key, or by the present name of its config or model.
+    """Find a run by a prefix of its key, or by the current name of its config or model.
 
-    Raises NotStored if there is none, and StoreError if there are several.
+    Raises NotStored if there is no match, and StoreError if there are several.
     """
     named = [run for run in runs if not run.earlier and word in (run.config, run.name, *run.models)]
-    found = named or [run for run in runs if run.key.startswith(word)]
-    if not found:
-        raise NotStored(f"no run {word!r}; `features runs` lists them, with --earlier also those of changed configs")
-    if len({run.key for run in found}) > 1:
-        listed = ", ".join(f"{run.key[:DIGITS]} ({run.name}, {run.config}, {run.when})" for run in found)
-        raise StoreError(f"{word!r} means {len(found)} runs: {listed}; give the first digits of one")
-    return found[0]
-
-
-# What a model that has learned from one data set reaches on another.
+    matches = named or [run for run in runs if run.key.startswith(word)]
+    if not matches:
+        raise NotStored(f"no run matches {word!r}; list them with `features runs` (--earlier includes changed configs)")
+    if len({run.key for run in matches}) > 1:
+        choices = ", ".join(f"{run.key[:DIGITS]} ({run.name}, {run.config}, {run.when})" for run in matches)
+        raise StoreError(f"{word!r} matches {len(matches)} runs: {choices}; pass the key prefix of one")
+    return matches[0]
 
 
 @dataclass(frozen=True)
 class MatrixRow:
-    """A model that has `learned` from one data set. `values` has its figure on each, None if it is undefined."""
+    """A model trained on the dataset `learned`. `values` holds its metric on each test dataset, or None."""
 
     model: str
     learned: str
@@ -181,9 +183,9 @@ class MatrixRow:
 
 @dataclass(frozen=True)
 class Matrix:
-    """One figure of all models on all data sets, each under the first protocol of its config.
+    """One metric for all models on all datasets, each under the first protocol of its config.
 
-    baselines  for each data set the best baseline and its figure; ("", 0) if there is none
+    baselines  name and value of the best baseline for each dataset; ("", 0) if there is none
     """
 
     metric: str
@@ -193,7 +195,7 @@ class Matrix:
 
     @property
     def unjudged(self) -> list[str]:
-        """The data sets on which a model has no figure, or that no model was judged on."""
+        """The test datasets for which at least one model has no result, or all of them if there are no models."""
         return [
             name
             for column, name in enumerate(self.tested)
@@ -201,31 +203,34 @@ class Matrix:
         ]
 
     def to_json(self) -> dict[str, Any]:
-        """Plain JSON."""
+        """Return a JSON-serialisable dict."""
         return asdict(self)
 
 
 def matrix(library: Library, cells: Mapping[tuple[str, str], str], metric: Metric) -> Matrix:
-    """The matrix of the runs in a store. `cells`: (learned from, tested on) -> name of the config that was run."""
-    found: dict[tuple[str, str], dict[str, Entry]] = {}
+    """Build the cross-dataset matrix from stored runs. `cells` maps (training, test) datasets to config names."""
+    by_cell: dict[tuple[str, str], dict[str, Entry]] = {}
     by_config = {config: pair for pair, config in cells.items()}
     for entry in reversed(entries(stored_runs(library))):
         if entry.run.config in by_config:
-            found.setdefault(by_config[entry.run.config], {})[entry.run.name] = entry
+            by_cell.setdefault(by_config[entry.run.config], {})[entry.run.name] = entry
     tested = tuple(dict.fromkeys(name for _, name in cells))
-    models = {(model, tested.index(name)) for (name, _), by_model in found.items() for model in by_model}
+    models = {(model, tested.index(name)) for (name, _), by_model in by_cell.items() for model in by_model}
     rows = []
-    for model, learned in ((model, tested[place]) for model, place in sorted(models)):
-        of_model = [found.get((learned, name), {}).get(model) for name in tested]
-        rows.append(MatrixRow(model, learned, tuple(entry.value(metric) if entry else None for entry in of_model)))
+    for model, trained_on in ((model, tested[index]) for model, index in sorted(models)):
+        of_model = [by_cell.get((trained_on, name), {}).get(model) for name in tested]
+        rows.append(MatrixRow(model, trained_on, tuple(entry.value(metric) if entry else None for entry in of_model)))
     return Matrix(
-        metric.title, tested, tuple(rows), tuple(_bar(found.get((name, name), {}), metric) for name in tested)
+        metric.title,
+        tested,
+        tuple(rows),
+        tuple(_cell_baseline(by_cell.get((name, name), {}), metric) for name in tested),
     )
 
 
-def _bar(by_model: Mapping[str, Entry], metric: Metric) -> tuple[str, float]:
-    """The best baseline beside any of these models."""
+def _cell_baseline(by_model: Mapping[str, Entry], metric: Metric) -> tuple[str, float]:
+    """Return the name and value of the best baseline from the first of these entries that has one."""
     for entry in by_model.values():
-        if bar := entry.baseline(metric):
-            return bar.system, value_of(bar, metric) or 0.0
+        if baseline := entry.baseline(metric):
+            return baseline.system, value_of(baseline, metric) or 0.0
     return "", 0.0

@@ -1,4 +1,4 @@
-"""HTML from templates. All values are escaped and made printable."""
+"""Jinja template rendering. All values are HTML-escaped and made printable."""
 
 import base64
 import hashlib
@@ -13,11 +13,11 @@ from features.utils import formatting as text
 
 
 def rendered(name: str, **values: Any) -> str:
-    """The page that a template gives for these values, with the style sheet inside.
+    """Render a template, with the style sheet inlined.
 
-    A template may use `script`. The browser runs it by its digest, and no other script.
+    Templates may include `script`. The content security policy allows it by its digest and blocks all other scripts.
     """
-    css, script = (Markup(_resource(name)) for name in ("style.css", "page.js"))  # noqa: S704 (ours)
+    css, script = (Markup(_resource(name)) for name in ("style.css", "page.js"))  # noqa: S704 (packaged files)
     digest = "sha256-" + base64.b64encode(hashlib.sha256(script.encode()).digest()).decode("ascii")
     return _environment().get_template(name).render(css=css, script=script, script_digest=digest, **values)
 

@@ -1,4 +1,4 @@
-"""What `features view` shows of a video: boxes, people and flow on its frames, cubes as a contact sheet."""
+"""Drawing for `features view`: boxes, skeletons and flow on frames, and contact sheets of cubes."""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from fractions import Fraction
@@ -31,26 +31,26 @@ MOTION_ORANGE = (230, 159, 0)
 IMPORTED_GREEN = (0, 158, 115)
 ORIGIN_COLOURS = (DETECTOR_BLUE, MOTION_ORANGE, IMPORTED_GREEN)
 ORIGIN_NAMES = ("detector", "motion", "imported")
-# The longest side of a picture in each format, in pixels; 0 if there is no limit.
+# Maximum image side for each output format, in pixels; 0 means no limit.
 SUFFIXES = {".mp4": 16_384, ".gif": 65_535, ".png": 0}
-SLOWEST, FASTEST = 0.002, 1000.0  # frames per second that players accept
+SLOWEST, FASTEST = 0.002, 1000.0  # range of frame rates that players accept
 LIMIT_ROWS = 16
 
-# From a picture uint8 (h, w, 3) RGB and its frame number to a picture with more on it, or beside it.
+# (RGB image uint8 (h, w, 3), frame number) -> the image with something drawn on it or appended to its side
 Layer = Callable[[np.ndarray, int], np.ndarray]
 
 
 def overlays(frames: Iterable[np.ndarray], numbers: Sequence[int], layers: Sequence[Layer]) -> Iterator[np.ndarray]:
-    """uint8 (h, w or more, 3) RGB: each frame with its layers. `numbers` are the frame numbers in the artifacts."""
+    """Apply the layers to each frame, yielding RGB uint8 (h, w or more, 3). `numbers` index the artifacts."""
     for frame, number in zip(frames, numbers, strict=True):
-        picture = frame
+        image = frame
         for layer in layers:
-            picture = layer(picture, number)
-        yield picture
+            image = layer(image, number)
+        yield image
 
 
 def boxes_layer(boxes: Artifact) -> Layer:
-    """Boxes, each with the label of `box_label`."""
+    """Return a layer that draws boxes, labelled by `box_label`."""
     table, classes = boxes.table("boxes"), classes_in(boxes)
 
     def draw(picture: np.ndarray, number: int) -> np.ndarray:
@@ -61,35 +61,38 @@ def boxes_layer(boxes: Artifact) -> Layer:
 
 
 def box_label(box: np.ndarray, classes: Mapping[int, str] | None = None) -> str:
-    """The label of a row of a boxes table: its class if it has one, and its score, or its origin if it has no score."""
+    """Return the label of a row of a boxes table: its class, if any, and its confidence or else its origin."""
     score = f"{box[4]:.2f}" if np.isfinite(box[4]) else ORIGIN_NAMES[int(box[6])]
     return f"{class_name(box[5], classes)} {score}".strip()
 
 
 def people_layer(found: People, limit: float = JOINT_SCORE) -> Layer:
-    """Skeletons with ids. Joints that score below `limit` are left out."""
+    """Return a layer that draws skeletons with track IDs. Keypoints with confidence below `limit` are omitted."""
     return lambda picture, number: draw_ids(picture, people_at(found, number), limit)
 
 
 def scores_layer(found: People, scores: np.ndarray, scale: tuple[float, float], limit: float = JOINT_SCORE) -> Layer:
-    """Skeletons in the colours of the scores (n,) of n people, with the scale in a corner."""
+    """Return a layer that draws skeletons coloured by score (n,), with a colour bar in a corner."""
 
     def draw(picture: np.ndarray, number: int) -> np.ndarray:
-        there = slice(*np.searchsorted(found.frames, (number, number + 1)).tolist())
-        drawn = draw_scores(picture, people_at(found, number), scores[there], *scale, limit)
-        return heat_legend(drawn, *scale)
+        rows = slice(*np.searchsorted(found.frames, (number, number + 1)).tolist())
+        image = draw_scores(picture, people_at(found, number), scores[rows], *scale, limit)
+        return heat_legend(image, *scale)
 
     return draw
 
 
 def flow_layer(flow: Artifact) -> Layer:
-    """The flow beside the picture, on one scale for the whole clip."""
+    """Return a layer that shows the flow next to the frame, on one scale for the whole clip."""
     limit = clip_limit(flow)
     return lambda picture, number: np.concatenate([picture, flow_picture(flow, number, limit)], axis=1)
 
 
 def flow_picture(flow: Artifact, number: int, limit: float) -> np.ndarray:
-    """uint8 (h, w, 3): the flow from a frame to the next one, with its legend. The last frame shows the last flow."""
+    """Colour-code the flow from a frame to the next as uint8 (h, w, 3), with a legend.
+
+    The last frame repeats the last flow field.
+    """
     rows = flow["flow"]
     if rows.shape[0] == 0:
         return np.full((*rows.shape[2:], 3), 255, np.uint8)
@@ -98,16 +101,16 @@ def flow_picture(flow: Artifact, number: int, limit: float) -> np.ndarray:
 
 
 def clip_limit(flow: Artifact) -> float:
-    """One scale for a flow artifact: the largest `wheel_limit` of some rows spread over it."""
+    """Return a common colour scale for a flow artifact: the largest `wheel_limit` over evenly spaced rows."""
     rows = flow["flow"]
     spread = np.unique(np.linspace(0, rows.shape[0] - 1, min(LIMIT_ROWS, rows.shape[0])).astype(int))
     return max((wheel_limit(np.moveaxis(rows[row], 0, -1)) for row in spread.tolist()), default=0.5)
 
 
 def cubes_picture(cubes: Artifact, count: int, numbers: Sequence[int] | None = None) -> np.ndarray:
-    """The contact sheet of `count` cubes spread over a video. Captions name the frame, and the box in it.
+    """Draw a contact sheet of `count` evenly spaced cubes, captioned with their frame and box index.
 
-    `numbers` are the source's numbers of the sampled frames.
+    `numbers` are the source frame numbers of the sampled frames.
     """
     table = cubes.table("boxes")
     total = len(table.values)
@@ -125,47 +128,47 @@ def cubes_picture(cubes: Artifact, count: int, numbers: Sequence[int] | None = N
 
 
 def draw_boxes(frame: np.ndarray, boxes: np.ndarray, labels: Sequence[str] = (), pen: Pen | None = None) -> np.ndarray:
-    """A copy of the frame uint8 (h, w, 3) RGB with boxes (k, 4 or more) and their `labels`.
+    """Return a copy of an RGB frame, uint8 (h, w, 3), with boxes (k, 4 or more) and their `labels`.
 
-    In rows of a boxes table, column 6 is the origin. It decides the colour.
+    For rows of a boxes table, the origin in column 6 selects the colour.
     """
-    picture = np.ascontiguousarray(frame).copy()
-    pen = pen or Pen.of(picture)
+    image = np.ascontiguousarray(frame).copy()
+    pen = pen or Pen.of(image)
     for row, box in enumerate(boxes):
         origin = int(box[6]) if len(box) > 6 else 0
         colour = ORIGIN_COLOURS[origin % len(ORIGIN_COLOURS)]
         x1, y1, x2, y2 = (round(float(corner)) for corner in box[:4])
-        cv2.rectangle(picture, (x1, y1), (x2, y2), colour, pen.line)
+        cv2.rectangle(image, (x1, y1), (x2, y2), colour, pen.line)
         if row < len(labels) and labels[row]:
-            plate(picture, labels[row], (x1, y1), colour, pen)
-    return picture
+            plate(image, labels[row], (x1, y1), colour, pen)
+    return image
 
 
 def flow_wheel(flow: np.ndarray, limit: float | None = None) -> np.ndarray:
-    """Flow (h, w, 2) as uint8 (h, w, 3) RGB: the hue is the direction, white is no motion, grey is NaN.
+    """Colour-code flow (h, w, 2) as RGB uint8 (h, w, 3): hue is direction, white is no motion, grey is NaN.
 
-    Colours are full from `limit` pixels on; by default, `wheel_limit`.
+    Colours saturate at a magnitude of `limit` pixels, which defaults to `wheel_limit`.
     """
     magnitude = np.hypot(flow[..., 0], flow[..., 1])
-    known = np.isfinite(magnitude)
+    finite = np.isfinite(magnitude)
     top = wheel_limit(flow) if limit is None else limit
     hue = np.degrees(np.arctan2(np.nan_to_num(flow[..., 1]), np.nan_to_num(flow[..., 0]))) % 360
     strength = np.clip(np.nan_to_num(magnitude) / top, 0, 1)
     hsv = np.stack([hue, strength, np.ones_like(hue)], axis=-1).astype(np.float32)
-    picture: np.ndarray = np.rint(cv2.cvtColor(hsv, cv2.COLOR_HSV2RGB) * 255).astype(np.uint8)
-    picture[~known] = 128
-    return picture
+    image: np.ndarray = np.rint(cv2.cvtColor(hsv, cv2.COLOR_HSV2RGB) * 255).astype(np.uint8)
+    image[~finite] = 128
+    return image
 
 
 def wheel_limit(flow: np.ndarray) -> float:
-    """The 99th percentile of the lengths of flow vectors (..., 2); half a pixel or more, so that noise stays pale."""
+    """Return the 99th percentile of flow magnitudes (..., 2), but at least 0.5 pixels so that noise stays pale."""
     magnitude = np.hypot(flow[..., 0], flow[..., 1])
-    known = magnitude[np.isfinite(magnitude)]
-    return max(0.5, float(np.percentile(known, 99))) if known.size else 0.5
+    finite = magnitude[np.isfinite(magnitude)]
+    return max(0.5, float(np.percentile(finite, 99))) if finite.size else 0.5
 
 
 def wheel_legend(size: int, limit: float) -> np.ndarray:
-    """uint8 (size + 16, size, 3) RGB: the colour wheel, and below it the length of flow at its rim."""
+    """Draw the colour wheel with the magnitude at its rim written below, RGB uint8 (size + 16, size, 3)."""
     axis = np.linspace(-1, 1, size, dtype=np.float32)
     x, y = np.meshgrid(axis, axis)
     wheel = flow_wheel(np.stack([x, y], axis=-1), 1.0)
@@ -176,7 +179,7 @@ def wheel_legend(size: int, limit: float) -> np.ndarray:
 
 
 def with_legend(picture: np.ndarray, limit: float) -> np.ndarray:
-    """The picture (h, w, 3) with the wheel in its lower right corner, if it is large enough."""
+    """Return the image (h, w, 3) with the colour wheel in its lower right corner, if it is large enough."""
     size = min(picture.shape[:2]) // 5
     if size < 24:
         return picture
@@ -193,9 +196,9 @@ def contact_sheet(
     columns: int = 4,
     zoom: int = 2,
 ) -> np.ndarray:
-    """uint8 (h, w, 3) RGB: cubes uint8 (n, T, S, S, 3) as strips of T patches, the oldest at the left.
+    """Draw cubes uint8 (n, T, S, S, 3) as strips of T patches, oldest on the left. Returns RGB uint8 (h, w, 3).
 
-    A row has `columns` strips. Captions stand above the strips, flow (n, T, 2, S, S) below them, all on one scale.
+    Each row has `columns` strips. Captions go above the strips, and flow (n, T, 2, S, S) below them on a common scale.
     """
     length, size = cubes.shape[1:3] if len(cubes) else (1, 32)
     strips = [np.concatenate(list(cube), axis=1) for cube in cubes]
@@ -205,7 +208,7 @@ def contact_sheet(
         wheels = [flow_wheel(np.concatenate(list(field), axis=1), limit) for field in fields]
         strips = [np.concatenate(pair) for pair in zip(strips, wheels, strict=True)]
     cells = [
-        _cell(_zoomed(strip, zoom), captions[row] if row < len(captions) else "") for row, strip in enumerate(strips)
+        _cell(_upscale(strip, zoom), captions[row] if row < len(captions) else "") for row, strip in enumerate(strips)
     ]
     blank = np.full(cells[0].shape if cells else (size * zoom, length * size * zoom, 3), 255, np.uint8)
     cells += [blank] * (-len(cells) % columns or (0 if cells else columns))
@@ -213,12 +216,12 @@ def contact_sheet(
     return np.concatenate(rows)
 
 
-def _zoomed(picture: np.ndarray, zoom: int) -> np.ndarray:
-    return picture.repeat(zoom, axis=0).repeat(zoom, axis=1)
+def _upscale(image: np.ndarray, zoom: int) -> np.ndarray:
+    return image.repeat(zoom, axis=0).repeat(zoom, axis=1)
 
 
 def _cell(strip: np.ndarray, caption: str) -> np.ndarray:
-    """A strip in a white frame, its caption above it."""
+    """Add a white border and a caption to a strip."""
     cell = np.full((strip.shape[0] + 20, strip.shape[1] + 8, 3), 255, np.uint8)
     cell[16:-4, 4:-4] = strip
     cv2.putText(cell, caption, (4, 12), FONT, 0.38, INK, 1, cv2.LINE_AA)
@@ -226,7 +229,7 @@ def _cell(strip: np.ndarray, caption: str) -> np.ndarray:
 
 
 def stills(pictures: Sequence[np.ndarray], columns: int = 4) -> np.ndarray:
-    """uint8 (h, w, 3): pictures of one size in rows of `columns`; gaps are white."""
+    """Tile equally sized images into a grid, uint8 (h, w, 3), with `columns` per row. Empty cells are white."""
     gap = [np.full_like(pictures[0], 255)] * (-len(pictures) % min(columns, len(pictures)))
     tiles = [*pictures, *gap]
     columns = min(columns, len(pictures))
@@ -234,69 +237,68 @@ def stills(pictures: Sequence[np.ndarray], columns: int = 4) -> np.ndarray:
 
 
 def write_clip(path: Path, frames: Iterable[np.ndarray], fps: float) -> None:
-    """Write frames uint8 (h, w, 3) RGB as a clip (.mp4, .gif), or as one picture with all frames (.png).
+    """Write RGB frames, uint8 (h, w, 3), as a clip (.mp4, .gif) or as a grid in one image (.png).
 
-    Frames that are too long for the format are scaled down.
-
-    Raises ConfigError for another suffix, or if there is no frame.
+    Frames that are too large for the format are scaled down. Raises ConfigError if the suffix is unsupported or there
+    are no frames.
     """
     suffix = path.suffix.lower()
     if suffix not in SUFFIXES:
-        raise ConfigError(f"cannot write {path.name}: expected a name that ends in {', '.join(SUFFIXES)}")
-    pictures = iter(frames)
-    first = next(pictures, None)
+        raise ConfigError(f"cannot write {path.name}: the file name must end in one of {', '.join(SUFFIXES)}")
+    images = iter(frames)
+    first = next(images, None)
     if first is None:
-        raise ConfigError(f"nothing to write into {path.name}: the video has no frames")
-    pictures = chain([first], pictures)
+        raise ConfigError(f"nothing to write to {path.name}: the video has no frames")
+    images = chain([first], images)
     if suffix == ".png":
-        write_picture(path, stills(list(pictures)))
+        write_picture(path, stills(list(images)))
         return
-    fitting, fps = (_within(picture, SUFFIXES[suffix]) for picture in pictures), min(max(fps, SLOWEST), FASTEST)
+    resized, fps = (_fit(image, SUFFIXES[suffix]) for image in images), min(max(fps, SLOWEST), FASTEST)
     with written(path) as partial:
-        (_write_gif if suffix == ".gif" else _write_mp4)(partial, fitting, fps)
+        (_write_gif if suffix == ".gif" else _write_mp4)(partial, resized, fps)
 
 
-def _within(picture: np.ndarray, longest: int) -> np.ndarray:
-    """The picture, scaled down if a side has more than `longest` pixels."""
-    scale = longest / max(picture.shape[:2])
+def _fit(image: np.ndarray, longest: int) -> np.ndarray:
+    """Scale an image down so that neither side exceeds `longest` pixels."""
+    scale = longest / max(image.shape[:2])
     if scale >= 1:
-        return picture
-    height, width = (min(longest, max(1, round(side * scale))) for side in picture.shape[:2])
-    smaller: np.ndarray = cv2.resize(picture, (width, height), interpolation=cv2.INTER_AREA)
+        return image
+    height, width = (min(longest, max(1, round(side * scale))) for side in image.shape[:2])
+    smaller: np.ndarray = cv2.resize(image, (width, height), interpolation=cv2.INTER_AREA)
     return smaller
 
 
 def write_picture(path: Path, picture: np.ndarray) -> None:
-    """Write uint8 (h, w, 3) RGB as a .png file."""
-    coded, data = cv2.imencode(".png", picture[..., ::-1])
-    assert coded
+    """Write an RGB image, uint8 (h, w, 3), as a PNG file."""
+    ok, data = cv2.imencode(".png", picture[..., ::-1])
+    assert ok
     with written(path) as partial:
         partial.write_bytes(data.tobytes())
 
 
-def _write_gif(path: Path, pictures: Iterator[np.ndarray], fps: float) -> None:
+def _write_gif(path: Path, frames: Iterator[np.ndarray], fps: float) -> None:
     from PIL import Image
 
-    images = [Image.fromarray(picture).quantize(128) for picture in pictures]
+    images = [Image.fromarray(frame).quantize(128) for frame in frames]
     duration = max(20, round(1000 / fps))  # viewers slow down frames shown for less than 20 ms
     try:
         images[0].save(path, "GIF", save_all=True, append_images=images[1:], duration=duration, loop=0)
-    except OverflowError:  # equal pictures become one
-        raise ConfigError("a GIF shows no picture for longer than 655 seconds; choose .mp4, or fewer frames") from None
+    except OverflowError:  # identical frames are merged and their durations added
+        raise ConfigError("a GIF frame cannot last longer than 655 seconds; use .mp4 or fewer frames") from None
 
 
-def _write_mp4(path: Path, pictures: Iterator[np.ndarray], fps: float) -> None:
+def _write_mp4(path: Path, frames: Iterator[np.ndarray], fps: float) -> None:
     import av
 
-    first = next(pictures)
+    first = next(frames)
     with av.open(str(path), "w", "mp4", {"movflags": "faststart"}) as file:
         stream = file.add_stream("libx264", rate=Fraction(fps).limit_denominator(1000))
         # 4:2:0 needs even sides.
         stream.height, stream.width = (side + side % 2 for side in first.shape[:2])
         stream.pix_fmt = "yuv420p"
         stream.options = {"crf": "20", "preset": "veryfast"}
-        for picture in chain([first], pictures):
-            padding = [(0, side % 2) for side in picture.shape[:2]]
-            even = np.pad(picture, (*padding, (0, 0)), mode="edge")
+        for frame in chain([first], frames):
+            padding = [(0, side % 2) for side in frame.shape[:2]]
+            even = np.pad(frame, (*padding, (0, 0)), mode="edge")
             file.mux(stream.encode(av.VideoFrame.from_ndarray(np.ascontiguousarray(even), format="rgb24")))
         file.mux(stream.encode())

@@ -137,7 +137,7 @@ def test_the_page_has_a_row_for_each_run_and_all_figures(runs: Run) -> None:
     runs("runs", "--earlier", "--html", "runs.html")
     page = Path("runs.html").read_text(encoding="utf-8")
     body = page[page.index("<tbody>") : page.index("</tbody>")]
-    assert body.count("<tr>") == 4 and "before it was changed" in body and "2 seeds" in body
+    assert body.count("<tr>") == 4 and "earlier version" in body and "2 seeds" in body
     assert all(title in page for title in ("Micro AUC", "Macro AUC", "EER")) and "http" not in page.replace(
         "http-equiv", ""
     )
@@ -169,10 +169,10 @@ def test_runs_without_figures_are_compared_by_their_recipes() -> None:
 @pytest.mark.parametrize(
     ("words", "says"),
     [
-        (("--compare", "sharp", "blunt"), "no run 'blunt'; `features runs` lists them"),
+        (("--compare", "sharp", "blunt"), "no run matches 'blunt'; list them with `features runs`"),
         (("--compare", "one.yaml", "sharp"), ""),
         (("--compare", "net 0", "sharp"), "'net 0' means 2 runs: "),
-        (("--compare", "other.yaml", "sharp"), "figures of avenue and ped2 do not compare"),
+        (("--compare", "other.yaml", "sharp"), "cannot compare results on avenue and ped2"),
         (("--metric", "auc"), "the table has no metric 'auc'"),
         (("--protocol", "raww"), "the table has no protocol 'raww'"),
     ],

@@ -74,14 +74,14 @@ def test_oracles_and_figures_of_abnormal_videos_stand_in_an_annotated_table(lab:
     assert label.metrics["auc_abnormal"].value == 0.5
     assert set(label.classes) == {"Fighting", "Fire"}
     page = (lab.folder / "work/report.html").read_text(encoding="utf-8")
-    assert "uses test labels" in page and "By class" in page and "AUC, abnormal videos" in page
+    assert "uses test labels" in page and "By anomaly class" in page and "AUC, abnormal videos" in page
 
 
 def test_a_table_of_videos_that_are_not_annotated_is_as_it_was(lab: Lab) -> None:
     lab.run(**ASKED)
     assert [row.system for row in evaluated(lab).rows] == ["everything abnormal", "frame number", "video length"]
     page = (lab.folder / "work/report.html").read_text(encoding="utf-8")
-    assert "uses test labels" not in page and "By class" not in page and "trapezoid" not in page
+    assert "uses test labels" not in page and "By anomaly class" not in page and "trapezoid" not in page
 
 
 def test_another_class_makes_another_evaluation(lab: Lab, annotate: Annotate) -> None:

@@ -57,7 +57,7 @@ def test_models_that_learn_from_masks_are_cross_validated_and_shown(lab: Lab, ca
     assert places.keys() >= {"gru", "cells", "everything abnormal"}
     assert places["cells"]["cell_ap"].value > 0.5 > places["everything abnormal"]["cell_ap"].value
     page = (lab.folder / "work/report.html").read_text(encoding="utf-8")
-    assert "White line: the published ground truth." in page and "Cell AP" in page
+    assert "White outline: ground truth." in page and "Cell AP" in page
 
     assert main(["runs", "--store", str(lab.folder / "store"), "--metric", "f1"]) == 0
     table = capsys.readouterr().out

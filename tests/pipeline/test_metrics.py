@@ -26,7 +26,7 @@ def test_scores_without_labels_are_results(finished: Lab) -> None:
     text = page_text(finished)
     assert "Nothing was scored" not in text and "nothing was scored" not in text
     assert "2 test videos scored by lbrspr" in text
-    assert "There are no figures, because no test video has labels." in text
+    assert "There are no metrics because no test video has labels." in text
     assert f"into {finished.videos}/labels, such as test/fußgänger.csv" in text
     assert set(re.findall(r"(test/\w+), 0:00\.\d", text)) == {"test/fußgänger", "test/läufer"}
 

@@ -140,7 +140,7 @@ def test_an_evaluation_of_a_later_version_stops_nobody(
     store.write_root(other.name, other)
     status, said, _ = features("runs", "--project", "all")
     assert status == 0 and "80.95" in said
-    assert "plaza in" in caplog.text and "run its config once more" in caplog.text
+    assert "plaza in" in caplog.text and "run its config again" in caplog.text
 
 
 def test_earlier_versions_read_what_is_written_now(lab: Lab) -> None:

@@ -115,7 +115,7 @@ def test_without_a_name_the_picture_is_named_after_the_video(place, tmp_path, mo
         (["--source", "{walk}", "--frames", "99:"], "--frames 99: selects none of the 8 frames"),
         (["--kind", "cubes", "--out", "x.mp4"], "cubes are rendered as one image and cannot be written to x.mp4"),
         (["--config-file", "none.yaml"], "/test/walk; pass --source PATH or --config-file FILE"),
-        (["--source", "{walk}", "--out", "x.avi"], "expected a name that ends in .mp4, .gif, .png"),
+        (["--source", "{walk}", "--out", "x.avi"], "the file name must end in one of .mp4, .gif, .png"),
         (["--source", "{other}"], "differs from the video stored as square/test/walk"),
     ],
 )

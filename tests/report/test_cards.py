@@ -77,7 +77,7 @@ def test_of_many_persons_those_with_the_highest_scores_are_shown():
     crowd = [person(number, number, float(number)) for number in range(PERSONS + 8)]
     shown, words = most_suspect(crowd)
     assert [timeline.person for timeline in shown] == list(range(8, PERSONS + 8))
-    assert words == f"the {PERSONS} with the highest scores of {PERSONS + 8} persons"
+    assert words == f"the {PERSONS} highest-scoring of {PERSONS + 8} people"
 
 
 def test_persons_without_any_score_are_left_out():

@@ -42,7 +42,7 @@ def test_of_many_visits_the_longest_are_listed() -> None:
 @pytest.mark.parametrize("cameras", [1, 2])
 def test_several_cameras_are_told_apart_by_their_videos(cameras: int) -> None:
     shown = page(*[camera()] * cameras)
-    assert "Nothing moved at an unusual hour" in shown and ("The camera of" in shown) == (cameras > 1)
+    assert "Nothing moved at an unusual hour" in shown and ("Camera that recorded" in shown) == (cameras > 1)
 
 
 def test_without_a_known_day_the_page_has_no_such_section() -> None:

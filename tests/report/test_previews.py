@@ -101,7 +101,7 @@ def test_a_video_of_any_shape_has_a_film(size, frames, tmp_path):
 
 def test_a_film_that_cannot_be_encoded_is_an_error_of_its_video(footage, tmp_path):
     high = Take("a", [1, 2], 1, lambda: lambda picture, *_: np.tile(picture, (300, 1, 1)), panels=300)
-    with pytest.raises(SourceError, match=r"square\.mp4: no film can be made of it"):
+    with pytest.raises(SourceError, match=r"square\.mp4: cannot create a preview"):
         shoot(footage, [high, take("b", [1, 2], 1)], tmp_path)
     assert list(tmp_path.iterdir()) == []
 

@@ -80,8 +80,8 @@ def test_thirty_six_scorers_have_each_a_look_of_their_own(models, baselines):
 def test_axes_have_units():
     curve = Curve(np.array([0.0, 1.0]), np.array([0.0, 1.0]), Look("blue"))
     chart = charts.roc([curve], "label")
-    assert "false alarms (% of normal frames)" in chart
-    assert "detections (% of abnormal frames)" in chart
+    assert "false positive rate (% of normal frames)" in chart
+    assert "true positive rate (% of anomalous frames)" in chart
 
 
 def test_labels_and_names_are_escaped():

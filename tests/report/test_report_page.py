@@ -105,7 +105,7 @@ def test_a_policy_forbids_loading_and_other_scripts(html: str, page: Page):
 def test_large_films_lie_beside_the_page(html: str):
     page = Page(render(replace(sample(), files={})))
     assert {film["src"] for film in page.all("video")} == {"films/a.mp4"}
-    assert "The films lie beside this page in the folder films: keep both together." in page.text
+    assert "The previews are in the folder films next to this page; keep the two together." in page.text
     assert "img-src data: 'self' file:; media-src data: 'self' file:;" in str(page.all("meta"))
     assert "one file" in html
 
@@ -180,11 +180,11 @@ def test_headings_go_down_one_step_at_a_time(page: Page):
 
 def test_a_model_that_beats_the_baselines_says_by_how_much(page: Page):
     assert re.search(r"\+\d+\.\d\d points over widest box", page.text)
-    assert "has shown nothing" not in page.text.replace("has shown nothing.", "")
+    assert "does not beat" not in page.text
 
 
 def test_a_model_below_a_baseline_has_shown_nothing():
-    assert "has shown nothing beyond widest box" in Page(render(sample(model_beats=False))).text
+    assert "does not beat widest box" in Page(render(sample(model_beats=False))).text
 
 
 def test_a_published_protocol_tells_its_defect(page: Page):
@@ -225,9 +225,9 @@ def test_scores_without_labels_are_results():
     text = " ".join(Page(html).text.split())
     assert "Nothing was scored" not in text
     assert "1 test video scored by net, other" in text
-    assert "There are no figures, because no test video has labels. To get figures, write some;" in text
+    assert "There are no metrics because no test video has labels. To get metrics, write some;" in text
     assert "net reads flow of a network that was never trained" in text
-    assert "There are no alarms: no normal videos were kept out to find a threshold." in text
+    assert "There are no alarms because no normal videos were held out to set a threshold." in text
     assert "clip, 0:06.0 to 0:06.8" in text and "clip, 0:00.8 to 0:01.6" in text and "too fast" in text
     assert "abnormal (ground truth)" not in text
 
@@ -247,7 +247,7 @@ def test_moments_are_told_in_words_where_there_are_any():
     assert "Nothing stands out" not in Page(render(replace(data, videos=[replace(video, moments={})]))).text
 
 
-@pytest.mark.parametrize(("limit", "said"), [(2.6, "5 alarms in 5 of 6 videos."), (99.0, "No alarm.")])
+@pytest.mark.parametrize(("limit", "said"), [(2.6, "5 alarms in 5 of 6 videos."), (99.0, "No alarms.")])
 def test_the_page_says_at_once_whether_there_are_alarms(limit, said):
     data = sample()
     page = Page(render(replace(data, thresholds={"lbrspr": replace(data.thresholds["lbrspr"], value=limit)})))
@@ -263,13 +263,13 @@ def test_a_video_that_nobody_scored_has_its_picture_and_says_why():
 def test_what_a_model_of_persons_gives_is_told():
     page = Page(render(with_persons()))
     for text in (
-        "The threshold comes from normal training data alone",
+        "The threshold is set on normal training data only",
         "99 % of the scores of normal training data are below it",
         "alarm threshold of lbrspr",
         "regions are the connected parts of the masks",
         "window rule sound",
         "gaps end a window",
-        "the 12 with the highest scores of 23 persons",
+        "the 12 highest-scoring of 23 people",
     ):
         assert text in page.text, text
     assert sum(chart.get("class") == "lanes" for chart in page.all("svg")) == 6
@@ -277,7 +277,7 @@ def test_what_a_model_of_persons_gives_is_told():
 
 def test_without_a_model_of_persons_nothing_is_said_of_them():
     page = Page(render(sample()))
-    assert not re.search("Alarms at|window rule|score of a person|RBDC", page.text)
+    assert not re.search("Alarms at|window rule|per-person score|RBDC", page.text)
 
 
 @pytest.mark.parametrize(
@@ -307,18 +307,18 @@ def test_videos_without_labels_are_shown_without_shading():
 
 def test_a_run_of_features_only_says_so():
     page = Page(render(replace(empty(videos=[Video("a", 10)]), work=sample().work)))
-    assert "Features of 1 video were made; nothing was scored." in page.text
+    assert "Features were extracted from 1 video; nothing was scored." in page.text
 
 
 def test_a_data_set_without_videos_is_a_page_too():
     page = Page(render(empty()))
-    assert "No test video is in this data set." in page.text
+    assert "This dataset has no test videos." in page.text
     assert page.all("svg") == []
 
 
 def test_where_every_video_failed_the_page_does_not_call_the_data_set_empty():
     page = Page(render(empty(failures=[Failure("clip", "index", "it is a Git LFS pointer")])))
-    assert "No test video could be used: the failures below say why." in page.text
+    assert "No test video could be used; see the failures below." in page.text
 
 
 def test_a_run_that_reused_everything_says_so():
@@ -353,8 +353,8 @@ def test_a_thousand_videos_stay_below_ten_megabytes():
     html = render(empty(videos=videos, failures=failures, scorers=["a"]))
     assert len(html.encode()) < 10_000_000
     assert html.count('<figure class="card"') == CARDS
-    assert "Shown: 500 of 1,000 videos, those with the highest scores." in html
-    assert "The first 200 of 1,000" in html
+    assert "Showing the 500 highest-scoring of 1,000 videos." in html
+    assert "Showing the first 200 of 1,000" in html
 
 
 def _walks(rng: np.random.Generator) -> dict[str, np.ndarray]:

@@ -121,7 +121,7 @@ def test_the_page_shows_all_of_it(run):
         "window rule <bdi>sound</bdi>",
         "gaps end a track",
         "alarm threshold of pace",
-        "score of a person",
+        "per-person score",
         "data:video/mp4;base64,",
         "1 test video",
     ):
@@ -131,7 +131,7 @@ def test_the_page_shows_all_of_it(run):
 def test_a_video_in_which_nobody_is_scored_has_its_film_and_no_timeline(empty):
     (video,) = empty.data.videos
     assert video.persons == [] and video.moments == {"empty": []}
-    assert video.film is not None and "score of a person" not in render(empty.data)
+    assert video.film is not None and "per-person score" not in render(empty.data)
 
 
 def test_tracks_of_boxes_leave_the_baseline_that_follows_bodies_out(empty):

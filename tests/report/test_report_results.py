@@ -38,22 +38,22 @@ def report(*rows):
     "results, verdict, beats",
     [
         ([model(0.9), baseline(0.8)], "+10.00 points over width", True),
-        ([model(0.8), baseline(0.8)], "has shown nothing beyond width (80.00)", False),
-        ([model(0.7), baseline(0.8)], "has shown nothing beyond width (80.00)", False),
+        ([model(0.8), baseline(0.8)], "does not beat width (80.00)", False),
+        ([model(0.7), baseline(0.8)], "does not beat width (80.00)", False),
         (
             [model(0.7), baseline(0.6), baseline(0.8, name="mean flow")],
-            "has shown nothing beyond mean flow (80.00)",
+            "does not beat mean flow (80.00)",
             False,
         ),
-        ([model(None), baseline(0.8)], "cannot be judged: its micro AUC is undefined", None),
+        ([model(None), baseline(0.8)], "cannot be compared: its micro AUC is undefined", None),
         (
             [model("only normal frames"), baseline(0.8)],
-            "cannot be judged: its micro AUC is undefined (only normal frames)",
+            "cannot be compared: its micro AUC is undefined (only normal frames)",
             None,
         ),
-        ([model(0.7)], "no baseline to judge it by", None),
-        ([model(0.7), baseline(None)], "no baseline to judge it by", None),
-        ([model(0.7), baseline(0.9, protocol="other")], "no baseline to judge it by", None),
+        ([model(0.7)], "no baseline to compare with", None),
+        ([model(0.7), baseline(None)], "no baseline to compare with", None),
+        ([model(0.7), baseline(0.9, protocol="other")], "no baseline to compare with", None),
     ],
 )
 def test_verdict(results, verdict, beats):
@@ -103,7 +103,7 @@ def test_a_model_is_not_beaten_by_what_uses_the_test_labels_but_its_verdict_says
         for name, value in (("label", 0.85), ("label x middle", 0.95))
     ]
     for value, said in (
-        (0.7, "; within what label gives (85.00)"),
+        (0.7, "; does not exceed the oracle label (85.00)"),
         (0.9, "; within what label x middle gives (95.00)"),
         (0.96, ""),
     ):
@@ -128,22 +128,22 @@ def test_rows_with_classes_stand_models_first_under_the_first_protocol():
         (
             [model(0.9), baseline(0.8)],
             "net has a micro AUC of 90.00 % under the protocol “frames”, 10.00 points above width, "
-            "the best baseline that needs no training (80.00 %).",
+            "the best training-free baseline (80.00 %).",
         ),
         (
             [model(0.7), baseline(0.8)],
-            "net has a micro AUC of 70.00 % under the protocol “frames” and has shown nothing beyond width, "
-            "the best baseline that needs no training (80.00 %).",
+            "net has a micro AUC of 70.00 % under the protocol “frames” and does not beat width, "
+            "the best training-free baseline (80.00 %).",
         ),
         (
             [model(0.7), model(0.9, name="other"), baseline(0.8)],
             "other, the best of 2 models, has a micro AUC of 90.00 % under the protocol “frames”, "
             "10.00 points above width, "
-            "the best baseline that needs no training (80.00 %).",
+            "the best training-free baseline (80.00 %).",
         ),
         (
             [model(0.7)],
-            "net has a micro AUC of 70.00 % under the protocol “frames”; there is no baseline to judge it by.",
+            "net has a micro AUC of 70.00 % under the protocol “frames”; there is no baseline to compare with.",
         ),
         (
             [baseline(0.8)],
@@ -155,7 +155,7 @@ def test_rows_with_classes_stand_models_first_under_the_first_protocol():
             [model("only normal frames")],
             "The micro AUC under the protocol “frames” is undefined for every scorer (only normal frames).",
         ),
-        ([], "Features of 1 video were made; nothing was scored."),
+        ([], "Features were extracted from 1 video; nothing was scored."),
     ],
 )
 def test_headline(results, sentence):
@@ -168,7 +168,7 @@ def test_headline(results, sentence):
         ([model(0.966), baseline(0.932), baseline(0.5)], "net has an AUC of 96.6 % (best baseline: width, 93.2 %)"),
         ([model(0.9), baseline(0.932)], "net has an AUC of 90.0 %; a baseline is better: width, 93.2 %"),
         ([model(0.9321), baseline(0.9324)], "net has an AUC of 93.21 %; a baseline is better: width, 93.24 %"),
-        ([model(0.9), baseline(0.9)], "net has an AUC of 90.00 %; a baseline is as good: width, 90.00 %"),
+        ([model(0.9), baseline(0.9)], "net has an AUC of 90.00 %; a baseline is equally good: width, 90.00 %"),
         ([model(0.9)], "net has an AUC of 90.0 %"),
         ([model(0.9, name="second"), baseline(0.8)], ""),
         ([model(None), baseline(0.8)], ""),

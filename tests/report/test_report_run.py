@@ -53,7 +53,7 @@ def test_a_video_that_was_not_scored_has_a_film_and_the_reason(lab):
     html = page(lab)
     assert html.count('<figure class="card"') == 3 and html.count('aria-label="Video test/') == 3
     assert '<p class="bad">too dark to see any motion</p>' in html
-    assert "1 video could not be used, or only in part" in html
+    assert "1 video could not be fully processed" in html
 
 
 def test_frames_are_counted_where_there_is_no_clock(lab):
@@ -76,7 +76,7 @@ def test_when_enough_is_filmed_the_other_videos_have_their_first_frame(lab, monk
     assert page(lab).count('alt="Video test/') == 2
 
 
-@pytest.mark.parametrize("error", [SourceError("no film can be made of it"), ZeroDivisionError("our mistake")])
+@pytest.mark.parametrize("error", [SourceError("cannot create a preview"), ZeroDivisionError("our mistake")])
 def test_an_odd_video_loses_its_film_and_not_the_page(lab, error, monkeypatch, caplog):
     whole = films.shoot
 

@@ -80,10 +80,10 @@ def test_the_headline_tells_the_mean_over_seeds_and_not_the_best_of_them():
 
 def test_a_best_seed_above_the_baseline_is_no_win():
     data = report(WIDTH, *trained(0.5, 0.65))
-    assert beaten(data) and "has shown nothing beyond width" in headline(data)
+    assert beaten(data) and "does not beat width" in headline(data)
 
 
 def test_without_several_seeds_the_page_has_no_such_table():
-    assert "Over seeds" not in render(report(WIDTH, model("net", 0.7)))
+    assert "Mean over seeds" not in render(report(WIDTH, model("net", 0.7)))
     page = render(report(WIDTH, *trained(0.58, 0.66)))
-    assert "Over seeds" in page and "AR-Net, 2 seeds" in page and '62.00<span class="spread">± 5.66</span>' in page
+    assert "Mean over seeds" in page and "AR-Net, 2 seeds" in page and '62.00<span class="spread">± 5.66</span>' in page

@@ -162,13 +162,13 @@ def test_frames_of_any_shape_and_rate_make_a_clip(tmp_path, suffix, height, widt
 
 
 def test_a_gif_that_stands_still_for_too_long_is_refused(tmp_path):
-    with pytest.raises(ConfigError, match=r"no picture for longer than 655 seconds; choose \.mp4"):
+    with pytest.raises(ConfigError, match=r"frame cannot last longer than 655 seconds; use \.mp4"):
         write_clip(tmp_path / "clip.gif", np.zeros((3, 2, 2, 3), np.uint8), 1 / 300)
 
 
 @pytest.mark.parametrize(
     ("name", "frames", "message"),
-    [("clip.avi", 1, "expected a name that ends in .mp4, .gif, .png"), ("clip.mp4", 0, "has no frames")],
+    [("clip.avi", 1, "the file name must end in one of .mp4, .gif, .png"), ("clip.mp4", 0, "has no frames")],
 )
 def test_what_cannot_be_written_is_said(tmp_path, name, frames, message):
     with pytest.raises(ConfigError, match=message):
