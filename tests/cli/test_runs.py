@@ -171,7 +171,7 @@ def test_runs_without_figures_are_compared_by_their_recipes() -> None:
     [
         (("--compare", "sharp", "blunt"), "no run matches 'blunt'; list them with `features runs`"),
         (("--compare", "one.yaml", "sharp"), ""),
-        (("--compare", "net 0", "sharp"), "'net 0' means 2 runs: "),
+        (("--compare", "net 0", "sharp"), "'net 0' matches 2 runs: "),
         (("--compare", "other.yaml", "sharp"), "cannot compare results on avenue and ped2"),
         (("--metric", "auc"), "the table has no metric 'auc'"),
         (("--protocol", "raww"), "the table has no protocol 'raww'"),
