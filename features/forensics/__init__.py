@@ -1,1 +1,1 @@
-"""How other people made their features and scores: match, diff and audit."""
+"""Analysis of third-party features and scores: the `match`, `diff` and `audit` commands."""

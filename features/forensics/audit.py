@@ -1,4 +1,4 @@
-"""Audit anyone's scores: their figures, those of simple baselines, and what is wrong with the scores."""
+"""Audit of anomaly scores from any source: metrics, comparison with trivial baselines, and sanity checks."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, replace
@@ -26,17 +26,18 @@ from features.forensics.audit_fit import Fit, fit_videos
 from features.utils.formatting import count, duration, percent
 
 ASSUMED_FPS = 25.0
-FRAMES = 1000  # false alarms are given for so many frames if nobody knows how long a frame lasts
+FRAMES = 1000  # false alarms are reported per this many frames if the frame rate is unknown
 
 
 @dataclass(frozen=True)
 class Terms:
-    """How alarms are judged.
+    """Options for evaluating alarms.
 
-    fps        frames per second; None: not known
-    per_hour   so many false alarms an hour are allowed in normal videos. The lowest such threshold is taken
-    threshold  the audited system's own threshold, in place of that. All others are allowed as many false alarms as it
-               gives
+    Attributes:
+        fps: Frame rate, or None if unknown.
+        per_hour: False alarms allowed per hour of normal video. The lowest threshold that meets this is used.
+        threshold: The audited system's own threshold, which overrides `per_hour`. Baselines are then allowed as many
+            false alarms as it produces.
     """
 
     fps: float | None = None
@@ -46,7 +47,7 @@ class Terms:
 
 @dataclass(frozen=True)
 class Alarming:
-    """The alarms of one scorer above its threshold."""
+    """The alarm threshold and alarm metrics of one scorer."""
 
     name: str
     threshold: float
@@ -55,10 +56,10 @@ class Alarming:
 
 @dataclass(frozen=True)
 class AlarmTable:
-    """The alarms of all scorers; the audited scores come first.
+    """The alarm metrics of all scorers, starting with the audited scores.
 
-    rule     how thresholds were chosen, in words
-    timed    whether false alarms are per hour and delays in seconds. Otherwise they are per 1,000 frames and in frames
+    rule   description of how the thresholds were chosen
+    timed  True if false alarms are per hour and delays in seconds; otherwise they are per 1,000 frames and in frames
     """
 
     rule: str
@@ -68,7 +69,7 @@ class AlarmTable:
 
 @dataclass(frozen=True)
 class Published:
-    """A reported figure: whose, where, the metric's name in tables, and the value from 0 to 1."""
+    """A result from the literature: method, source, metric key, and value from 0 to 1."""
 
     system: str
     where: str
@@ -76,22 +77,22 @@ class Published:
     value: float
 
 
-def _micro(*listed: tuple[str, str, float]) -> tuple[Published, ...]:
-    return tuple(Published(system, where, "micro_auc", value) for system, where, value in listed)
+def _micro_aucs(*entries: tuple[str, str, float]) -> tuple[Published, ...]:
+    return tuple(Published(system, where, "micro_auc", value) for system, where, value in entries)
 
 
 VEC, HF2VAD = ("VEC", "ACM MM 2020"), ("HF2-VAD", "ICCV 2021")
 AIVAD, STGNF = ("AI-VAD", "released code"), ("STG-NF", "released code")
 LBRSPR = "LBR-SPR", "CVPR 2022, as others cite it"
 RTFM, VADCLIP = ("RTFM", "ICCV 2021"), ("VadCLIP", "AAAI 2024")
-# Full name of the data set -> figures, as the papers or the authors' repositories have them. They stand beside what
-# simple scores get with the same labels.
+# Results reported in papers or the authors' repositories, by full dataset name. They are shown next to the results of
+# trivial baselines on the same labels.
 PUBLISHED = {
-    "ucsdped2": _micro((*VEC, 0.973), (*LBRSPR, 0.972), (*HF2VAD, 0.993), (*AIVAD, 0.991)),
-    "avenue": _micro((*VEC, 0.902), (*LBRSPR, 0.928), (*HF2VAD, 0.911), (*AIVAD, 0.936)),
-    "shanghaitech": _micro((*VEC, 0.748), (*LBRSPR, 0.726), (*HF2VAD, 0.762), (*AIVAD, 0.859), (*STGNF, 0.859)),
-    "shanghaitech-weak": _micro(("AR-Net", "ICME 2020", 0.9124), (*RTFM, 0.9721)),
-    "ucf_crime": _micro(("Sultani et al.", "CVPR 2018", 0.7541), (*RTFM, 0.8430), (*VADCLIP, 0.8802)),
+    "ucsdped2": _micro_aucs((*VEC, 0.973), (*LBRSPR, 0.972), (*HF2VAD, 0.993), (*AIVAD, 0.991)),
+    "avenue": _micro_aucs((*VEC, 0.902), (*LBRSPR, 0.928), (*HF2VAD, 0.911), (*AIVAD, 0.936)),
+    "shanghaitech": _micro_aucs((*VEC, 0.748), (*LBRSPR, 0.726), (*HF2VAD, 0.762), (*AIVAD, 0.859), (*STGNF, 0.859)),
+    "shanghaitech-weak": _micro_aucs(("AR-Net", "ICME 2020", 0.9124), (*RTFM, 0.9721)),
+    "ucf_crime": _micro_aucs(("Sultani et al.", "CVPR 2018", 0.7541), (*RTFM, 0.8430), (*VADCLIP, 0.8802)),
     "xd_violence": (Published(*RTFM, "ap_trapezoid", 0.7781), Published(*VADCLIP, "ap", 0.8451)),
 }
 
@@ -101,9 +102,9 @@ ByVideo = Mapping[str, np.ndarray]
 
 @dataclass(frozen=True)
 class Scorer:
-    """The figures of the audited scores, or of something to compare them with.
+    """The metrics of the audited scores, a baseline or an oracle.
 
-    bound   whether it was made from the test labels
+    bound  True for an oracle, which is derived from the test labels
     """
 
     name: str
@@ -113,10 +114,11 @@ class Scorer:
 
 @dataclass(frozen=True)
 class Audit:
-    """The result of an audit. The first of `scorers` are the audited scores. Figures are fractions from 0 to 1.
+    """The result of an audit. Metrics are fractions from 0 to 1.
 
-    rule       what the scores stand for, in words
-    published  what others report on this data set
+    rule       description of how scores map to frames
+    scorers    the audited scores, followed by the baselines and oracles
+    published  results reported for this dataset in the literature
     """
 
     name: str
@@ -137,19 +139,19 @@ class Audit:
         return all(check.state != "fail" for check in self.checks)
 
     def figure(self, scorer: str, metric: str) -> float | None:
-        """A figure by the names of scorer and metric; None if it is undefined."""
-        found = next(entry for entry in self.scorers if entry.name == scorer)
-        return found.figures[metric].value
+        """Return a metric's value for a scorer, or None if it is undefined."""
+        selected = next(entry for entry in self.scorers if entry.name == scorer)
+        return selected.figures[metric].value
 
     def best_baseline(self, metric: str) -> tuple[str, float] | None:
-        """(name, value) of the baseline with the highest figure. Bounds, made from the labels, do not count."""
-        known = [(scorer.name, scorer.figures[metric].value) for scorer in self.scorers[1:] if not scorer.bound]
+        """Return the name and value of the best baseline on a metric, excluding oracles."""
+        baselines = [(scorer.name, scorer.figures[metric].value) for scorer in self.scorers[1:] if not scorer.bound]
         return max(
-            ((name, value) for name, value in known if value is not None), key=lambda each: each[1], default=None
+            ((name, value) for name, value in baselines if value is not None), key=lambda each: each[1], default=None
         )
 
     def to_json(self) -> dict[str, Any]:
-        """Plain JSON."""
+        """Return a JSON-serialisable dict."""
         return {"passed": self.passed, **asdict(self)}
 
 
@@ -163,131 +165,145 @@ def audit(
     terms: Terms | None = None,
     published: Sequence[Published] = (),
 ) -> Audit:
-    """Audit scores.
+    """Evaluate anomaly scores, compare them with trivial baselines, and check them for common mistakes.
 
-    scores     video -> (frames,), or a score for each clip; in the order of the scorer's own list
-    labels     video -> (frames,): 1 abnormal, 0 normal, -1 unknown
-    abnormal   the abnormal videos, if that is published; otherwise those with an abnormal frame
-    terms      how alarms are judged; None: frames per second are not known, one false alarm an hour is allowed
-    published  what others report on this data set
+    Args:
+        scores: Scores by video, one per frame or per clip, in the order of the scorer's own video list.
+        labels: Frame labels (frames,) by video: 1 abnormal, 0 normal, -1 unknown.
+        name: Name of the scores in the result.
+        dataset: Name of the ground truth in the result.
+        abnormal: The abnormal videos. Defaults to those with an abnormal frame.
+        terms: Alarm options. Defaults to an unknown frame rate and one false alarm per hour.
+        published: Results from the literature to show for comparison.
 
-    Raises DatasetError if no labelled video has scores, if labels have other values, or if a baseline has the `name`.
+    Returns:
+        The metrics, alarm metrics and checks.
+
+    Raises:
+        DatasetError: No labelled video has scores, most videos have the wrong number of scores, a label is invalid, or
+            `name` is the name of a baseline.
     """
-    known = {video: check_labels(video, values) for video, values in labels.items()}
-    fit, off = _fit(scores, known)
-    there = [video for video in known if video in scores and video not in off]
-    joined, truth = _join(scores, {video: known[video] for video in there}, fit)
-    found = {video for video, values in truth.items() if (values == 1).any()}
-    named = found if abnormal is None else set(abnormal) & set(there)
-    compared = _compared(truth)
-    if name in compared:
-        raise DatasetError(f"the scores are called {name!r}, as a baseline is; give them another name")
-    scorers = _scorers({name: joined} | compared, truth, named)
-    judged = pooled(_frames(joined, truth))
+    checked_labels = {video: check_labels(video, values) for video, values in labels.items()}
+    fit, mismatched = _infer_layout(scores, checked_labels)
+    usable = [video for video in checked_labels if video in scores and video not in mismatched]
+    frame_scores, truth = _align(scores, {video: checked_labels[video] for video in usable}, fit)
+    with_anomaly = {video for video, values in truth.items() if (values == 1).any()}
+    abnormal_videos = with_anomaly if abnormal is None else set(abnormal) & set(usable)
+    references = _reference_scores(truth)
+    if name in references:
+        raise DatasetError(f"{name!r} is the name of a baseline; choose another name for the scores")
+    scorers = _evaluate_scorers({name: frame_scores} | references, truth, abnormal_videos)
+    all_frames = pooled(_labelled_frames(frame_scores, truth))
     return Audit(
         name=name,
         dataset=dataset,
         rule=fit.text,
-        videos=len(there),
-        abnormal_videos=len(named),
-        frames=len(judged.labels),
-        abnormal_frames=int(judged.labels.sum()),
+        videos=len(usable),
+        abnormal_videos=len(abnormal_videos),
+        frames=len(all_frames.labels),
+        abnormal_frames=int(all_frames.labels.sum()),
         scorers=scorers,
-        alarms=judge_alarms({name: joined} | compared, truth, terms or Terms()),
+        alarms=judge_alarms({name: frame_scores} | references, truth, terms or Terms()),
         published=tuple(published),
         checks=(
-            checks.every_video(known, scores),
-            checks.every_frame(known, scores, fit, off),
-            checks.numbers({video: scores[video] for video in there}),
-            checks.ties(judged),
-            checks.change(joined),
-            checks.borders(joined, [video for video in scores if video in joined], there),
-            checks.stretched(joined),
-            *_against(scorers),
+            checks.every_video(checked_labels, scores),
+            checks.every_frame(checked_labels, scores, fit, mismatched),
+            checks.numbers({video: scores[video] for video in usable}),
+            checks.ties(all_frames),
+            checks.change(frame_scores),
+            checks.borders(frame_scores, [video for video in scores if video in frame_scores], usable),
+            checks.stretched(frame_scores),
+            *_baseline_checks(scorers),
         ),
     )
 
 
-def _fit(scores: ByVideo, labels: ByVideo) -> tuple[Fit, list[str]]:
-    """The rule by which scores belong to frames, and the videos that it does not fit.
+def _infer_layout(scores: ByVideo, labels: ByVideo) -> tuple[Fit, list[str]]:
+    """Infer how scores map to frames. Also returns the videos that do not follow that rule.
 
-    Raises DatasetError if no video has both, or if no rule fits half of them.
+    Raises DatasetError if no video has both scores and labels, or if no rule fits at least half of them.
     """
-    there = [video for video in labels if video in scores]
-    if not there:
+    shared = [video for video in labels if video in scores]
+    if not shared:
         raise DatasetError(
-            f"no video of the ground truth is scored: it has {checks.some(labels)}, the scores have "
-            f"{checks.some(scores)}; name them alike, or give --list"
+            f"no video in the ground truth has scores: the labels are for {checks.some(labels)}, the scores for "
+            f"{checks.some(scores)}; use the same names, or pass --list"
         )
-    fit, off = fit_videos(
-        {video: len(scores[video]) for video in there}, {video: len(labels[video]) for video in there}
+    fit, mismatched = fit_videos(
+        {video: len(scores[video]) for video in shared}, {video: len(labels[video]) for video in shared}
     )
-    if 2 * len(off) > len(there):
+    if 2 * len(mismatched) > len(shared):
         raise DatasetError(
-            f"{len(off)} of {len(there)} videos have another number of scores than of frames, or of clips of 16 frames "
-            f"({checks.lengths(labels, scores, off)}); give each frame a score, or labels of the same frames; a "
-            "table with the columns video, frame, score can say which frames have one"
+            f"in {len(mismatched)} of {len(shared)} videos the number of scores matches neither the frames nor the "
+            f"16-frame clips ({checks.lengths(labels, scores, mismatched)}); provide one score per frame, labels "
+            "for the same frames, or a table with the columns video, frame, score"
         )
-    return fit, off
+    return fit, mismatched
 
 
-def _join(scores: ByVideo, labels: ByVideo, fit: Fit) -> tuple[dict[str, np.ndarray], dict[str, np.ndarray]]:
-    """Scores and labels of the same frames.
+def _align(scores: ByVideo, labels: ByVideo, fit: Fit) -> tuple[dict[str, np.ndarray], dict[str, np.ndarray]]:
+    """Align scores and labels frame by frame.
 
-    If a score is not finite, its label becomes unknown, and the score lies between its neighbours.
+    Non-finite scores are linearly interpolated, and their labels are set to unknown.
     """
-    joined, truth = dict[str, np.ndarray](), dict[str, np.ndarray]()
-    for video, known in labels.items():
-        row, of_frames = fit.meet(np.asarray(scores[video], np.float64), known)
+    frame_scores, truth = dict[str, np.ndarray](), dict[str, np.ndarray]()
+    for video, video_labels in labels.items():
+        row, frame_labels = fit.meet(np.asarray(scores[video], np.float64), video_labels)
         finite = np.isfinite(row)
-        places = np.arange(len(row))
-        joined[video] = np.interp(places, places[finite], row[finite]) if finite.any() else np.zeros(len(row))
-        truth[video] = np.where(finite, of_frames, UNKNOWN).astype(np.int8)
-    return joined, truth
+        indices = np.arange(len(row))
+        frame_scores[video] = np.interp(indices, indices[finite], row[finite]) if finite.any() else np.zeros(len(row))
+        truth[video] = np.where(finite, frame_labels, UNKNOWN).astype(np.int8)
+    return frame_scores, truth
 
 
-def _frames(scores: ByVideo, labels: ByVideo) -> dict[str, Frames]:
-    return {video: Frames.known(known, scores[video]) for video, known in labels.items()}
+def _labelled_frames(scores: ByVideo, labels: ByVideo) -> dict[str, Frames]:
+    return {video: Frames.known(video_labels, scores[video]) for video, video_labels in labels.items()}
 
 
-def _compared(labels: ByVideo) -> dict[str, ByVideo]:
-    """The scores of baselines that do not see the video, and of bounds that are made from the labels."""
+def _reference_scores(labels: ByVideo) -> dict[str, ByVideo]:
+    """Compute the scores of the blind baselines, which use no video content, and of the label oracles."""
     blind = {
         baseline.name: {video: baseline.compute({}, len(row)) for video, row in labels.items()}
         for baseline in available((), annotated=True)
     }
-    return blind | {name: {video: each.compute(row) for video, row in labels.items()} for name, each in ORACLES.items()}
+    return blind | {
+        name: {video: oracle.compute(row) for video, row in labels.items()} for name, oracle in ORACLES.items()
+    }
 
 
-def _scorers(listed: Mapping[str, ByVideo], labels: ByVideo, abnormal: set[str]) -> tuple[Scorer, ...]:
-    found = []
-    for name, values in listed.items():
-        videos = _frames(values, labels)
+def _evaluate_scorers(
+    scores_by_scorer: Mapping[str, ByVideo], labels: ByVideo, abnormal: set[str]
+) -> tuple[Scorer, ...]:
+    scorers = []
+    for name, values in scores_by_scorer.items():
+        videos = _labelled_frames(values, labels)
         pool = pooled(videos)
         within = macro_auc({video: auc(frames) for video, frames in videos.items() if video in abnormal})
         figures = {"micro_auc": auc(pool), "macro_auc": within, "ap": average_precision(pool)}
         figures |= video_metrics(videos, abnormal)
-        found.append(Scorer(name, figures, name in ORACLES))
-    return tuple(found)
+        scorers.append(Scorer(name, figures, name in ORACLES))
+    return tuple(scorers)
 
 
-def _against(scorers: Sequence[Scorer]) -> tuple[Check, ...]:
-    """Whether the scores beat baselines that see no frame, and a perfect video label."""
+def _baseline_checks(scorers: Sequence[Scorer]) -> tuple[Check, ...]:
+    """Check whether the scores beat the blind baselines and the video-label oracle."""
     own, *others = scorers
     blind = [other for other in others if not other.bound]
     label = [other for other in others if other.name == "perfect video label"]
     lengths = [other for other in blind if other.name.endswith("video length")]
 
-    def beats(name: str, title: str, metric: str, bars: Sequence[Scorer], otherwise: checks.State) -> Check:
+    def beats(name: str, title: str, metric: str, rivals: Sequence[Scorer], otherwise: checks.State) -> Check:
         value = own.figures[metric]
-        reached = [(figure, bar.name) for bar in bars if (figure := bar.figures[metric].value) is not None]
-        if value.value is None or not reached:
+        candidates = [
+            (rival_value, rival.name) for rival in rivals if (rival_value := rival.figures[metric].value) is not None
+        ]
+        if value.value is None or not candidates:
             return Check(name, otherwise, f"{title} is undefined: {value.reason}")
-        figure, other = max(reached)
-        says = f"{title} {percent(value.value)}, {other} alone gives {percent(figure)}"
-        if bars is lengths and value.value < 0.5:
-            says += "; if high scores mean normal, turn them round"
-        return Check(name, "pass" if value.value > figure else otherwise, says)
+        rival_value, other = max(candidates)
+        message = f"{title} {percent(value.value)}, {other} alone gives {percent(rival_value)}"
+        if rivals is lengths and value.value < 0.5:
+            message += "; if high scores mean normal, negate them"
+        return Check(name, "pass" if value.value > rival_value else otherwise, message)
 
     return (
         beats("more than video length", "AUC", "micro_auc", lengths, "fail"),
@@ -299,7 +315,10 @@ def _against(scorers: Sequence[Scorer]) -> tuple[Check, ...]:
 def judge_alarms(
     scorers: Mapping[str, Mapping[str, np.ndarray]], labels: Mapping[str, np.ndarray], terms: Terms
 ) -> AlarmTable:
-    """Judge the alarms of scorers: name -> video -> scores (frames,). All have the same rate of false alarms."""
+    """Evaluate the alarms of all scorers at the same false alarm rate.
+
+    `scorers` maps scorer name -> video -> scores (frames,).
+    """
     fps = terms.fps or ASSUMED_FPS
     tests = {name: AlarmTest(scores, labels, dict.fromkeys(labels, fps)) for name, scores in scorers.items()}
     own, *others = tests.items()
@@ -311,30 +330,30 @@ def judge_alarms(
         rows.append(Alarming(name, level, test.figures(level)))
     if terms.fps is None:
         rows = [replace(row, figures=_in_frames(row.figures)) for row in rows]
-    return AlarmTable(_rule(own[1], terms), terms.fps is not None, tuple(rows))
+    return AlarmTable(_describe_threshold(own[1], terms), terms.fps is not None, tuple(rows))
 
 
 def _in_frames(figures: AlarmFigures) -> AlarmFigures:
-    """The figures per 1,000 frames and in frames."""
+    """Convert alarm metrics to false alarms per 1,000 frames and delays in frames."""
     return replace(
         figures,
-        false_alarms=_times(figures.false_alarms, FRAMES / (3600 * ASSUMED_FPS)),
-        delay=_times(figures.delay, ASSUMED_FPS),
+        false_alarms=_scale(figures.false_alarms, FRAMES / (3600 * ASSUMED_FPS)),
+        delay=_scale(figures.delay, ASSUMED_FPS),
     )
 
 
-def _times(figure: Figure, factor: float) -> Figure:
+def _scale(figure: Figure, factor: float) -> Figure:
     return figure if figure.value is None else replace(figure, value=figure.value * factor)
 
 
-def _rule(test: AlarmTest, terms: Terms) -> str:
+def _describe_threshold(test: AlarmTest, terms: Terms) -> str:
     where = "normal test videos" if test.has_normal_videos else "normal frames (every test video has an anomaly)"
-    calm = f"{duration(3600 * test.hours)} of {where}"
-    clock = "" if terms.fps else f". Frames per second are not known, so {ASSUMED_FPS:g} are assumed"
+    normal_footage = f"{duration(3600 * test.hours)} of {where}"
+    fps_note = "" if terms.fps else f". The frame rate is unknown, so {ASSUMED_FPS:g} fps is assumed"
     if terms.threshold is not None:
-        return f"the system's own. The others may give as many false alarms in {calm}{clock}"
+        return f"the system's own. The other scorers are allowed as many false alarms in {normal_footage}{fps_note}"
     allowed = count(int(terms.per_hour * test.hours + 1e-6), "false alarm")
     return (
-        f"the lowest with {allowed} in {calm}, so at most {terms.per_hour:g} an hour. The labels of normal frames "
-        f"choose it, abnormal frames have no say{clock}"
+        f"the lowest with {allowed} in {normal_footage} (at most {terms.per_hour:g} per hour). It is chosen on "
+        f"normal frames only{fps_note}"
     )

@@ -1,4 +1,4 @@
-"""The checks of an audit, one function each. Scores and labels are arrays by video."""
+"""The sanity checks of an audit. Scores and labels map video names to arrays."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
@@ -11,24 +11,24 @@ from features.forensics.audit_fit import Fit
 from features.utils.formatting import percent
 
 State = Literal["pass", "note", "fail"]
-# Ties may change the AUC by so much: papers differ by less than one point of a hundred.
+# Maximum AUC uncertainty due to ties. Published results often differ by less than one percentage point.
 LOOSE = 0.005
-# So many names are listed in a sentence.
+# Maximum number of names listed in a message.
 LISTED = 5
-# Scores change at the border of two videos. The change is compared with that over a clip on each side.
+# The jump at a video boundary is compared with the change across this many frames (one clip) on each side.
 REACH = 16
 SHUFFLES = 999
 LEAST_BORDERS = 5
-# Scores were smoothed across borders if the jump is below this share of the change around it, and of the jump in
-# another order of videos ...
+# Scores count as smoothed across videos if the jump is below this fraction of both the surrounding change and the
+# jump in shuffled orders ...
 LOST = 0.5
-# ... and if so few of the shuffled orders have a jump as small.
+# ... and the p-value of the permutation test is at most this.
 UNLIKELY = 0.01
 
 
 @dataclass(frozen=True)
 class Check:
-    """The result of one check, in words. A `note` does not fail the audit."""
+    """The result and message of one check. A `note` does not fail the audit."""
 
     name: str
     state: State
@@ -37,12 +37,12 @@ class Check:
 
 @dataclass(frozen=True)
 class Borders:
-    """How scores change from the end of one video to the beginning of the next.
+    """Statistics of the score jumps from the end of one video to the start of the next.
 
-    sharp     the jump from the last to the first frame, divided by the change from 16 frames before to 16 after;
-              about 1 if each video was scored alone
-    ordered   the jumps divided by those in shuffled orders of the videos; about 1 if the order does not matter
-    chance    share of shuffled orders with jumps as small
+    sharp    the jump across the boundary, relative to the change from 16 frames before to 16 frames after; about 1 if
+             each video was scored independently
+    ordered  the jump relative to that in shuffled video orders; about 1 if the order does not matter
+    chance   permutation p-value: the fraction of shuffled orders with jumps this small
     """
 
     sharp: float
@@ -51,15 +51,15 @@ class Borders:
 
     @property
     def crossed(self) -> bool:
-        """Whether scores were smoothed across the borders: there is no jump, but only in this order of videos."""
+        """Whether scores were smoothed across videos: the jumps vanish, but only in this video order."""
         return self.sharp < LOST and self.ordered < LOST and self.chance <= UNLIKELY
 
 
 def every_video(labels: Mapping[str, np.ndarray], scores: Mapping[str, np.ndarray]) -> Check:
-    """Whether every video of the ground truth has scores."""
+    """Check that every video in the ground truth has scores."""
     missing = [video for video in labels if video not in scores]
-    more = [video for video in scores if video not in labels]
-    unused = f"; {len(more)} scored videos are not in the ground truth ({some(more)})" if more else ""
+    extra = [video for video in scores if video not in labels]
+    unused = f"; {len(extra)} scored videos are not in the ground truth ({some(extra)})" if extra else ""
     if missing:
         return Check("every video", "fail", f"{len(missing)} of {len(labels)} have no scores ({some(missing)}){unused}")
     return Check("every video", "pass", f"all {len(labels)} videos are scored{unused}")
@@ -68,11 +68,11 @@ def every_video(labels: Mapping[str, np.ndarray], scores: Mapping[str, np.ndarra
 def every_frame(
     labels: Mapping[str, np.ndarray], scores: Mapping[str, np.ndarray], fit: Fit, off: Sequence[str]
 ) -> Check:
-    """Whether every frame has a score; `off` are the videos whose number of scores does not follow from `fit`."""
+    """Check that every frame has a score. `off` lists the videos whose number of scores contradicts `fit`."""
     if off:
-        told = f"{fit.text} ({lengths(labels, scores, off)})"
-        says = f"{len(off)} videos have another number of scores than {told}; they are left out of all figures"
-        return Check("every frame", "fail", says)
+        expected = f"{fit.text} ({lengths(labels, scores, off)})"
+        message = f"{len(off)} videos do not have {expected}; they are excluded from all metrics"
+        return Check("every frame", "fail", message)
     counts = {video: fit.frames(len(row)) for video, row in scores.items() if video in labels}
     frames = sum(len(labels[video]) for video in counts)
     lost = sum(max(0, len(labels[video]) - count) for video, count in counts.items())
@@ -81,89 +81,90 @@ def every_frame(
     begin, end = unscored({video: scores[video] for video in counts})
     if not lost and not beyond and not begin and not end:
         return Check("every frame", "pass", fit.text)
-    parts = [f"{lost:,} of {frames:,} frames, {lost_abnormal:,} of them abnormal, are in no clip"] if lost else []
+    parts = [f"{lost:,} of {frames:,} frames, {lost_abnormal:,} of them abnormal, are not in any clip"] if lost else []
     for count, which, rows in (
         (begin, "first", [labels[video][:begin] for video in counts]),
         (end, "last", [labels[video][len(labels[video]) - end :] for video in counts]),
     ):
         abnormal = sum(int((row == 1).sum()) for row in rows)
-        parts += [f"the {which} {count} of each video, {abnormal:,} of them abnormal, have none"] if count else []
-    parts += [f"{beyond:,} frames are judged that the videos do not have"] if beyond else []
+        parts += [f"the {which} {count} of each video, {abnormal:,} of them abnormal, have no score"] if count else []
+    parts += [f"{beyond:,} evaluated frames are past the end of their videos"] if beyond else []
     return Check("every frame", "note", f"{fit.text}: {'; '.join(parts)}")
 
 
 def lengths(labels: Mapping[str, np.ndarray], scores: Mapping[str, np.ndarray], videos: Iterable[str]) -> str:
-    """The numbers of scores and frames of the first videos."""
+    """Format the numbers of scores and frames of the first few videos."""
     return some([f"{video}: {len(scores[video])} scores, {len(labels[video])} frames" for video in videos])
 
 
 def unscored(scores: Mapping[str, np.ndarray]) -> tuple[int, int]:
-    """How many scores are missing at the beginning and at the end of every video: many models cannot judge these."""
-    known = [~np.isnan(row) for row in scores.values() if not np.isnan(row).all()]
-    return min((int(row.argmax()) for row in known), default=0), min(
-        (int(row[::-1].argmax()) for row in known), default=0
+    """Return how many leading and trailing scores are missing in all videos. Many models cannot score these frames."""
+    masks = [~np.isnan(row) for row in scores.values() if not np.isnan(row).all()]
+    return min((int(row.argmax()) for row in masks), default=0), min(
+        (int(row[::-1].argmax()) for row in masks), default=0
     )
 
 
 def numbers(scores: Mapping[str, np.ndarray]) -> Check:
-    """Whether all scores are numbers, but for frames that no video has a score for."""
+    """Check that all scores are finite, apart from leading and trailing frames that are unscored in every video."""
     begin, end = unscored(scores)
     bad = {video: int((~np.isfinite(row[begin : len(row) - end])).sum()) for video, row in scores.items()}
     total = sum(bad.values())
     if not total:
         return Check("numbers", "pass", "all scores are finite")
-    where = [video for video, count in bad.items() if count]
+    affected = [video for video, count in bad.items() if count]
     return Check(
-        "numbers", "fail", f"{total:,} scores are missing, NaN or infinite and were left out, in {some(where)}"
+        "numbers", "fail", f"{total:,} scores are missing, NaN or infinite and were excluded, in {some(affected)}"
     )
 
 
 def ties(frames: Frames) -> Check:
-    """Whether equal scores of normal and abnormal frames make the AUC uncertain: a tie counts as half right."""
+    """Check whether ties between normal and abnormal frames make the AUC uncertain. A tie counts as half correct."""
     if frames.one_class:
         return Check("ties", "note", frames.one_class)
-    _, place = np.unique(frames.scores, return_inverse=True)
-    abnormal = np.bincount(place, weights=frames.labels == 1)
-    normal = np.bincount(place, weights=frames.labels == 0)
+    _, inverse = np.unique(frames.scores, return_inverse=True)
+    abnormal = np.bincount(inverse, weights=frames.labels == 1)
+    normal = np.bincount(inverse, weights=frames.labels == 0)
     half = float(abnormal @ normal / abnormal.sum() / normal.sum() / 2)
     value = auc(frames).value or 0.0
-    says = f"{len(normal):,} distinct scores of {len(place):,} frames"
+    message = f"{len(normal):,} distinct scores in {len(inverse):,} frames"
     if half <= LOOSE:
-        return Check("ties", "pass", says)
-    reach = f"by how ties are broken the AUC is {percent(value - half)} to {percent(value + half)}"
-    return Check("ties", "fail", f"{says}; {reach}")
+        return Check("ties", "pass", message)
+    auc_range = f"depending on tie-breaking, the AUC is {percent(value - half)} to {percent(value + half)}"
+    return Check("ties", "fail", f"{message}; {auc_range}")
 
 
 def change(scores: Mapping[str, np.ndarray]) -> Check:
-    """Whether scores change within videos."""
-    still = [video for video, values in scores.items() if len(values) and np.ptp(values) == 0]
-    if not still:
-        return Check("change within videos", "pass", "no video has one score throughout")
-    state: State = "fail" if len(still) == len(scores) else "note"
-    return Check("change within videos", state, f"{len(still)} of {len(scores)} videos have one score throughout")
+    """Check that scores vary within videos."""
+    constant = [video for video, values in scores.items() if len(values) and np.ptp(values) == 0]
+    if not constant:
+        return Check("change within videos", "pass", "no video has a constant score")
+    state: State = "fail" if len(constant) == len(scores) else "note"
+    return Check("change within videos", state, f"{len(constant)} of {len(scores)} videos have a constant score")
 
 
 def borders(scores: Mapping[str, np.ndarray], *orders: Sequence[str]) -> Check:
-    """Whether scores were smoothed across the borders of videos, in one of these orders of videos."""
+    """Check whether scores were smoothed across video boundaries in any of the given video orders."""
     name = "borders between videos"
-    found = [look_at_borders([scores[video] for video in order]) for order in orders]
-    looked = [seen for seen in found if seen]
-    if not looked:
-        return Check(name, "note", "cannot be said: too few videos, or scores that do not change there")
-    worst = min(looked, key=lambda found: (not found.crossed, found.sharp))
-    says = (
-        f"the jump at a border is {worst.sharp:.2f} of the change around it and {worst.ordered:.2f} of the jump in "
-        f"shuffled orders (p = {worst.chance:.3f})"
+    stats = [look_at_borders([scores[video] for video in order]) for order in orders]
+    measured = [entry for entry in stats if entry]
+    if not measured:
+        return Check(name, "note", "inconclusive: too few videos, or constant scores at the boundaries")
+    worst = min(measured, key=lambda stats: (not stats.crossed, stats.sharp))
+    message = (
+        f"the jump between videos is {worst.sharp:.2f} of the surrounding change and {worst.ordered:.2f} of the "
+        f"jump in shuffled orders (p = {worst.chance:.3f})"
     )
     if worst.crossed:
-        return Check(name, "fail", f"smoothed across them: {says}")
-    return Check(name, "pass", says)
+        return Check(name, "fail", f"smoothed across videos: {message}")
+    return Check(name, "pass", message)
 
 
 def look_at_borders(scores: Sequence[np.ndarray]) -> Borders | None:
-    """Measure the borders of videos in this order; None if there are too few videos, or if nothing changes.
+    """Run a permutation test on the score jumps between consecutive videos.
 
-    Scores that fade to zero at both ends of every video are smooth in any order, so they are not called smoothed.
+    Returns None if there are too few videos or the scores are constant. Scores that fade to zero at both ends of every
+    video are continuous in any order, so they do not count as smoothed.
     """
     videos = [values for values in scores if len(values)]
     if len(videos) <= LEAST_BORDERS:
@@ -173,17 +174,17 @@ def look_at_borders(scores: Sequence[np.ndarray]) -> Borders | None:
     late = np.array([values[max(-1 - REACH, -len(values))] for values in videos])
     jump = np.abs(first[1:] - last[:-1]).sum()
     change = np.abs(early[1:] - late[:-1]).sum()
-    random = np.random.default_rng(0)
-    orders = (random.permutation(len(videos)) for _ in range(SHUFFLES))
+    rng = np.random.default_rng(0)
+    orders = (rng.permutation(len(videos)) for _ in range(SHUFFLES))
     shuffled = np.array([np.abs(first[order[1:]] - last[order[:-1]]).sum() for order in orders])
     if change == 0 or shuffled.mean() == 0:
         return None
-    chance = (1 + np.count_nonzero(shuffled <= jump)) / (1 + SHUFFLES)
-    return Borders(float(jump / change), float(jump / shuffled.mean()), float(chance))
+    p_value = (1 + np.count_nonzero(shuffled <= jump)) / (1 + SHUFFLES)
+    return Borders(float(jump / change), float(jump / shuffled.mean()), float(p_value))
 
 
 def stretched(scores: Mapping[str, np.ndarray]) -> Check:
-    """Whether each video was normalised alone."""
+    """Check whether scores were min-max normalised per video."""
     name = "range of videos"
     spans = [(float(values.min()), float(values.max())) for values in scores.values() if len(values)]
     low, high = next(iter(spans), (0.0, 0.0))
@@ -191,14 +192,14 @@ def stretched(scores: Mapping[str, np.ndarray]) -> Check:
         return Check(
             name,
             "note",
-            f"every video is stretched to {low:g}..{high:g}: a video without anomaly gets the highest score, too, and "
-            "the first frame is judged by the last",
+            f"every video is normalised to {low:g}..{high:g}: normal videos also reach the maximum score, and each "
+            "score depends on future frames",
         )
-    return Check(name, "pass", "videos have ranges of their own")
+    return Check(name, "pass", "scores are not normalised per video")
 
 
 def some(names: Iterable[str]) -> str:
-    """The first names, and how many more there are."""
+    """Format the first few names and the number of remaining ones."""
     listed = list(names)
     more = f" and {len(listed) - LISTED} more" if len(listed) > LISTED else ""
     return ", ".join(listed[:LISTED]) + more

@@ -1,6 +1,6 @@
-"""What an audit compares: scores from files, and labels from files or from a data set.
+"""Inputs of an audit: scores from files, and labels from files or a dataset.
 
-A file holds one row for all videos, or an array for each video.
+A file holds either one array per video, or a single row with all videos concatenated.
 """
 
 import logging
@@ -45,61 +45,62 @@ from features.utils.text_files import read_json
 
 LOGGER = logging.getLogger("features")
 FORMS = (
-    "a folder of .npy or .csv, or a file: .npz or .json (video -> values), .csv (video, frame, value), .npy or .txt "
-    "(one row)"
+    "a folder of .npy or .csv files, or one file: .npz or .json (video -> values), .csv (video, frame, value), .npy or "
+    ".txt (one row)"
 )
 HEAD = VIDEO | FRAME | SCORE | LABEL
 FILES = (".npy", ".npz", ".json", ".parquet", *TABLES, *WORKBOOKS)
 ENDINGS = "|".join(map(re.escape, (*FILES, ".mat", ".h5", *VIDEO_SUFFIXES)))
-# Added to the name of a video: by extractors, by UCF-Crime's codec, for a crop, and by `features export`.
+# Suffixes appended to video names by extractors, UCF-Crime (the codec), crop indices and `features export`.
 ADDED = re.compile(rf"(?<=.)(_i3d|_x264|__\d|_scores|_scores_table|{ENDINGS})$", re.IGNORECASE)
 
 
 def read_values(path: Path, kind: Column = SCORE, column: str = "", alone: bool = False) -> np.ndarray | ByVideo:
-    """float64 (frames,) for all videos in one row, or video -> float64 (frames,); NaN if a table lacks a frame.
+    """Read scores or labels as float64 (frames,), either one concatenated row or one array per video.
 
-    kind    SCORE or LABEL: which is read if there are both
-    column  its name in a table, if several could be meant
-    alone   whether a table is of one video, as in a folder with a file for each
+    kind    SCORE or LABEL: which to read if the file has both
+    column  column name, if a table has several candidates
+    alone   whether a table covers a single video, as in a folder with one file per video
 
-    The name of a video is "" in the table of one video that does not name it. Raises DatasetError for any other file.
+    Frames missing from a table are NaN. A single-video table without a video name uses the key "". Raises DatasetError
+    for unsupported files.
     """
     if path.is_dir():
-        return _folder(path, kind, column)
+        return _read_folder(path, kind, column)
     suffix = path.suffix.lower()
     with reading(path, "file of scores or labels", DatasetError, f"expected {FORMS}"):
         if suffix in (*TABLES, *WORKBOOKS):
             return frame_values(read_sheet(path, HEAD), kind, column, alone)
         if suffix == ".npy":
-            return _npy(path, kind, column)
+            return _read_npy(path, kind, column)
         if suffix == ".npz":
-            return _npz(path, kind)
+            return _read_npz(path, kind)
         if suffix == ".json":
-            return _json(path, kind, column)
+            return _read_json_values(path, kind, column)
         if suffix == ".parquet":
-            return _parquet(path, kind, column)
-    raise DatasetError(f"{path}: scores and labels are read from {FORMS}")
+            return _read_parquet(path, kind, column)
+    raise DatasetError(f"{path}: unsupported format for scores or labels; expected {FORMS}")
 
 
 def read_list(path: Path) -> list[ListedVideo]:
-    """The videos of a list, in order. A line is a path or a name, and may end with the number of frames.
+    """Read an ordered list of videos. Each line is a path or name, optionally followed by a frame count.
 
-    Raises DatasetError if a name is there twice.
+    Raises DatasetError if the list is empty or has duplicates.
     """
     with reading(path, "list of videos", DatasetError):
         listed = read_listed(path)
     if not listed:
-        raise DatasetError(f"{path} names no video; a list for an audit has one line for each")
+        raise DatasetError(f"{path} lists no videos; write one line per video")
     seen: set[str] = set()
     for video in listed:
         if video.name in seen:
-            raise DatasetError(f"{path} names {video.name} twice; a list for an audit has one line for each video")
+            raise DatasetError(f"{path} lists {video.name} twice; write one line per video")
         seen.add(video.name)
     return listed
 
 
 def plain(name: str) -> str:
-    """The name of a video without folders, file ending, and what extractors add to it.
+    """Strip folders, file extensions and extractor suffixes from a video name.
 
     >>> plain("/data/SH_Train_ten_crop_i3d/01_0014_i3d.npy"), plain("Abuse/Abuse028_x264.mp4")
     ('01_0014', 'Abuse028')
@@ -111,35 +112,36 @@ def plain(name: str) -> str:
 
 
 def renamed(values: ByVideo, videos: list[str]) -> ByVideo:
-    """The values under the names in `videos`. Names match if they are equal, or if they are once `plain`, in any case.
+    """Rename the keys of `values` to the matching names in `videos`.
 
-    Values without a match keep their names. Raises DatasetError if two names mean the same video.
+    Names match exactly, or case-insensitively after `plain`. Unmatched keys are kept. Raises DatasetError if two keys
+    match the same video.
     """
     names = [plain(video).casefold() for video in videos]
     count, exact = Counter(names), set(videos)
-    known = {name: video for name, video in zip(names, videos, strict=True) if count[name] == 1}
-    found: ByVideo = {}
+    by_base_name = {name: video for name, video in zip(names, videos, strict=True) if count[name] == 1}
+    matched: ByVideo = {}
     for name, row in values.items():
-        video = name if name in exact else known.get(plain(name).casefold(), name)
+        video = name if name in exact else by_base_name.get(plain(name).casefold(), name)
         if len({_split_of(name), _split_of(video)} - {None}) > 1:
             video = name
-        if video in found:
-            raise DatasetError(f"{name!r} and another name both mean video {video!r}; keep one of them")
-        found[video] = row
-    return found
+        if video in matched:
+            raise DatasetError(f"{name!r} and another name both refer to video {video!r}; keep one of them")
+        matched[video] = row
+    return matched
 
 
 def _split_of(name: str) -> str | None:
-    """`train` or `test`, if a folder in a name says so: many data sets have videos of one name in both."""
+    """Return `train` or `test` if a folder in the name indicates it. Many datasets reuse video names across splits."""
     return next(
         (SPLIT_FOLDERS[part] for part in reversed(re.split(r"[/\\]", name.lower())[:-1]) if part in SPLIT_FOLDERS), None
     )
 
 
 def by_video(row: np.ndarray, frames: Mapping[str, int]) -> ByVideo:
-    """Cut one row of values into videos, which have so many frames.
+    """Split a concatenated row into videos, given their frame counts.
 
-    Raises DatasetError if the row is too long or too short by any rule.
+    Raises DatasetError if no layout explains the length of the row.
     """
     fit = fit_row(len(row), frames)
     ends = np.cumsum([fit.count(video, count) for video, count in frames.items()])
@@ -148,11 +150,12 @@ def by_video(row: np.ndarray, frames: Mapping[str, int]) -> ByVideo:
 
 @dataclass(frozen=True)
 class Truth:
-    """Labels by video, int (frames,).
+    """The ground truth of an audit.
 
-    abnormal   the abnormal videos if that is published
-    fps        frames per second, if the data set knows them
-    published  what others report on this data set
+    labels     frame labels by video, int (frames,)
+    abnormal   the abnormal videos, if the dataset lists them
+    fps        frame rate, if the dataset has one
+    published  results reported for this dataset in the literature
     """
 
     name: str
@@ -163,45 +166,49 @@ class Truth:
 
 
 def truth_of_dataset(dataset: Dataset, name: str, listed: Sequence[ListedVideo]) -> Truth:
-    """The labels of a data set's test videos. Raises ConfigError if there are none."""
+    """Load the labels of a dataset's test videos. Raises ConfigError if there are none."""
     if isinstance(dataset, WeakVideos):
         return _truth_of_annotation(dataset, name, listed)
-    found = {video.id: dataset.labels(video.id) for video in dataset.videos() if video.split == "test"}
-    labels = {video: known for video, known in found.items() if known is not None and (known >= 0).any()}
+    all_labels = {video.id: dataset.labels(video.id) for video in dataset.videos() if video.split == "test"}
+    labels = {
+        video: video_labels
+        for video, video_labels in all_labels.items()
+        if video_labels is not None and (video_labels >= 0).any()
+    }
     for video, reason in getattr(dataset, "unreadable", {}).items():
-        LOGGER.warning("%s is not judged: %s", video, reason)
+        LOGGER.warning("%s is not evaluated: %s", video, reason)
     if not labels:
-        raise ConfigError(f"{dataset.name} has no labels of test videos; give --ground-truth")
+        raise ConfigError(f"{dataset.name} has no labelled test videos; pass --ground-truth")
     return Truth(name, labels, None, getattr(dataset, "fps", None), PUBLISHED.get(dataset.name, ()))
 
 
 def _truth_of_annotation(dataset: WeakVideos, name: str, listed: Sequence[ListedVideo]) -> Truth:
-    """The labels of all annotated test videos. The videos themselves are not needed, only their numbers of frames."""
+    """Load the labels of all annotated test videos. Needs only their frame counts, not the video files."""
     entries = {entry.id: entry for entry in dataset.entries.values() if entry.split == "test" and entry.annotation}
     in_list = renamed({each.name: np.array(each.frames) for each in listed if each.frames is not None}, list(entries))
     frames = {video: int(in_list[video]) if video in in_list else entry.frames for video, entry in entries.items()}
     unknown = [video for video, count in frames.items() if count is None]
     if unknown or not entries:
-        missing = f"says of {unknown[0]} how many frames it has" if unknown else "has labels of test videos"
+        missing = f"no frame count for {unknown[0]}" if unknown else "no labelled test videos"
         raise ConfigError(
-            f"nothing in {dataset.name} {missing}; give --list with name and frames in each line, or --ground-truth"
+            f"{dataset.name} has {missing}; pass --list with a name and frame count on each line, or --ground-truth"
         )
     labels = {video: dataset.labels_for(video, count or 0) for video, count in frames.items()}
     abnormal = [video for video, entry in entries.items() if entry.annotation and entry.annotation.abnormal]
-    known = {video: found for video, found in labels.items() if found is not None}
-    return Truth(name, known, abnormal, dataset.fps, PUBLISHED.get(dataset.name, ()))
+    labelled = {video: video_labels for video, video_labels in labels.items() if video_labels is not None}
+    return Truth(name, labelled, abnormal, dataset.fps, PUBLISHED.get(dataset.name, ()))
 
 
 def truth_in_file(path: Path, scores: np.ndarray | ByVideo, listed: Sequence[ListedVideo]) -> Truth:
-    """The labels in a file. One row for all videos is cut by the list, or by the lengths of the scores.
+    """Load labels from a file. A concatenated row is split using the list, or the lengths of the scores.
 
-    Raises ConfigError if neither says how long the videos are, DatasetError if a frame has no label.
+    Raises ConfigError if the video lengths are unknown, and DatasetError if a frame has no label.
     """
-    found = _labels_in_file(path, scores, listed)
-    for video, row in found.items():
+    labels = _labels_in_file(path, scores, listed)
+    for video, row in labels.items():
         for frame in np.flatnonzero(np.isnan(row))[:1]:
             raise DatasetError(f"{path}: frame {frame} of {video} has no label; write -1 if it is unknown")
-    return Truth(path.name, {video: without_white(row) for video, row in found.items()})
+    return Truth(path.name, {video: without_white(row) for video, row in labels.items()})
 
 
 def _labels_in_file(path: Path, scores: np.ndarray | ByVideo, listed: Sequence[ListedVideo]) -> ByVideo:
@@ -213,20 +220,18 @@ def _labels_in_file(path: Path, scores: np.ndarray | ByVideo, listed: Sequence[L
         return {next(iter(scores)) or path.stem: values}
     frames = {video.name: video.frames for video in listed if video.frames is not None}
     if isinstance(scores, dict) and not frames:
-        known = renamed(scores, [video.name for video in listed])
-        counts = {video.name: len(known[video.name]) for video in listed if video.name in known}
-        # Labels are always of frames. Scores may be of clips, of 16 frames each.
-        each = CLIP_FRAMES if len(values) == CLIP_FRAMES * sum(counts.values()) else 1
-        frames = {video: each * count for video, count in counts.items()}
+        matched = renamed(scores, [video.name for video in listed])
+        counts = {video.name: len(matched[video.name]) for video in listed if video.name in matched}
+        # Labels are always per frame, but scores may be per 16-frame clip.
+        frames_per_score = CLIP_FRAMES if len(values) == CLIP_FRAMES * sum(counts.values()) else 1
+        frames = {video: frames_per_score * count for video, count in counts.items()}
     lacking = [video.name for video in listed if video.name not in frames]
     if lacking:
-        raise ConfigError(
-            f"--list gives no number of frames for {lacking[0]!r}; write a name and its number in each line"
-        )
+        raise ConfigError(f"--list has no frame count for {lacking[0]!r}; write a name and frame count on each line")
     if not frames:
         raise ConfigError(
-            f"{path} is one row for all videos: say with --list which videos follow each other, a name and its number "
-            "of frames in each line"
+            f"{path} is one row for all videos; pass --list with the videos in order, with a name and frame count "
+            "on each line"
         )
     return by_video(values, frames)
 
@@ -238,26 +243,26 @@ def scores_by_video(
     first: int | None = None,
     name: str = "",
 ) -> ByVideo:
-    """The scores under the names of the ground truth. One row for all videos is cut in the order of the list.
+    """Key the scores by the ground truth's video names. A concatenated row is split in list order.
 
-    first  the frame that the first score of each video is for, see `placed`
-    name   of the file of scores, which may be that of its video
+    first  index of the frame that each video's first score belongs to; see `placed`
+    name   name of the score file, which may be the name of its video
 
-    Raises ConfigError if the list has a video without ground truth, DatasetError if it is open where scores begin.
+    Raises ConfigError if a listed video has no ground truth, and DatasetError if the frame offset is ambiguous.
     """
     videos = list(truth.labels)
     if isinstance(scores, dict):
         only = videos[0] if len(videos) == 1 else name
-        found = renamed({video or only: row for video, row in scores.items()}, videos)
-        return placed(found, truth.labels, first, isinstance(scores, Numbered))
-    of_one = renamed({name: scores}, videos)
-    if not listed and of_one.keys() <= truth.labels.keys():
-        return placed(of_one, truth.labels, first)
+        matched = renamed({video or only: row for video, row in scores.items()}, videos)
+        return placed(matched, truth.labels, first, isinstance(scores, Numbered))
+    single_video = renamed({name: scores}, videos)
+    if not listed and single_video.keys() <= truth.labels.keys():
+        return placed(single_video, truth.labels, first)
     order = list(renamed({video.name: np.zeros(0) for video in listed}, videos)) if listed else videos
     unknown = [video for video in order if video not in truth.labels]
     if unknown:
         raise ConfigError(
-            f"--list names {unknown[0]}, which has no ground truth; it has {next(iter(truth.labels))}, ..."
+            f"--list names {unknown[0]}, which has no ground truth; the labels are for {next(iter(truth.labels))}, ..."
         )
     frames = {video: len(truth.labels[video]) for video in order}
     lacking, rest = divmod(sum(frames.values()) - len(scores), len(frames))
@@ -266,33 +271,33 @@ def scores_by_video(
     return placed(by_video(scores, frames), truth.labels, first)
 
 
-def _row(values: Any, what: str) -> np.ndarray:
-    found = np.squeeze(np.asarray(values))
-    row = found.reshape(-1) if found.ndim == 0 else found
+def _as_row(values: Any, name: str) -> np.ndarray:
+    array = np.squeeze(np.asarray(values))
+    row = array.reshape(-1) if array.ndim == 0 else array
     if row.ndim != 1 or row.dtype.kind not in "biuf":
-        raise ValueError(f"{what} has shape {np.shape(values)} and type {found.dtype}, expected one number per frame")
+        raise ValueError(f"{name} has shape {np.shape(values)} and type {array.dtype}, expected one number per frame")
     return row.astype(np.float64)
 
 
-def _npy(path: Path, kind: Column, column: str) -> np.ndarray | ByVideo:
+def _read_npy(path: Path, kind: Column, column: str) -> np.ndarray | ByVideo:
     with reading(path, "npy file of numbers", DatasetError, f"expected {FORMS}"):
-        found = np.lib.format.open_memmap(path, mode="r")
-        if found.dtype.names:  # a table, as `features export` writes it
-            check_cells(path, len(found.dtype.names) * found.size)
-            return _records(path, found.dtype.names, found.tolist(), kind, column)
-        if kind is LABEL and found.ndim == 3 and min(found.shape) > 1:  # masks
-            return np.array([mask.any() for mask in found], np.float64)
-        return _row(found, path.name)
+        array = np.lib.format.open_memmap(path, mode="r")
+        if array.dtype.names:  # a structured array, as written by `features export`
+            check_cells(path, len(array.dtype.names) * array.size)
+            return _read_records(path, array.dtype.names, array.tolist(), kind, column)
+        if kind is LABEL and array.ndim == 3 and min(array.shape) > 1:  # masks
+            return np.array([mask.any() for mask in array], np.float64)
+        return _as_row(array, path.name)
 
 
-def _records(
+def _read_records(
     path: Path, names: Sequence[str], rows: Iterable[Sequence[Any]], kind: Column, column: str
 ) -> np.ndarray | ByVideo:
     cells = [list(names), *([str(cell) for cell in row] for row in rows)]
     return frame_values(as_sheet(path, cells, range(len(cells)), (HEAD,)), kind, column)
 
 
-def _parquet(path: Path, kind: Column, column: str) -> np.ndarray | ByVideo:
+def _read_parquet(path: Path, kind: Column, column: str) -> np.ndarray | ByVideo:
     try:
         parquet = import_module("pyarrow.parquet")
     except ImportError:
@@ -300,64 +305,68 @@ def _parquet(path: Path, kind: Column, column: str) -> np.ndarray | ByVideo:
     metadata = parquet.read_metadata(path)
     check_cells(path, metadata.num_rows * metadata.num_columns)
     columns = parquet.read_table(path).to_pydict()
-    return _records(path, list(columns), zip(*columns.values(), strict=True), kind, column)
+    return _read_records(path, list(columns), zip(*columns.values(), strict=True), kind, column)
 
 
-def _folder(path: Path, kind: Column, column: str) -> ByVideo:
-    """The values of a file for each video: arrays, or else tables. Labels are read as `features run` reads them."""
+def _read_folder(path: Path, kind: Column, column: str) -> ByVideo:
+    """Read a folder with one array or table per video. Labels are read in the same way as by `features run`."""
     files = label_files(path, (), FILES) if kind is LABEL else {}
     for suffixes in ((".npy",), (*TABLES, *WORKBOOKS), (".parquet",), (".json",)):
-        there = (file for file in sorted(path.rglob("*")) if file.suffix.lower() in suffixes and file.name[0] != ".")
-        files = files or {file.relative_to(path).with_suffix("").as_posix(): file for file in there}
-    found, numbered = ByVideo(), True
+        candidates = (
+            file for file in sorted(path.rglob("*")) if file.suffix.lower() in suffixes and file.name[0] != "."
+        )
+        files = files or {file.relative_to(path).with_suffix("").as_posix(): file for file in candidates}
+    result, numbered = ByVideo(), True
     for name, file in files.items():
         try:
             values = read_values(file, kind, column, alone=True)
         except DatasetError as error:
             if kind is not LABEL or file.name.lower() == INTERVALS:
                 raise
-            LOGGER.warning("%s is not judged: %s", name, error)
+            LOGGER.warning("%s is not evaluated: %s", name, error)
             continue
         numbered = numbered and isinstance(values, Numbered)
         for video, row in values.items() if isinstance(values, dict) else [("", values)]:
-            if found.setdefault(video or name, row) is not row:
-                raise DatasetError(f"{path} has two files with values of {video or name}; keep one")
-    if not found:
-        raise DatasetError(f"{path} holds no .npy file; expected {FORMS}")
-    return Numbered(found) if numbered else found
+            if result.setdefault(video or name, row) is not row:
+                raise DatasetError(f"{path} has two files with values for {video or name}; keep one")
+    if not result:
+        raise DatasetError(f"{path} contains no .npy file; expected {FORMS}")
+    return Numbered(result) if numbered else result
 
 
-def _npz(path: Path, kind: Column) -> np.ndarray | ByVideo:
+def _read_npz(path: Path, kind: Column) -> np.ndarray | ByVideo:
     with path.open("rb") as file, np.load(file, allow_pickle=False) as stored:
         if (size := sum(entry.file_size for entry in stored.zip.infolist())) > MAX_BYTES:
-            raise DatasetError(
-                f"{path} unpacks to {size:,} bytes, the limit is {MAX_BYTES:,}; use a file for each video"
-            )
-        return _of_kind({name: _row(stored[name], name) for name in stored.files}, kind)
+            raise DatasetError(f"{path} unpacks to {size:,} bytes, the limit is {MAX_BYTES:,}; use one file per video")
+        return _select_kind({name: _as_row(stored[name], name) for name in stored.files}, kind)
 
 
-def _json(path: Path, kind: Column, column: str) -> np.ndarray | ByVideo:
-    found = read_json(path, nan=True)
-    if isinstance(found, list) and found and isinstance(found[0], dict):
-        names = list(found[0])
-        check_cells(path, len(names) * len(found))
-        return _records(path, names, ([each.get(name, "") for name in names] for each in found), kind, column)
-    if not isinstance(found, dict):
-        return _row(_nulls_as_nan(found), path.name)
-    if "first_frame" in found:
+def _read_json_values(path: Path, kind: Column, column: str) -> np.ndarray | ByVideo:
+    content = read_json(path, nan=True)
+    if isinstance(content, list) and content and isinstance(content[0], dict):
+        names = list(content[0])
+        check_cells(path, len(names) * len(content))
+        return _read_records(
+            path, names, ([record.get(name, "") for name in names] for record in content), kind, column
+        )
+    if not isinstance(content, dict):
+        return _as_row(_nulls_as_nan(content), path.name)
+    if "first_frame" in content:
         return {name: labels.read().astype(np.float64) for name, labels in read_intervals(path).items()}
-    return _of_kind({str(name): _row(_nulls_as_nan(values), str(name)) for name, values in found.items()}, kind)
+    return _select_kind(
+        {str(name): _as_row(_nulls_as_nan(values), str(name)) for name, values in content.items()}, kind
+    )
 
 
 def _nulls_as_nan(values: Any) -> Any:
-    """JSON has no NaN, so pandas and JavaScript write null for a missing value."""
+    """Replace null with NaN. JSON has no NaN, so pandas and JavaScript write null for missing values."""
     if not isinstance(values, list):
         return values
     return [np.nan if value is None else _nulls_as_nan(value) for value in values]
 
 
-def _of_kind(rows: ByVideo, kind: Column) -> np.ndarray | ByVideo:
-    """The rows of videos; or one row for all, if the names are not those of videos but `scores` and `labels`."""
+def _select_kind(rows: ByVideo, kind: Column) -> np.ndarray | ByVideo:
+    """Return the arrays by video, or one concatenated row if the keys are `scores` and `labels`."""
     named = [name for name in rows if kind.fits(name) and not NORMAL.fits(name)]
     if len(named) == 1 and all((SCORE | LABEL).fits(name) for name in rows):
         return rows[named[0]]

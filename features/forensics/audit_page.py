@@ -1,4 +1,4 @@
-"""An audit as one self-contained HTML page, and as a row of a LaTeX table."""
+"""Formatting of an audit as a self-contained HTML page or a LaTeX table row."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -11,10 +11,10 @@ from features.utils.formatting import percent, printable
 
 SHOWN = ("micro_auc", "auc_abnormal", "macro_auc", "ap", "ap_trapezoid", "far_normal", "far")
 COLUMNS = tuple(metric for metric in METRICS if metric.key in SHOWN)
-PUBLISHED_COLUMNS = ("published", "figure", "reported", "best baseline here", "perfect video label here")
+PUBLISHED_COLUMNS = ("published", "metric", "reported", "best baseline here", "perfect video label here")
 LATEX = ("micro_auc", "auc_abnormal", "ap", "far_normal")
 LATEX_BARS = (("minus video length", "micro_auc"), ("perfect video label", "micro_auc"))
-# TeX's special characters; a name may hold any of them.
+# Names may contain any of TeX's special characters.
 ESCAPED = str.maketrans(
     {
         **{char: f"\\{char}" for char in "&%$#_{}"},
@@ -26,12 +26,12 @@ ESCAPED = str.maketrans(
 
 
 def write(path: Path, found: Audit) -> None:
-    """Write the page to `path`, whole or not at all."""
+    """Write the audit page to `path` atomically."""
     write_text(path, render(found))
 
 
 def render(found: Audit) -> str:
-    """The page as HTML. It loads no other file; equal audits give equal pages."""
+    """Render an audit as self-contained, deterministic HTML."""
     own = found.scorers[0]
     return rendered(
         "audit.html",
@@ -48,49 +48,51 @@ def render(found: Audit) -> str:
 
 
 def with_alarms(found: Audit) -> Iterator[tuple[Scorer, Alarming]]:
-    """Every scorer with its alarms."""
+    """Pair each scorer with its alarm metrics."""
     return zip(found.scorers, found.alarms.rows, strict=True)
 
 
 def alarm_columns(found: Audit) -> tuple[str, ...]:
-    """The titles of the table of alarms."""
-    rate, delay = ("an hour", "seconds") if found.alarms.timed else ("in 1,000 frames", "frames")
-    return "threshold", f"false alarms {rate}", "anomalies found", f"delay in {delay}"
+    """Return the column titles of the alarm table."""
+    rate, delay = ("per hour", "seconds") if found.alarms.timed else ("per 1,000 frames", "frames")
+    return "threshold", f"false alarms {rate}", "anomalies detected", f"delay in {delay}"
 
 
 def alarm_cells(row: Alarming) -> tuple[str, ...]:
-    """A row of that table without the name."""
-    found = row.figures
-    shares = [("-" if each.value is None else f"{each.value:.2f}") for each in (found.false_alarms, found.delay)]
+    """Format a row of the alarm table, without the scorer's name."""
+    metrics = row.figures
+    cells = [("-" if each.value is None else f"{each.value:.2f}") for each in (metrics.false_alarms, metrics.delay)]
     return (
         f"{row.threshold:.4g}",
-        shares[0],
-        "-" if found.found.value is None else percent(found.found.value),
-        shares[1],
+        cells[0],
+        "-" if metrics.found.value is None else percent(metrics.found.value),
+        cells[1],
     )
 
 
 def published(found: Audit) -> list[tuple[str, ...]]:
-    """Published figures: system, metric, its figure, the best baseline's with these labels, a perfect video label's."""
+    """Format the published results: method, metric, reported value, best baseline, and video-label oracle."""
     titles = {column.key: column.title for column in COLUMNS}
     rows = list[tuple[str, ...]]()
-    for each in found.published:
-        name, best = found.best_baseline(each.metric) or ("-", None)
-        bound = found.figure("perfect video label", each.metric)
-        values = [each.value, best, bound]
+    for result in found.published:
+        name, best = found.best_baseline(result.metric) or ("-", None)
+        bound = found.figure("perfect video label", result.metric)
+        values = [result.value, best, bound]
         shown = ["-" if value is None else percent(value) for value in values]
-        rows.append((f"{each.system}, {each.where}", titles[each.metric], shown[0], f"{shown[1]} {name}", shown[2]))
+        rows.append(
+            (f"{result.system}, {result.where}", titles[result.metric], shown[0], f"{shown[1]} {name}", shown[2])
+        )
     return rows
 
 
 def latex(found: Audit) -> str:
-    """A row of a LaTeX table: name, AUC, AUC on abnormal videos, AP, FAR on normal videos, AUC of two baselines.
+    """Format a LaTeX table row: name, AUC, AUC on abnormal videos, AP, FAR on normal videos, two baseline AUCs.
 
     A comment above the row names the columns.
     """
     own = found.scorers[0]
-    named = {scorer.name: scorer for scorer in found.scorers}
-    cells = [figure(own, key) for key in LATEX] + [figure(named[name], key) for name, key in LATEX_BARS]
+    by_name = {scorer.name: scorer for scorer in found.scorers}
+    cells = [figure(own, key) for key in LATEX] + [figure(by_name[name], key) for name, key in LATEX_BARS]
     shown = ["--" if cell == "-" else cell for cell in cells]
     verdict = "passed" if found.passed else "not passed"
     titles = "name & AUC & AUC, abnormal videos & AP & FAR, normal videos & minus length & perfect video label"
@@ -98,12 +100,12 @@ def latex(found: Audit) -> str:
 
 
 def tex(text: str) -> str:
-    """`text` with TeX's special characters escaped."""
+    """Escape TeX's special characters."""
     return printable(text).translate(ESCAPED)
 
 
 def undefined(found: Audit) -> list[str]:
-    """Why figures are undefined: `AP: only normal frames`."""
+    """List the reasons for undefined metrics, such as `AP: only normal frames`."""
     reasons = [(column.title, scorer.figures[column.key].reason) for scorer in found.scorers for column in COLUMNS]
     for row in found.alarms.rows:
         figures = (row.figures.false_alarms, row.figures.found, row.figures.delay)
@@ -112,6 +114,6 @@ def undefined(found: Audit) -> list[str]:
 
 
 def figure(scorer: Scorer, key: str) -> str:
-    """A figure in per cent, or `-` where it is undefined."""
+    """Format a metric in per cent, or as `-` if it is undefined."""
     value = scorer.figures[key].value
     return "-" if value is None else percent(value)

@@ -1,4 +1,4 @@
-"""Published clip features and their videos, found by name."""
+"""Loading of precomputed clip features, matched to their videos by name."""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -20,19 +20,19 @@ from features.video.index import Index
 from features.video.reading import make_index
 
 ROLE = "clips"
-# Some sets have a file for each crop: `<video>__0`, `<video>__1`, ...
+# Some sets have one file per crop: `<video>__0`, `<video>__1`, ...
 _CROP = re.compile("(?P<video>.+)__(?P<number>[0-9])")
-# `match` looks at so many videos: with the videos, which are computed again, and without.
+# Default number of videos that `match` examines, with and without recomputing them.
 WITH_VIDEOS, WITHOUT_VIDEOS = 5, 100
 
 
 class PublishedClips:
-    """The published clip features at a path: a folder of files named like their videos, or one file.
+    """Precomputed clip features in a single file, or in a folder of files named after their videos.
 
-    `videos` are the ids of the videos; None takes the names of the files.
-    `format_name` is a name of the registry's group `clip-format`; None finds it by the files' names.
+    videos       video IDs; None uses the file names
+    format_name  an entry of the `clip-format` registry group; None detects it from the file names
 
-    Raises ConfigError if the path does not exist, or if two files fit a video.
+    Raises ConfigError if the path does not exist or two files match the same video.
     """
 
     def __init__(
@@ -43,9 +43,9 @@ class PublishedClips:
         crop_axis: CropAxis = "auto",
     ) -> None:
         if not path.exists():
-            raise ConfigError(f"{path} is not there; name a folder or a file of published clip features")
+            raise ConfigError(f"{path} does not exist; pass a folder or file of precomputed clip features")
         self._format, self._crop_axis = format_name, crop_axis
-        self._paths = _of_one(path, videos) if _single(path) else _of_many(path, videos)
+        self._paths = _single_video_paths(path, videos) if _is_single_video(path) else _paths_by_video(path, videos)
 
     @property
     def videos(self) -> list[str]:
@@ -53,35 +53,35 @@ class PublishedClips:
         return list(self._paths)
 
     def get(self, video: str) -> ClipSet:
-        """The features of a video. Raises SourceError if its files are damaged, or have another format."""
+        """Load the features of a video. Raises SourceError if its files are corrupt or in another format."""
         paths = self._paths[video]
         chosen = clip_format(self._format) if self._format else detect(paths)
         return ClipSet(video, chosen.load(paths, video.rsplit("/", 1)[-1], self._crop_axis))
 
 
-def _single(path: Path) -> bool:
-    """Whether the path is the file of one video. Some formats hold many videos in a file, by name."""
+def _is_single_video(path: Path) -> bool:
+    """Return whether the path is a single video's file. Some formats store many named videos in one file."""
     return path.is_file() and not any(path.name.lower().endswith(each.suffixes) for each in collections(ROLE))
 
 
-def _of_one(path: Path, videos: Sequence[str] | None) -> dict[str, list[Path]]:
+def _single_video_paths(path: Path, videos: Sequence[str] | None) -> dict[str, list[Path]]:
     suffixes = {suffix for name in names("clip-format") for suffix in find("clip-format", name).suffixes}
     own = plain_name(path, sorted(suffixes, key=lambda suffix: -len(suffix))) or path.stem
     return {video: [path] for video in videos or [own] if video.rsplit("/", 1)[-1] == own}
 
 
-def _of_many(path: Path, videos: Sequence[str] | None) -> dict[str, list[Path]]:
+def _paths_by_video(path: Path, videos: Sequence[str] | None) -> dict[str, list[Path]]:
     if videos is None:
-        found = list(PublishedFiles(ROLE, path).entries)
-        crops = {name: match["video"] for name in found if (match := _CROP.fullmatch(name))}
-        videos = sorted({crops.get(name, name) for name in found})
+        entries = list(PublishedFiles(ROLE, path).entries)
+        crops = {name: match["video"] for name in entries if (match := _CROP.fullmatch(name))}
+        videos = sorted({crops.get(name, name) for name in entries})
     published = PublishedFiles(ROLE, path, videos)
     return {video: paths for video in videos if (paths := published.of(video))}
 
 
 @dataclass(frozen=True)
 class IndexedVideo:
-    """A video file, and what one read of it found."""
+    """A video file and its index."""
 
     path: Path
     index: Index
@@ -89,11 +89,11 @@ class IndexedVideo:
 
 @dataclass(frozen=True)
 class MatchInput:
-    """What `match` looks at.
+    """The input of `match`, keyed by video.
 
-    sets      video -> its published features; `frames` is set if known
-    videos    video -> its file; empty if no folder of videos is given
-    problems  video -> why its features or its file cannot be used
+    sets      precomputed features, with `frames` set if known
+    videos    video files; empty if no video folder was given
+    problems  why a video's features or file cannot be used
     """
 
     sets: dict[str, ClipSet]
@@ -102,15 +102,17 @@ class MatchInput:
 
 
 def with_videos(published: Path, folder: Path, most: int | None, format_name: str | None, axis: CropAxis) -> MatchInput:
-    """The features of up to `most` videos of a folder, with these videos.
+    """Load the features of up to `most` videos in a folder, and index those videos.
 
-    Raises ConfigError if no video has features, SourceError if none of the features can be read.
+    Raises ConfigError if no video has features, and SourceError if none of the features can be read.
     """
     paths = videos_by_id(folder)
-    found = PublishedClips(published, sorted(paths, key=natural_id), format_name, axis)
-    if not found.videos:
-        raise ConfigError(f"{published} has no clip features for a video in {folder}; name its files like the videos")
-    sets, problems = _readable(found, spread(found.videos, most or WITH_VIDEOS))
+    clips = PublishedClips(published, sorted(paths, key=natural_id), format_name, axis)
+    if not clips.videos:
+        raise ConfigError(
+            f"{published} has no clip features for any video in {folder}; name the files after the videos"
+        )
+    sets, problems = _load_sets(clips, spread(clips.videos, most or WITH_VIDEOS))
     videos: dict[str, IndexedVideo] = {}
     for name in sets:
         try:
@@ -128,54 +130,54 @@ def without_videos(
     format_name: str | None,
     axis: CropAxis,
 ) -> MatchInput:
-    """The features of up to `most` videos; `frames` is a list with the number of frames of each video.
+    """Load the features of up to `most` videos. `frames` optionally lists each video's frame count.
 
-    Raises ConfigError if there are no features, or none for the list; SourceError if none can be read.
+    Raises ConfigError if there are no features or none match the list, and SourceError if none can be read.
     """
-    found = PublishedClips(published, None, format_name, axis)
-    if not found.videos:
-        raise ConfigError(f"{published} has no clip features; name its files like the videos")
-    sets, problems = _readable(found, spread(found.videos, most or WITHOUT_VIDEOS))
+    clips = PublishedClips(published, None, format_name, axis)
+    if not clips.videos:
+        raise ConfigError(f"{published} has no clip features; name the files after the videos")
+    sets, problems = _load_sets(clips, spread(clips.videos, most or WITHOUT_VIDEOS))
     counts = read_frames(frames) if frames else {}
     if counts and counts.keys().isdisjoint(sets):
-        raise ConfigError(f"{frames} names none of the videos, the first of which is {next(iter(sets))}")
+        raise ConfigError(f"{frames} lists none of the videos, such as {next(iter(sets))}")
     return MatchInput({name: replace(each, frames=counts.get(name)) for name, each in sets.items()}, {}, problems)
 
 
-def _readable(published: PublishedClips, videos: Sequence[str]) -> tuple[dict[str, ClipSet], dict[str, str]]:
-    """The features by video, and the reasons why others cannot be used. Raises SourceError if none can."""
-    found: dict[str, ClipSet] = {}
+def _load_sets(published: PublishedClips, videos: Sequence[str]) -> tuple[dict[str, ClipSet], dict[str, str]]:
+    """Load features by video, and collect the reasons for failures. Raises SourceError if all fail."""
+    sets: dict[str, ClipSet] = {}
     problems: dict[str, str] = {}
     for video in videos:
         if video.endswith(UNTRAINED):
-            problems[video] = f"{video} is by an untrained network, so no recipe gives such features; name weights"
+            problems[video] = f"{video} is from an untrained network, so no recipe can match; extract it with weights"
             continue
         try:
-            found[video] = published.get(video)
+            sets[video] = published.get(video)
         except SourceError as error:
             problems[video] = str(error)
-    if not found:
+    if not sets:
         raise SourceError(next(iter(problems.values())))
-    return found, problems
+    return sets, problems
 
 
 def spread(names: Sequence[str], most: int) -> list[str]:
-    """Up to `most` of the names, evenly spread."""
+    """Select up to `most` evenly spaced names."""
     step = max(1.0, len(names) / most)
-    return [names[int(place * step)] for place in range(min(most, len(names)))]
+    return [names[int(index * step)] for index in range(min(most, len(names)))]
 
 
 def read_frames(path: Path) -> Mapping[str, int]:
-    """Video -> number of frames. The file is JSON, or any list that has them.
+    """Read frame counts by video from a JSON file or a video list.
 
-    Raises ConfigError for any other file, and if a video has two numbers.
+    Raises ConfigError for other files, or if a video has conflicting counts.
     """
     expected = "list of frames"
-    with reading(path, expected, ConfigError, "write a line `name frames` each"):
+    with reading(path, expected, ConfigError, "write one `name frames` line per video"):
         if path.suffix.lower() == ".json":
             return {str(name): whole_numbers([str(frames)], name)[0] for name, frames in read_json(path).items()}
-        found: dict[str, int] = {}
+        counts: dict[str, int] = {}
         for video in read_listed(path, expected):
-            if video.frames is None or found.setdefault(video.name, video.frames) != video.frames:
-                raise ValueError(f"found {video.name!r} without a number, or with two")
-        return found
+            if video.frames is None or counts.setdefault(video.name, video.frames) != video.frames:
+                raise ValueError(f"{video.name!r} has a missing or conflicting frame count")
+        return counts

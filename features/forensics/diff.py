@@ -1,6 +1,6 @@
-"""Compare two artifacts, or the clip features of many videos from two sources.
+"""Comparison of two artifacts, or of the clip features of many videos from two sources.
 
-A source is a file, a folder of files, a data set of the store, or a part of it.
+A source is a file, a folder of files, or all or part of a dataset in the store.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -24,43 +24,43 @@ from features.store.artifact import Artifact
 from features.store.lazy import largest_difference
 from features.store.library import Library
 
-# Two artifacts of one kind, compared as their kind asks for.
-
 
 def compare(one: Artifact, other: Artifact) -> Difference:
-    """Compare two artifacts, called a and b. Raises ConfigError if they are of different kinds."""
+    """Compare two artifacts, referred to as a and b. Raises ConfigError if their kinds differ."""
     if one.kind != other.kind:
-        raise ConfigError(f"{one.kind} cannot be compared with {other.kind}; name two artifacts of one kind")
+        raise ConfigError(f"{one.kind} cannot be compared with {other.kind}; pass two artifacts of the same kind")
     return BY_KIND.get(one.kind, compare_arrays)(one, other)
 
 
 def clip_set(artifact: Artifact, name: str) -> ClipSet:
-    """The clip features of an artifact, ready for a comparison."""
+    """Read the clip features of an artifact as a `ClipSet`."""
     clips = read_clips(artifact)
     length = int(np.median(clips.stop - clips.start)) if len(clips) else 1
     return ClipSet(name, clips.features, length)
 
 
 def compare_arrays(one: Artifact, other: Artifact) -> Difference:
-    """The largest difference of each array that both have, and the arrays that only one has. For any kind."""
+    """Compare artifacts of any kind: the maximum difference of each shared array, and the unshared arrays."""
     shared = [name for name in one.names if name in other.names]
-    alone = sorted({*one.names, *other.names} - set(shared))
-    found = {name: largest_difference(one[name], other[name]) for name in shared}
-    findings = [_array(name, one, other, apart) for name, apart in found.items()]
-    if alone:
-        findings.append(Finding("arrays", f"only one has {', '.join(alone)}", False))
-    equal = not alone and not any(found.values())
-    findings.append(Finding("verdict", "equal: no number differs" if equal else "numbers differ", equal))
-    return Difference(equal, tuple(findings), {name: value for name, value in found.items() if np.isfinite(value)})
+    unshared = sorted({*one.names, *other.names} - set(shared))
+    max_differences = {name: largest_difference(one[name], other[name]) for name in shared}
+    findings = [_array_finding(name, one, other, difference) for name, difference in max_differences.items()]
+    if unshared:
+        findings.append(Finding("arrays", f"only one has {', '.join(unshared)}", False))
+    equal = not unshared and not any(max_differences.values())
+    findings.append(Finding("verdict", "equal: all values are identical" if equal else "values differ", equal))
+    return Difference(
+        equal, tuple(findings), {name: value for name, value in max_differences.items() if np.isfinite(value)}
+    )
 
 
-def _array(name: str, one: Artifact, other: Artifact, apart: float) -> Finding:
+def _array_finding(name: str, one: Artifact, other: Artifact, difference: float) -> Finding:
     first, second = (tuple(artifact[name].shape) for artifact in (one, other))
     if first != second:
-        said = f"{name}: shapes {first} and {second}"
+        message = f"{name}: shapes {first} and {second}"
     else:
-        said = f"{name} {first}: {'equal' if apart == 0 else f'{apart:g} apart at most'}"
-    return Finding("arrays", said, apart == 0)
+        message = f"{name} {first}: {'equal' if difference == 0 else f'max difference {difference:g}'}"
+    return Finding("arrays", message, difference == 0)
 
 
 BY_KIND: Mapping[str, Callable[[Artifact, Artifact], Difference]] = {
@@ -72,7 +72,7 @@ BY_KIND: Mapping[str, Callable[[Artifact, Artifact], Difference]] = {
 
 
 CLIPS = "clips"
-# The topic of the finding for a video that only one side has.
+# Topic of the finding for a video that is on only one side.
 ONLY_IN = "only in"
 
 Open = Callable[[ExitStack], ClipSet]
@@ -82,10 +82,10 @@ Open = Callable[[ExitStack], ClipSet]
 class Side:
     """One side of a comparison: clip features by video, or a single artifact.
 
-    name      what the user called it
-    videos    video -> function that opens its features, until the stack is closed
-    artifact  function that opens the artifact, if a single one is named
-    kind      of that artifact
+    name      the name given by the user
+    videos    for each video, a function that opens its features for the lifetime of an ExitStack
+    artifact  function that opens the artifact, if this side is a single one
+    kind      kind of that artifact
     """
 
     name: str
@@ -95,13 +95,13 @@ class Side:
 
 
 def side_of_files(name: str, format_name: str | None = None, crop_axis: CropAxis = "auto") -> Side:
-    """The clip features in a file or a folder. `format_name` and `crop_axis` are those of `PublishedClips`."""
+    """Build a side from a file or folder of clip features. See `PublishedClips` for the options."""
     published = PublishedClips(Path(name), None, format_name, crop_axis)
     return Side(name, {video: partial(_from_file, published, video) for video in published.videos})
 
 
 def side_of_artifact(name: str, library: Library) -> Side:
-    """A single artifact, by any name that `Library.locate` knows. Its video is called as in the artifact."""
+    """Build a side from one artifact, given any name that `Library.locate` accepts."""
     kind, key = library.locate(name)
     open_artifact = partial(library.store.open, kind, key)
     with open_artifact() as artifact:
@@ -110,29 +110,29 @@ def side_of_artifact(name: str, library: Library) -> Side:
 
 
 def side_of_videos(name: str, library: Library, videos: Sequence[tuple[str, str]]) -> Side:
-    """The clip features of several (data set, video), by the last part of each id, since files are named like that.
+    """Build a side from stored (dataset, video) pairs, keyed by the last ID component to match file names.
 
-    Raises ConfigError if two videos have the same last part.
+    Raises ConfigError if two videos share that component.
     """
     ids: dict[str, str] = {}
     for dataset, video in videos:
-        last = video.rsplit("/", 1)[-1]
-        if ids.setdefault(last, video) != video:
+        stem = video.rsplit("/", 1)[-1]
+        if ids.setdefault(stem, video) != video:
             raise ConfigError(
-                f"{dataset} has {ids[last]} and {video}, which files named {last} do not tell apart; compare one "
+                f"{dataset} has {ids[stem]} and {video}, which both match the file name {stem}; compare one "
                 f"folder: {dataset}/{video.rpartition('/')[0]}/{CLIPS}"
             )
-    opened = {
-        last: partial(library.read, dataset, video, CLIPS) for last, (dataset, video) in zip(ids, videos, strict=True)
+    openers = {
+        stem: partial(library.read, dataset, video, CLIPS) for stem, (dataset, video) in zip(ids, videos, strict=True)
     }
-    return Side(name, {last: partial(_from_artifact, found, last) for last, found in opened.items()})
+    return Side(name, {stem: partial(_from_artifact, opener, stem) for stem, opener in openers.items()})
 
 
 def differences(one: Side, other: Side, most: int | None = None) -> Iterator[tuple[str, Difference]]:
-    """Video -> the difference of its features; for two artifacts one difference, under the first name.
+    """Yield (video, difference) pairs. Two artifacts give a single difference, under the first one's name.
 
-    Videos of the same name are compared, up to `most` of them; the others are named as `ONLY_IN` one side.
-    Raises ConfigError if no video is on both sides.
+    Compares up to `most` videos with matching names, and reports unmatched ones as `ONLY_IN` one side. Raises
+    ConfigError if the sides share no video.
     """
     if one.artifact and other.artifact:
         with one.artifact() as artifact, other.artifact() as another:
@@ -142,7 +142,7 @@ def differences(one: Side, other: Side, most: int | None = None) -> Iterator[tup
         if side.kind != CLIPS:
             raise ConfigError(f"{side.name} is of kind {side.kind}; compare it with another artifact, not with files")
     yield from _compare_videos(_pairs(one, other, most))
-    # If the user names a single video, the other videos of the other side do not matter.
+    # If the user selected a single video, the other side's remaining videos are irrelevant.
     if one.artifact or other.artifact or len(one.videos) == len(other.videos) == 1:
         return
     for side, others in ((one, other), (other, one)):
@@ -151,7 +151,7 @@ def differences(one: Side, other: Side, most: int | None = None) -> Iterator[tup
 
 
 def _compare_videos(pairs: Sequence[tuple[str, Open, Open]]) -> Iterator[tuple[str, Difference]]:
-    """Compare pair by pair. A video that cannot be read is a difference, unless it is the only one."""
+    """Compare each pair. An unreadable video counts as a difference, or raises if it is the only one."""
     for name, one, other in pairs:
         try:
             with ExitStack() as stack:
@@ -163,7 +163,7 @@ def _compare_videos(pairs: Sequence[tuple[str, Open, Open]]) -> Iterator[tuple[s
 
 
 def _pairs(one: Side, other: Side, most: int | None) -> list[tuple[str, Open, Open]]:
-    """The features of videos with the same name. Two single videos are a pair, whatever their names are."""
+    """Pair videos by name. Two single videos are paired regardless of their names."""
     if len(one.videos) == len(other.videos) == 1:
         ((name, a),), (b,) = one.videos.items(), other.videos.values()
         return [(name, a, b)]
@@ -171,7 +171,7 @@ def _pairs(one: Side, other: Side, most: int | None) -> list[tuple[str, Open, Op
     if not shared:
         raise ConfigError(
             f"{one.name} and {other.name} share no video (the first ones are {next(iter(one.videos), 'none')} and "
-            f"{next(iter(other.videos), 'none')}); files must be named like the videos"
+            f"{next(iter(other.videos), 'none')}); files must be named after the videos"
         )
     return [(name, one.videos[name], other.videos[name]) for name in shared[:most]]
 

@@ -1,4 +1,4 @@
-"""Find the recipe of published clip features: a few videos are computed again by every preset that may fit."""
+"""Identify the recipe of precomputed clip features by recomputing a few videos with every plausible preset."""
 
 import logging
 from collections.abc import Iterator, Mapping, Sequence
@@ -27,28 +27,28 @@ from features.store.digest import digest
 
 LOGGER = logging.getLogger(__name__)
 
-# From these mean cosines on, the recipe is found: decoders, JPEG files and rounding explain the rest.
+# Minimum mean cosine similarities for a match. Decoders, JPEG compression and rounding explain the remainder.
 FOUND, FOUND_CENTRED = 0.999, 0.98
-# Vectors of CLIP share a large part, so wrong recipes reach a cosine of 0.999, too. Of the right one the difference is
-# at most this share of the published vectors: measured by ApStatsm/vad-frame-sampling @faeee55 on VadCLIP's files.
+# CLIP embeddings share a large common component, so wrong recipes also reach a cosine of 0.999. The right recipe has at
+# most this relative error, as measured by ApStatsm/vad-frame-sampling @faeee55 on VadCLIP's files.
 FOUND_APART = 0.005
-# Features whose norms differ by more than this factor are compared after one factor for all of them.
+# Features whose norms differ by more than this factor are rescaled before comparison.
 OTHER_SCALE = 2.0
-# Each change of the best recipe is tried on so many clips of one video.
+# Each variation of the best recipe is tested on this many clips of one video.
 TRIED_CLIPS = 4
-# So many changes are combined; with CLIP one more, since its frame, its picture and its values may differ.
+# Number of changes to combine. CLIP gets one more, since frame choice, cropping and normalisation may all differ.
 ROUNDS = 2
 
 
 @dataclass(frozen=True)
 class Ranked:
-    """An attempt, and how near its features are to the published ones.
+    """A candidate recipe and the similarity of its features to the precomputed ones.
 
-    apart     length of the difference to the published features, as a share of their length: mean over videos
-    cosine    mean over videos, clips and crops
-    centred   the same without what all clips of a video share
-    ratio     norms of the published features divided by those of the computed ones: median of the videos
-    computed  video -> the computed features (clips, crops, channels)
+    apart     relative L2 error, averaged over videos
+    cosine    cosine similarity, averaged over videos, clips and crops
+    centred   cosine similarity after subtracting each video's mean feature
+    ratio     precomputed norm / recomputed norm; median over videos
+    computed  recomputed features (clips, crops, channels) by video
     """
 
     name: str
@@ -61,7 +61,7 @@ class Ranked:
 
     @property
     def found(self) -> bool:
-        """Whether this is the recipe. The centred cosine says nothing if each video has a single clip."""
+        """Whether the recipe matches. The centred cosine is ignored if every video has a single clip."""
         if sees_pictures(self.attempt.backend):
             return self.apart <= FOUND_APART
         single = all(len(features) == 1 for features in self.computed.values())
@@ -72,10 +72,10 @@ class Ranked:
 class Match:
     """The result of `match`.
 
-    ranking     all attempts, the best first
-    changed     the best attempt with one or two things changed, the best first; empty if it needs no change
-    impossible  name of a preset -> why it was not computed
-    remarks     video -> how its published features differ from the best attempt's
+    ranking     all candidates, best first
+    changed     variations that improve on the best candidate, best first; empty if it already matches
+    impossible  why each remaining preset was not computed
+    remarks     by video, how the precomputed features differ from the best candidate's
     """
 
     ranking: tuple[Ranked, ...]
@@ -91,19 +91,19 @@ def match(
     machine: Machine,
     clips: int | None = None,
 ) -> Match:
-    """Compute the first `clips` (None: all) of each video by every preset that may fit, and rank the presets.
+    """Recompute the first `clips` (None: all) of each video with every plausible preset, and rank the presets.
 
-    Where rows are segments, whole videos are computed, because each segment is a mean over a part of the video.
+    If the rows are segments, whole videos are computed, because each segment averages a fraction of the video.
     """
     segments = are_segments(list(published.values()))
-    possible, impossible = attempts(next(iter(published.values())).features.shape, weights)
+    candidates, impossible = attempts(next(iter(published.values())).features.shape, weights)
     if not segments:
-        rows = {name: (videos[name].index.frames, found.features.shape[0]) for name, found in published.items()}
-        possible, others = by_rows(possible, rows)
-        impossible |= others
-    with flows(machine) as kept:
-        trial = Trial(published, videos, Loader(machine), None if segments else clips, segments, kept)
-        ranking, failed = _rank(possible, trial)
+        rows = {name: (videos[name].index.frames, clip_set.features.shape[0]) for name, clip_set in published.items()}
+        candidates, excluded = by_rows(candidates, rows)
+        impossible |= excluded
+    with flows(machine) as flow_cache:
+        trial = Trial(published, videos, Loader(machine), None if segments else clips, segments, flow_cache)
+        ranking, failed = _rank(candidates, trial)
         if not ranking:
             return Match((), (), impossible | failed, {})
         best = ranking[0]
@@ -112,7 +112,7 @@ def match(
 
 
 class Loader:
-    """Loads backends. The last networks are kept for the next recipe, if that only shows them something else."""
+    """Loads backends, reusing the previous networks if only the preprocessing differs."""
 
     def __init__(self, machine: Machine) -> None:
         self._machine = machine
@@ -120,14 +120,14 @@ class Loader:
         self._networks: Mapping[str, Embed] = {}
 
     def load(self, source: ClipBackendRecipe) -> ClipBackend:
-        """The backend of a recipe. Raises WeightsError if its weights do not fit."""
+        """Load the backend of a recipe. Raises WeightsError if the weights do not fit."""
         if not isinstance(source, NetworkRecipe):
-            found: ClipBackend = source.load(self._machine)
-            return found
+            backend: ClipBackend = source.load(self._machine)
+            return backend
         parameters = {name: value for name, value in source.content()["parameters"].items() if name != "view"}
         key = digest("networks", [source.backend, source.view.streams, parameters])
         if key != self._key:
-            self._key, self._networks = "", {}  # frees the memory of the last ones first
+            self._key, self._networks = "", {}  # free the previous networks first
             self._networks = source.networks(self._machine.device)
             self._key = key
         return NetworkBackend(source, self._machine, self._networks)
@@ -135,21 +135,21 @@ class Loader:
 
 @dataclass(frozen=True)
 class JpegVideo(VideoInput):
-    """A video whose frames were written as JPEG files before the network saw them."""
+    """A video whose frames are JPEG-compressed before they reach the network."""
 
     def blocks(self, rows: int) -> Iterator[np.ndarray]:
-        """uint8 (up to `rows`, height, width, 3) RGB."""
+        """Yield RGB frames as uint8 (up to `rows`, height, width, 3)."""
         for block in super().blocks(rows):
             yield np.stack([decode_jpeg(encode_jpeg(frame, QUALITY)) for frame in block])
 
 
 @dataclass(frozen=True)
 class Trial:
-    """The videos on which attempts are tried.
+    """Evaluates candidate recipes on a set of videos.
 
-    clips     only so many clips of each video, from the first on; None: all
-    segments  whether published rows are segments: then every rule for segments is tried
-    flows     the flow, for networks that see it
+    clips     number of leading clips to compute per video; None for all
+    segments  whether the precomputed rows are segments, in which case every segment rule is tried
+    flows     optical flow cache for flow networks
     """
 
     published: Mapping[str, ClipSet]
@@ -160,45 +160,47 @@ class Trial:
     flows: Flows
 
     def run(self, attempt: Attempt) -> Iterator[Ranked]:
-        """Compute the features of an attempt and compare them; one result for each rule for segments, if any.
+        """Compute and compare a candidate's features. Yields one result, or one per segment rule.
 
-        Raises WeightsError or ConfigError if it cannot be computed, SourceError if no video can be used.
+        Raises WeightsError or ConfigError if the recipe cannot run, and SourceError if no video is usable.
         """
         computed = first_clips(attempt, self.videos, self.loader, self.clips, self.flows)
         if not self.segments:
-            yield _compared(attempt.name, attempt, self.published, computed)
+            yield _score_candidate(attempt.name, attempt, self.published, computed)
             return
         for rule, bounds in SEGMENT_RULES.items():
             rows = {name: self.published[name].features.shape[0] for name in computed}
-            means = {name: segment_means(found, bounds(len(found), rows[name])) for name, found in computed.items()}
-            yield _compared(f"{attempt.name}, segments by {rule}", attempt, self.published, means)
+            means = {
+                name: segment_means(features, bounds(len(features), rows[name])) for name, features in computed.items()
+            }
+            yield _score_candidate(f"{attempt.name}, segments by {rule}", attempt, self.published, means)
 
 
-def _rank(possible: Sequence[Attempt], trial: Trial) -> tuple[list[Ranked], dict[str, str]]:
-    """The results, the best first; and name -> reason for attempts that could not be computed."""
+def _rank(candidates: Sequence[Attempt], trial: Trial) -> tuple[list[Ranked], dict[str, str]]:
+    """Return the results, best first, and the reasons for failed candidates by name."""
     ranking: list[Ranked] = []
     failed: list[tuple[Attempt, str]] = []
-    for attempt in possible:
+    for attempt in candidates:
         try:
             ranking += trial.run(attempt)
         except (WeightsError, ConfigError, SourceError) as error:
             failed.append((attempt, str(error)))
     ranking.sort(key=lambda each: each.apart)
-    # Weights of one stream always fail for the other stream. That is no news.
+    # Weights for one stream always fail on the other stream, which is not worth reporting.
     used = {each.attempt.weights for each in ranking}
-    return ranking, {attempt.name: why for attempt, why in failed if attempt.weights not in used}
+    return ranking, {attempt.name: reason for attempt, reason in failed if attempt.weights not in used}
 
 
 def first_clips(
     attempt: Attempt, videos: Mapping[str, IndexedVideo], loader: Loader, clips: int | None, kept: Flows
 ) -> dict[str, np.ndarray]:
-    """The features (clips, crops, channels) of the first clips of each video. The network is loaded once.
+    """Compute the features (clips, crops, channels) of each video's first clips, loading the network once.
 
-    A video that this recipe cannot use is left out with a warning. Raises SourceError if no video can be used.
+    Unusable videos are skipped with a warning. Raises SourceError if no video is usable.
     """
     recipe, flow = attempt.recipe(), attempt.flow
     backend = loader.load(recipe.source)
-    found: dict[str, np.ndarray] = {}
+    features: dict[str, np.ndarray] = {}
     reason = "there are no videos"
     for name, source in videos.items():
         video = (JpegVideo if attempt.jpeg else VideoInput)(
@@ -207,30 +209,32 @@ def first_clips(
         try:
             if flow is not None:
                 video = replace(video, upstream={"flow": kept.of(video, flow, frames_needed(recipe, video, clips))})
-            found[name] = joined(list(_until(backend.clips(video, lambda frames: None), clips))).features[:clips]
+            features[name] = joined(list(_take_clips(backend.clips(video, lambda frames: None), clips))).features[
+                :clips
+            ]
         except SourceError as error:
             reason = str(error)
-            LOGGER.warning("%s is left out: %s", name, reason)
-    if not found:
+            LOGGER.warning("skipping %s: %s", name, reason)
+    if not features:
         raise SourceError(reason)
-    return found
+    return features
 
 
-def _until(rows: Iterator[ClipRows], clips: int | None) -> Iterator[ClipRows]:
-    """Rows until there are so many clips."""
+def _take_clips(rows: Iterator[ClipRows], clips: int | None) -> Iterator[ClipRows]:
+    """Yield rows until at least `clips` clips have been produced."""
     seen = 0
-    for some in rows:
-        yield some
-        seen += len(some.start)
+    for batch in rows:
+        yield batch
+        seen += len(batch.start)
         if clips is not None and seen >= clips:
             return
 
 
-def _compared(
+def _score_candidate(
     name: str, attempt: Attempt, published: Mapping[str, ClipSet], computed: Mapping[str, np.ndarray]
 ) -> Ranked:
-    """Compare computed features with the published ones, from the first clip on."""
-    pairs = [_paired(found, published[video], attempt) for video, found in computed.items()]
+    """Compare recomputed with precomputed features, starting at the first clip."""
+    pairs = [_pair_features(features, published[video], attempt) for video, features in computed.items()]
     norms = [[float(np.median(np.linalg.norm(side, axis=-1))) for side in pair] for pair in pairs]
     return Ranked(
         name,
@@ -243,10 +247,10 @@ def _compared(
     )
 
 
-def _paired(computed: np.ndarray, published: ClipSet, attempt: Attempt) -> tuple[np.ndarray, np.ndarray]:
-    """Both with the same number of clips.
+def _pair_features(computed: np.ndarray, published: ClipSet, attempt: Attempt) -> tuple[np.ndarray, np.ndarray]:
+    """Truncate both feature arrays to the same number of clips.
 
-    A single published crop is compared with the most similar computed one, or with the mean of all.
+    A single precomputed crop is paired with the closest recomputed crop, or with the mean of all crops.
     """
     theirs = _published_rows(published, len(computed), attempt)
     ours = computed[: len(theirs)]
@@ -257,9 +261,9 @@ def _paired(computed: np.ndarray, published: ClipSet, attempt: Attempt) -> tuple
 
 
 def apart(ours: np.ndarray, theirs: np.ndarray) -> float:
-    """Length of the difference of features (clips, crops, channels), as a share of the length of `theirs`.
+    """Return the relative L2 error of features (clips, crops, channels) with respect to `theirs`.
 
-    If theirs were divided by their norms, ours are, too. If they are on another scale, one factor is taken away.
+    `ours` is L2-normalised first if `theirs` is, and rescaled if the norms differ by a large factor.
     """
     if unit_rows(theirs):
         ours = unit_length(ours)
@@ -271,33 +275,33 @@ def apart(ours: np.ndarray, theirs: np.ndarray) -> float:
 
 
 def _published_rows(published: ClipSet, rows: int, attempt: Attempt) -> np.ndarray:
-    """float32: the first rows, with the channels that the attempt computes."""
+    """Return the first rows as float32, restricted to the channels that the candidate computes."""
     features = np.asarray(published.features[:rows], np.float32)
     return attempt.half.of(features) if attempt.half else features
 
 
 def _try_changes(best: Ranked, trial: Trial) -> list[Ranked]:
-    """Change one thing of the best attempt, then another, on one video. Only improvements are returned."""
+    """Greedily search for variations of the best candidate on one video. Returns only improvements."""
     video = next(iter(best.computed))
-    few = replace(trial, videos={video: trial.videos[video]}, clips=TRIED_CLIPS)
-    kept = _compared(best.name, best.attempt, trial.published, {video: best.computed[video][:TRIED_CLIPS]})
-    found: list[Ranked] = []
+    small_trial = replace(trial, videos={video: trial.videos[video]}, clips=TRIED_CLIPS)
+    current = _score_candidate(best.name, best.attempt, trial.published, {video: best.computed[video][:TRIED_CLIPS]})
+    improvements: list[Ranked] = []
     crops = trial.published[video].features.shape[1]
     for _ in range(ROUNDS + sees_pictures(best.attempt.backend)):
-        tried = [each for attempt in changes(kept.attempt, crops) for each in few.run(attempt)]
-        better = sorted((each for each in tried if each.apart < kept.apart), key=lambda each: each.apart)
-        found += better
+        tried = [each for attempt in changes(current.attempt, crops) for each in small_trial.run(attempt)]
+        better = sorted((each for each in tried if each.apart < current.apart), key=lambda each: each.apart)
+        improvements += better
         if not better or better[0].found:
             break
-        kept = better[0]
-    return sorted(found, key=lambda each: each.apart)
+        current = better[0]
+    return sorted(improvements, key=lambda each: each.apart)
 
 
 def _remarks(best: Ranked, published: Mapping[str, ClipSet]) -> dict[str, list[Finding]]:
-    """Video -> how its published features differ from those of the best attempt."""
-    found: dict[str, list[Finding]] = {}
+    """Describe, for each video, how the precomputed features differ from the best candidate's."""
+    remarks: dict[str, list[Finding]] = {}
     for video, computed in best.computed.items():
         rows = _published_rows(published[video], len(computed), best.attempt)
         difference = compare_clips(ClipSet(best.name, computed), ClipSet("published", rows))
-        found[video] = [each for each in difference.findings if not each.alike and each.topic != "shape"]
-    return found
+        remarks[video] = [finding for finding in difference.findings if not finding.alike and finding.topic != "shape"]
+    return remarks

@@ -1,4 +1,4 @@
-"""Flow for `match`: only of the first frames of each video, computed once, deleted at the end."""
+"""Temporary optical flow cache for `match`, covering only the first frames of each video."""
 
 import logging
 from collections.abc import Iterator
@@ -25,17 +25,17 @@ LOGGER = logging.getLogger(__name__)
 
 @dataclass(frozen=True)
 class FirstFrames(VideoInput):
-    """A video that ends after `most` frames."""
+    """A video truncated to its first `most` frames."""
 
     most: int
 
     @cached_property
     def numbers(self) -> np.ndarray:
-        """int64 (frames,): the first sampled frames, by their numbers in the source."""
+        """The source indices of the retained sampled frames, int64 (frames,)."""
         return sampled_frames(self.index, self.sampling)[: self.most]
 
     def blocks(self, rows: int) -> Iterator[np.ndarray]:
-        """uint8 (up to `rows`, height, width, 3) RGB, of these frames."""
+        """Yield the retained RGB frames as uint8 (up to `rows`, height, width, 3)."""
         left = self.frames
         for block in super().blocks(rows):
             yield block[:left]
@@ -52,27 +52,27 @@ class Flows:
         self._loaded: dict[str, Extractor] = {}
 
     def of(self, video: VideoInput, recipe: FlowRecipe, frames: int) -> Artifact:
-        """The flow of the first `frames` frames of a video. It is computed on the first call.
+        """Return the flow of a video's first `frames` frames, computing it on first use.
 
         Raises SourceError if the video cannot be decoded.
         """
         key = artifact_key(recipe.digest, [digest("beginning", [video.index.digest, frames])])
         if not self._store.has("flow", key):
-            LOGGER.info("%s: flow by %s of %d frames", video.names[0], recipe.backend, frames)
+            LOGGER.info("%s: computing %s flow for %d frames", video.names[0], recipe.backend, frames)
             first = FirstFrames(video.video, video.index, recipe.frames.sampling, {}, None, frames)
             with self._store.create("flow", key, recipe=recipe, inputs={}) as out:
                 self._extractor(recipe).extract(first, out, lambda done: None)
         return self._store.open("flow", key)
 
     def _extractor(self, recipe: FlowRecipe) -> Extractor:
-        """What computes the flow of a recipe. Its network is loaded once."""
+        """Return the cached extractor of a flow recipe."""
         if recipe.digest not in self._loaded:
             self._loaded[recipe.digest] = recipe.load(self._machine)
         return self._loaded[recipe.digest]
 
 
 def frames_needed(recipe: ClipsRecipe, video: VideoInput, clips: int | None) -> int:
-    """The number of frames in the first clips of a video, and one more, since flow leads to the next frame.
+    """Return the number of frames in a video's first clips, plus one because flow needs the next frame.
 
     Raises SourceError if the video is too short for a clip.
     """
@@ -84,6 +84,6 @@ def frames_needed(recipe: ClipsRecipe, video: VideoInput, clips: int | None) -> 
 
 @contextmanager
 def flows(machine: Machine) -> Iterator[Flows]:
-    """A temporary store for flow, deleted when the context ends."""
+    """Create a flow cache that is deleted when the context exits."""
     with TemporaryDirectory(prefix="features-flow-") as folder:
         yield Flows(Path(folder), machine)

@@ -1,4 +1,4 @@
-"""The recipes that `match` tries: presets that give features of the right shape, and common changes to them."""
+"""Candidate recipes for `match`: presets with the right output shape, and common variations of them."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -22,10 +22,10 @@ from features.recipe import Context
 from features.registry import find
 from features.utils.formatting import count
 
-# Changes for networks that see single pictures (CLIP): how often, which frame, which part of it. The number of rows is
-# looked at first, before any network runs: it settles the length of clips.
+# Variations for image encoders (CLIP): the sampling rate, the frame within a clip, and the crop. The row count is
+# checked before any network runs, because it determines the clip length.
 
-# The rules by which files of CLIP's features are cut, if they follow none of the presets.
+# Clip rules to try for CLIP features that fit none of the presets.
 ROWS = (
     ClipRule(16, 16, "drop"),
     ClipRule(16, 16, "repeat"),
@@ -33,7 +33,7 @@ ROWS = (
     ClipRule(8, 8, "half"),
     ClipRule(64, 64, "drop"),
 )
-# Which frames of a clip are seen; of several, the mean of their vectors counts.
+# Which frames of a clip are encoded. The embeddings of several frames are averaged.
 FRAMES: Mapping[str, Mapping[str, Any]] = {
     "frame 0 of each clip": {"shown": (0,)},
     "frame 8 of each clip": {"shown": (8,)},
@@ -55,7 +55,7 @@ PICTURES: Mapping[str, Mapping[str, Any]] = {
         "crops": "whole",
         "side": None,
     },
-    # VadCLIP's published script, which did not make its published files.
+    # The preprocessing in VadCLIP's released script, which differs from that of its released features.
     "squeezed to 340x256, ten crops": {
         "resize": {"rule": "exact", "size": (256, 340), "filter": "cv2-bilinear"},
         **_TEN,
@@ -67,7 +67,7 @@ PICTURES: Mapping[str, Mapping[str, Any]] = {
 }
 GELU = "exact GELU"
 JPEG = "JPEG files in between"
-# Width and patch of a network's first layer -> the network, as OpenAI trained it.
+# OpenAI's CLIP models by the (width, patch size) of their first layer.
 _LAYERS: Mapping[tuple[int, int], Network] = {
     (768, 16): "ViT-B-16-quickgelu",
     (768, 32): "ViT-B-32-quickgelu",
@@ -76,32 +76,32 @@ _LAYERS: Mapping[tuple[int, int], Network] = {
 
 
 def sees_pictures(backend: str) -> bool:
-    """Whether a backend is CLIP's."""
+    """Return whether a backend is an image-text encoder such as CLIP."""
     return issubclass(find("clips", backend), ImageTextRecipe)
 
 
 def networks_of(channels: int) -> list[Network]:
-    """OpenAI's networks that give so many numbers."""
+    """Return OpenAI's CLIP models with this embedding dimension."""
     return [model for model in _LAYERS.values() if WIDTHS[model] == channels]
 
 
 @cache
 def network_in(path: Path) -> Network | None:
-    """Which of OpenAI's networks a weights file holds; None if it is another one, or cannot be read."""
+    """Identify the OpenAI CLIP model in a weights file. Returns None for other or unreadable files."""
     try:
         layer = load_torch(find_weights(str(path), [path.parent])).get("visual.conv1.weight")
     except WeightsError:
-        return None  # the attempt to use it says why
+        return None  # the error is reported when the weights are used
     return None if layer is None else _LAYERS.get((layer.shape[0], layer.shape[-1]))
 
 
 def fits(rule: ClipRule, rows: Mapping[str, tuple[int, int]]) -> bool:
-    """Whether most videos have as many rows as the rule gives. `rows`: video -> (frames, rows)."""
-    return 2 * sum(rule.count(frames) == found for frames, found in rows.values()) > len(rows)
+    """Return whether a rule predicts the row count of most videos. `rows` maps each video to (frames, rows)."""
+    return 2 * sum(rule.count(frames) == row_count for frames, row_count in rows.values()) > len(rows)
 
 
-# Programs often differ from the recipe that they follow. Each change replaces some parameters of the preset.
-# For pictures, as all networks see them:
+# Implementations often deviate from the recipe that they follow. Each change overrides some preset parameters.
+# For RGB input to any network:
 PICTURE_CHANGES: Mapping[str, Mapping[str, Any]] = {
     "values 0..255": {"mean": (0.0,) * 3, "std": (1.0,) * 3},
     "values 0..1": {"mean": (0.0,) * 3, "std": (255.0,) * 3},
@@ -110,7 +110,7 @@ PICTURE_CHANGES: Mapping[str, Mapping[str, Any]] = {
     "mean 114.75, std 57.375": {"mean": (114.75,) * 3, "std": (57.375,) * 3},
     "channels in the order BGR": {"colour": "bgr"},
 }
-# For flow:
+# For flow input:
 FLOW_CHANGES: Mapping[str, Mapping[str, Any]] = {
     "flow levels 0..255": {"flow": {"mean": 0.0, "std": 1.0}},
     "flow levels -1..1": {"flow": {"mean": 127.5, "std": 127.5}},
@@ -137,13 +137,13 @@ CHANGES: Mapping[str, Mapping[str, Any]] = {
 
 @dataclass(frozen=True)
 class Attempt:
-    """One recipe to try.
+    """A candidate recipe.
 
-    name    the preset; with the weights, if there are several
-    choice  the config's entry for `clips`
-    folder  the folder of the weights
-    half    the published channels to compare with, if only one of two streams is computed
-    jpeg    whether frames are written as JPEG files before the network sees them
+    name    the preset, plus the weights file if there are several
+    choice  the config's `clips` entry
+    folder  folder that contains the weights
+    half    the precomputed channels to compare with, if only one of two streams is computed
+    jpeg    whether frames are JPEG-compressed before they reach the network
     """
 
     name: str
@@ -153,7 +153,7 @@ class Attempt:
     jpeg: bool = False
 
     def recipe(self) -> ClipsRecipe:
-        """The recipe. Raises ConfigError, WeightsError."""
+        """Resolve the recipe. Raises ConfigError or WeightsError."""
         return ClipsRecipe.resolve(self.choice, self._context)
 
     @property
@@ -163,81 +163,84 @@ class Attempt:
 
     @property
     def rule(self) -> ClipRule:
-        """How it cuts clips."""
+        """The rule for cutting clips."""
         view = {**PRESETS[self.choice["preset"]].view, **self.choice}
         return ClipRule(view["length"], view["stride"], view["tail"])
 
     @property
     def flow(self) -> FlowRecipe | None:
-        """The recipe of the flow that its network needs, if any. Raises ConfigError, WeightsError."""
-        found = self._context.recipes.get("flow")
-        assert found is None or isinstance(found, FlowRecipe)
-        return found
+        """The flow recipe that the network needs, if any. Raises ConfigError or WeightsError."""
+        recipe = self._context.recipes.get("flow")
+        assert recipe is None or isinstance(recipe, FlowRecipe)
+        return recipe
 
     @property
     def weights(self) -> tuple[str, Path]:
-        """The preset, and the weights file."""
+        """The preset name and the weights file."""
         stream = str(self.choice["stream"])
         return str(self.choice["preset"]), self.folder / str(self.choice[ROLES[stream]])
 
     @property
     def features(self) -> dict[str, Any]:
-        """The config's `features` that give the same."""
+        """The `features` config section that reproduces this candidate."""
         frames: dict[str, Any] = {} if self._fps is None else {"frames": {"fps": self._fps}}
         frames = {"frames": "jpeg"} if self.jpeg else frames
-        flow = {"flow": self._vectors} if self._vectors else {}
+        flow = {"flow": self._flow_config} if self._flow_config else {}
         return {**frames, **flow, "clips": dict(self.choice)}
 
     @property
-    def _vectors(self) -> dict[str, Any]:
-        """The config's entry for `flow`; empty if the network sees only pictures."""
+    def _flow_config(self) -> dict[str, Any]:
+        """The config's `flow` entry; empty for RGB networks."""
         return dict(PRESETS[self.choice["preset"]].vectors) if self.choice["stream"] == "flow" else {}
 
     @property
     def _fps(self) -> float | None:
-        """The frame rate, which the flow needs, too: it leads from each frame to the next."""
+        """The frame rate for the flow, which must match the clips' because flow is between consecutive frames."""
         own = PRESETS[self.choice["preset"]].view.get("fps")
-        return self.choice.get("fps", own) if self._vectors else None
+        return self.choice.get("fps", own) if self._flow_config else None
 
     @cached_property
     def _context(self) -> Context:
         frames = FramesRecipe.resolve("native" if self._fps is None else {"fps": self._fps})
         context = Context("match", (self.folder,), {"frames": frames})
-        if not self._vectors:
+        if not self._flow_config:
             return context
-        return replace(context, recipes={**context.recipes, "flow": FlowRecipe.resolve(self._vectors, context)})
+        return replace(context, recipes={**context.recipes, "flow": FlowRecipe.resolve(self._flow_config, context)})
 
 
 def by_rows(possible: Sequence[Attempt], rows: Mapping[str, tuple[int, int]]) -> tuple[list[Attempt], dict[str, str]]:
-    """The attempts whose numbers of rows fit, and name -> reason for the others. `rows`: video -> (frames, rows).
+    """Filter candidates by row count. Also returns the reasons for those excluded, by name.
 
-    This is only done for CLIP, which sees single pictures. If no preset fits, their clips are cut by a rule that does.
+    `rows` maps each video to (frames, rows). Only CLIP candidates are filtered. If none of them fits, they are switched
+    to a clip rule that does.
     """
-    pictures = [attempt for attempt in possible if sees_pictures(attempt.backend)]
-    if any(fits(attempt.rule, rows) for attempt in pictures):
-        video, (frames, found) = next(iter(rows.items()))
-        others = [attempt for attempt in pictures if not fits(attempt.rule, rows)]
+    image_encoders = [attempt for attempt in possible if sees_pictures(attempt.backend)]
+    if any(fits(attempt.rule, rows) for attempt in image_encoders):
+        video, (frames, row_count) = next(iter(rows.items()))
+        excluded = [attempt for attempt in image_encoders if not fits(attempt.rule, rows)]
         reasons = {
-            attempt.name: f"not possible, {attempt.rule.count(frames)} rows of {frames} frames, and {video} has {found}"
-            for attempt in others
+            attempt.name: (
+                f"not possible, {attempt.rule.count(frames)} rows for {frames} frames, but {video} has {row_count}"
+            )
+            for attempt in excluded
         }
-        return [attempt for attempt in possible if attempt not in others], reasons
+        return [attempt for attempt in possible if attempt not in excluded], reasons
     rule = next((rule for rule in ROWS if fits(rule, rows)), None)
     if rule is None:
         return list(possible), {}
     cut = {"length": rule.length, "stride": rule.stride, "tail": rule.tail, "shown": (0,) if rule.length > 1 else None}
     return [
         replace(attempt, name=f"{attempt.name}, {rule}", choice={**attempt.choice, **cut})
-        if attempt in pictures
+        if attempt in image_encoders
         else attempt
         for attempt in possible
     ], {}
 
 
 def attempts(shape: tuple[int, ...], weights: Sequence[Path]) -> tuple[list[Attempt], dict[str, str]]:
-    """Every preset that gives features of this shape (clips, crops, channels), with each of the weights.
+    """Build a candidate for each weights file and each preset that yields this shape (clips, crops, channels).
 
-    Also returns name -> reason for the presets that are left out.
+    Also returns the reasons for the excluded presets, by name.
     """
     possible: list[Attempt] = []
     impossible: dict[str, str] = {}
@@ -245,11 +248,11 @@ def attempts(shape: tuple[int, ...], weights: Sequence[Path]) -> tuple[list[Atte
         if preset.missing:
             impossible[name] = preset.missing
             continue
-        fitting = [stream for stream in _streams(name) if _misfit(name, stream, shape) is None]
+        fitting = [stream for stream in _streams(name) if _shape_mismatch(name, stream, shape) is None]
         if not fitting:
-            impossible[name] = str(_misfit(name, _streams(name)[0], shape))
+            impossible[name] = str(_shape_mismatch(name, _streams(name)[0], shape))
         elif not weights:
-            impossible[name] = "may fit, and has no weights; name them: --weights FILE"
+            impossible[name] = "may fit, but needs weights; pass --weights FILE"
         possible += [
             _attempt(name, stream, "both" in fitting, path, shape, len(weights))
             for path in weights
@@ -260,47 +263,47 @@ def attempts(shape: tuple[int, ...], weights: Sequence[Path]) -> tuple[list[Atte
 
 
 def changes(attempt: Attempt, crops: int | None = None) -> Iterator[Attempt]:
-    """The attempt with one thing changed. Changes without an effect are left out.
+    """Yield variations of a candidate that differ in one setting, skipping those without effect.
 
-    `crops` is the number of published ones. A single one may be any of those that CLIP is shown.
+    `crops` is the number of precomputed crops. For CLIP, a single crop may be any one of a multi-crop scheme.
     """
-    former = attempt.recipe()
-    known, fitting = {former.digest}, {former.source.crops}
-    pictures = sees_pictures(attempt.backend)
-    if pictures and crops == 1:
-        fitting |= {*CROPS.values()}
-    if pictures and not attempt.jpeg:
+    original = attempt.recipe()
+    seen_digests, allowed_crops = {original.digest}, {original.source.crops}
+    image_encoder = sees_pictures(attempt.backend)
+    if image_encoder and crops == 1:
+        allowed_crops |= {*CROPS.values()}
+    if image_encoder and not attempt.jpeg:
         yield replace(attempt, name=f"{attempt.name}, {JPEG}", jpeg=True)
-    for words, change in _changes(attempt, pictures).items():
-        changed = replace(attempt, name=f"{attempt.name}, {words}", choice=merged(attempt.choice, change))
+    for description, change in _changes(attempt, image_encoder).items():
+        changed = replace(attempt, name=f"{attempt.name}, {description}", choice=merged(attempt.choice, change))
         with suppress(ConfigError):
-            found = changed.recipe()
-            if found.digest not in known and found.source.crops in fitting:
-                known.add(found.digest)
+            recipe = changed.recipe()
+            if recipe.digest not in seen_digests and recipe.source.crops in allowed_crops:
+                seen_digests.add(recipe.digest)
                 yield changed
 
 
-def _changes(attempt: Attempt, pictures: bool) -> Mapping[str, Mapping[str, Any]]:
-    """Words -> changed parameters."""
-    if not pictures:
+def _changes(attempt: Attempt, image_encoder: bool) -> Mapping[str, Mapping[str, Any]]:
+    """Return the applicable parameter overrides by description."""
+    if not image_encoder:
         return {**(FLOW_CHANGES if attempt.flow else PICTURE_CHANGES), **CHANGES}
     model = str(attempt.choice.get("model", "")).removesuffix("-quickgelu")
     return {**FRAMES, **PICTURES, **PICTURE_CHANGES, **({GELU: {"model": model}} if model else {})}
 
 
 def _streams(name: str) -> list[str]:
-    """The streams that the network of a preset can see; first the one that was published."""
+    """Return the input streams that a preset's network supports, starting with the preset's own."""
     view = PRESETS[name].view
     own = str(view.get("stream", "rgb"))
     return [own, *(stream for stream in ("rgb", "flow", "both") if stream != own)] if "flow" in view else [own]
 
 
-def _misfit(name: str, stream: str, shape: tuple[int, ...]) -> str | None:
-    """Why a preset cannot give features of this shape (clips, crops, channels); None if it can.
+def _shape_mismatch(name: str, stream: str, shape: tuple[int, ...]) -> str | None:
+    """Return why a preset cannot yield this shape (clips, crops, channels), or None if it can.
 
-    A single crop may be any crop of the preset.
+    A single crop may be any of the preset's crops.
     """
-    choice = {"preset": name, "stream": stream, "weights": RANDOM}  # the shape is the same by any weights
+    choice = {"preset": name, "stream": stream, "weights": RANDOM}  # the shape does not depend on the weights
     if sees_pictures(PRESETS[name].backend) and (models := networks_of(shape[2])):
         choice["model"] = models[0]
     source = ClipsRecipe.resolve(choice, Context("match", (), {"frames": FramesRecipe.resolve("native")})).source
@@ -311,10 +314,10 @@ def _misfit(name: str, stream: str, shape: tuple[int, ...]) -> str | None:
 
 
 def _attempt(name: str, stream: str, halved: bool, path: Path, shape: tuple[int, ...], weights: int) -> Attempt:
-    """One stream of a preset with one of so many weights. Of two streams side by side, rgb is the first half."""
+    """Build the candidate for one stream and one of `weights` files. In concatenated features, RGB comes first."""
     half = halves(shape[2])[stream == "flow"] if halved else None
-    shown = f"{name}, {stream}" if halved or stream == "flow" else name
+    label = f"{name}, {stream}" if halved or stream == "flow" else name
     choice = {"preset": name, "stream": stream, ROLES[stream]: path.name}
     if sees_pictures(PRESETS[name].backend):
         choice["model"] = network_in(path) or PRESETS[name].network.get("model", networks_of(shape[2])[0])
-    return Attempt(f"{shown} ({path.name})" if weights > 1 else shown, choice, path.parent, half)
+    return Attempt(f"{label} ({path.name})" if weights > 1 else label, choice, path.parent, half)

@@ -87,7 +87,7 @@ def test_a_list_says_the_order_of_a_row(audit: Audit) -> None:
 def test_the_table_names_what_needs_no_look_and_what_uses_labels(audit: Audit) -> None:
     _, out, _ = audit("scores.npz", "--ground-truth", "labels.npz", "--name", "mine")
     assert out.startswith("mine on labels.npz: 3 videos (2 abnormal), 143 frames (28 abnormal)\n")
-    for line in ("minus video length", r"perfect video label \*", "pass +every frame +one score a frame"):
+    for line in ("minus video length", r"perfect video label \*", "pass +every frame +one score per frame"):
         assert re.search(line, out)
     assert out.endswith("\npassed\n")
 
@@ -125,10 +125,10 @@ def test_the_page_holds_all_and_loads_nothing(audit: Audit) -> None:
     ("words", "says"),
     [
         (("scores.npz",), "one of the arguments --dataset --config-file --ground-truth is required"),
-        (("scores.npy", "--ground-truth", "labels.npy"), "say with --list which videos follow each other"),
+        (("scores.npy", "--ground-truth", "labels.npy"), "pass --list with the videos in order"),
         (("nothing.npz", "--ground-truth", "labels.npz"), "nothing.npz: No such file"),
         (("scores.npz", "--dataset", "ucf-crime"), "did you mean 'ucf_crime'?"),
-        (("short.npy", "--ground-truth", "labels.npz"), "140 values in one row for 3 videos fit no rule"),
+        (("short.npy", "--ground-truth", "labels.npz"), "140 values in one row do not fit 3 videos"),
         (("scores.npy", "--ground-truth", "labels.npz", "--list", "other.txt"), "--list names d, which has no ground"),
     ],
 )
@@ -164,5 +164,5 @@ def test_annotation_alone_is_enough(audit: Audit) -> None:
     save("ucf.npz", {"Arson011": random.random(4), "Normal_Videos_003": random.random(7)})
     _, out, _ = audit("ucf.npz", "--dataset", "ucf_crime", "--root", "ucf", "--json")
     found = json.loads(out)
-    assert found["rule"] == "one score a clip of 16 frames, clips by the rule 'repeat'"
+    assert found["rule"] == "one score per 16-frame clip with tail rule 'repeat'"
     assert (found["abnormal_videos"], found["abnormal_frames"], found["frames"]) == (1, 21, 176)

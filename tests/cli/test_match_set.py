@@ -14,7 +14,7 @@ def key_of(recipe: Recipe) -> str:
 
 def test_a_set_that_states_another_recipe_is_found_out(features: Run, store: Store) -> None:
     code, out, _ = features("match", store.path)
-    assert (code, out.count("recipe and inputs do not give this key")) == (1, 2)
+    assert (code, out.count("the key does not match the recipe and inputs")) == (1, 2)
 
 
 def test_a_set_that_states_its_own_recipe_is_right(features: Run, store: Store) -> None:

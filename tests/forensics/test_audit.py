@@ -124,7 +124,7 @@ def in_one_row(scores: Scores, change: Callable[[np.ndarray], np.ndarray]) -> Sc
 
 def test_videos_that_are_stretched_to_0_to_1_are_told(labels: Scores, sound: Scores) -> None:
     found = audit({video: minmax(row) for video, row in sound.items()}, labels)
-    assert state(found, "range of videos") == "note" and "stretched to 0..1" in says(found, "range of videos")
+    assert state(found, "range of videos") == "note" and "normalised to 0..1" in says(found, "range of videos")
 
 
 def test_missing_videos_are_named(labels: Scores, sound: Scores) -> None:
@@ -140,15 +140,15 @@ def test_numbers_that_are_none_are_left_out_and_fail(labels: Scores, sound: Scor
     broken = {**sound, first: np.where(np.arange(len(sound[first])) < 10, np.nan, sound[first])}
     found = audit(broken, labels)
     assert found.frames == 141_870 - 10
-    assert says(found, "numbers") == f"10 scores are missing, NaN or infinite and were left out, in {first}"
+    assert says(found, "numbers") == f"10 scores are missing, NaN or infinite and were excluded, in {first}"
 
 
 @pytest.mark.parametrize(
     ("rule", "count", "frames", "told"),
     [
         ("drop", lambda n: n // 16, 140_704, "1,166 of 141,870 frames, "),
-        ("repeat", lambda n: -(-n // 16), 143_680, "1,810 frames are judged that the videos do not have"),
-        ("repeat-extra", lambda n: n // 16 + 1, 143_888, "2,018 frames are judged that the videos do not have"),
+        ("repeat", lambda n: -(-n // 16), 143_680, "1,810 evaluated frames are past the end of their videos"),
+        ("repeat-extra", lambda n: n // 16 + 1, 143_888, "2,018 evaluated frames are past the end of their videos"),
         ("drop-last", lambda n: (n - 1) // 16, 140_496, "1,374 of 141,870 frames, "),
     ],
 )
@@ -157,7 +157,7 @@ def test_scores_of_clips_are_placed_by_the_rule_that_fits_their_number(
 ) -> None:
     found = audit(clips(sound, count), labels)
     assert found.passed and found.frames == frames
-    assert f"one score a clip of 16 frames, clips by the rule '{rule}': {told}" in says(found, "every frame")
+    assert f"one score per 16-frame clip with tail rule '{rule}': {told}" in says(found, "every frame")
 
 
 def test_videos_whose_number_of_scores_fits_no_rule_are_named(labels: Scores, sound: Scores) -> None:
@@ -169,13 +169,15 @@ def test_videos_whose_number_of_scores_fits_no_rule_are_named(labels: Scores, so
 
 
 def test_names_in_common_are_needed(labels: Scores) -> None:
-    with pytest.raises(DatasetError, match=r"no video of the ground truth is scored: it has 01_0015, .* and 194 more"):
+    with pytest.raises(
+        DatasetError, match=r"no video in the ground truth has scores: the labels are for 01_0015, .* and 194 more"
+    ):
         audit({"x": np.zeros(3)}, labels)
 
 
 def test_saturated_scores_leave_the_auc_open(labels: Scores, sound: Scores) -> None:
     found = audit({video: np.round(row) for video, row in sound.items()}, labels)
-    assert state(found, "ties") == "fail" and "by how ties are broken the AUC is" in says(found, "ties")
+    assert state(found, "ties") == "fail" and "depending on tie-breaking, the AUC is" in says(found, "ties")
 
 
 def test_an_audit_is_plain_json(labels: Scores, sound: Scores) -> None:
@@ -199,7 +201,7 @@ def test_the_videos_that_deepmil_cuts_otherwise_are_known() -> None:
     for each in (16, 1):
         counts = dict(zip(frames, (10 * each, 9 * each, 10 * each), strict=True))
         fit, off = fit_videos(counts, frames)
-        assert not off and "'drop-last', but 'drop' in 11 videos as DeepMIL has them" in fit.text
+        assert not off and "'drop-last' ('drop' in 11 videos, as in DeepMIL)" in fit.text
         assert fit_row(29 * each, frames) == fit
 
 
@@ -221,7 +223,7 @@ def test_a_video_without_scores_is_not_called_stretched(labels: Scores, sound: S
 def test_a_row_that_fits_no_rule_is_refused_with_all_numbers(labels: Scores) -> None:
     frames = {video: len(row) for video, row in labels.items()}
     with pytest.raises(
-        DatasetError, match=r"142,912 values .* 141,870 frames, .* 'drop' 140,704, .*'repeat-extra' 143,888"
+        DatasetError, match=r"142,912 values .* 141,870 frames; .* 'drop' 140,704, .*'repeat-extra' 143,888"
     ):
         fit_row(142_912, frames)
 
@@ -250,10 +252,10 @@ def alarmed(terms: Terms) -> tuple[Audit, AlarmFigures]:
 @pytest.mark.parametrize(
     ("terms", "false_alarms", "delay", "columns"),
     [
-        (Terms(fps=1), 1, 2, ("false alarms an hour", "delay in seconds")),
-        (Terms(fps=1, threshold=0.7), 0, 2, ("false alarms an hour", "delay in seconds")),
-        (Terms(fps=1, threshold=0.9), 0, 10, ("false alarms an hour", "delay in seconds")),
-        (Terms(threshold=0.5), 1 / 3.6, 2, ("false alarms in 1,000 frames", "delay in frames")),
+        (Terms(fps=1), 1, 2, ("false alarms per hour", "delay in seconds")),
+        (Terms(fps=1, threshold=0.7), 0, 2, ("false alarms per hour", "delay in seconds")),
+        (Terms(fps=1, threshold=0.9), 0, 10, ("false alarms per hour", "delay in seconds")),
+        (Terms(threshold=0.5), 1 / 3.6, 2, ("false alarms per 1,000 frames", "delay in frames")),
     ],
     ids=["one an hour", "own threshold", "nothing found", "no clock"],
 )
@@ -268,11 +270,11 @@ def test_alarms_are_judged_by_time(terms: Terms, false_alarms: float, delay: flo
     [
         (
             Terms(fps=1),
-            "the lowest with 1 false alarm in 1 h 00 min of normal test videos, so at most 1 an hour. The labels",
+            "the lowest with 1 false alarm in 1 h 00 min of normal test videos (at most 1 per hour). It is chosen",
         ),
         (
             Terms(fps=1, threshold=0.5),
-            "the system's own. The others may give as many false alarms in 1 h 00 min of normal",
+            "the system's own. The other scorers are allowed as many false alarms in 1 h 00 min of normal",
         ),
         (Terms(), "the lowest with 0 false alarms in 2 min 24 s of normal test videos"),
     ],
@@ -280,7 +282,7 @@ def test_alarms_are_judged_by_time(terms: Terms, false_alarms: float, delay: flo
 def test_the_audit_says_how_thresholds_were_chosen(terms: Terms, says: str) -> None:
     found, _ = alarmed(terms)
     assert found.alarms.rule.startswith(says)
-    assert ("25 are assumed" in found.alarms.rule) == (terms.fps is None)
+    assert ("25 fps is assumed" in found.alarms.rule) == (terms.fps is None)
 
 
 def test_baselines_may_give_as_many_false_alarms_as_the_audited_system() -> None:
@@ -298,5 +300,5 @@ def test_published_figures_stand_beside_the_best_baseline(labels: Scores, sound:
 
 
 def test_scores_may_not_have_the_name_of_a_baseline(labels: Scores, sound: Scores) -> None:
-    with pytest.raises(DatasetError, match="the scores are called 'video length', as a baseline is"):
+    with pytest.raises(DatasetError, match="'video length' is the name of a baseline"):
         audit(sound, labels, name="video length")

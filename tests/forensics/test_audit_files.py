@@ -79,7 +79,7 @@ def test_frames_that_a_csv_file_leaves_out_are_nan(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("name", "content", "says"),
     [
-        ("s.pkl", b"", "scores and labels are read from a folder of .npy"),
+        ("s.pkl", b"", "unsupported format for scores or labels; expected a folder of .npy"),
         ("s.json", b"{", "expected a folder of .npy"),
         ("s.json", b'{"a": [[1, 2], [3, 4]]}', r"a has shape \(2, 2\)"),
         ("s.json", b'{"a": "high"}', "expected one number per frame"),
@@ -119,7 +119,7 @@ def test_texts_that_cannot_name_videos_do_not_matter(tmp_path: Path) -> None:
 
 
 def test_an_empty_folder_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(DatasetError, match=r"holds no \.npy file"):
+    with pytest.raises(DatasetError, match=r"contains no \.npy file"):
         read_values(tmp_path)
 
 
@@ -162,7 +162,7 @@ def test_lists_of_other_projects(tmp_path: Path, text: str, listed: list[tuple[s
 
 def test_a_list_that_names_a_video_twice_is_refused(tmp_path: Path) -> None:
     (tmp_path / "list").write_text("a 3\nb 4\na 3\n", encoding="utf-8")
-    with pytest.raises(DatasetError, match="names a twice"):
+    with pytest.raises(DatasetError, match="lists a twice"):
         read_list(tmp_path / "list")
 
 
@@ -191,7 +191,7 @@ def test_names_meet_where_they_mean_one_video() -> None:
 def test_names_that_could_be_two_videos_are_left_alone_and_two_names_of_one_refused() -> None:
     row = np.zeros(1)
     assert list(renamed({"1": row}, ["train/1", "test/1"])) == ["1"]
-    with pytest.raises(DatasetError, match="both mean video 'test/1'"):
+    with pytest.raises(DatasetError, match="both refer to video 'test/1'"):
         renamed({"1": row, "test/1": row}, ["test/1"])
 
 
@@ -204,7 +204,7 @@ def test_names_in_folders_of_other_splits_are_other_videos() -> None:
 
 def test_a_list_without_frames_cannot_cut_a_row(tmp_path: Path) -> None:
     np.save(tmp_path / "truth.npy", np.zeros(9))
-    with pytest.raises(ConfigError, match="--list gives no number of frames for 'b'; write a name and its number"):
+    with pytest.raises(ConfigError, match="--list has no frame count for 'b'; write a name and frame count"):
         truth_in_file(tmp_path / "truth.npy", np.zeros(9), [ListedVideo("a", 4), ListedVideo("b")])
 
 

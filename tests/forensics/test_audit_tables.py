@@ -245,7 +245,7 @@ def test_what_features_export_writes(tmp_path: Path, truth: Path, ending: str) -
         (text("0,1\n1,0\n1,1\n0,0\n"), "found '0,1'; expected column names"),
         (text('video,score\na,"[0.1, 0.2]"\n'), r"'score' is '\[0.1, 0.2\]', not a number; write one row per value"),
         (text("video,frame,score\n"), "s.csv is empty; expected one score for each frame"),
-        (text(table(perfect(), first=1, end=1)), "--scores-from 1 if frame 0 has none, or --scores-from 0 if"),
+        (text(table(perfect(), first=1, end=1)), "--scores-from 1 if frame 0 is unscored, or --scores-from 0 if"),
     ],
 )
 def test_tables_that_leave_open_which_frame_is_meant(
@@ -347,7 +347,7 @@ def test_two_sources_of_labels_for_one_video_are_refused(tmp_path: Path) -> None
     said = {"first_frame": 0, "last_included": True, "videos": {"c": {"frames": 2, "abnormal": []}}}
     (tmp_path / "Intervals.json").write_text(json.dumps(said))
     (tmp_path / "c.txt").write_text("0\n1\n")
-    with pytest.raises(DatasetError, match="has two files with values of c; keep one"):
+    with pytest.raises(DatasetError, match="has two files with values for c; keep one"):
         truth_in_file(tmp_path, perfect(), [])
 
 
@@ -367,7 +367,7 @@ def test_labels_in_every_form_of_the_folder(tmp_path: Path, caplog: pytest.LogCa
     (tmp_path / "labels/e.txt").write_text("0\n0\nabnormal?\n0\n")
     found = judged(tmp_path / "s.npz", tmp_path / "labels")
     assert (found.videos, found.frames, found.abnormal_frames) == (5, 172, 8 + 17 + 2 + 2)
-    assert "e is not judged: " in caplog.text and "'abnormal?'" in caplog.text
+    assert "e is not evaluated: " in caplog.text and "'abnormal?'" in caplog.text
     assert list(truth_in_file(tmp_path / "labels/intervals.json", perfect(), []).labels) == ["c"]
 
 
@@ -376,4 +376,4 @@ def test_a_data_set_names_videos_whose_labels_cannot_be_read(tmp_path: Path, cap
     (tmp_path / "labels/a.txt").write_text("0\n1\n")
     (tmp_path / "labels/b.txt").write_text("0\nx\n")
     assert list(truth_of_dataset(Folder(tmp_path, tmp_path), "mine", []).labels) == ["a"]
-    assert "b is not judged: " in caplog.text and "'x'" in caplog.text
+    assert "b is not evaluated: " in caplog.text and "'x'" in caplog.text

@@ -41,13 +41,13 @@ def said(found: Difference, topic: str) -> str:
 def test_a_set_is_equal_to_itself(plain: Array) -> None:
     found = compare_clips(*both(plain, plain))
     assert found.equal
-    assert found.verdict == "equal: no number differs"
+    assert found.verdict == "equal: all values are identical"
 
 
 def test_rounding_is_no_difference_and_said(plain: Array) -> None:
     found = compare_clips(*both(plain, plain * np.float32(1 + 1e-6)))
     assert found.equal
-    assert "of the largest at most" in found.verdict
+    assert "max relative difference" in found.verdict
 
 
 def test_a_number_that_is_none_is_never_equal(plain: Array) -> None:
@@ -55,22 +55,26 @@ def test_a_number_that_is_none_is_never_equal(plain: Array) -> None:
     holed[3, 0, 7] = np.nan
     for one, other in ((plain, holed), (holed, plain), (holed, holed)):
         found = compare_clips(*both(one, other))
-        assert not found.equal and said(found, "values") == "some numbers are not finite: compute them again"
+        assert not found.equal and said(found, "values") == "some values are not finite; recompute them"
 
 
 @pytest.mark.parametrize(
     ("changes", "topic", "words"),
     [
-        ({"mean": 114.75, "std": 57.375}, "verdict", "shown the same clips in another way: other scaling"),
-        ({"mean": 0.0, "std": 1.0}, "verdict", "b's were not scaled, as raw 0..255 pixels are not"),
-        ({"eps": 1e-5}, "verdict", "the same features but for one factor, as another epsilon of BatchNorm gives"),
-        ({"mirrored": True}, "verdict", "one network and one set of weights, shown other pictures, or the same in"),
-        ({"checkpoint": 1}, "verdict", "channels that mean something else: another network, layer or checkpoint"),
-        ({"checkpoint": 1}, "channels", "channels do not mean the same"),
-        ({"tail": "repeat-extra"}, "tail", "b has 1 clip more at its end: another tail rule"),
+        ({"mean": 114.75, "std": 57.375}, "verdict", "and clips, but different preprocessing: scaling"),
+        ({"mean": 0.0, "std": 1.0}, "verdict", "b's input was not scaled, as with raw 0..255 pixels"),
+        (
+            {"eps": 1e-5},
+            "verdict",
+            "the same features up to a constant factor, possibly from a different BatchNorm epsilon",
+        ),
+        ({"mirrored": True}, "verdict", "same network and weights, but different frames or very different"),
+        ({"checkpoint": 1}, "verdict", "unrelated channels: a different network, layer or checkpoint"),
+        ({"checkpoint": 1}, "channels", "channels do not correspond"),
+        ({"tail": "repeat-extra"}, "tail", "b has 1 extra clip at the end: a different tail rule"),
         ({"frames": tuple(range(32, FRAMES))}, "time", "b begins 2 clips later, about 32 frames of a"),
-        ({"frames": AT_30_FPS}, "time", "a clip lasts 0.833 of one, as re-timed from 25 to 30 frames per second"),
-        ({"frames": AT_30_FPS}, "verdict", "the same but for their time"),
+        ({"frames": AT_30_FPS}, "time", "clip duration ratio 0.833, as if re-timed from 25 to 30 frames per second"),
+        ({"frames": AT_30_FPS}, "verdict", "the same apart from timing"),
         ({"frames": AS_TEXT}, "time", "b: its frames are in the order of names sorted as text"),
         ({"frames": FROM_ONE}, "time", "b: its frames are in the order of names sorted as text ("),
     ],
@@ -86,9 +90,9 @@ def test_each_difference_is_named(
 @pytest.mark.parametrize(
     ("crops", "mirrored", "words"),
     [
-        ("gowtham", False, "b's crops are a's 0 1 4 2 3 5 6 9 7 8: as from torchvision's order to gowtham's"),
-        ("centre-first", False, "as from torchvision's order to centre-first's"),
-        ("torchvision", True, "b's crops are a's 5 6 7 8 9 0 1 2 3 4: the pictures are mirrored"),
+        ("gowtham", False, "b's crops are a's 0 1 4 2 3 5 6 9 7 8: reordered from torchvision's order to gowtham's"),
+        ("centre-first", False, "reordered from torchvision's order to centre-first's"),
+        ("torchvision", True, "b's crops are a's 5 6 7 8 9 0 1 2 3 4: the frames are mirrored"),
     ],
 )
 def test_crops_at_other_places_are_found_and_their_numbers_equal(
@@ -96,13 +100,13 @@ def test_crops_at_other_places_are_found_and_their_numbers_equal(
 ) -> None:
     found = compare_clips(*both(ten, features(pixels, crops=crops, mirrored=mirrored)))
     assert words in said(found, "crops")
-    assert found.verdict == "the numbers are equal: nothing differs but what is said above"
+    assert found.verdict == "the values are equal, apart from the differences listed above"
 
 
 def test_one_crop_is_found_among_ten(ten: Array) -> None:
     found = compare_clips(*both(ten, ten[:, 4:5]))
-    assert said(found, "crops") == "of a's crops stand in b: 4 at 0"
-    assert found.verdict == "the numbers are equal: nothing differs but what is said above"
+    assert said(found, "crops") == "crops of a found in b: 4 at 0"
+    assert found.verdict == "the values are equal, apart from the differences listed above"
 
 
 @pytest.mark.parametrize("frames", [5, 8, 11])
@@ -110,7 +114,7 @@ def test_a_shift_by_a_part_of_a_clip_is_told_in_frames(frames: int, pixels: Arra
     found = compare_clips(*both(plain, features(pixels, frames=tuple(range(frames, FRAMES)))))
     assert "clips later, about" in said(found, "time")
     assert float(found.figures["drift"]) * 16 == pytest.approx(frames, abs=2)  # type: ignore[arg-type]
-    assert found.verdict == "the same but for their time, as far as clips at other places tell"
+    assert found.verdict == "the same apart from timing, as far as interpolated clips can show"
 
 
 @pytest.mark.parametrize("rule", SEGMENT_RULES)
@@ -118,12 +122,12 @@ def test_a_shift_by_a_part_of_a_clip_is_told_in_frames(frames: int, pixels: Arra
 def test_segments_of_unit_length_are_traced_to_their_clips(rule: str, divided: bool, plain: Array) -> None:
     means = segment_means(plain, SEGMENT_RULES[rule](len(plain), 32))
     found = compare_clips(*both(plain, unit_length(means) if divided else means))
-    assert f"by the rule {rule} (1 by the numbers" in said(found, "time")
+    assert f"by the rule {rule} (1 by feature values" in said(found, "time")
     assert ("b was divided by the L2 norm of each feature" in said(found, "norm")) is divided
     assert found.verdict == (
-        "the same features, but divided by norms"
+        "the same features, but normalised differently"
         if divided
-        else "the numbers are equal: nothing differs but what is said above"
+        else "the values are equal, apart from the differences listed above"
     )
 
 
@@ -152,27 +156,25 @@ def test_one_stream_is_found_in_two_side_by_side(pixels: Array, plain: Array) ->
     streams = np.concatenate([plain, features(pixels[..., :2], checkpoint=3)], axis=2)
     found = compare_clips(*both(streams, plain))
     assert said(found, "channels").startswith("b's channels are the first 256 of a's")
-    assert found.verdict == "the numbers are equal: nothing differs but what is said above"
+    assert found.verdict == "the values are equal, apart from the differences listed above"
 
 
 def test_other_widths_are_compared_by_how_alike_clips_are_to_each_other(pixels: Array, plain: Array) -> None:
     other = features(pixels, checkpoint=5)[..., :200]
     found = compare_clips(*both(plain, other))
-    assert "by how alike clips are to each other" in said(found, "time")
-    assert found.verdict == "probably the same video, features of other widths: their numbers cannot be compared"
+    assert "by self-similarity" in said(found, "time")
+    assert found.verdict == "probably the same video, different feature dimensions: the values cannot be compared"
 
 
 def test_another_film_is_not_held_to_be_the_same(plain: Array) -> None:
     found = compare_clips(*both(plain, features(film(5))))
-    assert "do not show that both are of one video" in said(found, "time")
-    assert found.verdict.startswith("one network and one set of weights, shown other pictures")
+    assert "no evidence that both are from the same video" in said(found, "time")
+    assert found.verdict.startswith("same network and weights, but different frames")
     assert "time" not in found.figures
 
 
 def test_few_clips_tell_nothing_of_their_times(plain: Array) -> None:
-    assert (
-        said(compare_clips(*both(plain[:3], 2 * plain[:3])), "time") == "too few clips to say anything of their times"
-    )
+    assert said(compare_clips(*both(plain[:3], 2 * plain[:3])), "time") == "too few clips to align them in time"
 
 
 def test_only_the_first_clips_of_long_videos_are_looked_at_but_equality_is_of_all() -> None:

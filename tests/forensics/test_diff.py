@@ -59,20 +59,22 @@ def test_two_artifacts_by_key(store: Store, features: Run) -> None:
     assert code == 1
     lines = dict(line.split(maxsplit=1) for line in out.splitlines())
     assert lines["shape"] == "9 clips each, 10 crops each, 64 channels each"
-    assert lines["verdict"] == "* the same features but for one factor, as another epsilon of BatchNorm gives"
+    assert (
+        lines["verdict"] == "* the same features up to a constant factor, possibly from a different BatchNorm epsilon"
+    )
 
 
 def test_an_artifact_and_itself(store: Store, features: Run) -> None:
     code, out, _ = features("diff", "sht/train/01_001/clips", key(1)[:8])
     assert code == 0
-    assert out.splitlines()[-1].split(maxsplit=1) == ["values", "equal: no number differs"]
+    assert out.splitlines()[-1].split(maxsplit=1) == ["values", "equal: all values are identical"]
 
 
 def test_an_artifact_and_a_file_whatever_it_is_called(store: Store, files: Path, features: Run) -> None:
     assert features("diff", "sht/train/01_001/clips", files / "01_001_i3d.npy")[0] == 0
     code, out, _ = features("diff", "sht/train/01_001/clips", files / "01_003_i3d.npy")
     assert code == 1
-    assert "do not show that both are of one video" in out
+    assert "no evidence that both are from the same video" in out
 
 
 def test_a_data_set_and_a_folder_video_by_video(store: Store, files: Path, features: Run) -> None:
@@ -81,8 +83,8 @@ def test_a_data_set_and_a_folder_video_by_video(store: Store, files: Path, featu
     rows = {line.split()[0]: line.split()[1:] for line in out.splitlines()[1:4]}
     assert rows["01_001"][-1] == rows["01_003"][-1] == "equal"
     assert rows["01_002"][0] == "1.0000"
-    assert "2 videos: equal: no number differs" in out
-    assert "1 video: the same features, but divided by norms" in out
+    assert "2 videos: equal: all values are identical" in out
+    assert "1 video: the same features, but normalised differently" in out
 
 
 def test_what_differs_beside_the_verdict_is_told_of_all_videos(store: Store, tmp_path: Path, features: Run) -> None:
@@ -108,8 +110,7 @@ def test_a_folder_of_a_data_set_is_compared_and_two_videos_of_one_name_refused(
         ),
     )
     assert (
-        "train/01_001 and test/01_001, which files named 01_001 do not tell apart"
-        in features("diff", "two/clips", files)[2]
+        "train/01_001 and test/01_001, which both match the file name 01_001" in features("diff", "two/clips", files)[2]
     )
     assert features("diff", "two/train/clips", files / "01_001_i3d.npy")[0] == 0
 
@@ -128,7 +129,11 @@ def test_a_video_without_clips_is_told_and_others_go_on(store: Store, files: Pat
     clips = {key(101): key(1), key(103): key(3)}
     store.write_root("mine", Root("mine", "user", "/p", 0.0, {"sht": sources}, {"sht": {"clips": clips}}, {}))
     code, out, _ = features("diff", "sht/clips", files)
-    assert code == 1 and "1 video: no clips of sht/train/01_002" in out and "2 videos: equal: no number differs" in out
+    assert (
+        code == 1
+        and "1 video: no clips of sht/train/01_002" in out
+        and "2 videos: equal: all values are identical" in out
+    )
 
 
 def test_videos_that_only_one_side_has_are_named_and_counted(store: Store, files: Path, features: Run) -> None:
@@ -137,7 +142,7 @@ def test_videos_that_only_one_side_has_are_named_and_counted(store: Store, files
         np.save(files / f"02_00{number}_i3d.npy", CLIPS["01_001"])
     code, out, _ = features("diff", "sht/clips", files)
     assert code == 1
-    assert "2 videos: equal: no number differs" in out
+    assert "2 videos: equal: all values are identical" in out
     assert "1 video only in sht/clips: 01_002" in out
     assert f"7 videos only in {files}: 02_000, 02_001, 02_002, 02_003, 02_004 and 2 more" in out
     found = json.loads(features("diff", "sht/clips", files, "--json")[1])
@@ -182,7 +187,7 @@ def test_one_file_of_many_videos(tmp_path: Path, features: Run) -> None:
         np.save(single / f"{name}.npy", values[:, 0])
     code, out, err = features("diff", tmp_path / "all.h5", single)
     assert (code, err) == (0, "")
-    assert "3 videos: equal: no number differs" in out
+    assert "3 videos: equal: all values are identical" in out
 
 
 def test_a_damaged_file_is_told_and_others_go_on(store: Store, files: Path, features: Run) -> None:
@@ -191,7 +196,7 @@ def test_a_damaged_file_is_told_and_others_go_on(store: Store, files: Path, feat
     code, out, _ = features("diff", "sht/clips", files)
     assert code == 1
     assert "01_001_i3d.npy is not a valid npy file of plain numbers, or is damaged" in out
-    assert "1 video: equal: no number differs" in out
+    assert "1 video: equal: all values are identical" in out
 
 
 @pytest.mark.parametrize(

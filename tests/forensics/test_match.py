@@ -145,7 +145,7 @@ def test_a_wrong_checkpoint_is_told_from_another_input(
     other = write_weights(tmp_path / "other.pt", checkpoint=1)
     found = matched(features, publish(), "--videos", videos, "--weights", other, "-n", "1")
     assert found["ranking"][0]["cosine"] < 0.9
-    assert any("channels do not mean the same" in said for said in found["videos"]["a"])
+    assert any("channels do not correspond" in said for said in found["videos"]["a"])
 
 
 def test_segments_are_traced_to_recipe_and_rule(publish: Publish, videos: Path, weights: Path, features: Run) -> None:
@@ -166,7 +166,7 @@ def test_a_video_with_more_clips_than_its_frames_give_is_told(
     np.save(folder / "c_i3d.npy", np.concatenate([more, more[-3:]]))
     found = matched(features, folder, "--videos", videos)
     said = found["videos"]["c"][0]
-    assert said.startswith("15 clips, 12 expected of 192 frames") and "re-timed, as by 1.25" in said
+    assert said.startswith("15 clips, 12 expected for 192 frames") and "re-timed by a factor of 1.25" in said
 
 
 def test_without_weights_counts_and_values_are_told_all_the_same(publish: Publish, videos: Path, features: Run) -> None:
@@ -174,7 +174,7 @@ def test_without_weights_counts_and_values_are_told_all_the_same(publish: Publis
     topics = {finding["topic"]: finding["said"] for finding in found["findings"]}
     assert topics["shape"] == "3 videos of 6 to 12 rows, 10 crops of 256 channels"
     assert topics["clips"] == "3 of 3 videos fit clips of 16 frames, tail 'drop' (ours, one-view, wide)"
-    assert found["impossible"]["ours"] == "may fit, and has no weights; name them: --weights FILE"
+    assert found["impossible"]["ours"] == "may fit, but needs weights; pass --weights FILE"
 
 
 def test_numbers_of_frames_stand_in_for_videos(publish: Publish, features: Run, tmp_path: Path) -> None:
@@ -239,9 +239,9 @@ def test_the_text_begins_with_the_ranking(publish: Publish, videos: Path, weight
 @pytest.mark.parametrize(
     ("words", "message"),
     [
-        (["nowhere"], "nowhere is not there; name a folder or a file of published clip features"),
+        (["nowhere"], "nowhere does not exist; pass a folder or file of precomputed clip features"),
         (["{published}", "--weights", "x.pt"], "also pass --videos DIR"),
-        (["{published}", "--videos", "{empty}"], "has no clip features for a video in"),
+        (["{published}", "--videos", "{empty}"], "has no clip features for any video in"),
         (["{published}", "--frames", "{published}/a_i3d.npy"], "is no list of frames"),
     ],
 )

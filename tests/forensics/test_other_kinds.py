@@ -38,19 +38,19 @@ class TestFlow:
     def test_steps_of_what_is_stored_are_no_difference(self, flow: Array) -> None:
         found = compare_flow(flow, flow + np.float32(1 / 256))
         assert found.equal
-        assert found.verdict == "equal within 1/64 px, the step of what is stored"
+        assert found.verdict == "equal within 1/64 px, the quantisation step"
 
     @pytest.mark.parametrize(
         ("change", "words"),
         [
             (lambda flow: flow[:, ::-1], "in b x and y are swapped"),
-            (lambda flow: flow[:, [0, 0]], "in b x stands in place of y"),
-            (lambda flow: flow[:, [1, 1]], "in b y stands in place of x"),
+            (lambda flow: flow[:, [0, 0]], "in b x replaces y"),
+            (lambda flow: flow[:, [1, 1]], "in b y replaces x"),
             (lambda flow: -flow, "in b vectors point the other way"),
-            (lambda flow: flow * np.float32([-1, 1])[:, None, None], "x is turned round, as in a mirrored picture"),
+            (lambda flow: flow * np.float32([-1, 1])[:, None, None], "x is negated, as in a mirrored frame"),
             (lambda flow: 2 * flow, "vectors of b are 2 times as long"),
-            (lambda flow: flow + np.float32(0.1), "the same motion by another method or size"),
-            (lambda flow: np.random.default_rng(5).normal(0, 1, flow.shape), "another video, or no flow at all"),
+            (lambda flow: flow + np.float32(0.1), "the same motion from a different method or size"),
+            (lambda flow: np.random.default_rng(5).normal(0, 1, flow.shape), "a different video, or not optical flow"),
         ],
     )
     def test_what_was_done_to_vectors_is_named(self, change, words: str, flow: Array) -> None:
@@ -67,15 +67,15 @@ class TestFlow:
         holed = flow.copy()
         holed[2, :, :3, :5] = np.nan
         found = compare_flow(flow, holed)
-        assert not found.equal and "; 15 pixels of 5,760 have a vector in one alone" in said(found, "values")
-        assert found.verdict == "equal within 1/64 px, the step of what is stored, where both have a vector"
+        assert not found.equal and "; 15 pixels of 5,760 have a vector in only one flow" in said(found, "values")
+        assert found.verdict == "equal within 1/64 px, the quantisation step, where both have a vector"
         assert compare_flow(holed, holed).equal
         assert compare_flow(flow, np.full_like(flow, np.nan)).verdict == "no pixel has a vector in both"
 
     def test_frames_of_two_sizes_are_not_compared(self, flow: Array) -> None:
         found = compare_flow(flow, flow[..., :20])
         assert said(found, "shape") == "12 rows of 24x20 px and 12 rows of 20x20 px"
-        assert "cannot be compared pixel by pixel" in found.verdict
+        assert "cannot be compared per pixel" in found.verdict
 
 
 def table(rows: Array, frames: Array, columns: tuple[str, ...]) -> Table:
@@ -117,7 +117,7 @@ class TestBoxes:
 
     def test_boxes_that_are_a_little_elsewhere(self, people: Table) -> None:
         found = compare_boxes(people, changed(people, people.values + np.float32(2)))
-        assert found.verdict.startswith("100.0 % match; their overlap is 0.87")
+        assert found.verdict.startswith("100.0 % match; mean IoU 0.87")
 
     def test_frames_late(self, people: Table) -> None:
         late = kept(people, people.frame_numbers() < FRAMES - 2)
@@ -128,12 +128,12 @@ class TestBoxes:
     def test_frames_of_another_size(self, people: Table) -> None:
         found = compare_boxes(people, changed(people, people.values * np.float32(2)))
         assert said(found, "size") == "b's frames are 2 times as large as a's"
-        assert found.verdict == "100.0 % match; their overlap is 1 on average"
+        assert found.verdict == "100.0 % match; mean IoU 1"
 
     def test_nothing_in_common(self, people: Table) -> None:
         away = people.values.copy()
         away[:, :4] += [[0, 150, 0, 150]]
-        assert "no boxes match: another video" in compare_boxes(people, changed(people, away)).verdict
+        assert "no boxes match: a different video" in compare_boxes(people, changed(people, away)).verdict
 
 
 class TestPoses:
@@ -182,7 +182,7 @@ class TestArtifacts:
         values = np.arange(12, dtype=np.float32).reshape(6, 2)
         with self.put(store, "cubes", values) as one, self.put(store, "cubes", values + 0.5) as other:
             found = compare(one, other)
-            assert said(found, "arrays") == "masks (6, 2): 0.5 apart at most"
+            assert said(found, "arrays") == "masks (6, 2): max difference 0.5"
             assert compare(one, one).equal
 
     def test_arrays_of_one_only_and_other_shapes_are_named(self, store: Store) -> None:

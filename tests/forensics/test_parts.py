@@ -66,8 +66,8 @@ class TestCrops:
         assert found.moved == (places != list(range(10)))
 
     def test_a_change_of_places_between_known_orders_has_a_name(self) -> None:
-        assert moved_from((0, 1, 4, 2, 3, 5, 6, 9, 7, 8)) == "as from torchvision's order to gowtham's"
-        assert moved_from((5, 6, 7, 8, 9, 0, 1, 2, 3, 4)) == "the pictures are mirrored"
+        assert moved_from((0, 1, 4, 2, 3, 5, 6, 9, 7, 8)) == "reordered from torchvision's order to gowtham's"
+        assert moved_from((5, 6, 7, 8, 9, 0, 1, 2, 3, 4)) == "the frames are mirrored"
         assert moved_from((1, 0, 2, 3, 4, 5, 6, 7, 8, 9)) == ""
 
 
@@ -171,10 +171,10 @@ class TestCounts:
         clips = {"a": (160, 10), "b": (325, 20), "x": (330, 20), "c": (330, 21), "d": (330, 24), "e": (900, 4)}
         found = clip_remarks(clips)
         assert found["c"] == (
-            "21 clips, 20 expected of 330 frames (clips of 16 frames, tail 'drop'): another tail, or a frame more or "
-            "less decoded"
+            "21 clips, 20 expected for 330 frames (clips of 16 frames, tail 'drop'): a different tail rule, or one frame "
+            "more or fewer was decoded"
         )
-        assert found["d"].endswith("re-timed, as by 1.20, or another video")
+        assert found["d"].endswith("re-timed by a factor of 1.20, or a different video")
         assert set(found) == {"c", "d", "e"}
 
     def test_nothing_fits(self) -> None:

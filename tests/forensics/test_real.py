@@ -48,9 +48,11 @@ def test_of_rtfm_files_scale_crop_order_and_clip_rule_are_told(shared: Path, rtf
     found = describe([ClipSet(name, values, frames=frames[name]) for name, values in rtfm.items()])
     said = topics(found)
     assert said["shape"] == "7 videos of 31 to 49 rows, 10 crops of 2,048 channels"
-    assert said["scale"].startswith("norms and zeros of 7 of 7 videos are like RTFM's")
-    assert said["crops"].startswith("ten crops in torchvision's order, the centre at 4, by mirror pairs in 7 of 7")
-    assert "tail 'repeat-extra' (rtfm); or" in said["clips"] and "do not tell apart" in said["clips"]
+    assert said["scale"].startswith("norms and zeros of 7 of 7 videos resemble RTFM's")
+    assert said["crops"].startswith(
+        "ten crops in torchvision's order, centre at index 4, based on mirror pairs in 7 of 7"
+    )
+    assert "tail 'repeat-extra' (rtfm); or" in said["clips"] and "cannot distinguish" in said["clips"]
     assert not found.remarks
 
 
@@ -65,7 +67,7 @@ def test_of_the_fork_the_division_by_batches_is_told(fork: Array) -> None:
 def test_of_the_segments_their_layout_and_norm_are_told_and_no_rule(segments: dict[str, Array]) -> None:
     few = [ClipSet(name, values, frames=500) for name, values in list(segments.items())[:30]]
     said = topics(describe(few))
-    assert said["rows"].startswith("32 in each video: segments, means of clips, not clips")
+    assert said["rows"].startswith("32 in each video: segments (means of clips) rather than clips")
     assert said["norm"] == "each feature was divided by its L2 norm: the scale of the network's output is lost"
     assert "clips" not in said and "scale" not in said
 
@@ -73,12 +75,10 @@ def test_of_the_segments_their_layout_and_norm_are_told_and_no_rule(segments: di
 def test_fork_and_rtfm_are_one_network_and_no_more_is_claimed(rtfm: dict[str, Array], fork: Array) -> None:
     found = compare_clips(ClipSet("fork", fork), ClipSet("rtfm", rtfm["01_002"]))
     said = topics(found)
-    assert said["channels"].startswith("channels mean the same: their means correlate 0.33")
+    assert said["channels"].startswith("channels correspond: channel means have correlation 0.33")
     assert said["norm"].startswith("fork was divided by the L2 norm of whole batches of clips")
-    assert "do not show that both are of one video" in said["time"]
-    assert (
-        said["verdict"] == "one network and one set of weights, shown other pictures, or the same in quite another way"
-    )
+    assert "no evidence that both are from the same video" in said["time"]
+    assert said["verdict"] == "same network and weights, but different frames or very different preprocessing"
     assert "tail" not in said
 
 
@@ -87,23 +87,20 @@ def test_the_segments_are_of_another_network_and_of_all_but_the_last_clip(
 ) -> None:
     said = topics(compare_clips(ClipSet("rtfm", rtfm["01_002"]), ClipSet("segments", segments["01_002"])))
     assert "segments of the first 30 of 31 clips by the rule" in said["time"]
-    assert (
-        said["verdict"]
-        == "probably the same video, channels that mean something else: another network, layer or checkpoint"
-    )
+    assert said["verdict"] == "probably the same video, unrelated channels: a different network, layer or checkpoint"
 
 
 def test_two_videos_by_one_network_are_not_taken_for_one(rtfm: dict[str, Array]) -> None:
     for one, other in pairwise(rtfm):
         said = topics(compare_clips(ClipSet("a", rtfm[one]), ClipSet("b", rtfm[other])))
-        assert "do not show that both are of one video" in said["time"]
-        assert said["channels"].startswith("channels mean the same")
+        assert "no evidence that both are from the same video" in said["time"]
+        assert said["channels"].startswith("channels correspond")
 
 
 @pytest.mark.parametrize(
     ("one", "other", "words"),
     [
-        ("24_24_25", "24_12_15", "a clip lasts 0.833 of one, as re-timed from 25 to 30 frames per second"),
+        ("24_24_25", "24_12_15", "clip duration ratio 0.833, as if re-timed from 25 to 30 frames per second"),
         ("None_None_None", "None_None_None", "equal"),
     ],
 )

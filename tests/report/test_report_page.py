@@ -107,7 +107,7 @@ def test_large_films_lie_beside_the_page(html: str):
     assert {film["src"] for film in page.all("video")} == {"films/a.mp4"}
     assert "The previews are in the folder films next to this page; keep the two together." in page.text
     assert "img-src data: 'self' file:; media-src data: 'self' file:;" in str(page.all("meta"))
-    assert "one file" in html
+    assert "a single file" in html
 
 
 def test_hostile_names_are_text(html: str, page: Page):

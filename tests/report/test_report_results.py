@@ -104,7 +104,7 @@ def test_a_model_is_not_beaten_by_what_uses_the_test_labels_but_its_verdict_says
     ]
     for value, said in (
         (0.7, "; does not exceed the oracle label (85.00)"),
-        (0.9, "; within what label x middle gives (95.00)"),
+        (0.9, "; does not exceed the oracle label x middle (95.00)"),
         (0.96, ""),
     ):
         (table,) = tables(report(model(value), baseline(0.6), *bounds))

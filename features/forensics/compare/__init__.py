@@ -1,1 +1,1 @@
-"""Two artifacts of one kind, or two sets of published features, compared: what differs, and what that looks like."""
+"""Comparison of two artifacts or two sets of precomputed features, with likely causes of the differences."""

@@ -1,4 +1,4 @@
-"""Two sets of clip features of one video: shape, place in time, crops, channels, values."""
+"""Comparison of two sets of clip features for one video: shape, temporal alignment, crops, channels and values."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -12,9 +12,9 @@ from features.forensics.compare.vectors import same_channels, side_by_side
 from features.forensics.compare.verdict import Comparison, verdict
 from features.utils.formatting import count
 
-# Only so many clips of a video are compared in detail: about five minutes, 40 MB with ten crops.
+# Number of clips compared in detail: about five minutes of video, or 40 MB with ten crops.
 CLIPS = 512
-# Two machines give slightly different numbers. Up to this share of the largest number, they are called equal.
+# Results vary slightly between machines. Differences up to this fraction of the largest value count as equal.
 TOLERANCE = 1e-4
 _ROWS = 64
 
@@ -23,10 +23,11 @@ _ROWS = 64
 class ClipSet:
     """The clip features of one video.
 
-    name      the name of the set in findings
-    features  float (clips, crops, channels)
-    length    frames of a clip
-    frames    frames of the video; None if not known
+    Attributes:
+        name: Name of the set in findings.
+        features: Float array (clips, crops, channels).
+        length: Frames per clip.
+        frames: Number of frames in the video, or None if unknown.
     """
 
     name: str
@@ -35,68 +36,75 @@ class ClipSet:
     frames: int | None = None
 
     def head(self) -> np.ndarray:
-        """float32 (up to CLIPS, crops, channels): the first clips."""
+        """Return the first `CLIPS` clips as float32 (clips, crops, channels)."""
         return np.asarray(self.features[:CLIPS], np.float32)
 
 
 def compare_clips(one: ClipSet, other: ClipSet) -> Difference:
-    """Compare the features of one video in two sets.
+    """Compare two sets of clip features for the same video, and diagnose how they differ.
 
-    Equality is tested on all clips, everything else on the first `CLIPS` clips. Segments are compared with the clips
-    that they may be made of.
+    Equality is tested on all clips, and everything else on the first `CLIPS` clips. If one set holds segments, they are
+    compared with the clips that they may have been averaged from.
+
+    Args:
+        one: The first set.
+        other: The second set. Its shape may differ from the first.
+
+    Returns:
+        Whether the sets are equal, with findings and metrics.
     """
-    shape = _shape(one, other)
+    shape = _shape_finding(one, other)
     largest = largest_difference(one.features, other.features)
     if largest is not None and np.isnan(largest):
-        return Difference(False, (shape, Finding("values", "some numbers are not finite: compute them again", False)))
+        return Difference(False, (shape, Finding("values", "some values are not finite; recompute them", False)))
     if largest is not None and largest <= TOLERANCE:
-        said = "no number differs" if largest == 0 else f"numbers differ by {largest:.1g} of the largest at most"
-        return Difference(True, (shape, Finding("values", f"equal: {said}")), {"largest": largest})
+        message = "all values are identical" if largest == 0 else f"max relative difference {largest:.1g}"
+        return Difference(True, (shape, Finding("values", f"equal: {message}")), {"largest": largest})
     if one.features.shape[0] in COUNTS and other.features.shape[0] not in COUNTS:
-        one, other = other, one  # the rows of the first set may be segments of the second's clips
-    findings, figures = [shape], Figures()
-    first, second, found = _channels(one, other)
-    findings += found
-    times = timing(first, second, one.length, one.frames or other.frames)
-    findings += list(_time(one, other, times))
-    if times is not None:
-        figures |= _time_figures(times)
-    known = Comparison(
+        one, other = other, one  # segment rules are only tried with the clips first and the segments second
+    findings, metrics = [shape], Figures()
+    first, second, channel_findings = _match_channels(one, other)
+    findings += channel_findings
+    alignment = timing(first, second, one.length, one.frames or other.frames)
+    findings += list(_time_findings(one, other, alignment))
+    if alignment is not None:
+        metrics |= _time_metrics(alignment)
+    comparison = Comparison(
         one.name,
         other.name,
         same_channels(first, second),
-        times.evidence if times else "",
-        times is not None and times.evidence == "numbers" and times.between,
+        alignment.evidence if alignment else "",
+        alignment is not None and alignment.evidence == "numbers" and alignment.between,
     )
     if first.shape[2] == second.shape[2]:
-        paired = aligned(first, second, times.best.guess if times else None)
+        paired = aligned(first, second, alignment.best.guess if alignment else None)
         crops = match_crops(*paired) if max(first.shape[1], second.shape[1]) > 1 else None
-        if known.comparable:
-            findings += list(_crops(one, other, crops))
-        known = known.with_values(*in_place(*paired, crops))
-        figures |= known.figures() | ({"crops": list(crops.places)} if crops is not None and crops.moved else {})
-    return Difference(False, (*findings, *verdict(known)), figures)
+        if comparison.comparable:
+            findings += list(_crop_findings(one, other, crops))
+        comparison = comparison.with_values(*in_place(*paired, crops))
+        metrics |= comparison.figures() | ({"crops": list(crops.places)} if crops is not None and crops.moved else {})
+    return Difference(False, (*findings, *verdict(comparison)), metrics)
 
 
 def largest_difference(one: SlicedArray, other: SlicedArray) -> float | None:
-    """The largest difference of two sets, as a share of the largest number; None if the shapes differ.
+    """Return the maximum absolute difference relative to the first set's largest magnitude.
 
-    NaN if any number is not finite.
+    Returns None if the shapes differ, and NaN if any value is not finite.
     """
     if one.shape != other.shape:
         return None
-    apart = most = 0.0
+    max_difference = max_value = 0.0
     for start in range(0, one.shape[0], _ROWS):
         first, second = (np.asarray(rows[start : start + _ROWS], np.float64) for rows in (one, other))
         if not (np.isfinite(first).all() and np.isfinite(second).all()):
             return np.nan
-        apart = max(apart, float(np.abs(first - second).max(initial=0.0)))
-        most = max(most, float(np.abs(first).max(initial=0.0)))
-    return apart / most if most else apart
+        max_difference = max(max_difference, float(np.abs(first - second).max(initial=0.0)))
+        max_value = max(max_value, float(np.abs(first).max(initial=0.0)))
+    return max_difference / max_value if max_value else max_difference
 
 
 def aligned(one: np.ndarray, other: np.ndarray, guess: TimeMap | None) -> tuple[np.ndarray, np.ndarray]:
-    """The features of both sets (clips, crops, channels) at the same times, as a guess says."""
+    """Align two sets (clips, crops, channels) in time using `guess`, or truncate them to the same length."""
     if guess is None:
         both = min(len(one), len(other))
         return one[:both], other[:both]
@@ -105,86 +113,92 @@ def aligned(one: np.ndarray, other: np.ndarray, guess: TimeMap | None) -> tuple[
 
 
 def in_place(one: np.ndarray, other: np.ndarray, crops: MatchedCrops | None) -> tuple[np.ndarray, np.ndarray]:
-    """The crops that both sets share, in the second's order."""
+    """Return the crops common to both sets, in the second set's order."""
     if crops is None or not (crops.moved or one.shape[1] != other.shape[1]):
         return one, other
-    shared = [place for place, found in enumerate(crops.places) if found >= 0]
-    return one[:, [crops.places[place] for place in shared]], other[:, shared]
+    shared = [index for index, source in enumerate(crops.places) if source >= 0]
+    return one[:, [crops.places[index] for index in shared]], other[:, shared]
 
 
-def _shape(one: ClipSet, other: ClipSet) -> Finding:
-    words = ("clip", "crop", "channel")
-    said = [
-        f"{count(first, word)} each" if first == second else f"{first:,} and {count(second, word)}"
-        for first, second, word in zip(one.features.shape, other.features.shape, words, strict=True)
+def _shape_finding(one: ClipSet, other: ClipSet) -> Finding:
+    axes = ("clip", "crop", "channel")
+    parts = [
+        f"{count(first, axis)} each" if first == second else f"{first:,} and {count(second, axis)}"
+        for first, second, axis in zip(one.features.shape, other.features.shape, axes, strict=True)
     ]
-    return Finding("shape", ", ".join(said), one.features.shape == other.features.shape)
+    return Finding("shape", ", ".join(parts), one.features.shape == other.features.shape)
 
 
-def _channels(one: ClipSet, other: ClipSet) -> tuple[np.ndarray, np.ndarray, list[Finding]]:
-    """The features of both. Of two networks side by side, only the half that the other set has is taken."""
+def _match_channels(one: ClipSet, other: ClipSet) -> tuple[np.ndarray, np.ndarray, list[Finding]]:
+    """Return both feature arrays. If one concatenates two streams, keep only the half that matches the other."""
     first, second = one.head(), other.head()
     if first.shape[2] == second.shape[2]:
         return first, second, []
-    said = "features of other widths are of other networks or layers"
+    message = "different dimensions imply different networks or layers"
     if half := side_by_side(first, second):
-        first, said = half.of(first), f"{other.name}'s channels are the {half.name} of {one.name}'s"
+        first, message = half.of(first), f"{other.name}'s channels are the {half.name} of {one.name}'s"
     elif half := side_by_side(second, first):
-        second, said = half.of(second), f"{one.name}'s channels are the {half.name} of {other.name}'s"
-    return first, second, [Finding("channels", said, False)]
+        second, message = half.of(second), f"{one.name}'s channels are the {half.name} of {other.name}'s"
+    return first, second, [Finding("channels", message, False)]
 
 
-def _time(one: ClipSet, other: ClipSet, times: Timing | None) -> Iterator[Finding]:
-    if times is None:
-        yield Finding("time", "too few clips to say anything of their times")
-    elif not times.evidence:
-        score = number(times.best.score)
-        said = "the features do not show that both are of one video (how alike clips are to each other: "
-        yield Finding("time", f"{said}{score}, which 1 in 100 pairs of other videos reaches at {SAME_VIDEO})", False)
+def _time_findings(one: ClipSet, other: ClipSet, alignment: Timing | None) -> Iterator[Finding]:
+    if alignment is None:
+        yield Finding("time", "too few clips to align them in time")
+    elif not alignment.evidence:
+        score = number(alignment.best.score)
+        prefix = "no evidence that both are from the same video (self-similarity correlation: "
+        yield Finding("time", f"{prefix}{score}; 1 in 100 pairs of unrelated videos reaches {SAME_VIDEO})", False)
     else:
-        yield _place(one, other, times)
+        yield _alignment_finding(one, other, alignment)
         extra = other.features.shape[0] - one.features.shape[0]
-        if extra and times.best.guess.name == "" and not times.part_of_clip:
+        if extra and alignment.best.guess.name == "" and not alignment.part_of_clip:
             longer = other if extra > 0 else one
-            why = "another tail rule, or another number of frames" if abs(extra) == 1 else "another number of frames"
-            yield Finding("tail", f"{longer.name} has {count(abs(extra), 'clip')} more at its end: {why}", False)
+            cause = "a different tail rule or frame count" if abs(extra) == 1 else "a different frame count"
+            yield Finding("tail", f"{longer.name} has {count(abs(extra), 'extra clip')} at the end: {cause}", False)
 
 
-def _time_figures(times: Timing) -> Figures:
-    """The score of the best guess; what it says about time only if there is evidence for it."""
-    if times.evidence == "numbers":
-        return {"centred": times.best.score, "time": times.best.guess.name, "drift": times.drift}
-    figures: Figures = {"likeness": times.best.score}
-    return figures | ({"time": times.best.guess.name} if times.evidence else {})
+def _time_metrics(alignment: Timing) -> Figures:
+    """Return the best alignment's score, and the alignment itself only if there is evidence for it."""
+    if alignment.evidence == "numbers":
+        return {"centred": alignment.best.score, "time": alignment.best.guess.name, "drift": alignment.drift}
+    figures: Figures = {"likeness": alignment.best.score}
+    return figures | ({"time": alignment.best.guess.name} if alignment.evidence else {})
 
 
-def _place(one: ClipSet, other: ClipSet, times: Timing) -> Finding:
-    """Where the second's clips lie in the first's time, and other guesses that fit as well."""
-    basis = "by the numbers" if times.evidence == "numbers" else "by how alike clips are to each other"
-    guess, score = times.best.guess, number(times.best.score)
-    if guess.single and (guess.shift or times.part_of_clip):
-        frames = round(times.drift * one.length)
-        also = f", about {abs(frames)} frames of {one.name}"
-        where = f"{other.name} begins {abs(times.drift):.3g} clips {'later' if frames > 0 else 'earlier'}{also}"
+def _alignment_finding(one: ClipSet, other: ClipSet, alignment: Timing) -> Finding:
+    """Describe the temporal alignment of the two sets, and any alternatives that fit equally well."""
+    basis = "by feature values" if alignment.evidence == "numbers" else "by self-similarity"
+    guess, score = alignment.best.guess, number(alignment.best.score)
+    if guess.single and (guess.shift or alignment.part_of_clip):
+        frames = round(alignment.drift * one.length)
+        in_frames = f", about {abs(frames)} frames of {one.name}"
+        description = (
+            f"{other.name} begins {abs(alignment.drift):.3g} clips {'later' if frames > 0 else 'earlier'}{in_frames}"
+        )
     else:
-        where = f"{other.name}: {guess.name}" if guess.name else f"the clips of {other.name} lie where {one.name}'s do"
-    others = list(dict.fromkeys(each.guess.name or "the clips lie at the same places" for each in times.equal[:3]))
-    unsure = f"; not to be told from: {'; '.join(others)}" if others else ""
-    return Finding("time", f"{where} ({score} {basis}{unsure})", not guess.name and not times.part_of_clip)
+        description = (
+            f"{other.name}: {guess.name}" if guess.name else f"the clips of {other.name} are aligned with {one.name}'s"
+        )
+    others = list(dict.fromkeys(each.guess.name or "the clips are aligned" for each in alignment.equal[:3]))
+    alternatives = f"; indistinguishable from: {'; '.join(others)}" if others else ""
+    return Finding(
+        "time", f"{description} ({score} {basis}{alternatives})", not guess.name and not alignment.part_of_clip
+    )
 
 
-def _crops(one: ClipSet, other: ClipSet, crops: MatchedCrops | None) -> Iterator[Finding]:
+def _crop_findings(one: ClipSet, other: ClipSet, crops: MatchedCrops | None) -> Iterator[Finding]:
     if crops is None:
         return
     differ = one.features.shape[1] != other.features.shape[1]
     if crops.alike < LEAST_LIKENESS or (differ and not crops.gain.clear):
-        yield Finding("crops", "which crop is which cannot be told: numbers differ too much")
+        yield Finding("crops", "cannot match the crops: the values differ too much")
     elif differ:
-        which = ", ".join(f"{found} at {place}" for place, found in enumerate(crops.places) if found >= 0)
-        yield Finding("crops", f"of {one.name}'s crops stand in {other.name}: {which}", False)
+        pairs = ", ".join(f"{source} at {index}" for index, source in enumerate(crops.places) if source >= 0)
+        yield Finding("crops", f"crops of {one.name} found in {other.name}: {pairs}", False)
     elif crops.moved:
-        named = moved_from(crops.places)
-        listed = " ".join(map(str, crops.places))
-        yield Finding("crops", f"{other.name}'s crops are {one.name}'s {listed}{': ' + named if named else ''}", False)
+        cause = moved_from(crops.places)
+        order = " ".join(map(str, crops.places))
+        yield Finding("crops", f"{other.name}'s crops are {one.name}'s {order}{': ' + cause if cause else ''}", False)
     else:
-        yield Finding("crops", "crops stand in the same order")
+        yield Finding("crops", "crops are in the same order")

@@ -1,16 +1,16 @@
-"""What all comparisons share: the arrays that they read, the findings that they return, and how sure these are."""
+"""Types shared by all comparisons: input arrays, findings and results."""
 
 from dataclasses import dataclass, field
 from typing import Protocol
 
 import numpy as np
 
-# Name -> number, for programs.
+# Machine-readable metrics by name.
 Figures = dict[str, float | int | str | list[int]]
 
 
 class SlicedArray(Protocol):
-    """An array in memory, or one in a file that is read slice by slice."""
+    """An in-memory or on-disk array that is read in slices of rows."""
 
     @property
     def shape(self) -> tuple[int, ...]:
@@ -18,17 +18,17 @@ class SlicedArray(Protocol):
         ...
 
     def __getitem__(self, index: slice) -> np.ndarray:
-        """Some of the rows."""
+        """Read a slice of rows."""
         ...
 
 
 @dataclass(frozen=True)
 class Finding:
-    """One sentence of a comparison.
+    """One observation from a comparison.
 
-    topic  what it is about: `clips`, `time`, `crops`, `values`, ...
-    said   the sentence
-    alike  whether both sides agree in this
+    topic  subject, such as `clips`, `time`, `crops` or `values`
+    said   the message
+    alike  whether the two sides agree on this topic
     """
 
     topic: str
@@ -40,9 +40,9 @@ class Finding:
 class Difference:
     """The result of a comparison.
 
-    equal     whether all numbers agree, within the tolerance that the first finding names
-    findings  the conclusion is the last one
-    figures   name -> number, for programs
+    equal     whether all values agree within the comparison's tolerance
+    findings  observations, ending with the conclusion
+    figures   machine-readable metrics by name
     """
 
     equal: bool
@@ -51,12 +51,12 @@ class Difference:
 
     @property
     def verdict(self) -> str:
-        """The last sentence."""
+        """The message of the last finding, which is the conclusion."""
         return self.findings[-1].said
 
 
 def number(value: float) -> str:
-    """A number with four digits; near 1 with enough digits to show the distance from 1.
+    """Format a number with four significant digits, or more if needed to distinguish it from 1.
 
     >>> number(0.91234), number(0.9999987), number(1.0)
     ('0.9123', '0.9999987', '1')
@@ -64,24 +64,22 @@ def number(value: float) -> str:
     return f"{value:.7f}" if 5e-8 < abs(1 - value) < 1e-4 else f"{value:.4g}"
 
 
-# The standard error of a figure of neighbouring clips. They are not independent samples, so the jackknife leaves out
-# blocks of clips, not single ones.
-
+# Neighbouring clips are correlated, so the jackknife leaves out blocks of clips rather than single ones.
 BLOCKS = 16
-# So many standard errors above zero, a difference is clear.
+# A difference is significant if it is this many standard errors above zero.
 SURE = 2.0
 
 
 @dataclass(frozen=True)
 class Estimate:
-    """A figure and its standard error, which is infinite where there are too few clips."""
+    """An estimate and its standard error, which is infinite if there are too few clips."""
 
     value: float
     error: float
 
     @property
     def clear(self) -> bool:
-        """Whether the figure is above zero, beyond its error."""
+        """Whether the estimate is significantly greater than zero."""
         return self.value > 1e-9 and self.value > SURE * self.error
 
 
@@ -89,24 +87,24 @@ UNKNOWN = Estimate(0.0, float("inf"))
 
 
 def left_out(count: int) -> list[np.ndarray]:
-    """bool (count,) for each block: the clips that stay when this block is left out."""
+    """Return one mask, bool (count,), per block: the clips that remain when that block is left out."""
     parts = np.array_split(np.arange(count), min(BLOCKS, count))
     return [np.isin(np.arange(count), part, invert=True) for part in parts]
 
 
 def jackknife(whole: float, parts: np.ndarray) -> Estimate:
-    """A figure with its standard error, from its values without one block each (blocks,).
+    """Estimate the standard error of a statistic from its leave-one-block-out values (blocks,).
 
-    The jackknife of Quenouille and Tukey: sqrt((m - 1) / m * sum of squared distances from their mean).
+    Uses the Quenouille-Tukey jackknife: sqrt((m - 1) / m * sum of squared deviations from the mean).
     """
     count = len(parts)
     if count < 3:
         return Estimate(whole, float("inf"))
-    away = parts - parts.mean()
-    return Estimate(whole, float(np.sqrt((count - 1) / count * (away @ away))))
+    deviations = parts - parts.mean()
+    return Estimate(whole, float(np.sqrt((count - 1) / count * (deviations @ deviations))))
 
 
 def estimate(values: np.ndarray) -> Estimate:
-    """The mean of a value of each clip (clips,), with its standard error."""
+    """Return the mean of per-clip values (clips,) with its block jackknife standard error."""
     kept = left_out(len(values))
     return jackknife(float(values.mean()), np.array([values[keep].mean() for keep in kept if keep.any()]))

@@ -1,4 +1,4 @@
-"""Optical flow of one video in two artifacts: distances, and how one flow follows from the other."""
+"""Comparison of two optical flow artifacts: endpoint error, and the linear map from one to the other."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -8,11 +8,11 @@ import numpy as np
 from features.forensics.compare.finding import Difference, Figures, Finding, SlicedArray, number
 from features.utils.formatting import count
 
-# Frames by which one flow may be late or early.
+# Frame offsets to try between the two flows.
 SHIFTS = (0, -1, 1)
-# A linear map has a name if its distance from a named one is at most this share of its length.
+# Maximum relative distance between a fitted linear map and a known one.
 NEAR = 0.15
-# A map is named only if it explains at least this share of the second flow's square.
+# A map is reported only if it explains at least this fraction of the second flow's sum of squares.
 EXPLAINED = 0.5
 # Vectors are stored in steps of 1/64 px.
 TOLERANCE = 1 / 64
@@ -21,25 +21,25 @@ _ROWS = 8
 NAMED = {
     "": np.eye(2),
     "x and y are swapped": np.array([[0.0, 1.0], [1.0, 0.0]]),
-    "x stands in place of y": np.array([[1.0, 0.0], [1.0, 0.0]]),
-    "y stands in place of x": np.array([[0.0, 1.0], [0.0, 1.0]]),
+    "x replaces y": np.array([[1.0, 0.0], [1.0, 0.0]]),
+    "y replaces x": np.array([[0.0, 1.0], [0.0, 1.0]]),
     "vectors point the other way": -np.eye(2),
-    "x is turned round, as in a mirrored picture": np.diag([-1.0, 1.0]),
-    "y is turned round": np.diag([1.0, -1.0]),
+    "x is negated, as in a mirrored frame": np.diag([-1.0, 1.0]),
+    "y is negated": np.diag([1.0, -1.0]),
 }
 
 
 @dataclass
 class Moments:
-    """Sums over the pixels of two flows, from which distances and the linear map between them follow.
+    """Running sums over two flows, from which the endpoint error and the least-squares linear map follow.
 
-    pixels   that have a vector in both flows
-    alone    that have a vector in only one of them
-    apart    sum of the distances, pixels
-    largest  largest distance, pixels
-    first    (2, 2): products of the first flow's components
-    cross    (2, 2): products of the second's components with the first's
-    second   squares of the second flow's components
+    pixels   number of pixels that are valid in both flows
+    alone    number of pixels that are valid in only one
+    apart    sum of endpoint errors, in pixels
+    largest  maximum endpoint error, in pixels
+    first    (2, 2): sum of outer products of the first flow
+    cross    (2, 2): sum of outer products of the second flow with the first
+    second   sum of squares of the second flow
     """
 
     pixels: int = 0
@@ -51,11 +51,11 @@ class Moments:
     second: float = 0.0
 
     def add(self, one: np.ndarray, other: np.ndarray) -> None:
-        """Add rows of both flows (rows, 2, height, width)."""
+        """Accumulate rows of both flows (rows, 2, height, width)."""
         first, second = (np.isfinite(flow).all(axis=1) for flow in (one, other))
-        known = first & second
+        valid = first & second
         self.alone += int((first != second).sum())
-        a, b = (np.moveaxis(np.asarray(flow, np.float64), 1, -1)[known] for flow in (one, other))
+        a, b = (np.moveaxis(np.asarray(flow, np.float64), 1, -1)[valid] for flow in (one, other))
         distance = np.hypot(*(b - a).T)
         self.pixels += len(a)
         self.apart += float(distance.sum())
@@ -66,51 +66,53 @@ class Moments:
 
     @property
     def linear(self) -> np.ndarray:
-        """(2, 2): the matrix that turns the first flow into the second with the smallest squared error."""
+        """The least-squares matrix (2, 2) that maps the first flow to the second."""
         return np.asarray(self.cross @ np.linalg.pinv(self.first))
 
     @property
     def explained(self) -> float:
-        """The share of the second flow's square that this matrix explains, 0 to 1."""
+        """The fraction of the second flow's sum of squares explained by the linear map, 0 to 1."""
         if not self.second:
             return 0.0
         return float(np.clip(np.trace(self.linear @ self.cross.T) / self.second, 0, 1))
 
 
 def compare_flow(one: SlicedArray, other: SlicedArray) -> Difference:
-    """Compare two flows, a and b: (rows, 2, height, width), x and y in pixels per frame, NaN without a vector."""
+    """Compare flows a and b, each (rows, 2, height, width) with x and y in pixels per frame, and NaN where invalid."""
     shape = Finding("shape", _shapes(one, other), one.shape == other.shape)
     if one.shape[2:] != other.shape[2:]:
-        said = "frames of two sizes: vectors cannot be compared pixel by pixel; compute one at the other's size"
-        return Difference(False, (shape, Finding("verdict", said, False)))
-    found = {shift: moments(one, other, shift) for shift in SHIFTS}
-    best = max(SHIFTS, key=lambda shift: (found[shift].explained, shift == 0))
-    plain, kept = found[0], found[best]
-    if not plain.pixels:
+        message = "the frame sizes differ, so vectors cannot be compared per pixel; compute both at the same size"
+        return Difference(False, (shape, Finding("verdict", message, False)))
+    by_shift = {shift: moments(one, other, shift) for shift in SHIFTS}
+    best = max(SHIFTS, key=lambda shift: (by_shift[shift].explained, shift == 0))
+    unshifted, best_stats = by_shift[0], by_shift[best]
+    if not unshifted.pixels:
         return Difference(False, (shape, Finding("verdict", "no pixel has a vector in both", False)))
     figures: Figures = {
-        "mean_distance": plain.apart / plain.pixels,
-        "largest_distance": plain.largest,
-        "explained": kept.explained,
+        "mean_distance": unshifted.apart / unshifted.pixels,
+        "largest_distance": unshifted.largest,
+        "explained": best_stats.explained,
         "shift": best,
     }
-    same = one.shape == other.shape and plain.largest <= TOLERANCE
-    equal = same and not plain.alone
-    said = f"vectors are {number(plain.apart / plain.pixels)} px apart on average, {number(plain.largest)} at most"
-    if plain.alone:
-        said += f"; {count(plain.alone, 'pixel')} of {plain.pixels + plain.alone:,} have a vector in one alone"
-    findings = (shape, Finding("values", said, equal), *_follows(kept, best, same))
+    same = one.shape == other.shape and unshifted.largest <= TOLERANCE
+    equal = same and not unshifted.alone
+    mean_error = unshifted.apart / unshifted.pixels
+    message = f"vectors are {number(mean_error)} px apart on average, {number(unshifted.largest)} at most"
+    if unshifted.alone:
+        total = unshifted.pixels + unshifted.alone
+        message += f"; {count(unshifted.alone, 'pixel')} of {total:,} have a vector in only one flow"
+    findings = (shape, Finding("values", message, equal), *_diagnose(best_stats, best, same))
     return Difference(equal, findings, figures)
 
 
 def moments(one: SlicedArray, other: SlicedArray, shift: int) -> Moments:
-    """The sums over all rows t of the second flow and rows t + shift of the first."""
-    found = Moments()
+    """Accumulate statistics over row t of the second flow and row t + shift of the first, for all t."""
+    stats = Moments()
     first, after = max(0, -shift), min(other.shape[0], one.shape[0] - shift)
     for start in range(first, after, _ROWS):
         stop = min(start + _ROWS, after)
-        found.add(one[start + shift : stop + shift], other[start:stop])
-    return found
+        stats.add(one[start + shift : stop + shift], other[start:stop])
+    return stats
 
 
 def _shapes(one: SlicedArray, other: SlicedArray) -> str:
@@ -118,35 +120,39 @@ def _shapes(one: SlicedArray, other: SlicedArray) -> str:
     return f"{a} each" if a == b else f"{a} and {b}"
 
 
-def _follows(found: Moments, shift: int, equal: bool) -> Iterator[Finding]:
+def _diagnose(stats: Moments, shift: int, equal: bool) -> Iterator[Finding]:
     if equal:
-        alone = ", where both have a vector" if found.alone else ""
-        yield Finding("verdict", f"equal within 1/64 px, the step of what is stored{alone}", not found.alone)
+        alone = ", where both have a vector" if stats.alone else ""
+        yield Finding("verdict", f"equal within 1/64 px, the quantisation step{alone}", not stats.alone)
         return
     if shift:
         yield Finding(
             "time", f"b is a frame {'early' if shift > 0 else 'late'}: its row t is a's row t {shift:+d}", False
         )
-    if found.explained < EXPLAINED:
-        said = f"what b shows follows from a by {100 * found.explained:.0f} % only: another video, or no flow at all"
-        yield Finding("verdict", said, False)
+    if stats.explained < EXPLAINED:
+        message = f"a explains only {100 * stats.explained:.0f} % of b: a different video, or not optical flow"
+        yield Finding("verdict", message, False)
         return
-    name, scale = named(found.linear)
+    name, scale = named(stats.linear)
     if name is None:
-        listed = ", ".join(f"{value:.2f}" for value in found.linear.ravel())
-        yield Finding("verdict", f"b is about a times the matrix ({listed}), which is no known mistake", False)
+        entries = ", ".join(f"{value:.2f}" for value in stats.linear.ravel())
+        yield Finding("verdict", f"b is about a times the matrix ({entries}), which matches no known mistake", False)
         return
     longer = "" if 0.9 <= scale <= 1.1 else f"vectors of b are {number(scale)} times as long"
-    said = "; ".join(part for part in (name and f"in b {name}", longer) if part)
-    yield Finding("verdict", said or f"the same motion by another method or size ({found.explained:.3f} of it)", False)
+    message = "; ".join(part for part in (name and f"in b {name}", longer) if part)
+    yield Finding(
+        "verdict",
+        message or f"the same motion from a different method or size ({stats.explained:.3f} explained)",
+        False,
+    )
 
 
 def named(linear: np.ndarray) -> tuple[str | None, float]:
-    """The name of the matrix in `NAMED` that is nearest to this one (2, 2), and the scale; None if none is near."""
+    """Return the name and scale of the `NAMED` matrix closest to `linear` (2, 2). The name is None if none is close."""
     fits: dict[str, tuple[float, float]] = {}
     for name, pattern in NAMED.items():
         scale = float((linear * pattern).sum() / (pattern**2).sum())
         fits[name] = (float(np.linalg.norm(linear - scale * pattern)), scale)
     nearest = min(fits, key=lambda name: fits[name][0] if fits[name][1] > 0 else np.inf)
-    apart, scale = fits[nearest]
-    return (nearest, scale) if scale > 0 and apart <= NEAR * float(np.linalg.norm(linear)) else (None, 1.0)
+    residual, scale = fits[nearest]
+    return (nearest, scale) if scale > 0 and residual <= NEAR * float(np.linalg.norm(linear)) else (None, 1.0)

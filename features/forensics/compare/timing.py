@@ -1,4 +1,9 @@
-"""Where the clips of one set lie in the time of another: guesses are scored by the features alone."""
+"""Temporal alignment of two sets of clip features, estimated from the features alone.
+
+The hypotheses are a shift, a frame rate change, lexicographic frame order, and averaging into segments. Each is a
+matrix that maps clips of the first set to rows of the second. Clips in between are linearly interpolated, which is
+approximate but good enough to choose between hypotheses.
+"""
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
@@ -11,29 +16,24 @@ from features.extract.clips.segments import SEGMENT_RULES
 from features.forensics.compare.finding import SURE, UNKNOWN, Estimate, jackknife, left_out
 from features.forensics.compare.vectors import centred, correlation, likeness, profiles
 
-# Guesses how the clips of one set lie in the time of another: shifted, re-timed, out of order, averaged to segments.
-#
-# Each guess is a matrix that computes rows of the second set from clips of the first. A clip between two clips is taken
-# to be their mean. That is only roughly true, but good enough to choose between guesses.
-
-# A set may begin at most so many clips earlier or later than the other.
+# Maximum offset between the two sets, in clips.
 SHIFTS = 6
-# A guess must explain at least so many rows.
+# Minimum number of rows that a hypothesis must cover.
 LEAST_ROWS = 4
-# Common frame rates; re-timing changes the pace by a ratio of two of them.
+# Common frame rates. Re-timing changes the clip duration by a ratio of two of them.
 RATES = (25, 30, 24, 15, 50, 60, 20, 10, 12.5)
-# Numbers of segments that trainers use: RTFM and its successors; UR-DMU and HL-Net; VadCLIP.
+# Segment counts used in training by RTFM and its successors, by UR-DMU and HL-Net, and by VadCLIP.
 COUNTS = (32, 200, 256)
 
 
 @dataclass(frozen=True)
 class TimeMap:
-    """One guess.
+    """An alignment hypothesis.
 
-    name      what it says about the second set; "" means that its clips lie where those of the first do
-    rows      int64 (n,): the rows of the second set that it explains
-    weights   (n, clips of the first): the share of each clip in each row; each row sums to 1
-    shift     the second set begins so many clips later in the video
+    name      description of the second set; "" for the identity
+    rows      int64 (n,): the rows of the second set that it covers
+    weights   (n, clips of the first set): weight of each clip in each row; rows sum to 1
+    shift     number of clips by which the second set starts later
     segments  whether the rows of the second set are means of clips
     """
 
@@ -45,64 +45,66 @@ class TimeMap:
 
     @property
     def single(self) -> bool:
-        """Whether each row is one clip, not a mean of several."""
+        """Whether each row is a single clip rather than a mean of several."""
         return bool((np.diff(self.weights.indptr) == 1).all())
 
 
 def shifted(clips: int, rows: int, by: int) -> TimeMap:
-    """Row t is clip t + by."""
+    """Build the hypothesis that row t is clip t + by."""
     kept = np.arange(max(0, -by), min(rows, clips - by))
     name = "" if by == 0 else f"its clips begin {abs(by)} {'later' if by > 0 else 'earlier'}"
-    return TimeMap(name, kept, _covering(kept + by, kept + by + 1, clips), by)
+    return TimeMap(name, kept, _interval_weights(kept + by, kept + by + 1, clips), by)
 
 
 def retimed(clips: int, rows: int, pace: float, name: str) -> TimeMap:
-    """Row t covers the time from `pace` t to `pace` (t + 1), in clips."""
+    """Build the hypothesis that row t covers the interval from `pace` * t to `pace` * (t + 1), in clips."""
     kept = np.arange(min(rows, int(np.floor(clips / pace + 1e-9))))
-    return TimeMap(name, kept, _covering(pace * kept, pace * (kept + 1), clips))
+    return TimeMap(name, kept, _interval_weights(pace * kept, pace * (kept + 1), clips))
 
 
 def segmented(clips: int, rows: int, rule: str, used: int) -> TimeMap:
-    """Row k is segment k of the first `used` clips by one of `SEGMENT_RULES`."""
+    """Build the hypothesis that row k is segment k of the first `used` clips, under one of `SEGMENT_RULES`."""
     start, stop = SEGMENT_RULES[rule](used, rows)
     of = "the clips" if used == clips else f"the first {used} of {clips} clips"
     return TimeMap(
         f"its rows are segments of {of} by the rule {rule}",
         np.arange(rows),
-        _covering(start, stop, clips),
+        _interval_weights(start, stop, clips),
         segments=True,
     )
 
 
 def lexicographic(clips: int, rows: int, length: int, frames: int, first: int) -> TimeMap:
-    """Frames were sorted by name as text, so 10 stands before 2. Row t has the frames from place `length` t on."""
+    """Build the hypothesis that frame files were sorted as text (10 before 2) and then cut into clips."""
     numbers = np.array(sorted(range(first, first + frames), key=str)) - first
     kept = np.arange(min(rows, frames // length))
-    shown = np.minimum(numbers[: len(kept) * length] // length, clips - 1)
+    source_clips = np.minimum(numbers[: len(kept) * length] // length, clips - 1)
     weights = csr_array(
-        (np.full(len(shown), 1 / length), (np.repeat(kept, length), shown)), shape=(len(kept), clips), dtype=np.float64
+        (np.full(len(source_clips), 1 / length), (np.repeat(kept, length), source_clips)),
+        shape=(len(kept), clips),
+        dtype=np.float64,
     )
-    listed = ", ".join(str(number + first) for number in numbers[:4])
-    return TimeMap(f"its frames are in the order of names sorted as text ({listed}, ...)", kept, weights)
+    example = ", ".join(str(number + first) for number in numbers[:4])
+    return TimeMap(f"its frames are in the order of names sorted as text ({example}, ...)", kept, weights)
 
 
 def guesses(clips: int, rows: int, length: int = 16, frames: int | None = None) -> Iterator[TimeMap]:
-    """All guesses for so many clips and rows, the simplest first. `frames`: of the video, if known."""
-    reach = min(SHIFTS, max(clips, rows) - LEAST_ROWS)
-    shifts = sorted(range(-reach, reach + 1), key=abs)
-    yield from _long([shifted(clips, rows, by) for by in shifts])
-    yield from _long([retimed(clips, rows, pace, name) for pace, name in _paces(clips, rows)])
+    """Yield all hypotheses for these clip and row counts, simplest first. `frames` is the video length, if known."""
+    max_shift = min(SHIFTS, max(clips, rows) - LEAST_ROWS)
+    shifts = sorted(range(-max_shift, max_shift + 1), key=abs)
+    yield from _with_enough_rows([shifted(clips, rows, by) for by in shifts])
+    yield from _with_enough_rows([retimed(clips, rows, pace, name) for pace, name in _rate_ratios(clips, rows)])
     if rows in COUNTS and rows != clips:
         for rule in SEGMENT_RULES:
             yield from (segmented(clips, rows, rule, clips - less) for less in range(3) if clips - less > 0)
-    shown = frames or clips * length
-    # With ten frames or fewer both orders are one.
-    if shown > 10:
-        yield from _long([lexicographic(clips, rows, length, shown, first) for first in (0, 1)])
+    frame_count = frames or clips * length
+    # With ten frames or fewer, lexicographic and numeric order are the same.
+    if frame_count > 10:
+        yield from _with_enough_rows([lexicographic(clips, rows, length, frame_count, first) for first in (0, 1)])
 
 
-def _paces(clips: int, rows: int) -> Iterator[tuple[float, str]]:
-    """Ratios of common frame rates that fit the numbers of clips, if they move the end by at least a clip."""
+def _rate_ratios(clips: int, rows: int) -> Iterator[tuple[float, str]]:
+    """Yield ratios of common frame rates that fit the clip counts and shift the end by at least one clip."""
     ratios: dict[float, tuple[float, float]] = {}
     for before in RATES:
         for after in RATES:
@@ -110,39 +112,39 @@ def _paces(clips: int, rows: int) -> Iterator[tuple[float, str]]:
     for pace, (before, after) in sorted(ratios.items()):
         least, most = (clips - 1) / (rows + 1), (clips + 1) / max(rows - 1, 1)
         if least <= pace <= most and abs(pace - 1) * rows >= 1:
-            yield pace, f"a clip lasts {pace:.3g} of one, as re-timed from {before:g} to {after:g} frames per second"
+            yield pace, f"clip duration ratio {pace:.3g}, as if re-timed from {before:g} to {after:g} frames per second"
 
 
-def _long(found: list[TimeMap]) -> Iterator[TimeMap]:
-    yield from (each for each in found if len(each.rows) >= LEAST_ROWS)
+def _with_enough_rows(hypotheses: list[TimeMap]) -> Iterator[TimeMap]:
+    yield from (each for each in hypotheses if len(each.rows) >= LEAST_ROWS)
 
 
-def _covering(start: np.ndarray, stop: np.ndarray, clips: int) -> csr_array:
-    """The share of each clip in the intervals from `start` to `stop`, both (n,) in clips."""
-    places: list[tuple[int, int, float]] = []
+def _interval_weights(start: np.ndarray, stop: np.ndarray, clips: int) -> csr_array:
+    """Return the weight of each clip in the intervals from `start` to `stop`, both (n,) in units of clips."""
+    entries: list[tuple[int, int, float]] = []
     for row, (first, after) in enumerate(zip(start.tolist(), stop.tolist(), strict=True)):
         for clip in range(int(first), min(clips, int(np.ceil(after - 1e-9)))):
-            share = min(after, clip + 1) - max(first, clip)
-            if share > 1e-9:
-                places.append((row, clip, share / (after - first)))
-    rows, columns, values = np.array(places).reshape(-1, 3).T
+            overlap = min(after, clip + 1) - max(first, clip)
+            if overlap > 1e-9:
+                entries.append((row, clip, overlap / (after - first)))
+    rows, columns, values = np.array(entries).reshape(-1, 3).T
     return csr_array((values, (rows.astype(np.int64), columns.astype(np.int64))), shape=(len(start), clips))
 
 
-# From these mean centred cosines on, two sets show the same clips: at the same places, or at other places. Two videos
-# of one camera by one network reach 0.14 and 0.26 (21 pairs of RTFM's files). The second limit is higher, since the
-# best of many guesses is taken. And a whole picture shows a moving object sooner than a crop: that looked like a shift
-# of two clips, with 0.57.
+# Minimum mean centred cosine for two sets to show the same clips, without and with a change in timing. Two videos from
+# one camera and network reach 0.14 and 0.26 (21 pairs of RTFM's files). The second threshold is higher because it
+# applies to the best of many hypotheses, and because a full frame shows a moving object earlier than a crop does, which
+# resembled a shift of two clips with a score of 0.57.
 SAME_NUMBERS, SAME_MOVED = 0.3, 0.7
-# From this cosine on, no other guess is mentioned.
+# Above this cosine, alternative hypotheses are not reported.
 EXACT = 0.999
-# From this correlation of likenesses on, two sets by two networks show one video. Measured on RTFM's files against
-# 32-segment files of ShanghaiTech: of 854 pairs of two videos of one camera, 1 in 20 reaches 0.34 and 1 in 100 reaches
-# this; of the seven pairs of one video, three do.
+# Minimum self-similarity correlation for features from two networks to show the same video. Measured on RTFM's files
+# against 32-segment files of ShanghaiTech: of 854 pairs of different videos from one camera, 1 in 20 reaches 0.34 and 1
+# in 100 reaches this value. Three of the seven same-video pairs reach it.
 SAME_VIDEO = 0.45
-# Mean and standard deviation of the likeness of those pairs of two videos.
+# Mean and standard deviation of that correlation for the pairs of different videos.
 UNRELATED = (0.06, 0.17)
-# A shift by less than this part of a clip is ignored.
+# Shifts smaller than this fraction of a clip are ignored.
 LEAST_SHIFT = 0.1
 
 Evidence = Literal["numbers", "likeness", ""]
@@ -150,11 +152,11 @@ Evidence = Literal["numbers", "likeness", ""]
 
 @dataclass(frozen=True)
 class ScoredGuess:
-    """A guess with its score.
+    """An alignment hypothesis with its score.
 
-    score  -1 to 1: the mean centred cosine of its rows with those of the second set (`numbers`), or the correlation of
-           how alike the clips of each set are to each other (`likeness`)
-    on     rows (n,) -> (1 + blocks,): the score on these rows alone, then without each block of them
+    score  -1 to 1: the mean centred cosine with the second set (evidence `numbers`), or the correlation of the two
+           self-similarity matrices (evidence `likeness`)
+    on     maps rows (n,) to (1 + blocks,): the score on those rows, then with each block left out
     """
 
     guess: TimeMap
@@ -162,7 +164,7 @@ class ScoredGuess:
     on: Callable[[np.ndarray], np.ndarray] = field(repr=False)
 
     def above(self, other: "ScoredGuess") -> Estimate:
-        """How much better it is than another guess, on the rows that both explain."""
+        """Return the score gain over another hypothesis, on the rows that both cover."""
         rows = np.intersect1d(self.guess.rows, other.guess.rows)
         if len(rows) < LEAST_ROWS:
             return UNKNOWN
@@ -172,12 +174,12 @@ class ScoredGuess:
 
 @dataclass(frozen=True)
 class Timing:
-    """What the features say about time.
+    """The estimated temporal alignment of two sets.
 
-    best      the best guess; if it is not clearly better than "no change", then "no change"
-    equal     other guesses that are not clearly worse, the best first
-    evidence  what shows that both sets are of one video; "" if nothing does
-    part      the second set begins so many clips later than `best` says: a part of a clip
+    best      the best hypothesis, or the identity if none is significantly better
+    equal     alternatives that are not significantly worse, best first
+    evidence  what shows that both sets are from the same video; "" if nothing does
+    part      additional sub-clip offset of the second set relative to `best`, in clips
     """
 
     best: ScoredGuess
@@ -187,64 +189,64 @@ class Timing:
 
     @property
     def part_of_clip(self) -> bool:
-        """Whether the second set clearly begins a part of a clip away."""
+        """Whether the sub-clip offset is significant."""
         return abs(self.part.value) >= max(LEAST_SHIFT, SURE * self.part.error)
 
     @property
     def drift(self) -> float:
-        """The second set begins so many clips later, including parts of a clip."""
+        """The total offset of the second set in clips, including a significant sub-clip offset."""
         return self.best.guess.shift + (self.part.value if self.part_of_clip else 0.0)
 
     @property
     def between(self) -> bool:
-        """Whether clips of the second set lie between clips of the first."""
+        """Whether the second set's clips fall between those of the first."""
         return self.part_of_clip or not (self.best.guess.single or self.best.guess.segments)
 
 
 def timing(one: np.ndarray, other: np.ndarray, length: int = 16, frames: int | None = None) -> Timing | None:
-    """Find where the clips of `other` lie in the time of `one`; None if there are too few clips.
+    """Estimate the temporal alignment of `other` to `one`. Returns None if there are too few clips.
 
-    Both are (clips, crops, channels); the numbers of crops and channels may differ. `length`: frames of a clip of
-    `one`; `frames`: frames of the video, if known.
+    Both are (clips, crops, channels) and may differ in crops and channels. `length` is the frames per clip of `one`,
+    and `frames` the video length, if known.
     """
     first, second = profiles(one), profiles(other)
-    listed = list(guesses(len(first), len(second), length, frames))
-    if not listed:
+    hypotheses = list(guesses(len(first), len(second), length, frames))
+    if not hypotheses:
         return None
     if first.shape[1] == second.shape[1]:
-        found = [_by_numbers(guess, first, second) for guess in listed]
-        likely = [each for each in found if each.score >= (SAME_MOVED if each.guess.name else SAME_NUMBERS)]
+        scored = [_score_by_values(guess, first, second) for guess in hypotheses]
+        likely = [each for each in scored if each.score >= (SAME_MOVED if each.guess.name else SAME_NUMBERS)]
         if likely:
-            best, equal = _decided(found[:1] + likely, SAME_NUMBERS)
-            return Timing(best, equal, "numbers", _peak(found, best))
-    # Likeness says too little to choose among many guesses. So only segments are tried, or else no change.
-    simple = [guess for guess in listed if guess.segments] or listed[:1]
-    best, equal = _decided([_by_likeness(guess, first, second) for guess in simple], SAME_VIDEO)
+            best, equal = _select_best(scored[:1] + likely, SAME_NUMBERS)
+            return Timing(best, equal, "numbers", _subclip_offset(scored, best))
+    # Self-similarity is too weak to choose among many hypotheses, so try only segments, or else the identity.
+    simple = [guess for guess in hypotheses if guess.segments] or hypotheses[:1]
+    best, equal = _select_best([_score_by_self_similarity(guess, first, second) for guess in simple], SAME_VIDEO)
     return Timing(best, equal, "likeness" if best.score >= SAME_VIDEO else "", UNKNOWN)
 
 
 def same_videos(likenesses: Sequence[float]) -> bool:
-    """Whether the likenesses of several pairs show that each pair is of one video: their mean is beyond chance."""
+    """Return whether the mean self-similarity correlation of several pairs is significantly above chance."""
     mean, spread = UNRELATED
     return len(likenesses) > 1 and float(np.mean(likenesses)) > mean + 3 * spread / len(likenesses) ** 0.5
 
 
-def _by_numbers(guess: TimeMap, first: np.ndarray, second: np.ndarray) -> ScoredGuess:
+def _score_by_values(guess: TimeMap, first: np.ndarray, second: np.ndarray) -> ScoredGuess:
     mixed = guess.weights @ first
 
     def on(rows: np.ndarray) -> np.ndarray:
         values = (centred(mixed[np.searchsorted(guess.rows, rows)]) * centred(second[rows])).sum(axis=1)
-        return _with_parts(len(rows), lambda kept: float(values[kept].mean()))
+        return _leave_out_scores(len(rows), lambda kept: float(values[kept].mean()))
 
     return ScoredGuess(guess, float(on(guess.rows)[0]), on)
 
 
-def _by_likeness(guess: TimeMap, first: np.ndarray, second: np.ndarray) -> ScoredGuess:
+def _score_by_self_similarity(guess: TimeMap, first: np.ndarray, second: np.ndarray) -> ScoredGuess:
     mixed = guess.weights @ first
 
     def on(rows: np.ndarray) -> np.ndarray:
         one, other = likeness(mixed[np.searchsorted(guess.rows, rows)]), likeness(second[rows])
-        # Pairs far apart in time are few on their diagonals, and their mean takes most of them away.
+        # Distant pairs lie on short diagonals, where subtracting the mean removes most of the signal.
         distance = np.subtract.outer(np.arange(len(rows)), np.arange(len(rows)))
         near = (distance > 0) & (distance <= max(LEAST_ROWS - 1, len(rows) // 2))
 
@@ -252,32 +254,36 @@ def _by_likeness(guess: TimeMap, first: np.ndarray, second: np.ndarray) -> Score
             chosen = near & np.outer(kept, kept)
             return correlation(one[chosen], other[chosen])
 
-        return _with_parts(len(rows), score)
+        return _leave_out_scores(len(rows), score)
 
     return ScoredGuess(guess, float(on(guess.rows)[0]), on)
 
 
-def _with_parts(rows: int, score: Callable[[np.ndarray], float]) -> np.ndarray:
-    """(1 + blocks,): the score of all rows, then without each block. `score` takes a mask of the rows that are kept."""
+def _leave_out_scores(rows: int, score: Callable[[np.ndarray], float]) -> np.ndarray:
+    """Return the score on all rows, then with each block left out: (1 + blocks,). `score` takes a row mask."""
     kept = [np.ones(rows, bool), *left_out(rows)]
     return np.array([score(each) for each in kept])
 
 
-def _decided(found: Sequence[ScoredGuess], least: float) -> tuple[ScoredGuess, tuple[ScoredGuess, ...]]:
-    """The best guess, or the first if the best is not clearly better; and others from `least` on that are no worse."""
-    top = max(found, key=lambda each: each.score)
-    best = top if top.above(found[0]).clear else found[0]
-    others = [each for each in found if each is not best and each.score >= least] if best.score < EXACT else []
+def _select_best(scored: Sequence[ScoredGuess], least: float) -> tuple[ScoredGuess, tuple[ScoredGuess, ...]]:
+    """Select the best hypothesis, falling back to the first unless the gain is significant.
+
+    Also returns the alternatives that score at least `least` and are not significantly worse.
+    """
+    top = max(scored, key=lambda each: each.score)
+    best = top if top.above(scored[0]).clear else scored[0]
+    others = [each for each in scored if each is not best and each.score >= least] if best.score < EXACT else []
     equal = [each for each in others if not best.above(each).clear]
     return best, tuple(sorted(equal, key=lambda each: -each.score))
 
 
-def _peak(found: Sequence[ScoredGuess], best: ScoredGuess) -> Estimate:
-    """The part of a clip that the best shift misses: the top of the parabola through its score and its neighbours'.
+def _subclip_offset(scored: Sequence[ScoredGuess], best: ScoredGuess) -> Estimate:
+    """Estimate the sub-clip offset by parabolic interpolation of the scores around the best shift.
 
-    The shape of the peak is used, because a mean of two clips is more similar to anything than one clip is.
+    Scoring interpolated clips directly would be biased, because the mean of two clips is more similar to anything than
+    a single clip is.
     """
-    shifts = {each.guess.shift: each for each in found if each.guess.single}
+    shifts = {each.guess.shift: each for each in scored if each.guess.single}
     before, after = (shifts.get(best.guess.shift + step) for step in (-1, 1))
     if not best.guess.single or before is None or after is None:
         return UNKNOWN
@@ -285,6 +291,6 @@ def _peak(found: Sequence[ScoredGuess], best: ScoredGuess) -> Estimate:
     if len(rows) < LEAST_ROWS:
         return UNKNOWN
     left, peak, right = (each.on(rows) for each in (before, best, after))
-    curve = 2 * peak - left - right
-    top = np.where(curve > 1e-9, (right - left) / (2 * np.where(curve > 1e-9, curve, 1)), 0.0)
-    return jackknife(float(top[0]), top[1:])
+    curvature = 2 * peak - left - right
+    vertex = np.where(curvature > 1e-9, (right - left) / (2 * np.where(curvature > 1e-9, curvature, 1)), 0.0)
+    return jackknife(float(vertex[0]), vertex[1:])

@@ -1,7 +1,7 @@
-"""Clip features as vectors: how alike they are, what they were divided by, whether two sets have the same channels.
+"""Vector statistics of clip features: similarity, normalisation, and channel correspondence.
 
-A network has channels that are seldom active and others that always are, whatever it looks at. So the mean of each
-channel is similar in all videos. In another network the channels have another order, and the means are unrelated.
+Some channels of a network are rarely active and others always are, regardless of the input, so per-channel means are
+similar across videos. Between different networks they are uncorrelated.
 """
 
 from dataclasses import dataclass
@@ -10,23 +10,23 @@ import numpy as np
 
 from features.extract.clips.segments import unit_length
 
-# How far a norm of 1 may be off: files hold six decimals, or float16.
+# Tolerance for a unit norm, since files store six decimals or float16.
 UNIT = 2e-3
-# Unrelated channels have a correlation around 0 with standard error 1 / sqrt(channels). From so many errors on,
-# channels are the same.
+# Unrelated channels have a correlation of about 0 with standard error 1 / sqrt(channels). Channels correspond if the
+# correlation exceeds this many standard errors.
 SURE_CHANNELS = 5.0
 
 
 @dataclass(frozen=True)
 class Agreement:
-    """How the numbers of one set (clips, crops, channels) follow from those of another of the same shape.
+    """Agreement between two feature sets of the same shape (clips, crops, channels).
 
-    cosine    mean and smallest cosine of a feature with the other's
-    centred   mean cosine after the direction that all clips share is taken away, -1 to 1
-    factor    the first set times this factor is nearest to the second
-    ratios    norms of the second divided by those of the first: 5th, 50th and 95th percentile
-    apart     length of the difference, as a share of the second's length
-    largest   the largest difference of two numbers
+    cosine   mean and minimum cosine similarity of corresponding features
+    centred  mean cosine similarity after subtracting the mean over clips, -1 to 1
+    factor   least-squares scale from the first set to the second
+    ratios   5th, 50th and 95th percentile of the norm ratio (second / first)
+    apart    L2 error relative to the second set's norm
+    largest  maximum absolute difference
     """
 
     cosine: tuple[float, float]
@@ -39,10 +39,10 @@ class Agreement:
 
 @dataclass(frozen=True)
 class Channels:
-    """The correlation of the means of each channel in two sets.
+    """The correlation between the per-channel means of two sets.
 
-    correlation  -1 to 1; features of RTFM from two videos have 0.83 and more, those of another checkpoint 0
-    least        unrelated channels stay below this
+    correlation  -1 to 1; at least 0.83 for RTFM's features of two videos, and 0 for a different checkpoint
+    least        significance threshold, which unrelated channels stay below
     """
 
     correlation: float
@@ -50,66 +50,66 @@ class Channels:
 
     @property
     def same(self) -> bool:
-        """Whether the channels mean the same."""
+        """Whether the channels correspond."""
         return self.correlation >= self.least
 
 
 @dataclass(frozen=True)
 class Half:
-    """The channels of one network where those of two stand side by side."""
+    """The channels of one stream in concatenated two-stream features."""
 
     name: str
     channels: slice
 
     def of(self, features: np.ndarray) -> np.ndarray:
-        """These channels (clips, crops, channels / 2)."""
+        """Select these channels: (clips, crops, channels / 2)."""
         return features[..., self.channels]
 
 
 def cosines(one: np.ndarray, other: np.ndarray) -> np.ndarray:
-    """(...): the cosines of vectors (..., channels) of two arrays of one shape; 0 where one is all zeros."""
+    """Return the cosine similarity along the last axis of two equally shaped arrays; 0 for zero vectors."""
     return np.asarray((unit_length(one) * unit_length(other)).sum(axis=-1))
 
 
 def profiles(features: np.ndarray) -> np.ndarray:
-    """(clips, channels): the mean direction of each clip's crops (clips, crops, channels)."""
+    """Average the L2-normalised crops of each clip: (clips, crops, channels) to (clips, channels)."""
     return np.asarray(unit_length(features).mean(axis=1))
 
 
 def centred(rows: np.ndarray) -> np.ndarray:
-    """Rows (clips, channels) minus their mean, at unit length; a row that equals the mean becomes zero."""
-    away = rows - rows.mean(axis=0)
-    # Rounding leaves a little of what is equal in all rows; at unit length it would look like a direction.
-    away[np.linalg.norm(away, axis=-1) < 1e-5 * np.linalg.norm(rows, axis=-1)] = 0
-    return unit_length(away)
+    """Subtract the mean from rows (clips, channels) and L2-normalise them. A row equal to the mean becomes zero."""
+    residuals = rows - rows.mean(axis=0)
+    # Zero out rounding residue, which normalisation would amplify into a spurious direction.
+    residuals[np.linalg.norm(residuals, axis=-1) < 1e-5 * np.linalg.norm(rows, axis=-1)] = 0
+    return unit_length(residuals)
 
 
 def centred_cosine(one: np.ndarray, other: np.ndarray) -> float:
-    """The mean cosine of the `centred` directions of two sets (clips, crops, channels), crop by crop."""
+    """Return the mean cosine similarity of two sets (clips, crops, channels) after centring each crop over clips."""
     pairs = zip(np.moveaxis(unit_length(one), 1, 0), np.moveaxis(unit_length(other), 1, 0), strict=True)
     return float(np.mean([(centred(first) * centred(second)).sum(axis=-1).mean() for first, second in pairs]))
 
 
 def likeness(rows: np.ndarray) -> np.ndarray:
-    """(clips, clips): how alike the clips of one video are to each other, beyond what their distance in time explains.
+    """Return a video's temporal self-similarity matrix (clips, clips), with the mean of each diagonal removed.
 
-    Neighbouring clips are alike in any video. So the mean of each diagonal is taken away. What is left belongs to this
-    video, and stays where another network describes it.
+    Neighbouring clips are similar in any video. The remainder is specific to this video, and largely independent of the
+    network.
     """
-    away = centred(rows)
-    alike = away @ away.T
+    residuals = centred(rows)
+    similarity = residuals @ residuals.T
     distance = np.abs(np.subtract.outer(np.arange(len(rows)), np.arange(len(rows))))
-    sums = np.bincount(distance.ravel(), alike.ravel())
-    return np.asarray(alike - (sums / np.bincount(distance.ravel()))[distance])
+    sums = np.bincount(distance.ravel(), similarity.ravel())
+    return np.asarray(similarity - (sums / np.bincount(distance.ravel()))[distance])
 
 
 def agreement(one: np.ndarray, other: np.ndarray) -> Agreement:
-    """How the numbers of `other` follow from those of `one`."""
+    """Measure how well the values of `other` agree with those of `one`."""
     first, second = (np.asarray(entry, np.float64).reshape(-1) for entry in (one, other))
     square, length = first @ first, np.linalg.norm(second)
-    alike = cosines(one, other)
+    similarities = cosines(one, other)
     return Agreement(
-        cosine=(float(alike.mean(dtype=np.float64)), float(alike.min())),
+        cosine=(float(similarities.mean(dtype=np.float64)), float(similarities.min())),
         centred=centred_cosine(one, other),
         factor=float(first @ second / square) if square else 0.0,
         ratios=_norm_ratios(one, other),
@@ -128,29 +128,29 @@ def _norm_ratios(one: np.ndarray, other: np.ndarray) -> tuple[float, float, floa
 
 
 def unit_rows(features: np.ndarray) -> bool:
-    """Whether each feature (clips, crops, channels) has L2 norm 1."""
+    """Return whether every feature in (clips, crops, channels) has unit L2 norm."""
     return bool(np.abs(np.linalg.norm(features, axis=-1) - 1).max() <= UNIT)
 
 
 def unit_blocks(features: np.ndarray) -> list[int]:
-    """The first clip of each block of clips that has L2 norm 1 as a whole, in each crop; [] without such blocks.
+    """Return the first clip of each block that has unit L2 norm as a whole in every crop; [] if there are none.
 
-    A program that divides each batch by the norm of the whole batch makes such features: they depend on the batch
-    size. Blocks of single clips do not count, see `unit_rows`.
+    Such features come from dividing each batch by its overall norm, so they depend on the batch size. For single-clip
+    blocks, see `unit_rows`.
     """
     squares = (features.astype(np.float64) ** 2).sum(axis=-1)
-    filled = np.cumsum(squares, axis=0)
-    whole = np.round(filled[:, 0])
-    ends = np.flatnonzero(np.abs(filled - whole[:, None]).max(axis=1) <= UNIT * np.maximum(whole, 1))
+    cumulative = np.cumsum(squares, axis=0)
+    whole = np.round(cumulative[:, 0])
+    ends = np.flatnonzero(np.abs(cumulative - whole[:, None]).max(axis=1) <= UNIT * np.maximum(whole, 1))
     ends = ends[whole[ends] >= 1]
-    counted = whole[ends].tolist() == list(range(1, len(ends) + 1))
-    if not counted or not len(ends) or ends[-1] != len(features) - 1 or len(ends) == len(features):
+    consecutive = whole[ends].tolist() == list(range(1, len(ends) + 1))
+    if not consecutive or not len(ends) or ends[-1] != len(features) - 1 or len(ends) == len(features):
         return []
     return [0, *(ends[:-1] + 1).tolist()]
 
 
 def same_channels(one: np.ndarray, other: np.ndarray) -> Channels | None:
-    """Compare the channels of two sets (clips, crops, channels); None if they have different numbers of channels."""
+    """Correlate the channel means of two sets (clips, crops, channels). Returns None if the dimensions differ."""
     first, second = (profiles(features).mean(axis=0) for features in (one, other))
     if first.shape != second.shape:
         return None
@@ -158,22 +158,22 @@ def same_channels(one: np.ndarray, other: np.ndarray) -> Channels | None:
 
 
 def correlation(one: np.ndarray, other: np.ndarray) -> float:
-    """The correlation of two arrays (n,), -1 to 1; 0 if one of them is constant or has fewer than 3 numbers."""
+    """Return the Pearson correlation of two arrays (n,), or 0 if either is constant or n < 3."""
     if len(one) < 3 or one.std() == 0 or other.std() == 0:
         return 0.0
     return float(np.corrcoef(one, other)[0, 1])
 
 
 def halves(channels: int) -> tuple[Half, Half]:
-    """The first and the last half of so many channels."""
+    """Split a channel range into its first and last half."""
     middle = channels // 2
     return Half(f"first {middle}", slice(0, middle)), Half(f"last {middle}", slice(middle, 2 * middle))
 
 
 def side_by_side(wide: np.ndarray, narrow: np.ndarray) -> Half | None:
-    """The half of the wide features (clips, crops, channels) whose channels are those of the narrow ones."""
+    """Return the half of `wide` (clips, crops, channels) whose channels correspond to `narrow`, or None."""
     if wide.shape[2] != 2 * narrow.shape[2]:
         return None
-    listed = [(half, same_channels(half.of(wide), narrow)) for half in halves(wide.shape[2])]
-    fitting = [(found.correlation, half) for half, found in listed if found is not None and found.same]
+    by_half = [(half, same_channels(half.of(wide), narrow)) for half in halves(wide.shape[2])]
+    fitting = [(result.correlation, half) for half, result in by_half if result is not None and result.same]
     return max(fitting, key=lambda entry: entry[0])[1] if fitting else None

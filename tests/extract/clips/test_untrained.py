@@ -149,4 +149,4 @@ class TestTelling:
         assert (code, out) == (
             2,
             "",
-        ) and "_untrained is by an untrained network, so no recipe gives such features" in err
+        ) and "_untrained is from an untrained network, so no recipe can match" in err
