@@ -224,7 +224,7 @@ def test_a_video_that_is_too_short_for_a_recipe_is_left_out_with_a_warning(
     sources = {path.name: IndexedVideo(path, make_index(path)) for path in (tmp_path / "short", videos / "a")}
     with flows(Machine()) as kept:
         assert list(first_clips(attempt, sources, Loader(Machine()), 1, kept)) == ["a"]
-    assert "short is left out" in caplog.text
+    assert "skipping short" in caplog.text
 
 
 def test_the_text_begins_with_the_ranking(publish: Publish, videos: Path, weights: Path, features: Run) -> None:

@@ -134,7 +134,7 @@ def test_flow_is_computed_as_far_as_the_clips_reach(
     with caplog.at_level(logging.INFO, "features"):
         found = matched(features, publish("flow"), *words)
     assert found["ranking"][0]["cosine"] == pytest.approx(1, abs=1e-5)
-    assert [line for line in caplog.messages if "flow by" in line] == [
-        "a: flow by dis of 49 frames",
-        "b: flow by dis of 49 frames",
+    assert [line for line in caplog.messages if "flow for" in line] == [
+        "a: computing dis flow for 49 frames",
+        "b: computing dis flow for 49 frames",
     ]

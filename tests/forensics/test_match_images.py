@@ -61,7 +61,7 @@ def test_the_number_of_rows_leaves_presets_out_and_the_recipe_is_found(video: In
     best, *others = found.ranking
     assert best.name == "vadclip" and best.found and best.apart < 1e-3 and not found.changed
     assert {each.name for each in others} == {"cliptsa"} and not others[0].found
-    assert found.impossible["lagovad"] == "not possible, 9 rows of 70 frames, and v has 4"
+    assert found.impossible["lagovad"] == "not possible, 9 rows for 70 frames, but v has 4"
     assert found.impossible["anomalyclip"].startswith("not possible, 70 rows")
 
 

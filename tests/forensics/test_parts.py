@@ -171,8 +171,8 @@ class TestCounts:
         clips = {"a": (160, 10), "b": (325, 20), "x": (330, 20), "c": (330, 21), "d": (330, 24), "e": (900, 4)}
         found = clip_remarks(clips)
         assert found["c"] == (
-            "21 clips, 20 expected for 330 frames (clips of 16 frames, tail 'drop'): a different tail rule, or one frame "
-            "more or fewer was decoded"
+            "21 clips, 20 expected for 330 frames (clips of 16 frames, tail 'drop'): a different tail rule, or "
+            "one frame more or fewer was decoded"
         )
         assert found["d"].endswith("re-timed by a factor of 1.20, or a different video")
         assert set(found) == {"c", "d", "e"}
