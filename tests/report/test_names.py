@@ -106,7 +106,7 @@ def test_all_models_tell_a_place_in_the_same_words(lab):
     models = ["unusual", {"name": "unusual", "label": "other"}]
     lab.run(features={"motion": "dis"}, models=models, names={"backend": "red"})
     page = (lab.folder / "work" / "report.html").read_text("utf-8").partition('id="videos"')[0]
-    first, other = page.split("Top events of <bdi>other</bdi>")
+    first, other = page.split("Most unusual events of <bdi>other</bdi>")
     assert 0 < other.count("<h3>a bicycle, ") == first.count("<h3>a bicycle, ")
 
 

@@ -57,7 +57,7 @@ def test_it_opens_from_a_file_without_a_complaint(chromium, tmp_path, data):
     seen = browse(chromium, tmp_path, (tmp_path / "report.html").as_uri(), "--dump-dom")
     assert "CONSOLE" not in seen.stderr
     headings = re.findall(r"<h2>([^<]+)</h2>", seen.stdout)
-    assert headings == ["Top events", "Videos", "Results", "Details"]
+    assert headings == ["Most unusual events", "Videos", "Results", "Details"]
 
 
 def test_a_complaint_would_be_seen(chromium, tmp_path):
