@@ -1,1 +1,1 @@
-"""The feature store: recipes and keys, artifact files, commits, roots, verification."""
+"""The content-addressed feature store: keys, artifact formats, atomic commits, manifests and verification."""

@@ -1,4 +1,4 @@
-"""The description of an array: its type, its chunks, and how stored values become physical values."""
+"""Array specifications: dtype, chunking, and quantisation between stored and physical values."""
 
 import math
 import re
@@ -16,33 +16,37 @@ DTYPES = (
     *("float16", "float32", "float64"),
 )
 CODECS = ("default", "portable", "pcodec", "zstd")
-CHUNK_BYTES = 16 * 2**20  # one frame of 4K flow has 33 MB, too much to decode at a time
+CHUNK_BYTES = 16 * 2**20  # a single frame of 4K flow is 33 MB, too large to decode as one chunk
 
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,127}")
-# Names that the file formats use themselves.
-_TAKEN = ("zarr.json", "metadata.json")
+# Names reserved by the file formats.
+_RESERVED_NAMES = ("zarr.json", "metadata.json")
 
 Array = npt.NDArray[Any]
 
 
 @dataclass(frozen=True)
 class ArraySpec:
-    """An array that grows along its first axis, row by row.
+    """The specification of an array that is written row by row along its first axis.
 
-    name          letters, digits, `_`, `.`, `-`; unique in its artifact
-    dtype         as stored, e.g. `int16`, `uint8`, `float32`, `int64`
-    row_shape     shape of one row; () for a vector
-    chunk_rows    rows per chunk. To read one row, its whole chunk is decoded
-    dims          names of all axes, e.g. ("frame", "component", "y", "x")
-    units         of the physical values, e.g. `pixel`
-    scale_factor  physical value = stored value * scale_factor + add_offset. None: both are the same
-    fill_value    the stored value that means NaN: the least or the greatest of its type
-    columns       names of the columns of a table
-    codec         compression in the zarr form. `default`: pcodec for scaled 16 and 32 bit integers, blosc for all other
-                  arrays. `portable`: blosc with zstd 5 and byte shuffle, which every zarr v3 reader knows. `pcodec`.
-                  `zstd`
+    Attributes:
+        name: Array name, unique within the artifact. Letters, digits, `_`, `.` and `-` only.
+        dtype: Stored dtype, such as "int16", "uint8" or "float32".
+        row_shape: Shape of one row; () for a vector.
+        chunk_rows: Rows per chunk. Reading one row decodes its whole chunk.
+        dims: Names of all axes, such as ("frame", "component", "y", "x").
+        units: Units of the physical values, such as "pixel".
+        scale_factor: Quantisation step: physical value = stored value * scale_factor + add_offset. None stores values
+            unscaled.
+        add_offset: Physical value of a stored 0 in a scaled array.
+        fill_value: Stored value that represents NaN. Must be the minimum or maximum of the dtype.
+        columns: Column names, if the array is a table.
+        codec: Compression in the Zarr format: "default" (pcodec for scaled integers wider than 8 bits, otherwise
+            Blosc), "portable" (Blosc with zstd level 5 and byte shuffle, which every Zarr v3 reader supports), "pcodec"
+            or "zstd".
 
-    Raises StoreError for impossible values.
+    Raises:
+        StoreError: A field is invalid.
     """
 
     name: str
@@ -58,59 +62,62 @@ class ArraySpec:
     codec: str = "default"
 
     def __post_init__(self) -> None:
-        for wrong, what in self._objections():
-            if wrong:
-                raise StoreError(f"array {self.name!r}: {what}")
+        for failed, message in self._checks():
+            if failed:
+                raise StoreError(f"array {self.name!r}: {message}")
 
-    def _objections(self) -> list[tuple[bool, str]]:
+    def _checks(self) -> list[tuple[bool, str]]:
         scaled = self.scale_factor is not None
         integer = self.dtype in DTYPES and np.dtype(self.dtype).kind in "iu"
-        ends = (np.iinfo(self.dtype).min, np.iinfo(self.dtype).max) if integer else ()
+        extremes = (np.iinfo(self.dtype).min, np.iinfo(self.dtype).max) if integer else ()
         return [
-            (not _NAME.fullmatch(self.name) or self.name in _TAKEN, "a name has letters, digits and _ . - only"),
+            (
+                not _NAME.fullmatch(self.name) or self.name in _RESERVED_NAMES,
+                "the name may only contain letters, digits and _ . -",
+            ),
             (self.dtype not in DTYPES, f"dtype {self.dtype!r} is not one of {', '.join(DTYPES)}"),
-            (any(size < 1 for size in self.row_shape), f"row shape {self.row_shape} holds no value"),
-            (self.chunk_rows < 1, f"chunk_rows is {self.chunk_rows}, it must be 1 or more"),
+            (any(size < 1 for size in self.row_shape), f"row shape {self.row_shape} is empty"),
+            (self.chunk_rows < 1, f"chunk_rows must be at least 1, got {self.chunk_rows}"),
             (len(self.dims) not in (0, 1 + len(self.row_shape)), f"dims {self.dims} must name every axis"),
-            (scaled and not integer, "only integers have a scale_factor"),
-            (scaled and not self.scale_factor, "scale_factor is 0"),
-            (self.fill_value is not None and not scaled, "only a scaled array has a fill_value"),
-            (self.fill_value is not None and self.fill_value not in ends, f"fill_value must be one of {ends}"),
-            (bool(self.columns) and (len(self.columns),) != self.row_shape[-1:], "one name per column is needed"),
+            (scaled and not integer, "only integer arrays can have a scale_factor"),
+            (scaled and not self.scale_factor, "scale_factor must not be 0"),
+            (self.fill_value is not None and not scaled, "only scaled arrays can have a fill_value"),
+            (self.fill_value is not None and self.fill_value not in extremes, f"fill_value must be one of {extremes}"),
+            (bool(self.columns) and (len(self.columns),) != self.row_shape[-1:], "expected one name per column"),
             (self.codec not in CODECS, f"codec {self.codec!r} is not one of {', '.join(CODECS)}"),
-            (self.codec == "pcodec" and self.dtype in ("int8", "uint8"), "pcodec has no 8 bit type"),
+            (self.codec == "pcodec" and self.dtype in ("int8", "uint8"), "pcodec does not support 8-bit types"),
         ]
 
     def attributes(self) -> dict[str, Any]:
-        """The attributes of the array in its file. Their names follow the CF conventions where these have one."""
-        found: dict[str, Any] = {"codec": self.codec}
+        """Return the attributes stored with the array. Names follow the CF conventions where possible."""
+        attributes: dict[str, Any] = {"codec": self.codec}
         if self.units:
-            found["units"] = self.units
+            attributes["units"] = self.units
         if self.scale_factor is not None:
-            found |= {"scale_factor": float(self.scale_factor), "add_offset": float(self.add_offset)}
+            attributes |= {"scale_factor": float(self.scale_factor), "add_offset": float(self.add_offset)}
         if self.fill_value is not None:
-            found["_FillValue"] = int(self.fill_value)
+            attributes["_FillValue"] = int(self.fill_value)
         if self.columns:
-            found["columns"] = list(self.columns)
-        return found
+            attributes["columns"] = list(self.columns)
+        return attributes
 
 
 def spec_from_file(
     name: str, dtype: str, shape: tuple[int, ...], chunk_rows: int, dims: tuple[str, ...], attributes: dict[str, Any]
 ) -> ArraySpec:
-    """The spec of a stored array. `attributes` are those that `ArraySpec.attributes` wrote."""
-    given = {
+    """Rebuild the spec of a stored array. `attributes` are those written by `ArraySpec.attributes`."""
+    options = {
         field: attributes[field] for field in ("units", "scale_factor", "add_offset", "codec") if field in attributes
     }
     fill, columns = attributes.get("_FillValue"), tuple(attributes.get("columns", ()))
-    return ArraySpec(name, dtype, shape[1:], chunk_rows, dims, fill_value=fill, columns=columns, **given)
+    return ArraySpec(name, dtype, shape[1:], chunk_rows, dims, fill_value=fill, columns=columns, **options)
 
 
 def chunk_shape(spec: ArraySpec) -> tuple[int, ...]:
-    """The shape of a chunk: `chunk_rows` whole rows, or fewer if these exceed 16 MB.
+    """Return the chunk shape: `chunk_rows` whole rows, or fewer if they would exceed 16 MB.
 
-    If one row exceeds 16 MB, it is split into parts of nearly equal size, along the axis `y`, or along the longest axis
-    if there is no `y`.
+    A row larger than 16 MB is split into nearly equal parts along the axis `y`, or along the longest axis if there is
+    no `y`.
     """
     row_bytes = prod(spec.row_shape) * np.dtype(spec.dtype).itemsize
     if row_bytes <= CHUNK_BYTES:
@@ -124,11 +131,11 @@ def chunk_shape(spec: ArraySpec) -> tuple[int, ...]:
 
 @dataclass
 class ValueStatistics:
-    """Statistics of the values that were written to an array.
+    """Running statistics of the values written to an array.
 
-    clipped     number of values outside the range of the stored type; they were stored as its nearest value
+    clipped     number of values that were clipped to the range of the stored dtype
     non_finite  number of NaN and infinite values; a scaled array stores them as `fill_value`
-    low, high   the least and the greatest finite physical value; None if there is none
+    low, high   minimum and maximum finite physical value; None if there is none
     """
 
     clipped: int = 0
@@ -137,76 +144,76 @@ class ValueStatistics:
     high: float | None = None
 
     def content(self) -> dict[str, Any]:
-        """The statistics as JSON."""
+        """Return the statistics as a JSON-serialisable dict."""
         return {"clipped": self.clipped, "non_finite": self.non_finite, "min": self.low, "max": self.high}
 
     def update(self, spec: ArraySpec, stored: Array) -> None:
-        """Add stored values to `low` and `high`, and non-finite floats to `non_finite`."""
-        empty = spec.fill_value is not None and stored.size and stored.min() <= spec.fill_value
-        values = stored[stored != spec.fill_value] if empty else stored
+        """Update `low`, `high` and, for float arrays, `non_finite` with a block of stored values."""
+        may_have_fill = spec.fill_value is not None and stored.size and stored.min() <= spec.fill_value
+        values = stored[stored != spec.fill_value] if may_have_fill else stored
         if values.dtype.kind == "f":
             finite = np.isfinite(values)
             self.non_finite += values.size - int(np.count_nonzero(finite))
             values = values[finite]
         if values.size:
-            ends = [_physical_number(spec, values.min()), _physical_number(spec, values.max())]
-            self.low = min(ends if self.low is None else [self.low, *ends])
-            self.high = max(ends if self.high is None else [self.high, *ends])
+            extremes = [_to_physical_scalar(spec, values.min()), _to_physical_scalar(spec, values.max())]
+            self.low = min(extremes if self.low is None else [self.low, *extremes])
+            self.high = max(extremes if self.high is None else [self.high, *extremes])
 
 
-def _physical_number(spec: ArraySpec, stored: Any) -> float:
+def _to_physical_scalar(spec: ArraySpec, stored: Any) -> float:
     number = stored.item()
     return number if spec.scale_factor is None else number * spec.scale_factor + spec.add_offset  # type: ignore[no-any-return]
 
 
 def as_stored(spec: ArraySpec, rows: Array, statistics: ValueStatistics) -> Array:
-    """Rows (n, *row_shape) as they are stored: in C order, of the stored type.
+    """Convert rows (n, *row_shape) to a C-contiguous array of the stored dtype, and update `statistics`.
 
-    For a scaled array, float rows are physical values. They are clipped to the range of the stored type without
-    `fill_value`, and rounded to the nearest step. Rows of the stored type stay as they are. `statistics` is updated.
+    For a scaled array, float rows are physical values: they are rounded to the nearest step and clipped to the range of
+    the stored dtype, excluding `fill_value`. Rows that already have the stored dtype are not changed.
 
-    Raises StoreError for another shape, for a type that would lose values, and for NaN without a `fill_value`.
+    Raises StoreError for a wrong shape, a lossy cast, or NaN without a `fill_value`.
     """
     if rows.shape[1:] != spec.row_shape or rows.ndim != 1 + len(spec.row_shape):
-        raise StoreError(f"array {spec.name!r}: rows of shape {rows.shape} given, (n, *{spec.row_shape}) expected")
+        raise StoreError(f"array {spec.name!r}: expected rows of shape (n, *{spec.row_shape}), got {rows.shape}")
     dtype = np.dtype(spec.dtype)
     if rows.dtype == dtype:
         stored = rows
     elif spec.scale_factor is not None and rows.dtype.kind == "f":
-        stored = _quantised(spec, rows, statistics)
+        stored = _quantise(spec, rows, statistics)
     else:
         stored = _cast(spec, rows, dtype)
     statistics.update(spec, stored)
     return np.ascontiguousarray(stored, dtype.newbyteorder("<"))
 
 
-def _quantised(spec: ArraySpec, rows: Array, statistics: ValueStatistics) -> Array:
-    """The nearest steps. They are computed in float64, so the error is at most half a step for every scale.
+def _quantise(spec: ArraySpec, rows: Array, statistics: ValueStatistics) -> Array:
+    """Round to the nearest step. Computing in float64 keeps the error within half a step at any scale.
 
-    Values are clipped before the cast, which would wrap around: 600 px would become -424 px. A clipped value must not
-    become the fill value.
+    Values are clipped before the cast, which would otherwise wrap around (600 px would become -424 px). Clipping never
+    produces the fill value.
     """
     assert spec.scale_factor is not None
     limits = np.iinfo(spec.dtype)
     low, high = limits.min + (spec.fill_value == limits.min), limits.max - (spec.fill_value == limits.max)
     if rows.size and spec.add_offset == 0 and math.frexp(spec.scale_factor)[0] == 0.5:
-        # Dividing by a power of two is exact in any precision. Most flow is like that, and has no holes.
-        with np.errstate(all="ignore"):  # what does not fit into the precision of the rows goes the long way
-            plain = np.rint(rows / rows.dtype.type(spec.scale_factor))
-        if low <= plain.min() and plain.max() <= high:  # False for NaN
-            return np.asarray(plain.astype(spec.dtype))
+        # Fast path: division by a power of two is exact at any precision. It covers most flow, which has no NaN.
+        with np.errstate(all="ignore"):  # values that overflow the input dtype fall through to the slow path
+            rounded = np.rint(rows / rows.dtype.type(spec.scale_factor))
+        if low <= rounded.min() and rounded.max() <= high:  # False for NaN
+            return np.asarray(rounded.astype(spec.dtype))
     steps = np.rint((rows.astype(np.float64) - spec.add_offset) / spec.scale_factor)
-    holes = ~np.isfinite(steps)
-    if holes.any():
+    non_finite = ~np.isfinite(steps)
+    if non_finite.any():
         if spec.fill_value is None:
-            raise StoreError(f"array {spec.name!r}: NaN or infinity given, and no fill_value to store it as")
-        statistics.non_finite += int(np.count_nonzero(holes))
-        steps[holes] = 0
+            raise StoreError(f"array {spec.name!r}: cannot store NaN or infinity without a fill_value")
+        statistics.non_finite += int(np.count_nonzero(non_finite))
+        steps[non_finite] = 0
     outside = (steps < low) | (steps > high)
     statistics.clipped += int(np.count_nonzero(outside))
     stored = np.clip(steps, low, high).astype(spec.dtype)
-    if holes.any():
-        stored[holes] = spec.fill_value
+    if non_finite.any():
+        stored[non_finite] = spec.fill_value
     return stored
 
 
@@ -216,19 +223,22 @@ def _cast(spec: ArraySpec, rows: Array, dtype: np.dtype[Any]) -> Array:
         if rows.size and (int(rows.min()) < limits.min or int(rows.max()) > limits.max):
             raise StoreError(f"array {spec.name!r}: values from {rows.min()} to {rows.max()} do not fit in {dtype}")
     elif not np.can_cast(rows.dtype, dtype, "same_kind"):
-        raise StoreError(f"array {spec.name!r}: {rows.dtype} given, {dtype} expected; convert it where it is made")
-    with np.errstate(over="ignore"):  # floats that become infinite are counted
+        raise StoreError(f"array {spec.name!r}: expected {dtype}, got {rows.dtype}; cast the rows before writing")
+    with np.errstate(over="ignore"):  # floats that overflow are counted in `non_finite`
         return rows.astype(dtype)
 
 
 def as_physical(spec: ArraySpec, stored: Array) -> Array:
-    """Stored values as physical values: float32, NaN for the fill value. Arrays without scale stay as they are."""
+    """Convert stored values to float32 physical values, with NaN for the fill value.
+
+    Unscaled arrays are returned unchanged.
+    """
     if spec.scale_factor is None:
         return stored
     values = np.multiply(stored, np.float32(spec.scale_factor), dtype=np.float32)
     if spec.add_offset:
         values += np.float32(spec.add_offset)
-    # The fill value is the least or the greatest of its type. To look for these is faster than to compare all values.
+    # The fill value is an extreme of its dtype, and a min/max test is faster than comparing every value.
     if spec.fill_value is not None and np.size(stored) and spec.fill_value in (np.min(stored), np.max(stored)):
         values = np.where(np.asarray(stored) == spec.fill_value, np.float32(np.nan), values)
     return np.asarray(values)

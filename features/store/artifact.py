@@ -1,12 +1,13 @@
-"""Artifacts: arrays with metadata in one file. Written once, row by row. Read lazily, by any number of processes.
+"""Artifacts: arrays and metadata in one file, written once row by row and read lazily by any number of processes.
 
-writer = open_writer(file, "zarr", key, "flow", header)
-writer.add(ArraySpec("flow", "int16", (2, h, w), scale_factor=1 / 64, fill_value=-32768))
-writer.append("flow", rows)
-writer.close()
+Example:
+    writer = open_writer(file, "zarr", key, "flow", header)
+    writer.add(ArraySpec("flow", "int16", (2, h, w), scale_factor=1 / 64, fill_value=-32768))
+    writer.append("flow", rows)
+    writer.close()
 
-with read_artifact(path) as artifact:
-    window = artifact["flow"][10:15]
+    with read_artifact(path) as artifact:
+        window = artifact["flow"][10:15]
 """
 
 import json
@@ -41,90 +42,113 @@ __all__ = ["Artifact", "ArtifactWriter", "LazyArray", "open_writer", "read_artif
 FORMAT_VERSION = 1
 
 
-class _NewArray:
-    """An array while it is written: its leaves, its statistics, and the rows that do not fill a chunk yet."""
+class _ArrayBuffer:
+    """The write state of one array: its block hashes, its statistics, and the rows of the incomplete chunk."""
 
     def __init__(self, spec: ArraySpec) -> None:
         self.spec = spec
         self.statistics = ValueStatistics()
         self.leaves = LeafHasher(spec)
         self._chunk_rows = chunk_shape(spec)[0]
-        self._held: list[Array] = []
-        self._held_rows = 0
+        self._pending: list[Array] = []
+        self._pending_rows = 0
         self._written = 0
 
     def append(self, rows: Array, out: "FormatWriter") -> None:
-        """Take rows, and write those that fill a chunk."""
+        """Buffer rows and write every chunk that they complete."""
         stored = as_stored(self.spec, rows, self.statistics)
         self.leaves.update(stored)
         while len(stored):
-            part = stored[: self._chunk_rows - self._held_rows]
+            part = stored[: self._chunk_rows - self._pending_rows]
             stored = stored[len(part) :]
-            # Rows that wait are copied: the caller may change its array.
-            self._held.append(part if len(part) == self._chunk_rows else part.copy())
-            self._held_rows += len(part)
-            if self._held_rows == self._chunk_rows:
+            # Copy buffered rows, because the caller may reuse its array.
+            self._pending.append(part if len(part) == self._chunk_rows else part.copy())
+            self._pending_rows += len(part)
+            if self._pending_rows == self._chunk_rows:
                 self.flush(out)
 
     def flush(self, out: "FormatWriter") -> None:
-        """Write the rows that wait."""
-        if self._held_rows:
-            rows = self._held[0] if len(self._held) == 1 else np.concatenate(self._held)
+        """Write the buffered rows."""
+        if self._pending_rows:
+            rows = self._pending[0] if len(self._pending) == 1 else np.concatenate(self._pending)
             out.write(self.spec.name, self._written, rows)
-            self._written += self._held_rows
-            self._held, self._held_rows = [], 0
+            self._written += self._pending_rows
+            self._pending, self._pending_rows = [], 0
 
 
 class ArtifactWriter:
-    """Writes a new artifact row by row. Holds at most one chunk of each array in memory. Made by `Store.create`.
+    """A row-by-row writer of a new artifact, returned by `Store.create`.
 
-    spent  seconds that its methods have taken
+    It buffers at most one chunk per array.
+
+    Attributes:
+        key: Key of the artifact.
+        kind: Kind of the artifact, such as "flow".
+        spent: Seconds spent in `append` and `close`.
     """
 
     def __init__(self, out: "FormatWriter", key: str, kind: str, header: Mapping[str, Any]) -> None:
         self.key, self.kind, self.spent = key, kind, 0.0
         self._out = out
         self._header = dict(header)
-        self._arrays: dict[str, _NewArray] = {}
+        self._arrays: dict[str, _ArrayBuffer] = {}
         self._facts: dict[str, Any] = {}
 
     def add(self, spec: ArraySpec) -> None:
-        """Begin an array. Rows of several arrays may come in any order.
+        """Declare an array. Rows of different arrays may then be appended in any order.
 
-        Raises StoreError if there is an array of this name.
+        Args:
+            spec: Name, dtype and layout of the array.
+
+        Raises:
+            StoreError: An array of this name already exists.
         """
         if spec.name in self._arrays:
             raise StoreError(f"array {spec.name!r} was added twice to one {self.kind}")
-        self._arrays[spec.name] = _NewArray(spec)
+        self._arrays[spec.name] = _ArrayBuffer(spec)
         self._out.add(spec)
 
     def append(self, name: str, rows: Array) -> None:
-        """Append rows (n, *row_shape) to an array; n may be 0.
+        """Append rows to an array.
 
-        For a scaled array, float rows are physical values: they are clipped, and rounded to the nearest step. Rows of
-        the stored type are stored unchanged. Raises StoreError for another shape or type.
+        Args:
+            name: Name of an array declared with `add`.
+            rows: Array of shape (n, *row_shape); n may be 0. For a scaled array, float rows are physical values, which
+                are rounded to the nearest step and clipped. Rows of the stored dtype are written unchanged.
+
+        Raises:
+            StoreError: The array was not declared, the shape or dtype does not match, or a scaled array without a
+                `fill_value` is given NaN or infinity.
         """
         if name not in self._arrays:
-            raise StoreError(f"array {name!r} was not added; there are: {', '.join(self._arrays) or 'none'}")
+            raise StoreError(f"array {name!r} was not added; available: {', '.join(self._arrays) or 'none'}")
         start = time.perf_counter()
         self._arrays[name].append(np.asarray(rows), self._out)
         self.spent += time.perf_counter() - start
 
     def note(self, **facts: Any) -> None:
-        """Add facts to `statistics` in the metadata. Numpy numbers and arrays become JSON numbers and lists.
+        """Add entries to `statistics` in the metadata.
 
-        Raises StoreError for what JSON cannot hold, such as NaN.
+        Args:
+            **facts: JSON-serialisable values. NumPy scalars and arrays are converted to numbers and lists.
+
+        Raises:
+            StoreError: A value is not valid JSON (such as NaN), or the reserved name "arrays" is used.
         """
         if "arrays" in facts:
-            raise StoreError("the fact 'arrays' is the store's own; choose another name")
+            raise StoreError("the statistic name 'arrays' is reserved by the store; choose another name")
         try:
-            text = json.dumps(facts, default=_plain, allow_nan=False)
+            text = json.dumps(facts, default=_numpy_to_json, allow_nan=False)
         except (TypeError, ValueError) as error:
-            raise StoreError(f"the facts {', '.join(facts)} cannot be kept as JSON ({error})") from error
+            raise StoreError(f"cannot store the statistics {', '.join(facts)} as JSON ({error})") from error
         self._facts |= json.loads(text)
 
     def close(self, **late: Any) -> None:
-        """Write the remaining rows, then the metadata, then the seal. `late` is metadata known only now (`seconds`)."""
+        """Write the remaining rows, the metadata and the seal. `Store.create` calls this.
+
+        Args:
+            **late: Metadata that is only known at the end, such as `seconds`.
+        """
         start = time.perf_counter()
         for array in self._arrays.values():
             array.flush(self._out)
@@ -144,10 +168,10 @@ class ArtifactWriter:
         self.spent += time.perf_counter() - start
 
 
-def _plain(value: Any) -> Any:
+def _numpy_to_json(value: Any) -> Any:
     if isinstance(value, np.ndarray | np.generic):
         return value.tolist()
-    raise TypeError(f"{type(value).__name__} is not JSON")
+    raise TypeError(f"{type(value).__name__} is not JSON-serialisable")
 
 
 def open_writer(
@@ -158,11 +182,11 @@ def open_writer(
     header: Mapping[str, Any],
     threads: int = 1,
 ) -> ArtifactWriter:
-    """A writer into a new, empty, open file. For `hdf5` the file must also support reading and seeking.
+    """Create an artifact writer on an open, empty file. For `hdf5`, the file must also be readable and seekable.
 
-    `format` is `zarr` or `hdf5`. `header` is the metadata known at the start: recipe, recipe_digest, inputs, names,
-    software, device. `threads` compress the chunks of `zarr`. The writer does not close the file: the caller syncs,
-    closes and names it.
+    `format` is `zarr` or `hdf5`. `header` is the metadata known up front: recipe, recipe_digest, inputs, names,
+    software, device. `threads` is the number of compression threads (Zarr only). The caller must sync, close and name
+    the file.
     """
     if format == "zarr":
         from features.store.zarr_zip import ZarrWriter
@@ -172,11 +196,11 @@ def open_writer(
         from features.store.hdf5 import Hdf5Writer
 
         return ArtifactWriter(Hdf5Writer(file), key, kind, header)
-    raise StoreError(f"format {format!r} is not known; there are: {', '.join(SUFFIXES)}")
+    raise StoreError(f"unknown format {format!r}; available: {', '.join(SUFFIXES)}")
 
 
 def _open_reader(address: str | Path) -> "FormatReader":
-    """The reader for the format that the file's name says."""
+    """Open the reader that matches the file's suffix."""
     name = str(address)
     if name.endswith(SUFFIXES["zarr"]):
         from features.store.zarr_zip import ZarrReader
@@ -186,14 +210,21 @@ def _open_reader(address: str | Path) -> "FormatReader":
         from features.store.hdf5 import Hdf5Reader
 
         return Hdf5Reader(address)
-    raise StoreError(f"{name} is no artifact; their names end in {' or '.join(SUFFIXES.values())}")
+    raise StoreError(f"{name} is not an artifact; expected a name that ends in {' or '.join(SUFFIXES.values())}")
 
 
 class Artifact:
-    """An artifact to read from, for use in a `with` block.
+    """The arrays and metadata stored under one key, such as the optical flow of one video.
 
-    Each process opens the file for itself, at first use; this also holds for forks. An artifact pickles as its address.
-    Opening raises Damaged if the file is not what was committed, and OSError if it does not exist.
+    Get one from `Library.read` or `features.compute`, and use it as a context manager. `artifact[name]` returns a
+    `LazyArray`.
+
+    Each process, including a forked one, opens the file on first use, and an artifact is pickled as its path or URL. It
+    can therefore be passed to data loader workers. Opening the file raises `Damaged` if it is corrupt, `Newer` if it
+    needs a newer version of this package, and `OSError` if it does not exist.
+
+    Attributes:
+        address: Path or fsspec URL of the file.
     """
 
     def __init__(self, address: str | Path) -> None:
@@ -215,15 +246,19 @@ class Artifact:
         self.close()
 
     def close(self) -> None:
-        """Close the file. Arrays that are read from it afterwards raise StoreError."""
+        """Close the file. Reading from the artifact afterwards raises `StoreError`."""
         self._closed = True
         self._close_reader()
 
     @property
     def reader(self) -> "FormatReader":
-        """The reader of the file's format, opened by this process."""
+        """The low-level Zarr or HDF5 reader, opened once per process.
+
+        Raises:
+            StoreError: The artifact has been closed.
+        """
         if self._closed:
-            raise StoreError(f"{self.address} was closed; read from it inside its with block")
+            raise StoreError(f"{self.address} is closed; read from it inside the with block")
         if self._reader is None or self._pid != os.getpid():
             self._close_reader()
             with self.naming_damage():
@@ -233,7 +268,14 @@ class Artifact:
 
     @contextmanager
     def naming_damage(self) -> Iterator[None]:
-        """If the block raises Damaged, add kind and key of this artifact to the error."""
+        """Return a context manager that sets this artifact's `kind` and `key` on any `Damaged` error.
+
+        Yields:
+            None.
+
+        Raises:
+            Damaged: Re-raised from the block.
+        """
         try:
             yield
         except Damaged as error:
@@ -242,7 +284,7 @@ class Artifact:
 
     @property
     def meta(self) -> dict[str, Any]:
-        """The metadata: key, kind, recipe, inputs, names, software, statistics, leaves, digest."""
+        """The metadata, including key, kind, recipe, inputs, names, software, statistics, leaves and digest."""
         return self.reader.metadata
 
     @property
@@ -252,35 +294,69 @@ class Artifact:
 
     @property
     def kind(self) -> str:
-        """The kind, e.g. `flow`."""
+        """The kind of artifact, such as "flow" or "scores"."""
         return str(self.meta["kind"])
 
     @property
     def untrained(self) -> bool:
-        """True if a network with random weights made it. Its numbers then mean nothing."""
+        """Whether a randomly initialised network produced the artifact. If so, its values are meaningless."""
         return bool(self.meta["statistics"].get("untrained"))
 
     @property
     def names(self) -> tuple[str, ...]:
-        """The names of the arrays, in the order in which they were added."""
+        """The array names, in the order in which they were written."""
         return tuple(self.meta["leaves"])
 
     def __getitem__(self, name: str) -> LazyArray:
-        """An array in physical units: float32 with NaN if it is scaled, else as stored."""
+        """Open an array in physical units.
+
+        Args:
+            name: Array name, one of `names`.
+
+        Returns:
+            A lazy array. A scaled array reads as float32 with NaN for missing values; any other keeps its stored dtype.
+
+        Raises:
+            KeyError: There is no array of this name.
+        """
         return self._lazy(name, raw=False)
 
     def raw(self, name: str) -> LazyArray:
-        """An array as stored, without scale."""
+        """Open an array as stored, without applying its scale, offset or fill value.
+
+        Args:
+            name: Array name, one of `names`.
+
+        Returns:
+            A lazy array of the stored dtype.
+
+        Raises:
+            KeyError: There is no array of this name.
+        """
         return self._lazy(name, raw=True)
 
     def table(self, name: str) -> Table:
-        """A ragged table, read into memory."""
+        """Read a ragged table, such as the boxes of all frames, into memory.
+
+        Args:
+            name: Name of the array that holds the rows, such as "boxes".
+
+        Returns:
+            The rows, with their column names and frame offsets.
+
+        Raises:
+            KeyError: There is no array of this name, or the artifact has no `frame_offsets`.
+            Damaged: The file is corrupt.
+        """
         return Table(self[name][:], self[name].columns, self["frame_offsets"][:])
 
     def zarr(self) -> "Group":
-        """All arrays in physical units as a read-only `zarr.Group`, which dask and xarray take.
+        """Expose all arrays, in physical units, as a Zarr group for use with dask or xarray.
 
-        Each chunk is read when it is needed, inside the `with` block.
+        Chunks are read on demand, so use the group before the artifact is closed.
+
+        Returns:
+            A read-only `zarr.Group` whose attributes are the artifact's metadata.
         """
         from features.store.zarr_group import as_group
 
@@ -288,7 +364,7 @@ class Artifact:
 
     def _lazy(self, name: str, raw: bool) -> LazyArray:
         if name not in self.names:
-            raise KeyError(f"{self.kind} has no array {name!r}; there are: {', '.join(self.names)}")
+            raise KeyError(f"{self.kind} has no array {name!r}; available: {', '.join(self.names)}")
         return LazyArray(self, name, raw)
 
     def _close_reader(self) -> None:
@@ -297,23 +373,27 @@ class Artifact:
             reader.close()
 
     def _check(self, meta: Mapping[str, Any]) -> None:
-        """Refuse a file of a later format, and one that holds another artifact than its name says."""
-        version, found = meta.get("format_version"), (str(meta.get("key")), str(meta.get("kind")))
+        """Reject a file that has a newer format version, or whose key and kind do not match its name."""
+        version, identity = meta.get("format_version"), (str(meta.get("key")), str(meta.get("kind")))
         if isinstance(version, int) and version > FORMAT_VERSION:
             self._close_reader()
-            raise Newer(f"{self.address} has format version {version}, {FORMAT_VERSION} is known; update vad-features")
-        if parse_name(self.address) not in (None, found):
+            raise Newer(
+                f"{self.address} has format version {version}, but only {FORMAT_VERSION} is supported; "
+                "update vad-features"
+            )
+        if parse_name(self.address) not in (None, identity):
             self._close_reader()
             raise Damaged(
-                f"{self.address} holds {found[1]} {found[0][:12]}, not what its name says; see features verify"
+                f"{self.address} contains {identity[1]} {identity[0][:12]}, which does not match its name; "
+                "run features verify"
             )
 
 
 def read_artifact(address: str | Path) -> Artifact:
-    """The artifact at a path or an fsspec address. Its name says its format.
+    """Open the artifact at a path or fsspec URL. The suffix determines the format.
 
-    Raises Damaged if the file is not what was committed, and OSError if it does not exist.
+    Raises Damaged if the file is corrupt, and OSError if it does not exist.
     """
     artifact = Artifact(address)
-    artifact.reader  # noqa: B018  opens the file, so that errors show now
+    artifact.reader  # noqa: B018  open now, so that errors surface here
     return artifact

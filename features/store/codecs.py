@@ -1,4 +1,4 @@
-"""Compression of chunks in the zarr form, by the codec names of zarr v3."""
+"""Chunk compression for the Zarr format, using Zarr v3 codec names."""
 
 from collections.abc import Callable, Mapping, Sequence
 from functools import cache, reduce
@@ -18,7 +18,7 @@ _BytesToBytes = Callable[[Any], Any]
 
 
 def codecs_for(spec: ArraySpec) -> list[dict[str, Any]]:
-    """The `codecs` for an array's zarr.json. docs/numbers.md has measurements."""
+    """Return the `codecs` entry of an array's zarr.json. See docs/numbers.md for benchmarks."""
     itemsize = np.dtype(spec.dtype).itemsize
     fixed_point = spec.scale_factor is not None and itemsize > 1
     if spec.codec == "pcodec" or (spec.codec == "default" and fixed_point):
@@ -31,7 +31,7 @@ def codecs_for(spec: ArraySpec) -> list[dict[str, Any]]:
 
 
 def encoder(codecs: Codecs) -> Encode:
-    """A function that turns a chunk (little-endian, C order) into bytes. Equal values always give equal bytes."""
+    """Return a deterministic function that compresses a chunk (little-endian, C order) to bytes."""
     last = codecs[-1]
     settings = last.get("configuration", {})
     if last["name"] == PCODEC:
@@ -41,56 +41,56 @@ def encoder(codecs: Codecs) -> Encode:
         zstd = _numcodecs("zstd").Zstd(level=settings["level"], checksum=settings["checksum"])
         return lambda chunk: bytes(zstd.encode(chunk))
     blosc = _blosc()
-    packer = blosc.Blosc(cname=settings["cname"], clevel=settings["clevel"], shuffle=blosc.SHUFFLE)
-    return lambda chunk: bytes(packer.encode(chunk))
+    compressor = blosc.Blosc(cname=settings["cname"], clevel=settings["clevel"], shuffle=blosc.SHUFFLE)
+    return lambda chunk: bytes(compressor.encode(chunk))
 
 
 def decoder(codecs: Codecs, array: str, dtype: str, shape: tuple[int, ...]) -> Decode:
-    """A function that turns the bytes of a chunk into values of the given type and shape.
+    """Return a function that decompresses a chunk to an array of the given dtype and shape.
 
-    Raises StoreError if the codecs are not known, and PackageMissing if pcodec is not installed. The function raises
-    Damaged if the bytes are not a chunk.
+    Raises StoreError for unsupported codecs, and PackageMissing if pcodec is not installed. The returned function
+    raises Damaged if the bytes are not a valid chunk.
     """
-    unpack = _unpacker(codecs, array, np.dtype(dtype).newbyteorder("<"))
+    unpack = _decompressor(codecs, array, np.dtype(dtype).newbyteorder("<"))
 
     def decode(data: bytes) -> Array:
         try:
             values = unpack(data)
-        except Exception as error:  # codecs raise many kinds of errors
-            raise Damaged(f"a chunk of {array!r} does not decode ({error})") from error
+        except Exception as error:  # codecs raise many exception types
+            raise Damaged(f"cannot decode a chunk of {array!r} ({error})") from error
         if values.size != prod(shape) or values.dtype != np.dtype(dtype):
-            raise Damaged(f"a chunk of {array!r} holds {values.size} x {values.dtype}, {shape} x {dtype} expected")
+            raise Damaged(f"a chunk of {array!r} has {values.size} x {values.dtype}, expected {shape} x {dtype}")
         return values.reshape(shape)
 
     return decode
 
 
-def _unpacker(codecs: Codecs, array: str, dtype: np.dtype[Any]) -> Decode:
+def _decompressor(codecs: Codecs, array: str, dtype: np.dtype[Any]) -> Decode:
     names = [codec["name"] for codec in codecs]
     if names == [PCODEC]:
         pcodec = _numcodecs("pcodec").PCodec()
         return lambda data: np.asarray(pcodec.decode(data))
     if names[:1] == ["bytes"] and codecs[0].get("configuration", {}).get("endian", "little") == "little":
-        steps = [_step(codec, array) for codec in reversed(codecs[1:])]
-        return lambda data: np.frombuffer(reduce(lambda found, step: step(found), steps, data), dtype)
-    raise _unknown(names[0] if names else "none", array)
+        steps = [_bytes_decoder(codec, array) for codec in reversed(codecs[1:])]
+        return lambda data: np.frombuffer(reduce(lambda buffer, step: step(buffer), steps, data), dtype)
+    raise _unsupported_codec(names[0] if names else "none", array)
 
 
-def _step(codec: Mapping[str, Any], array: str) -> _BytesToBytes:
-    """The function that undoes one codec from bytes to bytes."""
+def _bytes_decoder(codec: Mapping[str, Any], array: str) -> _BytesToBytes:
+    """Return the decode function of a bytes-to-bytes codec."""
     if codec["name"] == "blosc":
         return _blosc().Blosc().decode  # type: ignore[no-any-return]
     if codec["name"] == "zstd":
         return _numcodecs("zstd").Zstd().decode  # type: ignore[no-any-return]
     if codec["name"] == "gzip":
         return _numcodecs("gzip").GZip().decode  # type: ignore[no-any-return]
-    raise _unknown(codec["name"], array)
+    raise _unsupported_codec(codec["name"], array)
 
 
-def _unknown(codec: str, array: str) -> StoreError:
+def _unsupported_codec(codec: str, array: str) -> StoreError:
     package = f"numcodecs ({codec.removeprefix('numcodecs.')})" if codec.startswith("numcodecs.") else "zarr"
     return StoreError(
-        f"array {array!r} is stored with codec {codec!r}, which this reader does not know; read it with the package "
+        f"array {array!r} uses the unsupported codec {codec!r}; read it with the package "
         f"{package}, or update vad-features"
     )
 
@@ -106,6 +106,7 @@ def _numcodecs(module: str) -> Any:
 @cache
 def _blosc() -> Any:
     blosc = _numcodecs("blosc")
-    # Blosc's threads write blocks in the order in which they finish, so bytes would vary. They do not survive a fork.
+    # Blosc's threads write blocks in completion order, which makes the output non-deterministic. They are also not
+    # fork-safe.
     blosc.use_threads = False
     return blosc

@@ -1,8 +1,8 @@
-"""Writes files whole or not at all, and never over one another.
+"""Atomic, durable file creation that never overwrites an existing artifact.
 
-A file is written under a temporary name in its final folder, synced, closed, and then linked to its final name. `link`
-and not `rename`: a rename over an existing file would take that file away from readers on other clients of a network
-file system. If the process dies in between, at most a temporary file is left. `sweep` removes it later.
+A file is written under a temporary name in its final folder, synced, closed, and then hard-linked to its final name.
+`link` is used because a `rename` over an existing file would break readers on other clients of a network file system. A
+crash leaves at most a temporary file, which is cleaned up later.
 """
 
 import errno
@@ -18,19 +18,22 @@ from features.errors import NoSpace, StoreError
 from features.utils.atomic import abandoned, make_folder, share, temporary_name
 
 DAY = 86_400.0
-# Errors of file systems without hard links: FUSE, exFAT, SMB, Lustre across metadata servers.
+# Raised by file systems without hard links: FUSE, exFAT, SMB, and Lustre across metadata servers.
 _NO_LINKS = {errno.EPERM, errno.ENOTSUP, errno.EOPNOTSUPP, errno.ENOSYS, errno.EXDEV, errno.EMLINK}
-# Some network file systems cannot sync folders. Then a power failure may remove the name of a new file. The artifact
-# counts as absent and is computed again.
+# Some network file systems cannot sync directories. A power failure may then lose a new file's name, in which case the
+# artifact is simply recomputed.
 _NO_FOLDER_SYNC = {errno.EINVAL, errno.ENOTSUP, errno.EBADF}
 FULL = {errno.ENOSPC, errno.EDQUOT}
 _READ_ONLY = {errno.EROFS, errno.EACCES, errno.EPERM}
 
 
 class Disk:
-    """All calls by which the store changes a disk, so that tests can let any of them fail. Each raises OSError."""
+    """The system calls through which the store writes, grouped so that tests can inject faults.
 
-    write = staticmethod(os.write)  # may write the beginning only
+    Each raises OSError on failure.
+    """
+
+    write = staticmethod(os.write)  # may be a partial write
     truncate = staticmethod(os.ftruncate)
     sync = staticmethod(os.fsync)
     close = staticmethod(os.close)  # network file systems may report a full disk only here
@@ -40,13 +43,13 @@ class Disk:
     make_folder = staticmethod(make_folder)
 
     def create(self, path: Path) -> int:
-        """Open a new file for writing and reading. Fails if the name exists."""
+        """Create a file for reading and writing, and return its descriptor. Fails if it exists."""
         handle = os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o666)
         share(path)
         return handle
 
     def sync_folder(self, path: Path) -> None:
-        """Wait until the names in a folder are on the disk."""
+        """Flush a folder's entries to disk."""
         handle = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
         try:
             os.fsync(handle)
@@ -58,10 +61,10 @@ class Disk:
 
 
 class File(io.FileIO):
-    """A new file on a Disk. `write` always writes everything.
+    """A new file on a `Disk`, whose writes are never partial.
 
-    `failure` is the first error. It is kept because a library may catch and ignore it. After it, nothing more is
-    written, and `finish` raises it.
+    The first error is kept in `failure`, because a library may swallow it. Later writes are skipped, and `finish`
+    raises it.
     """
 
     def __init__(self, disk: Disk, path: Path) -> None:
@@ -71,19 +74,19 @@ class File(io.FileIO):
         self.written = 0
 
     def write(self, data: Any, /) -> int:
-        """Write all of `data`. Returns its number of bytes."""
+        """Write all of `data` and return its size in bytes."""
         view = memoryview(data).cast("B")
         self._attempt(lambda: self._write_all(view))
         return len(view)
 
     def truncate(self, size: int | None = None, /) -> int:
         """Cut or extend the file to `size` bytes, by default to the current position."""
-        to = self.tell() if size is None else size
-        self._attempt(lambda: self._disk.truncate(self.fileno(), to))
-        return to
+        length = self.tell() if size is None else size
+        self._attempt(lambda: self._disk.truncate(self.fileno(), length))
+        return length
 
     def finish(self) -> None:
-        """Sync and close the file. Raises its first failure."""
+        """Sync and close the file, or raise the first error that occurred."""
         if self.failure is not None:
             raise self.failure
         self._attempt(lambda: self._disk.sync(self.fileno()))
@@ -113,25 +116,27 @@ class File(io.FileIO):
 
 
 def _store_error(error: OSError, path: Path, written: int = 0) -> StoreError:
-    """The StoreError for an OSError. For a full disk, it says how much was written and how much is free."""
+    """Convert an OSError to a StoreError. For a full disk, report the bytes written and the bytes free."""
     if error.errno in FULL:
-        what = "quota used up" if error.errno == errno.EDQUOT else "disk full"
+        cause = "quota exceeded" if error.errno == errno.EDQUOT else "disk full"
         existing = next(parent for parent in path.absolute().parents if parent.exists())
         free = shutil.disk_usage(existing).free
         return NoSpace(
-            f"{what} after {written:,} bytes of {path.name}, {free:,} bytes free in {path.parent}; "
-            "make room (features du shows what is large) or choose another store"
+            f"{cause} after {written:,} bytes of {path.name}, {free:,} bytes free in {path.parent}; "
+            "free up disk space (see features du) or choose another store"
         )
     if error.errno in _READ_ONLY:
-        return StoreError(f"cannot write {path} ({error.strerror}); the store is read-only here, use one of your own")
+        return StoreError(
+            f"cannot write {path} ({error.strerror}); the store is read-only, use one that you can write to"
+        )
     return StoreError(f"cannot write {path} ({error.strerror or error}); check the disk and run again")
 
 
 @contextmanager
 def new_file(disk: Disk, final: Path) -> Iterator[File]:
-    """A file that gets the name `final` when the block ends without an error. If the name exists, that file stays.
+    """Yield a temporary file that is committed as `final` on success. An existing `final` is kept.
 
-    Raises NoSpace or StoreError if the disk fails. If the block raises an error, the file is deleted.
+    The file is deleted if the block raises. Disk errors are raised as NoSpace or StoreError.
     """
     with _temporary(disk, final) as (file, temporary):
         yield file
@@ -141,7 +146,7 @@ def new_file(disk: Disk, final: Path) -> Iterator[File]:
 
 @contextmanager
 def replacing_file(disk: Disk, final: Path) -> Iterator[File]:
-    """Like `new_file`, but if the name exists, that file is replaced. For small files: roots and failures."""
+    """Like `new_file`, but replace an existing `final`. For small files such as manifests and failure records."""
     with _temporary(disk, final) as (file, temporary):
         yield file
         file.finish()
@@ -158,7 +163,7 @@ def _temporary(disk: Disk, final: Path) -> Iterator[tuple[File, Path]]:
     try:
         yield file, temporary
     except BaseException as error:
-        # Errors here would hide the one that matters. `sweep` removes what is left.
+        # Cleanup errors would mask the original one. `sweep` removes any leftovers.
         with suppress(OSError):
             file.close()
         with suppress(OSError):
@@ -175,33 +180,34 @@ def _temporary(disk: Disk, final: Path) -> Iterator[tuple[File, Path]]:
 
 
 def _publish(disk: Disk, temporary: Path, final: Path) -> None:
-    """Give a finished file its final name. If the name exists, keep that file: equal keys mean equal content."""
+    """Link a finished file to its final name. An existing file is kept, since equal keys imply equal content."""
     with as_store_error(final):
         try:
             disk.link(temporary, final)
         except FileExistsError:
-            if final.is_symlink() and not final.exists():  # a link to a file that is gone is no artifact
+            if final.is_symlink() and not final.exists():  # a dangling symlink is not an artifact
                 disk.replace(temporary, final)
         except OSError as error:
-            # A network file system may make the link and lose the answer. Then the file has two names.
+            # A network file system may create the link but lose the reply. The link count reveals this.
             if temporary.stat().st_nlink == 2:
                 return
             if error.errno not in _NO_LINKS:
                 raise
-            # Without links, two writers at the same moment may replace each other's file. Both files are equal.
+            # Without hard links, concurrent writers may replace each other's file. This is safe: the contents are
+            # equal.
             if not final.exists():
                 disk.replace(temporary, final)
 
 
 def delete(path: Path) -> None:
-    """Delete a file, unless it is gone already. Raises StoreError if it cannot be deleted."""
+    """Delete a file if it exists. Raises StoreError on failure."""
     with as_store_error(path), suppress(FileNotFoundError):
         path.unlink()
 
 
 @contextmanager
 def as_store_error(path: Path) -> Iterator[None]:
-    """Raise an OSError of the block as StoreError or NoSpace, with advice. `path` is what could not be written."""
+    """Re-raise an OSError from the block as StoreError or NoSpace. `path` is the file being written."""
     try:
         yield
     except OSError as error:
@@ -209,10 +215,10 @@ def as_store_error(path: Path) -> Iterator[None]:
 
 
 def sweep(disk: Disk, folder: Path, older: float = DAY) -> list[Path]:
-    """Remove the temporary files that killed writers left `older` seconds ago. Returns the removed files."""
+    """Delete temporary files abandoned by killed writers at least `older` seconds ago, and return their paths."""
     removed = []
     for path in abandoned(folder, older):
-        with suppress(OSError):  # its writer, or another sweep, was faster; or only its owner may remove it
+        with suppress(OSError):  # already removed, or owned by another user
             disk.unlink(path)
             removed.append(path)
     return removed

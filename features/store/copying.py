@@ -1,6 +1,6 @@
-"""Copies artifacts from one store to another, with their names.
+"""Copying of artifacts and their manifests between stores.
 
-Only what the target lacks is copied. So if copying is interrupted, the next attempt copies the rest.
+Only artifacts that the target lacks are copied, so an interrupted copy can be resumed.
 """
 
 from collections.abc import Callable, Collection, Iterator, Sequence
@@ -24,13 +24,14 @@ Artifact = tuple[str, str]
 
 @dataclass
 class Copied:
-    """What was done with the wanted artifacts.
+    """The outcome of a copy.
 
-    projects  the folders of the projects whose names were copied
-    there     the number of those that the target had already
-    absent    the number of those that neither store has, because they were not computed yet
-    copied    the number of those that were copied, and `bytes` their size
-    damaged   a line for each file that is damaged in the source, or missing there against its list. It was not copied
+    projects  folders of the projects whose manifests were copied
+    there     number of artifacts that the target already had
+    absent    number of artifacts in neither store, because they have not been computed
+    copied    number of artifacts copied
+    bytes     total size of the copied artifacts
+    damaged   one message per skipped file that is corrupt in the source, or listed there but missing
     """
 
     projects: list[str] = field(default_factory=list)
@@ -42,22 +43,22 @@ class Copied:
 
 
 def created(address: Path | str) -> Store | RemoteStore:
-    """The store in a folder, or behind an fsspec address, to copy into. If there is none, it is made."""
+    """Open the target store at a folder or fsspec URL, creating it if necessary."""
     if not is_remote(address):
         return Store(address, create=True)
-    kind = HubStore if str(address).startswith(HUB) else RemoteStore
-    return kind(str(address), create=True)
+    store_class = HubStore if str(address).startswith(HUB) else RemoteStore
+    return store_class(str(address), create=True)
 
 
 def meant(root: Root, name: str) -> Iterator[Artifact]:
-    """What a root means by a name: a data set, some of its videos, or one kind of artifact of these.
+    """Yield the artifacts that a name selects in a manifest: a dataset, some of its videos, or one kind.
 
-    `plaza` is everything, with models and scores. `plaza/test`, `plaza/flow`, `plaza/test/1/flow` and
-    `plaza/lbrspr/scores` are parts of it.
+    `plaza` selects everything, including models and scores. `plaza/test`, `plaza/flow`, `plaza/test/1/flow` and
+    `plaza/lbrspr/scores` select subsets.
     """
     selection = select(root, [name])
-    for listed in (*selection.features.values(), selection.named):
-        for feature, keys in listed.items():
+    for keys_by_name in (*selection.features.values(), selection.named):
+        for feature, keys in keys_by_name.items():
             yield from ((kind_of(feature), key) for key in keys.values())
 
 
@@ -68,24 +69,24 @@ def copy_named(
     progress: Callable[[Copied], None],
     only_named: bool = False,
 ) -> Copied:
-    """Copy what these names mean in a library into another store. `progress` is called after each artifact.
+    """Copy the artifacts that `names` select in a library to another store, calling `progress` after each.
 
-    With `only_named`, the target does not get the names of other videos, in roots or in the metadata of artifacts.
+    With `only_named`, the names of all other videos are removed from the copied manifests and artifact metadata.
 
-    Raises NotStored if a name means nothing.
+    Raises NotStored if a name matches nothing.
     """
     names = [library.called(name) for name in names]
-    found = [(name, root, dict.fromkeys(meant(root, name))) for name in names for root in library.roots]
+    matches = [(name, root, dict.fromkeys(meant(root, name))) for name in names for root in library.roots]
     for name in names:
-        if not any(keys for known, _, keys in found if known == name):
-            listed = ", ".join(library.datasets()) or "none"
-            raise NotStored(f"{name!r} means nothing in {library.store}; its data sets are: {listed}")
-    roots = {root.name: root for _, root, keys in found if keys}
+        if not any(keys for matched_name, _, keys in matches if matched_name == name):
+            available = ", ".join(library.datasets()) or "none"
+            raise NotStored(f"{name!r} matches nothing in {library.store}; available datasets: {available}")
+    roots = {root.name: root for _, root, keys in matches if keys}
     if only_named:
         roots = {name: _shared_part(root, names, target) for name, root in roots.items()}
     for root in roots.values():
         add_root(target, root)
-    wanted = {artifact: None for _, _, keys in found for artifact in keys}
+    wanted = {artifact: None for _, _, keys in matches for artifact in keys}
     with TemporaryDirectory(prefix="features-") as folder:
         source = library.store
         if only_named and isinstance(source, Store):
@@ -98,15 +99,18 @@ def copy_named(
 
 
 def _shared_part(root: Root, names: Sequence[str], target: Store | RemoteStore) -> Root:
-    """A root with the named videos and those that the target lists already. Results need all videos of a dataset."""
+    """Restrict a manifest to the named videos and those that the target already lists.
+
+    A dataset whose models, scores or evaluations are selected keeps all its videos.
+    """
     selection = select(root, names)
-    listed = target.root(root.name).datasets if root.name in target.root_names() else {}
+    in_target = target.root(root.name).datasets if root.name in target.root_names() else {}
     videos: dict[str, Collection[str]] = {}
-    for dataset, known in root.datasets.items():
+    for dataset, all_videos in root.datasets.items():
         if selection.results_of(dataset) or dataset in names:
-            videos[dataset] = known
-        elif dataset in selection.videos or dataset in listed:
-            videos[dataset] = {*selection.videos.get(dataset, ()), *listed.get(dataset, ())}
+            videos[dataset] = all_videos
+        elif dataset in selection.videos or dataset in in_target:
+            videos[dataset] = {*selection.videos.get(dataset, ()), *in_target.get(dataset, ())}
     return with_videos(root, videos)
 
 
@@ -116,38 +120,38 @@ def copy_all(
     target: Store | RemoteStore,
     progress: Callable[[Copied], None],
 ) -> Copied:
-    """Copy what the target lacks, without names, and count everything. `progress` is called after each artifact."""
+    """Copy the artifacts that the target lacks, without manifests, calling `progress` after each."""
     copied = Copied()
-    known, there = _existing(source, wanted), _existing(target, wanted)
-    copied.there = sum(artifact in there for artifact in wanted)
-    copied.absent = sum(artifact not in there and artifact not in known for artifact in wanted)
+    in_source, in_target = _existing(source, wanted), _existing(target, wanted)
+    copied.there = sum(artifact in in_target for artifact in wanted)
+    copied.absent = sum(artifact not in in_target and artifact not in in_source for artifact in wanted)
     for kind, key in wanted:
-        if (kind, key) in known and (kind, key) not in there:
+        if (kind, key) in in_source and (kind, key) not in in_target:
             _copy(source, kind, key, target, copied)
             progress(copied)
     return copied
 
 
 def add_root(store: Store | RemoteStore, root: Root) -> None:
-    """Write a root of another store. If this store has a newer one of the same config, that one keeps the names."""
-    former = store.root(root.name) if root.name in store.root_names() else root
-    # With equal times the new copy wins: it may name more videos of the same root.
-    newer, older = sorted((root, former), key=lambda each: each.time, reverse=True)
+    """Add a manifest from another store. Of two manifests for the same config, the newer one stays current."""
+    existing = store.root(root.name) if root.name in store.root_names() else root
+    # On a tie the incoming copy wins, since it may list more videos of the same manifest.
+    newer, older = sorted((root, existing), key=lambda each: each.time, reverse=True)
     if newer.recipes != older.recipes:
         store.write_root(older.earlier_name, older)
     store.write_root(root.name, newer)
 
 
 def _existing(store: Store | RemoteStore, wanted: Collection[Artifact]) -> set[Artifact]:
-    """Artifacts that a store has, among them all that are wanted and there. Each folder is listed once."""
-    return {artifact for begin in {key[:2] for _, key in wanted} for artifact in store.matching(begin)}
+    """Return the stored artifacts in the folders that `wanted` maps to. Each folder is listed once."""
+    return {artifact for prefix in {key[:2] for _, key in wanted} for artifact in store.matching(prefix)}
 
 
 def _copy(source: Store | RemoteStore, kind: str, key: str, target: Store | RemoteStore, copied: Copied) -> None:
-    """Copy one artifact, and count it."""
+    """Copy one artifact and record the outcome in `copied`."""
     try:
-        with source.open(kind, key) as artifact:  # refuses a file that holds another artifact than its name says
+        with source.open(kind, key) as artifact:  # rejects a file whose content does not match its name
             copied.bytes += target.take(artifact.address)
             copied.copied += 1
-    except (Damaged, NotStored) as error:  # a set can name a file that did not arrive
+    except (Damaged, NotStored) as error:  # a published store may list a file that was never uploaded
         copied.damaged.append(str(error))

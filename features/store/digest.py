@@ -1,4 +1,4 @@
-"""Digests of recipes and inputs, from which keys are made: sha256 of canonical JSON."""
+"""Artifact keys and the digests they are built from: SHA-256 of canonical JSON."""
 
 import hashlib
 import unicodedata
@@ -10,37 +10,37 @@ import rfc8785
 
 
 def canonical_json(value: Any) -> bytes:
-    """The canonical bytes of a JSON value (RFC 8785). Text is first normalised to NFC, which the RFC does not do."""
-    return rfc8785.dumps(_normalised(value))
+    """Serialise a value as canonical JSON (RFC 8785). Unlike the RFC, first normalise strings to NFC."""
+    return rfc8785.dumps(_normalise(value))
 
 
-def _normalised(value: Any) -> Any:
+def _normalise(value: Any) -> Any:
     if isinstance(value, str):
         return unicodedata.normalize("NFC", value)
     if isinstance(value, dict):
-        return {_normalised(name): _normalised(entry) for name, entry in value.items()}
+        return {_normalise(name): _normalise(entry) for name, entry in value.items()}
     if isinstance(value, list | tuple):
-        return [_normalised(entry) for entry in value]
+        return [_normalise(entry) for entry in value]
     return value
 
 
 def digest(what: str, value: Any) -> str:
-    """sha256 (64 hex digits) of a JSON value. With another `what`, the same value has another digest."""
+    """Return the SHA-256 (64 hex digits) of a JSON value, with `what` as a domain separator."""
     return hashlib.sha256(what.encode() + b"\0" + canonical_json(value)).hexdigest()
 
 
 def artifact_key(recipe_digest: str, inputs: Iterable[str]) -> str:
-    """The key of an artifact: sha256 of its recipe's digest and the sorted digests or keys of its inputs.
+    """Compute an artifact's key: the SHA-256 of its recipe digest and the sorted digests or keys of its inputs.
 
-    All parts are hex digits, so the canonical JSON is written directly. A million keys take a second.
+    All parts are hex strings, so the canonical JSON is formatted directly. A million keys take a second.
     """
-    listed = '","'.join(sorted(inputs))
-    quote = '"' if listed else ""
-    preimage = f'key\0{{"inputs":[{quote}{listed}{quote}],"recipe":"{recipe_digest}"}}'
+    joined = '","'.join(sorted(inputs))
+    quote = '"' if joined else ""
+    preimage = f'key\0{{"inputs":[{quote}{joined}{quote}],"recipe":"{recipe_digest}"}}'
     return hashlib.sha256(preimage.encode()).hexdigest()
 
 
 def file_digest(path: Path) -> str:
-    """sha256 (64 hex digits) of a file's bytes."""
+    """Return the SHA-256 (64 hex digits) of a file."""
     with path.open("rb") as file:
         return hashlib.file_digest(file, "sha256").hexdigest()

@@ -1,8 +1,9 @@
-"""What is known of the videos of a data set. So another project needs no path to the original files.
+"""Per-video metadata kept in the store, so that readers do not need the original dataset.
 
-library = features.open("store")
-for video in library.dataset("plaza").videos:
-    print(video.id, video.split, video.fps, video.labels)
+Example:
+    library = features.open("store")
+    for video in library.dataset("plaza").videos:
+        print(video.id, video.split, video.fps, video.labels)
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -20,13 +21,16 @@ from features.utils.run_lengths import unrolled
 
 @dataclass(frozen=True)
 class VideoFacts:
-    """One video. All numbers are those of the frames that its features were computed from.
+    """The metadata of one video. All values refer to the frames that its features were computed from.
 
-    split          `train` or `test`
-    category       `normal`, or the name of what happens; "" if that is not published
-    frames         number of frames
-    height, width  pixels of a frame
-    time_base      seconds per tick, as (numerator, denominator)
+    Attributes:
+        id: Video ID.
+        split: "train" or "test".
+        category: "normal" or the name of the anomaly; "" if the dataset provides none.
+        frames: Number of frames.
+        height: Frame height in pixels.
+        width: Frame width in pixels.
+        time_base: Seconds per timestamp tick, as (numerator, denominator).
     """
 
     id: str
@@ -41,25 +45,25 @@ class VideoFacts:
 
     @classmethod
     def from_row(cls, name: str, row: Sequence[Any]) -> "VideoFacts":
-        """The facts from a row of a root's file: all of the above but the id."""
+        """Build the metadata of video `name` from its row in a manifest."""
         split, category, frames, height, width, base, ticks, labels = row
         return cls(name, split, category, frames, height, width, (base[0], base[1]), ticks, labels)
 
     @cached_property
     def seconds(self) -> Array:
-        """float64 (frames,), read-only: when each frame is shown."""
+        """The timestamp of each frame in seconds: float64 (frames,), read-only."""
         return _read_only(np.array(unrolled(self._ticks), np.float64) * self.time_base[0] / self.time_base[1])
 
     @property
     def fps(self) -> float:
-        """Mean number of frames per second; 25 for a single frame."""
+        """The mean frame rate; 25 for a single frame."""
         seconds = self.seconds
         span = float(seconds[-1] - seconds[0]) if len(seconds) else 0.0
         return (self.frames - 1) / span if span > 0 else 25.0
 
     @cached_property
     def labels(self) -> Array | None:
-        """int8 (frames,), read-only: 1 abnormal, 0 normal, -1 unknown; None if nothing is published."""
+        """The frame labels (1 anomalous, 0 normal, -1 unknown): int8 (frames,), read-only. None if unlabelled."""
         return None if self._labels is None else _read_only(np.array(unrolled(self._labels), np.int8))
 
 
@@ -69,7 +73,11 @@ def _read_only(values: Array) -> Array:
 
 
 class DatasetFacts(Mapping[str, VideoFacts]):
-    """The videos of a data set by their ids, in its order."""
+    """A mapping from video ID to metadata, in dataset order. An unknown ID raises `NotStored`.
+
+    Attributes:
+        name: Dataset name.
+    """
 
     def __init__(self, name: str, rows: Mapping[str, Sequence[Any]]) -> None:
         self.name, self._rows = name, rows
@@ -79,7 +87,7 @@ class DatasetFacts(Mapping[str, VideoFacts]):
 
     def __getitem__(self, video: str) -> VideoFacts:
         if video not in self._rows:
-            raise NotStored(f"no video {video!r} in {self.name}; it could not be read, or its id is another")
+            raise NotStored(f"no video {video!r} in {self.name}; the ID is wrong or the video could not be read")
         return VideoFacts.from_row(video, self._rows[video])
 
     def __iter__(self) -> Iterator[str]:
@@ -90,17 +98,29 @@ class DatasetFacts(Mapping[str, VideoFacts]):
 
     @cached_property
     def videos(self) -> list[VideoFacts]:
-        """All videos."""
+        """The metadata of all videos."""
         return [self[video] for video in self]
 
     def split(self, name: str) -> list[VideoFacts]:
-        """The videos of one split, `train` or `test`."""
+        """Select the videos of one split.
+
+        Args:
+            name: "train" or "test".
+
+        Returns:
+            The metadata of these videos, in dataset order.
+        """
         return [video for video in self.videos if video.split == name]
 
     def table(self) -> Any:
-        """A pandas table with a row for each video. `abnormal` is the number of abnormal frames, NaN if not known.
+        """Summarise the videos as a table.
 
-        Raises PackageMissing without pandas.
+        Returns:
+            A pandas DataFrame indexed by video ID, with the columns split, category, frames, fps, height, width and
+                abnormal (the number of anomalous frames; NaN if unlabelled).
+
+        Raises:
+            PackageMissing: pandas is not installed.
         """
         try:
             pandas: Any = import_module("pandas")
@@ -109,5 +129,5 @@ class DatasetFacts(Mapping[str, VideoFacts]):
         columns = ("split", "category", "frames", "fps", "height", "width")
         rows = [[getattr(video, name) for name in columns] for video in self.videos]
         table = pandas.DataFrame(rows, index=pandas.Index(list(self), name="video"), columns=list(columns))
-        known = [video.labels for video in self.videos]
-        return table.assign(abnormal=[np.nan if row is None else int((row == 1).sum()) for row in known])
+        labels = [video.labels for video in self.videos]
+        return table.assign(abnormal=[np.nan if row is None else int((row == 1).sum()) for row in labels])

@@ -1,7 +1,7 @@
-"""The HDF5 form (`.h5`): the same arrays and metadata as in the zarr form. Every h5py can read it without plugins.
+"""The HDF5 format (`.h5`): the same arrays and metadata as the Zarr format, readable by h5py without plugins.
 
-The metadata is the data set `metadata.json`, because an attribute holds at most 64 kB. The root also has the attributes
-`key`, `kind` and `format_version`. The seal is in the user block.
+The metadata is stored in the dataset `metadata.json`, because attributes are limited to 64 kB. The root group also has
+the attributes `key`, `kind` and `format_version`. The seal is in the user block.
 """
 
 import io
@@ -25,41 +25,41 @@ from features.store.ranges import RangesFile, is_remote, open_ranges
 
 
 def h5py() -> Any:
-    """The package. Raises PackageMissing if it is not installed."""
+    """Import and return h5py. Raises PackageMissing if it is not installed."""
     try:
         import h5py
     except ImportError as error:
-        raise PackageMissing(f"files in HDF5 need h5py ({error}); pip install h5py") from error
+        raise PackageMissing(f"HDF5 files need h5py ({error}); pip install h5py") from error
     return h5py
 
 
 def opened(path: Path | str, mode: str = "r") -> Any:
-    """An HDF5 file on a disk, to read (`r`) or new (`w`).
+    """Open a local HDF5 file for reading (`r`) or writing (`w`), without file locking.
 
-    HDF5 would lock it, and many network file systems have no locks. Nobody writes a file that others read: each gets
-    its name when it is complete.
+    Many network file systems do not support locks. None are needed, because a file only gets its final name once it is
+    complete.
     """
     return h5py().File(path, mode, locking=False)
 
 
 METADATA = "metadata.json"
-# Filters are chosen by trying them on the first rows: on so many chunks, or so many bytes.
+# Filters are chosen by a trial on the first rows, up to this many chunks or bytes.
 _TRIAL_CHUNKS, _TRIAL_BYTES = 8, 16 * 2**20
 # HDF5's message for a failed system call.
-_SYSTEM = re.compile(r"errno = (\d+), error message = '([^']*)'")
+_SYSTEM_ERROR = re.compile(r"errno = (\d+), error message = '([^']*)'")
 _GZIP = {"compression": "gzip", "compression_opts": 4}
-# HDF5 reads its tables in pieces of some bytes. So much is asked of a server at once.
-_AHEAD = 65_536
+# Read-ahead for remote files, in bytes: HDF5 reads its index structures a few bytes at a time.
+_READ_AHEAD = 65_536
 
 Region = tuple[slice, ...]
 Block = tuple[int, Array]
 
 
 class _SafeFile(io.RawIOBase):
-    """The file through which HDF5 writes. It never raises errors inside HDF5, but keeps the first one in `failure`.
+    """A file wrapper for HDF5 that never raises, but records the first error in `failure`.
 
-    An error inside HDF5's callbacks leaves it with a file that it can neither write nor close. Then the process ends in
-    a segmentation fault, perhaps only when it exits. After a failure, writes do nothing and reads return zeros.
+    An exception in one of its callbacks leaves HDF5 with a file that it can neither write nor close, and the process
+    eventually segfaults, possibly at exit. After a failure, writes are ignored and reads return zeros.
     """
 
     def __init__(self, file: Any) -> None:
@@ -70,7 +70,7 @@ class _SafeFile(io.RawIOBase):
         self.failure: BaseException | None = None
 
     def check(self) -> None:
-        """Raise the first failure, if there is one."""
+        """Raise the recorded error, if any."""
         if self.failure is not None:
             raise self.failure
 
@@ -80,11 +80,11 @@ class _SafeFile(io.RawIOBase):
         return self._position
 
     def tell(self) -> int:
-        """The position."""
+        """Return the current position."""
         return self._position
 
     def readinto(self, buffer: Any, /) -> int:
-        """Fill the whole buffer, with zeros after the end of the file."""
+        """Fill the whole buffer, padding with zeros beyond the end of the file."""
         view = memoryview(buffer).cast("B")
         data = self._attempt(lambda: self._read(len(view)))
         view[:] = bytes(data or b"").ljust(len(view), b"\0")
@@ -100,7 +100,7 @@ class _SafeFile(io.RawIOBase):
         return len(view)
 
     def truncate(self, size: int | None = None, /) -> int:
-        """Set the length."""
+        """Resize the file."""
         self._end = self._position if size is None else size
         self._attempt(lambda: self._file.truncate(self._end))
         return self._end
@@ -129,29 +129,29 @@ class _SafeFile(io.RawIOBase):
 
 
 class Hdf5Writer:
-    """Writes an artifact in the HDF5 form, chunk by chunk."""
+    """A chunk-by-chunk writer for the HDF5 format."""
 
     def __init__(self, file: Any) -> None:
         self._file = file
         self._safe = _SafeFile(file)
         self._h5 = h5py().File(self._safe, "w", userblock_size=USER_BLOCK)
-        # HDF5 closes open files when the process exits. By then Python is gone, and _SafeFile cannot be called.
-        weakref.finalize(self, _drop, self._h5, self._safe)
+        # HDF5 closes open files at exit, after the interpreter has shut down and _SafeFile can no longer be called.
+        weakref.finalize(self, _close_discarded, self._h5, self._safe)
         self._specs: dict[str, ArraySpec] = {}
-        self._waiting: dict[str, list[Block]] = {}
+        self._pending: dict[str, list[Block]] = {}
 
     def add(self, spec: ArraySpec) -> None:
-        """Begin an array."""
+        """Declare an array."""
         self._specs[spec.name] = spec
-        self._waiting[spec.name] = []
+        self._pending[spec.name] = []
 
     def write(self, name: str, first: int, rows: Array) -> None:
-        """Write the rows of one chunk, beginning with row `first`. Only the last chunk may have fewer rows."""
-        if name in self._waiting:
-            waiting = self._waiting[name]
-            waiting.append((first, rows.copy()))
-            if len(waiting) >= _TRIAL_CHUNKS or sum(block.nbytes for _, block in waiting) >= _TRIAL_BYTES:
-                self._begin(name)
+        """Write one chunk of rows, starting at row `first`. Only the last chunk may be incomplete."""
+        if name in self._pending:
+            pending = self._pending[name]
+            pending.append((first, rows.copy()))
+            if len(pending) >= _TRIAL_CHUNKS or sum(block.nbytes for _, block in pending) >= _TRIAL_BYTES:
+                self._create_array(name)
         else:
             _append(self._h5[name], first, rows)
         self._safe.check()
@@ -159,8 +159,8 @@ class Hdf5Writer:
     def close(self, metadata: Mapping[str, Any]) -> None:
         """Write the metadata, close the HDF5 file, and write the seal."""
         try:
-            for name in list(self._waiting):
-                self._begin(name)
+            for name in list(self._pending):
+                self._create_array(name)
             self._safe.check()
             text = json.dumps(metadata, ensure_ascii=False, allow_nan=False).encode()
             self._h5.create_dataset(METADATA, data=np.frombuffer(text, np.uint8), chunks=(len(text),), **_GZIP)
@@ -173,44 +173,44 @@ class Hdf5Writer:
         self._file.seek(0)
         self._file.write(seal)
 
-    def _begin(self, name: str) -> None:
-        """Make the data set of an array, with the best filters for its first rows, and write these rows."""
-        spec, blocks = self._specs[name], self._waiting.pop(name)
-        _create(self._h5, spec, _filters(spec, blocks), blocks)
+    def _create_array(self, name: str) -> None:
+        """Create an array's dataset with the filters that best compress its buffered rows, and write them."""
+        spec, blocks = self._specs[name], self._pending.pop(name)
+        _create_dataset(self._h5, spec, _choose_filters(spec, blocks), blocks)
 
 
-def _drop(h5: Any, file: _SafeFile) -> None:
-    """Close the HDF5 file of a writer that is gone, without writing anything more."""
-    file.failure = file.failure or StoreError("the writer was dropped")
+def _close_discarded(h5: Any, file: _SafeFile) -> None:
+    """Close the HDF5 file of a discarded writer without further writes."""
+    file.failure = file.failure or StoreError("the writer was discarded")
     h5.close()
 
 
-def _filters(spec: ArraySpec, blocks: list[Block]) -> dict[str, Any]:
-    """The filters for an array: gzip 4, after a byte shuffle, or for int16 perhaps after scaleoffset.
+def _choose_filters(spec: ArraySpec, blocks: list[Block]) -> dict[str, Any]:
+    """Choose an array's filters: gzip level 4 after byte shuffle or, for int16, after scaleoffset if smaller.
 
-    scaleoffset stores the least value and the bit width of each chunk. It is better for smooth flow and worse if a few
-    vectors are large: 16.9 against 13.8 times smaller than float32 on Ped2, 3.9 against 4.9 on traffic. So both are
-    tried. For floats it would lose precision.
+    scaleoffset stores each chunk's minimum and bit width. It wins on smooth flow and loses when a few vectors are
+    large: the compression ratio relative to float32 is 16.9 versus 13.8 on Ped2, but 3.9 versus 4.9 on traffic. It is
+    lossy for floats.
     """
     if np.dtype(spec.dtype).itemsize == 1:
         return _GZIP
     shuffle, scaleoffset = _GZIP | {"shuffle": True}, _GZIP | {"scaleoffset": 0}
     if spec.dtype != "int16" or not blocks:
         return shuffle
-    return min((shuffle, scaleoffset), key=lambda filters: _size(spec, blocks, filters))
+    return min((shuffle, scaleoffset), key=lambda filters: _compressed_size(spec, blocks, filters))
 
 
-def _size(spec: ArraySpec, blocks: list[Block], filters: Mapping[str, Any]) -> int:
-    """The size of blocks with these filters, in bytes, measured with a file in memory."""
-    # HDF5 knows files in memory by their names, too, and several threads may try at once.
+def _compressed_size(spec: ArraySpec, blocks: list[Block], filters: Mapping[str, Any]) -> int:
+    """Measure the compressed size of `blocks` in bytes, using an in-memory file."""
+    # HDF5 identifies even in-memory files by name, and several threads may run trials at once.
     with h5py().File(f"trial {threading.get_ident()}", "w", driver="core", backing_store=False) as trial:
-        array = _create(trial, spec, filters, blocks)
+        array = _create_dataset(trial, spec, filters, blocks)
         trial.flush()
         return int(array.id.get_storage_size())
 
 
-def _create(file: Any, spec: ArraySpec, filters: Mapping[str, Any], blocks: list[Block]) -> Any:
-    """A new data set with the attributes of an array, and its first rows."""
+def _create_dataset(file: Any, spec: ArraySpec, filters: Mapping[str, Any], blocks: list[Block]) -> Any:
+    """Create the HDF5 dataset of an array, with its attributes and first rows."""
     dtype = np.dtype(spec.dtype).newbyteorder("<")
     array = file.create_dataset(
         spec.name,
@@ -236,24 +236,24 @@ def _append(array: Any, first: int, rows: Array) -> None:
 
 
 class Hdf5Reader:
-    """Reads an artifact in the HDF5 form, from a path or an fsspec address.
+    """A reader for the HDF5 format, from a path or fsspec URL.
 
-    Raises Damaged if the file has no seal, or if HDF5 cannot open it.
+    Raises Damaged if the file has no seal or HDF5 cannot open it.
     """
 
     def __init__(self, address: str | Path) -> None:
-        self._where = str(address)
+        self._address = str(address)
         self._arrays: dict[str, Any] = {}
         if not is_seal(_first_bytes(address)):
-            raise Damaged(f"{address}: it has no seal, so it was never finished; delete it and run again")
+            raise Damaged(f"{address}: the file is incomplete (no seal); delete it and run again")
         try:
             self._h5 = _open(address)
         except (OSError, RuntimeError) as error:
-            raise self._damaged(f"HDF5 cannot open it ({error})") from error
-        # At the end of the process HDF5 would close it, and call a file in Python that is gone.
+            raise self._damaged(f"cannot open the HDF5 file ({error})") from error
+        # Otherwise HDF5 closes it at exit, calling into a Python file object that has been destroyed.
         weakref.finalize(self, self._h5.close)
         try:
-            with self._reading("its metadata"):
+            with self._reading("the metadata"):
                 self.metadata: dict[str, Any] = json.loads(bytes(self._h5[METADATA][:]))
         except Damaged:
             self._h5.close()
@@ -264,11 +264,11 @@ class Hdf5Reader:
         self._h5.close()
 
     def names(self) -> tuple[str, ...]:
-        """The names of all arrays in the file."""
+        """Return the names of all arrays in the file."""
         return tuple(name for name in self._h5 if name != METADATA)
 
     def spec(self, name: str) -> ArraySpec:
-        """The description of an array."""
+        """Return the spec of an array."""
         with self._reading(f"array {name!r}"):
             array = self._array(name)
             attributes = {
@@ -279,12 +279,12 @@ class Hdf5Reader:
             return spec_from_file(name, array.dtype.name, array.shape, array.chunks[0], dims, attributes)
 
     def shape(self, name: str) -> tuple[int, ...]:
-        """The shape of an array, rows first."""
+        """Return the shape of an array."""
         with self._reading(f"array {name!r}"):
             return tuple(self._array(name).shape)
 
     def missing(self, name: str) -> list[str]:
-        """How many chunks of an array are missing, as text. (HDF5 would read them as fill values.)"""
+        """Describe how many chunks of an array are missing. HDF5 would silently read them as fill values."""
         with self._reading(f"array {name!r}"):
             array = self._array(name)
             expected = prod(-(-whole // size) for whole, size in zip(array.shape, array.chunks, strict=True))
@@ -292,46 +292,46 @@ class Hdf5Reader:
         return [f"{name}: {absent} of {expected} chunks"] if absent else []
 
     def unknown(self) -> list[str]:
-        """Nothing: every object in the file is an array or the metadata."""
+        """Return an empty list: every object in an HDF5 file is an array or the metadata."""
         return []
 
     def read(self, name: str, region: Region) -> Array:
-        """The stored values of a region: one slice (start, stop) per axis. Only the chunks in it are read."""
+        """Read the stored values of a region, given as one slice per axis. Only overlapping chunks are read."""
         with self._reading(f"rows {region[0].start} to {region[0].stop} of {name!r}"):
             return np.asarray(self._array(name)[region])
 
     def _array(self, name: str) -> Any:
-        """A data set. It is kept open, because HDF5 then keeps the index of its chunks."""
+        """Return a dataset, kept open so that HDF5 caches its chunk index."""
         if name not in self._arrays:
             self._arrays[name] = self._h5[name]
         return self._arrays[name]
 
     @contextmanager
-    def _reading(self, what: str) -> Iterator[None]:
-        """Turn any error of h5py into Damaged: for damaged files it raises almost every kind of error.
+    def _reading(self, part: str) -> Iterator[None]:
+        """Convert h5py errors to Damaged: corrupt files cause almost every exception type.
 
-        If the system could not read the file, OSError is raised: the file may be sound.
+        A failed system call is raised as OSError instead, since the file may be intact.
         """
         try:
             yield
         except (MemoryError, Unreachable):
             raise
         except Exception as error:
-            if system := _SYSTEM.search(str(error)):
-                raise OSError(int(system[1]), system[2], self._where) from error
-            raise self._damaged(f"{what} cannot be read ({error})") from error
+            if match := _SYSTEM_ERROR.search(str(error)):
+                raise OSError(int(match[1]), match[2], self._address) from error
+            raise self._damaged(f"cannot read {part} ({error})") from error
 
-    def _damaged(self, what: str) -> Damaged:
-        return Damaged(f"{self._where}: {what}; delete it and run again, or see features verify")
+    def _damaged(self, problem: str) -> Damaged:
+        return Damaged(f"{self._address}: {problem}; delete it and run again, or check it with features verify")
 
 
 def _open(address: str | Path) -> Any:
     if not is_remote(address):
         return opened(address)
-    return h5py().File(io.BufferedReader(RangesFile(open_ranges(address)), _AHEAD), "r")
+    return h5py().File(io.BufferedReader(RangesFile(open_ranges(address)), _READ_AHEAD), "r")
 
 
 def _first_bytes(address: str | Path) -> bytes:
-    """As many bytes as a seal has."""
+    """Read the start of the file, where the seal is."""
     with closing(open_ranges(address)) as ranges:
         return ranges.read(0, min(ranges.size, SEAL_LENGTH))

@@ -1,4 +1,4 @@
-"""Invariants of stored values. The same check runs on rows before they are committed, and in `features verify`."""
+"""Sanity checks on stored values, applied before a commit and by `features verify`."""
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
@@ -11,22 +11,22 @@ from features.store.arrays import Array, ArraySpec, as_physical
 from features.store.artifact import Artifact
 
 EVERY_ARRAY = "*"
-FRAME_SIDE = "frame_side"  # the statistic that records the longer side of the frames, in pixels
-UNKNOWN_SIDE = 16_384  # assumed for an artifact that does not record it
+FRAME_SIDE = "frame_side"  # statistic that records the longer side of the frames, in pixels
+UNKNOWN_SIDE = 16_384  # assumed if the artifact does not record it
 FRAME_MARGIN = 4  # coordinates may be this many frame sides outside the frame
-SCORE_TOLERANCE = 1e-3  # of half-precision networks
+SCORE_TOLERANCE = 1e-3  # allows for rounding in half-precision networks
 
 
 @dataclass(frozen=True)
 class Invariant:
-    """A condition on the physical values of an array. No value may be infinite.
+    """A constraint on the physical values of an array. Infinite values are never valid.
 
-    array       its name, or `*` for all. An artifact need not have it
-    columns     the columns of a table that the condition is about; (): all values
-    low, high   the range of the values
-    allow_nan   NaN may mark missing values
-    integer     values are whole numbers, such as class labels
-    near_frame  values are pixel coordinates in or near the frame; replaces `low` and `high`
+    array       array name, or `*` for all arrays; ignored if the artifact has no such array
+    columns     table columns to check; () checks all values
+    low, high   inclusive range of valid values
+    allow_nan   whether NaN may mark missing values
+    integer     whether values must be integers, such as class labels
+    near_frame  whether values are pixel coordinates in or near the frame; overrides `low` and `high`
     """
 
     array: str
@@ -38,7 +38,7 @@ class Invariant:
     near_frame: bool = False
 
     def bounds(self, frame_side: int) -> tuple[float, float]:
-        """The least and the greatest valid value, for frames whose longer side has this many pixels."""
+        """Return the (minimum, maximum) valid value for frames whose longer side is `frame_side` pixels."""
         if self.near_frame:
             return -FRAME_MARGIN * frame_side, (1 + FRAME_MARGIN) * frame_side
         return self.low, self.high
@@ -48,18 +48,18 @@ NO_INFINITY = Invariant(EVERY_ARRAY, allow_nan=True)
 
 
 def probability(array: str, *columns: str) -> Invariant:
-    """Scores from 0 to 1, or NaN where there is none."""
+    """Return an invariant for scores between 0 and 1, with NaN for missing values."""
     return Invariant(array, columns, 0, 1 + SCORE_TOLERANCE, allow_nan=True)
 
 
 def find_violation(invariants: Sequence[Invariant], spec: ArraySpec, rows: Array, frame_side: int) -> str:
-    """Describe the first value of some rows that breaks an invariant; "" if there is none.
+    """Describe the first value in `rows` that violates an invariant, or return "" if all are valid.
 
-    The rows are in physical units, or of the stored type.
+    The rows may be in physical units or have the stored dtype.
     """
     for invariant in _applicable(invariants, spec):
         if missing := [name for name in invariant.columns if name not in spec.columns]:
-            return f"it has no column {missing[0]!r}"
+            return f"column {missing[0]!r} is missing"
         values = _physical(spec, rows)
         if invariant.columns:
             values = values[..., [spec.columns.index(name) for name in invariant.columns]]
@@ -77,9 +77,9 @@ def find_violation(invariants: Sequence[Invariant], spec: ArraySpec, rows: Array
 
 
 def stored_violations(artifact: Artifact, invariants: Sequence[Invariant]) -> Iterator[tuple[str, str]]:
-    """(array, description) of the first violation in each array. One chunk is in memory at a time.
+    """Yield (array name, description) for the first violation in each array, reading one chunk at a time.
 
-    An array is not read if its statistics already prove the invariants.
+    An array is skipped if its statistics already prove the invariants.
     """
     statistics = artifact.meta["statistics"]
     side = statistics.get(FRAME_SIDE, UNKNOWN_SIDE)
@@ -95,7 +95,7 @@ def stored_violations(artifact: Artifact, invariants: Sequence[Invariant]) -> It
 
 
 def _applicable(invariants: Sequence[Invariant], spec: ArraySpec) -> Iterator[Invariant]:
-    """The invariants that an array of this type could break. Frames and flow, the bulk of a store, have none."""
+    """Yield the invariants that the array could violate. None apply to frames and flow, the bulk of a store."""
     for invariant in invariants:
         bounded = invariant.near_frame or math.isfinite(invariant.low) or math.isfinite(invariant.high)
         scaled = spec.scale_factor is not None and (invariant.integer or not invariant.allow_nan)
@@ -106,7 +106,7 @@ def _applicable(invariants: Sequence[Invariant], spec: ArraySpec) -> Iterator[In
 def _physical(spec: ArraySpec, rows: Array) -> Array:
     if rows.dtype == spec.dtype:
         return as_physical(spec, rows)
-    with np.errstate(over="ignore"):  # what overflows the stored type is stored as infinite
+    with np.errstate(over="ignore"):  # values that overflow the stored dtype are stored as infinity
         return rows.astype(spec.dtype) if spec.dtype.startswith("float") and rows.dtype.kind == "f" else rows
 
 

@@ -1,4 +1,4 @@
-"""Lazy arrays: an index reads only the chunks that it needs."""
+"""Lazy arrays, which read only the chunks that an index touches."""
 
 from collections.abc import Iterator
 from functools import cached_property
@@ -16,9 +16,14 @@ COMPARED_ROWS = 64
 
 
 class LazyArray:
-    """An array of an artifact. Index it like a numpy array: integers, slices, `...`, and one list or mask of rows.
+    """A read-only array in an artifact, loaded on demand.
 
-    Each index returns a new array. A lazy array pickles together with its artifact.
+    Get one with `artifact[name]` or `artifact.raw(name)`, and index it like a NumPy array. Only the chunks that the
+    index touches are read. `len()`, iteration over rows and `numpy.asarray()` also work. A lazy array is pickled
+    together with its artifact.
+
+    Attributes:
+        name: Name of the array within its artifact.
     """
 
     def __init__(self, artifact: "Artifact", name: str, raw: bool) -> None:
@@ -32,50 +37,50 @@ class LazyArray:
 
     @cached_property
     def spec(self) -> ArraySpec:
-        """The description of the array as it is stored."""
+        """The storage specification: stored dtype, chunking, scale and codec."""
         with self._artifact.naming_damage():
             return self._artifact.reader.spec(self.name)
 
     @cached_property
     def shape(self) -> tuple[int, ...]:
-        """Its shape, rows first."""
+        """The shape of the array."""
         with self._artifact.naming_damage():
             return self._artifact.reader.shape(self.name)
 
     @property
     def dtype(self) -> np.dtype[Any]:
-        """float32 for physical values of a scaled array, else the stored type."""
+        """The dtype that indexing returns: float32 for a scaled array in physical units, otherwise as stored."""
         scaled = self.spec.scale_factor is not None and not self._raw
         return np.dtype(np.float32 if scaled else self.spec.dtype)
 
     @property
     def ndim(self) -> int:
-        """Its number of axes."""
+        """The number of axes."""
         return len(self.shape)
 
     @property
     def size(self) -> int:
-        """Its number of values."""
+        """The number of elements."""
         return prod(self.shape)
 
     @property
     def attrs(self) -> dict[str, Any]:
-        """Its attributes in the file: scale_factor, add_offset, _FillValue, units, columns, codec."""
+        """The stored attributes: codec and, where set, units, scale_factor, add_offset, _FillValue and columns."""
         return self.spec.attributes()
 
     @property
     def columns(self) -> tuple[str, ...]:
-        """Names of the columns of a table."""
+        """The column names of a table; empty for other arrays."""
         return self.spec.columns
 
     @property
     def dims(self) -> tuple[str, ...]:
-        """Names of the axes."""
+        """The axis names, such as ("frame", "component", "y", "x"); empty if unnamed."""
         return self.spec.dims
 
     @property
     def units(self) -> str:
-        """Units of the physical values."""
+        """The units of the physical values, such as "pixel"; empty if unspecified."""
         return self.spec.units
 
     def __len__(self) -> int:
@@ -88,25 +93,38 @@ class LazyArray:
         return np.asarray(self[...], dtype)
 
     def __getitem__(self, index: Any) -> Array:
-        """The values at an index. Raises IndexError if the index does not fit the array."""
-        first, *others = _full_index(index, self.shape)
-        cuts = [_cut(entry, size) for entry, size in zip(others, self.shape[1:], strict=True)]
-        stored, rest = self._rows(first, tuple(dense for dense, _ in cuts))
-        found = stored[(rest, *(rest for _, rest in cuts))]
-        return found if self._raw else as_physical(self.spec, found)
+        """Read part of the array.
 
-    def _rows(self, index: Any, others: tuple[slice, ...]) -> tuple[Array, Any]:
-        """Rows that include the requested ones, and the index of the requested ones among them."""
+        Args:
+            index: Integers, slices and `...`, as in NumPy. The first axis also accepts a list of row numbers or a
+                boolean mask.
+
+        Returns:
+            A new NumPy array with the selected values.
+
+        Raises:
+            IndexError: The index is out of range or of an unsupported type.
+            Damaged: The file is corrupt.
+            StoreError: The artifact has been closed, or its server cannot be reached.
+        """
+        first, *others = _expand_index(index, self.shape)
+        cuts = [_split_index(entry, size) for entry, size in zip(others, self.shape[1:], strict=True)]
+        stored, rest = self._read_rows(first, tuple(dense for dense, _ in cuts))
+        values = stored[(rest, *(rest for _, rest in cuts))]
+        return values if self._raw else as_physical(self.spec, values)
+
+    def _read_rows(self, index: Any, others: tuple[slice, ...]) -> tuple[Array, Any]:
+        """Read a superset of the requested rows. Returns it with the index that selects the requested ones."""
         if isinstance(index, int | slice):
-            dense, rest = _cut(index, self.shape[0])
+            dense, rest = _split_index(index, self.shape[0])
             return self._read((dense, *others)), rest
         rows = _row_numbers(index, self.shape[0])
-        runs = _runs(rows, self.spec.chunk_rows)
+        runs = _covering_slices(rows, self.spec.chunk_rows)
         parts = [self._read((run, *others)) for run in runs]
         starts = np.array([run.start for run in runs], np.int64)
-        before = np.cumsum([0] + [run.stop - run.start for run in runs[:-1]])
-        which = np.searchsorted(starts, rows, side="right") - 1
-        return np.concatenate(parts), rows - starts[which] + before[which]
+        offsets = np.cumsum([0] + [run.stop - run.start for run in runs[:-1]])
+        run_index = np.searchsorted(starts, rows, side="right") - 1
+        return np.concatenate(parts), rows - starts[run_index] + offsets[run_index]
 
     def _read(self, region: tuple[slice, ...]) -> Array:
         with self._artifact.naming_damage():
@@ -114,7 +132,7 @@ class LazyArray:
 
 
 def largest_difference(one: LazyArray, other: LazyArray) -> float:
-    """The largest absolute difference of two arrays. Infinite if their shapes or the places of their NaN differ."""
+    """Return the maximum absolute difference of two arrays, or infinity if their shapes or NaN positions differ."""
     if one.shape != other.shape:
         return float("inf")
     largest = 0.0
@@ -127,18 +145,18 @@ def largest_difference(one: LazyArray, other: LazyArray) -> float:
     return largest
 
 
-def _full_index(index: Any, shape: tuple[int, ...]) -> list[Any]:
-    """One entry per axis. Axes that the index does not name are read whole."""
+def _expand_index(index: Any, shape: tuple[int, ...]) -> list[Any]:
+    """Expand an index to one entry per axis, filling in full slices."""
     entries = list(index) if isinstance(index, tuple) else [index]
-    dots = [at for at, entry in enumerate(entries) if entry is Ellipsis]
-    if len(dots) > 1 or len(entries) - len(dots) > len(shape):
-        raise IndexError(f"index {index!r} has more than the {len(shape)} axes there are")
-    at = dots[0] if dots else len(entries)
-    return entries[:at] + [slice(None)] * (len(shape) - len(entries) + len(dots)) + entries[at + 1 :]
+    ellipses = [position for position, entry in enumerate(entries) if entry is Ellipsis]
+    if len(ellipses) > 1 or len(entries) - len(ellipses) > len(shape):
+        raise IndexError(f"too many indices in {index!r} for an array with {len(shape)} axes")
+    position = ellipses[0] if ellipses else len(entries)
+    return entries[:position] + [slice(None)] * (len(shape) - len(entries) + len(ellipses)) + entries[position + 1 :]
 
 
-def _cut(entry: Any, size: int) -> tuple[slice, Any]:
-    """For an integer or a slice: (the slice without steps that includes it, its index within that slice)."""
+def _split_index(entry: Any, size: int) -> tuple[slice, Any]:
+    """Split an integer or slice into (the contiguous slice that covers it, the index within that slice)."""
     if isinstance(entry, slice):
         rows = range(size)[entry]
         if not rows:
@@ -146,14 +164,16 @@ def _cut(entry: Any, size: int) -> tuple[slice, Any]:
         low, high = min(rows[0], rows[-1]), max(rows[0], rows[-1])
         return slice(low, high + 1), slice(None, None, rows.step)
     try:
-        at = range(size)[entry]
+        position = range(size)[entry]
     except (IndexError, TypeError):
-        raise IndexError(f"index {entry!r} does not fit an axis of {size}; lists are for the first axis only") from None
-    return slice(at, at + 1), 0
+        raise IndexError(
+            f"invalid index {entry!r} for an axis of size {size}; lists are only supported on the first axis"
+        ) from None
+    return slice(position, position + 1), 0
 
 
 def _row_numbers(index: Any, size: int) -> Array:
-    """int64 row numbers from a list or a mask of rows."""
+    """Convert a list or boolean mask of rows to int64 row numbers."""
     rows = np.asarray(index)
     if rows.dtype == bool and rows.shape == (size,):
         return np.flatnonzero(rows)
@@ -162,15 +182,15 @@ def _row_numbers(index: Any, size: int) -> Array:
     if rows.ndim == 0 and rows.dtype.kind in "iu":
         rows = rows[None]
     if rows.dtype.kind not in "iu" or rows.ndim != 1:
-        raise IndexError(f"rows are asked for by whole numbers in one list, or by a mask of {size}")
+        raise IndexError(f"rows must be selected by a flat list of integers or a boolean mask of length {size}")
     rows = np.where(rows < 0, rows + size, rows).astype(np.int64)
     if rows.min() < 0 or rows.max() >= size:
-        raise IndexError(f"row {rows.min() if rows.min() < 0 else rows.max()} of {size}")
+        raise IndexError(f"row {rows.min() if rows.min() < 0 else rows.max()} is out of range for {size} rows")
     return rows
 
 
-def _runs(rows: Array, chunk_rows: int) -> list[slice]:
-    """Slices that include all rows. Rows in the same chunk, or in neighbouring ones, share a slice."""
+def _covering_slices(rows: Array, chunk_rows: int) -> list[slice]:
+    """Return slices that cover all rows. Rows in the same or adjacent chunks share a slice."""
     wanted = np.unique(rows)
     if not wanted.size:
         return [slice(0, 0)]

@@ -1,4 +1,7 @@
-"""Leases: locks that expire. They prevent that two jobs compute the same artifact. If one fails, only work is lost."""
+"""Leases: expiring locks that keep two jobs from computing the same artifact.
+
+They are an optimisation. A failed lease only causes duplicate work.
+"""
 
 import socket
 from collections.abc import Iterator
@@ -13,27 +16,27 @@ from features.utils.atomic import EXPIRY, HEARTBEAT, is_alive, make_folder, temp
 
 @contextmanager
 def lease(store: Path, name: str) -> Iterator[bool]:
-    """Try to lock `name` for the length of the block. True if it worked, False if another process has the lock.
+    """Try to hold the lock `name` during the block. Yields False if another process holds it.
 
-    The lock is renewed every minute. If it was not renewed for five minutes, another process may take it. The first
-    owner may still run: then both compute, and the first commit is kept. If the owner ran on this host and is dead, its
-    lock is taken over at once.
+    The lease is renewed every minute and expires after five minutes without renewal. If its holder is still running by
+    then, both processes compute and the first commit wins. The lease of a dead process on this host is taken over
+    immediately.
     """
     path = store / "leases" / name
     with as_store_error(path):
         make_folder(path.parent)
-        # Other users read in a lease whose it is.
-        rights = path.parent.stat().st_mode & 0o666
-        lock = SoftFileLease(path, timeout=0, mode=rights, lease_duration=EXPIRY, heartbeat_interval=HEARTBEAT)
-        ours = _acquired(lock) or (_remove_expired(path) and _acquired(lock))
+        # Other users must be able to read who holds the lease.
+        permissions = path.parent.stat().st_mode & 0o666
+        lock = SoftFileLease(path, timeout=0, mode=permissions, lease_duration=EXPIRY, heartbeat_interval=HEARTBEAT)
+        acquired = _try_acquire(lock) or (_remove_expired(path) and _try_acquire(lock))
     try:
-        yield ours
+        yield acquired
     finally:
-        if ours:
+        if acquired:
             lock.release()
 
 
-def _acquired(lock: SoftFileLease) -> bool:
+def _try_acquire(lock: SoftFileLease) -> bool:
     try:
         lock.acquire()
     except Timeout:
@@ -41,26 +44,28 @@ def _acquired(lock: SoftFileLease) -> bool:
     return True
 
 
-def _is_dead(lease: str) -> bool:
-    """True if the owner of a lease ran on this host and is dead. On FUSE, filelock leaves such a lease."""
+def _holder_is_dead(lease: str) -> bool:
+    """Return whether a lease is held by a dead process on this host. On FUSE, filelock does not remove these."""
     owner = dict(line.split("=", 1) for line in lease.splitlines() if "=" in line)
     return owner.get("host") == socket.gethostname() and "pid" in owner and not is_alive(owner["pid"])
 
 
 def _remove_expired(path: Path) -> bool:
-    """Remove a lease if it has expired, or if its owner ran on this host and is dead. True if it is gone.
+    """Remove a lease that has expired or whose holder died on this host, and return whether it is gone.
 
-    filelock removes only leases that it has watched for this long, but nobody here waits. So the age is measured
-    against a new file: both times come from the file server, and the clocks of the hosts do not matter. If two
-    processes find the same expired lease at the same moment, both may get the lock. That costs only work.
+    filelock only breaks leases that it has watched for the full duration, but callers here never wait. The age is
+    therefore measured against a new file: both timestamps come from the file server, so clock skew does not matter. Two
+    processes that find the same expired lease at once may both get the lock, which only duplicates work.
     """
     now = path.with_name(temporary_name(path.name))
     now.touch()
     try:
-        expired = now.stat().st_mtime - path.stat().st_mtime > EXPIRY or _is_dead(path.read_text(errors="replace"))
+        expired = now.stat().st_mtime - path.stat().st_mtime > EXPIRY or _holder_is_dead(
+            path.read_text(errors="replace")
+        )
         if expired:
             path.replace(now)
-    except FileNotFoundError:  # its owner, or another process, was faster
+    except FileNotFoundError:  # already removed by its holder or another process
         return True
     finally:
         with suppress(FileNotFoundError):

@@ -1,13 +1,6 @@
-"""Reads a store by names: data set, video and kind.
+"""The read API: look up artifacts by dataset, video and feature name.
 
-    library = features.open("store")
-    for video in library.videos("plaza"):
-        with library.read("plaza", video, "flow") as flow:
-            print(flow["flow"][0:5].shape)
-
-This needs numpy, and zarr or h5py. Names come from the roots that configs write into the store. In a project's folder
-and below it, only the project's own names are used; anywhere else, those of all projects. If a name has several
-meanings, that is an error: choose one with `project`, `config` or `recipe`.
+Reading needs only NumPy, and zarr or h5py. Names come from the manifests that runs write to the store.
 """
 
 import json
@@ -30,21 +23,22 @@ from features.store.remote import RemoteStore
 from features.store.store import Store
 from features.utils.safe_read import readable
 
-NOT_YET = "it has not been computed yet; run the pipeline, which ends with a list of what failed"
+NOT_YET = "it has not been computed yet; run the pipeline, which lists any failures at the end"
 
 
 def opened(address: Path | str) -> Store | RemoteStore:
-    """The store in a folder, or behind an fsspec address."""
+    """Open the store at a folder or fsspec URL."""
     return RemoteStore(str(address)) if is_remote(address) else Store(address)
 
 
 @dataclass(frozen=True)
 class Variant:
-    """One of several artifacts of the same video and kind, made by different recipes.
+    """One of several artifacts of the same video and kind, computed with different recipes.
 
-    key      its key
-    configs  the configs that ask for it, or did before they were changed
-    recipe   all parameters that it was made with
+    Attributes:
+        key: Key of the artifact.
+        configs: Configs that request it, or did so before they were changed.
+        recipe: All parameters that it was computed with.
     """
 
     key: str
@@ -53,13 +47,31 @@ class Variant:
 
 
 class Library:
-    """The artifacts of a store (a folder, an fsspec URL, or a list of folders), found by names.
+    """A read-only view of a feature store that finds artifacts by name. Usually created with `features.open`.
 
-    project  use the names of this project (its folder), or of `all` projects. Default: the project that the current
-             folder belongs to, or all projects if it belongs to none
-    config   use only the names of this config file, e.g. `config/ucsdped2.yaml`
+    Names come from manifests, in which each config lists its videos and artifacts. If the selected configs use one name
+    for different artifacts, looking it up raises `StoreError`: narrow the choice with `project`, `config` or `recipe`.
 
-    Raises StoreError if there is no store, or if the project is not in it.
+    Args:
+        store: A folder, an fsspec URL, a list of folders, or an open store.
+        project: Folder of the project whose names are used, or "all". Defaults to the project that contains the current
+            folder, or to all projects if there is none.
+        config: A config file, such as "config/ucsdped2.yaml", to use only its names.
+
+    Attributes:
+        store: The underlying local or remote store, which finds artifacts by key.
+
+    Raises:
+        StoreError: The store does not exist, cannot be reached, or does not contain the project.
+        PackageMissing: The URL needs a package that is not installed.
+
+    Example:
+        ```python
+        library = features.open("store")
+        for video in library.videos("plaza"):
+            with library.read("plaza", video, "flow") as flow:
+                print(flow["flow"][0:5].shape)
+        ```
     """
 
     def __init__(
@@ -70,9 +82,9 @@ class Library:
     ) -> None:
         self.store = store if isinstance(store, Store | RemoteStore) else open_stores(store, project, config)
         self._config = config
-        # If two stores have a root of one name, that of the first store counts.
+        # If several stores have a manifest of the same name, the first store wins.
         stores = reversed((self.store, *(self.store.named_others if isinstance(self.store, Store) else ())))
-        self._names = {name: each for each in stores for name in each.root_names()}
+        self._store_by_manifest = {name: each for each in stores for name in each.root_names()}
         self._project = self._project_id(project)
         self._by_dataset: dict[str, list[Root]] = {}
 
@@ -80,132 +92,245 @@ class Library:
         return f"Library({str(self.store)!r})"
 
     def _project_id(self, project: Path | str | None) -> str | None:
-        """The id of the chosen project, None for all."""
-        known = {project_of(name) for name in self._names}
+        """Return the ID of the selected project, or None for all projects."""
+        project_ids = {project_of(name) for name in self._store_by_manifest}
         if project is None:
-            return naming.current_project(known)
+            return naming.current_project(project_ids)
         if project == naming.ALL:
             return None
-        for found in (str(project), project_id(Path(project).resolve())):
-            if found in known:
-                return found
-        raise StoreError(f"no project {str(project)!r} in {self.store}{_others(str(project), self.projects())}")
+        for candidate in (str(project), project_id(Path(project).resolve())):
+            if candidate in project_ids:
+                return candidate
+        raise StoreError(f"no project {str(project)!r} in {self.store}{_suggestions(str(project), self.projects())}")
 
     @cached_property
     def roots(self) -> list[Root]:
-        """What the chosen configs refer to, the newest first. It is read once."""
-        roots = naming.without_replaced(self._read(earlier=False))
+        """The manifests of the selected configs, newest first. Read once and cached.
+
+        Raises:
+            StoreError: `config` matches none of the configs in the store.
+        """
+        roots = naming.without_replaced(self._read_manifests(earlier=False))
         return roots if self._config is None else naming.of_config(roots, self._config)
 
     @cached_property
     def earlier_roots(self) -> list[Root]:
-        """What the chosen configs referred to before they were changed."""
+        """The manifests that the selected configs had before they were changed, newest first."""
         chosen = {(root.project, root.config) for root in self.roots}
-        return [root for root in self._read(earlier=True) if (root.project, root.config) in chosen]
+        return [root for root in self._read_manifests(earlier=True) if (root.project, root.config) in chosen]
 
-    def _read(self, earlier: bool) -> list[Root]:
-        return read_all(self._root, [name for name in self._chosen() if self._is_earlier(name) == earlier])
+    def _read_manifests(self, earlier: bool) -> list[Root]:
+        return read_all(
+            self._read_manifest, [name for name in self._selected_names() if self._is_earlier(name) == earlier]
+        )
 
     def _is_earlier(self, name: str) -> bool:
-        """True for the root of a config that has another one now. A pin takes the place of a root that is gone."""
-        return name.rsplit(".", 2)[0] in self._names if is_pin(name) else is_earlier(name)
+        """Return whether a manifest has been superseded. A pin counts as current if its original is gone."""
+        return name.rsplit(".", 2)[0] in self._store_by_manifest if is_pin(name) else is_earlier(name)
 
-    def _chosen(self) -> list[str]:
-        """The names of the roots of the chosen projects."""
-        return [name for name in self._names if self._project in (None, project_of(name))]
+    def _selected_names(self) -> list[str]:
+        """Return the manifest names of the selected projects."""
+        return [name for name in self._store_by_manifest if self._project in (None, project_of(name))]
 
     def pins(self) -> dict[str, Root]:
-        """What the user wants to keep in the chosen projects: name of the root -> its content."""
-        return dict(readable(filter(is_pin, self._chosen()), lambda name: (name, self._root(name))))
+        """List the pinned manifests of the selected projects. A pin protects its artifacts from `features gc`.
 
-    def _root(self, name: str) -> Root:
-        return self._names[name].root(name)
+        Returns:
+            Manifest name -> manifest. Damaged manifests are logged and skipped.
+        """
+        return dict(readable(filter(is_pin, self._selected_names()), lambda name: (name, self._read_manifest(name))))
+
+    def _read_manifest(self, name: str) -> Root:
+        return self._store_by_manifest[name].root(name)
 
     def projects(self) -> list[str]:
-        """The folders of all projects in this store, the newest first."""
-        return list(dict.fromkeys(root.path for root in read_all(self._root, self._names)))
+        """List all projects in the store, regardless of which one is selected.
+
+        Returns:
+            The project folders, most recently run first.
+        """
+        return list(dict.fromkeys(root.path for root in read_all(self._read_manifest, self._store_by_manifest)))
 
     def called(self, name: str) -> str:
-        """The name that a data set, or what belongs to it, has in this store.
+        """Resolve the dataset alias "folder" in a name.
 
-        A config that says `dataset: folder` gives no name, so `folder` is another name of that data set.
-        Raises StoreError if there are several.
+        A config with `dataset: folder` stores its videos under the name of their folder, and "folder" remains an alias
+        for that dataset.
+
+        Args:
+            name: A dataset name, optionally followed by "/" and a path within the dataset.
+
+        Returns:
+            The name as used in the store. Names without the alias are returned unchanged.
+
+        Raises:
+            StoreError: The alias matches several datasets.
         """
         return naming.own_videos(self.roots, name)
 
     def datasets(self) -> list[str]:
-        """The names of the data sets."""
+        """List the datasets of the selected configs.
+
+        Returns:
+            The dataset names, sorted.
+
+        Raises:
+            StoreError: `config` matches none of the configs in the store.
+        """
         return sorted({name for root in self.roots for name in root.datasets})
 
     def videos(self, dataset: str) -> list[str]:
-        """The ids of a data set's videos, in its order.
+        """List the videos of a dataset.
 
-        Raises NotStored if there is no such data set. The message names the most similar one.
+        Args:
+            dataset: Dataset name, such as "ucsdped2".
+
+        Returns:
+            The video IDs, in dataset order.
+
+        Raises:
+            NotStored: The dataset is unknown. The message suggests the closest name.
+            StoreError: The name refers to different datasets in different configs.
         """
         dataset = self.called(dataset)
         return list(dict.fromkeys(video for root in self.roots_of(dataset) for video in root.datasets[dataset]))
 
     def roots_of(self, dataset: str) -> list[Root]:
-        """The roots that name a data set. Raises NotStored if there are none, StoreError if they mean two data sets."""
+        """Find the manifests that list a dataset.
+
+        Args:
+            dataset: Dataset name.
+
+        Returns:
+            The manifests, newest first.
+
+        Raises:
+            NotStored: The dataset is unknown.
+            StoreError: The name refers to different datasets in different configs.
+        """
         dataset = self.called(dataset)
         if dataset not in self._by_dataset:
             self._by_dataset[dataset] = naming.same_dataset(self.roots, dataset)
         if not self._by_dataset[dataset]:
-            raise self._no_dataset(dataset)
+            raise self._unknown_dataset_error(dataset)
         return self._by_dataset[dataset]
 
-    def _no_dataset(self, dataset: str) -> NotStored:
-        hidden = any(self._project not in (None, project_of(name)) for name in self._names)
-        more = "; those of other projects are seen with project='all', in a command --project all" if hidden else ""
-        return NotStored(f"no data set {dataset!r} in {self.store}{_others(dataset, self.datasets())}{more}")
+    def _unknown_dataset_error(self, dataset: str) -> NotStored:
+        has_other_projects = any(self._project not in (None, project_of(name)) for name in self._store_by_manifest)
+        hint = (
+            "; to include other projects, pass --project all (in Python, project='all')" if has_other_projects else ""
+        )
+        return NotStored(f"no dataset {dataset!r} in {self.store}{_suggestions(dataset, self.datasets())}{hint}")
 
     def dataset(self, name: str) -> DatasetFacts:
-        """What is known of a data set's videos: split, category, labels, size and times.
+        """Read the metadata of a dataset's videos: split, category, frame labels, size and timestamps.
 
-        Raises NotStored if there is no such data set, or if it was last run by a version that did not write this.
-        Raises StoreError if configs chose different frames, so that labels and times differ.
+        Args:
+            name: Dataset name.
+
+        Returns:
+            A mapping from video ID to metadata, in dataset order.
+
+        Raises:
+            NotStored: The dataset is unknown, or was last run by a version that did not store this metadata.
+            StoreError: The name is ambiguous, the configs sample different frames (so that labels and timestamps
+                differ), or the metadata is damaged.
         """
         name = self.called(name)
-        known = [root for root in self.roots_of(name) if root.facts.get(name)]
-        if not known:
-            raise NotStored(f"nothing is known of the videos of {name}; run its config once more")
-        if other := next((root for root in known if root.facts[name] != known[0].facts[name]), None):
-            raise naming.ambiguous(f"the frames of {name!r}", [known[0], other])
+        manifests = [root for root in self.roots_of(name) if root.facts.get(name)]
+        if not manifests:
+            raise NotStored(f"no video metadata is stored for {name}; run its config again")
+        if other := next((root for root in manifests if root.facts[name] != manifests[0].facts[name]), None):
+            raise naming.ambiguous(f"the frame sampling of {name!r}", [manifests[0], other])
         try:
-            return DatasetFacts(name, dict(json.loads(known[0].facts[name])))
+            return DatasetFacts(name, dict(json.loads(manifests[0].facts[name])))
         except (ValueError, TypeError):
-            advice = "run its config once more"
-            raise StoreError(f"what {known[0].path} says of the videos of {name} cannot be read; {advice}") from None
+            advice = "run its config again"
+            raise StoreError(f"cannot read the video metadata of {name} from {manifests[0].path}; {advice}") from None
 
     def kinds(self, dataset: str) -> list[str]:
-        """The features that configs ask for in a data set, e.g. `flow`; a variant of it is called `flow-raft`."""
+        """List the features that the selected configs request for a dataset, whether computed or not.
+
+        Args:
+            dataset: Dataset name.
+
+        Returns:
+            Feature names, such as "flow", or "flow-raft" for an additional variant.
+
+        Raises:
+            NotStored: The dataset is unknown.
+            StoreError: The name refers to different datasets in different configs.
+        """
         dataset = self.called(dataset)
         return list(dict.fromkeys(kind for root in self.roots_of(dataset) for kind in root.features.get(dataset, ())))
 
     def names(self, kind: str) -> list[str]:
-        """The names of artifacts made from many videos. `kind` is `model`, `scores` or `evaluation`."""
+        """List the dataset-level artifacts of one kind, whether computed or not.
+
+        Args:
+            kind: "model", "scores" or "evaluation".
+
+        Returns:
+            The sorted names, such as "plaza/lbrspr", to pass to `read_named`.
+
+        Raises:
+            StoreError: `config` matches none of the configs in the store.
+        """
         return sorted({name for root in self.roots for name in root.named.get(kind, ())})
 
     def source(self, dataset: str, video: str) -> str | None:
-        """The digest of a video's content. None if the video was never read.
+        """Look up the digest of a video's content.
 
-        Raises StoreError if configs mean different videos by this name.
+        Args:
+            dataset: Dataset name.
+            video: Video ID, as returned by `videos()`.
+
+        Returns:
+            The digest (64 hex digits), or None if the video is unknown or has never been read.
+
+        Raises:
+            NotStored: The dataset is unknown.
+            StoreError: The name refers to different videos in different configs.
         """
         dataset = self.called(dataset)
         sources = {root.datasets[dataset].get(video): root for root in self.roots_of(dataset)}
-        return _only(sources, f"{dataset}/{video}")
+        return _unique_digest(sources, f"{dataset}/{video}")
 
     def key(self, dataset: str, video: str, kind: str) -> str | None:
-        """The key of a video's artifact, which may not exist yet. None if no config asks for it.
+        """Look up the key of one feature of a video. The artifact need not have been computed.
 
-        Raises StoreError if configs mean different artifacts by this name.
+        Args:
+            dataset: Dataset name.
+            video: Video ID, as returned by `videos()`.
+            kind: Feature name, such as "flow".
+
+        Returns:
+            The key (64 hex digits), or None if no selected config requests this feature for the video.
+
+        Raises:
+            NotStored: The dataset is unknown.
+            StoreError: The name refers to different artifacts in different configs.
         """
         dataset = self.called(dataset)
         keys = {root.key(dataset, video, kind): root for root in self.roots_of(dataset)}
-        return _only(keys, f"{dataset}/{video}/{kind}")
+        return _unique_digest(keys, f"{dataset}/{video}/{kind}")
 
     def variants(self, dataset: str, video: str, kind: str) -> list[Variant]:
-        """All artifacts of a video and kind, one per recipe. Includes those of configs before they were changed."""
+        """List the stored variants of a video's feature, including those from earlier versions of a config.
+
+        Args:
+            dataset: Dataset name.
+            video: Video ID, as returned by `videos()`.
+            kind: Feature kind without a variant suffix, such as "flow".
+
+        Returns:
+            One entry per recipe, with its key and the configs that request it.
+
+        Raises:
+            NotStored: The dataset is unknown.
+            Damaged: The file of a variant is corrupt.
+            StoreError: The name refers to different videos in different configs.
+        """
         source, configs = self.source(dataset, video), dict[str, list[str]]()
         for root in [*self.roots, *self.earlier_roots]:
             for name, keys in ((name, keys) for each in root.features.values() for name, keys in each.items()):
@@ -219,53 +344,95 @@ class Library:
             return recipe
 
     def read(self, dataset: str, video: str, kind: str, recipe: str | Mapping[str, Any] | None = None) -> Artifact:
-        """A video's artifact, e.g. its `flow`. Its arrays are read when they are indexed.
+        """Open one feature of a video. Arrays are read lazily.
 
-        `recipe` chooses one of several `variants`: by its backend, or by some parameters, e.g. `{"threshold": 25}`.
+        Args:
+            dataset: Dataset name, such as "ucsdped2".
+            video: Video ID, as returned by `videos()`.
+            kind: Feature name, such as "flow".
+            recipe: A backend name, or parameters such as `{"threshold": 25}`, to select one of several `variants()`.
 
-        Raises NotStored if there is no such data set, video or kind, with the most similar name; or if the artifact
-        could not be computed, with the reason. Raises StoreError if the name means several artifacts.
+        Returns:
+            The open artifact. Use it as a context manager.
+
+        Raises:
+            NotStored: The dataset, video or feature is unknown; the feature has not been computed or has failed; or
+                `recipe` does not match exactly one variant. The message gives the closest name or the reason for the
+                failure.
+            Damaged: The file is corrupt.
+            StoreError: The name refers to different artifacts in different configs.
         """
         key = self.key(dataset, video, kind) if recipe is None else self._by_recipe(dataset, video, kind, recipe)
         if key is None:
-            raise NotStored(self._unknown(dataset, video, kind))
+            raise NotStored(self._explain_unknown(dataset, video, kind))
         return self._open(kind, key, f"{dataset}/{video}/{kind}")
 
     def _by_recipe(self, dataset: str, video: str, kind: str, wanted: str | Mapping[str, Any]) -> str | None:
-        """The key of the only variant that matches a recipe. If there are no variants yet, the key of what is planned.
+        """Return the key of the one variant that matches a recipe, or the planned key if none is stored yet.
 
-        Raises NotStored if no variant matches, or several do.
+        Raises NotStored unless exactly one variant matches.
         """
         variants = self.variants(dataset, video, kind_of(kind))
         if not variants:
             return self.key(dataset, video, kind)
-        found = [variant.key for variant in variants if naming.matches(variant.recipe, wanted)]
-        if len(found) != 1:
-            listed = ", ".join(f"{variant.key[:12]} ({', '.join(variant.configs)})" for variant in variants)
-            raise NotStored(f"{len(found)} variants of {dataset}/{video}/{kind} are by {wanted!r}; there are: {listed}")
-        return found[0]
+        keys = [variant.key for variant in variants if naming.matches(variant.recipe, wanted)]
+        if len(keys) != 1:
+            available = ", ".join(f"{variant.key[:12]} ({', '.join(variant.configs)})" for variant in variants)
+            raise NotStored(
+                f"{len(keys)} variants of {dataset}/{video}/{kind} match {wanted!r}; available: {available}"
+            )
+        return keys[0]
 
     def read_named(self, name: str, kind: str) -> Artifact:
-        """An artifact made from many videos: `read_named("plaza/lbrspr", "scores")`.
+        """Open a dataset-level artifact: a model, its scores or its evaluation.
 
-        Raises NotStored if there is none of this name, with the most similar one. Raises StoreError if the name means
-        several artifacts.
+        Args:
+            name: Artifact name, such as "plaza/lbrspr", as returned by `names()`.
+            kind: "model", "scores" or "evaluation".
+
+        Returns:
+            The open artifact. Use it as a context manager.
+
+        Raises:
+            NotStored: The name is unknown, or the artifact has not been computed or has failed.
+            Damaged: The file is corrupt.
+            StoreError: The name refers to different artifacts in different configs.
         """
         key = self.named_key(name, kind)
         if key is None:
-            raise NotStored(f"no {kind} {name!r} in {self.store}{_others(name, self.names(kind))}")
+            raise NotStored(f"no {kind} {name!r} in {self.store}{_suggestions(name, self.names(kind))}")
         return self._open(kind, key, f"{name}/{kind}")
 
     def named_key(self, name: str, kind: str) -> str | None:
-        """The key of an artifact made from many videos, which may not exist yet. None if no config asks for it."""
+        """Look up the key of a dataset-level artifact. The artifact need not have been computed.
+
+        Args:
+            name: Artifact name, as returned by `names()`.
+            kind: "model", "scores" or "evaluation".
+
+        Returns:
+            The key (64 hex digits), or None if no selected config requests the artifact.
+
+        Raises:
+            StoreError: The name refers to different artifacts in different configs.
+        """
         name = self.called(name)
         keys = {root.named.get(kind, {}).get(name): root for root in self.roots}
-        return _only(keys, f"{name}/{kind}")
+        return _unique_digest(keys, f"{name}/{kind}")
 
     def locate(self, reference: str) -> tuple[str, str]:
-        """(kind, key) of what a user writes: the first digits of a key, `dataset/video/kind`, or `name/kind`.
+        """Resolve a reference to a stored artifact, written as on the command line.
 
-        Raises NotStored if there is no such artifact, and StoreError if there are several.
+        Args:
+            reference: A key prefix of at least two hex digits, "dataset/video/kind" or "name/kind".
+
+        Returns:
+            The kind and key of the artifact.
+
+        Raises:
+            NotStored: No stored artifact matches.
+            Damaged: The reference is a name, and the artifact's file is corrupt.
+            StoreError: Several artifacts match.
         """
         if "/" not in reference:
             return self._by_prefix(reference)
@@ -283,48 +450,48 @@ class Library:
         if self.store.has(kind, key):
             return self.store.open(kind, key)
         failure = self.store.failure(kind, key)
-        absent = NOT_YET if isinstance(self.store, Store) else "it is not there; compute it in a store of yours"
+        absent = NOT_YET if isinstance(self.store, Store) else "it is not stored there; compute it in a local store"
         reason = f"it failed: {failure.reason}" if failure else absent
         raise NotStored(f"no {name} in {self.store}; {reason}")
 
     def _by_prefix(self, prefix: str) -> tuple[str, str]:
-        found = self.store.matching(prefix)
-        if not found:
+        matches = self.store.matching(prefix)
+        if not matches:
             raise NotStored(
-                f"no artifact {prefix!r} in {self.store}; give a key's first digits, dataset/video/kind or "
-                "name/kind, as `features ls` shows them"
+                f"no artifact {prefix!r} in {self.store}; pass a key prefix, dataset/video/kind or "
+                "name/kind, as shown by `features ls`"
             )
-        if len(set(found)) > 1:
-            listed = ", ".join(f"{key[:12]} ({kind})" for kind, key in found[:4])
-            raise StoreError(f"{prefix!r} begins {len(found)} keys: {listed}; give more digits")
-        return found[0]
+        if len(set(matches)) > 1:
+            examples = ", ".join(f"{key[:12]} ({kind})" for kind, key in matches[:4])
+            raise StoreError(f"{prefix!r} matches {len(matches)} keys: {examples}; use a longer prefix")
+        return matches[0]
 
     def _dataset_of(self, name: str) -> str:
-        """The data set in `dataset/video`. Both may contain slashes, so the longest match is taken."""
-        found = [dataset for dataset in self.datasets() if name.startswith(f"{dataset}/")]
-        if not found:
-            raise self._no_dataset(name.split("/", 1)[0])
-        return max(found, key=len)
+        """Return the dataset part of `dataset/video`. Both may contain slashes, so the longest match wins."""
+        matches = [dataset for dataset in self.datasets() if name.startswith(f"{dataset}/")]
+        if not matches:
+            raise self._unknown_dataset_error(name.split("/", 1)[0])
+        return max(matches, key=len)
 
-    def _unknown(self, dataset: str, video: str, kind: str) -> str:
+    def _explain_unknown(self, dataset: str, video: str, kind: str) -> str:
         videos, kinds = self.videos(dataset), self.kinds(dataset)
         if video not in videos:
-            return f"no video {video!r} in {dataset}{_others(video, videos)}"
+            return f"no video {video!r} in {dataset}{_suggestions(video, videos)}"
         if kind not in kinds:
-            return f"no kind {kind!r} in {dataset}{_others(kind, kinds)}"
+            return f"no kind {kind!r} in {dataset}{_suggestions(kind, kinds)}"
         return f"no {kind} of {dataset}/{video} is planned; add it to the project's config"
 
 
-def _only(meanings: Mapping[str | None, Root], name: str) -> str | None:
-    """The digest or key that roots mean by a name. None if there is none. Raises StoreError if there are several."""
-    known = {meaning: root for meaning, root in meanings.items() if meaning}
-    if len(known) > 1:
-        raise naming.ambiguous(name, list(known.values()))
-    return next(iter(known), None)
+def _unique_digest(manifests: Mapping[str | None, Root], name: str) -> str | None:
+    """Return the one digest or key that the manifests give a name, or None. Raises StoreError if they disagree."""
+    candidates = {digest: root for digest, root in manifests.items() if digest}
+    if len(candidates) > 1:
+        raise naming.ambiguous(name, list(candidates.values()))
+    return next(iter(candidates), None)
 
 
-def _others(name: str, known: Iterable[str]) -> str:
-    """The end of a message about an unknown name: the most similar name, and the first eight names there are."""
-    listed = list(known)
-    shown = ", ".join(listed[:8]) + (", ..." if len(listed) > 8 else "")
-    return f"{nearest(name, listed)}; there are: {shown or 'none'}"
+def _suggestions(name: str, available: Iterable[str]) -> str:
+    """Format the end of an unknown-name message: the closest match and the first eight available names."""
+    names = list(available)
+    shown = ", ".join(names[:8]) + (", ..." if len(names) > 8 else "")
+    return f"{nearest(name, names)}; available: {shown or 'none'}"

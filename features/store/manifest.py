@@ -1,17 +1,17 @@
-"""Roots: what a config of a project refers to in the store. They name artifacts, and protect them from deletion.
+"""Manifests: the artifacts that a project's config refers to. They name artifacts and protect them from deletion.
 
-Each config has one file for each of its data sets, so no run can change the names of another. A file holds columns with
-one row per video, so that a million videos are read in a second:
+Manifests are stored in `roots/`, one file per config and dataset, so no run can change another's names. The layout is
+columnar with one row per video, which loads a million videos in a second:
 
     {"version": 1, "project": ..., "owner": ..., "path": ..., "time": ..., "config": ..., "place": ...,
      "recipes": ..., "frozen": ..., "asked": ...,
-     "datasets": {data set: {"videos": [video id, ...], "sources": "<digests>", "features": {kind: "<keys>"},
-                             "facts": "<JSON: what `features.store.facts` knows of each video>"}},
+     "datasets": {dataset: {"videos": [video ID, ...], "sources": "<digests>", "features": {kind: "<keys>"},
+                            "facts": "<JSON: per-video metadata, see `features.store.facts`>"}},
      "named": {kind: {name: key}}}
 
-Digests and keys have 64 hex digits each and stand one after the other, in the order of the videos. 64 zeros mean none.
+Digests and keys have 64 hex digits each and are concatenated in video order. 64 zeros mark a missing entry.
 
-Versions share a store, so a later one may only add fields. Readers ignore those that they do not know.
+Different package versions may share a store, so a new version may only add fields. Readers ignore unknown fields.
 """
 
 import getpass
@@ -34,26 +34,26 @@ from features.utils.safe_read import from_record, readable
 VERSION = 1
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,99}")
 _DIGITS = 64
-_NONE = "0" * _DIGITS
+_NO_DIGEST = "0" * _DIGITS
 PIN = ".pin"
-# Field of a file -> its type. Earlier versions did not write all of them.
-_TYPES = {
+# Expected type of each field. Manifests from earlier versions may lack some of them.
+_FIELD_TYPES = {
     **dict.fromkeys(("project", "owner", "path", "place", "recipes"), str),
     **dict.fromkeys(("datasets", "named", "frozen", "asked"), dict),
     "config": str | None,
 }
-_FROZEN = {
+_FROZEN_FIELD_TYPES = {
     **dict.fromkeys(("features", "names"), list),
     **dict.fromkeys(("models", "learned", "variants", "of_models"), dict),
 }
 
 
 class PackedDigests(Sequence[str]):
-    """Digests of 64 hex digits each, kept as one text. This takes a seventh of the memory of a list."""
+    """A sequence of 64-digit hex digests packed into one string, at a seventh of the memory of a list."""
 
     def __init__(self, text: str) -> None:
         if not isinstance(text, str) or len(text) % _DIGITS:
-            raise ValueError(f"{len(text)} hex digits are no whole number of digests")
+            raise ValueError(f"{len(text)} hex digits are not a whole number of digests")
         self.text = text
 
     def __len__(self) -> int:
@@ -67,15 +67,15 @@ class PackedDigests(Sequence[str]):
 
 
 class DigestColumn(Mapping[str, str]):
-    """A mapping from names to digests, kept as it is in the file. An index is made at the first lookup."""
+    """A name -> digest mapping backed by the file's columns. The index is built on the first lookup."""
 
     def __init__(self, names: Sequence[str], values: PackedDigests) -> None:
         if len(names) != len(values):
-            raise ValueError(f"{len(names)} names and {len(values)} digests")
+            raise ValueError(f"{len(names)} names but {len(values)} digests")
         self._names, self._values = names, values
 
     def _rows(self) -> Iterator[tuple[str, str]]:
-        return ((name, value) for name, value in zip(self._names, self._values, strict=True) if value != _NONE)
+        return ((name, value) for name, value in zip(self._names, self._values, strict=True) if value != _NO_DIGEST)
 
     @cached_property
     def _index(self) -> dict[str, str]:
@@ -91,7 +91,7 @@ class DigestColumn(Mapping[str, str]):
         return len(self._index)
 
     def __eq__(self, other: object) -> bool:
-        """Compares whole texts, then rows. It makes no index: planning compares a million videos."""
+        """Compare the packed strings, then row by row. Builds no index, as planning may compare a million videos."""
         if not isinstance(other, Mapping):
             return NotImplemented
         if self._values.text == "".join(other.values()) and list(self._names) == list(other):
@@ -108,21 +108,24 @@ class DigestColumn(Mapping[str, str]):
 
 @dataclass(frozen=True)
 class Root:
-    """What one config of a project refers to.
+    """The videos and artifacts that one config of a project refers to.
 
-    project    the project's id, see `project_id`
-    owner      the user who wrote it
-    path       the project's folder
-    time       when it was written, in seconds since 1970
-    datasets   data set -> video id -> digest of the source
-    features   data set -> name of the feature (its kind, or `flow-raft` for a variant) -> digest of the source -> key
+    project    project ID, see `project_id`
+    owner      user who wrote the manifest
+    path       project folder
+    time       Unix time at which it was written
+    datasets   dataset -> video ID -> source digest
+    features   dataset -> feature name (its kind, or a variant such as `flow-raft`) -> source digest -> key
     named      kind (`model`, `scores`, `evaluation`) -> name -> key
-    config     the config's name, see `features.store.naming.config_name`. None in old roots, which hold a whole project
-    place      the folder of the user's own videos; "" for a published data set
-    recipes    digest of all recipes that the config asked for
-    facts      data set -> what `features.store.facts` knows of its videos, as a JSON text: planning need not parse it
-    frozen     these recipes, as `features.config.stages.Stages.frozen` gives them; so others can use its models
-    asked      what the config says of data set and features, see `features.config.schema.Config.asked`
+    config     config name, see `features.store.naming.config_name`; None in legacy manifests, which cover a whole
+               project
+    place      folder of the user's own videos; "" for a public dataset
+    recipes    digest of all recipes that the config requests
+    frozen     these recipes, serialised by `features.config.stages.Stages.frozen`, so that other runs can use its
+               models
+    facts      dataset -> per-video metadata (`features.store.facts`), kept as JSON text because planning does not need
+               it
+    asked      the config's dataset and feature settings, see `features.config.schema.Config.asked`
     """
 
     project: str
@@ -141,46 +144,46 @@ class Root:
 
     @property
     def name(self) -> str:
-        """The name of its file: the project's id, and a digest of the names of config and data set."""
+        """The file stem: the project ID and a digest of the config and dataset names."""
         if self.config is None:
             return self.project
-        asked = "\0".join([self.config, *self.datasets]).encode("utf-8", "surrogatepass")
-        return f"{self.project}.{hashlib.sha256(asked).hexdigest()[:16]}"
+        identity = "\0".join([self.config, *self.datasets]).encode("utf-8", "surrogatepass")
+        return f"{self.project}.{hashlib.sha256(identity).hexdigest()[:16]}"
 
     @property
     def earlier_name(self) -> str:
-        """The name of its file after the config was changed to other recipes."""
+        """The file stem under which the manifest is kept once the config's recipes have changed."""
         return f"{self.name}.{self.recipes[:16]}"
 
     @property
     def pin_name(self) -> str:
-        """The name of a copy that stays, whatever happens to the config."""
+        """The file stem of a pinned copy, which survives any change to the config."""
         return f"{self.earlier_name}{PIN}"
 
     def key(self, dataset: str, video: str, feature: str) -> str | None:
-        """The key of a video's artifact of this feature. None if the config does not refer to one."""
+        """Return the key of one feature of a video, or None if the manifest has none."""
         source = self.datasets.get(dataset, {}).get(video)
         return self.features.get(dataset, {}).get(feature, {}).get(source) if source else None
 
     def variants(self, model: str) -> Mapping[str, str]:
-        """Kind -> name of the variant that a model works with. It takes the first one of all other kinds."""
-        found: Mapping[str, str] = self.frozen.get("of_models", {}).get(model, {})
-        return found
+        """Return kind -> name of the feature variant that a model uses. Unlisted kinds use their first variant."""
+        variants: Mapping[str, str] = self.frozen.get("of_models", {}).get(model, {})
+        return variants
 
     def feature(self, model: str, kind: str) -> str:
-        """The name of the feature of this kind that a model works with."""
+        """Return the name of the feature variant of this kind that a model uses."""
         return self.variants(model).get(kind, kind)
 
     def features_of(self, model: str) -> dict[str, Any]:
-        """Kind -> recipe of each feature, in the variant that a model works with."""
-        listed = self.frozen.get("features", [])
-        named = zip(self.frozen.get("names", [recipe["kind"] for recipe in listed]), listed, strict=True)
+        """Return kind -> recipe of the feature variants that a model uses."""
+        recipes = self.frozen.get("features", [])
+        named = zip(self.frozen.get("names", [recipe["kind"] for recipe in recipes]), recipes, strict=True)
         return {recipe["kind"]: recipe for name, recipe in named if name == self.feature(model, recipe["kind"])}
 
     def keys(self) -> Iterator[tuple[str, str]]:
-        """(kind, key) of all artifacts that it refers to."""
-        for listed in (*self.features.values(), self.named):
-            for name, keys in listed.items():
+        """Yield (kind, key) of every artifact that the manifest refers to."""
+        for keys_by_name in (*self.features.values(), self.named):
+            for name, keys in keys_by_name.items():
                 yield from ((kind_of(name), key) for key in keys.values())
 
 
@@ -194,54 +197,54 @@ def new_root(
     recipes: str = "",
     frozen: Mapping[str, Any] = MappingProxyType({}),
 ) -> Root:
-    """The root of a config of the project in the folder `path`, written now by the current user."""
+    """Create a manifest for the project in `path`, stamped with the current user and time."""
     try:
         owner = getpass.getuser()
     except (KeyError, OSError):  # users in containers may have no name
         owner = "unknown"
     folder = path.absolute()
-    asked = (config, place, recipes, frozen)
-    return Root(project_id(folder), owner, str(folder), time.time(), datasets, features, named, *asked)
+    settings = (config, place, recipes, frozen)
+    return Root(project_id(folder), owner, str(folder), time.time(), datasets, features, named, *settings)
 
 
 def project_id(path: Path) -> str:
-    """The id of a project: 16 hex digits of the digest of its folder's path."""
+    """Return a project's ID: the first 16 hex digits of the digest of its absolute path."""
     return hashlib.sha256(b"project\0" + bytes(path.absolute())).hexdigest()[:16]
 
 
 def project_of(name: str) -> str:
-    """The id of the project, from the name of a root."""
+    """Extract the project ID from a manifest name."""
     return name.partition(".")[0]
 
 
 def is_earlier(name: str) -> bool:
-    """True if the root of this name says what a config asked for before it was changed."""
+    """Return whether the name is that of a manifest superseded by a change to its config."""
     return name.count(".") == 2 and not is_pin(name)
 
 
 def is_pin(name: str) -> bool:
-    """True if the root of this name is a copy that the user wants to keep."""
+    """Return whether the name is that of a pinned manifest."""
     return name.endswith(PIN)
 
 
 def root_path(name: str) -> str:
-    """The path of a root's file, relative to the store. Raises StoreError if the name cannot be a file name."""
+    """Return a manifest's path relative to the store. Raises StoreError for an invalid name."""
     if not _NAME.fullmatch(name):
-        raise StoreError(f"{name!r} is no name of a root; use letters, digits, '.', '_' and '-'")
+        raise StoreError(f"invalid manifest name {name!r}; use letters, digits, '.', '_' and '-'")
     return f"roots/{name}.json"
 
 
 def as_json(root: Root) -> bytes:
-    """The content of a root's file.
+    """Serialise a manifest.
 
-    Raises StoreError if a source or key is no digest, or if a feature belongs to a source that no video has.
+    Raises StoreError if a source or key is not a digest, or if a feature belongs to none of the videos.
     """
     head = {"version": VERSION, "project": root.project, "owner": root.owner, "path": root.path, "time": root.time}
     if root.config is not None:
         head |= {"config": root.config, "place": root.place, "recipes": root.recipes, "frozen": dict(root.frozen)}
         head["asked"] = dict(root.asked)
     datasets = {
-        name: _columns(name, videos, root.features.get(name, {}))
+        name: _to_columns(name, videos, root.features.get(name, {}))
         | ({"facts": root.facts[name]} if name in root.facts else {})
         for name, videos in root.datasets.items()
     }
@@ -249,71 +252,76 @@ def as_json(root: Root) -> bytes:
     return json.dumps(content, ensure_ascii=False, separators=(",", ":")).encode("utf-8", "surrogatepass")
 
 
-def _columns(dataset: str, videos: Mapping[str, str], features: Mapping[str, Mapping[str, str]]) -> dict[str, Any]:
+def _to_columns(dataset: str, videos: Mapping[str, str], features: Mapping[str, Mapping[str, str]]) -> dict[str, Any]:
     sources = list(videos.values())
-    known = set(sources)
+    source_set = set(sources)
     for kind, keys in features.items():
-        if not known.issuperset(keys):
-            raise StoreError(f"the root names a {kind} in {dataset} of a source that is no video's; plan again")
-    packed = {kind: _packed([keys.get(source, _NONE) for source in sources]) for kind, keys in features.items()}
-    return {"videos": list(videos), "sources": _packed(sources), "features": packed}
+        if not source_set.issuperset(keys):
+            raise StoreError(f"the manifest lists {kind} for an unknown video of {dataset}; plan again")
+    packed = {
+        kind: _pack_digests([keys.get(source, _NO_DIGEST) for source in sources]) for kind, keys in features.items()
+    }
+    return {"videos": list(videos), "sources": _pack_digests(sources), "features": packed}
 
 
-def _packed(digests: Sequence[str]) -> str:
-    wrong = next((digest for digest in digests if len(digest) != _DIGITS), None)
-    if wrong is not None:
-        raise StoreError(f"the root refers to {wrong!r}, which is no digest of {_DIGITS} hex digits; plan again")
+def _pack_digests(digests: Sequence[str]) -> str:
+    invalid = next((digest for digest in digests if len(digest) != _DIGITS), None)
+    if invalid is not None:
+        raise StoreError(
+            f"the manifest refers to {invalid!r}, which is not a digest of {_DIGITS} hex digits; plan again"
+        )
     return "".join(digests)
 
 
 def parse_root(text: bytes, where: str) -> Root:
-    """The root in a file at `where`. Raises StoreError if the file is damaged, or if only a newer version reads it."""
+    """Parse the manifest read from `where`. Raises StoreError if it is damaged, or Newer for a newer format."""
     try:
         content = json.loads(text)
         if not isinstance(content, dict):
-            raise ValueError("it is no mapping")
+            raise ValueError("expected a JSON object")
         version = content["version"]
         if version == VERSION:
-            return _root(content)
+            return _from_json(content)
         newer = isinstance(version, int) and version > VERSION
         reason = f"version {version!r:.40}"
     except (ValueError, TypeError, LookupError, AttributeError, OverflowError, RecursionError, StoreError) as error:
         newer, reason = False, f"{error} is missing" if isinstance(error, KeyError) else str(error)
     if newer:
-        raise Newer(f"{where} has {reason}, {VERSION} is known; update vad-features")
-    raise StoreError(f"{where} is no root ({reason}); delete it and plan that project again")
+        raise Newer(f"{where} has {reason}, but only {VERSION} is supported; update vad-features")
+    raise StoreError(f"{where} is not a valid manifest ({reason}); delete it and plan that project again")
 
 
-def _root(content: Mapping[str, Any]) -> Root:
-    """The root from its JSON. Raises an error of any kind if that has another shape."""
-    for known, types in ((content, _TYPES), (content.get("frozen", {}), _FROZEN)):
+def _from_json(content: Mapping[str, Any]) -> Root:
+    """Build a manifest from parsed JSON. Malformed input may raise any exception type."""
+    for record, types in ((content, _FIELD_TYPES), (content.get("frozen", {}), _FROZEN_FIELD_TYPES)):
         for name, kind in types.items():
-            if name in known and not isinstance(known[name], kind):
-                raise ValueError(f"{name} is {known[name]!r:.40}")
-    datetime.fromtimestamp(content["time"])  # raises an error if it is no time
+            if name in record and not isinstance(record[name], kind):
+                raise ValueError(f"{name} is {record[name]!r:.40}")
+    datetime.fromtimestamp(content["time"])  # raises for an invalid timestamp
     datasets, features, facts = {}, {}, {}
-    for name, found in content["datasets"].items():
-        sources = PackedDigests(found["sources"])
-        datasets[name] = DigestColumn(_texts(found["videos"]), sources)
-        features[name] = {kind: DigestColumn(sources, PackedDigests(v)) for kind, v in found["features"].items()}
-        if "facts" in found:
-            (facts[name],) = _texts([found["facts"]])
+    for name, columns in content["datasets"].items():
+        sources = PackedDigests(columns["sources"])
+        datasets[name] = DigestColumn(_require_strings(columns["videos"]), sources)
+        features[name] = {kind: DigestColumn(sources, PackedDigests(v)) for kind, v in columns["features"].items()}
+        if "facts" in columns:
+            (facts[name],) = _require_strings([columns["facts"]])
     named = [(kind, key) for kind, keys in content["named"].items() for key in keys.values()]
-    for kind, key in [*named, *((kind, _NONE) for listed in features.values() for kind in listed)]:
-        object_path(kind_of(kind), key, "")  # raises an error if they cannot be a file name
+    for kind, key in [*named, *((kind, _NO_DIGEST) for by_feature in features.values() for kind in by_feature)]:
+        object_path(kind_of(kind), key, "")  # raises for an invalid kind or key
     return from_record(Root, {**content, "datasets": datasets, "features": features, "facts": facts})
 
 
-def _texts(values: Any) -> list[str]:
-    """A list of texts, as it is. For a million videos this takes a twentieth of a second."""
+def _require_strings(values: Any) -> list[str]:
+    """Check that `values` is a list of strings and return it. Takes 50 ms for a million videos."""
     if not isinstance(values, list) or not set(map(type, values)) <= {str}:
-        raise ValueError(f"expected a list of texts, found {values!r:.40}")
+        raise ValueError(f"expected a list of strings, got {values!r:.40}")
     return values
 
 
 def read_all(read: Callable[[str], Root], names: Iterable[str]) -> list[Root]:
-    """The roots of these names, the newest first. Damaged ones are logged and left out.
+    """Read the named manifests, newest first. Damaged ones are logged and skipped.
 
-    So an artifact that no root here names may still be in use. Before you delete one, ask `verify.broken_records`.
+    An artifact that none of the results refers to may therefore still be in use. Check `verify.broken_records` before
+    deleting any.
     """
     return sorted(readable(names, read), key=lambda root: root.time, reverse=True)

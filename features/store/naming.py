@@ -1,7 +1,6 @@
-"""Which names are used: those of one project or of all, and of one config or of all.
+"""Name resolution across projects and configs.
 
-If two configs mean different things by one name, nobody can tell which is meant. That is an error, and its message says
-how to choose.
+A name that refers to different things in two configs is ambiguous. The resulting error explains how to choose one.
 """
 
 import json
@@ -15,27 +14,27 @@ from features.errors import StoreError
 from features.store.manifest import Root, project_id
 from features.utils.quoting import in_shell
 
-# Stands for all projects, where a project can be chosen.
+# The `project` value that selects all projects.
 ALL = "all"
-# The config's keys that say what is computed. The others say where, and on which machine.
+# Config keys that determine what is computed, as opposed to where and on which machine.
 RESULT_KEYS = ("features", "models", "learned", "only", "protocols")
-# What a config calls a folder of the user's own videos. In a store, it has the name of the folder.
+# The config's name for a folder of the user's own videos. In the store, the dataset is named after the folder.
 OWN_VIDEOS = "folder"
 Entry = TypeVar("Entry")
 
 
 def config_name(files: Iterable[Path | str], changes: Mapping[str, Any]) -> str:
-    """The name of a config: its files, relative to the current folder, and the changed keys that say what is computed.
+    """Name a config by its files, relative to the current folder, and the overrides that affect results.
 
     >>> config_name(["config.yaml"], {"features": {"boxes": "motion"}, "device": "cpu"})
     'config.yaml features={boxes: motion}'
     """
-    asked = [f"{key}={_as_text(changes[key])}" for key in RESULT_KEYS if key in changes]
-    return " ".join([", ".join(_relative(Path.cwd(), file) for file in files), *asked])
+    overrides = [f"{key}={_as_text(changes[key])}" for key in RESULT_KEYS if key in changes]
+    return " ".join([", ".join(_relative(Path.cwd(), file) for file in files), *overrides])
 
 
 def _as_text(value: Any) -> str:
-    """A value as on a command line. Snakemake reads numbers there as text, so `90` and `"90"` must give the same."""
+    """Format a value as on a command line. Snakemake passes numbers as strings, so `90` and `"90"` must match."""
     if isinstance(value, Mapping):
         return "{" + ", ".join(f"{name}: {_as_text(entry)}" for name, entry in value.items()) + "}"
     if isinstance(value, list | tuple):
@@ -44,120 +43,130 @@ def _as_text(value: Any) -> str:
 
 
 def _relative(folder: Path, file: Path | str) -> str:
-    """A path relative to `folder` if it is in it, else the absolute path."""
+    """Return the path relative to `folder` if it is inside it, and the absolute path otherwise."""
     path = Path(os.path.normpath(Path(file).absolute()))
     return str(path.relative_to(folder) if path.is_relative_to(folder) else path)
 
 
 def current_project(projects: Iterable[str]) -> str | None:
-    """The id of the project that the current folder belongs to. None if it belongs to none of `projects`."""
-    known, folder = set(projects), Path.cwd()
-    return next((found for place in (folder, *folder.parents) if (found := project_id(place)) in known), None)
+    """Return the ID of the project that contains the current folder, or None if it is not among `projects`."""
+    project_ids, folder = set(projects), Path.cwd()
+    return next(
+        (candidate for ancestor in (folder, *folder.parents) if (candidate := project_id(ancestor)) in project_ids),
+        None,
+    )
 
 
 def of_config(roots: Sequence[Root], config: Path | str) -> list[Root]:
-    """The roots of one config: with exactly this name, or else of this file with any changed keys.
+    """Select the manifests of one config: by exact name, or else by file name with any overrides.
 
-    Old roots of whole projects are kept, since nobody knows which config wrote them. Raises StoreError if there are
-    only roots of other configs.
+    Legacy project-wide manifests are always kept, because their config is unknown. Raises StoreError if only other
+    configs have manifests.
     """
     names = {
         root.config: (str(config), _relative(Path(root.path), config)) for root in roots if root.config is not None
     }
     exact = [name for name, wanted in names.items() if name in wanted]
-    found = exact or [name for name, wanted in names.items() if name.startswith(tuple(f"{each} " for each in wanted))]
-    if names and not found:
-        raise StoreError(f"no names by the config {str(config)!r}; run it, or choose one of: {', '.join(names)}")
-    return [root for root in roots if root.config in (None, *found)]
+    selected = exact or [
+        name for name, wanted in names.items() if name.startswith(tuple(f"{each} " for each in wanted))
+    ]
+    if names and not selected:
+        raise StoreError(f"no manifest for the config {str(config)!r}; run it, or choose one of: {', '.join(names)}")
+    return [root for root in roots if root.config in (None, *selected)]
 
 
 def own_videos(roots: Sequence[Root], name: str) -> str:
-    """A name of a data set, or one that begins with it. `folder` becomes the name that the store has for it.
+    """Replace the alias `folder` at the start of a name with the dataset's name in the store.
 
-    Raises StoreError if configs call several data sets so.
+    Raises StoreError if the alias matches several datasets.
     """
-    begin, slash, rest = name.partition("/")
-    if begin != OWN_VIDEOS or any(begin in root.datasets for root in roots):
+    head, slash, rest = name.partition("/")
+    if head != OWN_VIDEOS or any(head in root.datasets for root in roots):
         return name
-    found = sorted({dataset for root in roots if _is_folder(root) for dataset in root.datasets})
-    if len(found) > 1:
-        raise StoreError(f"configs call several data sets {OWN_VIDEOS!r}; name one: {', '.join(found)}")
-    return f"{found[0]}{slash}{rest}" if found else name
+    datasets = sorted({dataset for root in roots if _is_folder(root) for dataset in root.datasets})
+    if len(datasets) > 1:
+        raise StoreError(f"{OWN_VIDEOS!r} matches several datasets; choose one of: {', '.join(datasets)}")
+    return f"{datasets[0]}{slash}{rest}" if datasets else name
 
 
 def _is_folder(root: Root) -> bool:
-    """True if the config says `dataset: folder`, and gives no other name."""
-    said = root.asked.get("dataset")
-    return bool(root.place) and not (isinstance(said, Mapping) and said.get("as"))
+    """Return whether the config has `dataset: folder` without an explicit name."""
+    setting = root.asked.get("dataset")
+    return bool(root.place) and not (isinstance(setting, Mapping) and setting.get("as"))
 
 
 def without_replaced(roots: Sequence[Root]) -> list[Root]:
-    """The roots. Old roots of whole projects lose the data sets that a config of the project has named since."""
-    since = {(root.project, dataset) for root in roots if root.config is not None for dataset in root.datasets}
-    since |= {(old.project, OWN_VIDEOS) for old in roots if old.config is None for new in roots if _renamed(old, new)}
-    return [root if root.config is not None else _without(root, since) for root in roots]
+    """Drop from legacy project-wide manifests the datasets that a per-config manifest now covers."""
+    replaced = {(root.project, dataset) for root in roots if root.config is not None for dataset in root.datasets}
+    replaced |= {
+        (old.project, OWN_VIDEOS)
+        for old in roots
+        if old.config is None
+        for new in roots
+        if _is_renamed_folder(old, new)
+    }
+    return [root if root.config is not None else _drop_datasets(root, replaced) for root in roots]
 
 
-def _renamed(old: Root, new: Root) -> bool:
-    """True if the new root has videos of the data set `folder` in an old root. Each folder has its own name since."""
-    former = old.datasets.get(OWN_VIDEOS, {}) if old.project == new.project and _is_folder(new) else {}
-    return any(not set(former.values()).isdisjoint(videos.values()) for videos in new.datasets.values())
+def _is_renamed_folder(old: Root, new: Root) -> bool:
+    """Return whether `new` lists videos of the legacy manifest's `folder` dataset under their folder's name."""
+    old_videos = old.datasets.get(OWN_VIDEOS, {}) if old.project == new.project and _is_folder(new) else {}
+    return any(not set(old_videos.values()).isdisjoint(videos.values()) for videos in new.datasets.values())
 
 
-def _without(root: Root, since: set[tuple[str, str]]) -> Root:
-    datasets = [dataset for project, dataset in since if project == root.project]
+def _drop_datasets(root: Root, replaced: set[tuple[str, str]]) -> Root:
+    datasets = [dataset for project, dataset in replaced if project == root.project]
 
     def kept(names: Mapping[str, Entry]) -> dict[str, Entry]:
-        """The names that are not those of these data sets, and do not begin with `dataset/`."""
-        begins = tuple(f"{dataset}/" for dataset in datasets)
-        return {name: entry for name, entry in names.items() if not f"{name}/".startswith(begins)}
+        """Drop the names that equal one of these datasets or start with `dataset/`."""
+        prefixes = tuple(f"{dataset}/" for dataset in datasets)
+        return {name: entry for name, entry in names.items() if not f"{name}/".startswith(prefixes)}
 
     named = {kind: kept(names) for kind, names in root.named.items()}
     return replace(root, datasets=kept(root.datasets), features=kept(root.features), named=named)
 
 
 def same_dataset(roots: Sequence[Root], dataset: str) -> list[Root]:
-    """The roots that name a data set.
+    """Return the manifests that list a dataset.
 
-    Raises StoreError if two of them have no video in common: then the name means two data sets.
+    Raises StoreError if two of them have no video in common, which means that the name refers to two datasets.
     """
-    found = [root for root in roots if dataset in root.datasets]
-    filled = [root for root in found if root.datasets[dataset]]
-    for other in filled[1:]:
-        first, second = filled[0].datasets[dataset], other.datasets[dataset]
+    manifests = [root for root in roots if dataset in root.datasets]
+    non_empty = [root for root in manifests if root.datasets[dataset]]
+    for other in non_empty[1:]:
+        first, second = non_empty[0].datasets[dataset], other.datasets[dataset]
         if first != second and set(first.values()).isdisjoint(second.values()):
-            raise ambiguous(f"the data set {dataset!r}", [filled[0], other])
-    return found
+            raise ambiguous(f"the dataset {dataset!r}", [non_empty[0], other])
+    return manifests
 
 
 def ambiguous(what: str, roots: Sequence[Root]) -> StoreError:
-    """The error to raise if a name means something else in each of these roots. It says how to choose one."""
+    """Build the error for a name that differs between these manifests, with advice on how to choose one."""
     projects = {root.project: root.path for root in roots}
     configs = {root.config: root.config or "" for root in roots}
-    word, option, known = (
+    scope, option, choices = (
         ("project", "--project", projects) if len(projects) > 1 else ("config", "--config-file", configs)
     )
-    listed = ", ".join(map(in_shell, known.values()))  # to be typed as they stand here
+    quoted = ", ".join(map(in_shell, choices.values()))  # quoted so that they can be pasted into a shell
     return StoreError(
-        f"{what} means something else to each {word} of: {listed}; choose one with {option} in a "
-        f"command, {word}= in features.open"
+        f"{what} differs between the {scope}s {quoted}; choose one with {option} (in Python, {scope}= in features.open)"
     )
 
 
 def matches(recipe: Any, wanted: str | Mapping[str, Any]) -> bool:
-    """True if a recipe, or one nested in it, has a backend of this name, or all of these parameters.
+    """Return whether a recipe, or one nested in it, has the given backend name or all the given parameters.
 
     >>> boxes = {"backend": "merge", "parameters": {"motion": {"backend": "gradient", "parameters": {"blur": 5}}}}
     >>> matches(boxes, "gradient"), matches(boxes, {"motion": {"blur": 5}}), matches(boxes, {"blur": 3})
     (True, True, False)
     """
-    asked = {"backend": wanted} if isinstance(wanted, str) else wanted
-    return all(_has(recipe, name, value) for name, value in asked.items())
+    fields = {"backend": wanted} if isinstance(wanted, str) else wanted
+    return all(_has_field(recipe, name, value) for name, value in fields.items())
 
 
-def _has(recipe: Any, name: str, value: Any) -> bool:
+def _has_field(recipe: Any, name: str, value: Any) -> bool:
     if not isinstance(recipe, Mapping):
         return False
     value = list(value) if isinstance(value, tuple) else value  # as in JSON
     here = name in recipe and (matches(recipe[name], value) if isinstance(value, Mapping) else recipe[name] == value)
-    return here or any(_has(entry, name, value) for entry in recipe.values())
+    return here or any(_has_field(entry, name, value) for entry in recipe.values())

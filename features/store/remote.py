@@ -1,7 +1,7 @@
-"""A store behind an fsspec address (`https://...`, `s3://...`, `hf://...`, `memory://...`).
+"""A store at an fsspec URL (`https://...`, `s3://...`, `hf://...`, `memory://...`).
 
-It is read, and artifacts can be copied into it. Nothing is computed into it. Roots and keys are found in the lists of
-its folders. If its server lists none, they are found in `SHA256SUMS`, which names every file of a published set.
+A remote store can be read and copied into, but not computed into. Manifests and keys are found by listing its folders
+or, if the server cannot list them, in the `SHA256SUMS` file of a published store.
 """
 
 import sys
@@ -32,14 +32,14 @@ from features.store.store import Failure, Store, parse_failure
 from features.utils.safe_read import error_text
 from features.utils.urls import redact
 
-# Object stores have no folders. Their clients would make a bucket instead, if its name is mistyped.
+# Object stores have no folders. `makedirs` would create a new bucket if the name is mistyped.
 WITHOUT_FOLDERS = ("s3", "gs", "gcs", "az", "abfs")
 
 
 class RemoteStore:
-    """The methods of `Store` that `Library` and `features push` need.
+    """A remote store, with the subset of the `Store` interface that `Library` and `features push` need.
 
-    `create` makes a store if there is none. Raises StoreError if there is no store, or if its server fails, and
+    With `create`, a missing store is created. Raises StoreError if the store does not exist or its server fails, and
     PackageMissing if fsspec is not installed.
     """
 
@@ -53,52 +53,49 @@ class RemoteStore:
         self.others: tuple[Store, ...] = ()
 
     def __str__(self) -> str:
-        """The URL without its credentials, for messages."""
+        """Return the URL without credentials, for messages."""
         return redact(self.path)
 
     def has(self, kind: str, key: str) -> bool:
-        """True if an artifact exists."""
+        """Return whether an artifact exists."""
         return self._find(kind, key) is not None
 
     def open(self, kind: str, key: str) -> Artifact:
-        """An artifact, to read from.
-
-        Raises NotStored if it does not exist, and Damaged if its file is not what was committed.
-        """
+        """Open an artifact for reading. Raises NotStored if it does not exist, and Damaged if it is corrupt."""
         if address := self._find(kind, key):
-            with suppress(FileNotFoundError):  # the set names a file that did not arrive
+            with suppress(FileNotFoundError):  # listed in SHA256SUMS but never uploaded
                 return read_artifact(address)
-        raise NotStored(f"no {kind} {key[:12]} in {self.path}; check the address, or compute it in a store of yours")
+        raise NotStored(f"no {kind} {key[:12]} in {self.path}; check the URL, or compute it in a local store")
 
     def failure(self, kind: str, key: str) -> Failure | None:
-        """Why an artifact could not be made. None if nothing is recorded."""
+        """Return the recorded failure of an artifact, or None."""
         name = str(failure_path(key))
         return parse_failure(self.read(name), kind, f"{self.path}/{name}") if self._has(name) else None
 
     def matching(self, prefix: str) -> list[tuple[str, str]]:
-        """(kind, key) of the artifacts whose key begins with `prefix`, two or more hex digits."""
+        """Return (kind, key) of the artifacts whose key starts with `prefix` (at least two hex digits)."""
         if not is_prefix(prefix):
             return []
-        found = (parse_object(path) for path in self._files(f"objects/{prefix[:2]}"))
-        return [(stored.kind, stored.key) for stored in found if stored and stored.key.startswith(prefix)]
+        artifacts = (parse_object(path) for path in self._files(f"objects/{prefix[:2]}"))
+        return [(stored.kind, stored.key) for stored in artifacts if stored and stored.key.startswith(prefix)]
 
     def root_names(self) -> list[str]:
-        """The names of all roots."""
+        """Return the names of all manifests."""
         return sorted(path.stem for path in self._files("roots") if path.match("[!.]*.json"))
 
     def root(self, name: str) -> Root:
-        """The root of this name. Raises StoreError if its file is damaged."""
+        """Read a manifest. Raises StoreError if it is damaged."""
         path = f"roots/{name}.json"
         return parse_root(self.read(path), f"{self.path}/{path}")
 
     def write_root(self, name: str, root: Root) -> None:
-        """Write what a config refers to. An older root of this name is replaced."""
+        """Write a manifest, replacing any of the same name."""
         self.write(root_path(name), as_json(root))
 
     def take(self, address: Path | str) -> int:
-        """Copy the file of a local artifact into this store. Returns its size. Raises Damaged if its checksum is wrong.
+        """Upload a local artifact file and return its size. Raises Damaged if its checksum is wrong.
 
-        Object stores show a file when it is complete.
+        No temporary name is needed, because object stores only expose complete files.
         """
         path = Path(address)
         with path.open("rb") as file:
@@ -107,29 +104,32 @@ class RemoteStore:
         return path.stat().st_size
 
     def put(self, name: str, path: Path) -> None:
-        """Copy a local file to this name."""
-        self._make(name, lambda system, place: system.put_file(str(path), place))
+        """Upload a local file as `name`."""
+        self._write_file(name, lambda fs, remote_path: fs.put_file(str(path), remote_path))
 
     def write(self, name: str, content: bytes) -> None:
         """Write a small file."""
-        self._make(name, lambda system, place: system.pipe_file(place, content))
+        self._write_file(name, lambda fs, remote_path: fs.pipe_file(remote_path, content))
 
     def finish(self) -> None:
-        """Send what waits. Here nothing does."""
+        """Flush pending uploads. The base class has none."""
 
     def _find(self, kind: str, key: str) -> str | None:
         names = (str(object_path(kind, key, suffix)) for suffix in SUFFIXES.values())
         return next((f"{self.path}/{name}" for name in names if self._has(name)), None)
 
     def _has(self, name: str) -> bool:
-        """`exists`, without a request if all names are known. Object storage refuses what is absent, and not absent."""
+        """Like `exists`, but use the published file list if there is one.
+
+        That saves a request, and object storage may report a missing file as forbidden rather than not found.
+        """
         folder, _, file = name.rpartition("/")
-        return self.exists(name) if self._published is None else file in self._published.get(folder, ())
+        return self.exists(name) if self._published_files is None else file in self._published_files.get(folder, ())
 
     def exists(self, name: str) -> bool:
-        """True if there is a file of this name. Raises Unreachable if the server does not say."""
+        """Return whether a file exists. Raises Unreachable if the server does not give a clear response."""
         try:
-            info = self._ask(name, lambda system, place: system.info(place))
+            info = self._request(name, lambda fs, remote_path: fs.info(remote_path))
         except FileNotFoundError:
             return False
         if info.get("mimetype") == "text/html":
@@ -137,13 +137,13 @@ class RemoteStore:
         return True
 
     @cached_property
-    def _published(self) -> Mapping[str, Collection[str]] | None:
-        """Folder -> files of a published set, if its server lists no folders. None if it does, or is no set."""
-        if self._create:  # what is being written may not have arrived
+    def _published_files(self) -> Mapping[str, Collection[str]] | None:
+        """Folder -> file names from `SHA256SUMS`. None if the server lists folders or there is no such file."""
+        if self._create:  # files that are being uploaded may be listed but missing
             return None
         try:
-            listed, web = self._listed("roots", tries=1), is_web(self.path)
-            if not web or any(path.suffix == ".json" for path in listed):  # other links are those of a page for people
+            listed, web = self._list_folder("roots", tries=1), is_web(self.path)
+            if not web or any(path.suffix == ".json" for path in listed):  # an ordinary HTML page has other links
                 return None
         except (FileNotFoundError, Unreachable):
             pass
@@ -155,11 +155,11 @@ class RemoteStore:
             return None
 
     def _files(self, folder: str) -> list[PurePosixPath]:
-        """The files in a folder; none if there is no such folder."""
-        if self._published is not None:
-            return [PurePosixPath(folder, name) for name in self._published.get(folder, ())]
+        """List the files in a folder. A missing folder is empty."""
+        if self._published_files is not None:
+            return [PurePosixPath(folder, name) for name in self._published_files.get(folder, ())]
         try:
-            return self._listed(folder)
+            return self._list_folder(folder)
         except FileNotFoundError:
             if self._create or folder != "roots" or not is_web(self.path):
                 return []
@@ -168,103 +168,102 @@ class RemoteStore:
                 raise
             if self._create:
                 return []
-        advice = f"ask for index pages, or for a set by features publish: its {SUMS} names all files"
-        raise StoreError(f"{self.path} does not list its folders, so nothing is found by name; {advice}")
+        advice = f"enable directory listings, or use features publish, which lists all files in {SUMS}"
+        raise StoreError(f"{self.path} does not list its folders, so names cannot be looked up; {advice}")
 
-    def _listed(self, folder: str, tries: int = TRIES) -> list[PurePosixPath]:
-        # Web servers know folders by the slash at the end.
-        found = self._ask(f"{folder}/", lambda system, place: system.ls(place, detail=False), tries)
-        return [PurePosixPath(folder, path.rstrip("/").rpartition("/")[2]) for path in found]
+    def _list_folder(self, folder: str, tries: int = TRIES) -> list[PurePosixPath]:
+        # Web servers recognise folders by the trailing slash.
+        paths = self._request(f"{folder}/", lambda fs, remote_path: fs.ls(remote_path, detail=False), tries)
+        return [PurePosixPath(folder, path.rstrip("/").rpartition("/")[2]) for path in paths]
 
     def read(self, name: str) -> bytes:
-        """The content of a small file. Raises StoreError if there is none."""
+        """Read a small file. Raises StoreError if it does not exist."""
         try:
-            content = bytes(self._ask(name, lambda system, place: system.cat_file(place)))
+            content = bytes(self._request(name, lambda fs, remote_path: fs.cat_file(remote_path)))
         except FileNotFoundError:
-            what = "no feature store at" if name == "format" else f"no {name} in the store at"
-            raise StoreError(f"{what} {self.path}; check the address") from None
+            problem = "no feature store at" if name == "format" else f"no {name} in the store at"
+            raise StoreError(f"{problem} {self.path}; check the URL") from None
         if content.lstrip()[:1] == b"<":
             raise page(f"{self.path}/{name}")
         return content
 
-    def _ask(self, name: str, ask: Callable[[Any, str], Answer], tries: int = TRIES) -> Answer:
-        """The answer of a file's system, which is asked with the file's path in there."""
+    def _request(self, name: str, request: Callable[[Any, str], Answer], tries: int = TRIES) -> Answer:
+        """Call `ask(file system, path)` for a file of the store, with retries."""
         address = f"{self.path}/{name}"
-        system, place = remote(address)
-        return answer(address, lambda: ask(system, place), tries)
+        fs, remote_path = remote(address)
+        return answer(address, lambda: request(fs, remote_path), tries)
 
-    def _make(self, name: str, write: Callable[[Any, str], object]) -> None:
-        """Write a file. Its folder is made."""
+    def _write_file(self, name: str, write: Callable[[Any, str], object]) -> None:
+        """Write a file, creating its folder first."""
 
-        def made(system: Any, place: str) -> None:
+        def write_with_parents(fs: Any, remote_path: str) -> None:
             if self.path.partition("://")[0] not in WITHOUT_FOLDERS:
-                system.makedirs(place.rpartition("/")[0], exist_ok=True)
-            write(system, place)
+                fs.makedirs(remote_path.rpartition("/")[0], exist_ok=True)
+            write(fs, remote_path)
 
         try:
-            self._ask(name, made)
+            self._request(name, write_with_parents)
         except FileNotFoundError as error:
             reason = error_text(error.__cause__) if isinstance(error.__cause__, Exception) else error_text(error)
-            raise StoreError(f"{self.path} cannot be written ({reason}); make the bucket first") from error
+            raise StoreError(f"{self.path} cannot be written ({reason}); create the bucket first") from error
 
-
-# A store on the Hugging Face hub, at `hf://datasets/NAME/REPOSITORY`. What is copied into it is sent as one commit. A
-# commit for each file would take seconds, and the hub allows few in an hour.
 
 HUB = "hf://"
-# Files in a commit. The hub takes 25,000; with fewer, less is sent again after an interruption.
+# Files per commit. The Hub allows 25,000, but smaller commits lose less to an interruption.
 MOST = 1000
 
 
 class HubStore(RemoteStore):
-    """Files wait until `finish`, or until there are many. If there is no such repository, a private one is made."""
+    """A store in a Hugging Face dataset repository. A missing repository is created as private.
+
+    Uploads are queued until `finish`, or until a commit is full: one commit per file would take seconds each, and the
+    Hub limits commits per hour.
+    """
 
     def __init__(self, address: str, create: bool = False) -> None:
-        self._waiting: dict[str, Path | bytes] = {}
-        self._place = _data_set(address)
+        self._pending: dict[str, Path | bytes] = {}
+        self._repo = _parse_dataset_url(address)
         super().__init__(address, create)
 
     @property
     def owner(self) -> str:
-        """Whose repository it is: a user or an organisation."""
-        return str(self._place.id).partition("/")[0]
+        """The user or organisation that owns the repository."""
+        return str(self._repo.id).partition("/")[0]
 
     @property
     def page(self) -> str:
-        """The web page of the data set, or of its folder."""
+        """The web page of the repository, or of the store's folder in it."""
         page, _, folder = self.web_address("").partition("/resolve/")
         return page if folder == "main/" else f"{page}/tree/{folder}".rstrip("/")
 
     def web_address(self, name: str) -> str:
-        """Where a browser finds a file."""
+        """Return the HTTPS download URL of a file."""
         from huggingface_hub import hf_hub_url
 
-        place = self._place
-        return str(
-            hf_hub_url(place.id, name, subfolder=place.path_in_repo, repo_type=place.type, revision=place.revision)
-        )
+        repo = self._repo
+        return str(hf_hub_url(repo.id, name, subfolder=repo.path_in_repo, repo_type=repo.type, revision=repo.revision))
 
     def put(self, name: str, path: Path) -> None:
-        """Send a local file with the next commit."""
+        """Queue a local file for the next commit."""
         self._add(name, path)
 
     def write(self, name: str, content: bytes) -> None:
-        """Send a small file with the next commit."""
+        """Queue a small file for the next commit."""
         self._add(name, content)
 
     def _add(self, name: str, content: Path | bytes) -> None:
-        self._waiting[name] = content
-        if len(self._waiting) >= MOST:
+        self._pending[name] = content
+        if len(self._pending) >= MOST:
             self.finish()
 
     def finish(self) -> None:
-        """Send what waits as one commit. The hub's client leaves out what is there already."""
-        if self._waiting:
+        """Upload the queued files as one commit. The Hub client skips unchanged files."""
+        if self._pending:
             try:
                 answer(self.path, self._commit)
             except FileNotFoundError as error:
-                raise StoreError(f"{self.path} cannot be written; check its name, and say hf auth login") from error
-        self._waiting = {}
+                raise StoreError(f"{self.path} cannot be written; check its name, and run hf auth login") from error
+        self._pending = {}
 
     def _commit(self) -> None:
         from huggingface_hub import CommitOperationAdd, HfApi
@@ -272,29 +271,29 @@ class HubStore(RemoteStore):
 
         if not sys.stderr.isatty():
             disable_progress_bars()
-        api, place = HfApi(), self._place
-        folder = f"{place.path_in_repo}/" if place.path_in_repo else ""
-        if not api.repo_exists(place.id, repo_type=place.type):
-            api.create_repo(place.id, repo_type=place.type, private=True)
-        files = [CommitOperationAdd(f"{folder}{name}", content) for name, content in self._waiting.items()]
+        api, repo = HfApi(), self._repo
+        folder = f"{repo.path_in_repo}/" if repo.path_in_repo else ""
+        if not api.repo_exists(repo.id, repo_type=repo.type):
+            api.create_repo(repo.id, repo_type=repo.type, private=True)
+        files = [CommitOperationAdd(f"{folder}{name}", content) for name, content in self._pending.items()]
         message = f"Add {len(files)} files of features"
         try:
-            api.create_commit(place.id, files, commit_message=message, repo_type=place.type, revision=place.revision)
-        except JSONDecodeError:  # something else answered in the hub's place
+            api.create_commit(repo.id, files, commit_message=message, repo_type=repo.type, revision=repo.revision)
+        except JSONDecodeError:  # the response did not come from the Hub
             raise
         except ValueError as error:
-            advice = "change what it names, then say the same again: it goes on where it ended"
-            raise StoreError(f"the hub refuses what {self.path} would hold ({error}); {advice}") from error
+            advice = "fix this, then rerun the command to resume"
+            raise StoreError(f"the Hub rejected the upload to {self.path} ({error}); {advice}") from error
         remote(self.path)[0].invalidate_cache()
 
 
-def _data_set(address: str) -> Any:
-    """The repository in an address, the revision and the folder in it. Raises StoreError if it is no data set's."""
-    remote(address)  # raises PackageMissing without the hub's client
+def _parse_dataset_url(address: str) -> Any:
+    """Parse a Hub URL into repository, revision and folder. Raises StoreError unless it is a dataset's."""
+    remote(address)  # raises PackageMissing if huggingface_hub is not installed
     from huggingface_hub import parse_hf_uri
 
     with suppress(ValueError):
-        place = parse_hf_uri(address.rstrip("/"))
-        if place.type == "dataset":
-            return place
-    raise StoreError(f"{address} is no data set of the hub; write {HUB}datasets/NAME/REPOSITORY")
+        repo = parse_hf_uri(address.rstrip("/"))
+        if repo.type == "dataset":
+            return repo
+    raise StoreError(f"{address} is not a Hugging Face dataset; use {HUB}datasets/NAME/REPOSITORY")

@@ -1,7 +1,7 @@
-"""Replaces the video names in the metadata of artifacts that leave a store.
+"""Rewriting of the video names in the metadata of artifacts that are shared outside a store.
 
-An artifact records the names under which it was first computed. Identical videos share artifacts, so these may be the
-names of another dataset or another project. Keys, arrays and content digests do not change.
+An artifact records the names under which it was first computed. Identical videos share artifacts, so those names may
+belong to another dataset or project. Keys, arrays and content digests are not affected.
 """
 
 import json
@@ -24,10 +24,10 @@ from features.store.zipped import ZipReader, ZipWriter
 
 
 class RenamingStore(Store):
-    """A view of a store in which artifacts name only the videos of `roots`.
+    """A view of a store whose artifacts name only the videos in the manifests `roots`.
 
-    An artifact that names others is first copied to `folder`. With `keep` these copies stay; otherwise there is one at
-    a time.
+    An artifact that names other videos is rewritten into `folder`. With `keep`, all copies are kept; otherwise only the
+    latest.
     """
 
     def __init__(self, store: Store, roots: Iterable[Root], folder: Path, keep: bool = False) -> None:
@@ -44,7 +44,7 @@ class RenamingStore(Store):
         self._all_ids = {video for videos in self._ids.values() for video in videos}
 
     def open(self, kind: str, key: str) -> Artifact:
-        """Open an artifact, or its renamed copy. Raises what `Store.open` does."""
+        """Open an artifact, or its renamed copy. Raises the same errors as `Store.open`."""
         artifact = self._store.open(kind, key)
         names = self._names(artifact)
         if names == artifact.meta["names"]:
@@ -61,7 +61,7 @@ class RenamingStore(Store):
         names: list[str] = artifact.meta["names"]
         if source := self._sources.get((artifact.kind, artifact.key)):
             return names if set(names) <= set(self._ids[source]) else self._ids[source][:1]
-        if artifact.kind == "evaluation":  # its key depends on the names, so they are those of its own dataset
+        if artifact.kind == "evaluation":  # its key depends on the names, so they are always its own dataset's
             return names
         sources = artifact.meta["statistics"].get("sources", ()) if artifact.kind == "scores" else ()
         if len(sources) == len(names):
@@ -69,13 +69,13 @@ class RenamingStore(Store):
         return [name for name in names if name in self._all_ids]
 
     def _video_id(self, name: str, source: str) -> str:
-        """The ID that a row of scores gets: the start of its digest if its video is not shared."""
+        """Return the video ID for a row of scores, or a digest prefix if the video is not being shared."""
         ids = self._ids.get(source, [source[:12]])
         return name if name in ids else ids[0]
 
 
 def _write_copy(artifact: Artifact, metadata: Mapping[str, Any], path: Path) -> None:
-    """Copy a local artifact with other metadata. Raises Damaged rather than giving damaged bytes a new checksum."""
+    """Copy a local artifact with new metadata. Raises Damaged rather than resealing a corrupt file."""
     with Path(artifact.address).open("rb") as file:
         require_seal(file, artifact.address)
     with as_store_error(path):
@@ -85,7 +85,7 @@ def _write_copy(artifact: Artifact, metadata: Mapping[str, Any], path: Path) -> 
 
 
 def _copy_zarr(artifact: Artifact, metadata: Mapping[str, Any], file: BinaryIO) -> None:
-    """Chunks are copied as they are, without recompression."""
+    """Copy the chunks without recompressing them."""
     with closing(open_ranges(artifact.address)) as ranges:
         reader, writer = ZipReader(ranges, str(artifact.address)), ZipWriter(file)
         for name in reader.entries:
@@ -97,7 +97,7 @@ def _copy_zarr(artifact: Artifact, metadata: Mapping[str, Any], file: BinaryIO) 
 
 
 def _copy_hdf5(artifact: Artifact, metadata: Mapping[str, Any], file: BinaryIO) -> None:
-    """The file is written anew: HDF5 leaves the bytes of replaced data in place."""
+    """Rewrite the whole file, because HDF5 would leave the replaced metadata in place."""
     from features.store.hdf5 import Hdf5Writer
 
     writer = Hdf5Writer(file)

@@ -1,9 +1,9 @@
-"""Asks servers through fsspec. Busy ones are waited for, and each failure becomes one line with what to do.
+"""fsspec requests with retries and exponential backoff. Each failure becomes a one-line error with a remedy.
 
-Clients take failures for absence: `exists` and `glob` of fsspec say so of a server that is down, and `info` of its web
-client raises FileNotFoundError. So only `info`, `ls` and reading are used, and the cause of an error counts.
+Clients confuse failure with absence: fsspec's `exists` and `glob` report nothing when a server is down, and its HTTP
+`info` raises FileNotFoundError. The store therefore uses only `info`, `ls` and reads, and inspects each error's cause.
 
-The errors of aiohttp, requests, httpx (the hub's client) and botocore are understood, and none of them is imported.
+Errors from aiohttp, requests, httpx (the Hugging Face client) and botocore are classified without importing them.
 """
 
 import errno
@@ -26,30 +26,29 @@ from features.utils.urls import redact
 
 LOGGER = logging.getLogger("features")
 
-# What a failed answer says: its status, whether to ask again, and when.
 
 TRIES = 5
-PAUSE = 1.0  # seconds before the second try; each later one waits twice as long
-LONGEST_PAUSE = 120.0  # who is asked to wait longer gives up, and says for how long
-TIMEOUT = 30.0  # seconds without a byte
+PAUSE = 1.0  # seconds before the first retry; doubles with each attempt
+LONGEST_PAUSE = 120.0  # if the server asks for a longer wait, give up and report it
+TIMEOUT = 30.0  # seconds without data
 ABSENT = (404, 410)
 BUSY = (408, 429, 503)
-# Gateways and servers that start again give the others for seconds.
+# Gateways and restarting servers return 500, 502 and 504 for a few seconds.
 PASSING = (*BUSY, 500, 502, 504)
-_BROKEN = (errno.ECONNRESET, errno.EPIPE)
+_CONNECTION_ERRNOS = (errno.ECONNRESET, errno.EPIPE)
 
 
 def status_of(error: BaseException | None) -> int:
-    """The status of HTTP that an error, or its cause, tells. 0 if there was no answer."""
+    """Return the HTTP status of an error or its cause, or 0 if there was no response."""
     while error is not None:
         response = getattr(error, "response", None)
-        if isinstance(response, dict):  # of botocore
-            found = response.get("ResponseMetadata", {}).get("HTTPStatusCode")
+        if isinstance(response, dict):  # botocore
+            status = response.get("ResponseMetadata", {}).get("HTTPStatusCode")
         else:
-            found = getattr(error, "status", None) or getattr(response, "status_code", None)
-        if isinstance(found, int):
-            return found
-        if isinstance(error, PermissionError):  # s3fs gives errors of the system without their cause
+            status = getattr(error, "status", None) or getattr(response, "status_code", None)
+        if isinstance(status, int):
+            return status
+        if isinstance(error, PermissionError):  # s3fs raises OS errors without their cause
             return 403
         if getattr(error, "errno", None) == errno.EBUSY:
             return 503
@@ -58,13 +57,13 @@ def status_of(error: BaseException | None) -> int:
 
 
 def pause(error: Exception, attempt: int) -> float:
-    """Seconds to wait after a failed attempt (1, 2, ...): what the server asks for, or else a time that grows."""
+    """Return the seconds to wait after failed attempt 1, 2, ...: `Retry-After`, or else exponential backoff."""
     headers = getattr(error, "headers", None) or getattr(getattr(error, "response", None), "headers", None)
     return (retry_after(headers) if isinstance(headers, Mapping) else 0) or PAUSE * 2 ** (attempt - 1)
 
 
 def retry_after(headers: Mapping[str, str]) -> float:
-    """The seconds that `Retry-After` asks for, as a number or as a date. 0 if it does not say, or says now."""
+    """Parse `Retry-After` (seconds or a date) into seconds. Returns 0 if it is missing, invalid or in the past."""
     text = headers.get("Retry-After", "").strip()
     if text.isdecimal():
         return float(text)
@@ -74,76 +73,74 @@ def retry_after(headers: Mapping[str, str]) -> float:
 
 
 def wait(address: str, seconds: float) -> None:
-    """Wait before the next try. Who waits long is told why."""
+    """Sleep before the next attempt, with a warning if the wait is long."""
     if seconds > 10:
-        LOGGER.warning("%s is busy; it is asked again in %s", redact(address), roughly(seconds))
+        LOGGER.warning("%s is busy; retrying in %s", redact(address), roughly(seconds))
     time.sleep(seconds)
 
 
 def may_pass(error: Exception, attempt: int) -> bool:
-    """True if the same question may soon get an answer. A silent server is asked twice: each time takes long."""
+    """Return whether a request is worth retrying. Timeouts are slow, so only the first attempt's is retried."""
     if status := status_of(error):
         return status in PASSING
     return is_broken(error) or (isinstance(error, TimeoutError) and attempt == 1)
 
 
 def is_broken(error: Exception) -> bool:
-    """True if the connection ended before the answer did."""
-    if isinstance(error, ConnectionResetError | BrokenPipeError) or getattr(error, "errno", None) in _BROKEN:
+    """Return whether the connection closed before the response was complete."""
+    if isinstance(error, ConnectionResetError | BrokenPipeError) or getattr(error, "errno", None) in _CONNECTION_ERRNOS:
         return True
     client = sys.modules.get("aiohttp")
     return client is not None and isinstance(error, client.ClientPayloadError | client.ServerDisconnectedError)
 
-
-# Asking.
 
 Answer = TypeVar("Answer")
 _WEB = re.compile(r"(?:^|::)(https?)://")
 
 
 def is_web(address: str) -> bool:
-    """True for a web server: it may list no folders, and answer with pages for people."""
+    """Return whether the URL is HTTP(S). Such servers may not list folders and may respond with HTML pages."""
     return _WEB.search(address) is not None
 
 
 def remote(address: str) -> tuple[Any, str]:
-    """The fsspec file system of an address, and the path in it."""
+    """Return the fsspec file system of a URL and the path within it."""
     web = _WEB.search(address)
     try:
         from fsspec.core import url_to_fs
 
-        system, path = url_to_fs(expand_login(address), **({web[1]: {"get_client": _web_client}} if web else {}))
+        filesystem, path = url_to_fs(expand_login(address), **({web[1]: {"get_client": _web_client}} if web else {}))
     except ImportError as error:
-        advice = "pip install 'fsspec[http]', also s3fs for s3://, huggingface_hub for hf://"
+        advice = "pip install 'fsspec[http]', plus s3fs for s3:// or huggingface_hub for hf://"
         raise PackageMissing(f"{address} cannot be reached ({error}); {advice}") from error
     except ValueError as error:
-        raise StoreError(f"{address} cannot be reached ({error}); check the address") from _shown_cause(address, error)
-    return system, path
+        raise StoreError(f"{address} cannot be reached ({error}); check the URL") from _safe_cause(address, error)
+    return filesystem, path
 
 
-def _shown_cause(address: str, error: Exception) -> Exception | None:
-    """The cause for a traceback. None if the URL has credentials: the errors of clients repeat it as it is."""
+def _safe_cause(address: str, error: Exception) -> Exception | None:
+    """Return the error to chain as the cause, or None if the URL has credentials, which client errors repeat."""
     return error if redact(address) == address else None
 
 
 async def _web_client(**options: Any) -> Any:
-    """aiohttp's client, which uses proxies of the environment and logins of ~/.netrc, as pip and curl do."""
+    """Create an aiohttp session that honours proxy variables and ~/.netrc, like pip and curl."""
     import aiohttp
 
-    ours = {
-        # By default a whole answer may take five minutes: too few for a large file, too many for a dead server.
+    defaults = {
+        # The default total timeout of five minutes is too short for a large file and too long for a dead server.
         "timeout": aiohttp.ClientTimeout(total=None, sock_connect=TIMEOUT, sock_read=TIMEOUT),
         "trust_env": True,
-        # A part of a compressed file cannot be unpacked.
+        # A byte range of a compressed response cannot be decoded.
         "headers": {"Accept-Encoding": "identity"},
     }
-    return aiohttp.ClientSession(**{**ours, **options})
+    return aiohttp.ClientSession(**{**defaults, **options})
 
 
 def answer(address: str, ask: Callable[[], Answer], tries: int = TRIES) -> Answer:
-    """What `ask` returns, which asks the server of an address. It is called up to `tries` times.
+    """Call `ask`, which sends a request to `address`, up to `tries` times and return its result.
 
-    Raises FileNotFoundError if nothing is there, OSError if a disk here is full, and Unreachable for all else.
+    Raises FileNotFoundError if the file does not exist, OSError if a local disk is full, and Unreachable otherwise.
     """
     attempt = 1
     while True:
@@ -152,53 +149,53 @@ def answer(address: str, ask: Callable[[], Answer], tries: int = TRIES) -> Answe
         except FeaturesError:
             raise
         except Exception as error:
-            if getattr(error, "errno", None) in FULL:  # the disk of this machine
+            if getattr(error, "errno", None) in FULL:  # a local disk, not the server's
                 raise
-            cause, shown = _cause(error), _shown_cause(address, error)
+            cause, chained = _underlying_error(error), _safe_cause(address, error)
             if isinstance(cause, FileNotFoundError) or status_of(cause) in ABSENT:
-                raise FileNotFoundError(errno.ENOENT, "there is no such file", redact(address)) from shown
+                raise FileNotFoundError(errno.ENOENT, "no such file", redact(address)) from chained
             seconds = pause(cause, attempt)
             if attempt == tries or seconds > LONGEST_PAUSE or not may_pass(cause, attempt):
-                raise _unreachable(address, cause, seconds) from shown
+                raise _unreachable_error(address, cause, seconds) from chained
         wait(address, seconds)
         attempt += 1
 
 
-def _cause(error: Exception) -> Exception:
-    """What an error stands for. Behind a FileNotFoundError, clients hide other failures."""
+def _underlying_error(error: Exception) -> Exception:
+    """Return the underlying error: clients wrap other failures in FileNotFoundError."""
     cause = error.__cause__
     if isinstance(error, FileNotFoundError) and isinstance(cause, Exception) and not isinstance(cause, LookupError):
         return cause
     return error
 
 
-def _unreachable(address: str, error: Exception, seconds: float) -> Unreachable:
-    if type(error).__name__ == "NoCredentialsError":  # of botocore, which needs a login even for a public bucket
+def _unreachable_error(address: str, error: Exception, seconds: float) -> Unreachable:
+    if type(error).__name__ == "NoCredentialsError":  # botocore needs credentials even for a public bucket
         advice = "set FSSPEC_S3_ANON=true to read a public bucket, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
         return Unreachable(f"{address}: no AWS credentials were found; {advice}", refused=True)
     status, reason = status_of(error), getattr(error, "message", None)
-    said = f"{status} {reason}".strip() if status and isinstance(reason, str) else error_text(error)
-    later = f"wait {roughly(seconds)}" if seconds > LONGEST_PAUSE else "wait some minutes"
-    what, advice = "cannot be reached", "check address, login and network"
+    detail = f"{status} {reason}".strip() if status and isinstance(reason, str) else error_text(error)
+    wait_advice = f"wait {roughly(seconds)}" if seconds > LONGEST_PAUSE else "wait a few minutes"
+    problem, advice = "cannot be reached", "check the URL, credentials and network"
     if status in (401, 407):
-        what, advice = "asks for a login", "check your login and the address"
+        problem, advice = "requires a login", "check your credentials and the URL"
     elif status == 403:
-        what, advice = "refuses this", "check address and login, or ask its owner"
+        problem, advice = "denied access", "check the URL and credentials, or contact its owner"
     elif status in BUSY:
-        what, advice = "is busy", later
+        problem, advice = "is busy", wait_advice
     elif status in (405, 501):
-        what, advice = "cannot do this", "check the address"
+        problem, advice = "does not support this request", "check the URL"
     elif status >= 500:
-        what, advice = "fails", f"{later}, or tell its owner"
+        problem, advice = "returned a server error", f"{wait_advice} or contact its owner"
     elif isinstance(error, TimeoutError):
-        what, said = "does not answer", f"nothing came for {TIMEOUT:.0f} s"
+        problem, detail = "timed out", f"no data for {TIMEOUT:.0f} s"
     elif is_broken(error):
-        what, said = "breaks its answers off", "the connection ended too early"
-    text = f"{address} {what} ({said}); {advice}, then say the same again: it goes on where it ended"
+        problem, detail = "sent an incomplete response", "the connection closed early"
+    text = f"{address} {problem} ({detail}); {advice}, then rerun the command to resume"
     return Unreachable(text, refused=400 <= status < 500 and status not in BUSY)
 
 
 def page(address: str) -> Unreachable:
-    """The error for a page for people in place of a file: of a login, a proxy, or an error that is not called one."""
-    advice = "open it in a browser, it may ask for a login; or check the address"
-    return Unreachable(f"{address} is a web page, not a file of a store; {advice}", refused=True)
+    """Build the error for an HTML page (a login, proxy or error page) received instead of a file."""
+    advice = "check the URL, or open it in a browser to see whether it requires a login"
+    return Unreachable(f"{address} is a web page, not a store file; {advice}", refused=True)

@@ -1,7 +1,7 @@
-"""What names such as `plaza/test/flow` select in a root.
+"""Selection of parts of a manifest by names such as `plaza/test/flow`.
 
-Artifacts are shared by content: a copy of a video, or a file that was scored with a model, refers to the same keys
-under other names. What leaves a store is therefore selected by name, never by key.
+Artifacts are shared by content: a copy of a video, or a file scored with a model, refers to the same keys under other
+names. Exports therefore select by name, never by key.
 """
 
 import json
@@ -14,7 +14,7 @@ from features.store.manifest import Root
 
 @dataclass
 class Selection:
-    """A part of one root.
+    """A subset of one manifest.
 
     videos    dataset -> IDs of the selected videos
     features  dataset -> feature -> source digest -> key
@@ -29,12 +29,12 @@ class Selection:
         return bool(self.features or self.named)
 
     def results_of(self, dataset: str) -> bool:
-        """True if a model, scores or an evaluation of this dataset is selected."""
+        """Return whether a model, scores or an evaluation of this dataset is selected."""
         return any(_is_in(name, dataset) for keys in self.named.values() for name in keys)
 
 
 def select(root: Root, names: Iterable[str]) -> Selection:
-    """The part of a root that the names refer to: datasets, some of their videos, or one kind of artifact of these."""
+    """Select the part of a manifest that the names refer to: datasets, some of their videos, or one kind."""
     selection = Selection()
     all_kinds = {*root.named, *(feature for features in root.features.values() for feature in features)}
     for name in names:
@@ -50,7 +50,7 @@ def select(root: Root, names: Iterable[str]) -> Selection:
 
 
 def _video_features(root: Root, prefix: str, kinds: Collection[str]) -> Iterator[tuple[str, str, str, str, str]]:
-    """(dataset, video, feature, source, key) of the videos below a prefix."""
+    """Yield (dataset, video, feature, source, key) for the videos under a prefix."""
     for dataset, videos in root.datasets.items():
         if _is_in(prefix, dataset):
             folder = prefix[len(dataset) + 1 :]
@@ -67,7 +67,7 @@ def _is_in(name: str, folder: str) -> bool:
 
 
 def with_videos(root: Root, videos: Mapping[str, Collection[str]]) -> Root:
-    """A root that names only these datasets and videos (dataset -> video IDs)."""
+    """Restrict a manifest to the given videos (dataset -> video IDs)."""
     datasets = {
         dataset: {video: source for video, source in listed.items() if video in videos[dataset]}
         for dataset, listed in root.datasets.items()
@@ -92,14 +92,17 @@ def _of_sources(features: Mapping[str, Mapping[str, str]], sources: Collection[s
 
 
 def _facts_of(facts: str, videos: Collection[str]) -> str:
-    """The JSON facts of these videos only."""
+    """Restrict the JSON video metadata to the given videos."""
     rows = json.loads(facts or "{}")
     kept = {video: row for video, row in rows.items() if video in videos}
     return facts if len(kept) == len(rows) else json.dumps(kept)
 
 
 def _without_mark_names(value: Any, videos: Collection[str]) -> Any:
-    """Frozen recipes in which marks (`features normal`) name no other videos. A mark's name is not part of any key."""
+    """Remove the names of other videos from the marks (`features normal`) in serialised recipes.
+
+    A mark's name is not part of any key.
+    """
     if isinstance(value, list):
         return [_without_mark_names(entry, videos) for entry in value]
     if not isinstance(value, Mapping):

@@ -1,4 +1,4 @@
-"""The store: a folder of artifacts, found by kind and key."""
+"""The local store: a folder of immutable artifacts, addressed by kind and key."""
 
 import errno
 import json
@@ -28,25 +28,36 @@ from features.utils.safe_read import from_record, readable
 if TYPE_CHECKING:
     from features.recipe import Recipe
 
-# Packages whose versions are recorded in each artifact, if they are loaded. They can explain why two machines differ.
-_RECORDED = ("numpy", "torch", "torchvision", "transformers", "cv2", "av", "onnxruntime", "sklearn", "scipy", "PIL")
+# Packages whose versions are recorded in each artifact if imported, to help explain differences between machines.
+_RECORDED_PACKAGES = (
+    "numpy",
+    "torch",
+    "torchvision",
+    "transformers",
+    "cv2",
+    "av",
+    "onnxruntime",
+    "sklearn",
+    "scipy",
+    "PIL",
+)
 
-# A folder with a file for each root whose run also read from other stores: a JSON list of their paths. Roots cannot
-# hold it, because earlier versions reject unknown fields in them.
+# Folder with one file per manifest whose run also read from other stores: a JSON list of their paths. This cannot go in
+# the manifest, because earlier versions reject unknown fields there.
 OTHERS = "others"
 
-# Artifacts are copied in blocks of this size, in bytes.
-_BLOCK = 8 << 20
+# Block size for copying artifacts, in bytes.
+_COPY_BLOCK_BYTES = 8 << 20
 
 
 @dataclass(frozen=True)
 class Failure:
-    """Why one artifact could not be made.
+    """The record of why an artifact could not be computed.
 
-    reason   one line for people
-    name     what it was made for, e.g. the video id
-    where    the file or step in which it went wrong, or ""
-    time     when it was recorded, in seconds since 1970
+    reason   one-line, human-readable explanation
+    name     the subject of the artifact, such as the video ID
+    where    file or step that failed, or ""
+    time     Unix time at which it was recorded
     """
 
     kind: str
@@ -58,30 +69,30 @@ class Failure:
 
 
 def parse_failure(text: bytes, kind: str, where: str) -> Failure | None:
-    """The failure in a file at `where`. None if it is of another kind. Raises StoreError if the file is damaged."""
+    """Parse the failure record read from `where`. Returns None for another kind; raises StoreError if damaged."""
     try:
         failure = from_record(Failure, json.loads(text))
         if not all(isinstance(each, str) for each in (failure.kind, failure.key, failure.reason, failure.name)):
-            raise ValueError("kind, key, reason and name are not all text")
+            raise ValueError("kind, key, reason and name must be strings")
     except (ValueError, TypeError, AttributeError, RecursionError) as error:
-        raise StoreError(f"{where} is no failed outcome ({error}); delete it and run again") from None
+        raise StoreError(f"{where} is not a valid failure record ({error}); delete it and run again") from None
     return failure if failure.kind == kind else None
 
 
 class Store:
-    """A folder of artifacts. Store objects pickle, so they can be sent to worker processes.
+    """A folder of artifacts. Instances can be pickled and sent to worker processes.
 
-    `format` (`zarr` or `hdf5`) is the format of new artifacts. Both formats can be read. `create` makes a store if
-    there is none. `others` are the folders of more stores. Artifacts and failures that this store lacks are read from
-    them. Nothing is written to them. `linked` stores are read in the same way, but their names are not used.
+    `format` (`zarr` or `hdf5`) applies to new artifacts; both formats can be read. With `create`, a missing store is
+    created. `others` are read-only fallback stores for the artifacts and failure records that this one lacks. `linked`
+    stores are fallbacks too, but their manifests are ignored.
 
-    Raises StoreError if there is no store, if it has another layout, or if the folder holds other files.
+    Raises StoreError if the store does not exist, has an unsupported layout, or would be created in a non-empty folder.
     """
 
     def __init__(
         self,
         path: Path | str,
-        format: str = "zarr",  # noqa: A002  (the config's word)
+        format: str = "zarr",  # noqa: A002  (matches the config key)
         create: bool = False,
         others: Sequence[Path | str] = (),
         *,
@@ -89,7 +100,7 @@ class Store:
         linked: Sequence[Path | str] = (),
     ) -> None:
         if format not in SUFFIXES:
-            raise StoreError(f"format {format!r} is not known; there are: {', '.join(SUFFIXES)}")
+            raise StoreError(f"unknown format {format!r}; available: {', '.join(SUFFIXES)}")
         self.path = Path(path)
         self.format = format
         self._disk = disk or Disk()
@@ -107,13 +118,13 @@ class Store:
         return f"Store({str(self)!r}, {self.format!r})"
 
     def __str__(self) -> str:
-        """The folders of this store and the others, for messages."""
+        """Return the folders of this store and its fallbacks, for messages."""
         return ", ".join(str(store.path) for store in (self, *self.others))
 
     def _create(self) -> None:
         with as_store_error(self.path / "format"):
             if self.path.exists() and not layout.may_become_store(self.path):
-                raise StoreError(f"{self.path} holds other things; give the store a folder of its own")
+                raise StoreError(f"{self.path} contains other files; use an empty folder for the store")
             for folder in layout.FOLDERS:
                 self._disk.make_folder(self.path / folder)
         with new_file(self._disk, self.path / "format") as file:
@@ -122,46 +133,47 @@ class Store:
     # Artifacts
 
     def find(self, kind: str, key: str) -> Path | None:
-        """The file of an artifact. None if it does not exist.
+        """Return the path of an artifact's file, or None if it does not exist.
 
-        A file in this store comes before those in others, and a file in the store's format before one in the other.
+        This store takes precedence over its fallbacks, and the configured format over the other one.
         """
         suffixes = sorted(SUFFIXES.values(), key=lambda suffix: suffix != SUFFIXES[self.format])
         paths = [self.path / object_path(kind, key, suffix) for suffix in suffixes]
-        found = next((path for path in paths if path.exists()), None)
-        if found or not self.others or (self.path / refusal_path(kind, key)).exists():
-            return found
+        local = next((path for path in paths if path.exists()), None)
+        if local or not self.others or (self.path / refusal_path(kind, key)).exists():
+            return local
         return next(filter(None, (other.find(kind, key) for other in self.others)), None)
 
     def has(self, kind: str, key: str) -> bool:
-        """True if an artifact exists now."""
+        """Return whether an artifact exists."""
         return self.find(kind, key) is not None
 
     def size(self, kind: str, key: str) -> int:
-        """The size of an artifact's file in bytes; 0 if it does not exist."""
+        """Return the size of an artifact's file in bytes, or 0 if it does not exist."""
         path = self.find(kind, key)
         return path.stat().st_size if path else 0
 
     def present(self, kind: str, keys: Sequence[str]) -> np.ndarray:
-        """bool (len(keys),): which artifacts exist."""
+        """Return a bool mask (len(keys),) of the artifacts that exist."""
         return self.all_present({kind: keys})[kind]
 
     def all_present(self, keys: Mapping[str, Sequence[str]]) -> dict[str, np.ndarray]:
-        """The same for several features. Each folder is listed once: some seconds for a million keys of three."""
-        found = layout.present(self.path, keys)
-        refused = layout.refused(self.path) if self.others else {}
+        """Like `present`, for several features, listing each folder once.
+
+        Three features with a million keys take a few seconds.
+        """
+        existing = layout.present(self.path, keys)
+        rejected = layout.refused(self.path) if self.others else {}
         for other in self.others:
-            for name, there in layout.present(other.path, keys).items():
-                found[name] |= there - refused.get(layout.kind_of(name), set())
+            for name, other_keys in layout.present(other.path, keys).items():
+                existing[name] |= other_keys - rejected.get(layout.kind_of(name), set())
         return {
-            name: np.fromiter(map(found[name].__contains__, asked), bool, len(asked)) for name, asked in keys.items()
+            name: np.fromiter(map(existing[name].__contains__, requested), bool, len(requested))
+            for name, requested in keys.items()
         }
 
     def open(self, kind: str, key: str) -> Artifact:
-        """An artifact, to read from.
-
-        Raises NotStored if it does not exist, and Damaged if its file is not what was committed.
-        """
+        """Open an artifact for reading. Raises NotStored if it does not exist, and Damaged if it is corrupt."""
         for attempt in range(2):
             path = self.find(kind, key)
             if path is None:
@@ -169,10 +181,10 @@ class Store:
             try:
                 return read_artifact(path)
             except OSError as error:
-                # A network file system may remember a file that is gone, and fail with ESTALE. The second look is true.
+                # A network file system may cache a deleted file and fail with ESTALE. The second lookup is reliable.
                 if error.errno not in (errno.ESTALE, errno.ENOENT) or attempt:
                     raise
-        raise NotStored(f"no {kind} {key[:12]} in {self}; run the pipeline that makes it, or see `features ls`")
+        raise NotStored(f"no {kind} {key[:12]} in {self}; run the pipeline that computes it, or see `features ls`")
 
     @contextmanager
     def create(
@@ -186,11 +198,11 @@ class Store:
         device: str = "cpu",
         threads: int = 1,
     ) -> Iterator[ArtifactWriter]:
-        """A writer for a new artifact. It is committed when the block ends, and dropped if the block raises an error.
+        """Yield a writer for a new artifact, which is committed when the block ends and discarded if it raises.
 
-        If another job commits the same artifact first, that one is kept: equal keys mean equal content. A recorded
-        failure of this artifact is removed. Several `threads` compress while the caller computes. Raises NoSpace or
-        StoreError if the disk fails.
+        If another job commits the same artifact first, its file is kept, since equal keys imply equal content. Any
+        failure record of the artifact is removed. With several `threads`, compression runs in the background. Disk
+        errors are raised as NoSpace or StoreError.
         """
         header = {
             "recipe": recipe.content(),
@@ -208,28 +220,28 @@ class Store:
         self.forget_failure(kind, key)
 
     def take(self, address: Path | str) -> int:
-        """Copy an artifact file of another store, or behind an fsspec address, into this one. Returns its size.
+        """Copy an artifact file from another store or an fsspec URL into this store, and return its size.
 
-        The copy gets its name after its checksum was compared. Raises Damaged if that is wrong.
+        The checksum is verified before the copy is committed. Raises Damaged on a mismatch.
         """
         key, kind = layout.parse_name(address) or ("", "")
         suffix = str(address).rpartition("/")[2].removeprefix(f"{key}.{kind}")
         final = self.path / object_path(kind, key, suffix)
         with closing(open_ranges(address)) as source, new_file(self._disk, final) as file:
-            for start in range(0, source.size, _BLOCK):
-                file.write(source.read(start, min(start + _BLOCK, source.size)))
+            for start in range(0, source.size, _COPY_BLOCK_BYTES):
+                file.write(source.read(start, min(start + _COPY_BLOCK_BYTES, source.size)))
             require_seal(file, address)
         self.forget_failure(kind, key)
         return source.size
 
     def discard(self, kind: str, key: str, why: str) -> Path:
-        """Move an artifact to the trash, so that it can be computed again. Returns the new path of its file.
+        """Move a damaged or wrong artifact to the trash so that it is recomputed, and return its new path.
 
-        For artifacts that are damaged or wrong. `why` is written beside the file. A copy in another store stays there.
-        A note in `refused` says that it is not used, and the path of this note is returned if there is no other file.
+        `why` is saved next to the file. A copy in a fallback store is left in place and masked by a marker in
+        `refused/`. If there is no local file, the marker's path is returned.
 
-        Two processes may do this at the same time: both get the same path. Raises NotStored if the artifact is neither
-        in a store nor in the trash, and StoreError if the store cannot be written.
+        Concurrent calls are safe and return the same path. Raises NotStored if the artifact is neither in a store nor
+        in the trash, and StoreError if the store is not writable.
         """
         trash = self.path / "trash"
         files = [self.path / object_path(kind, key, suffix) for suffix in SUFFIXES.values()]
@@ -243,7 +255,7 @@ class Store:
         if any(other.has(kind, key) for other in self.others):
             notes.append(self.path / refusal_path(kind, key))
         if not notes:
-            advice = "run the pipeline, it computes what is missing"
+            advice = "run the pipeline to compute missing artifacts"
             raise NotStored(f"no {kind} {key[:12]} in {self} to discard; {advice}")
         for note in notes:
             with replacing_file(self._disk, note) as reason:
@@ -251,20 +263,21 @@ class Store:
         return moved or notes[-1]
 
     def artifacts(self) -> Iterator[Stored]:
-        """All artifact files of this store, without the others, sorted by key."""
+        """Yield this store's artifact files in key order, excluding the fallback stores."""
         return layout.objects(self.path)
 
     def matching(self, prefix: str) -> list[tuple[str, str]]:
-        """(kind, key) of the artifacts whose key begins with `prefix`, two or more hex digits."""
+        """Return (kind, key) of the artifacts whose key starts with `prefix` (at least two hex digits)."""
         if not layout.is_prefix(prefix):
             return []
-        found = (stored for store in (self, *self.others) for stored in layout.objects(store.path, prefix[:2]))
-        return [(stored.kind, stored.key) for stored in found if stored.key.startswith(prefix)]
+        artifacts = (stored for store in (self, *self.others) for stored in layout.objects(store.path, prefix[:2]))
+        return [(stored.kind, stored.key) for stored in artifacts if stored.key.startswith(prefix)]
 
     def lease(self, kind: str, key: str) -> AbstractContextManager[bool]:
-        """A lock on an artifact for a `with` block. True if this job must compute it, False if another job does.
+        """Try to lock an artifact for a `with` block, which gets False if another job is computing it.
 
-        It does not wait. It only saves work: if two jobs compute the same artifact, the first commit is kept.
+        This never waits. The lock only avoids duplicate work: if two jobs compute the same artifact, the first commit
+        wins.
         """
         from features.store.leases import lease  # filelock is not needed for reading
 
@@ -272,11 +285,11 @@ class Store:
         return lease(self.path, key)
 
     def sweep(self, older: float = DAY) -> list[Path]:
-        """Delete files that killed writers left, and the trash, after `older` seconds. Returns the deleted files."""
+        """Delete abandoned temporary files and trash older than `older` seconds, and return their paths."""
         folders = (path for path in (self.path, *self.path.glob("*"), *self.path.glob("*/??")) if path.is_dir())
         deleted = [path for folder in folders for path in sweep(self._disk, folder, older)]
         for path in (self.path / "trash").glob("[!.]*"):
-            with suppress(FileNotFoundError):  # another process was faster
+            with suppress(FileNotFoundError):  # already removed by another process
                 # Moving a file to the trash changes its ctime, but not its mtime.
                 if time.time() - path.stat().st_ctime > older:
                     self._disk.unlink(path)
@@ -286,55 +299,55 @@ class Store:
     # Failures
 
     def fail(self, kind: str, key: str, reason: str, *, name: str, where: str = "") -> None:
-        """Record why an artifact cannot be made. An older record of this artifact is replaced."""
+        """Record why an artifact could not be computed, replacing any earlier record."""
         failure = Failure(kind, key, reason, name, where, time.time())
         with replacing_file(self._disk, self.path / failure_path(key)) as file:
             file.write(json.dumps(asdict(failure), ensure_ascii=False, indent=1).encode())
 
     def failure(self, kind: str, key: str) -> Failure | None:
-        """Why an artifact could not be made. None if nothing is recorded, or if the record is damaged."""
+        """Return the recorded failure of an artifact, or None if there is no readable record."""
         path = self.path / failure_path(key)
         paths = [path] if path.exists() else []
         own = next(readable(paths, lambda path: parse_failure(path.read_bytes(), kind, str(path))), None)
         return own or next(filter(None, (other.failure(kind, key) for other in self.others)), None)
 
     def failures(self, kind: str, keys: Sequence[str]) -> dict[str, Failure]:
-        """The recorded failures of these artifacts, by key."""
-        # Failures are few, so it is faster to list them all than to look for each key.
+        """Return key -> recorded failure for the given artifacts."""
+        # Failures are rare, so listing them all is faster than looking up each key.
         recorded = {path.stem for path in (self.path / "failed").glob("[0-9a-f][0-9a-f]/[!.]*.json")}
-        found = (self.failure(kind, key) for key in sorted(recorded.intersection(keys)))
+        local = (self.failure(kind, key) for key in sorted(recorded.intersection(keys)))
         elsewhere = {key: failure for other in self.others for key, failure in other.failures(kind, keys).items()}
-        return elsewhere | {failure.key: failure for failure in found if failure is not None}
+        return elsewhere | {failure.key: failure for failure in local if failure is not None}
 
     def forget_failure(self, kind: str, key: str) -> None:
-        """Delete the record of a failure, if there is one, so that the artifact is tried again."""
+        """Delete an artifact's failure record, if any, so that it is retried."""
         path = self.path / failure_path(key)
         if self.failure(kind, key) is not None:
             with as_store_error(path), suppress(FileNotFoundError):
                 self._disk.unlink(path)
 
-    # Roots
+    # Manifests
 
     def write_root(self, name: str, root: Root) -> None:
-        """Write what a config refers to. An older root of this name is replaced.
+        """Write a manifest, replacing any of the same name.
 
-        Raises StoreError if the name cannot be a file name, or if the root refers to something that is no digest.
+        Raises StoreError if the name is invalid or the manifest contains an invalid digest.
         """
         with replacing_file(self._disk, self.path / roots.root_path(name)) as file:
             file.write(roots.as_json(root))
         self._record_others(name)
 
     def root_names(self) -> list[str]:
-        """The names of all roots of this store, without the others."""
+        """Return the names of this store's manifests, excluding the fallback stores."""
         return sorted(path.stem for path in (self.path / "roots").glob("[!.]*.json"))
 
     def root(self, name: str) -> Root:
-        """The root of this name. Raises StoreError if its file is damaged, FileNotFoundError if there is none."""
+        """Read a manifest. Raises StoreError if it is damaged, and FileNotFoundError if it does not exist."""
         path = self.path / "roots" / f"{name}.json"
         return roots.parse_root(path.read_bytes(), str(path))
 
     def _record_others(self, name: str) -> None:
-        """Record the other stores of the run that writes a root, so that readers find the artifacts that it reuses."""
+        """Record the fallback stores next to a manifest, so that readers can find the artifacts it reuses."""
         record = self.path / OTHERS / f"{name}.json"
         if self.others:
             with replacing_file(self._disk, record) as file:
@@ -344,7 +357,7 @@ class Store:
                 self._disk.unlink(record)
 
     def recorded_others(self) -> list[Path]:
-        """The stores that runs have used together with this one. Unreadable records are ignored."""
+        """Return the fallback stores that runs have used with this one. Unreadable records are ignored."""
         paths: list[Path] = []
         for file in sorted((self.path / OTHERS).glob("[!.]*.json")):
             with suppress(OSError, ValueError, TypeError, RecursionError):
@@ -353,11 +366,11 @@ class Store:
         return paths
 
     def roots(self) -> list[Root]:
-        """What all projects refer to, the newest first. Damaged roots are logged and left out."""
+        """Read the manifests of all projects, newest first. Damaged ones are logged and skipped."""
         return roots.read_all(self.root, self.root_names())
 
 
 def software() -> dict[str, str]:
-    """The versions of Python, of this package, and of the loaded packages that compute."""
-    found = {name: str(sys.modules[name].__version__) for name in _RECORDED if name in sys.modules}
-    return {"python": sys.version.split()[0], "features": __version__, **found}
+    """Return the versions of Python, this package and the imported numerical packages."""
+    versions = {name: str(sys.modules[name].__version__) for name in _RECORDED_PACKAGES if name in sys.modules}
+    return {"python": sys.version.split()[0], "features": __version__, **versions}

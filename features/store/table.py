@@ -1,4 +1,4 @@
-"""Ragged tables: each frame has any number of rows, with named columns (boxes, poses, tracks)."""
+"""Ragged tables with named columns and any number of rows per frame, used for boxes, poses and tracks."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -13,16 +13,19 @@ if TYPE_CHECKING:
     from features.store.artifact import ArtifactWriter
 
 OFFSETS = "frame_offsets"
-_ROWS = 65_536
+_CHUNK_ROWS = 65_536
 
 
 @dataclass(frozen=True)
 class Table:
-    """A ragged table in memory.
+    """An in-memory ragged table, such as the boxes of all frames of a video. Returned by `Artifact.table`.
 
-    values         float32 (n, columns); float64 for numbers of a published file
-    columns        names of the columns
-    frame_offsets  int64 (frames + 1,): the rows of frame i are `frame_offsets[i]` up to `frame_offsets[i + 1]`
+    `len(table)` is the total number of rows.
+
+    Attributes:
+        values: The rows of all frames, (n, columns). float32, or float64 for values imported from precomputed files.
+        columns: Column names.
+        frame_offsets: int64 (frames + 1,). Frame i has the rows `frame_offsets[i]:frame_offsets[i + 1]`.
     """
 
     values: Array
@@ -31,45 +34,69 @@ class Table:
 
     @property
     def frames(self) -> int:
-        """The number of frames, with those that have no rows."""
+        """The number of frames, including those without rows."""
         return len(self.frame_offsets) - 1
 
     def __len__(self) -> int:
         return len(self.values)
 
     def frame(self, i: int) -> Array:
-        """float32 (k, columns): the rows of frame `i`. Raises IndexError if there is no such frame."""
+        """Select the rows of one frame.
+
+        Args:
+            i: Frame index. Negative values count from the end.
+
+        Returns:
+            A view of `values` with shape (k, columns); k may be 0.
+
+        Raises:
+            IndexError: The frame index is out of range.
+        """
         i = range(self.frames)[i]
         return self.values[self.frame_offsets[i] : self.frame_offsets[i + 1]]
 
     def column(self, name: str) -> Array:
-        """float32 (n,): one column. Raises KeyError if there is none of this name."""
+        """Select one column across all frames.
+
+        Args:
+            name: Column name, one of `columns`.
+
+        Returns:
+            A view of `values` with shape (n,).
+
+        Raises:
+            KeyError: There is no column of this name.
+        """
         if name not in self.columns:
-            raise KeyError(f"no column {name!r}; there are: {', '.join(self.columns)}")
+            raise KeyError(f"no column {name!r}; available: {', '.join(self.columns)}")
         return self.values[:, self.columns.index(name)]
 
     def frame_numbers(self) -> Array:
-        """int64 (n,): the frame number of each row."""
+        """Compute the frame index of each row.
+
+        Returns:
+            An int64 array of shape (n,).
+        """
         return np.repeat(np.arange(self.frames), np.diff(self.frame_offsets))
 
 
 class TableWriter:
-    """Writes a ragged table into an artifact, with one call per frame. An artifact can hold only one."""
+    """A frame-by-frame writer of a ragged table. An artifact can hold only one table."""
 
     def __init__(self, out: "ArtifactWriter", name: str, columns: Sequence[str], dtype: str = "float32") -> None:
         self._out, self._name, self._dtype = out, name, dtype
         self._rows = 0
         self._width = len(columns)
         dims = ("row", "column")
-        out.add(ArraySpec(name, dtype, (len(columns),), _ROWS, dims, columns=tuple(columns)))
-        out.add(ArraySpec(OFFSETS, "int64", (), _ROWS, ("frame",)))
+        out.add(ArraySpec(name, dtype, (len(columns),), _CHUNK_ROWS, dims, columns=tuple(columns)))
+        out.add(ArraySpec(OFFSETS, "int64", (), _CHUNK_ROWS, ("frame",)))
         self._offsets: list[int] = [0]
 
     def frame(self, rows: Array) -> None:
-        """Write the rows (k, columns) of the next frame; k may be 0. Raises StoreError for another shape."""
+        """Append the rows (k, columns) of the next frame; k may be 0. Raises StoreError for a wrong shape."""
         rows = np.asarray(rows, self._dtype)
         if rows.ndim != 2 or rows.shape[1] != self._width:
-            raise StoreError(f"table {self._name!r}: rows of shape {rows.shape} given, (k, {self._width}) expected")
+            raise StoreError(f"table {self._name!r}: expected rows of shape (k, {self._width}), got {rows.shape}")
         self._out.append(self._name, rows)
         self._rows += len(rows)
         self._offsets.append(self._rows)

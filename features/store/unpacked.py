@@ -1,7 +1,7 @@
-"""Artifacts unpacked into plain `.npy` files, which are read as memory maps: much faster to read, and much larger.
+"""A cache of artifacts as memory-mapped `.npy` files, which are much faster to read but much larger.
 
-Files are named by the key of their artifact, so they are never out of date. Any number of programs can share the
-folder, and it can be deleted at any time.
+Files are named by artifact key, so they never go stale. Any number of processes can share the folder, and it can be
+deleted at any time.
 """
 
 from functools import cached_property
@@ -21,9 +21,9 @@ _BLOCK_BYTES = 16 * 2**20
 
 
 class Unpacked(Artifact):
-    """An artifact whose arrays are unpacked into a folder, each as a whole when it is first read.
+    """An artifact that unpacks each array into a cache folder on first read.
 
-    Reading raises StoreError if the folder cannot be written, and NoSpace if its disk is full.
+    Reading raises StoreError if the folder is not writable, and NoSpace if the disk is full.
     """
 
     def __init__(self, address: str | Path, folder: Path) -> None:
@@ -38,12 +38,12 @@ class Unpacked(Artifact):
         if (name, raw) not in self._arrays:
             packed = super()._lazy(name, raw)
             file = f"{self.key}.{self.kind}.{name}{'.raw' if raw else ''}.npy"
-            self._arrays[name, raw] = _Mapped(packed, self.folder / self.key[:2] / file)
+            self._arrays[name, raw] = _MappedArray(packed, self.folder / self.key[:2] / file)
         return self._arrays[name, raw]
 
 
-class _Mapped(LazyArray):
-    """An array that is read from its `.npy` file."""
+class _MappedArray(LazyArray):
+    """A lazy array backed by a memory-mapped `.npy` file."""
 
     def __init__(self, packed: LazyArray, path: Path) -> None:
         super().__init__(packed._artifact, packed.name, packed._raw)
@@ -63,16 +63,16 @@ class _Mapped(LazyArray):
 
 
 def unpack(array: LazyArray, path: Path) -> None:
-    """Write an array as a `.npy` file, block by block. The file gets its name when it is whole.
+    """Write an array to a `.npy` file atomically, block by block.
 
-    If several processes do this at once, the first one gives the file. All others are equal.
+    If several processes do so at once, the first to finish wins. Their files are identical.
     """
     row_bytes = array.dtype.itemsize * prod(array.shape[1:])
     header = {"descr": array.dtype.str, "fortran_order": False, "shape": array.shape}
     rows = max(1, _BLOCK_BYTES // row_bytes)
     try:
         with new_file(Disk(), path) as file:
-            sweep(Disk(), path.parent)  # what killed processes have left
+            sweep(Disk(), path.parent)  # clean up after killed processes
             np.lib.format.write_array_header_1_0(file, header)
             for start in range(0, len(array), rows):
                 file.write(np.ascontiguousarray(array[start : start + rows]))
@@ -82,5 +82,5 @@ def unpack(array: LazyArray, path: Path) -> None:
         size = row_bytes * len(array)
         raise type(error)(
             f"cannot unpack {array.name} into {path.parent.parent} ({error.__cause__.strerror}): {size:,} bytes are "
-            "needed; make room, or choose another folder"
+            "needed; free up disk space or choose another folder"
         ) from error

@@ -1,4 +1,4 @@
-"""The number of artifacts and bytes in a store, by data set and kind."""
+"""Disk usage of a store, by dataset and kind."""
 
 import time
 from collections import defaultdict
@@ -17,7 +17,7 @@ UNCLAIMED = "(in no project)"
 
 @dataclass(frozen=True)
 class Usage:
-    """The artifacts of one kind that a project's data set has in the store, and their size in bytes."""
+    """The number and total size in bytes of the artifacts of one kind in a project's dataset."""
 
     dataset: str
     project: str
@@ -27,12 +27,12 @@ class Usage:
 
 
 def usage(store: Path, roots: Sequence[Root]) -> list[Usage]:
-    """Artifacts and bytes by data set and kind. An artifact of several data sets counts for the first one by name.
+    """Count artifacts and bytes by dataset and kind. A shared artifact counts towards the first dataset by name.
 
-    Artifacts that no root refers to are listed as `(in no project)`: they belong to older recipes or deleted projects.
+    Artifacts in no manifest, left over from old recipes or deleted projects, are listed as `(in no project)`.
     """
     owners: dict[tuple[str, str], tuple[str, str]] = {}
-    for dataset, project, kind, keys in sorted(_references(roots), key=lambda found: found[:3]):
+    for dataset, project, kind, keys in sorted(_references(roots), key=lambda reference: reference[:3]):
         for key in keys:
             owners.setdefault((kind, key), (dataset, project))
     totals: dict[tuple[str, str, str], list[int]] = defaultdict(lambda: [0, 0])
@@ -40,17 +40,17 @@ def usage(store: Path, roots: Sequence[Root]) -> list[Usage]:
         total = totals[*owners.get((stored.kind, stored.key), (UNCLAIMED, "")), stored.kind]
         total[0] += 1
         total[1] += _size(stored.path)
-    return [Usage(*what, *total) for what, total in sorted(totals.items())]
+    return [Usage(*group, *total) for group, total in sorted(totals.items())]
 
 
 def other_bytes(store: Path) -> dict[str, int]:
-    """The size of everything but artifacts, by folder. `temporary` are unfinished artifacts."""
-    found = {name: sum(map(_size, (store / name).rglob("*"))) for name in ("failed", "sources", "roots", "trash")}
-    return {**found, "temporary": sum(map(_size, (store / "objects").glob("*/.*.tmp")))}
+    """Return the size in bytes of everything except artifacts, by folder. `temporary` is unfinished artifacts."""
+    sizes = {name: sum(map(_size, (store / name).rglob("*"))) for name in ("failed", "sources", "roots", "trash")}
+    return {**sizes, "temporary": sum(map(_size, (store / "objects").glob("*/.*.tmp")))}
 
 
 def _references(roots: Sequence[Root]) -> Iterator[tuple[str, str, str, Iterable[str]]]:
-    """(data set, project, kind, keys). Models, scores and evaluations have their own name in place of the data set."""
+    """Yield (dataset, project, kind, keys). Models, scores and evaluations use their own name as the dataset."""
     for root in roots:
         for dataset, kinds in root.features.items():
             yield from ((dataset, root.path, kind_of(name), keys.values()) for name, keys in kinds.items())
@@ -59,25 +59,23 @@ def _references(roots: Sequence[Root]) -> Iterator[tuple[str, str, str, Iterable
 
 
 def _size(path: Path) -> int:
-    """Bytes of a file; 0 for a folder, and for a file that was removed meanwhile."""
+    """Return a file's size in bytes, or 0 for a folder or a file that has just been removed."""
     try:
         return path.stat().st_size if path.is_file() else 0
     except FileNotFoundError:
         return 0
 
 
-# Finds artifacts that nobody refers to any more.
-
 GRACE = 14 * DAY
 
 
 @dataclass(frozen=True)
 class Unused:
-    """What can be deleted.
+    """The files that garbage collection can delete.
 
-    artifacts  those that no root refers to
-    young      the number of others that no root refers to. They are too new to be deleted
-    roots      what configs named before they were changed, if that is to be forgotten
+    artifacts  unreferenced artifacts older than the grace period
+    young      number of unreferenced artifacts still within the grace period
+    roots      superseded manifests to delete, if requested
     """
 
     artifacts: list[Stored]
@@ -85,42 +83,43 @@ class Unused:
     roots: list[Path]
 
     def delete(self) -> None:
-        """Delete it. Raises StoreError if the store cannot be written."""
-        # The roots go first: a root without its artifacts would be wrong, artifacts without a root are found again.
+        """Delete the files. Raises StoreError if the store is not writable."""
+        # Manifests go first: after an interruption, orphaned artifacts are found again, but dangling references would
+        # remain.
         for path in [*self.roots, *(stored.path for stored in self.artifacts)]:
             delete(path)
 
 
 def find_unused(store: Store, grace: float = GRACE, changed: bool = False) -> Unused:
-    """The artifacts that no root refers to, and that have been in the store for longer than `grace` seconds.
+    """Find the artifacts that are in no manifest and have been stored for more than `grace` seconds.
 
-    With `changed`, roots of configs that were changed since do not count, if the change is older than that.
+    With `changed`, manifests that were superseded more than `grace` seconds ago are collected too.
 
-    Raises StoreError if a root is damaged: nobody knows which artifacts it refers to.
+    Raises StoreError if a manifest is damaged, since its references are then unknown.
     """
     names = store.root_names()
-    forgotten = {name for name in names if changed and is_earlier(name) and _is_old(_path(store, name), grace)}
-    used = _used(store, [name for name in names if name not in forgotten])
+    expired = {name for name in names if changed and is_earlier(name) and _is_old(_manifest_file(store, name), grace)}
+    used = _referenced_keys(store, [name for name in names if name not in expired])
     unused = [stored for stored in store.artifacts() if stored.key not in used]
     old = [stored for stored in unused if _is_old(stored.path, grace)]
-    return Unused(old, len(unused) - len(old), [_path(store, name) for name in sorted(forgotten)])
+    return Unused(old, len(unused) - len(old), [_manifest_file(store, name) for name in sorted(expired)])
 
 
-def _path(store: Store, name: str) -> Path:
+def _manifest_file(store: Store, name: str) -> Path:
     return store.path / root_path(name)
 
 
-def _used(store: Store, names: Collection[str]) -> set[str]:
-    """The keys that these roots refer to."""
+def _referenced_keys(store: Store, names: Collection[str]) -> set[str]:
+    """Return the keys that the named manifests refer to."""
     try:
         used = (root.keys() for root in map(store.root, names))
         return {key for keys in used for _, key in keys}
     except (StoreError, OSError) as error:
-        raise StoreError(f"nothing can be deleted while it is not known what is in use: {error}") from error
+        raise StoreError(f"cannot tell which artifacts are in use, so nothing is deleted: {error}") from error
 
 
 def _is_old(path: Path, grace: float) -> bool:
-    """True if a file has been in the store for longer than `grace` seconds. A copy may have an older mtime."""
+    """Return whether a file has been in the store for over `grace` seconds. Uses ctime: copies may keep mtime."""
     try:
         return time.time() - path.stat().st_ctime > grace
     except FileNotFoundError:

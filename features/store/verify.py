@@ -1,13 +1,14 @@
-"""Checks whether an artifact is what was committed, and finds the damaged places.
+"""Integrity checks that detect and locate corruption in artifacts.
 
-The seal finds any changed byte. The leaves in the metadata say which rows of which array are damaged. Three depths:
+The seal (the file's checksum) detects any changed byte. The leaves (block checksums in the metadata) identify the
+damaged array and rows. There are three depths:
 
-structure   name, end record, metadata, digests, shapes, and whether every chunk exists; this reads a few kB of a zip
-share       also a random share of the blocks of rows, which are decoded and compared with their leaves
-everything  also all other blocks, and the seal over all bytes
+structure   name, end record, metadata, digests, shapes and presence of every chunk; reads only a few kB of a zip
+share       also decodes a random fraction of the blocks and compares them with their leaves
+everything  also all remaining blocks, and the seal
 
-HDF5's structures have no checksums. One flipped bit in them can make the library crash or run forever. So the seal of
-an HDF5 file is checked at every depth. If it is broken, another process looks into the file, with a time limit.
+HDF5's internal structures have no checksums, and one flipped bit can crash or hang the library. The seal of an HDF5
+file is therefore checked at every depth. If it does not match, the file is inspected in a subprocess with a timeout.
 """
 
 import multiprocessing
@@ -29,14 +30,14 @@ from features.utils.timeout import Patience
 
 Depth = Literal["structure", "share", "everything"]
 DEPTHS: tuple[Depth, ...] = ("structure", "share", "everything")
-# Time limit for a file with a broken seal: a fixed part, and more for each byte, at the rate of slow decoding.
+# Timeout for a file with a broken seal: a constant, plus its size at a slow decoding rate.
 _SECONDS, _BYTES_PER_SECOND = 20.0, 10e6
-_REQUIRED = ("format_version", "key", "kind", "statistics", "leaves", "digest")
+_REQUIRED_FIELDS = ("format_version", "key", "kind", "statistics", "leaves", "digest")
 
 
 @dataclass(frozen=True)
 class Problem:
-    """One thing that is wrong in a file: where, and what."""
+    """One defect in a file: its location (`where`) and description (`what`)."""
 
     path: Path
     where: str
@@ -47,40 +48,43 @@ class Problem:
 
 
 def check(path: Path, depth: Depth = "everything", share: float = 0.1) -> list[Problem]:
-    """What is wrong with the artifact at `path`. Empty if nothing is.
+    """Verify the artifact at `path` and return its problems; empty if it is intact.
 
-    `share` (0 to 1) is the part of the blocks of rows that depth `share` reads, at least one per array.
-    Raises FileNotFoundError if there is no file, and ValueError for an unknown depth.
+    At depth `share`, the argument `share` (0 to 1) is the fraction of blocks to read, at least one per array. Raises
+    FileNotFoundError if the file does not exist, and ValueError for an unknown depth.
     """
     if depth not in DEPTHS:
         raise ValueError(f"depth {depth!r} is not one of {', '.join(DEPTHS)}")
-    part = {"structure": 0.0, "share": share, "everything": 1.0}[depth]
+    fraction = {"structure": 0.0, "share": share, "everything": 1.0}[depth]
     hdf5 = path.name.endswith(SUFFIXES["hdf5"])
     if hdf5 or depth == "everything":
         with path.open("rb") as file:
             sealed = hdf5_seal_holds(file) if hdf5 else zip_seal_holds(file)
         if not sealed:
-            what = "the file's bytes are not those that were committed, or it was never finished"
-            return [Problem(path, "seal", what), *(_problems_by_fork(path, part) if hdf5 else _problems(path, part))]
-    return _problems(path, part)
+            message = "checksum mismatch: the file is corrupt or incomplete"
+            return [
+                Problem(path, "seal", message),
+                *(_inspect_in_subprocess(path, fraction) if hdf5 else _inspect(path, fraction)),
+            ]
+    return _inspect(path, fraction)
 
 
 def implausible_values(path: Path, invariants_of: Callable[[Mapping[str, Any]], Sequence[Invariant]]) -> list[Problem]:
-    """The values of an intact artifact that break the invariants which `invariants_of` gives for its metadata."""
+    """Check an intact artifact's values against the invariants that `invariants_of` returns for its metadata."""
     with Artifact(path) as artifact:
         try:
             violations = list(stored_violations(artifact, invariants_of(artifact.meta)))
-        except Damaged as error:  # in rows that a sample did not read
-            return [Problem(path, "file", _text(error, path))]
-    return [Problem(path, name, f"implausible values: {what}") for name, what in violations]
+        except Damaged as error:  # in rows that a sampled check skipped
+            return [Problem(path, "file", _describe_error(error, path))]
+    return [Problem(path, name, f"implausible values: {violation}") for name, violation in violations]
 
 
 def broken_records(store: Path) -> list[Problem]:
-    """Roots and failures that are damaged. Those of a newer version are not.
+    """Find damaged manifests and failure records. Those written by a newer version are skipped.
 
-    Nobody knows what a damaged root refers to. While there is one, do not delete artifacts as unused.
+    A damaged manifest's references are unknown, so no artifact may be deleted as unused while one exists.
     """
-    found = []
+    problems = []
     for path in [*(store / "roots").glob("[!.]*.json"), *(store / "failed").glob("*/[!.]*.json")]:
         try:
             text = path.read_bytes()
@@ -88,84 +92,84 @@ def broken_records(store: Path) -> list[Problem]:
         except Newer:
             continue
         except (FeaturesError, OSError) as error:
-            found.append(Problem(path, "record", _text(error, path)))
-    return found
+            problems.append(Problem(path, "record", _describe_error(error, path)))
+    return problems
 
 
-def _problems(path: Path, part: float) -> list[Problem]:
-    """What is wrong inside a file. `part` is the share of its blocks of rows that is read."""
-    found = []
+def _inspect(path: Path, fraction: float) -> list[Problem]:
+    """Inspect a file's contents, reading the given fraction of its blocks."""
+    problems = []
     with Artifact(path) as artifact:
         try:
-            for where, what in differences(artifact, part):
-                found.append(Problem(path, where, what))
+            for where, what in differences(artifact, fraction):
+                problems.append(Problem(path, where, what))
         except FileNotFoundError:
             raise
         except Exception as error:  # damaged metadata can cause any error
-            found.append(Problem(path, "file", _text(error, path)))
-    return found
+            problems.append(Problem(path, "file", _describe_error(error, path)))
+    return problems
 
 
-def _problems_by_fork(path: Path, part: float) -> list[Problem]:
-    """The same, by another process, which may crash or run forever."""
-    here, there = multiprocessing.Pipe(duplex=False)
-    # A fork, because a new interpreter takes longer to start than most files to read. If the fork inherits a locked
-    # lock, the time limit ends it.
+def _inspect_in_subprocess(path: Path, fraction: float) -> list[Problem]:
+    """Inspect a file in a subprocess, which may crash or hang."""
+    receiver, sender = multiprocessing.Pipe(duplex=False)
+    # Fork, because starting an interpreter takes longer than reading most files. If the child inherits a held lock, the
+    # timeout ends it.
     fork = multiprocessing.get_context("fork")
-    child = fork.Process(target=lambda: there.send(_problems(path, part)), daemon=True)
+    child = fork.Process(target=lambda: sender.send(_inspect(path, fraction)), daemon=True)
     child.start()
-    there.close()
+    sender.close()
     assert child.pid is not None
-    patience = Patience(child.pid, _SECONDS + path.stat().st_size / _BYTES_PER_SECOND)
+    timeout = Patience(child.pid, _SECONDS + path.stat().st_size / _BYTES_PER_SECOND)
     try:
-        while not here.poll(patience.left):
-            if not patience.left:
-                return [Problem(path, "file", "HDF5 does not come back from reading it")]
-        found: list[Problem] = here.recv()
-        return found
+        while not receiver.poll(timeout.left):
+            if not timeout.left:
+                return [Problem(path, "file", "HDF5 hangs while reading it")]
+        problems: list[Problem] = receiver.recv()
+        return problems
     except EOFError:
-        return [Problem(path, "file", "HDF5 crashes when it reads it")]
+        return [Problem(path, "file", "HDF5 crashes while reading it")]
     finally:
-        here.close()
+        receiver.close()
         child.kill()
         child.join()
 
 
 def differences(artifact: Artifact, share: float) -> Iterator[tuple[str, str]]:
-    """(where, what) of everything that differs from the metadata. `share` (0 to 1) of the blocks of rows is read."""
+    """Yield (location, description) of each mismatch with the metadata, reading the fraction `share` of blocks."""
     meta, reader = artifact.meta, artifact.reader
-    absent = [name for name in _REQUIRED if name not in meta]
+    absent = [name for name in _REQUIRED_FIELDS if name not in meta]
     if absent:
         yield "metadata", f"{', '.join(absent)} is missing"
         return
     leaves = meta["leaves"]
     if artifact_digest(leaves) != meta["digest"]:
-        yield "metadata", "its digest is not that of its leaves"
+        yield "metadata", "the digest does not match the block checksums"
     for name in sorted(set(reader.names()) - set(leaves)) + reader.unknown():
-        yield name, "it is in the file, but not in the metadata"
+        yield name, "present in the file but not in the metadata"
     for name, entry in leaves.items():
         try:
-            sound = True
-            for found in _array_differences(artifact, name, entry):
-                sound = False
-                yield found
-            if sound:
+            intact = True
+            for mismatch in _array_differences(artifact, name, entry):
+                intact = False
+                yield mismatch
+            if intact:
                 yield from _content_differences(artifact, name, entry, share)
         except FeaturesError as error:
-            yield name, _text(error, Path(artifact.address))
+            yield name, _describe_error(error, Path(artifact.address))
 
 
 def _array_differences(artifact: Artifact, name: str, entry: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
     array = artifact.raw(name)
-    wanted, found = (entry["dtype"], entry["shape"]), (array.spec.dtype, list(array.shape))
-    if wanted != found:
-        yield name, f"it is {found[0]} {found[1]}, the metadata says {wanted[0]} {wanted[1]}"
+    expected, actual = (entry["dtype"], entry["shape"]), (array.spec.dtype, list(array.shape))
+    if expected != actual:
+        yield name, f"stored as {actual[0]} {actual[1]}, but the metadata has {expected[0]} {expected[1]}"
     elif array_digest(array.spec, entry) != entry["digest"]:
-        yield name, "its scale, units, names or leaves are not those that were committed"
+        yield name, "the scale, units, names or block checksums do not match the digest"
     missing = artifact.reader.missing(name)
     if missing:
         more = f" and {len(missing) - 1:,} more" if len(missing) > 1 else ""
-        yield name, f"not in the file: {missing[0]}{more}"
+        yield name, f"missing from the file: {missing[0]}{more}"
 
 
 def _content_differences(
@@ -176,22 +180,22 @@ def _content_differences(
         where = f"{name}, rows {start:,} to {stop - 1:,}"
         try:
             if leaf(array[start:stop]) != expected:
-                yield where, "the values are not those that were committed"
+                yield where, "the values do not match their checksum"
         except FeaturesError as error:
-            yield where, _text(error, Path(artifact.address))
+            yield where, _describe_error(error, Path(artifact.address))
 
 
-def _sample(found: list[tuple[int, int, str]], share: float) -> list[tuple[int, int, str]]:
-    """A random share of blocks, in their order. Each check takes others, so many checks read all."""
-    if share <= 0 or not found:
+def _sample(all_blocks: list[tuple[int, int, str]], share: float) -> list[tuple[int, int, str]]:
+    """Sample a random fraction of the blocks, in order. Unseeded, so that repeated checks cover all blocks."""
+    if share <= 0 or not all_blocks:
         return []
-    count = min(len(found), max(1, round(share * len(found))))
-    chosen = np.random.default_rng().choice(len(found), count, replace=False)
-    return [found[i] for i in sorted(chosen)]
+    count = min(len(all_blocks), max(1, round(share * len(all_blocks))))
+    chosen = np.random.default_rng().choice(len(all_blocks), count, replace=False)
+    return [all_blocks[i] for i in sorted(chosen)]
 
 
-def _text(error: Exception, path: Path) -> str:
-    """An error's message on one line, without its advice, and without the path, which is already in the Problem."""
+def _describe_error(error: Exception, path: Path) -> str:
+    """Format an error on one line, without its remedy or the path that the problem already carries."""
     if isinstance(error, FeaturesError):
         return str(error).removeprefix(f"{path}: ").removeprefix(f"{path} ").partition("; ")[0]
-    return f"it cannot be read ({type(error).__name__}: {' '.join(str(error).split())})"
+    return f"cannot be read ({type(error).__name__}: {' '.join(str(error).split())})"

@@ -1,7 +1,7 @@
-"""An artifact as a `zarr.Group`, so that programs for zarr can take it: xarray, dask.
+"""A `zarr.Group` view of an artifact, for Zarr-based libraries such as xarray and dask.
 
-zarr looks up files by their names. `DecodedFiles` makes each when it is looked up, from what reading the artifact
-gives. So the group holds physical values, and is the same for both forms and behind an address.
+`DecodedFiles` generates each Zarr file on demand from the decoded artifact. The group therefore holds physical values
+and is the same for Zarr, HDF5 and remote artifacts.
 """
 
 import asyncio
@@ -25,12 +25,12 @@ if TYPE_CHECKING:
 
 
 def as_group(artifact: "Artifact") -> zarr.Group:
-    """The arrays of an artifact as a read-only group. Its attributes are the metadata."""
-    return zarr.open_group(_Store(DecodedFiles(artifact)), mode="r", zarr_format=3)
+    """Return an artifact's arrays as a read-only group, with the metadata as its attributes."""
+    return zarr.open_group(_ThreadedStore(DecodedFiles(artifact)), mode="r", zarr_format=3)
 
 
 class DecodedFiles(Mapping[str, "Buffer"]):
-    """The files of a zarr v3 hierarchy without compression that holds an artifact's physical values."""
+    """The virtual files of an uncompressed Zarr v3 hierarchy that holds an artifact's physical values."""
 
     def __init__(self, artifact: "Artifact") -> None:
         self.artifact = artifact
@@ -40,7 +40,7 @@ class DecodedFiles(Mapping[str, "Buffer"]):
         for name in self.artifact.names:
             yield f"{name}/{GROUP}"
             array = self.artifact[name]
-            yield from (chunk_name(name, place) for place in chunk_places(array.shape, chunk_shape(array.spec)))
+            yield from (chunk_name(name, index) for index in chunk_places(array.shape, chunk_shape(array.spec)))
 
     def __len__(self) -> int:
         return sum(1 for _ in self)
@@ -51,33 +51,33 @@ class DecodedFiles(Mapping[str, "Buffer"]):
     __hash__ = None  # type: ignore[assignment]
 
     def __getitem__(self, key: str) -> "Buffer":
-        """The content of a file. Raises KeyError if there is no such file, and what reading the artifact raises."""
+        """Generate a file's content. Raises KeyError for an unknown file; read errors propagate."""
         name, _, file = key.partition("/")
         if key == GROUP:
-            content = json.dumps(_group(self.artifact)).encode()
+            content = json.dumps(_group_document(self.artifact)).encode()
         elif file == GROUP:
-            content = json.dumps(_arrays(self.artifact)[name]).encode()
+            content = json.dumps(_array_documents(self.artifact)[name]).encode()
         else:
             content = self._chunk(name, key)
         return cpu.Buffer.from_bytes(content)
 
     def _chunk(self, name: str, key: str) -> bytes:
         array = self.artifact[name]
-        place = [int(number) for number in key.split("/")[2:] if number.isdecimal()]
-        if chunk_name(name, place) != key or len(place) != array.ndim:
+        index = [int(number) for number in key.split("/")[2:] if number.isdecimal()]
+        if chunk_name(name, index) != key or len(index) != array.ndim:
             raise KeyError(key)
         size = chunk_shape(array.spec)
-        region = tuple(slice(at * length, (at + 1) * length) for at, length in zip(place, size, strict=True))
+        region = tuple(slice(i * length, (i + 1) * length) for i, length in zip(index, size, strict=True))
         if not (values := array[region]).size:
-            raise KeyError(f"{key} is behind the end")
+            raise KeyError(f"{key} is out of range")
         return padded(values, size, 0).astype(array.dtype.newbyteorder("<"), copy=False).tobytes()
 
 
-class _Store(MemoryStore):
-    """Files that are read in threads. So those of several chunks are decoded, or asked for, at the same time."""
+class _ThreadedStore(MemoryStore):
+    """A Zarr store that reads in threads, so that chunks are fetched and decoded concurrently."""
 
     def __init__(self, files: DecodedFiles) -> None:
-        super().__init__(files, read_only=True)  # type: ignore[arg-type]  # nobody writes
+        super().__init__(files, read_only=True)  # type: ignore[arg-type]  # never written to
         self.files = files
 
     def __str__(self) -> str:
@@ -86,36 +86,36 @@ class _Store(MemoryStore):
     async def get(
         self, key: str, prototype: "BufferPrototype | None" = None, byte_range: ByteRequest | None = None
     ) -> "Buffer | None":
-        """The content of a file, or a part of it. None if there is no such file."""
+        """Return a file's content or a byte range of it, or None if it does not exist."""
         self.files.artifact.reader  # noqa: B018  opens the file once for all threads
-        found = await asyncio.to_thread(self.files.get, key)
-        return found and await MemoryStore({key: found}).get(key, prototype, byte_range)
+        content = await asyncio.to_thread(self.files.get, key)
+        return content and await MemoryStore({key: content}).get(key, prototype, byte_range)
 
 
-def _group(artifact: "Artifact") -> dict[str, Any]:
-    """The `zarr.json` of the group. Those of the arrays are in it, too, so xarray reads one file."""
-    inside = {"kind": "inline", "must_understand": False, "metadata": _arrays(artifact)}
-    return {"zarr_format": 3, "node_type": "group", "attributes": artifact.meta, "consolidated_metadata": inside}
+def _group_document(artifact: "Artifact") -> dict[str, Any]:
+    """Build the group's `zarr.json`, with consolidated array metadata so that xarray reads a single file."""
+    consolidated = {"kind": "inline", "must_understand": False, "metadata": _array_documents(artifact)}
+    return {"zarr_format": 3, "node_type": "group", "attributes": artifact.meta, "consolidated_metadata": consolidated}
 
 
-def _arrays(artifact: "Artifact") -> dict[str, dict[str, Any]]:
-    """The `zarr.json` of each array.
+def _array_documents(artifact: "Artifact") -> dict[str, dict[str, Any]]:
+    """Build the `zarr.json` of each array.
 
-    For xarray, axes of one name have one length. But offsets have one number more than there are frames, and the
-    weights of a network have no names. Such axes are named after their array.
+    xarray requires axes of the same name to have the same length. Offsets have one more entry than there are frames,
+    and network weights have unnamed axes, so such axes are prefixed with the array name.
     """
     lengths: dict[str, int] = {}
-    found = {}
+    documents = {}
     for name in artifact.names:
         array = artifact[name]
         dims = array.dims or tuple(f"{name}_{axis}" for axis in range(array.ndim))
         sizes = zip(dims, array.shape, strict=True)
-        own = [dim if lengths.setdefault(dim, size) == size else f"{name}_{dim}" for dim, size in sizes]
-        found[name] = _array(array, own)
-    return found
+        unique_dims = [dim if lengths.setdefault(dim, size) == size else f"{name}_{dim}" for dim, size in sizes]
+        documents[name] = _array_document(array, unique_dims)
+    return documents
 
 
-def _array(array: LazyArray, dims: Sequence[str]) -> dict[str, Any]:
+def _array_document(array: LazyArray, dims: Sequence[str]) -> dict[str, Any]:
     attributes = {"units": array.units, "columns": list(array.columns)}
     return {
         "zarr_format": 3,

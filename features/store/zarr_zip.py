@@ -1,8 +1,7 @@
-"""The zarr form (`.zarr.zip`): a zarr v3 hierarchy in a zip without compression.
+"""The Zarr format (`.zarr.zip`): a Zarr v3 hierarchy in an uncompressed zip file.
 
-First come the chunks, in the order in which they were written. Then comes the `zarr.json` of each array. Last comes the
-`zarr.json` of the group; its attributes are the artifact's metadata. Every chunk is written: a missing one is damage,
-never a fill value.
+The chunks come first, in write order, then each array's `zarr.json`, and finally the group's `zarr.json`, whose
+attributes are the artifact's metadata. Every chunk is written, so a missing chunk means corruption, never fill values.
 """
 
 import json
@@ -22,55 +21,55 @@ from features.store.ranges import merged, open_ranges
 from features.store.zipped import ZipReader, ZipWriter
 
 GROUP = "zarr.json"
-# Bytes that are read at a time. They limit the memory.
+# Maximum bytes per read, which bounds memory use.
 _READ_BYTES = 16 * 2**20
 
 Region = tuple[slice, ...]
 
 
 class ZarrWriter:
-    """Writes an artifact in the zarr form, chunk by chunk.
+    """A chunk-by-chunk writer for the Zarr format.
 
-    With several `threads`, chunks are compressed while the caller goes on. The bytes of the file are the same.
+    With several `threads`, chunks are compressed in the background. The output is byte-identical.
     """
 
     def __init__(self, file: Any, threads: int = 1) -> None:
         self._zip = ZipWriter(file)
         self._pool = ThreadPoolExecutor(threads) if threads > 1 else None
-        self._most = 2 * threads  # chunks that wait in memory
-        self._waiting: deque[tuple[str, Future[bytes]]] = deque()
+        self._max_pending = 2 * threads  # chunks queued in memory
+        self._pending: deque[tuple[str, Future[bytes]]] = deque()
         self._specs: dict[str, ArraySpec] = {}
         self._encoders: dict[str, Encode] = {}
         self._rows: dict[str, int] = {}
 
     def add(self, spec: ArraySpec) -> None:
-        """Begin an array."""
+        """Declare an array."""
         self._specs[spec.name] = spec
         self._encoders[spec.name] = encoder(codecs_for(spec))
         self._rows[spec.name] = 0
 
     def write(self, name: str, first: int, rows: Array) -> None:
-        """Write the rows of one chunk, beginning with row `first`. Only the last chunk may have fewer rows."""
+        """Write one chunk of rows, starting at row `first`. Only the last chunk may be incomplete."""
         self._rows[name] = first + len(rows)
         spec = self._specs[name]
         shape = chunk_shape(spec)
-        for place in chunk_places(spec.row_shape, shape[1:]):
-            cut = tuple(slice(i * size, (i + 1) * size) for i, size in zip(place, shape[1:], strict=True))
-            chunk = padded(rows[(slice(None), *cut)], shape, _fill(spec))
-            self._add(chunk_name(name, (first // shape[0], *place)), self._encoders[name], chunk)
+        for index in chunk_places(spec.row_shape, shape[1:]):
+            region = tuple(slice(i * size, (i + 1) * size) for i, size in zip(index, shape[1:], strict=True))
+            chunk = padded(rows[(slice(None), *region)], shape, _fill(spec))
+            self._add(chunk_name(name, (first // shape[0], *index)), self._encoders[name], chunk)
 
     def _add(self, name: str, encode: Encode, chunk: Array) -> None:
         if self._pool is None:
             self._zip.add(name, encode(chunk))
             return
-        # The caller may change its array before the chunk is compressed.
-        self._waiting.append((name, self._pool.submit(encode, chunk.copy())))
-        self._write_finished(self._most)
+        # Copy, because the caller may reuse its array before the chunk is compressed.
+        self._pending.append((name, self._pool.submit(encode, chunk.copy())))
+        self._write_finished(self._max_pending)
 
-    def _write_finished(self, most: int) -> None:
-        """Write compressed chunks in their order, until at most so many wait."""
-        while len(self._waiting) > most:
-            name, compressed = self._waiting.popleft()
+    def _write_finished(self, max_pending: int) -> None:
+        """Write compressed chunks in order until at most `max_pending` remain queued."""
+        while len(self._pending) > max_pending:
+            name, compressed = self._pending.popleft()
             self._zip.add(name, compressed.result())
 
     def close(self, metadata: Mapping[str, Any]) -> None:
@@ -110,17 +109,17 @@ def _fill(spec: ArraySpec) -> int | float:
 
 
 def chunk_name(array: str, place: Sequence[int]) -> str:
-    """The name of a chunk's file, from its number along each axis."""
+    """Return a chunk's file name, given its index along each axis."""
     return f"{array}/c/{'/'.join(map(str, place))}"
 
 
 def chunk_places(shape: Sequence[int], chunk: Sequence[int]) -> Iterator[tuple[int, ...]]:
-    """The places of all chunks of an array: their number along each axis."""
+    """Yield the index of every chunk in an array's chunk grid."""
     return product(*(range(-(-whole // size)) for whole, size in zip(shape, chunk, strict=True)))
 
 
 def padded(rows: Array, shape: tuple[int, ...], fill: int | float) -> Array:
-    """Rows in the full shape of a chunk."""
+    """Pad rows with `fill` to the full chunk shape."""
     if rows.shape == shape:
         return np.ascontiguousarray(rows)
     whole = np.full(shape, fill, rows.dtype)
@@ -136,13 +135,13 @@ class _StoredArray(NamedTuple):
 
 
 class ZarrReader:
-    """Reads an artifact in the zarr form, from a path or an fsspec address."""
+    """A reader for the Zarr format, from a path or fsspec URL."""
 
     def __init__(self, address: str | Path) -> None:
-        self._where = str(address)
+        self._address = str(address)
         self._ranges = open_ranges(address)
         try:
-            self._zip = ZipReader(self._ranges, self._where)
+            self._zip = ZipReader(self._ranges, self._address)
             self.metadata: dict[str, Any] = self._document(GROUP)["attributes"]
         except BaseException:
             self._ranges.close()
@@ -154,41 +153,41 @@ class ZarrReader:
         self._ranges.close()
 
     def names(self) -> tuple[str, ...]:
-        """The names of all arrays in the file."""
+        """Return the names of all arrays in the file."""
         return tuple(name.removesuffix("/zarr.json") for name in self._zip.entries if name.endswith("/zarr.json"))
 
     def spec(self, name: str) -> ArraySpec:
-        """The description of an array."""
+        """Return the spec of an array."""
         return self._array(name).spec
 
     def shape(self, name: str) -> tuple[int, ...]:
-        """The shape of an array, rows first."""
+        """Return the shape of an array."""
         return self._array(name).shape
 
     def missing(self, name: str) -> list[str]:
-        """The chunks of an array that are missing in the file."""
+        """Return the names of an array's missing chunks."""
         array = self._array(name)
-        chunks = (chunk_name(name, place) for place in chunk_places(array.shape, array.chunk))
+        chunks = (chunk_name(name, index) for index in chunk_places(array.shape, array.chunk))
         return [chunk for chunk in chunks if chunk not in self._zip.entries]
 
     def unknown(self) -> list[str]:
-        """Entries of the file that belong to no array."""
-        known = tuple(f"{name}/" for name in self.names())
-        return [name for name in self._zip.entries if name != GROUP and not name.startswith(known)]
+        """Return the zip entries that belong to no array."""
+        prefixes = tuple(f"{name}/" for name in self.names())
+        return [name for name in self._zip.entries if name != GROUP and not name.startswith(prefixes)]
 
     def read(self, name: str, region: Region) -> Array:
-        """The stored values of a region: one slice (start, stop) per axis. Only the chunks in it are read."""
+        """Read the stored values of a region, given as one slice per axis. Only overlapping chunks are read."""
         array = self._array(name)
-        found = np.empty(tuple(cut.stop - cut.start for cut in region), array.spec.dtype)
+        values = np.empty(tuple(cut.stop - cut.start for cut in region), array.spec.dtype)
         ranges = (range(cut.start // size, -(-cut.stop // size)) for cut, size in zip(region, array.chunk, strict=True))
-        places = {chunk_name(name, place): place for place in product(*ranges)} if found.size else {}
-        for chunk, data in self._contents(list(places)):
-            into, source = _overlap(places[chunk], array.chunk, region)
-            found[into] = array.decode(bytes(data))[source]
-        return found
+        indices = {chunk_name(name, index): index for index in product(*ranges)} if values.size else {}
+        for chunk, data in self._contents(list(indices)):
+            into, source = _overlap(indices[chunk], array.chunk, region)
+            values[into] = array.decode(bytes(data))[source]
+        return values
 
     def _contents(self, names: Sequence[str]) -> Iterator[tuple[str, bytes | memoryview]]:
-        """(name, content) of entries, in the order of the file. Neighbours are read together."""
+        """Yield (name, content) of zip entries in file order, reading adjacent entries together."""
         spans = {name: self._zip.span(name) for name in names}
         for group in _groups(sorted(names, key=spans.__getitem__), spans):
             pieces = merged([spans[name] for name in group])
@@ -209,14 +208,14 @@ class ZarrReader:
 
     def _document(self, name: str) -> dict[str, Any]:
         try:
-            found: dict[str, Any] = json.loads(self._zip.read(name))
+            document: dict[str, Any] = json.loads(self._zip.read(name))
         except ValueError as error:
-            raise Damaged(f"{self._where}: {name} is no JSON ({error}); see features verify") from error
-        return found
+            raise Damaged(f"{self._address}: {name} is not valid JSON ({error}); run features verify") from error
+        return document
 
 
 def _groups(names: Sequence[str], spans: Mapping[str, tuple[int, int]]) -> Iterator[list[str]]:
-    """The names in groups that span at most 16 MB of the file, with at least one name each."""
+    """Split entry names into non-empty groups that span at most 16 MB of the file, or a single entry."""
     group: list[str] = []
     for name in names:
         if group and spans[name][1] - spans[group[0]][0] > _READ_BYTES:
@@ -227,10 +226,10 @@ def _groups(names: Sequence[str], spans: Mapping[str, tuple[int, int]]) -> Itera
         yield group
 
 
-def _overlap(place: Sequence[int], chunk: Sequence[int], region: Region) -> tuple[Region, Region]:
-    """The common part of a chunk and a region: as slices of the region, and as slices of the chunk."""
+def _overlap(index: Sequence[int], chunk: Sequence[int], region: Region) -> tuple[Region, Region]:
+    """Intersect a chunk with a region. Returns slices into the region and slices into the chunk."""
     into, source = [], []
-    for i, size, cut in zip(place, chunk, region, strict=True):
+    for i, size, cut in zip(index, chunk, region, strict=True):
         start, stop = max(cut.start, i * size), min(cut.stop, (i + 1) * size)
         into.append(slice(start - cut.start, stop - cut.start))
         source.append(slice(start - i * size, stop - i * size))
