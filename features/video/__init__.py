@@ -1,1 +1,1 @@
-"""Videos: what they hold, and their frames, whatever the decoder does."""
+"""Video input: indexing, sandboxed decoding, image folders, live streams and the scan cache."""

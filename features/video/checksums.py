@@ -1,4 +1,4 @@
-"""The checksums of a video's frames as PyAV decodes them, against which decord's frames are verified."""
+"""Per-frame checksums of a video as decoded by PyAV, used to verify decord's frames."""
 
 import logging
 from contextlib import suppress
@@ -15,9 +15,9 @@ LOGGER = logging.getLogger("features")
 
 
 def frame_checksums(path: Path, index: Index, limits: Limits, cache: Path | None = None) -> np.ndarray:
-    """Return uint32 (frames,): the CRC-32 of each RGB frame. PyAV decodes the video unless the `cache` folder has them.
+    """Return the CRC-32 of each RGB frame, uint32 (frames,), from the `cache` folder or by decoding with PyAV.
 
-    A wrong cache entry is harmless: the frames do not match it, and PyAV reads the video.
+    A wrong cache entry is harmless: decord's frames fail verification and reading falls back to PyAV.
 
     Raises the same errors as `features.video.reading.read_blocks`.
     """
@@ -37,4 +37,4 @@ def _save(file: Path, checksums: np.ndarray) -> None:
         with written(file) as temporary:
             temporary.write_bytes(checksums.tobytes())
     except OSError as error:
-        LOGGER.warning("frame checksums are not cached, so PyAV computes them again next time: %s", error)
+        LOGGER.warning("cannot cache the frame checksums, so they will be recomputed next time: %s", error)

@@ -1,4 +1,4 @@
-"""Converts decoded frames (PyAV objects) to arrays, including those with a colour matrix that libswscale rejects."""
+"""Colour conversion of PyAV frames to arrays, including colour matrices that libswscale rejects."""
 
 from typing import Any
 
@@ -13,7 +13,7 @@ MATRIX_OF_PRIMARIES = {1: Colorspace.ITU709, 9: Colorspace.BT2020}
 
 
 def rgb24(frame: Any, converter: VideoReformatter) -> np.ndarray:
-    """Return uint8 (height, width, 3) RGB of a frame, by its colour tags."""
+    """Convert a frame to RGB according to its colour tags: uint8 (height, width, 3)."""
     if frame.colorspace in SUPPORTED_MATRICES or not _is_yuv(frame.format):
         return np.asarray(converter.reformat(frame, format="rgb24", threads=1).to_ndarray())
     if frame.colorspace == YCGCO:
@@ -22,9 +22,9 @@ def rgb24(frame: Any, converter: VideoReformatter) -> np.ndarray:
 
 
 def is_deep(pixel_format: Any) -> bool:
-    """Whether a pixel format may hold raw sensor values: gray of more than 8 bits, or colour of 16.
+    """Return whether a pixel format may hold raw sensor values: gray with over 8 bits, or 16-bit colour.
 
-    Colour video of 10 or 12 bits is graded for display, so a dark scene in it is meant to be dark.
+    10-bit and 12-bit colour video is graded for display, so its dark scenes are meant to be dark.
     """
     if pixel_format is None or not pixel_format.components:
         return False
@@ -33,7 +33,7 @@ def is_deep(pixel_format: Any) -> bool:
 
 
 def deep_pixels(frame: Any, converter: VideoReformatter) -> np.ndarray:
-    """Return uint16 (height, width) gray or (height, width, 3) RGB of a frame, on the scale 0 to 65535."""
+    """Convert a frame to uint16 gray (height, width) or RGB (height, width, 3), on a scale of 0 to 65535."""
     return _convert(frame, converter, "gray16le" if _is_gray(frame.format) else "rgb48le")
 
 
@@ -46,7 +46,7 @@ def _is_yuv(pixel_format: Any) -> bool:
 
 
 def _convert(frame: Any, converter: VideoReformatter, pixel_format: str) -> np.ndarray:
-    """Convert a frame, with the nearest supported matrix in place of an unsupported one."""
+    """Convert a frame, substituting the closest supported colour matrix for an unsupported one."""
     matrix = None
     if frame.colorspace in BT2020_MATRICES:
         matrix = Colorspace.BT2020

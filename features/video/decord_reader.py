@@ -1,7 +1,7 @@
-"""Decodes a video file with decord, and verifies every frame. Used only in the decoding process.
+"""Decoding with decord, with every frame verified. Runs only in the decoder process.
 
-For some files decord returns other frames or other pixels than PyAV, without an error. Features have the same keys with
-either reader, so a frame is only passed on if it has the checksum of PyAV's frame.
+On some files decord silently returns different frames or pixels from PyAV. Features have the same keys with either
+reader, so a frame is accepted only if its checksum matches PyAV's.
 """
 
 import zlib
@@ -21,11 +21,11 @@ def frame_checksum(frame: np.ndarray) -> int:
 def read_decord(
     path: Path, numbers: Sequence[int], checksums: Sequence[int], beat: Callable[[], None], threads: int
 ) -> Iterator[np.ndarray]:
-    """Yield the RGB frames with these numbers, which must not decrease. `checksums` has one entry for each.
+    """Yield the RGB frames with the given non-decreasing numbers. `checksums` has one entry per number.
 
-    Frames are decoded in order, because decord's seeking is inexact in open GOPs and with B-frames in AVI.
+    Frames are decoded sequentially, because decord's seeking is inexact in open GOPs and with B-frames in AVI.
 
-    Raises SourceError at the first frame that decord cannot decode, or that differs.
+    Raises SourceError at the first frame that cannot be decoded or does not match its checksum.
     """
     import decord
 

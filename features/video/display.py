@@ -1,4 +1,4 @@
-"""How stored pixels become the frames that the camera meant: EXIF orientation, pixel aspect ratio, 16-bit range."""
+"""Display adjustments that turn stored pixels into the intended image: orientation, aspect ratio, 16-bit range."""
 
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass
@@ -10,18 +10,18 @@ import numpy as np
 from features.video.frame_limit import oversize
 
 SQUARE = (1, 1)
-# Scalers write tags such as 1280:1281 to make up for a rounded size. The nearest real one, PAL's 16:15, is 6.7 % off.
+# Scalers write ratios such as 1280:1281 to offset a rounded size. The closest real one, PAL's 16:15, is 6.7 % off.
 ASPECT_TOLERANCE = Fraction(103, 100)
-# H.264's table of ratios ends at 32:11. A tag beyond this limit is garbage.
+# H.264's table of ratios ends at 32:11, so a tag beyond this limit is invalid.
 MAX_ASPECT = 4
 
 
 class Position(NamedTuple):
-    """One of the eight orientations of a frame. Rows and columns are swapped first, then the frame is flipped.
+    """One of the eight orientations of a frame: an optional transpose, followed by optional flips.
 
-    swapped      rows become columns
-    left_right   left and right are mirrored
-    up_down      the upper and the lower edge are mirrored
+    swapped      transpose rows and columns
+    left_right   flip horizontally
+    up_down      flip vertically
     """
 
     swapped: bool = False
@@ -30,12 +30,12 @@ class Position(NamedTuple):
 
     @property
     def mirrored(self) -> bool:
-        """True if rotation alone does not give this orientation."""
+        """Whether the orientation involves a reflection rather than a pure rotation."""
         return self.swapped ^ self.left_right ^ self.up_down
 
     @property
     def clockwise(self) -> int:
-        """Degrees by which the stored frame is rotated. If it is mirrored, left and right change places after that."""
+        """The clockwise rotation of the stored frame in degrees. If `mirrored`, a horizontal flip follows."""
         left_right = self.left_right ^ self.mirrored
         return (90 if left_right else 270) if self.swapped else (180 if left_right else 0)
 
@@ -48,12 +48,12 @@ class Position(NamedTuple):
         return image[::-1] if self.up_down else image
 
     def orient_points(self, points: np.ndarray, height: int, width: int) -> np.ndarray:
-        """Map points (..., 2), x and y, from the stored image to the upright one, which has this size."""
+        """Map (x, y) points (..., 2) from the stored image to the upright image of the given size."""
         points = points[..., ::-1] if self.swapped else points
         return np.where([self.left_right, self.up_down], np.array([width, height]) - points, points)
 
 
-# By the value of the EXIF tag Orientation.
+# Keyed by the value of the EXIF Orientation tag.
 EXIF_POSITIONS = {
     1: Position(),
     2: Position(left_right=True),
@@ -68,11 +68,11 @@ EXIF_POSITIONS = {
 
 @dataclass(frozen=True)
 class Display:
-    """The adjustments that a source needs. It is false if there are none, as for most sources.
+    """The display adjustments that a source needs. Falsy if there are none, as for most sources.
 
-    orientations  the distinct EXIF orientations of a folder's images; empty if all are upright
-    aspect        width and height of a pixel of the upright frame
-    levels        the 16-bit values that become 0 and 255; None if the whole scale is used
+    orientations  distinct EXIF orientations of a folder's images; empty if all are upright
+    aspect        pixel aspect ratio (width, height) of the upright frame
+    levels        16-bit values that map to 0 and 255; None if the full range is used
     """
 
     orientations: tuple[int, ...] = ()
@@ -80,19 +80,19 @@ class Display:
     levels: tuple[int, int] | None = None
 
     def __bool__(self) -> bool:
-        """True if any pixel differs from the stored one."""
+        """Return whether any adjustment applies."""
         return bool(self.orientations or self.aspect != SQUARE or self.levels)
 
     @property
     def correction(self) -> str:
-        """What is wrong with the frames if these adjustments are not made."""
+        """What goes wrong without these adjustments. The text is stored and compared, so it must not change."""
         if self.levels:
             return "the narrow range of its 16-bit values was lost"
         return "EXIF orientation was ignored" if self.orientations else "its pixels were assumed to be square"
 
     @property
     def position(self) -> Position | None:
-        """The EXIF orientation that all images share; None if they differ."""
+        """The EXIF orientation shared by all images, or None if they differ."""
         first, *others = self.orientations or (1,)
         return None if others else EXIF_POSITIONS[first]
 
@@ -102,13 +102,13 @@ class Display:
 
     @classmethod
     def from_json(cls, value: Mapping[str, Any]) -> "Display":
-        """Read what `to_json` wrote. Unknown fields are ignored, and missing ones get their defaults."""
-        known: dict[str, Any] = {name: tuple(value[name]) for name in asdict(cls()) if value.get(name)}
-        return cls(**known)
+        """Invert `to_json`. Unknown fields are ignored, and missing ones take their defaults."""
+        fields: dict[str, Any] = {name: tuple(value[name]) for name in asdict(cls()) if value.get(name)}
+        return cls(**fields)
 
 
 def pixel_aspect(tag: Fraction | None, height: int, width: int) -> tuple[int, int]:
-    """Return the width and height of a pixel from a sample aspect ratio, or `SQUARE` if the tag is not applied."""
+    """Convert a sample aspect ratio tag to (width, height). Returns `SQUARE` if it is negligible or invalid."""
     if not tag or tag < 0 or not ASPECT_TOLERANCE < max(tag, 1 / tag) <= MAX_ASPECT:
         return SQUARE
     aspect = (tag.numerator, tag.denominator)
@@ -116,18 +116,18 @@ def pixel_aspect(tag: Fraction | None, height: int, width: int) -> tuple[int, in
 
 
 def stretched_size(height: int, width: int, aspect: tuple[int, int]) -> tuple[int, int]:
-    """Return (height, width) with square pixels. One side grows and none shrinks, so no detail is lost."""
-    across, down = aspect
-    if across >= down:
-        return height, round(Fraction(width * across, down))
-    return round(Fraction(height * down, across)), width
+    """Return (height, width) with square pixels. A side is only ever enlarged, so no detail is lost."""
+    pixel_width, pixel_height = aspect
+    if pixel_width >= pixel_height:
+        return height, round(Fraction(width * pixel_width, pixel_height))
+    return round(Fraction(height * pixel_height, pixel_width)), width
 
 
 def stretch(frame: np.ndarray, aspect: tuple[int, int]) -> np.ndarray:
-    """Resample a frame (height, width, ...) to square pixels, bilinearly."""
+    """Resample a frame (height, width, ...) to square pixels with bilinear interpolation."""
     if aspect == SQUARE:
         return frame
-    import cv2  # here: most videos have square pixels
+    import cv2  # imported lazily: most videos have square pixels
 
     height, width = stretched_size(frame.shape[0], frame.shape[1], aspect)
     return np.asarray(cv2.resize(np.ascontiguousarray(frame), (width, height), interpolation=cv2.INTER_LINEAR_EXACT))

@@ -1,12 +1,12 @@
-"""What a video's header states. It is read without decoding the video, so it may be wrong: use it for estimates."""
+"""Video header information. It is read without decoding and may be wrong, so use it only for estimates."""
 
 from typing import NamedTuple
 
-IMAGES = "images"  # the codec of a folder of images
+IMAGES = "images"  # codec name used for a folder of images
 
 
 class Header(NamedTuple):
-    """The length, frame size, frame rate and codec (FFmpeg's name) of a video. `frames` is 0 if it is not stated."""
+    """The frame count (0 if not stated), frame size, frame rate and FFmpeg codec name of a video."""
 
     frames: int
     height: int

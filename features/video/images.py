@@ -1,4 +1,4 @@
-"""Reads one image file as an RGB frame, and tells whether images are masks or copies."""
+"""Reading of image files as RGB frames, and detection of masks and duplicates."""
 
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -18,10 +18,10 @@ if TYPE_CHECKING:
 Some = TypeVar("Some")
 # Pillow's names for one 16-bit channel. Pillow itself reduces 16-bit colour to its high byte.
 SIXTEEN_BITS = ("I;16", "I;16B", "I;16L", "I;16N")
-# So many pictures are looked at. Compression turns black and white into neighbouring levels of gray.
+# Number of images sampled per series, and the gray levels by which compression may shift black and white.
 PICTURES, NEAR = 3, 12
-# Copies are compared at this width or less. JPEG of quality 30 to 95 and copies of half the size differ by less than 3
-# levels of gray on average, and nowhere by more than ten times the average and 11. With a thin box drawn it is 20.
+# Duplicates are compared at this width or less. JPEG copies (quality 30 to 95) and half-size copies differ by under 3
+# gray levels on average, and nowhere by more than 10 times the average plus 11. A thin drawn box makes that 20.
 COMPARED, AVERAGE, DRAWN = 480, 5, 16
 EIGHT_BITS = ("1", "L", "LA", "P", "PA", "RGB", "RGBA", "RGBX", "CMYK", "YCbCr", "LAB", "HSV")
 EXIF_ORIENTATION = 0x0112
@@ -37,21 +37,21 @@ class ImageHeader(NamedTuple):
 
 
 def read_image(path: Path) -> np.ndarray:
-    """uint8 (height, width, 3) RGB of an image file.
+    """Read an image file as uint8 (height, width, 3) RGB.
 
-    Gray is repeated in three channels, palettes are looked up, transparency is dropped. Of 16 bits per channel the high
-    byte is kept (value >> 8). An EXIF orientation is not applied. Of several pages the first is read.
+    Gray is expanded to three channels, palettes are applied, and transparency is dropped. 16-bit channels are reduced
+    to their high byte (value >> 8). EXIF orientation is not applied. Only the first page is read.
 
-    Raises ValueError if the file is damaged, larger than `MAX_FRAME_PIXELS`, or has 32 bits per channel. Raises
-    OSError or MemoryError if the machine cannot read it.
+    Raises ValueError if the file is damaged, exceeds `MAX_FRAME_PIXELS` or has 32 bits per channel, and OSError or
+    MemoryError for a system error.
     """
-    with _opened(path) as image:
+    with _open_image(path) as image:
         return _rgb(image)
 
 
 def read_frame(path: Path, display: Display) -> np.ndarray:
-    """Like `read_image`, with the orientation and the 16-bit range that `display` asks for."""
-    with _opened(path) as image:
+    """Like `read_image`, but apply the orientation and 16-bit range in `display`."""
+    with _open_image(path) as image:
         orientation = _orientation(image) if display.orientations else 1
         levels = display.levels if _is_deep(image) else None
         pixels = to_rgb(_deep_pixels(path, image), levels) if levels else _rgb(image)
@@ -59,24 +59,24 @@ def read_frame(path: Path, display: Display) -> np.ndarray:
 
 
 def read_samples(path: Path) -> tuple[ImageHeader, np.ndarray]:
-    """Return the header of an image and its stored pixels: uint16 gray or RGB if it is deep, else uint8 RGB.
+    """Return an image's header and stored pixels: uint16 gray or RGB for 16-bit images, otherwise uint8 RGB.
 
     Raises the same errors as `read_image`.
     """
-    with _opened(path) as image:
+    with _open_image(path) as image:
         header = _header(image)
         return header, _deep_pixels(path, image) if header.deep else _rgb(image)
 
 
 def read_image_header(path: Path) -> ImageHeader:
     """Read the header of an image without decoding it. Raises the same errors as `read_image`."""
-    with _opened(path) as image:
+    with _open_image(path) as image:
         return _header(image)
 
 
 @contextmanager
-def _opened(path: Path) -> Iterator["Image.Image"]:
-    from PIL import Image  # here: most processes that import this module see no image
+def _open_image(path: Path) -> Iterator["Image.Image"]:
+    from PIL import Image  # imported lazily: most processes never read an image
 
     try:
         with Image.open(path) as image:
@@ -96,16 +96,16 @@ def _header(image: "Image.Image") -> ImageHeader:
 
 
 def _orientation(image: "Image.Image") -> int:
-    """Return the orientation that remains to be applied. Pillow itself applies that of a TIFF file."""
+    """Return the EXIF orientation that still has to be applied. Pillow applies it itself for TIFF."""
     from PIL import Image
 
     if image.format == "TIFF":
         return 1
     try:
-        # The base method reads the header only. PNG's own decodes the image to look for a chunk behind it.
+        # The base method reads only the header. The PNG override decodes the image to look for a trailing chunk.
         orientation = Image.Image.getexif(image).get(EXIF_ORIENTATION)
         return int(orientation) if orientation is not None and orientation in EXIF_POSITIONS else 1
-    except Exception as error:  # damaged metadata may raise anything, and viewers show such an image as it is stored
+    except Exception as error:  # damaged metadata may raise anything; viewers then show the image as stored
         if is_transient(error):
             raise
         return 1
@@ -116,7 +116,7 @@ def _is_deep_gray(image: "Image.Image") -> bool:
 
 
 def _is_deep(image: "Image.Image") -> bool:
-    """Whether an image that is not loaded yet has 16 bits per channel. For colour, only its decoder's arguments say."""
+    """Return whether an unloaded image has 16 bits per channel. For colour, only the decoder arguments tell."""
     if _is_deep_gray(image):
         return True
     tiles = getattr(image, "tile", ())
@@ -136,7 +136,7 @@ def _deep_pixels(path: Path, image: "Image.Image") -> np.ndarray:
 
     pixels = cv2.imdecode(np.fromfile(path, np.uint8), cv2.IMREAD_UNCHANGED)
     if pixels is None or pixels.dtype != np.uint16 or pixels.shape[:2] != (image.height, image.width):
-        raise ValueError("its 16-bit colours cannot be read")
+        raise ValueError("cannot read its 16-bit colour data")
     return np.asarray(pixels[..., 2::-1])
 
 
@@ -146,29 +146,29 @@ def _rgb(image: "Image.Image") -> np.ndarray:
         gray = (np.asarray(image).astype(np.uint16) >> 8).astype(np.uint8)
         return np.repeat(gray[..., None], 3, axis=2)
     if image.mode not in EIGHT_BITS:
-        raise ValueError(f"pixels of type {image.mode}; expected 8 or 16 bits per channel")
+        raise ValueError(f"unsupported pixel mode {image.mode}; expected 8 or 16 bits per channel")
     return np.asarray(image.convert("RGB"))
 
 
 def some(found: Sequence[Some]) -> Sequence[Some]:
-    """A few of many images, from the whole video."""
+    """Pick a few evenly spaced items."""
     return found[:: max(1, len(found) // PICTURES)]
 
 
 def show_masks(images: Sequence[Path], high_byte: bool = False) -> bool:
-    """Whether some images show masks, as far as they can be read.
+    """Return whether a sample of the images are all masks, skipping unreadable files.
 
-    A thermal image has as few levels in its high byte as a mask has, so all 16 bits count unless `high_byte` is set.
+    The high byte of a thermal image has as few levels as a mask, so all 16 bits are checked unless `high_byte` is set.
     """
     return all(
-        picture is None or (is_mask(picture) and (high_byte or not _has_fine_detail(image)))
+        pixels is None or (is_mask(pixels) and (high_byte or not _has_fine_detail(image)))
         for image in some(images)
-        for picture in [_read(image)]
+        for pixels in [_try_read(image)]
     )
 
 
 def _has_fine_detail(path: Path) -> bool:
-    """Whether an image has 16 bits, and values that change from pixel to pixel as a sensor's do."""
+    """Return whether an image is 16-bit and varies from pixel to pixel, as sensor data does."""
     try:
         if not read_image_header(path).deep:
             return False
@@ -179,33 +179,33 @@ def _has_fine_detail(path: Path) -> bool:
 
 
 def is_mask(picture: np.ndarray) -> bool:
-    """Whether nearly all pixels are black or white; or of few levels in large areas, as masks of many objects are."""
+    """Return whether an image is almost all black and white, or has few levels in large areas (an instance mask)."""
     gray = picture.max(axis=2)
     levels = np.bincount(gray.ravel(), minlength=256) / gray.size
-    extreme = levels[:NEAR].sum() + levels[-NEAR:].sum() > 0.98
-    areas = 1 < (levels > 0).sum() < 2 * NEAR and (gray[:, 1:] == gray[:, :-1]).mean() > 0.9
-    return bool(extreme or areas)
+    binary = levels[:NEAR].sum() + levels[-NEAR:].sum() > 0.98
+    flat_regions = 1 < (levels > 0).sum() < 2 * NEAR and (gray[:, 1:] == gray[:, :-1]).mean() > 0.9
+    return bool(binary or flat_regions)
 
 
 def are_copies(one: Path, other: Path) -> bool:
-    """Whether two images show the same, in whatever size and type. True if one cannot be read."""
+    """Return whether two images have the same content, at any size or format. True if either is unreadable."""
     import cv2
 
-    found = [picture for picture in map(_read, (one, other)) if picture is not None]
-    if len(found) < 2:
+    images = [image for image in map(_try_read, (one, other)) if image is not None]
+    if len(images) < 2:
         return True
-    width = min(COMPARED, *(-(-picture.shape[1] // 2) for picture in found))
-    height = max(1, min(width * picture.shape[0] // picture.shape[1] for picture in found))
-    # In gray: most types store colours at half the size.
-    gray = [cv2.cvtColor(picture, cv2.COLOR_RGB2GRAY) for picture in found]
-    small = [cv2.resize(picture, (width, height), interpolation=cv2.INTER_AREA) for picture in gray]
-    changed = cv2.absdiff(*small)
-    # Compression changes all pixels a little, a drawing changes a few by much.
-    return bool(changed.mean() < AVERAGE and changed.max() < DRAWN + 10 * changed.mean())
+    width = min(COMPARED, *(-(-image.shape[1] // 2) for image in images))
+    height = max(1, min(width * image.shape[0] // image.shape[1] for image in images))
+    # Compare in gray, because most formats subsample chroma.
+    gray = [cv2.cvtColor(image, cv2.COLOR_RGB2GRAY) for image in images]
+    small = [cv2.resize(image, (width, height), interpolation=cv2.INTER_AREA) for image in gray]
+    difference = cv2.absdiff(*small)
+    # Compression changes every pixel slightly, whereas an overlay changes a few pixels a lot.
+    return bool(difference.mean() < AVERAGE and difference.max() < DRAWN + 10 * difference.mean())
 
 
-def _read(image: Path) -> np.ndarray | None:
-    """The picture in a file. None if it cannot be read."""
+def _try_read(image: Path) -> np.ndarray | None:
+    """Read an image, or return None if it is unreadable."""
     try:
         return read_image(image)
     except (ValueError, OSError):

@@ -1,4 +1,4 @@
-"""The index of a source: what is known of it after one read."""
+"""The video index: the frame count, timestamps, size and defects found by decoding a source once."""
 
 from dataclasses import asdict, dataclass, replace
 from functools import cached_property
@@ -18,7 +18,7 @@ MOST_NAMED = 3
 
 
 class StoredReading(NamedTuple):
-    """The digest and the frame size of a source without the adjustments of its `Display`."""
+    """The digest and frame size of a source before its display adjustments."""
 
     digest: str
     height: int
@@ -27,26 +27,25 @@ class StoredReading(NamedTuple):
 
 @dataclass(frozen=True)
 class Index:
-    """What a source holds, and which reader reads it correctly.
+    """The properties of a source, measured by decoding it, and the reader that decodes it correctly.
 
-    digest      sha256 (64 hex digits) of the source, see `features.video.source.source_digest` and `corrected`
+    digest      SHA-256 (64 hex digits) of the source; see `features.video.source.source_digest` and `corrected`
     reader      `pyav` or `images`; earlier versions also wrote `decord`
-    frames      the number of good frames, counted by decoding them (the number that a file states can be wrong)
-    height, width   pixels of a frame, after rotation and `display`
-    rotation    degrees clockwise by which stored frames are turned
-    seconds     when each frame is shown, the first at 0
-    key_frames  numbers of the frames from which decoding can start
-    problem     why decoding stopped before the end of the file; "" if nothing is wrong
-    clock       where `seconds` come from. `timestamps`: from the frames. `frame rate`: from the steps in which they are
-                decoded, because timestamps are missing or run backwards. `none`: a folder of images, 25 per second
-    time_base   seconds per tick of the clock, as (numerator, denominator)
-    damaged     numbers of the frames that the decoder could only repair in part; they count as frames
-    mirrored    True if left and right are swapped after the rotation
-    missing     numbers, in the whole video, of frames that are not there or could not be decoded. `frames` does not
-                count them, and `seconds` keeps their time free
-    correction  what earlier versions got wrong, if anything; then `digest` is another one than theirs
-    display     the EXIF orientation, pixel aspect ratio and 16-bit range that are applied, if any
-    stored      what the index would say without `display`; None if that adjusts nothing
+    frames      number of decodable frames (the count in a file's header can be wrong)
+    height, width   frame size in pixels, after rotation and `display`
+    rotation    clockwise rotation applied to stored frames, in degrees
+    seconds     presentation time of each frame, starting at 0
+    key_frames  numbers of the frames at which decoding can start
+    problem     why decoding stopped before the end of the file; "" if it did not
+    clock       origin of `seconds`. `timestamps`: presentation timestamps. `frame rate`: decoding steps, because
+                timestamps are missing or run backwards. `none`: a folder of images, at 25 fps
+    time_base   seconds per tick, as (numerator, denominator)
+    damaged     numbers of the frames that the decoder could only partly recover; included in `frames`
+    mirrored    whether a horizontal flip follows the rotation
+    missing     original numbers of the absent or undecodable frames; excluded from `frames`, and gaps in `seconds`
+    correction  what earlier versions read wrongly, if anything; `digest` then differs from theirs
+    display     EXIF orientation, pixel aspect ratio and 16-bit range to apply, if any
+    stored      digest and size without `display`; None if there are no adjustments
     """
 
     digest: str
@@ -68,7 +67,7 @@ class Index:
     stored: StoredReading | None = None
 
     def with_display(self, display: Display, height: int, width: int) -> "Index":
-        """Return the index of the adjusted frames, which have this size and a digest of their own."""
+        """Return the index of the adjusted frames, which have the given size and their own digest."""
         if not display:
             return self
         return replace(
@@ -89,7 +88,7 @@ class Index:
         return replace(self, **self.stored._asdict(), correction=correction, display=Display(), stored=None)
 
     def unstretched(self) -> "Index":
-        """Return an index that reads the frames with their stored pixel aspect ratio, and is otherwise the same."""
+        """Return the same index, but for frames with their stored pixel aspect ratio."""
         height, width = self.unstretched_size
         return replace(self, height=height, width=width, display=replace(self.display, aspect=SQUARE))
 
@@ -102,39 +101,39 @@ class Index:
 
     @cached_property
     def gaps(self) -> list[int]:
-        """Numbers of the frames after which nothing was recorded for long, or a clock was set.
+        """The numbers of the frames that precede a long recording gap or a clock jump.
 
-        A time lapse has none: its frames are as far apart as they should be.
+        Gaps are relative to the median frame interval, so a time lapse has none.
         """
         return list(map(int, gaps_of(np.asarray(self.seconds))))
 
     @cached_property
     def length(self) -> float:
-        """Seconds from the first frame to the last, without gaps."""
+        """The seconds from the first frame to the last, excluding gaps."""
         seconds = without_gaps(np.asarray(self.seconds)) if self.gaps else self.seconds
         return float(seconds[-1] - seconds[0]) if len(seconds) else 0.0
 
     @property
     def fps(self) -> float:
-        """Mean number of frames per second. 25 for folders of images and for single frames, which have no clock."""
+        """The mean frame rate; 25 for image folders and single frames, which have no timestamps."""
         return (self.frames - 1) / self.length if self.length > 0 else 25.0
 
     @cached_property
     def rate(self) -> float:
-        """See `steady_rate`."""
+        """The constant frame rate, encoded as in `steady_rate`."""
         numerator, denominator = self.time_base
         return steady_rate(np.rint(np.asarray(self.seconds) * denominator / numerator), self.time_base)
 
     @cached_property
     def whole(self) -> np.ndarray:
-        """int64 (frames,): the number of each frame in the whole video, in which no frame is missing."""
+        """The original number of each frame, counting missing frames too: int64 (frames,)."""
         return np.delete(np.arange(self.frames + len(self.missing)), self.missing)
 
     def places(self, count: int) -> np.ndarray | None:
-        """int64 (frames,): which of `count` labels or masks belong to the frames; None if the number fits no way.
+        """Align `count` labels or masks with the frames. Returns int64 (frames,) indices, or None on a mismatch.
 
-        Some people count the frames that can be decoded, others those of the whole video. It may have been cut short
-        since.
+        Some annotations cover only the decodable frames, and others the original video, which may since have been
+        truncated.
         """
         if count == self.frames:
             return np.arange(count)
@@ -142,21 +141,22 @@ class Index:
         return self.whole if fits else None
 
     def to_json(self) -> dict[str, Any]:
-        """The index as JSON. Timestamps and key frames become runs of equal steps, which are short for most videos."""
+        """Serialise the index. Timestamps and keyframes are run-length encoded by step, which is usually compact."""
         numerator, denominator = self.time_base
         ticks = [round(second * denominator / numerator) for second in self.seconds]
         exact = [seconds_of(tick, self.time_base) for tick in ticks] == list(self.seconds)
-        # Earlier versions may share the store. They know no sources that have these fields, and refuse the fields.
-        later: dict[str, Any] = {
+        # Written only if set: earlier versions that share the store reject these fields, but never look up such
+        # sources.
+        optional: dict[str, Any] = {
             "mirrored": self.mirrored,
             "missing": runs(self.missing),
             "correction": self.correction,
         }
-        # These never enter the scan cache, see `features.video.scan_lines`.
-        later |= {"display": self.display and self.display.to_json(), "stored": self.stored and list(self.stored)}
+        # These two never enter the scan cache; see `features.video.scan_lines`.
+        optional |= {"display": self.display and self.display.to_json(), "stored": self.stored and list(self.stored)}
         return {
-            **{name: value for name, value in asdict(self).items() if name not in later},
-            **{name: value for name, value in later.items() if value},
+            **{name: value for name, value in asdict(self).items() if name not in optional},
+            **{name: value for name, value in optional.items() if value},
             "seconds": {"runs": runs(ticks)} if exact else {"values": list(self.seconds)},
             "key_frames": runs(self.key_frames),
             "time_base": list(self.time_base),
@@ -165,7 +165,7 @@ class Index:
 
     @classmethod
     def from_json(cls, value: dict[str, Any]) -> "Index":
-        """The index that `to_json` wrote, exactly."""
+        """Invert `to_json` exactly."""
         base = (int(value["time_base"][0]), int(value["time_base"][1]))
         stored = value["seconds"]
         ticks = unrolled(stored["runs"]) if "runs" in stored else []
@@ -180,46 +180,46 @@ class Index:
 
 
 def corrected(content: str) -> str:
-    """The digest of a source that earlier versions read wrongly: with other frames, another picture, or other times.
+    """Derive a new digest for a source whose frames, pixels or timestamps earlier versions read wrongly.
 
-    `content` is the digest of its bytes. So its features get new keys, and all other sources keep theirs.
+    `content` is the digest of its bytes. Its features thereby get new keys, while all other sources keep theirs.
     """
     return digest("corrected reading", content)
 
 
 def displayed(stored: str) -> str:
-    """Return the digest of a source whose frames are adjusted by a `Display`, from that of its stored reading."""
+    """Derive the digest of a source with display adjustments from its digest without them."""
     return digest("displayed reading", stored)
 
 
 def seconds_of(tick: int, time_base: tuple[int, int]) -> float:
-    """The time of a clock tick in seconds, rounded once."""
+    """Convert ticks to seconds with a single rounding."""
     return tick * time_base[0] / time_base[1]
 
 
 def shortfall(index: Index) -> str:
-    """What is wrong with a source that can be used only in part; "" if nothing is wrong."""
+    """Describe the defects of a partly usable source, or return "" if it has none."""
     parts = []
     if index.problem:
-        parts.append(f"used in part, {index.frames} good frames: {index.problem}")
+        parts.append(f"only partly usable, {index.frames} good frames: {index.problem}")
     if index.missing:
-        behind = np.searchsorted(index.whole, index.missing) - 1
-        places = dict.fromkeys(clock(index.seconds[max(number, 0)]) for number in behind.tolist())
-        parts.append(f"{count(len(index.missing), 'frame')} missing, {_listed('after', list(places))}")
+        preceding = np.searchsorted(index.whole, index.missing) - 1
+        times = dict.fromkeys(clock(index.seconds[max(number, 0)]) for number in preceding.tolist())
+        parts.append(f"{count(len(index.missing), 'frame')} missing, {_format_times('after', list(times))}")
     if index.damaged:
-        parts.append(f"{len(index.damaged)} frames are damaged and were patched up by the decoder")
+        parts.append(f"{len(index.damaged)} frames are damaged and were partly recovered by the decoder")
     return "; ".join(parts)
 
 
 def interruptions(index: Index) -> str:
-    """Where nothing was recorded for long, or the clock was set; "" if that is nowhere."""
-    found = [
+    """Describe a source's recording gaps and clock jumps, or return "" if it has none."""
+    gaps = [
         f"{clock(index.seconds[number])} ({duration(index.seconds[number + 1] - index.seconds[number])})"
         for number in index.gaps
     ]
-    return f"{count(len(found), 'gap')}, {_listed('after', found)}" if found else ""
+    return f"{count(len(gaps), 'gap')}, {_format_times('after', gaps)}" if gaps else ""
 
 
-def _listed(word: str, places: list[str]) -> str:
-    more = f" and {len(places) - MOST_NAMED} more places" if len(places) > MOST_NAMED else ""
-    return f"{word} {', '.join(places[:MOST_NAMED])}{more}"
+def _format_times(preposition: str, times: list[str]) -> str:
+    more = f" and {len(times) - MOST_NAMED} more places" if len(times) > MOST_NAMED else ""
+    return f"{preposition} {', '.join(times[:MOST_NAMED])}{more}"

@@ -1,6 +1,6 @@
-"""What earlier versions made of a video. One that they read wrongly gets another digest, and so new features.
+"""Detection of videos that earlier versions read wrongly.
 
-All other videos keep theirs.
+Such a video gets a new digest, so its features are recomputed. All other videos keep their digests.
 """
 
 import struct
@@ -16,29 +16,30 @@ from features.video.index import Index, seconds_of
 from features.video.source import frames_in
 
 HEAD = 4096
-# How a Matroska file says that a track holds pictures (matroska.org, element TrackType).
+# The bytes that mark a video track in Matroska (matroska.org, element TrackType).
 MATROSKA_PICTURES = b"\x83\x81\x01"
 
 
 def correction(index: Index, stamps: Sequence[int | None], sound: int | None, stream: Any, first: Any) -> str:
-    """What earlier versions got wrong in a video, in a few words; "" if nothing.
+    """Describe what earlier versions read wrongly in a video, or return "". The text goes into the scan cache.
 
-    stamps  the frames' own time stamps, by which alone they went
-    sound   the number of frames before the first damage, at which they stopped; None if there is none
-    first   the first stream of pictures, which they took; `stream` is the right one (PyAV objects)
+    stamps  presentation timestamps of the frames, the only times that earlier versions used
+    sound   number of frames before the first damage, where they stopped; None if there is no damage
+    stream  the correct PyAV video stream
+    first   the file's first video stream, which they read
     """
-    wrong = {
+    conditions = {
         "another stream of the file was read": first.index != stream.index,
         "the picture was turned, not mirrored": index.mirrored,
         "it ended at the first damage": sound not in (None, index.frames),
-        "frames were shown at other times": _former_seconds(stamps, stream) != index.seconds,
+        "frames were shown at other times": _legacy_seconds(stamps, stream) != index.seconds,
         "gaps were filled": bool(index.gaps),
         "frames that are missing at the beginning were not counted": bool(index.missing),
     }
-    return next((text for text, holds in wrong.items() if holds), "")
+    return next((text for text, applies in conditions.items() if applies), "")
 
 
-def _former_seconds(stamps: Sequence[int | None], stream: Any) -> tuple[float, ...]:
+def _legacy_seconds(stamps: Sequence[int | None], stream: Any) -> tuple[float, ...]:
     base, rate = stream.time_base, stream.average_rate or Fraction(25)
     known = [stamp for stamp in stamps if stamp is not None]
     if base and len(known) == len(stamps) and all(one <= other for one, other in pairwise(known)):
@@ -47,9 +48,9 @@ def _former_seconds(stamps: Sequence[int | None], stream: Any) -> tuple[float, .
 
 
 def doubtful(path: Path, line: Mapping[str, Any]) -> bool:
-    """Whether an earlier version may have read a source wrongly, by its `line` in the scan cache.
+    """Return whether an earlier version may have misread a source, given its `line` in the scan cache.
 
-    It may have been right all the same. So this looks at little, and at nothing but the header of the file.
+    This is a cheap, conservative test that reads only the file's header, so it has false positives.
     """
     index = line.get("index")
     if index is None:
@@ -57,47 +58,49 @@ def doubtful(path: Path, line: Mapping[str, Any]) -> bool:
     if index["problem"] or index["clock"] == "frame rate":
         return True
     if path.is_dir():
-        found = frames_in(path)
-        # They read all images: also masks, and several series as one.
-        return bool(found.missing or found.moved) or index["frames"] > min(map(len, (found.names, *found.series)))
-    steady = len(index["seconds"].get("runs", ())) == 1
+        listing = frames_in(path)
+        # Earlier versions read every image, including masks, and merged separate series.
+        return bool(listing.missing or listing.moved) or index["frames"] > min(
+            map(len, (listing.names, *listing.series))
+        )
+    constant_rate = len(index["seconds"].get("runs", ())) == 1
     with suppress(OSError, struct.error), path.open("rb") as file:
-        begin = file.read(HEAD)
+        header = file.read(HEAD)
         return (
-            (not steady and (begin.startswith(b"RIFF") or bool(Index.from_json(index).gaps)))
-            or begin.count(MATROSKA_PICTURES) > 1
-            or (begin[4:8] == b"ftyp" and _odd_tracks(file))
+            (not constant_rate and (header.startswith(b"RIFF") or bool(Index.from_json(index).gaps)))
+            or header.count(MATROSKA_PICTURES) > 1
+            or (header[4:8] == b"ftyp" and _has_unusual_tracks(file))
         )
     return False
 
 
-def _odd_tracks(file: BinaryIO) -> bool:
-    """Whether an mp4 file has several tracks of pictures, or a mirrored one."""
+def _has_unusual_tracks(file: BinaryIO) -> bool:
+    """Return whether an MP4 file has several video tracks or a mirrored one."""
     headers = [
         file.read(92)
-        for moov in _boxes(file, b"moov", (0, file.seek(0, SEEK_END)))
-        for track in _boxes(file, b"trak", moov)
-        for begin, _ in _boxes(file, b"tkhd", track)
+        for moov in _mp4_boxes(file, b"moov", (0, file.seek(0, SEEK_END)))
+        for track in _mp4_boxes(file, b"trak", moov)
+        for begin, _ in _mp4_boxes(file, b"tkhd", track)
         if file.seek(begin) >= 0
     ]
-    # The matrix, then width and height; the times before them take more room in version 1.
-    found = [struct.unpack(">11i", header[start:][:44]) for header in headers if (start := 52 if header[0] else 40)]
-    pictures = [numbers for numbers in found if numbers[9] and numbers[10]]
-    return len(pictures) > 1 or any(a * d < b * c for a, b, _, c, d, *_ in pictures)
+    # Unpack the matrix, width and height. The timestamps before them are longer in version 1.
+    tracks = [struct.unpack(">11i", header[start:][:44]) for header in headers if (start := 52 if header[0] else 40)]
+    video_tracks = [fields for fields in tracks if fields[9] and fields[10]]
+    return len(video_tracks) > 1 or any(a * d < b * c for a, b, _, c, d, *_ in video_tracks)
 
 
-def _boxes(file: BinaryIO, kind: bytes, inside: tuple[int, int]) -> Iterator[tuple[int, int]]:
-    """Where the content of each box of a kind begins and ends, among those that lie `inside` another."""
-    place, end = inside
-    while place + 8 <= end:
-        file.seek(place)
-        size, found = struct.unpack(">I4s", file.read(8))
-        begin = place + 8
+def _mp4_boxes(file: BinaryIO, kind: bytes, inside: tuple[int, int]) -> Iterator[tuple[int, int]]:
+    """Yield the (start, end) offsets of the payload of each MP4 box of one type within the range `inside`."""
+    offset, end = inside
+    while offset + 8 <= end:
+        file.seek(offset)
+        size, box_type = struct.unpack(">I4s", file.read(8))
+        begin = offset + 8
         if size == 1:
-            size, begin = struct.unpack(">Q", file.read(8))[0], place + 16
-        after = place + size if size else end
+            size, begin = struct.unpack(">Q", file.read(8))[0], offset + 16
+        after = offset + size if size else end
         if after < begin:
             return
-        if found == kind:
+        if box_type == kind:
             yield begin, min(after, end)
-        place = after
+        offset = after

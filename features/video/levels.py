@@ -1,39 +1,39 @@
-"""Maps 16-bit video to 8 bits with one range for all frames, so that brightness means the same throughout."""
+"""Conversion of 16-bit video to 8 bits, with one range for all frames so that brightness stays comparable."""
 
 from functools import lru_cache
 
 import numpy as np
 
 SCALE = 1 << 16
-# A video that spans this much keeps at least 64 levels in its high byte, and is not adjusted.
+# A video whose values span this range keeps at least 64 levels in its high byte and is not adjusted.
 WIDE_SPAN = SCALE // 4
-# The share of pixels at either end that does not count towards the bulk of the values.
+# Fraction of pixels at each end of the histogram that is excluded from the bulk of the values.
 TAIL = 0.0005
 # Thermal cameras write telemetry into the first or last rows of a frame.
 BORDER = 2
 
 
 class LevelMeter:
-    """Finds the range of a video's 16-bit values, frame by frame, in constant memory."""
+    """A streaming, histogram-based estimator of the value range of a 16-bit video, in constant memory."""
 
     def __init__(self) -> None:
         self._all = np.zeros(SCALE, np.int64)
         self._smoothed = np.zeros(SCALE, np.int64)
 
     def add(self, frame: np.ndarray) -> None:
-        """Count a frame: uint16 (height, width) or (height, width, 3)."""
-        import cv2  # here: most videos have 8 bits
+        """Add a frame, uint16 (height, width) or (height, width, 3), to the histograms."""
+        import cv2  # imported lazily: most videos are 8-bit
 
         inner = np.ascontiguousarray(frame[BORDER:-BORDER] if len(frame) > 8 * BORDER else frame)
         self._all += np.bincount(frame.ravel(), minlength=SCALE)
-        # The median removes dead and stuck pixels, however small the sensor is.
+        # A median filter removes dead and stuck pixels, even on small sensors.
         self._smoothed += np.bincount(cv2.medianBlur(inner, 3)[::2, ::2].ravel(), minlength=SCALE)
 
     def levels(self) -> tuple[int, int] | None:
-        """Return the values that become 0 and 255, or None if the video needs no adjustment.
+        """Return the values that map to 0 and 255, or None if the video needs no adjustment.
 
-        They are the lowest and the highest value that are no further from the bulk than the bulk is wide. So a small,
-        warm object keeps its detail, and a spark or a dead pixel does not take the contrast from everything else.
+        These are the extreme values within one bulk width of the bulk. A small, warm object thus keeps its detail,
+        while a spark or dead pixel cannot flatten the contrast of everything else.
         """
         total = np.cumsum(self._smoothed)
         if not total[-1]:
@@ -44,13 +44,13 @@ class LevelMeter:
         values = np.flatnonzero(self._all)
         near = values[(values >= first - reach) & (values <= last + reach)]
         low, high = int(near[0]), int(near[-1])
-        if low == high:  # a flat background: the outliers are all there is to see
+        if low == high:  # flat background: the outliers are the only content
             low, high = int(values[0]), int(values[-1])
         return (low, high) if 0 < high - low < WIDE_SPAN else None
 
 
 def to_rgb(frame: np.ndarray, levels: tuple[int, int]) -> np.ndarray:
-    """Return uint8 (height, width, 3) of a uint16 gray or RGB frame. Values outside `levels` are clipped."""
+    """Map a uint16 gray or RGB frame to uint8 (height, width, 3), clipping values outside `levels`."""
     mapped: np.ndarray = _lookup_table(*levels)[frame]
     return mapped if mapped.ndim == 3 else np.repeat(mapped[..., None], 3, axis=2)
 

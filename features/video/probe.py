@@ -1,4 +1,4 @@
-"""Makes the index of a source: decodes, counts and times every frame once. Used only in the decoding process."""
+"""Indexing of a source by decoding, counting and timing every frame. Runs only in the decoder process."""
 
 from collections.abc import Callable
 from contextlib import suppress
@@ -22,26 +22,24 @@ from features.video.levels import LevelMeter
 from features.video.source import frames_in, list_images, source_digest, unreadable
 from features.video.timestamps import Shown, times_of
 
-# Makes the index of a folder of images. Used only in the decoding process.
-
 TIME_BASE = (1, 25)
 
 
 def index_images(folder: Path, digest: str, beat: Callable[[], None]) -> Index:
-    """The index of a folder of images. Images that cannot be decoded are missing frames.
+    """Index a folder of images. Images that cannot be decoded count as missing frames.
 
-    Its frames are shown 25 times a second by their numbers. So the time of a missing frame is left free.
+    Frames are timed at 25 fps by their numbers, so a missing frame leaves a gap.
 
-    Raises SourceError if no image can be decoded, if one has another size, or if there are several series of images.
+    Raises SourceError if no image can be decoded, if the sizes differ, or if there are several image series.
     """
     first: ImageHeader | None = None
     orientations: set[int] = set()
     meter = LevelMeter()
     problem = ""
-    shown: list[int] = []
-    listed = frames_in(folder)
-    _require_one_series(folder, listed)
-    for number, image in listed.numbered().items():
+    numbers: list[int] = []
+    listing = frames_in(folder)
+    _require_one_series(folder, listing)
+    for number, image in listing.numbered().items():
         beat()
         try:
             header, pixels = read_samples(folder / image)
@@ -55,25 +53,29 @@ def index_images(folder: Path, digest: str, beat: Callable[[], None]) -> Index:
         orientations.add(header.orientation)
         if header.deep:
             meter.add(pixels)
-        shown.append(number)
+        numbers.append(number)
         problem = ""
     if first is None:
         raise SourceError(f"{folder}: no frames, {problem}; replace or remove it")
-    missing = sorted(set(range(shown[-1])).difference(shown))
+    missing = sorted(set(range(numbers[-1])).difference(numbers))
     index = Index(
-        digest=corrected(digest) if missing or listed.moved else digest,
+        digest=corrected(digest) if missing or listing.moved else digest,
         reader="images",
-        frames=len(shown),
+        frames=len(numbers),
         height=first.height,
         width=first.width,
         rotation=0,
-        seconds=tuple(seconds_of(number - shown[0], TIME_BASE) for number in shown),
-        key_frames=tuple(range(len(shown))),
+        seconds=tuple(seconds_of(number - numbers[0], TIME_BASE) for number in numbers),
+        key_frames=tuple(range(len(numbers))),
         problem=problem,
         clock="none",
         time_base=TIME_BASE,
         missing=tuple(missing),
-        correction="gaps between images were closed" if missing else "images had another order" if listed.moved else "",
+        correction="gaps between images were closed"
+        if missing
+        else "images had another order"
+        if listing.moved
+        else "",
     )
     display = Display(() if orientations == {1} else tuple(sorted(orientations)), levels=meter.levels())
     return index.with_display(display, *_upright_size(first))
@@ -88,44 +90,41 @@ def _require_same_size(image: Path, header: ImageHeader, first: ImageHeader) -> 
     (height, width), expected = _upright_size(header), _upright_size(first)
     if (height, width) == expected:
         return
-    sizes = f"{width}x{height} pixels, the images before it {expected[1]}x{expected[0]}"
+    sizes = f"{width}x{height} pixels, but the previous images are {expected[1]}x{expected[0]}"
     if header[:2] == first[:2]:
         raise SourceError(
-            f"{image}: {sizes}, because its EXIF orientation is {header.orientation} and not {first.orientation}; "
+            f"{image}: {sizes}, because its EXIF orientation is {header.orientation} instead of {first.orientation}; "
             "give all images of the video the same orientation tag"
         )
-    raise SourceError(f"{image}: {sizes}; the images of a video must be of one size")
+    raise SourceError(f"{image}: {sizes}; all images of a video must have the same size")
 
 
-def _require_one_series(folder: Path, listed: Frames) -> None:
-    """Raise SourceError if one of several series of images may be the video. Copies of it in other types do not matter.
+def _require_one_series(folder: Path, listing: Frames) -> None:
+    """Raise SourceError if several image series could be the video. Copies in other formats are allowed.
 
-    This is asked here alone. So the digest and the list of the frames need not know the answer.
+    Only indexing checks this, so the digest and the frame listing do not depend on the outcome.
     """
-    chosen = set(listed.names)
-    video, *others = sorted(listed.series, key=lambda series: chosen.isdisjoint(series.values())) or [{}]
+    chosen = set(listing.names)
+    video, *others = sorted(listing.series, key=lambda series: chosen.isdisjoint(series.values())) or [{}]
     for other in others:
         pairs = [(folder / video[number], folder / other[number]) for number in sorted(video.keys() & other.keys())]
         if not chosen.isdisjoint(other.values()) or not all(are_copies(*pair) for pair in some(pairs)):
             one, another = next(iter(video.values())), next(iter(other.values()))
             raise SourceError(
-                f"{folder}: {one} and {another} belong to two series of images, and either may be the video; "
-                "move one series into another folder"
+                f"{folder}: {one} and {another} belong to two image series, either of which could be the video; "
+                "move one series to another folder"
             )
 
 
 Beat = Callable[[], None]
 HEAD = 4096
 MATROSKA_SEGMENT = bytes.fromhex("1853806701")
-# Recorders that lost their power leave any number in the header.
+# Ignore a declared size beyond this multiple of the real one: recorders that lose power leave garbage there.
 MOST_PROMISED = 100
 
 
 def probe(path: Path, beat: Beat) -> Index:
-    """The index of a video file or a folder of images, made by decoding all of it.
-
-    Raises SourceError, with the reason, if nothing can be decoded.
-    """
+    """Index a video file or image folder by decoding all of it. Raises SourceError if nothing can be decoded."""
     digest = source_digest(path, beat)
     for file in list_images(path) if path.is_dir() else [path]:
         refuse_pointer(file)
@@ -133,7 +132,7 @@ def probe(path: Path, beat: Beat) -> Index:
 
 
 def stated(path: Path) -> tuple[int, int, int]:
-    """What a source says of itself without being decoded: number of frames, height and width. It may be wrong.
+    """Return (frames, height, width) from a source's header, without decoding. The values may be wrong.
 
     Raises SourceError if it is neither a video nor a folder of images.
     """
@@ -154,7 +153,7 @@ def header_of(path: Path) -> Header:
 
 
 def may_need_display(path: Path, beat: Beat) -> bool:
-    """Whether the index of a source may have a `Display`, by its headers alone.
+    """Return whether a source's headers suggest that it needs display adjustments.
 
     Raises SourceError if it is neither a video nor a folder of images.
     """
@@ -174,7 +173,7 @@ def may_need_display(path: Path, beat: Beat) -> bool:
 
 
 def measure_levels(path: Path) -> tuple[int, int] | None:
-    """Return the `Display.levels` of a video file, without making its index. Raises SourceError if it is no video."""
+    """Measure the 16-bit range of a video file without indexing it. Raises SourceError if it is not a video."""
     meter = LevelMeter()
     with opened(path) as (container, stream):
         decoding = Decoding(path, container, stream)
@@ -184,8 +183,8 @@ def measure_levels(path: Path) -> tuple[int, int] | None:
 
 
 @dataclass
-class _Pass:
-    """What one pass over a video found. `first` is the first frame (PyAV object)."""
+class _FrameLog:
+    """The per-frame data collected in one decoding pass. `first` is the first PyAV frame."""
 
     frames: list[Shown] = field(default_factory=list)
     keys: list[int] = field(default_factory=list)
@@ -202,62 +201,63 @@ class _Pass:
 
 
 def _probe_video(path: Path, digest: str, beat: Beat) -> Index:
-    """The index of a video file. One thread decodes it: several may not notice a damaged frame.
+    """Index a video file. Uses one thread, because threaded decoding may miss damaged frames.
 
-    Raises SourceError if it is not a video, or if no frame can be decoded.
+    Raises SourceError if it is not a video or no frame can be decoded.
     """
-    seen, meter = _Pass(), None
+    collected, meter = _FrameLog(), None
     with opened(path, counted=True) as (container, stream):
         decoding = Decoding(path, container, stream)
         for number, frame in enumerate(decoding.frames()):
             beat()
-            seen.add(number, frame)
+            collected.add(number, frame)
             if number == 0 and is_deep(frame.format):
                 meter = LevelMeter()
             if meter:
                 meter.add(decoding.screen.deep(frame))
-        if not seen.frames:
-            raise SourceError(f"{path}: no frames, {decoding.problem or 'nothing in it decodes'}; replace or remove it")
-        times, position = times_of(seen.frames, decoding, stream), decoding.screen.position
-        height, width = decoding.screen.rgb(seen.first).shape[:2]
+        if not collected.frames:
+            reason = decoding.problem or "nothing can be decoded"
+            raise SourceError(f"{path}: no frames, {reason}; replace or remove it")
+        times, orientation = times_of(collected.frames, decoding, stream), decoding.screen.position
+        height, width = decoding.screen.rgb(collected.first).shape[:2]
         index = Index(
             digest=digest,
             reader="pyav",
             frames=len(times.ticks),
             height=height,
             width=width,
-            rotation=position.clockwise,
+            rotation=orientation.clockwise,
             seconds=tuple(seconds_of(tick, times.base) for tick in times.ticks),
-            key_frames=tuple(seen.keys),
-            problem=decoding.problem or _broken_off(path),
+            key_frames=tuple(collected.keys),
+            problem=decoding.problem or _describe_truncation(path),
             clock=times.clock,
             time_base=times.base,
-            damaged=tuple(seen.damaged),
-            mirrored=position.mirrored,
+            damaged=tuple(collected.damaged),
+            mirrored=orientation.mirrored,
             missing=times.missing,
         )
-        if wrong := correction(
-            index, [frame.stamp for frame in seen.frames], decoding.sound, stream, all_pictures(container)[0]
+        if misreading := correction(
+            index, [frame.stamp for frame in collected.frames], decoding.sound, stream, all_pictures(container)[0]
         ):
-            index = replace(index, digest=corrected(digest), correction=wrong)
+            index = replace(index, digest=corrected(digest), correction=misreading)
         display = Display(aspect=decoding.screen.aspect(stream), levels=meter.levels() if meter else None)
     return index.with_display(display, *stretched_size(height, width, display.aspect))
 
 
-def _broken_off(path: Path) -> str:
-    """What is wrong with a file that is shorter than its header says; "" if nothing.
+def _describe_truncation(path: Path) -> str:
+    """Describe the truncation of a file that is shorter than its header declares, or return "".
 
-    The parsers of Matroska and AVI do not mind.
+    The Matroska and AVI demuxers do not report this.
     """
     with path.open("rb") as file:
         head = file.read(HEAD)
-    promised = 0
+    declared = 0
     if head.startswith(b"RIFF"):
-        promised = int.from_bytes(head[4:8], "little") + 8
-    elif (begin := head.find(MATROSKA_SEGMENT)) >= 0:  # its size has seven bytes; all ones stand for an unknown one
+        declared = int.from_bytes(head[4:8], "little") + 8
+    elif (begin := head.find(MATROSKA_SEGMENT)) >= 0:  # the size has seven bytes; all ones means unknown
         begin += len(MATROSKA_SEGMENT)
-        promised = int.from_bytes(head[begin : begin + 7], "big") + begin + 7
-    there = path.stat().st_size
-    if not there < promised < MOST_PROMISED * there:
+        declared = int.from_bytes(head[begin : begin + 7], "big") + begin + 7
+    actual = path.stat().st_size
+    if not actual < declared < MOST_PROMISED * actual:
         return ""
-    return f"the file breaks off, {there / 1000:,.0f} of {promised / 1000:,.0f} kB are there"
+    return f"the file is truncated to {actual / 1000:,.0f} of {declared / 1000:,.0f} kB"

@@ -1,34 +1,39 @@
-"""Whether the frames of a video follow each other at one rate."""
+"""Frame rate analysis: constant versus variable rate, rounded timestamps and recording gaps."""
 
 import numpy as np
 
-# Rates of cameras. NTSC's are 24, 30 and 60 frames in 1.001 s.
+# Standard camera frame rates. The NTSC rates are 24, 30 and 60 frames per 1.001 s.
 USUAL = (24, 25, 30, 50, 60, 24 / 1.001, 30 / 1.001, 60 / 1.001)
-# How far a clock of milliseconds may make a usual step differ from the true one.
+# Relative error in the median frame interval that millisecond timestamps can cause.
 ROUNDED = 0.02
-# A clock with fewer ticks for each frame cannot tell a steady rate from a changing one.
+# With fewer ticks per frame, a constant rate cannot be told from a variable one.
 LEAST_TICKS = 4
-# A step between two frames is a gap if it is longer than this, and than so many usual steps.
+# A frame interval is a gap if it exceeds both this many seconds and this many median intervals.
 GAP_SECONDS, GAP_STEPS = 10.0, 10
-# Of what has no clock: folders of images, single frames.
+# Frame rate assumed for sources without timestamps: image folders and single frames.
 STEADY = 25.0
 
 
 def steady_rate(ticks: np.ndarray, base: tuple[int, int]) -> float:
-    """Frames per second if they never change, else 0. Below 0 if the clock rounds: Matroska counts milliseconds.
+    """Return the frame rate if it is constant, and 0 otherwise.
 
-    ticks  (frames,): when each frame is shown, the first at 0
+    The rate is negated if it is constant only up to timestamp rounding, as in Matroska, which counts milliseconds.
+
+    ticks  (frames,): presentation time of each frame, starting at 0
     base   seconds per tick, as (numerator, denominator)
     """
     steps = np.diff(ticks)
     if not len(steps):
         return STEADY
-    second = base[1] / base[0]
+    ticks_per_second = base[1] / base[0]
     if steps[0] > 0 and (steps == steps[0]).all():
-        return float(second / steps[0])
-    # Each time may be off by less than a tick. So each frame says between which two rates the true one lies.
+        return float(ticks_per_second / steps[0])
+    # Each timestamp is off by less than a tick, so each frame gives a lower and an upper bound on the true rate.
     numbers = np.arange(1, len(ticks))
-    low, high = (numbers / (ticks[1:] + 1)).max() * second, (numbers / np.maximum(ticks[1:] - 1, 0.5)).min() * second
+    low, high = (
+        (numbers / (ticks[1:] + 1)).max() * ticks_per_second,
+        (numbers / np.maximum(ticks[1:] - 1, 0.5)).min() * ticks_per_second,
+    )
     if low > high or ticks[-1] < LEAST_TICKS * len(steps):
         return 0.0
     middle = (low + high) / 2
@@ -36,20 +41,20 @@ def steady_rate(ticks: np.ndarray, base: tuple[int, int]) -> float:
 
 
 def at_constant_rate(seconds: np.ndarray) -> np.ndarray:
-    """int64 (frames,): the number of each frame among the pictures that FFmpeg writes of a video by default.
+    """Return each frame's number in FFmpeg's default constant-rate output: int64 (frames,).
 
-    They follow each other at the video's usual rate. Where the video leaves frames out, others are written again.
+    FFmpeg writes frames at the video's typical rate and duplicates frames where the video skips some.
     """
     steps = np.diff(seconds)
-    usual = float(np.median(steps)) if len(steps) else 0.0
-    if not usual:
+    median_step = float(np.median(steps)) if len(steps) else 0.0
+    if not median_step:
         return np.arange(len(seconds))
-    rate = next((rate for rate in USUAL if abs(rate * usual - 1) < ROUNDED), 1 / usual)
+    rate = next((rate for rate in USUAL if abs(rate * median_step - 1) < ROUNDED), 1 / median_step)
     return np.rint(seconds * rate).astype(np.int64)
 
 
 def gaps_of(seconds: np.ndarray) -> np.ndarray:
-    """int64 (gaps,): the frames before a gap, by the times (frames,) at which frames are shown."""
+    """Return the numbers of the frames that precede a gap, int64 (gaps,), given the frame times (frames,)."""
     steps = np.diff(seconds)
     if not len(steps) or steps.max() <= GAP_SECONDS:
         return np.empty(0, np.int64)
@@ -57,7 +62,7 @@ def gaps_of(seconds: np.ndarray) -> np.ndarray:
 
 
 def without_gaps(seconds: np.ndarray) -> np.ndarray:
-    """float64 (frames,): when frames are shown if a usual step takes the place of each gap."""
+    """Return the frame times, float64 (frames,), with each gap shortened to the median frame interval."""
     gaps = gaps_of(seconds)
     if not len(gaps):
         return seconds
@@ -67,7 +72,7 @@ def without_gaps(seconds: np.ndarray) -> np.ndarray:
 
 
 def equal_steps(rate: float, fps: float | None) -> bool:
-    """Whether the frames of a video with this steady rate are equally far apart, if `fps` of them are sampled.
+    """Return whether sampling at `fps` from a video with this constant rate gives evenly spaced frames.
 
     >>> equal_steps(25, None), equal_steps(30, 10), equal_steps(25, 10), equal_steps(0, None)
     (True, True, False, False)
@@ -76,9 +81,9 @@ def equal_steps(rate: float, fps: float | None) -> bool:
 
 
 def rounding_matters(rate: float, fps: float) -> bool:
-    """Whether other frames are sampled if a clock of milliseconds is taken at its word.
+    """Return whether taking millisecond timestamps literally would change which frames are sampled at `fps`.
 
-    >>> rounding_matters(-30, 10), rounding_matters(-30, 15), rounding_matters(30, 15)
+    >>> rounding_matters(-30.0, 10), rounding_matters(-30.0, 15), rounding_matters(30.0, 15)
     (False, True, False)
     """
     return rate < 0 and not (rate.is_integer() and (1000 / fps).is_integer())

@@ -1,4 +1,4 @@
-"""Reads chosen frames of video files and of folders of images. Used only in the decoding process."""
+"""Readers of selected frames from video files and image folders. They run only in the decoder process."""
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
@@ -27,21 +27,21 @@ def read_pyav(
     threads: int = 1,
     display: Display = AS_STORED,
 ) -> Iterator[np.ndarray]:
-    """RGB of the frames with these numbers. Numbers must not decrease. A repeated number gives its frame again.
+    """Yield the RGB frames with the given non-decreasing numbers. A repeated number repeats its frame.
 
-    To check the number of frames, it reads to the end of the file (`whole`), or to frame `expected`. The pixel
-    aspect ratio of `display` is left to the caller.
+    To verify the frame count, decoding continues to frame `expected` or, with `whole`, to the end of the file. The
+    caller applies the pixel aspect ratio of `display`.
 
     Raises SourceError if the file does not have `expected` frames.
     """
-    times = Counter(numbers)
+    repeats = Counter(numbers)
     count = 0
     with opened(path, threads) as (container, stream):
         decoding = Decoding(path, container, stream)
         for frame in decoding.frames():
             beat()
-            if count in times:
-                yield from repeat(decoding.screen.rgb(frame, display.levels), times[count])
+            if count in repeats:
+                yield from repeat(decoding.screen.rgb(frame, display.levels), repeats[count])
             count += 1
             if count > expected or (count == expected and not whole):
                 break
@@ -61,7 +61,7 @@ def read_images(
     threads: int = 1,
     display: Display = AS_STORED,
 ) -> Iterator[np.ndarray]:
-    """Like `read_pyav`, but for a folder of images. All numbers are those in the whole video."""
+    """Like `read_pyav`, for a folder of images. Numbers are original frame numbers, counting missing frames."""
     images = frames_in(path).numbered()
     count = max(images) + 1
     _check_count(path, count if whole else min(count, expected), expected)
@@ -70,29 +70,31 @@ def read_images(
         yield from repeat(read_frame(path / images[number], display), len(list(same)))
 
 
-# By the reader that an index names. Old indexes may name decord, but it only decodes on request: see `decord_reader`.
+# Keyed by `Index.reader`. Old indexes may name decord, which is only used on request; see `decord_reader`.
 READERS: dict[str, Reader] = {"pyav": read_pyav, "decord": read_pyav, "images": read_images}
 
 
-def _check_count(path: Path, found: int, expected: int) -> None:
-    if found != expected:
-        more = "or more " if found > expected else ""
-        raise SourceError(f"{path}: {found} {more}frames were read, its index says {expected}; has the file changed?")
+def _check_count(path: Path, actual: int, expected: int) -> None:
+    if actual != expected:
+        more = "or more " if actual > expected else ""
+        raise SourceError(f"{path}: read {actual} {more}frames, but the index has {expected}; has the file changed?")
 
 
 def scaled(picture: np.ndarray, height: int, width: int, quick: bool = False) -> np.ndarray:
-    """A frame at another size. Each new pixel is the mean over its area (OpenCV's INTER_AREA on RGB).
+    """Resize a frame by area averaging (OpenCV's INTER_AREA on RGB).
 
-    If it may be `quick`, each is the mean of as many whole pixels, and of its neighbours.
+    With `quick`, approximate this by an integer-factor box filter followed by bilinear interpolation.
     """
     if picture.shape[:2] == (height, width):
         return picture
-    import cv2  # here: most videos keep their size
+    import cv2  # imported lazily: most videos are not resized
 
-    part = min(picture.shape[0] // height, picture.shape[1] // width)
-    if quick and part:
-        rows, columns = (side // part for side in picture.shape[:2])
-        picture = cv2.resize(picture[: rows * part, : columns * part], (columns, rows), interpolation=cv2.INTER_AREA)
-    how = cv2.INTER_LINEAR if quick else cv2.INTER_AREA
-    smaller: np.ndarray = cv2.resize(np.ascontiguousarray(picture), (width, height), interpolation=how)
-    return smaller
+    factor = min(picture.shape[0] // height, picture.shape[1] // width)
+    if quick and factor:
+        rows, columns = (side // factor for side in picture.shape[:2])
+        picture = cv2.resize(
+            picture[: rows * factor, : columns * factor], (columns, rows), interpolation=cv2.INTER_AREA
+        )
+    interpolation = cv2.INTER_LINEAR if quick else cv2.INTER_AREA
+    resized: np.ndarray = cv2.resize(np.ascontiguousarray(picture), (width, height), interpolation=interpolation)
+    return resized

@@ -1,4 +1,4 @@
-"""Reads videos: makes their index, and returns blocks of RGB frames. The decoding runs in another process."""
+"""The entry points for indexing videos and reading RGB frames. Decoding runs in a subprocess."""
 
 import logging
 from collections.abc import Generator, Iterator
@@ -15,7 +15,7 @@ from features.video.header import Header
 from features.video.index import Index
 from features.video.sampling import Sampling, frame_size, sampled_frames
 
-# Limits of the ring buffer between decoder and user, and of one of its slots, in bytes.
+# Maximum size in bytes of the ring buffer between decoder and caller, and of one slot.
 RING_BYTES = 256 << 20
 SLOT_BYTES = 4 << 20
 CHOSEN_ROWS = 16
@@ -23,7 +23,7 @@ CHOSEN_ROWS = 16
 Reader = Literal["decord", "pyav", "images"]
 LIMITS = Limits()
 LOGGER = logging.getLogger("features")
-INSTALL_DECORD = "pip install decord (it has wheels for Linux on x86-64 only)"
+INSTALL_DECORD = "pip install decord (wheels exist for Linux on x86-64 only)"
 
 
 def require_reader(reader: str) -> None:
@@ -33,17 +33,25 @@ def require_reader(reader: str) -> None:
 
 
 def make_index(path: Path, limits: Limits = LIMITS) -> Index:
-    """The index of a video file or a folder of images, made by decoding all of it once.
+    """Index a video file or image folder by decoding it once.
 
-    Raises SourceError if it is no video or has no frames, and Transient if the decoder crashes, hangs or runs out of
-    memory.
+    Args:
+        path: A video file or a folder of images.
+        limits: Resource limits of the decoder process.
+
+    Returns:
+        The source's digest, frame count, frame size, timestamps and defects.
+
+    Raises:
+        SourceError: The source is not a video or has no frames.
+        Transient: The source cannot be read, or the decoder crashes, hangs or runs out of memory.
     """
     with borrowed(limits) as decoder:
         return Index.from_json(decoder.index(str(path.absolute())))
 
 
 def stated(path: Path, limits: Limits = LIMITS) -> tuple[int, int, int]:
-    """What a source says of itself without being decoded: number of frames, height and width. It may be wrong.
+    """Return (frames, height, width) from a source's header, without decoding. The values may be wrong.
 
     Raises the same errors as `make_index`.
     """
@@ -52,7 +60,7 @@ def stated(path: Path, limits: Limits = LIMITS) -> tuple[int, int, int]:
 
 
 def read_header(path: Path, limits: Limits = LIMITS) -> Header:
-    """Read the header of a source in the decoding process. Raises the same errors as `make_index`."""
+    """Read a source's header in the decoder process. Raises the same errors as `make_index`."""
     with borrowed(limits) as decoder:
         return decoder.header(str(path.absolute()))
 
@@ -67,15 +75,26 @@ def read_blocks(
     limits: Limits = LIMITS,
     checksum_cache: Path | None = None,
 ) -> Iterator[np.ndarray]:
-    """The sampled frames in order, in blocks: uint8 (rows, height, width, 3) RGB. Only the last block may be shorter.
+    """Decode the sampled frames of a source in order, in blocks.
 
-    The caller may keep and change each block. Up to two more blocks are decoded meanwhile, at most 256 MB or two
-    frames.
+    Up to two further blocks are decoded ahead, limited to 256 MB or two frames, whichever is larger.
 
-    `reader` chooses another reader than the index names. With `decord`, every frame is verified against the checksum of
-    PyAV's, and PyAV takes over where it differs. The folder `checksum_cache` keeps the checksums for later reads.
+    Args:
+        path: A video file or a folder of images.
+        index: The source's index, from `make_index`.
+        sampling: Which frames to read, and at what size.
+        rows: Frames per block. Only the last block may be shorter.
+        reader: Overrides the index's reader. With "decord", every frame is verified against PyAV's checksum, and PyAV
+            takes over at the first mismatch.
+        limits: Resource limits of the decoder process.
+        checksum_cache: Folder in which to cache these checksums for later reads.
 
-    Raises SourceError if the file has more or fewer frames than the index says, or if the decoder fails.
+    Yields:
+        RGB blocks, uint8 (rows, height, width, 3), which the caller may keep and modify.
+
+    Raises:
+        SourceError: The frame count differs from the index, or the decoder fails.
+        PackageMissing: decord is requested but not installed.
     """
     numbers = sampled_frames(index, sampling)
     height, width, _ = frame_size(index, sampling)
@@ -105,8 +124,8 @@ def _decord_blocks(
         try:
             for block in _blocks(decoder, path, request, count, size):
                 done += len(block)
-                if done == count:  # the caller may not ask again after the last block
-                    LOGGER.info("%s: decoded by decord; every frame has the checksum of PyAV's", path)
+                if done == count:  # the caller may stop at the last block
+                    LOGGER.info("%s: decoded by decord; every frame matches PyAV's checksum", path)
                 yield block
         except SourceError as error:
             decoder.end()  # decord's threads may still be running
@@ -118,11 +137,11 @@ def _decord_blocks(
 def read_chosen(
     path: Path, index: Index, numbers: np.ndarray, size: tuple[int, int], *, quick: bool, limits: Limits = LIMITS
 ) -> Iterator[np.ndarray]:
-    """uint8 (height, width, 3) RGB: the frames with these numbers, rising. `size` is (height, width).
+    """Yield the frames with the given increasing numbers as uint8 (height, width, 3) RGB, resized to `size`.
 
-    `quick` scales them five times as fast and nearly as well: for people to look at, not for features.
+    `quick` resizes five times as fast at slightly lower quality; use it for previews, not features.
 
-    Decoding starts at the first frame, since seeking is not exact in every file. It ends after the last one.
+    Decoding runs from the start of the file to the last requested frame, because seeking is inexact in some files.
     """
     request = {**_request(index, numbers, int(numbers[-1]) + 1, CHOSEN_ROWS), "whole": False, "quick": quick}
     with borrowed(limits) as decoder:
@@ -131,24 +150,24 @@ def read_chosen(
 
 
 def _request(index: Index, numbers: np.ndarray, end: int, rows: int) -> dict[str, Any]:
-    """What the decoding process must know to give the frames with these numbers, and to check those before `end`."""
+    """Build the decoder request that returns the given frames and verifies the frame count up to `end`."""
 
-    def named(frames: Any) -> Any:  # images have their numbers in the whole video
+    def original(frames: Any) -> Any:  # images are addressed by their original frame numbers
         return index.whole[frames] if index.reader == "images" else frames
 
     return {
         "reader": index.reader,
         "block": rows,
-        "source": [int(named(end - 1)) + 1, index.height, index.width],
+        "source": [int(original(end - 1)) + 1, index.height, index.width],
         "display": index.display.to_json(),
-        **_as_json(named(numbers)),
+        **_encode_numbers(original(numbers)),
     }
 
 
 def _blocks(
     decoder: Decoder, path: Path, request: dict[str, Any], count: int, size: tuple[int, int]
 ) -> Iterator[np.ndarray]:
-    """The requested frames, `count` in all, in blocks of their own."""
+    """Copy the `count` requested frames out of the ring buffer, and yield them in blocks."""
     rows = request["block"]
     filled = done = 0
     for part in decoder.frames(str(path.absolute()), request, ring_for(min(rows, count), *size)):
@@ -162,15 +181,15 @@ def _blocks(
 
 
 def ring_for(rows: int, height: int, width: int) -> Ring:
-    """The shape of a ring buffer for two blocks of `rows` frames, or for fewer if these exceed the limits above."""
+    """Return the shape of a ring buffer for two blocks of `rows` frames, or fewer if the size limits require."""
     frame = height * width * 3
     per_slot = max(1, min(rows, SLOT_BYTES // frame))
     slots = min(2 * -(-rows // per_slot), RING_BYTES // (per_slot * frame))
     return max(2, slots), per_slot, height, width, 3
 
 
-def _as_json(numbers: np.ndarray) -> dict[str, Any]:
-    """The frame numbers for a request: as a range if their steps are equal."""
+def _encode_numbers(numbers: np.ndarray) -> dict[str, Any]:
+    """Encode frame numbers for a request, as a range if they are evenly spaced."""
     steps = np.diff(numbers)
     step = int(steps[0]) if len(steps) else 1
     if step > 0 and (steps == step).all():

@@ -1,8 +1,8 @@
-"""How an index is written into a line of the scan cache, so that all versions can share the cache.
+"""The format of a scan cache line, designed so that all package versions can share the cache.
 
-`digest` and `index` describe the frames as they are stored, which is all that earlier versions can read. The field
-`display` holds the adjustments and the size of the adjusted frames, or `{}` if there are none. Earlier versions ignore
-it, and write lines without it.
+`digest` and `index` describe the frames as stored, which is all that earlier versions understand. `display` holds the
+adjustments and the adjusted frame size, or `{}` if there are none. Earlier versions ignore this field and write lines
+without it.
 """
 
 from collections.abc import Mapping, Sequence
@@ -16,7 +16,7 @@ from features.video.decoder import Limits, borrowed
 from features.video.display import Display
 from features.video.index import Index
 
-# Reading a header takes some milliseconds, and starting a decoding process as long as a hundred of them.
+# Reading a header takes a few milliseconds. Starting a decoder process costs as much as a hundred headers.
 PATHS_PER_PROCESS, MAX_PROCESSES = 200, 8
 
 
@@ -27,18 +27,18 @@ def index_fields(index: Index) -> dict[str, Any]:
 
 
 def index_in(line: Mapping[str, Any]) -> Index:
-    """Return the index in the line of a usable source."""
+    """Rebuild the index from the line of a usable source."""
     index, display = Index.from_json(line["index"]), line.get("display")
     return index.with_display(Display.from_json(display), display["height"], display["width"]) if display else index
 
 
 def is_outdated(line: Mapping[str, Any]) -> bool:
-    """Whether a line is about a video and was written by a version that does not know `display`."""
+    """Return whether a line describes a video and was written by a version without `display`."""
     return "display" not in line and ("index" in line or "problem" in line)
 
 
 def need_no_display(paths: Sequence[Path]) -> list[bool]:
-    """Return for each source whether its headers show that its stored frames are right. No video is decoded."""
+    """Return, for each source, whether its headers rule out display adjustments. Nothing is decoded."""
     processes = min(1 + len(paths) // PATHS_PER_PROCESS, MAX_PROCESSES, usable_cores())
     if processes == 1:
         return list(map(_needs_no_display, paths))
@@ -51,5 +51,5 @@ def _needs_no_display(path: Path) -> bool:
         with borrowed(Limits()) as decoder:
             return not decoder.may_need_display(str(path.absolute()))
     except FeaturesError as error:
-        # A file without a readable header has no tags. After any other error, indexing it again reports the reason.
+        # A file without a readable header has no tags. For any other error, reindexing will report the cause.
         return isinstance(error, SourceError) and not isinstance(error, Transient)

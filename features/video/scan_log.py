@@ -1,10 +1,10 @@
-"""The files of the scan cache. Each line is JSON and says what was found in one source.
+"""The storage of the scan cache: an append-only log with one JSON line per scanned source, and a columnar snapshot.
 
-    <store>/sources/<host>-<pid>-<random>.jsonl   one segment per writing process, only ever appended to
-    <store>/sources/snapshot.npz                  the numbers of all lines as columns, and where each line begins
+    <store>/sources/<host>-<pid>-<random>.jsonl   one append-only segment per writing process
+    <store>/sources/snapshot.npz                  the numeric fields of all lines as columns, and each line's offset
 
-The snapshot is made from the segments, and may be deleted. If the segments are deleted, videos are scanned again.
-Lines that were cut by a crash are ignored. Of several lines with the same signature, the latest counts.
+The snapshot is derived from the segments and can be deleted. Deleting the segments causes videos to be scanned again.
+Lines truncated by a crash are ignored. If several lines have the same signature, the latest wins.
 """
 
 import errno
@@ -29,10 +29,10 @@ from features.video.index import Index, displayed
 from features.video.scan_lines import is_outdated
 from features.video.source import halves
 
-# When more bytes than this are not in the snapshot, a new one is made. That is about 10,000 lines.
+# The snapshot is rebuilt once it lags by more than this many bytes, which is about 10,000 lines.
 COMPACT_BYTES = 4 << 20
 
-# Earlier versions discard a snapshot whose `rows` have other columns. So those that they lack are a second array.
+# Earlier versions discard a snapshot whose `rows` has different columns, so newer columns go in a second array.
 SHARED_COLUMNS = np.dtype(
     [
         ("signature", np.uint64, (2,)),
@@ -49,7 +49,7 @@ SHARED_COLUMNS = np.dtype(
         ("length", np.int32),
     ]
 )
-# See `features.video.scan_lines`. Digest and size equal those above if the line has no display.
+# See `features.video.scan_lines`. Without display adjustments, the digest and size equal those above.
 DISPLAY_COLUMNS = np.dtype(
     [
         ("outdated", np.bool_),
@@ -63,10 +63,10 @@ ROW = np.dtype([*SHARED_COLUMNS.descr, *DISPLAY_COLUMNS.descr])
 
 @dataclass(frozen=True)
 class ScanTable:
-    """The numbers of all lines.
+    """The numeric fields of all log lines, as a table sorted by signature.
 
-    segments    name -> number of its bytes that are in the table; the column `segment` is a position in this mapping
-    signatures  uint64 (n, 2): sorted, without duplicates
+    segments    segment name -> bytes covered by the table; the column `segment` is an index into this mapping
+    signatures  uint64 (n, 2): sorted and unique
     rows        ROW (n,)
     """
 
@@ -75,23 +75,23 @@ class ScanTable:
     rows: np.ndarray
 
     def find(self, signatures: np.ndarray) -> np.ndarray:
-        """int64 (n,): the row of each signature (uint64 (n, 2)), -1 if there is none."""
+        """Return the row of each signature (uint64 (n, 2)), or -1 if absent: int64 (n,)."""
         if not len(self.rows):
             return np.full(len(signatures), -1, np.int64)
-        # The first half of a signature finds the row, the second half confirms it. If two signatures have the same
-        # first half (once in 10^7 stores of a million files), one of them is scanned in every run.
+        # Search by the first half of a signature and confirm with the second. If two signatures share a first half
+        # (once in 10^7 stores of a million files), one of them is rescanned in every run.
         order = np.argsort(signatures[:, 0])
-        found = np.empty(len(signatures), np.int64)
-        places = np.searchsorted(self.signatures[:, 0], signatures[order, 0])
-        found[order] = np.minimum(places, len(self.rows) - 1)
-        return np.where((self.signatures[found] == signatures).all(axis=1), found, -1)
+        candidates = np.empty(len(signatures), np.int64)
+        positions = np.searchsorted(self.signatures[:, 0], signatures[order, 0])
+        candidates[order] = np.minimum(positions, len(self.rows) - 1)
+        return np.where((self.signatures[candidates] == signatures).all(axis=1), candidates, -1)
 
 
 EMPTY = ScanTable({}, np.empty((0, 2), np.uint64), np.empty(0, ROW))
 
 
 class ScanLog:
-    """The segments and the snapshot in one folder. Segments in `others` are read, too."""
+    """The log segments and snapshot in one folder. Segments in the folders `others` are also read."""
 
     def __init__(self, folder: Path, others: Sequence[Path] = ()) -> None:
         self.folder = folder
@@ -99,68 +99,67 @@ class ScanLog:
         self._segment = ""
 
     def append(self, *lines: Mapping[str, Any]) -> None:
-        """Add lines to the segment of this process.
-
-        Raises StoreError if the folder cannot be written.
-        """
+        """Append lines to this process's segment. Raises StoreError if the folder is not writable."""
         data = b"".join(json.dumps(line, separators=(",", ":")).encode() + b"\n" for line in lines)
-        mine = f"{socket.gethostname()}-{os.getpid()}-"
-        if not self._segment.startswith(mine):  # the first line of this process, which may be a fork
+        prefix = f"{socket.gethostname()}-{os.getpid()}-"
+        if not self._segment.startswith(prefix):  # first write by this process, which may be a fork
             self._segment = ""
         try:
             if not self._segment:
                 Disk().make_folder(self.folder)
-                self._segment = f"{mine}{secrets.token_hex(4)}.jsonl"
+                self._segment = f"{prefix}{secrets.token_hex(4)}.jsonl"
                 os.close(Disk().create(self.folder / self._segment))
             with (self.folder / self._segment).open("ab", buffering=0) as file:
                 if file.write(data) != len(data):
                     raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
         except OSError as error:
-            self._segment = ""  # a line that was cut must stay the last of its segment
-            raise StoreError(f"{self.folder} cannot be written ({error.strerror}); check its disk and rights") from None
+            self._segment = ""  # a truncated line must remain the last in its segment
+            raise StoreError(
+                f"{self.folder} cannot be written ({error.strerror}); check its disk and permissions"
+            ) from None
 
     def load(self) -> ScanTable:
-        """The table of all lines. Makes a new snapshot if many lines are not in the old one."""
-        # A segment in another folder is named by its whole path. So `folder / name` is right for both.
+        """Load the table of all lines, and rebuild the snapshot if it lags far behind."""
+        # Segments in other folders are named by absolute path, so `folder / name` works for both kinds.
         elsewhere = (path.absolute() for folder in self._others for path in folder.glob("*.jsonl"))
         paths = {path.name: path for path in self.folder.glob("*.jsonl")} | {str(path): path for path in elsewhere}
         sizes = {name: path.stat().st_size for name, path in paths.items() if path.is_file()}
-        table = self._snapshot(sizes)
+        table = self._load_snapshot(sizes)
         missing = sum(size - table.segments.get(name, 0) for name, size in sizes.items())
         if not missing:
             return table
-        table = _extended(table, sizes, self._new_lines(table, sizes))
+        table = _merge_lines(table, sizes, self._new_lines(table, sizes))
         if missing > COMPACT_BYTES:
-            with suppress(StoreError):  # the snapshot only saves time
+            with suppress(StoreError):  # the snapshot is only an optimisation
                 self._write_snapshot(table)
         return table
 
     def line(self, table: ScanTable, row: int) -> dict[str, Any]:
-        """The line of a row. Empty if its segment was deleted meanwhile."""
-        place = table.rows[row]
-        path = self.folder / list(table.segments)[place["segment"]]
+        """Read the full line of a row. Empty if its segment has been deleted."""
+        entry = table.rows[row]
+        path = self.folder / list(table.segments)[entry["segment"]]
         with suppress(OSError, ValueError):
-            return dict(json.loads(_bytes_between(path, place["offset"], place["offset"] + place["length"])))
+            return dict(json.loads(_bytes_between(path, entry["offset"], entry["offset"] + entry["length"])))
         return {}
 
     def _new_lines(self, table: ScanTable, sizes: Mapping[str, int]) -> Iterator[tuple[str, list[tuple[int, bytes]]]]:
-        """The complete lines of each segment that are not in the table, with their offsets."""
+        """Yield each segment's name and its complete lines that are not in the table, with their offsets."""
         for name in sizes:
-            begin = table.segments.get(name, 0)
-            read = partial(_bytes_between, start=begin, stop=sizes[name])
+            offset = table.segments.get(name, 0)
+            read = partial(_bytes_between, start=offset, stop=sizes[name])
             data = next(readable([self.folder / name], read), b"")
             lines = []
             for line in data[: data.rfind(b"\n") + 1].splitlines(keepends=True):
-                lines.append((begin, line))
-                begin += len(line)
+                lines.append((offset, line))
+                offset += len(line)
             yield name, lines
 
-    def _snapshot(self, sizes: Mapping[str, int]) -> ScanTable:
-        """The last snapshot. Empty if there is none, or if it names segments that are gone."""
+    def _load_snapshot(self, sizes: Mapping[str, int]) -> ScanTable:
+        """Load the snapshot. Empty if it is missing or invalid, or refers to segments that are gone."""
         try:
-            with (self.folder / "snapshot.npz").open("rb") as file, np.load(file, allow_pickle=False) as kept:
-                segments = dict(zip(map(str, kept["names"]), map(int, kept["covered"]), strict=True))
-                shared, display = kept["rows"], kept["display"]
+            with (self.folder / "snapshot.npz").open("rb") as file, np.load(file, allow_pickle=False) as snapshot:
+                segments = dict(zip(map(str, snapshot["names"]), map(int, snapshot["covered"]), strict=True))
+                shared, display = snapshot["rows"], snapshot["display"]
         except (OSError, ValueError, KeyError, EOFError, zipfile.BadZipFile):
             return EMPTY
         if (shared.dtype, display.dtype, shared.shape) != (SHARED_COLUMNS, DISPLAY_COLUMNS, display.shape):
@@ -189,31 +188,33 @@ def _bytes_between(path: Path, start: int, stop: int) -> bytes:
         return file.read(stop - start)
 
 
-def _extended(
+def _merge_lines(
     table: ScanTable, sizes: Mapping[str, int], new: Iterator[tuple[str, list[tuple[int, bytes]]]]
 ) -> ScanTable:
-    """The table with new lines."""
+    """Merge new lines into a table, keeping the latest line per signature."""
     covered = dict(table.segments)
-    places = {name: number for number, name in enumerate([*covered, *(name for name in sizes if name not in covered)])}
+    segment_numbers = {
+        name: number for number, name in enumerate([*covered, *(name for name in sizes if name not in covered)])
+    }
     added = []
     for name, lines in new:
         covered[name] = lines[-1][0] + len(lines[-1][1]) if lines else covered.get(name, 0)
-        added += [row for begin, line in lines if (row := _as_row(line, places[name], begin))]
+        added += [row for offset, line in lines if (row := _as_row(line, segment_numbers[name], offset))]
     rows = np.concatenate([table.rows, np.array(added, ROW)])
     signatures = np.ascontiguousarray(rows["signature"])
     order = np.lexsort((rows["time"], signatures[:, 1], signatures[:, 0]))
     last = np.append((signatures[order[1:]] != signatures[order[:-1]]).any(axis=1), True)[: len(order)]
     kept = order[last]
-    return ScanTable({name: covered[name] for name in places}, signatures[kept], rows[kept])
+    return ScanTable({name: covered[name] for name in segment_numbers}, signatures[kept], rows[kept])
 
 
 def _as_row(line: bytes, segment: int, offset: int) -> tuple[Any, ...] | None:
-    """The numbers of a line as a ROW. None for a line that is not whole."""
+    """Parse a line into a ROW tuple, or return None if it is incomplete or invalid."""
     try:
         value = json.loads(line)
         index = value.get("index") or {"frames": 0, "height": 0, "width": 0}
         rate = value.get("rate")
-        if rate is None:  # an earlier version wrote the line
+        if rate is None:  # written by an earlier version
             rate = Index.from_json(index).rate if "seconds" in index else 0.0
         display = value.get("display")
         return (

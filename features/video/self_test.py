@@ -1,4 +1,4 @@
-"""Encodes a tiny video and reads it back as a job would, to show that decoding works on this machine."""
+"""A decoding self-test that encodes a tiny video and reads it back as a job would."""
 
 import tempfile
 from pathlib import Path
@@ -16,9 +16,9 @@ COLOR, TOLERANCE, SIDE = (200, 120, 40), 8, 64
 
 
 def decode_test_video() -> None:
-    """Index, decode and scale one frame in a decoding process with the usual limits and all usable cores.
+    """Index, decode and resize one frame in a decoder process, with the default limits and all usable cores.
 
-    Raises FeaturesError if that fails, or if the pixels are wrong.
+    Raises FeaturesError if this fails or the pixels are wrong.
     """
     limits = Limits(threads=usable_cores())
     with tempfile.TemporaryDirectory() as folder:

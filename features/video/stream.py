@@ -1,4 +1,4 @@
-"""Frames of a camera, a stream, or a file that is still being written, as they come."""
+"""Live frames from a camera, a network stream or a growing file, with automatic reconnection."""
 
 import logging
 import time
@@ -30,16 +30,16 @@ from features.video.sampling import TICK_TOLERANCE, Sampling
 LOGGER = logging.getLogger("features")
 PROTOCOLS = "file,rtsp,rtp,rtmp,http,https,tls,tcp,udp,hls,crypto"
 CAMERAS = "/dev/video"
-PLAYLISTS = ("hls", "dash")  # of these, an address has a length that says nothing of the film
-WAIT_SECONDS = 10.0  # without a new frame; then the source has ended, or broken off
+PLAYLISTS = ("hls", "dash")  # for these, the size of the URL is that of the playlist, not the video
+WAIT_SECONDS = 10.0  # without a new frame for this long, the source has ended or disconnected
 
 
 class Shot(NamedTuple):
-    """A frame of a running source.
+    """A frame from a live source.
 
-    seconds  when it was shown, since the first frame
-    picture  uint8 (height, width, 3) RGB, as large as the sampling says
-    size     height and width of the source's own picture
+    seconds  presentation time since the first frame
+    picture  uint8 (height, width, 3) RGB, resized according to the sampling
+    size     height and width of the frame before resizing
     """
 
     seconds: float
@@ -48,41 +48,41 @@ class Shot(NamedTuple):
 
 
 def live_frames(source: str, sampling: Sampling, paced: bool = False) -> Iterator[Shot]:
-    """Each frame that the sampling keeps, until the source ends.
+    """Yield the sampled frames of a source until it ends.
 
-    source  a file, an address such as `rtsp://...`, or a camera such as `/dev/video0`. A URL may refer to
-            environment variables, see `features.utils.credentials`
-    paced   a file is read at its own speed, as a camera would give it, but without its gaps
+    source  a file, a URL such as `rtsp://...`, or a camera such as `/dev/video0`. A URL may refer to environment
+            variables; see `features.utils.credentials`
+    paced   play a file in real time, like a camera, but skip its gaps
 
-    Raises SourceError if the source cannot be opened, or is no video, and Transient if a camera sends no more.
+    Raises SourceError if the source cannot be opened or is not a video, and Transient if a camera stops sending.
     """
-    ahead, before, last = 0.0, 0.0, None
-    looks: tuple[int, ...] = ()
+    play_time, previous_time, last = 0.0, 0.0, None
+    geometry: tuple[int, ...] = ()
     start = time.monotonic()
-    with _opened(source) as (container, stream):
-        for seconds, frame in kept(_timed(container, stream), sampling, _usual_step(stream)):
+    with _open_source(source) as (container, stream):
+        for seconds, frame in kept(_timed_frames(container, stream), sampling, _nominal_interval(stream)):
             if paced:
-                ahead += seconds - before if seconds - before <= GAP_SECONDS else 0.0
-                time.sleep(max(0.0, start + ahead - time.monotonic()))
+                play_time += seconds - previous_time if seconds - previous_time <= GAP_SECONDS else 0.0
+                time.sleep(max(0.0, start + play_time - time.monotonic()))
             if frame is not last:
-                if looks != (looks := (frame.width, frame.height, frame.rotation)):
-                    screen = Screen(frame)
-                    aspect, levels = screen.aspect(stream), None
+                if geometry != (geometry := (frame.width, frame.height, frame.rotation)):
+                    converter = Screen(frame)
+                    aspect, levels = converter.aspect(stream), None
                     unmeasured = is_deep(frame.format)
                 if unmeasured:
-                    levels, unmeasured = _levels(source, screen.deep(frame))
-                whole, last = stretch(screen.rgb(frame, levels), aspect), frame
-                picture, size = _sized(whole, sampling), (whole.shape[0], whole.shape[1])
-            before = seconds
-            yield Shot(seconds, picture, size)
-        if not _ends(expand_camera_url(source), container):
-            raise Transient(f"{source}: no pictures come from it; check the camera and the network")
+                    levels, unmeasured = _levels(source, converter.deep(frame))
+                full_size, last = stretch(converter.rgb(frame, levels), aspect), frame
+                resized, size = _downscale(full_size, sampling), (full_size.shape[0], full_size.shape[1])
+            previous_time = seconds
+            yield Shot(seconds, resized, size)
+        if not _is_finite(expand_camera_url(source), container):
+            raise Transient(f"{source}: no video is being received; check the camera and the network")
 
 
 def _levels(source: str, frame: np.ndarray) -> tuple[tuple[int, int] | None, bool]:
-    """Return the range of a 16-bit source, and whether the next frame must be measured instead of this one.
+    """Return the value range of a 16-bit source, and whether to measure again on the next frame.
 
-    A file gets the range of its index. A camera gets that of its first frame that is not blank.
+    A file gets the same range as in its index. A camera gets that of its first non-blank frame.
     """
     if Path(source).is_file():
         with suppress(SourceError):  # a playlist, which has no index
@@ -92,55 +92,55 @@ def _levels(source: str, frame: np.ndarray) -> tuple[tuple[int, int] | None, boo
     return meter.levels(), bool(frame.min() == frame.max())
 
 
-def _ends(source: str, container: Any) -> bool:
-    """Whether a source ends by itself: a file, or an address that tells how long its film is. Cameras do not."""
+def _is_finite(source: str, container: Any) -> bool:
+    """Return whether a source is finite: a file, or a URL with a known length. Cameras are not."""
     is_file = "://" not in source and not source.startswith(CAMERAS)
-    is_whole = container.size > 0 and container.format.name not in PLAYLISTS
-    return is_file or source.startswith("file:") or is_whole or (container.duration or 0) > 0
+    has_size = container.size > 0 and container.format.name not in PLAYLISTS
+    return is_file or source.startswith("file:") or has_size or (container.duration or 0) > 0
 
 
 @contextmanager
-def _opened(source: str) -> Iterator[tuple[Any, Any]]:
+def _open_source(source: str) -> Iterator[tuple[Any, Any]]:
     camera = source.startswith(CAMERAS)
-    # A file that grows is read on at its end. Other protocols do not know the option.
+    # Follow a growing file at its end. Other protocols do not have this option.
     follow = {"follow": "1"} if Path(source).is_file() else {}
     options = {} if camera else {"protocol_whitelist": PROTOCOLS, **follow}
     url = expand_camera_url(source)
     try:
         container = av.open(url, format="v4l2" if camera else None, options=options, timeout=WAIT_SECONDS)
     except (av.FFmpegError, ValueError, OSError) as error:
-        silent = isinstance(error, av.error.ExitError)  # which FFmpeg calls an immediate exit
-        reason = f"it sent nothing for {WAIT_SECONDS:.0f} s" if silent else getattr(error, "strerror", None) or error
-        # Also `admin:password@camera/live`, where the scheme was forgotten.
-        shown = source if "://" in source or ":" not in source else redact(f"://{source}").removeprefix("://")
-        raise SourceError(f"{shown}: cannot be opened as a video ({reason}); check the path or the address") from None
+        timed_out = isinstance(error, av.error.ExitError)  # FFmpeg reports a timeout as an immediate exit
+        reason = f"no data for {WAIT_SECONDS:.0f} s" if timed_out else getattr(error, "strerror", None) or error
+        # Also redact `admin:password@camera/live`, which lacks a scheme.
+        redacted = source if "://" in source or ":" not in source else redact(f"://{source}").removeprefix("://")
+        raise SourceError(f"{redacted}: cannot be opened as a video ({reason}); check the path or URL") from None
     with container:
         stream = pictures_of(container)
         if stream is None:
-            raise SourceError(f"{source}: it has no pictures; name a video")
+            raise SourceError(f"{source}: it has no video stream; specify a video source")
         if problem := oversize(stream.width, stream.height):
-            raise SourceError(f"{source}: {problem}; use the camera's smaller stream")
+            raise SourceError(f"{source}: {problem}; use the camera's lower-resolution stream")
         yield container, stream
 
 
-def _timed(container: Any, stream: Any) -> Iterator[tuple[float, Any]]:
-    """(seconds since the first frame, PyAV frame). If the clock was set back, the next frame is a usual step later.
+def _timed_frames(container: Any, stream: Any) -> Iterator[tuple[float, Any]]:
+    """Yield (seconds since the first frame, PyAV frame). A backward clock jump counts as one normal interval.
 
-    AVI has no time stamps, and those of some files run backwards. Then those times count at which packets are decoded
-    (`features.video.timestamps`).
+    AVI has no presentation timestamps, and in some files they run backwards. Decoding timestamps are used in those
+    cases; see `features.video.timestamps`.
     """
-    seconds, usual, last = 0.0, _usual_step(stream), None
-    has_stamps = container.format.name != "avi"
-    for frame in _decoded(container, stream):
+    seconds, interval, last = 0.0, _nominal_interval(stream), None
+    has_pts = container.format.name != "avi"
+    for frame in _decode_stream(container, stream):
         if last is not None:
-            step = _step(last.pts, frame.pts, stream) if has_stamps else None
+            step = _step(last.pts, frame.pts, stream) if has_pts else None
             if step is None or step < 0:
-                has_stamps, step = has_stamps and frame.dts is None, _step(last.dts, frame.dts, stream)
-            step = usual if step is None or step < 0 else step
-            if step > max(GAP_SECONDS, GAP_STEPS * usual):
-                LOGGER.warning("a gap of %s, after %s", duration(step), clock(seconds))
+                has_pts, step = has_pts and frame.dts is None, _step(last.dts, frame.dts, stream)
+            step = interval if step is None or step < 0 else step
+            if step > max(GAP_SECONDS, GAP_STEPS * interval):
+                LOGGER.warning("a gap of %s after %s", duration(step), clock(seconds))
             else:
-                usual = step or usual
+                interval = step or interval
             seconds += step
         last = frame
         yield seconds, frame
@@ -150,30 +150,30 @@ def _step(one: int | None, other: int | None, stream: Any) -> float | None:
     return None if one is None or other is None else float((other - one) * stream.time_base)
 
 
-def _usual_step(stream: Any) -> float:
+def _nominal_interval(stream: Any) -> float:
     return 1 / float(stream.average_rate or 25)
 
 
-def _decoded(container: Any, stream: Any) -> Iterator[Any]:
-    """PyAV frames until nothing new comes. Damaged ones are passed over."""
+def _decode_stream(container: Any, stream: Any) -> Iterator[Any]:
+    """Yield PyAV frames until no more arrive, skipping undecodable packets."""
     latest = time.monotonic()
-    with suppress(av.FFmpegError, TimeoutError):  # the stream breaks off, or the file has not grown for a while
+    with suppress(av.FFmpegError, TimeoutError):  # the stream disconnected, or the file stopped growing
         for packet in container.demux():
             if packet.stream.index == stream.index:
                 with suppress(av.InvalidDataError):
                     for frame in packet.decode():
                         yield frame
                         latest = time.monotonic()
-            if time.monotonic() - latest > WAIT_SECONDS:  # there is sound, or damage, but no picture
+            if time.monotonic() - latest > WAIT_SECONDS:  # only audio or undecodable packets are arriving
                 break
-    with suppress(av.FFmpegError):  # nothing is left if the source has ended by itself
+    with suppress(av.FFmpegError):  # flush; nothing remains if the source ended normally
         yield from stream.decode(None)
 
 
 def kept(frames: Iterable[tuple[float, Any]], sampling: Sampling, usual: float = inf) -> Iterator[tuple[float, Any]]:
-    """The frames that a sampling keeps, each with its own time: the same as `sampled_frames` of a whole video.
+    """Apply a sampling to a stream of (time, frame) pairs. This is the online equivalent of `sampled_frames`.
 
-    `usual` is the step that is expected after the first frame, in seconds.
+    `usual` is the expected interval after the first frame, in seconds.
     """
     if sampling.policy != "fps":
         yield from (pair for number, pair in enumerate(frames) if number % sampling.every == 0)
@@ -193,7 +193,7 @@ def kept(frames: Iterable[tuple[float, Any]], sampling: Sampling, usual: float =
         yield last, before
 
 
-def _sized(picture: np.ndarray, sampling: Sampling) -> np.ndarray:
+def _downscale(picture: np.ndarray, sampling: Sampling) -> np.ndarray:
     height, width = picture.shape[:2]
     longer = max(height, width)
     if sampling.max_side is None or longer <= sampling.max_side:
@@ -202,18 +202,16 @@ def _sized(picture: np.ndarray, sampling: Sampling) -> np.ndarray:
     return scaled(picture, max(1, int(height / scale + 0.5)), max(1, int(width / scale + 0.5)))
 
 
-# Frames of a camera that may break off: it is asked again until it is back.
-
-FIRST_PAUSE, LONGEST_PAUSE = 1.0, 60.0  # seconds before a source is asked again; each pause is twice the one before
-APART_SECONDS = 0.001  # between the last frame before a break and the first one after it, at least
+FIRST_PAUSE, LONGEST_PAUSE = 1.0, 60.0  # reconnection backoff in seconds; doubles with each attempt
+APART_SECONDS = 0.001  # minimum time between the frames before and after a disconnection
 
 
 @dataclass(frozen=True)
 class Break:
-    """A source has broken off, or is back.
+    """An event that marks the disconnection or reconnection of a source.
 
-    seconds  how long it was away; None if it has just broken off
-    at       when that was noticed
+    seconds  length of the outage on reconnection; None on disconnection
+    at       when the event was detected
     """
 
     seconds: float | None = None
@@ -221,32 +219,32 @@ class Break:
 
 
 def lasting_frames(source: str, sampling: Sampling, paced: bool = False) -> Iterator[Shot | Break]:
-    """The same as `live_frames`, over all breaks. After a break, times go on by the clock on the wall.
+    """Like `live_frames`, but reconnect with exponential backoff. Outages advance the time by wall-clock time.
 
-    Raises SourceError if the source has never given a frame.
+    Raises SourceError if the source fails before its first frame.
     """
-    start, last, pause = None, 0.0, FIRST_PAUSE
+    start, last, delay = None, 0.0, FIRST_PAUSE
     while True:
-        since, lasted = None, 0.0  # when this connection began to give frames, and how long it did
+        offset, uptime = None, 0.0  # time offset of this connection's first frame, and its uptime
         try:
-            for shot in live_frames(source, sampling, paced):
+            for frame in live_frames(source, sampling, paced):
                 now = time.monotonic()
-                if since is None:
+                if offset is None:
                     first = now
-                    since = 0.0 if start is None else max(now - start, last + APART_SECONDS)
+                    offset = 0.0 if start is None else max(now - start, last + APART_SECONDS)
                     if start is None:
                         start = now
                     else:
-                        yield Break(since - last)
-                last, lasted = since + shot.seconds, now - first
-                yield shot._replace(seconds=last)
+                        yield Break(offset - last)
+                last, uptime = offset + frame.seconds, now - first
+                yield frame._replace(seconds=last)
             return
         except SourceError:
             if start is None:
                 raise
-        if since is not None:
+        if offset is not None:
             yield Break()
-            if lasted > pause:  # a source that breaks off at once, again and again, is asked less often
-                pause = FIRST_PAUSE
-        time.sleep(pause)
-        pause = min(2 * pause, LONGEST_PAUSE)
+            if uptime > delay:  # keep backing off if the source disconnects again immediately
+                delay = FIRST_PAUSE
+        time.sleep(delay)
+        delay = min(2 * delay, LONGEST_PAUSE)

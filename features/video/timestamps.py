@@ -1,4 +1,4 @@
-"""When the frames of a video are shown, from what its container says of them. Used only in the decoding process."""
+"""Recovery of frame presentation times from container timestamps. Runs only in the decoder process."""
 
 from bisect import bisect
 from collections.abc import Sequence
@@ -11,20 +11,20 @@ from typing import Any, NamedTuple
 from features.video.decoding import Decoding, Packet
 from features.video.index import Clock
 
-# A clock that was set back now and then still tells the steps. One that runs backwards more often tells nothing.
+# Timestamps that jump back on fewer than this fraction of frames still give usable intervals.
 SELDOM = 0.1
-# By whether the frames have rising time stamps.
+# Indexed by whether the frames have non-decreasing presentation timestamps.
 CLOCKS: tuple[Clock, Clock] = ("frame rate", "timestamps")
-# Frames that a decoder may hold until later ones are decoded.
+# Maximum number of frames that a decoder may buffer for reordering.
 MOST_HELD = 16
 
 
 class Shown(NamedTuple):
-    """What is known of when a frame is shown.
+    """The timestamps of one decoded frame.
 
-    stamp    its own time stamp, in ticks
-    decoded  when the packet was decoded that let the decoder give the frame
-    packet   its own packet
+    stamp    presentation timestamp (PTS), in ticks
+    decoded  decoding timestamp (DTS) of the packet that made the decoder output the frame
+    packet   the packet that encodes the frame
     """
 
     stamp: int | None
@@ -34,12 +34,12 @@ class Shown(NamedTuple):
 
 @dataclass(frozen=True)
 class Times:
-    """When frames are shown.
+    """The presentation times of a video's frames.
 
-    ticks    of each frame, the first at 0
+    ticks    time of each frame, starting at 0
     base     seconds per tick, as (numerator, denominator)
-    clock    where they come from, see `Index.clock`
-    missing  numbers, in the whole video, of the frames that were lost between the others
+    clock    origin of the times; see `Index.clock`
+    missing  original numbers of the frames that were lost before the last one
     """
 
     ticks: list[int]
@@ -49,91 +49,93 @@ class Times:
 
 
 def times_of(frames: Sequence[Shown], decoding: Decoding, stream: Any) -> Times:
-    """When the frames of a decoded stream are shown.
+    """Determine the presentation times of a decoded stream's frames.
 
-    AVI has no time stamps: FFmpeg makes them up, and wrongly for H.264. It has the times at which packets are decoded.
-    A frame is shown when the packet is decoded that lets the decoder give it.
+    AVI has only decoding timestamps, and the presentation timestamps that FFmpeg infers are wrong for H.264. An AVI
+    frame is therefore timed by the packet that makes the decoder output it.
     """
-    own, given = _rising([frame.stamp for frame in frames]), _given([frame.decoded for frame in frames])
-    lost, clock = _lost_behind(frames, decoding), CLOCKS[bool(own)]
-    if given and (stream.container.format.name == "avi" or not own):
-        return _times(given, _gaps_at([packet.decoded for packet in lost], given), stream.time_base, clock)
-    if own:
-        return _times(own, [packet.shown for packet in lost], stream.time_base, clock)
+    pts, dts = _monotonic([frame.stamp for frame in frames]), _output_times([frame.decoded for frame in frames])
+    lost, clock = _lost_packets(frames, decoding), CLOCKS[bool(pts)]
+    if dts and (stream.container.format.name == "avi" or not pts):
+        return _build_times(
+            dts, _infer_missing_times([packet.decoded for packet in lost], dts), stream.time_base, clock
+        )
+    if pts:
+        return _build_times(pts, [packet.shown for packet in lost], stream.time_base, clock)
     known = [frame.stamp for frame in frames if frame.stamp is not None]
     if len(known) == len(frames) and sum(one > other for one, other in pairwise(known)) < SELDOM * len(known):
-        return _times(_onward(known), [], stream.time_base, clock)
-    places = [frame.packet.number for frame in frames if frame.packet] if lost else range(len(frames))
+        return _build_times(_remove_backward_jumps(known), [], stream.time_base, clock)
+    positions = [frame.packet.number for frame in frames if frame.packet] if lost else range(len(frames))
     base = 1 / (stream.average_rate or Fraction(25))
-    return _times(sorted(places), [packet.number for packet in lost], base, clock)
+    return _build_times(sorted(positions), [packet.number for packet in lost], base, clock)
 
 
-def _rising(stamps: Sequence[int | None]) -> Sequence[int]:
-    """The time stamps, if all are known and none is below the one before; else none.
+def _monotonic(stamps: Sequence[int | None]) -> Sequence[int]:
+    """Return the timestamps if all are known and non-decreasing, and () otherwise.
 
-    One that strays beyond those after it is put between its neighbours.
+    A single outlier that jumps ahead is replaced by the midpoint of its neighbours.
     """
     known = [stamp for stamp in stamps if stamp is not None]
     if len(known) < len(stamps):
         return ()
-    falls = [number for number, (one, other) in enumerate(pairwise(known)) if one > other]
-    if len(falls) == 1 and (stray := falls[0]) and known[stray - 1] <= known[stray + 1]:
-        known[stray] = (known[stray - 1] + known[stray + 1]) // 2
+    decreases = [number for number, (one, other) in enumerate(pairwise(known)) if one > other]
+    if len(decreases) == 1 and (outlier := decreases[0]) and known[outlier - 1] <= known[outlier + 1]:
+        known[outlier] = (known[outlier - 1] + known[outlier + 1]) // 2
         return known
-    return () if falls else known
+    return () if decreases else known
 
 
-def _given(decoded: Sequence[int | None]) -> Sequence[int]:
-    """The times at which the decoder gives frames, if they rise; else none.
+def _output_times(decoded: Sequence[int | None]) -> Sequence[int]:
+    """Return the times at which the decoder outputs frames if they are non-decreasing, and () otherwise.
 
-    At the end it gives the frames that it still has, without a time. They follow in usual steps.
+    The frames flushed at the end have no time, so they are extrapolated at the median interval.
     """
     known = list(takewhile(lambda time: time is not None, decoded))
-    rising = _rising(known)
+    rising = _monotonic(known)
     if len(rising) < max(2, len(decoded) - MOST_HELD) or any(time is not None for time in decoded[len(known) :]):
         return ()
-    usual = _usual_step(rising)
-    return [*rising, *(rising[-1] + usual * late for late in range(1, len(decoded) - len(rising) + 1))]
+    interval = _median_interval(rising)
+    return [*rising, *(rising[-1] + interval * late for late in range(1, len(decoded) - len(rising) + 1))]
 
 
-def _usual_step(stamps: Sequence[int]) -> int:
+def _median_interval(stamps: Sequence[int]) -> int:
     return round(median(other - one for one, other in pairwise(stamps) if other >= one))
 
 
-def _onward(stamps: Sequence[int]) -> Sequence[int]:
-    """Time stamps of a clock that was set back: the next frame comes a usual step after the one before."""
-    usual = _usual_step(stamps)
+def _remove_backward_jumps(stamps: Sequence[int]) -> Sequence[int]:
+    """Remove backward clock jumps by replacing each with the median interval."""
+    interval = _median_interval(stamps)
     steps = (other - one for one, other in pairwise(stamps))
-    return list(accumulate((step if step >= 0 else usual for step in steps), initial=0))
+    return list(accumulate((step if step >= 0 else interval for step in steps), initial=0))
 
 
-def _lost_behind(frames: Sequence[Shown], decoding: Decoding) -> list[Packet]:
-    """The packets without a frame from each damaged place to the next key frame: others need what was lost there."""
+def _lost_packets(frames: Sequence[Shown], decoding: Decoding) -> list[Packet]:
+    """Return the packets that gave no frame from each damaged packet to the next keyframe. They depend on it."""
     packets = {frame.packet for frame in frames if frame.packet}
-    if len(packets) < len(frames):  # this decoder does not say where its frames come from
+    if len(packets) < len(frames):  # this decoder does not link frames to packets
         return []
-    # A stream that was cut begins with packets of which nobody expects frames.
-    begin = next((packet.number for packet in decoding.packets if packet.key), 0)
-    found: set[Packet] = set()
-    for lost in filter(lambda number: number >= begin, decoding.lost):
-        behind = islice(decoding.packets, lost + 1, None)
-        found |= {decoding.packets[lost], *takewhile(lambda packet: not packet.key, behind)}
-    return sorted(found - packets)
+    # A stream that was cut starts with packets before its first keyframe, which are not expected to decode.
+    first_key = next((packet.number for packet in decoding.packets if packet.key), 0)
+    affected: set[Packet] = set()
+    for lost in filter(lambda number: number >= first_key, decoding.lost):
+        following = islice(decoding.packets, lost + 1, None)
+        affected |= {decoding.packets[lost], *takewhile(lambda packet: not packet.key, following)}
+    return sorted(affected - packets)
 
 
-def _gaps_at(lost: Sequence[int | None], shown: Sequence[int]) -> Sequence[int]:
-    """The times of the frames that are missing where packets were lost, if nothing but steps tells them."""
-    usual, places = max(_usual_step(shown), 1), [place for place in lost if place is not None]
+def _infer_missing_times(lost: Sequence[int | None], shown: Sequence[int]) -> Sequence[int]:
+    """Infer the times of missing frames from unusually long intervals near lost packets."""
+    interval, lost_times = max(_median_interval(shown), 1), [lost_time for lost_time in lost if lost_time is not None]
     return [
         time
         for one, other in pairwise(shown)
-        if other - one > usual and any(one - MOST_HELD * usual < place < other for place in places)
-        for time in range(one + usual, other, usual)
+        if other - one > interval and any(one - MOST_HELD * interval < lost_time < other for lost_time in lost_times)
+        for time in range(one + interval, other, interval)
     ]
 
 
-def _times(shown: Sequence[int], lost: Sequence[int | None], base: Fraction, clock: Clock) -> Times:
-    """The times of a whole video, in which those `lost` lie before or between the `shown` ones."""
+def _build_times(shown: Sequence[int], lost: Sequence[int | None], base: Fraction, clock: Clock) -> Times:
+    """Build the frame times, and number the `lost` frames that fall before or between the `shown` ones."""
     between = sorted({stamp for stamp in lost if stamp is not None and stamp < shown[-1]}.difference(shown))
     missing = tuple(bisect(shown, stamp) + before for before, stamp in enumerate(between))
     return Times([stamp - shown[0] for stamp in shown], (base.numerator, base.denominator), clock, missing)

@@ -1,4 +1,4 @@
-"""How a video is cut into clips, and what happens to the frames after the last whole clip."""
+"""Sliding windows that split a video into clips, with the tail policies of the reference implementations."""
 
 from dataclasses import dataclass
 from typing import Literal
@@ -9,20 +9,20 @@ Tail = Literal[
     "drop", "repeat", "repeat-extra", "drop-last", "one-more", "half", "repeat-long", "whole", "long"
 ]  # fmt: skip
 
-# piergiaj/pytorch-i3d @05783d1, extract_features.py: frames of the longest clip, and of its overlap before and after.
+# piergiaj/pytorch-i3d @05783d1, extract_features.py: maximum clip length, and context before and after, in frames.
 LONG, BEFORE, AFTER = 1600, 48, 56
-# VadCLIP's files of videos with more frames have a row for the rest, too. The limit lies between 19,936 and 20,045
-# frames: measured on the row counts of UCF-Crime and XD-Violence.
+# VadCLIP's features of longer videos have an extra row for the tail. Row counts on UCF-Crime and XD-Violence put the
+# threshold between 19,936 and 20,045 frames.
 REPEATED_FROM = 20_000
 
 
 @dataclass(frozen=True)
 class Windows:
-    """The clips of a video.
+    """The frame ranges of a video's clips.
 
-    start   int64 (clips,): the first frame of each clip
-    stop    int64 (clips,): the frame after the last one of each clip, never beyond the video
-    length  frames per clip; at the end of the video, the last frame is repeated. None: each clip has its own length
+    start   int64 (clips,): first frame of each clip
+    stop    int64 (clips,): end of each clip (exclusive), never beyond the end of the video
+    length  frames per clip, padded by repeating the video's last frame; None if clips vary in length
     """
 
     start: np.ndarray
@@ -31,53 +31,52 @@ class Windows:
 
     @property
     def valid(self) -> np.ndarray:
-        """int64 (clips,): frames of each clip, without repeated ones."""
+        """The number of frames in each clip, excluding padding: int64 (clips,)."""
         return np.asarray(self.stop - self.start)
 
     def __len__(self) -> int:
-        """The number of clips."""
+        """Return the number of clips."""
         return len(self.start)
 
     def frames(self, clip: int) -> np.ndarray:
-        """int64 (length,): the frame numbers of one clip, the last one repeated at the end of the video."""
+        """Return the frame numbers of one clip, padded by repeating the last frame: int64 (length,)."""
         start, stop = int(self.start[clip]), int(self.stop[clip])
         return np.minimum(np.arange(start, start + (self.length or stop - start)), stop - 1)
 
 
 def windows(frames: int, length: int | None, stride: int | None, tail: Tail) -> Windows:
-    """The clips of a video with `frames` frames. `tail` says what happens at its end:
+    """Split a video of n = `frames` frames into clips. `tail` sets how the end of the video is handled:
 
-    drop          there are only whole clips: floor((n - length) / stride) + 1 (gowtham, mist)
-    repeat        the last frame is repeated to fill the last clip: ceil(n / stride) for length = stride (urdmu)
-    repeat-extra  there is always one clip after the last whole one: floor(n / stride) + 1 (observed in RTFM's features)
-    drop-last     as `drop`, but the last frame of the video is not used: floor((n - 1) / length) (AR-Net's lists,
-                  DeepMIL, XD-Violence)
-    one-more      as `drop`, but after each clip there must be one more frame (video_features, for its flow)
-    half          the last frame is repeated to fill the last clip, if more than half of it is there: ceil((n - 4) / 8)
-                  for 8 frames (LaGoVAD, which shows the frame behind the middle)
-    repeat-long   as `drop`, but as `repeat` for videos of more than 20,000 frames (observed in VadCLIP's features)
-    whole         one clip holds all frames (Kinetics I3D)
-    long          as `whole`, up to 1600 frames. Longer videos: clips of 1600 frames, with 48 frames before and 56 after
-                  them; the first and the last frame of the video are not used (piergiaj)
+    drop          only complete clips: floor((n - length) / stride) + 1 (gowtham, mist)
+    repeat        pad the last clip by repeating the last frame: ceil(n / stride) for length = stride (urdmu)
+    repeat-extra  always add a clip after the last complete one: floor(n / stride) + 1 (observed in RTFM's features)
+    drop-last     like `drop`, but without the video's last frame: floor((n - 1) / length) (AR-Net's lists, DeepMIL,
+                  XD-Violence)
+    one-more      like `drop`, but each clip must be followed by one more frame (video_features, for optical flow)
+    half          pad the last clip if more than half of it exists: ceil((n - 4) / 8) for 8 frames (LaGoVAD, which uses
+                  the frame after the middle)
+    repeat-long   like `drop`, but like `repeat` for videos of over 20,000 frames (observed in VadCLIP's features)
+    whole         a single clip with all frames (Kinetics I3D)
+    long          like `whole` up to 1600 frames. Longer videos get clips of 1600 frames, with 48 frames of context
+                  before and 56 after; the video's first and last frame are not used (piergiaj)
 
-    `whole` and `long` take no length and no stride. A clip that starts after the end of the video repeats the last
-    frame.
+    `whole` and `long` take no length or stride. A clip that starts beyond the end of the video repeats the last frame.
     """
     if tail == "long" and frames > LONG:
-        return _long(frames)
+        return _long_windows(frames)
     if tail in ("whole", "long"):
-        some = min(frames, 1)
-        return Windows(np.zeros(some, np.int64), np.full(some, frames, np.int64), None)
+        num_clips = min(frames, 1)
+        return Windows(np.zeros(num_clips, np.int64), np.full(num_clips, frames, np.int64), None)
     count = clip_count(frames, length, stride, tail)
     assert length is not None and stride is not None
     usable = frames - 1 if tail == "drop-last" else frames
-    # `repeat-extra` may start a clip after the end of the video. It shows the last frame.
+    # `repeat-extra` may start a clip beyond the end of the video, which then holds only the last frame.
     start = np.minimum(np.arange(count, dtype=np.int64) * stride, max(usable - 1, 0))
     return Windows(start, np.minimum(start + length, usable), length)
 
 
 def clip_count(frames: int, length: int | None, stride: int | None, tail: Tail) -> int:
-    """The number of clips that `windows` returns; 0 if the video is too short."""
+    """Return the number of clips that `windows` produces; 0 if the video is too short."""
     if tail in ("whole", "long"):
         return len(windows(frames, None, None, tail))
     assert length is not None and stride is not None
@@ -91,6 +90,6 @@ def clip_count(frames: int, length: int | None, stride: int | None, tail: Tail) 
     return max(0, (frames - spare - length) // stride + 1)
 
 
-def _long(frames: int) -> Windows:
+def _long_windows(frames: int) -> Windows:
     begin = np.arange(1, frames - AFTER, LONG, dtype=np.int64)
     return Windows(np.maximum(begin - BEFORE, 1), np.minimum(begin + LONG + AFTER, frames - 1), None)
