@@ -84,7 +84,7 @@ def test_a_real_frame_is_decoded(monkeypatch: pytest.MonkeyPatch) -> None:
     assert doctor.decoding().state == "ok"
     monkeypatch.setattr("features.video.self_test.Limits", lambda threads: Limits(worker="absent"))
     check = doctor.decoding()
-    assert check.state == "broken" and "no decoding process" in check.says
+    assert check.state == "broken" and "cannot start the decoder process" in check.says
 
 
 def test_openmmlab_is_found_or_its_installation_is_named(monkeypatch: pytest.MonkeyPatch) -> None:

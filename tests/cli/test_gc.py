@@ -45,7 +45,7 @@ def test_a_damaged_root_stops_it(features: Run, garbage: Store) -> None:
     (garbage.path / "roots" / "theirs.json").write_text('{"version": 1, "proj')
     code, _, err = features("gc", *NOW)
     assert (code, err.count("\n")) == (2, 1)
-    assert "nothing can be deleted" in err and "theirs.json is no root" in err
+    assert "nothing is deleted" in err and "theirs.json is not a valid manifest" in err
     assert there(garbage) == {FIRST, SECOND, UNUSED}
 
 

@@ -164,7 +164,7 @@ class TestNames:
         # Of the videos that the import lacks, the run's poses are the only ones.
         assert features("show", "videos/test/2/poses")[0] == 0
         code, _, refusal = features("show", "videos/train/1/poses")
-        assert code == 2 and "means something else to each config of" in refusal
+        assert code == 2 and "differs between the configs" in refusal
         configs = re.findall(r"'.*?'|config\.yaml(?=[,;])", refusal.split(" of: ")[1])
         assert len(configs) == 2
         for config in configs:

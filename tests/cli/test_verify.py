@@ -49,7 +49,7 @@ def test_a_broken_root_and_a_dead_link_are_named(features: Run, store: Store) ->
     code, out, _ = features("verify")
     assert code == 1
     assert f"{path}: name: not a valid artifact name, or a broken link\n" in out
-    assert f"{store.path / 'roots' / 'theirs.json'}: record: is no root" in out
+    assert f"{store.path / 'roots' / 'theirs.json'}: record: is not a valid manifest" in out
 
 
 def test_two_swapped_files_are_both_found(features: Run, store: Store) -> None:

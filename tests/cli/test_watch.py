@@ -155,7 +155,7 @@ def test_a_camera_is_watched_over_a_break_until_somebody_stops_it(
     [
         (["--keep", "5"], "argument --keep: expected a size with its unit, e.g. 500MB or 2GB; found '5'"),
         (["--ignore", "1,2"], "--ignore '1,2': expected 'x,y x,y x,y' in pixels"),
-        (["--ignore", "0,0 500,0 500,500"], "reaches out of the picture, which is 96 x 72 pixels"),
+        (["--ignore", "0,0 500,0 500,500"], "extends beyond the frame, which is 96 x 72 pixels"),
     ],
 )
 def test_mistakes_in_options(lobby: Lab, features: Run, words: list[str], said: str) -> None:

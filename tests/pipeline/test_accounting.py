@@ -145,7 +145,7 @@ def test_frames_that_change_while_flow_is_computed_are_filed_under_no_key(
 
     monkeypatch.setattr(Dis, "extract", disturbed)
     done = receipts_of(lab, {}, **FLOW)
-    assert "changed while it was read" in all_failed(done["flow"])["test/clip"]
+    assert "changed while it was being read" in all_failed(done["flow"])["test/clip"]
     assert len(kept(lab, "flow")) == 4 and not list((lab.folder / "store" / "failed").glob("*/*"))
     monkeypatch.setattr(Dis, "extract", whole)
     assert computed(lab.run(**FLOW)) == {"index": ["test/clip"], "flow": ["test/clip"], "evaluate": ["folder"]}

@@ -30,7 +30,7 @@ def threshold(library: Any, *name: str, **recipe: Any) -> int:
 def test_a_second_config_leaves_the_names_of_the_first_alone(lab: Lab) -> None:
     first, second = lab.run("low.yaml", **boxes(25)), lab.run("high.yaml", **boxes(90))
     video = ("videos", "test/läufer")
-    with pytest.raises(StoreError, match=r"means something else to each config of: high.yaml, low.yaml"):
+    with pytest.raises(StoreError, match=r"differs between the configs high.yaml, low.yaml"):
         threshold(features.open("store"), *video)
     assert threshold(features.open("store", config="low.yaml"), *video) == 25
     assert threshold(features.open("store", config="high.yaml"), *video) == 90

@@ -110,7 +110,7 @@ def test_a_full_disk_is_one_line_and_leaves_nothing(
         raise OSError(errno.ENOSPC, "No space left on device")
 
     monkeypatch.setattr(Disk, "write", staticmethod(full))
-    with pytest.raises(NoSpace, match=r"cannot unpack flow into .* 718,848 bytes are needed; make room"):
+    with pytest.raises(NoSpace, match=r"cannot unpack flow into .* 718,848 bytes are needed; free up disk space"):
         Windows(store, "videos", ["flow"], length=4, unpacked=tmp_path)[0]
     assert [path for path in tmp_path.rglob("*") if path.is_file()] == []
 

@@ -66,7 +66,7 @@ def test_a_name_that_could_mean_several_folders_is_refused(lab: Lab, features: R
     lab.run("other.yaml", root=lab.folder / "yard", **VIDEOS_ASKED)
     status, _, errors = features("ls", "folder")
     assert (status, errors.count("\n")) == (2, 1)
-    assert "configs call several data sets 'folder'; name one: videos, yard" in errors
+    assert "'folder' matches several datasets; choose one of: videos, yard" in errors
 
 
 READING = [
@@ -114,9 +114,9 @@ def test_an_odd_root_stops_only_what_could_do_harm(
         caplog.clear()
         status, said, _ = features(*words)
         assert status == 0 and "plaza" in said
-        assert "odd.json is no root" in caplog.text
+        assert "odd.json is not a valid manifest" in caplog.text
     status, _, errors = features("gc", "--delete", "--days", 0)
-    assert (status, errors.count("\n")) == (2, 1) and "odd.json is no root" in errors
+    assert (status, errors.count("\n")) == (2, 1) and "odd.json is not a valid manifest" in errors
 
 
 def test_evaluations_are_listed(people: Path, features: Run) -> None:

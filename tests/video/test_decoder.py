@@ -44,8 +44,8 @@ def command_of(child: psutil.Process) -> str:
     "name, silence, reason",
     [
         ("crash.mp4", 60.0, r"the decoder died \(SIGSEGV\)"),
-        ("hang.mp4", 2.0, "the decoder gave no frame for 2 s; it was ended"),
-        ("eat.mp4", 60.0, "takes more memory than is allowed"),
+        ("hang.mp4", 2.0, "the decoder produced no frame for 2 s; it was killed"),
+        ("eat.mp4", 60.0, "needs more memory than is allowed"),
     ],
 )
 def test_the_video_fails_with_the_reason_and_the_batch_goes_on(
@@ -148,7 +148,7 @@ def test_processes_are_not_shared_with_a_fork(tmp_path: Path) -> None:
 
 def test_a_worker_that_does_not_start_is_no_fault_of_the_video() -> None:
     with (
-        pytest.raises(FeaturesError, match=r"no decoding process .*No module named 'absent'") as failure,
+        pytest.raises(FeaturesError, match=r"cannot start the decoder process .*No module named 'absent'") as failure,
         borrowed(Limits(worker="absent")),
     ):
         pass

@@ -48,9 +48,9 @@ def test_black_or_transparent_is_left_out(tmp_path: Path, left: tuple[int, ...],
 @pytest.mark.parametrize(
     ("left", "right", "said"),
     [
-        (GREEN, WHITE, "other colours than black"),
-        (WHITE, WHITE, "nothing would be left out"),
-        ((*BLACK, 255), CLEAR, "nothing would be watched"),
+        (GREEN, WHITE, "colours other than black"),
+        (WHITE, WHITE, "nothing is ignored"),
+        ((*BLACK, 255), CLEAR, "nothing is monitored"),
     ],
 )
 def test_a_mask_that_can_be_read_in_two_ways_is_refused(
@@ -68,11 +68,11 @@ def test_a_mask_that_can_be_read_in_two_ways_is_refused(
         ("1,2,3 4,5 6,7", "expected 'x,y"),
         ("nowhere.png", "no such file"),
         ("text.png", "no picture"),
-        ("0,0 101,0 50,20", "reaches out of the picture, which is 100 x 40"),
-        ("-1,0 10,0 5,20", "reaches out of the picture"),
-        ("0,0 110%,0 50,20", "reaches out of the picture"),
-        ("0,0 100,0 100,40 0,40", "leaves out the whole picture"),
-        ("square.png", "it has 40 x 40 pixels, the picture has 100 x 40"),
+        ("0,0 101,0 50,20", "extends beyond the frame, which is 100 x 40"),
+        ("-1,0 10,0 5,20", "extends beyond the frame"),
+        ("0,0 110%,0 50,20", "extends beyond the frame"),
+        ("0,0 100,0 100,40 0,40", "covers the whole frame"),
+        ("square.png", "the mask is 40 x 40 pixels, but the frame is 100 x 40"),
     ],
 )
 def test_mistakes_are_one_line(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, text: str, said: str) -> None:

@@ -74,7 +74,7 @@ def test_what_is_no_file_is_a_missing_frame(tmp_path: Path) -> None:
     assert (signature_of(folder), make_index(folder)) == before and before[1].missing == (3, 6)
     for image in folder.glob("[0-24578].png"):
         image.unlink()
-    with pytest.raises(SourceError, match="no frames, its images are links that lead nowhere; check the path"):
+    with pytest.raises(SourceError, match="no frames, its images are broken symlinks; check the path"):
         make_index(folder)
 
 
@@ -133,7 +133,7 @@ def test_two_series_of_images_are_refused_and_named(tmp_path: Path, one: str, an
     paint(tmp_path, one, "frame")
     paint(tmp_path, another, what)
     cache, names = ScanCache(tmp_path / "sources"), [series.replace("#", "000") for series in (one, another)]
-    with pytest.raises(SourceError, match=f"{names[0]} and {names[1]} belong to two series of images.*; move one"):
+    with pytest.raises(SourceError, match=f"{names[0]} and {names[1]} belong to two image series.*; move one"):
         cache.make_index(tmp_path)
     assert cache.problem(tmp_path)
     for image in tmp_path.glob(another.replace("#", "*")):
@@ -179,7 +179,7 @@ def test_other_pixel_types_become_rgb(tmp_path: Path, mode: str) -> None:
 
 def test_thirty_two_bits_are_refused(tmp_path: Path) -> None:
     Image.fromarray(np.zeros((32, 32), np.float32)).save(tmp_path / "1.tif")
-    with pytest.raises(SourceError, match=r"no frames, 1\.tif cannot be decoded: pixels of type F"):
+    with pytest.raises(SourceError, match=r"no frames, 1\.tif cannot be decoded: unsupported pixel mode F"):
         make_index(tmp_path)
 
 
@@ -193,7 +193,7 @@ def test_an_image_that_claims_to_be_huge_is_refused_and_not_made(tmp_path: Path)
 def test_images_of_unequal_size_are_refused_by_name(tmp_path: Path) -> None:
     folder = write_images(tmp_path / "clip", ["1.png", "2.png"])
     Image.fromarray(numbered(2, 352, 96)).save(folder / "3.png")
-    with pytest.raises(SourceError, match=r"3\.png: 352x96 pixels, the images before it 320x96"):
+    with pytest.raises(SourceError, match=r"3\.png: 352x96 pixels, but the previous images are 320x96"):
         make_index(folder)
 
 
@@ -221,5 +221,5 @@ def test_an_image_that_vanished_since_the_index_is_noticed(tmp_path: Path) -> No
     folder = write_images(tmp_path / "clip", [f"{number}.png" for number in range(4)])
     index = make_index(folder)
     (folder / "3.png").unlink()
-    with pytest.raises(SourceError, match="3 frames were read, its index says 4"):
+    with pytest.raises(SourceError, match="read 3 frames, but the index has 4"):
         list(read_blocks(folder, index, Sampling(), 2))

@@ -102,13 +102,13 @@ def test_scaled_frames_map_back_by_one_scale(video: Path, index: Index) -> None:
 @pytest.mark.parametrize("stated", [55, 65])
 def test_another_number_of_frames_than_the_index_says_is_refused(video: Path, index: Index, stated: int) -> None:
     wrong = replace(index, frames=stated, seconds=tuple(number / 25 for number in range(stated)))
-    with pytest.raises(SourceError, match=rf"frames were read, its index says {stated}"):
+    with pytest.raises(SourceError, match=rf"frames, but the index has {stated}"):
         list(read_blocks(video, wrong, Sampling(), 16))
 
 
 def test_a_file_of_another_size_than_the_index_says_is_refused(tmp_path: Path, index: Index) -> None:
     other = write_video(tmp_path / "b.mp4", 60, size=(352, 96))
-    with pytest.raises(SourceError, match="frame 0 has 352x96 pixels, its index says 320x96"):
+    with pytest.raises(SourceError, match="frame 0 is 352x96 pixels, but the index has 320x96"):
         list(read_blocks(other, index, Sampling(), 16))
 
 

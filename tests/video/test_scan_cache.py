@@ -258,7 +258,7 @@ def test_a_source_that_changes_while_it_is_read_is_refused(tmp_path: Path, monke
 
     monkeypatch.setattr("features.video.scan.make_index", slow)
     cache = ScanCache(tmp_path / "sources")
-    with pytest.raises(SourceError, match="changed while it was read"):
+    with pytest.raises(SourceError, match="changed while it was being read"):
         cache.make_index(path)
     assert not cache.lookup([path]).known.any()
 

@@ -73,7 +73,9 @@ def test_the_hub_gets_one_commit_in_a_private_repository(
 def test_what_the_hub_refused_is_not_sent_twice(publish: Publish, hub: type[Hub]) -> None:
     hub.refused = 1
     code, _, errors = publish(HUB)
-    assert (code, errors.count("\n")) == (2, 1) and "403 Forbidden" in errors and "goes on where it ended" in errors
+    assert (
+        (code, errors.count("\n")) == (2, 1) and "403 Forbidden" in errors and "rerun the command to resume" in errors
+    )
     assert hub.repositories == {"ann/walkers": {}}
     assert publish(HUB)[0] == 0
     assert len(hub.uploads) == 4 and "README.md" in hub.repositories["ann/walkers"]
@@ -112,7 +114,7 @@ def test_what_the_hub_refuses_is_no_matter_of_the_network(
     monkeypatch.setitem(RULES, "pretty_name", lambda name: len(name) < 4)
     code, _, errors = publish(HUB, "--title", "Walkers")
     assert (code, errors.count("\n")) == (2, 1)
-    assert '"pretty_name" with value "Walkers" is not allowed' in errors and "change what it names" in errors
+    assert '"pretty_name" with value "Walkers" is not allowed' in errors and "fix this, then rerun" in errors
     assert "network" not in errors
     assert publish(HUB, "--title", "Us")[0] == 0 and len(hub.uploads) == 4
 
@@ -120,7 +122,7 @@ def test_what_the_hub_refuses_is_no_matter_of_the_network(
 @pytest.mark.parametrize("address", ["hf://datasets/ann", "hf://ann/walkers"])
 def test_an_address_of_something_else_is_refused(publish: Publish, address: str) -> None:
     pytest.importorskip("huggingface_hub", reason="the hub's client is not installed")
-    assert f"{address} is no data set of the hub" in publish(address)[2]
+    assert f"{address} is not a Hugging Face dataset" in publish(address)[2]
 
 
 def test_a_bucket_gets_a_set_and_gives_it(
@@ -128,7 +130,7 @@ def test_a_bucket_gets_a_set_and_gives_it(
 ) -> None:
     assert publish(f"{bucket}/walkers")[0] == 0
     assert pulled(f"{bucket}/walkers", tmp_path, monkeypatch)
-    assert "make the bucket first" in publish("s3://buket/walkers")[2]
+    assert "create the bucket first" in publish("s3://buket/walkers")[2]
 
 
 def test_a_folder_on_a_server_without_lists_gives_its_set(

@@ -54,12 +54,12 @@ def test_the_examples_of_the_docstrings_hold() -> None:
 
 def test_each_config_keeps_its_own_names(project: Path, store: Store) -> None:
     write(store, root(project, "a.yaml", key_of(1)), root(project, "config/b.yaml", key_of(2)))
-    with pytest.raises(StoreError, match=r"lobby/test/1/flow means something else to each config of: config/b.yaml, a"):
+    with pytest.raises(StoreError, match=r"lobby/test/1/flow differs between the configs config/b.yaml, a"):
         features.open(store.path).read(*VIDEO)
     assert features.open(store.path, config="a.yaml").key(*VIDEO) == key_of(1)
     assert features.open(store.path, config=project / "config" / "b.yaml").key(*VIDEO) == key_of(2)
     with pytest.raises(
-        StoreError, match=r"no names by the config 'c.yaml'; run it, or choose one of: config/b.yaml, a"
+        StoreError, match=r"no manifest for the config 'c.yaml'; run it, or choose one of: config/b.yaml, a"
     ):
         features.open(store.path, config="c.yaml").datasets()
 
@@ -104,7 +104,7 @@ def test_a_project_sees_its_own_names_until_it_asks_for_others(
         assert features.open(store.path).datasets() == ["lobby"]
         assert features.open(store.path).key(*VIDEO) == key_of(1)
         assert features.open(store.path, project=theirs).key(*VIDEO) == key_of(2)
-    with pytest.raises(NotStored, match=r"no data set 'yard'.*those of other projects are seen with project='all'"):
+    with pytest.raises(NotStored, match=r"no dataset 'yard'.*to include other projects, pass .*project='all'"):
         features.open(store.path).read("yard", "test/1", "flow")
     with pytest.raises(StoreError, match=f"each project of: {project}, {theirs}; choose one with --project"):
         features.open(store.path, project="all").read(*VIDEO)
@@ -118,7 +118,7 @@ def test_two_cameras_of_one_name_are_never_mixed(store: Store, tmp_path: Path) -
     write(store, one, other)
     for ask in (lambda: features.open(store.path).read("folder", "test/1", "flow"),
                 lambda: features.open(store.path).videos("folder")):  # fmt: skip
-        with pytest.raises(StoreError, match="the data set 'folder' means something else to each project of"):
+        with pytest.raises(StoreError, match="the dataset 'folder' differs between the projects"):
             ask()
 
 

@@ -91,7 +91,7 @@ def test_a_bucket_that_may_not_be_listed_is_read(web: Web, monkeypatch: pytest.M
     assert read(web).any()
     with pytest.raises(NotStored):
         read(web, "c")
-    with pytest.raises(Unreachable, match=r"s3://other/format refuses this \(.*\); check address and login"):
+    with pytest.raises(Unreachable, match=r"s3://other/format denied access \(.*\); check the URL and credentials"):
         features.open("s3://other")
     web.absent = 404
     with pytest.raises(StoreError, match="no feature store at s3://other"):
@@ -101,7 +101,9 @@ def test_a_bucket_that_may_not_be_listed_is_read(web: Web, monkeypatch: pytest.M
 def test_a_server_without_lists_and_checksums_is_named(web: Web) -> None:
     (web.folder / "SHA256SUMS").unlink()
     for web.absent in (404, 403):
-        with pytest.raises(StoreError, match="does not list its folders, so nothing is found by name; ask for index"):
+        with pytest.raises(
+            StoreError, match="does not list its folders, so names cannot be looked up; enable directory"
+        ):
             features.open(web.address)
     web.absent, web.fails = 404, {"SHA256SUMS": 503}
     with pytest.raises(Unreachable, match="SHA256SUMS is busy"):
@@ -126,17 +128,17 @@ def test_a_file_that_did_not_arrive_is_named_and_the_others_are_pulled(
 @pytest.mark.parametrize(
     ("how", "said"),
     [
-        (401, "asks for a login (401 Unauthorized); check your login"),
-        (403, "refuses this (403 Forbidden); check address and login, or ask its owner"),
-        (408, "is busy (408 Request Timeout); wait some minutes"),
-        (429, "is busy (429 Too Many Requests); wait some minutes"),
-        (500, "fails (500 Internal Server Error); wait some minutes, or tell its owner"),
+        (401, "requires a login (401 Unauthorized); check your credentials"),
+        (403, "denied access (403 Forbidden); check the URL and credentials, or contact its owner"),
+        (408, "is busy (408 Request Timeout); wait a few minutes"),
+        (429, "is busy (429 Too Many Requests); wait a few minutes"),
+        (500, "returned a server error (500 Internal Server Error); wait a few minutes or contact its owner"),
         (502, "fails (502 Bad Gateway)"),
         (503, "is busy (503 Service Unavailable)"),
         (504, "fails (504 Gateway Timeout)"),
-        ("cut", "breaks its answers off (the connection ended too early)"),
-        ("drop", "breaks its answers off (the connection ended too early)"),
-        ("page", "is a web page, not a file of a store; open it in a browser"),
+        ("cut", "sent an incomplete response (the connection closed early)"),
+        ("drop", "sent an incomplete response (the connection closed early)"),
+        ("page", "is a web page, not a store file; check the URL, or open it in a browser"),
     ],
 )
 def test_only_what_is_not_found_is_absent(web: Web, lists: bool, part: str, how: int | str, said: str) -> None:
@@ -157,7 +159,7 @@ def test_a_silent_server_is_left(web: Web, monkeypatch: pytest.MonkeyPatch) -> N
     monkeypatch.setattr(servers, "TIMEOUT", 0.2)
     servers.remote(web.address)[0].clear_instance_cache()
     web.fails = {"format": "silent"}
-    with pytest.raises(Unreachable, match="does not answer"):
+    with pytest.raises(Unreachable, match="timed out"):
         read(web)
     servers.remote(web.address)[0].clear_instance_cache()
 
@@ -192,7 +194,7 @@ def test_nobody_there_is_said_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(servers, "wait", None)
     with socket.socket() as deaf:
         deaf.bind(("127.0.0.1", 0))
-        with pytest.raises(Unreachable, match=r"cannot be reached \(.*\); check address, login and network"):
+        with pytest.raises(Unreachable, match=r"cannot be reached \(.*\); check the URL, credentials and network"):
             features.open(f"http://127.0.0.1:{deaf.getsockname()[1]}/store")
 
 
@@ -214,7 +216,7 @@ def test_a_server_says_when_to_come_back(web: Web, form: str, monkeypatch: pytes
 
 def test_nobody_waits_for_hours(web: Web) -> None:
     web.fails, web.headers = {"format": 503}, {"Retry-After": "7200"}
-    with pytest.raises(Unreachable, match=r"is busy \(503 .*\); wait 2 hours, then say the same again"):
+    with pytest.raises(Unreachable, match=r"is busy \(503 .*\); wait 2 hours, then rerun the command"):
         read(web)
     assert len(web.asked) == 1
 

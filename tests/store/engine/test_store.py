@@ -82,7 +82,7 @@ def test_what_is_not_there_is_not_stored(store: Store) -> None:
 
 @pytest.mark.parametrize("kind, key", [("flow", "abc"), ("../flow", key_of(1)), ("flow", "../" * 21 + "x"), ("", "")])
 def test_names_that_are_no_kind_or_key_never_become_paths(store: Store, kind: str, key: str) -> None:
-    with pytest.raises(StoreError, match="no kind and key"):
+    with pytest.raises(StoreError, match="invalid kind .* or key"):
         store.has(kind, key)
 
 
@@ -207,7 +207,7 @@ def test_a_broken_failed_outcome_is_named_and_stops_nobody(store: Store, caplog:
     path.write_text(path.read_text()[:20])
     assert store.failure("flow", key_of(1)) is None
     assert list(store.failures("flow", [key_of(1), key_of(2)])) == [key_of(2)]
-    assert f"{path} is no failed outcome" in caplog.messages[0]
+    assert f"{path} is not a valid failure record" in caplog.messages[0]
     assert [finding.path for finding in broken_records(store.path)] == [path]
     put(store, key_of(1))
 
@@ -262,7 +262,7 @@ def test_a_root_equals_what_was_written_and_nothing_else(
 
 @pytest.mark.parametrize(
     "videos, flow, message",
-    [({"a": "short"}, {}, "no digest"), (SAME, {key_of("stranger"): key_of(1)}, "no video's")],
+    [({"a": "short"}, {}, "not a digest"), (SAME, {key_of("stranger"): key_of(1)}, "unknown video")],
 )
 def test_a_root_that_makes_no_sense_is_refused(
     store: Store, videos: dict[str, str], flow: dict[str, str], message: str
@@ -278,7 +278,7 @@ def test_a_projects_id_is_that_of_its_folder(tmp_path: Path, monkeypatch: pytest
 
 
 def test_a_root_stays_in_its_folder(store: Store) -> None:
-    with pytest.raises(StoreError, match="no name of a root"):
+    with pytest.raises(StoreError, match="invalid manifest name"):
         store.write_root("../escape", root_of({}, {}))
 
 
@@ -324,10 +324,10 @@ def test_a_broken_root_is_named_and_stops_no_other_project(
     bad = store.path / "roots" / "bad.json"
     bad.write_text(text)
     assert [root.project for root in store.roots()] == ["mine"]
-    with pytest.raises(StoreError, match=r"bad\.json is no root"):
+    with pytest.raises(StoreError, match=r"bad\.json is not a valid manifest"):
         store.root("bad")
     [message] = caplog.messages
-    assert f"{bad} is no root" in message and "\n" not in message
+    assert f"{bad} is not a valid manifest" in message and "\n" not in message
     assert [finding.path for finding in broken_records(store.path)] == [bad]
 
 
@@ -346,8 +346,8 @@ def test_a_root_that_only_a_later_version_reads_is_not_called_damaged(
 ) -> None:
     (store.path / "roots" / "later.json").write_text(changed_root(version=2))
     assert store.roots() == [] and broken_records(store.path) == []
-    assert "later.json has version 2, 1 is known; update vad-features" in caplog.text
-    with pytest.raises(StoreError, match=r"nothing can be deleted .*later\.json has version 2"):
+    assert "later.json has version 2, but only 1 is supported; update vad-features" in caplog.text
+    with pytest.raises(StoreError, match=r"nothing is deleted: .*later\.json has version 2"):
         find_unused(store)
 
 

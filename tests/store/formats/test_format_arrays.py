@@ -26,16 +26,16 @@ def spec(**fields: Any) -> ArraySpec:
         ({"name": "zarr.json"}, "name"),
         ({"dtype": "object"}, "dtype 'object'"),
         ({"dtype": "bool"}, "dtype 'bool'"),
-        ({"row_shape": (2, 0)}, "holds no value"),
+        ({"row_shape": (2, 0)}, "is empty"),
         ({"chunk_rows": 0}, "chunk_rows"),
         ({"dims": ("y", "x")}, "name every axis"),
-        ({"scale_factor": 0.5}, "only integers"),
-        ({"dtype": "int16", "scale_factor": 0.0}, "scale_factor is 0"),
-        ({"dtype": "int16", "fill_value": 0}, "only a scaled array"),
+        ({"scale_factor": 0.5}, "only integer arrays"),
+        ({"dtype": "int16", "scale_factor": 0.0}, "scale_factor must not be 0"),
+        ({"dtype": "int16", "fill_value": 0}, "only scaled arrays"),
         ({"dtype": "int16", "scale_factor": 1.0, "fill_value": 5}, "fill_value must be one of"),
         ({"row_shape": (3,), "columns": ("x", "y")}, "one name per column"),
         ({"codec": "lzma"}, "codec 'lzma'"),
-        ({"dtype": "uint8", "codec": "pcodec"}, "no 8 bit type"),
+        ({"dtype": "uint8", "codec": "pcodec"}, "does not support 8-bit"),
     ],
 )
 def test_an_array_that_cannot_be_is_refused(fields: dict[str, Any], complaint: str) -> None:
@@ -83,7 +83,7 @@ def test_the_fill_value_reads_as_nan() -> None:
 
 
 def test_nan_needs_a_fill_value() -> None:
-    with pytest.raises(StoreError, match="no fill_value"):
+    with pytest.raises(StoreError, match="without a fill_value"):
         as_stored(spec(dtype="int16", scale_factor=STEP), np.array([np.nan]), ValueStatistics())
 
 

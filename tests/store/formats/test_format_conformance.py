@@ -202,7 +202,7 @@ def test_an_array_is_added_once_and_before_its_rows(form: str, flow_spec: ArrayS
     writer.add(flow_spec)
     with pytest.raises(StoreError, match="twice"):
         writer.add(flow_spec)
-    with pytest.raises(StoreError, match="'boxes' was not added; there are: flow"):
+    with pytest.raises(StoreError, match="'boxes' was not added; available: flow"):
         writer.append("boxes", np.zeros((1, 4)))
 
 
@@ -284,7 +284,7 @@ def test_an_unknown_array_is_named_with_those_there_are(sound: Path) -> None:
 def test_a_closed_artifact_is_not_read(sound: Path) -> None:
     with read_artifact(sound) as artifact:
         array = artifact["flow"]
-    with pytest.raises(StoreError, match="was closed"):
+    with pytest.raises(StoreError, match="is closed"):
         array[0]
 
 

@@ -94,12 +94,12 @@ def test_the_seal_of_hdf5_is_checked_at_every_depth(many_blocks: Path) -> None:
 
 @pytest.mark.parametrize("form", ["hdf5"])
 @pytest.mark.parametrize(
-    ("mishap", "said"), [(lambda *_: time.sleep(60), "does not come back"), (lambda *_: os._exit(11), "crashes")]
+    ("mishap", "said"), [(lambda *_: time.sleep(60), "hangs"), (lambda *_: os._exit(11), "crashes")]
 )
 def test_hdf5_may_hang_or_crash_on_a_damaged_file(
     many_blocks: Path, monkeypatch: pytest.MonkeyPatch, mishap: Callable[..., None], said: str
 ) -> None:
-    monkeypatch.setattr("features.store.verify._problems", mishap)
+    monkeypatch.setattr("features.store.verify._inspect", mishap)
     monkeypatch.setattr("features.store.verify._SECONDS", 0.5)
     findings = check(many_blocks)
     assert [finding.where for finding in findings] == ["seal", "file"]
@@ -168,7 +168,7 @@ def test_a_hole_is_found_even_under_a_fitting_seal(sound: Path) -> None:
         array[:5], array[6:] = rows[:5], rows[6:]
     reseal(sound)
     assert [str(finding) for finding in check(sound, "structure")] == [
-        f"{sound}: flow: not in the file: flow: 1 of 12 chunks"
+        f"{sound}: flow: missing from the file: flow: 1 of 12 chunks"
     ]
 
 
@@ -193,7 +193,7 @@ def test_swapped_files_are_found(write: Write, flow_spec: ArraySpec, flow: np.nd
     for path in (first, second):
         findings = check(path, "structure")
         assert len(findings) == 1
-        assert "not what its name says" in findings[0].what
+        assert "does not match its name" in findings[0].what
 
 
 def test_an_artifact_under_a_free_name_is_sound(sound: Path) -> None:

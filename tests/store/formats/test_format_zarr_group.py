@@ -83,7 +83,7 @@ def test_it_goes_to_other_processes_and_ends_with_its_artifact(sound: Path, flow
     with read_artifact(sound) as artifact:
         group = artifact.zarr()
         copy = pickle.loads(pickle.dumps(group))
-    with pytest.raises(StoreError, match="was closed"):
+    with pytest.raises(StoreError, match="is closed"):
         group["flow"][3]
     assert copy == group
     np.testing.assert_allclose(copy["flow"][3], flow[3], atol=1 / 128)

@@ -61,7 +61,7 @@ def test_compressed_and_double_entries_are_refused(tmp_path: Path) -> None:
         writer.add("a", b"1")
         writer.add("a", b"2")
         writer.close()
-    with pytest.raises(Damaged, match="two entries"):
+    with pytest.raises(Damaged, match="duplicate entry"):
         reader(path)
     whole = io.BytesIO()
     with zipfile.ZipFile(whole, "w", zipfile.ZIP_DEFLATED) as archive:
