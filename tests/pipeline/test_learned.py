@@ -41,7 +41,7 @@ def test_what_was_scored_by_a_learned_model_can_lend_it(learned: Lab) -> None:
 
 
 def test_a_data_set_that_nobody_learned(learned: Lab) -> None:
-    with pytest.raises(NotStored, match=r"no data set 'loby' .*did you mean 'lobby'"):
+    with pytest.raises(NotStored, match=r"no dataset 'loby' .*did you mean 'lobby'"):
         learned.plan(learned="loby")
     learned.run("plain", dataset={"name": "folder", "as": "plain"}, features={"flow": "dis"}, models=[])
     with pytest.raises(ConfigError, match="no model has been trained on 'plain' yet; run that dataset with a model"):

@@ -45,7 +45,7 @@ def test_images_whose_orientations_give_two_sizes_are_refused(tmp_path: Path) ->
     data = bytearray((oriented(tmp_path / "other", [3], "jpg") / "0.jpg").read_bytes())
     data[data.index(b"\x01\x12\x00\x03") + 9] = 6
     (folder / "1.png").write_bytes(data)
-    with pytest.raises(SourceError, match=r"1\.png: 48x64 pixels.*EXIF orientation is 6 and not 1"):
+    with pytest.raises(SourceError, match=r"1\.png: 48x64 pixels.*EXIF orientation is 6 instead of 1"):
         make_index(folder)
 
 

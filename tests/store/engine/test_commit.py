@@ -88,7 +88,7 @@ def test_a_link_whose_answer_was_lost_counts_as_made(tmp_path: Path) -> None:
 def test_a_full_disk_says_how_much_was_written_and_what_to_do(tmp_path: Path, number: int, call: str) -> None:
     disk = FailingDisk(PUBLISHED.index(call), OSError(number, os.strerror(number)))
     with (
-        pytest.raises(NoSpace, match=r"after \d+ bytes of final.*make room"),
+        pytest.raises(NoSpace, match=r"after \d+ bytes of final.*free up disk space"),
         new_file(disk, tmp_path / "final") as file,
     ):
         file.write(b"content")

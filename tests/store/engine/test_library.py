@@ -79,7 +79,7 @@ def test_what_is_planned_but_not_computed_says_so(store: Store) -> None:
 @pytest.mark.parametrize("key", [key_of(2), key_of("later")])
 def test_what_two_projects_call_alike_is_refused_until_one_is_chosen(store: Store, key: str) -> None:
     store.write_root("newer", root("newer", 9.0, first=key, second=key_of(2)))
-    with pytest.raises(StoreError, match=r"each project of: /home/newer, /home/mine; choose one with --project"):
+    with pytest.raises(StoreError, match=r"between the projects /home/newer, /home/mine; choose one with --project"):
         Library(store.path).read("ped2", "Test/Test001", "flow")
     assert Library(store.path).key("ped2", "Test/Test002", "flow") == key_of(2)
     assert Library(store.path, project="newer").key("ped2", "Test/Test001", "flow") == key
@@ -109,7 +109,7 @@ def test_an_ambiguous_beginning_of_a_key_is_refused(store: Store) -> None:
     first = key_of(1)
     twin = first[:10] + "0" * 54
     put(store, twin)
-    with pytest.raises(StoreError, match="begins 2 keys"):
+    with pytest.raises(StoreError, match="matches 2 keys"):
         Library(store.path).locate(first[:10])
 
 

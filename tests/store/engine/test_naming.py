@@ -81,7 +81,7 @@ def test_variants_are_listed_and_read_by_their_recipe(project: Path, store: Stor
     found = {variant.configs: variant.recipe["parameters"]["iterations"] for variant in library.variants(*VIDEO)}
     assert found == {("a.yaml",): 12, ("b.yaml",): 20}
     if recipe == "smooth":
-        with pytest.raises(NotStored, match="2 variants of lobby/test/1/flow are by 'smooth'; there are: "):
+        with pytest.raises(NotStored, match="2 variants of lobby/test/1/flow match 'smooth'; available: "):
             library.read(*VIDEO, recipe=recipe)
     else:
         with library.read(*VIDEO, recipe=recipe) as flow:
@@ -106,7 +106,7 @@ def test_a_project_sees_its_own_names_until_it_asks_for_others(
         assert features.open(store.path, project=theirs).key(*VIDEO) == key_of(2)
     with pytest.raises(NotStored, match=r"no dataset 'yard'.*to include other projects, pass .*project='all'"):
         features.open(store.path).read("yard", "test/1", "flow")
-    with pytest.raises(StoreError, match=f"each project of: {project}, {theirs}; choose one with --project"):
+    with pytest.raises(StoreError, match=f"between the projects {project}, {theirs}; choose one with --project"):
         features.open(store.path, project="all").read(*VIDEO)
 
 
@@ -157,5 +157,5 @@ def test_a_remote_store_follows_the_same_rule(project: Path, store: Store, tmp_p
             fsspec.filesystem("memory").pipe(f"{address}/{path.relative_to(store.path)}", path.read_bytes())
     assert Library(address).key(*VIDEO) == key_of(1)
     assert Library(address, project=theirs).key(*VIDEO) == key_of(2)
-    with pytest.raises(StoreError, match="each project of"):
+    with pytest.raises(StoreError, match="between the projects"):
         Library(address, project="all").key(*VIDEO)

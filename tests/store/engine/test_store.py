@@ -137,7 +137,7 @@ def test_there_is_no_store_where_nobody_made_one(tmp_path: Path) -> None:
 
 def test_a_folder_with_other_things_does_not_become_a_store(tmp_path: Path) -> None:
     (tmp_path / "thesis.tex").write_text("mine")
-    with pytest.raises(StoreError, match="holds other things"):
+    with pytest.raises(StoreError, match="contains other files"):
         Store(tmp_path, create=True)
 
 
@@ -169,7 +169,7 @@ def test_a_store_of_another_layout_is_refused(tmp_path: Path) -> None:
 
 
 def test_an_unknown_format_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(StoreError, match="there are: zarr, hdf5"):
+    with pytest.raises(StoreError, match="available: zarr, hdf5"):
         Store(tmp_path, "npy", create=True)
 
 

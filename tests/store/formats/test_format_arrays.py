@@ -91,7 +91,7 @@ def test_nan_needs_a_fill_value() -> None:
     ("dtype", "rows", "complaint"),
     [
         ("float32", np.zeros((2, 3)), "shape"),
-        ("uint8", np.array([0.5]), "float64 given"),
+        ("uint8", np.array([0.5]), "got float64"),
         ("uint8", np.array([300]), "do not fit"),
         ("uint8", np.array([-1]), "do not fit"),
         ("int32", np.array([2**40]), "do not fit"),

@@ -254,7 +254,7 @@ def test_a_ragged_table_reads_frame_by_frame(write: Write) -> None:
         assert table.frame(-2).tolist() == [[3, 3, 3]]
         with pytest.raises(IndexError):
             table.frame(5)
-        with pytest.raises(KeyError, match="there are: x, y, score"):
+        with pytest.raises(KeyError, match="available: x, y, score"):
             table.column("z")
 
 
@@ -272,12 +272,12 @@ def test_a_table_without_any_row_keeps_its_frames(write: Write) -> None:
 
 def test_rows_of_another_width_are_no_table_rows(form: str) -> None:
     table = TableWriter(open_writer(io.BytesIO(), form, KEY, "boxes", {}), "boxes", ("x", "y"))
-    with pytest.raises(StoreError, match=r"\(k, 2\) expected"):
+    with pytest.raises(StoreError, match=r"expected rows of shape \(k, 2\)"):
         table.frame(np.zeros((1, 3)))
 
 
 def test_an_unknown_array_is_named_with_those_there_are(sound: Path) -> None:
-    with read_artifact(sound) as artifact, pytest.raises(KeyError, match="there are: flow, seconds"):
+    with read_artifact(sound) as artifact, pytest.raises(KeyError, match="available: flow, seconds"):
         artifact["masks"]
 
 
@@ -295,10 +295,10 @@ def test_a_file_that_is_not_there_is_a_missing_file(tmp_path: Path, form: str) -
 
 def test_other_files_are_no_artifacts(tmp_path: Path, form: str) -> None:
     path = tmp_path / f"text{SUFFIXES[form]}"
-    path.write_text("no artifact" * 100)
+    path.write_text("not an artifact" * 100)
     with pytest.raises(Damaged, match=path.name):
         read_artifact(path)
-    with pytest.raises(StoreError, match="no artifact"):
+    with pytest.raises(StoreError, match="not an artifact"):
         read_artifact(tmp_path / "notes.txt")
 
 
@@ -321,5 +321,5 @@ def test_a_later_format_is_refused_by_its_number(
     monkeypatch.setattr("features.store.artifact.FORMAT_VERSION", 2)
     path = write([(flow_spec, flow)])
     monkeypatch.undo()
-    with pytest.raises(StoreError, match="format version 2, 1 is known"):
+    with pytest.raises(StoreError, match="format version 2, but only 1 is supported"):
         read_artifact(path)

@@ -68,5 +68,5 @@ def test_compressed_and_double_entries_are_refused(tmp_path: Path) -> None:
         archive.writestr("a", "b" * 100)
         archive.comment = b"sha256:" + b"0" * 64
     path.write_bytes(whole.getvalue())
-    with pytest.raises(Damaged, match="stored"):
+    with pytest.raises(Damaged, match="invalid or compressed"):
         reader(path)
