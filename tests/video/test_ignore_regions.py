@@ -67,7 +67,7 @@ def test_a_mask_that_can_be_read_in_two_ways_is_refused(
         ("0 0 10 10 20 20", "expected 'x,y"),
         ("1,2,3 4,5 6,7", "expected 'x,y"),
         ("nowhere.png", "no such file"),
-        ("text.png", "no picture"),
+        ("text.png", "not a valid image"),
         ("0,0 101,0 50,20", "extends beyond the frame, which is 100 x 40"),
         ("-1,0 10,0 5,20", "extends beyond the frame"),
         ("0,0 110%,0 50,20", "extends beyond the frame"),
@@ -77,7 +77,7 @@ def test_a_mask_that_can_be_read_in_two_ways_is_refused(
 )
 def test_mistakes_are_one_line(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, text: str, said: str) -> None:
     monkeypatch.chdir(tmp_path)
-    Path("text.png").write_text("no picture")
+    Path("text.png").write_text("not a valid image")
     paint(Path("square.png"), BLACK, WHITE, (40, 40))
     with pytest.raises(ConfigError, match=said):
         ignored_pixels([region(text)], 40, 100)
