@@ -82,7 +82,7 @@ def test_what_is_not_there_is_not_stored(store: Store) -> None:
 
 @pytest.mark.parametrize("kind, key", [("flow", "abc"), ("../flow", key_of(1)), ("flow", "../" * 21 + "x"), ("", "")])
 def test_names_that_are_no_kind_or_key_never_become_paths(store: Store, kind: str, key: str) -> None:
-    with pytest.raises(StoreError, match="invalid kind .* or key"):
+    with pytest.raises(StoreError, match=r"invalid kind .* or key"):
         store.has(kind, key)
 
 
