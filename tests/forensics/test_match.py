@@ -242,7 +242,7 @@ def test_the_text_begins_with_the_ranking(publish: Publish, videos: Path, weight
         (["nowhere"], "nowhere does not exist; pass a folder or file of precomputed clip features"),
         (["{published}", "--weights", "x.pt"], "also pass --videos DIR"),
         (["{published}", "--videos", "{empty}"], "has no clip features for any video in"),
-        (["{published}", "--frames", "{published}/a_i3d.npy"], "is no list of frames"),
+        (["{published}", "--frames", "{published}/a_i3d.npy"], "is not a valid list of frames"),
     ],
 )
 def test_mistakes_are_one_line(words: list[str], message: str, publish: Publish, features: Run, tmp_path: Path) -> None:
