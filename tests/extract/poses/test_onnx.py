@@ -126,7 +126,7 @@ def test_channels_come_in_the_networks_order_less_mean_over_std(tmp_path):
     simcc_net(tmp_path / "net.onnx")
     crop = np.zeros((1, 64, 48, 3), np.uint8)
     crop[:] = (30, 60, 90)
-    given = estimator(tmp_path, colour="bgr", mean=(90, 50, 30), std=(1, 5, 1)).network._given(crop)
+    given = estimator(tmp_path, colour="bgr", mean=(90, 50, 30), std=(1, 5, 1)).network._preprocess(crop)
     assert given.dtype == np.float32
     assert given[0, :, 0, 0].tolist() == [0, 2, 0]
 

@@ -89,14 +89,14 @@ def test_colours_go_in_as_blue_green_red(tmp_path):
     rtmo_net(tmp_path / "net.onnx")
     frame = np.zeros((1, 64, 64, 3), np.uint8)
     frame[..., 0] = 200
-    given = backend(tmp_path).network._given(frame)
+    given = backend(tmp_path).network._preprocess(frame)
     assert given[0, :, 5, 5].tolist() == [0, 0, 200]
 
 
 @pytest.mark.parametrize(
     ("outputs", "message"),
     [
-        ({"boxes": np.zeros((1, 3, 5))}, r"gives \[\(3, 5\)\] per frame, expected boxes \(n, 5\) and joints"),
+        ({"boxes": np.zeros((1, 3, 5))}, r"outputs \[\(3, 5\)\] per frame, expected boxes \(n, 5\) and joints"),
         ({"boxes": np.zeros((1, 3, 5)), "joints": np.zeros((1, 3, 18, 3))}, r"\(3, 18, 3\)\] per frame, expected"),
         ({"boxes": np.zeros((1, 2, 5)), "joints": np.zeros((1, 3, 17, 3))}, "expected boxes"),
         ({"boxes": np.full((1, 3, 5), np.inf), "joints": np.zeros((1, 3, 17, 3))}, "not finite"),

@@ -75,11 +75,11 @@ def test_the_network_does_not_look_again_at_a_parked_car(context: Context) -> No
     street = rng.integers(0, 250, (80, 120, 3), np.uint8)
     noisy, moved = street + rng.integers(0, 3, street.shape, np.uint8), np.roll(street, 9, axis=1)
     cuts = np.array([[10, 10, 50, 50], [60, 20, 100, 60]], np.float32)
-    first = things._described(street, cuts, [])
-    again = things._described(noisy, cuts + 1, first)
+    first = things._embed(street, cuts, [])
+    again = things._embed(noisy, cuts + 1, first)
     assert (
         looked == [2]
         and [seen.vector is before.vector for seen, before in zip(again, first, strict=True)] == [True] * 2
     )
-    things._described(moved, cuts, again)
+    things._embed(moved, cuts, again)
     assert looked == [2, 2]
