@@ -2,7 +2,7 @@
 #
 #   snakemake --cores N      compute features, train, score, evaluate and write the report
 #   snakemake -n             dry run: list the jobs that would run
-#   snakemake --rulegraph    print the graph of rules (--dag for the graph of jobs); see docs/snakemake.md
+#   snakemake --rulegraph    print the graph of rules (--dag for the graph of jobs); see docs/guides/snakemake.md
 #
 # The feature store decides what to compute; Snakemake decides when and where. The plan is built once, here, and saved,
 # and jobs read nothing else. Rules refer to batches of videos by ID. The work itself is in the `features` package.
@@ -17,16 +17,16 @@ sys.path[:] = [
     if not os.path.isfile(os.path.join(folder, "features.py"))
 ]
 
-from features.pipeline.workflow import default_file, workflow_of
+from features.pipeline.workflow import default_config_file, load_workflow
 
 # Load the default config only if no other is given, on the command line or by a workflow that uses this one as a
 # module. Otherwise Snakemake would merge the default's features into it.
 if not (workflow.config_settings.configfiles or workflow.modifier.skip_configfile):
 
-    configfile: default_file()
+    configfile: default_config_file()
 
 
-PIPELINE = workflow_of(
+PIPELINE = load_workflow(
     config,
     main=workflow.is_main_process,
     files=workflow.config_settings.configfiles or ["config.yaml"],

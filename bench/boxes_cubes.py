@@ -22,7 +22,7 @@ import numpy as np
 from bench.machine import save
 from features.extract.boxes.backend import blocks_with_neighbours
 from features.extract.boxes.motion import GradientRecipe, frame_gradients, gradient_boxes
-from features.extract.cubes.cut import cut, window, windows
+from features.extract.cubes.crop import crop_cubes, sliding_windows, window_indices
 
 RECIPE = GradientRecipe(threshold=18, blur=3, min_area=100)
 CONTEXT, SIZE = 2, 32
@@ -104,7 +104,9 @@ def measure_boxes(frames: np.ndarray, found: list[np.ndarray], files: list[str],
         ]
 
     def one_by_one(image: Callable[[int], np.ndarray]) -> list[np.ndarray]:
-        return [one_frame_boxes([image(n) for n in window(i, len(frames), 1, "hard")]) for i in range(len(frames))]
+        return [
+            one_frame_boxes([image(n) for n in window_indices(i, len(frames), 1, "hard")]) for i in range(len(frames))
+        ]
 
     return compared(
         "boxes",
@@ -132,12 +134,12 @@ def one_frame_boxes(images: list[np.ndarray]) -> np.ndarray:
 
 def measure_cubes(frames: np.ndarray, boxes: list[np.ndarray], files: list[str], repeat: int) -> list[dict[str, Any]]:
     def ours() -> list[np.ndarray]:
-        held = windows(frames, len(frames), CONTEXT, "hard")
-        return [cut(images, rows, SIZE) for images, rows in zip(held, boxes, strict=True)]
+        held = sliding_windows(frames, len(frames), CONTEXT, "hard")
+        return [crop_cubes(images, rows, SIZE) for images, rows in zip(held, boxes, strict=True)]
 
     def one_by_one(image: Callable[[int], np.ndarray]) -> list[np.ndarray]:
         return [
-            one_frame_cubes([image(n) for n in window(i, len(frames), CONTEXT, "hard")], rows)
+            one_frame_cubes([image(n) for n in window_indices(i, len(frames), CONTEXT, "hard")], rows)
             for i, rows in enumerate(boxes)
         ]
 

@@ -19,10 +19,11 @@ import numpy as np
 
 from bench.machine import save, shared
 from bench.unusual import run
-from features.config.defaults import write_config
-from features.evaluate.metrics import Frames, auc, average_precision, pooled
-from features.models.base import Truth
-from features.models.cells import HIGHEST, CellsModelRecipe, abnormal_cells, boosted, probabilities, stretches
+from features.config.writer import write_config
+from features.evaluate.metrics import LabelledFrames, auc, average_precision, pool_frames
+from features.models.base import FrameTruth
+from features.models.cell_regions import label_cells
+from features.models.cells import TOP_K_CELLS, CellsModelRecipe, fit_trees, iter_chunks, predict_cells
 from features.store.library import Library
 
 FOLDS = 4
@@ -87,8 +88,8 @@ def read(folder: Path, cores: int) -> dict[str, Clip]:
             masks = (
                 np.unpackbits(packed[name], axis=-1, count=WIDTH) if name in packed else np.zeros((len(cells), 1, 1))
             )
-            truth = Truth(masks.any(axis=(1, 2)).astype(np.int8), partial(iter, masks.astype(bool)))
-            abnormal = abnormal_cells(truth, (cells.shape[1], cells.shape[2]), CellsModelRecipe().share)
+            truth = FrameTruth(masks.any(axis=(1, 2)).astype(np.int8), partial(iter, masks.astype(bool)))
+            abnormal = label_cells(truth, (cells.shape[1], cells.shape[2]), CellsModelRecipe().share)
             found[name] = Clip(cells, abnormal, truth.labels)
     return found
 
@@ -100,28 +101,28 @@ def figures(
     calm = [] if recipe.by_place else [name for name in clips if name.startswith("Train")]
     seen, known = [], []
     for clip in (clips[name] for name in (*teachers, *calm)):
-        for start, there, rows in stretches(clip.cells, recipe.by_place):
+        for start, there, rows in iter_chunks(clip.cells, recipe.by_place):
             seen.append(rows)
             known.append(clip.abnormal[start : start + len(there)][there])
-    trees = boosted(np.concatenate(seen), np.concatenate(known), recipe)
+    trees = fit_trees(np.concatenate(seen), np.concatenate(known), recipe)
     frames, cells = {}, {}
     for name in judged:
-        scores = probabilities(clips[name].cells, *trees, by_place=recipe.by_place)
-        highest = np.sort(scores.reshape(len(scores), -1), axis=1)[:, -HIGHEST:].mean(axis=1)
-        frames[name] = Frames(clips[name].labels, highest)
-        cells[name] = Frames(clips[name].abnormal.ravel().astype(np.int8), scores.ravel())
-    abnormal = pooled({name: only(each, 1) for name, each in frames.items()})
+        scores = predict_cells(clips[name].cells, *trees, by_place=recipe.by_place)
+        highest = np.sort(scores.reshape(len(scores), -1), axis=1)[:, -TOP_K_CELLS:].mean(axis=1)
+        frames[name] = LabelledFrames(clips[name].labels, highest)
+        cells[name] = LabelledFrames(clips[name].abnormal.ravel().astype(np.int8), scores.ravel())
+    abnormal = pool_frames({name: only(each, 1) for name, each in frames.items()})
     alone = [normal for each in frames.values() if len((normal := only(each, 0)).labels) >= STRETCH]
     return {
-        "auc": 100 * (auc(pooled(frames)).value or 0),
-        "lowest": 100 * min(auc(pooled({"abnormal": abnormal, "normal": each})).value or 0 for each in alone),
-        "cell_ap": 100 * (average_precision(pooled(cells)).value or 0),
+        "auc": 100 * (auc(pool_frames(frames)).value or 0),
+        "lowest": 100 * min(auc(pool_frames({"abnormal": abnormal, "normal": each})).value or 0 for each in alone),
+        "cell_ap": 100 * (average_precision(pool_frames(cells)).value or 0),
     }
 
 
-def only(frames: Frames, label: int) -> Frames:
+def only(frames: LabelledFrames, label: int) -> LabelledFrames:
     """The frames with this label."""
-    return Frames(frames.labels[frames.labels == label], frames.scores[frames.labels == label])
+    return LabelledFrames(frames.labels[frames.labels == label], frames.scores[frames.labels == label])
 
 
 if __name__ == "__main__":

@@ -18,20 +18,20 @@ import torch
 from torch import Tensor, nn
 
 from bench.machine import as_a_job, save
-from features.extract.clips.inception import Inception
+from features.extract.clips.inception import InceptionI3d
 from features.extract.clips.network import NetworkBackend, NetworkRecipe
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.clips.resnet3d import ResNet3d
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
-from features.extract.runtime.devices import BATCH
-from features.extract.runtime.networks import drawn
+from features.extract.runtime.devices import BATCH_SIZES
+from features.extract.runtime.networks import init_random
 from features.recipe import Context
 
 SEED = 0
 # The config entry whose vector is the mean of the last maps for any size, and the network of that recipe as published.
 CHOICES: dict[str, tuple[dict[str, str], Callable[[], nn.Module]]] = {
-    "i3d": ({"preset": "urdmu", "variant": "slash", "pooling": "mean"}, lambda: Inception(3, "slash")),
+    "i3d": ({"preset": "urdmu", "variant": "slash", "pooling": "mean"}, lambda: InceptionI3d(3, "slash")),
     "resnet50-i3d": ({"preset": "rtfm"}, ResNet3d),
 }
 Embed = Callable[[np.ndarray], np.ndarray]
@@ -100,8 +100,8 @@ def main() -> None:
     context = Context("bench", (), {"frames": FramesRecipe()})
     recipe = ClipsRecipe.resolve({**choice, "weights": "random", "seed": SEED}, context)
     assert isinstance(recipe.source, NetworkRecipe)
-    backend = recipe.source.load(Machine("cpu", BATCH["cpu"]))
-    ways = as_published(drawn(make, SEED)), as_pipeline(backend)
+    backend = recipe.source.load(Machine("cpu", BATCH_SIZES["cpu"]))
+    ways = as_published(init_random(make, SEED)), as_pipeline(backend)
     clips = noise(wished.clips, wished.frames, wished.side)
     result: dict[str, Any] = {
         "network": wished.network,

@@ -23,7 +23,7 @@ from features.extract.flow.backend import PairBackend
 from features.extract.flow.dis import DisRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.runtime.devices import inference
-from features.pipeline.steps.extract import Workers
+from features.pipeline.steps.worker_pool import WorkerPool
 from features.recipe import Context
 from features.store.store import Store
 from features.video.reading import make_index
@@ -69,7 +69,7 @@ def measured(path: Path, threads: int, at_once: int, seconds: float) -> dict[str
             return True
 
         start = time.perf_counter()
-        Workers(at_once).each(compute, range(VIDEOS))
+        WorkerPool(at_once).each(compute, range(VIDEOS))
         whole = time.perf_counter() - start
     pairs = VIDEOS * (video.frames - 1)
     return {

@@ -19,7 +19,7 @@ import numpy as np
 
 from bench.machine import save, shared
 from features.extract.feature import Machine
-from features.extract.flow.backend import flow_array, working
+from features.extract.flow.backend import flow_array_spec, flow_geometry
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.recipe import Context
@@ -71,7 +71,7 @@ def flow_of(choice: dict[str, Any], frames: np.ndarray) -> np.ndarray:
     recipe = FlowRecipe.resolve(choice, Context("bench", (shared("weights"),), {"frames": FramesRecipe()}))
     method = find("flow", recipe.backend)(recipe, Machine())
     height, width = frames.shape[1:3]
-    size = working(height, width, recipe.seen(height, width), method.min_side, method.multiple)
+    size = flow_geometry(height, width, recipe.seen(height, width), method.min_side, method.multiple)
     seen = size.frames(frames)
     pairs = [size.vectors(method.pairs(one[None], other[None]))[0] for one, other in pairwise(seen)]
     return np.stack(pairs).astype(np.float32)
@@ -111,7 +111,7 @@ def measure(flow: np.ndarray, folder: Path) -> list[dict[str, Any]]:
 
 def write(path: Path, form: str, codec: str, flow: np.ndarray) -> None:
     """Flow as the store keeps it, frame by frame."""
-    spec = replace(flow_array(*flow.shape[2:], 64), codec=codec)
+    spec = replace(flow_array_spec(*flow.shape[2:], 64), codec=codec)
     with path.open("w+b") as file:
         writer = open_writer(file, form, "0" * 64, "flow", {})
         writer.add(spec)

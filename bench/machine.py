@@ -8,7 +8,7 @@ from importlib.metadata import PackageNotFoundError, version
 from pathlib import Path
 from typing import Any
 
-from features.pipeline.workflow import LARGE_PAGES
+from features.pipeline.workflow import HUGE_PAGES_ENV
 from features.utils.system import usable_cores
 
 RESULTS = Path(__file__).resolve().parent / "results"
@@ -41,7 +41,7 @@ def describe() -> dict[str, Any]:
 
 def as_a_job() -> None:
     """Start this program again as the pipeline starts its jobs, in large pages, unless it was."""
-    name, value = LARGE_PAGES
+    name, value = HUGE_PAGES_ENV
     if name not in os.environ:
         os.execve(sys.executable, [sys.executable, *sys.orig_argv[1:]], {**os.environ, name: value})
 

@@ -13,8 +13,8 @@ import numpy as np
 from sklearn.tree import DecisionTreeClassifier
 
 from bench.machine import save, shared
-from features.evaluate.metrics import Frames, auc, average_precision, best_f1, f1_elsewhere, pooled
-from features.models.cells import CellsModelRecipe, boosted, examples, probabilities
+from features.evaluate.metrics import LabelledFrames, auc, average_precision, best_f1, cross_validated_f1, pool_frames
+from features.models.cells import CellsModelRecipe, cell_features, fit_trees, predict_cells
 
 PIXELS, SIDE = 100, 10
 GRID = 16, 24
@@ -35,11 +35,11 @@ def clips() -> dict[str, tuple[np.ndarray, tuple[np.ndarray, ...], np.ndarray]]:
     return found
 
 
-def measured(scored: Mapping[str, Frames]) -> dict[str, float | None]:
+def measured(scored: Mapping[str, LabelledFrames]) -> dict[str, float | None]:
     """The figures of all blocks together."""
-    whole = pooled(scored)
+    whole = pool_frames(scored)
     figures = {
-        "f1_elsewhere": f1_elsewhere(scored),
+        "f1_elsewhere": cross_validated_f1(scored),
         "f1_best": best_f1(whole),
         "ap": average_precision(whole),
         "auc": auc(whole),
@@ -50,16 +50,16 @@ def measured(scored: Mapping[str, Frames]) -> dict[str, float | None]:
 def boosted_trees() -> dict[str, float | None]:
     """The model as it is by default."""
     known, recipe = clips(), CellsModelRecipe()
-    seen = {clip: examples(cells)[places] for clip, (cells, places, _) in known.items()}
+    seen = {clip: cell_features(cells)[places] for clip, (cells, places, _) in known.items()}
     scored = {}
     for clip, (cells, places, labels) in known.items():
         others = [other for other in known if other != clip]
-        trees = boosted(
+        trees = fit_trees(
             np.concatenate([seen[other] for other in others]),
             np.concatenate([known[other][2] for other in others]),
             recipe,
         )
-        scored[clip] = Frames(labels.astype(np.int8), probabilities(cells, *trees)[places])
+        scored[clip] = LabelledFrames(labels.astype(np.int8), predict_cells(cells, *trees)[places])
     return measured(scored)
 
 

@@ -18,12 +18,12 @@ from pathlib import Path
 from typing import Any
 
 from bench.machine import save
-from features.pipeline.plan import load
+from features.pipeline.plan import load_plan
 from features.report import charts
 from features.store.digest import digest
 from features.store.store import Store
 from features.video.scan import ScanCache
-from features.video.source import signature_of
+from features.video.signature import signature_of
 
 PROJECT = Path(__file__).resolve().parent.parent
 SIZES = (100, 1000, 10_000, 100_000)
@@ -67,7 +67,7 @@ def main(sizes: list[int]) -> None:
 
 def plot(rows: list[dict[str, Any]]) -> None:
     """Processor seconds over videos, for the docs."""
-    with charts.drawing(640, 320) as figure:
+    with charts.styled_figure(640, 320) as figure:
         axes = figure.add_axes((0.1, 0.16, 0.86, 0.78))
         videos = [row["videos"] for row in rows]
         for name, what in (("dry_run", "dry run"), ("sub_job", "start of a sub-job"), ("snakemake", "Snakemake alone")):
@@ -108,7 +108,7 @@ def sub_job(lab: Path) -> dict[str, float]:
     """Seconds and megabytes of what a cluster job starts, up to its script: one batch of flow, as a dry run."""
     subprocess.run([sys.executable, "-c", SAVE_PLAN], cwd=lab, check=True)  # a dry run saves none
     folder = max((lab / "work" / "plans").iterdir())
-    plan = load(folder)
+    plan = load_plan(folder)
     batch = plan.batches["flow"][0].id
     words = ["--target-jobs", f"flow_batch:batch={batch}", "--allowed-rules", "flow_batch", "--mode", "subprocess"]
     start = [sys.executable, "-m", "snakemake", "-n", "-q", "all", "-s", str(PROJECT / "Snakefile"), "--nolock"]

@@ -25,7 +25,9 @@ from bench.machine import save, shared
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
-from features.extract.poses.onnx import CROPS_PER_FRAME, OnnxRecipe, TopDown, cut, put_back, regions, shifted
+from features.extract.poses.decode import decode_msra
+from features.extract.poses.onnx import OnnxPoseRecipe, OnnxTopDown
+from features.extract.poses.top_down import CROPS_PER_FRAME, crop_regions, crop_to_frame, warp_crop
 from features.extract.pretrained.weights import find_weights
 
 WEIGHTS = "ultralight_simplepose_256x192.onnx"
@@ -101,18 +103,18 @@ def with_free_batch(path: Path, into: Path) -> Path:
     return into
 
 
-def estimator(path: Path, batch: int) -> TopDown:
+def estimator(path: Path, batch: int) -> OnnxTopDown:
     boxes = BoxesRecipe(frames=FramesRecipe(), detector=None, motion=None, keep=None)
-    recipe = OnnxRecipe(weights=find_weights(path.name, [path.parent]), boxes=boxes)
+    recipe = OnnxPoseRecipe(weights=find_weights(path.name, [path.parent]), boxes=boxes)
     return recipe.load(Machine(batch=max(1, batch // CROPS_PER_FRAME)))
 
 
 def measure(
-    frames: np.ndarray, boxes: list[np.ndarray], free: TopDown, shipped: TopDown, repeat: int
+    frames: np.ndarray, boxes: list[np.ndarray], free: OnnxTopDown, shipped: OnnxTopDown, repeat: int
 ) -> list[dict[str, Any]]:
     """One row per way and per part."""
 
-    def blocks(network: TopDown) -> list[np.ndarray]:
+    def blocks(network: OnnxTopDown) -> list[np.ndarray]:
         starts = range(0, len(frames), BLOCK)
         return [joints for at in starts for joints in network.persons(frames[at : at + BLOCK], boxes[at : at + BLOCK])]
 
@@ -143,12 +145,12 @@ def measure(
     ]
 
 
-def one_by_one(network: TopDown, frame: np.ndarray, boxes: np.ndarray) -> np.ndarray:
+def one_by_one(network: OnnxTopDown, frame: np.ndarray, boxes: np.ndarray) -> np.ndarray:
     found = []
     for box in boxes:
-        region = regions(box[None], network.width / network.height, network.recipe.padding)
-        crop = cut(frame, region[0], network.height, network.width)
-        found.append(put_back(network.joints(crop[None]), region, network.height, network.width)[0])
+        region = crop_regions(box[None], network.width / network.height, network.recipe.padding)
+        crop = warp_crop(frame, region[0], network.height, network.width)
+        found.append(crop_to_frame(network.joints(crop[None]), region, network.height, network.width)[0])
     return np.array(found)
 
 
@@ -158,18 +160,20 @@ def check(expected: list[np.ndarray], found: list[np.ndarray], how: str) -> None
     assert (np.abs(one - other).max(axis=2) > 1e-3).mean() < 1e-3, how
 
 
-def parts(frames: np.ndarray, boxes: list[np.ndarray], network: TopDown) -> dict[str, Callable[[], Any]]:
+def parts(frames: np.ndarray, boxes: list[np.ndarray], network: OnnxTopDown) -> dict[str, Callable[[], Any]]:
     """The steps of `batched` on their own, for all persons."""
     height, width = network.height, network.width
     owners = np.repeat(np.arange(len(frames)), [len(rows) for rows in boxes])
-    places = regions(np.concatenate(boxes), width / height, network.recipe.padding)
-    crops = [cut(frames[owner], place, height, width) for owner, place in zip(owners, places, strict=True)]
+    places = crop_regions(np.concatenate(boxes), width / height, network.recipe.padding)
+    crops = [warp_crop(frames[owner], place, height, width) for owner, place in zip(owners, places, strict=True)]
     batches = [np.stack(crops[at : at + network.batch]) for at in range(0, len(crops), network.batch)]
     maps = [network.network.run(batch)[0] for batch in batches]
     return {
-        "cutting": lambda: [cut(frames[o], place, height, width) for o, place in zip(owners, places, strict=True)],
+        "cutting": lambda: [
+            warp_crop(frames[o], place, height, width) for o, place in zip(owners, places, strict=True)
+        ],
         "network": lambda: [network.network.run(batch) for batch in batches],
-        "reading": lambda: [shifted(batch, STRIDE) for batch in maps],
+        "reading": lambda: [decode_msra(batch, STRIDE) for batch in maps],
     }
 
 

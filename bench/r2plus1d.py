@@ -20,7 +20,7 @@ from bench.commands import PROJECT, encoded, processor_seconds, snakemake, video
 from bench.machine import save, shared
 from features.extract.clips.r2plus1d import R2Plus1dRecipe
 from features.extract.clips.r2plus1d_network import R2Plus1d
-from features.extract.runtime.networks import drawn
+from features.extract.runtime.networks import init_random
 
 CONFIG = "dataset: folder\nroot: videos\nweights: {}\nfeatures: {{clips: r2plus1d}}\nmodels: []\n"
 PUBLISHED = """
@@ -29,9 +29,9 @@ import av
 import numpy as np
 import torch
 from torch.nn import functional
-from features.extract.runtime.torchvision_shim import torchvision
+from features.extract.runtime.torchvision_shim import import_torchvision
 torch.set_num_threads(1)
-network = torchvision("torchvision.models.video").r2plus1d_18().eval()
+network = import_torchvision("torchvision.models.video").r2plus1d_18().eval()
 network.load_state_dict(torch.load(sys.argv[1]))
 network.fc = torch.nn.Identity()
 mean = torch.tensor([0.43216, 0.394666, 0.37645])[:, None, None, None]
@@ -61,7 +61,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as folder:
         base = Path(folder)
         weights = base / R2Plus1dRecipe.published["weights"]
-        torch.save(drawn(R2Plus1d, 0).state_dict(), weights)
+        torch.save(init_random(R2Plus1d, 0).state_dict(), weights)
         for videos, frames in CASES:
             paths = [
                 encoded(base / f"{frames}_{number}.mp4", street, frames, 856, 480, frames * number)

@@ -21,8 +21,7 @@ import torch
 
 from bench.machine import as_a_job, save
 from features.extract.feature import Machine
-from features.extract.flow.raft_network import Raft as Network
-from features.extract.flow.raft_network import RaftBackend
+from features.extract.flow.raft_network import Raft, RaftBackend
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.recipe import Context
@@ -91,10 +90,10 @@ def backend_and_model(name: str, weights: Path | None, folder: Path) -> tuple[Ra
     if weights is None:
         torch.manual_seed(0)
         weights = folder / f"raft-{name}-random.pth"
-        torch.save(Network(name).model.state_dict(), weights)
+        torch.save(Raft(name).model.state_dict(), weights)
     context = Context("bench", (weights.parent,), {"frames": FramesRecipe()})
     recipe = FlowRecipe.resolve({"backend": "raft", "model": name, "weights": weights.name}, context)
-    published = Network(name, recipe.weights)
+    published = Raft(name, recipe.weights)
     return recipe.load(Machine(batch=BATCH)), published.model.to(memory_format=torch.contiguous_format)
 
 

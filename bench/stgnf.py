@@ -17,7 +17,7 @@ import torch
 from torch import Tensor, nn
 
 from bench.machine import save
-from features.models.stgnf.network import EPSILON, JOINTS, NormalisingFlow, Step, bits
+from features.models.stgnf.network import EPSILON, JOINTS, FlowStep, NormalisingFlow, bits_per_dim
 from features.models.stgnf.train import FlatAdamax
 
 WINDOWS, BATCH, CENTRE = 2048, 256, 3.0
@@ -89,7 +89,7 @@ def ours(start: dict[str, Tensor], seg_len: int, windows: Tensor) -> TrainStep:
     optimiser = FlatAdamax(network)
 
     def step(number: int) -> float:
-        loss = bits(network(batch(windows, number)), CENTRE).mean()
+        loss = bits_per_dim(network(batch(windows, number)), CENTRE).mean()
         optimiser.step(loss, 5e-4)
         return loss.item()
 
@@ -102,7 +102,7 @@ def graph_matrix(start: dict[str, Tensor], seg_len: int, windows: Tensor) -> Tra
     optimiser = torch.optim.Adamax(network.parameters(), lr=5e-4)
 
     def step(number: int) -> float:
-        loss = bits(network(batch(windows, number)), CENTRE).mean()
+        loss = bits_per_dim(network(batch(windows, number)), CENTRE).mean()
         optimiser.zero_grad()
         loss.backward()
         torch.nn.utils.clip_grad_norm_(network.parameters(), 100)
@@ -148,7 +148,7 @@ class MatrixFlow(NormalisingFlow):
         return z, total
 
 
-def normalise(step: Step, x: Tensor) -> tuple[Tensor, Tensor]:
+def normalise(step: FlowStep, x: Tensor) -> tuple[Tensor, Tensor]:
     norm = step.actnorm
     if not norm.initialised:
         norm._initialise((x[:, :1], x[:, 1:]))
@@ -156,7 +156,7 @@ def normalise(step: Step, x: Tensor) -> tuple[Tensor, Tensor]:
     return ((x + norm.bias) * torch.exp(norm.logs)).flip(1), logdet.expand(len(x))
 
 
-def couple(step: Step, x: Tensor, logdet: Tensor) -> tuple[Tensor, Tensor]:
+def couple(step: FlowStep, x: Tensor, logdet: Tensor) -> tuple[Tensor, Tensor]:
     first, second = x.chunk(2, dim=1)
     h = step.block[0](first)
     shift, scale = h[:, 0::2], torch.sigmoid(h[:, 1::2] + 2) + EPSILON

@@ -16,9 +16,9 @@ import cv2
 import numpy as np
 
 from bench.machine import save
-from features.evaluate.tracking import Tally, Trajectories, tally
+from features.evaluate.tracking import TrackingCounts, Trajectories, count_tracking_errors
 from features.extract.boxes.backend import blocks_with_neighbours
-from features.extract.boxes.onnx import Detector, OnnxRecipe
+from features.extract.boxes.onnx import OnnxDetector, OnnxDetectorRecipe
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.tracks.backend import Detections
@@ -76,12 +76,12 @@ def sources(clips: list[tuple[Trajectories, Pictured]], arguments: argparse.Name
     }
     if arguments.detector:
         context = Context("plaza", (arguments.weights,), {"frames": FramesRecipe()})
-        network = OnnxRecipe.configured({"weights": arguments.detector}, context).load(Machine(batch=4))
+        network = OnnxDetectorRecipe.configured({"weights": arguments.detector}, context).load(Machine(batch=4))
         found[arguments.detector] = [(people, video, table(list(persons(network, video)))) for people, video in clips]
     return found
 
 
-def persons(network: Detector, video: Pictured) -> Iterator[list[list[float]]]:
+def persons(network: OnnxDetector, video: Pictured) -> Iterator[list[list[float]]]:
     """The persons that a network finds in each frame: corners and score."""
     for block in blocks_with_neighbours(video, 16):
         for found in network.boxes(block, [np.empty((0, 7))] * len(block.numbers)):
@@ -90,12 +90,12 @@ def persons(network: Detector, video: Pictured) -> Iterator[list[list[float]]]:
 
 def measured(name: str, given: Given) -> dict[str, Any]:
     """One tracker on some clips."""
-    backend, total, seconds = tracker(TRACKERS[name]), Tally(), 0.0
+    backend, total, seconds = tracker(TRACKERS[name]), TrackingCounts(), 0.0
     for people, video, rows in given:
         start = time.perf_counter()
         tracked = backend.track(video, rows, lambda frames: None)
         seconds += time.perf_counter() - start
-        total += tally(people, Trajectories(rows.frames, tracked.ids, rows.boxes))
+        total += count_tracking_errors(people, Trajectories(rows.frames, tracked.ids, rows.boxes))
     frames = sum(video.frames for _, video, _ in given)
     return {
         "true_boxes": total.truth,

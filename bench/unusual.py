@@ -23,9 +23,10 @@ from typing import Any
 
 from bench import unusual_videos
 from bench.machine import save, shared
-from features.config.defaults import own_features, write_config
+from features.config.defaults import default_features
+from features.config.writer import write_config
 from features.evaluate.baselines import BASELINES
-from features.evaluate.evaluation import Evaluation, Row
+from features.evaluate.evaluation import Evaluation, ResultRow
 from features.store.library import Library
 
 PROJECT = Path(__file__).resolve().parent.parent
@@ -58,7 +59,7 @@ class Case:
         """What is asked for `unusual`, with or without the networks for persons, and what for `attributes`."""
         if self.videos == "skeletons":
             return Asked(["unusual"], SKELETONS), Asked(["attributes"], {**SKELETONS, "objects": {"look": "off"}})
-        own = own_features([shared("weights")] if networks else [])
+        own = default_features([shared("weights")] if networks else [])
         models = [*(["unusual"] if networks else []), {"name": "unusual", "label": WITHOUT, "use": ["speed"]}]
         return Asked(models, own), Asked(["attributes"], {"frames": own["frames"], **OBJECTS})
 
@@ -179,7 +180,7 @@ def line(found: Evaluation, system: str, ms: Mapping[str, float], features: Iter
     return Line(system, *micro, per_cent(smoothed, "macro_auc"), per_cent(smoothed, "camera_auc"), spent)
 
 
-def per_cent(row: Row, metric: str) -> float | None:
+def per_cent(row: ResultRow, metric: str) -> float | None:
     """A figure in per cent, if it is defined."""
     value = row.metrics[metric].value if metric in row.metrics else None
     return None if value is None else round(100 * value, 2)

@@ -20,20 +20,20 @@ from torch import Tensor, nn
 
 from bench.machine import save
 from features.datasets.base import ABNORMAL, NORMAL, Annotation
-from features.models.arnet import model as arnet
-from features.models.arnet.model import Sampler as ArNetSampler
-from features.models.arnet.model import drawn as drawn_arnet
+from features.models.arnet import model
+from features.models.arnet.network import init_random as drawn_arnet
 from features.models.arnet.recipe import ArNetRecipe
-from features.models.bags import Bags, groups
+from features.models.arnet.sampling import ArNetSampler as ArNetSampler
+from features.models.bags import Bags, split_by_label
 from features.models.lad import model as lad
-from features.models.lad.model import LadNetwork
-from features.models.lad.model import Sampler as LadSampler
+from features.models.lad.network import LadNetwork
 from features.models.lad.recipe import LadRecipe
+from features.models.lad.sampling import LadSampler as LadSampler
 from features.models.networks import Precision
 from features.models.rtfm import model as rtfm
-from features.models.rtfm.model import drawn as drawn_rtfm
+from features.models.rtfm.network import init_random
 from features.models.rtfm.recipe import RtfmRecipe
-from features.models.training import Schedule, State, train_steps
+from features.models.training import CheckpointPaths, TrainingSchedule, train_steps
 
 VIDEOS, SEGMENTS, CHANNELS = 80, 32, 2048
 Step = Callable[[int], Tensor]
@@ -67,13 +67,13 @@ def made(*row: int) -> Bags:
 def arnet_step(precision: Precision) -> tuple[nn.Module, Step]:
     recipe = ArNetRecipe(precision=precision)
     network = drawn_arnet(recipe, CHANNELS)
-    return network, partial(arnet.step_losses, network, ArNetSampler(made(CHANNELS), recipe), recipe)
+    return network, partial(model.step_losses, network, ArNetSampler(made(CHANNELS), recipe), recipe)
 
 
 def rtfm_step(precision: Precision) -> tuple[nn.Module, Step]:
     recipe, bags = RtfmRecipe(precision=precision), made(1, CHANNELS)
-    network = drawn_rtfm(CHANNELS, recipe)
-    return network, partial(rtfm.step_losses, network, bags, groups(bags, recipe.sample_size), recipe)
+    network = init_random(CHANNELS, recipe)
+    return network, partial(rtfm.step_losses, network, bags, split_by_label(bags, recipe.sample_size), recipe)
 
 
 def lad_step(precision: Precision) -> tuple[nn.Module, Step]:
@@ -96,8 +96,8 @@ def training(name: str, precision: Precision, rounds: int) -> dict[str, Any]:
         return step(number)
 
     with tempfile.TemporaryDirectory() as folder:
-        state = State(Path(folder), name)
-        train_steps(network, timed, Schedule(rounds + 2, 1e-4, 5e-4, 0, 0), state, lambda line: None)
+        state = CheckpointPaths(Path(folder), name)
+        train_steps(network, timed, TrainingSchedule(rounds + 2, 1e-4, 5e-4, 0, 0), state, lambda line: None)
     seconds = float(np.median(np.diff(begun)[1:]))
     return {"model": name, "precision": precision, "steps_per_second": 1 / seconds}
 

@@ -5,7 +5,7 @@ This module, `features.torch`, `features.errors` and `features.plugin` are the p
 
 from typing import TYPE_CHECKING, Any
 
-from features._compat import install as _install_aliases
+from features._compat import install
 
 if TYPE_CHECKING:
     from os import PathLike
@@ -29,7 +29,7 @@ _LAZY_EXPORTS = {
     "Table": "features.store.table",
 }
 
-_install_aliases()
+install()
 
 
 def _load_export(name: str) -> Any:

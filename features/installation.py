@@ -5,10 +5,10 @@ import sys
 from importlib.metadata import distribution
 from pathlib import Path
 
-PACKAGE = Path(__file__).parent
+PACKAGE_DIR = Path(__file__).parent
 # Every run searches this folder in addition to its config's. `make setup` puts one weight file there.
-WEIGHTS = Path(sys.prefix, "share", "vad-features", "weights")
-CONFIG = Path("config.yaml")
+SHARED_WEIGHTS_DIR = Path(sys.prefix, "share", "vad-features", "weights")
+DEFAULT_CONFIG_FILE = Path("config.yaml")
 
 
 def workflow_folder() -> Path:
@@ -16,11 +16,11 @@ def workflow_folder() -> Path:
 
     This is the repository root in a source checkout, and a subfolder of the package otherwise.
     """
-    packaged = PACKAGE / "workflow"
-    return packaged if packaged.is_dir() else PACKAGE.parent
+    packaged = PACKAGE_DIR / "workflow"
+    return packaged if packaged.is_dir() else PACKAGE_DIR.parent
 
 
-def snakemake(profile: str = "") -> str:
+def snakemake_command(profile: str = "") -> str:
     """Return the start of a command that runs the workflow from the current folder, optionally with a profile."""
     if Path.cwd() == workflow_folder():
         return f"snakemake --profile profiles/{profile}" if profile else "snakemake"
@@ -33,7 +33,7 @@ def config_names() -> list[str]:
     return sorted(path.stem for path in (workflow_folder() / "config").glob("*.yaml"))
 
 
-def config_file(name: str) -> Path:
+def find_config_file(name: str) -> Path:
     """Resolve a config name to an existing file, or else to a bundled config (`ucsdped2`, `config/ucsdped2.yaml`)."""
     path = Path(name)
     if path.is_file() or path.parent not in (Path(), Path("config")):
@@ -44,10 +44,10 @@ def config_file(name: str) -> Path:
 
 def default_config() -> Path:
     """Return the default config file: `config.yaml`, or the demo config if the current folder has none."""
-    return CONFIG if CONFIG.exists() else workflow_folder() / CONFIG
+    return DEFAULT_CONFIG_FILE if DEFAULT_CONFIG_FILE.exists() else workflow_folder() / DEFAULT_CONFIG_FILE
 
 
-def install_pipeline() -> str:
+def pipeline_install_command() -> str:
     """Return the pip command that installs the `pipeline` extra from the source of this installation.
 
     The package is not on a public index, so its name alone would resolve to nothing or to an unrelated package.

@@ -8,14 +8,14 @@ from features.datasets.base import Dataset, Video
 from features.extract.feature import Extractor, FeatureRecipe, PlainRecipe, Progress, VideoInput
 from features.extract.flow.backend import PairBackend
 from features.extract.flow.recipe import FlowRecipe
-from features.extract.parameters import checked
-from features.models.base import Features, Model, ModelRecipe, Say
+from features.extract.parameters import validate_options
+from features.models.base import Features, Model, ModelRecipe, ProgressCallback
 from features.models.scores import ScoresWriter
 from features.recipe import Context, Recipe, Weights
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 from features.utils.safe_read import reading
-from features.validation import only_known
+from features.validation import require_known
 
 __all__ = [
     "ArraySpec",
@@ -34,13 +34,13 @@ __all__ = [
     "PairBackend",
     "PlainRecipe",
     "Progress",
+    "ProgressCallback",
     "Recipe",
-    "Say",
     "ScoresWriter",
     "Video",
     "VideoInput",
     "Weights",
-    "checked",
-    "only_known",
     "reading",
+    "require_known",
+    "validate_options",
 ]

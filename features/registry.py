@@ -24,7 +24,7 @@ BUILTIN: dict[str, dict[str, str]] = {
         "ubnormal": "features.datasets.benchmarks.ubnormal:UBnormal",
         "njust": "features.datasets.benchmarks.njust:Njust",
         "aihub": "features.datasets.benchmarks.aihub:Aihub",
-        "trajectories": "features.datasets.benchmarks.trajectories:Trajectories",
+        "trajectories": "features.datasets.benchmarks.trajectories:TrajectoryDataset",
         "ucf_crime": "features.datasets.benchmarks.ucf_crime:UcfCrime",
         "xd_violence": "features.datasets.benchmarks.xd_violence:XdViolence",
         "shanghaitech-weak": "features.datasets.benchmarks.shanghaitech_weak:ShanghaiTechWeak",
@@ -49,31 +49,31 @@ BUILTIN: dict[str, dict[str, str]] = {
     "flow": {
         "dis": "features.extract.flow.dis:DisRecipe",
         "flownet2": "features.extract.flow.flownet2:FlowNet2Recipe",
-        "import": "features.extract.flow.imported:ImportRecipe",
+        "import": "features.extract.flow.imported:ImportedFlowRecipe",
         "raft": "features.extract.flow.raft:RaftRecipe",
         "tvl1": "features.extract.flow.tvl1:Tvl1Recipe",
     },
     "boxes": {
-        "onnx": "features.extract.boxes.onnx:OnnxRecipe",
+        "onnx": "features.extract.boxes.onnx:OnnxDetectorRecipe",
         "mmdet": "features.extract.boxes.mmdet:MmdetRecipe",
-        "transformers": "features.extract.boxes.transformers:TransformersRecipe",
+        "transformers": "features.extract.boxes.transformers:TransformersDetectorRecipe",
         "gradient": "features.extract.boxes.motion:GradientRecipe",
         "flow": "features.extract.boxes.motion:FlowMotionRecipe",
-        "import": "features.extract.boxes.imported:ImportRecipe",
+        "import": "features.extract.boxes.imported:BoxImportRecipe",
     },
     "poses": {
-        "onnx": "features.extract.poses.onnx:OnnxRecipe",
+        "onnx": "features.extract.poses.onnx:OnnxPoseRecipe",
         "mmpose": "features.extract.poses.mmpose:MmposeRecipe",
-        "transformers": "features.extract.poses.transformers:TransformersRecipe",
+        "transformers": "features.extract.poses.transformers:TransformersPoseRecipe",
         "rtmo": "features.extract.poses.rtmo:RtmoRecipe",
         "alphapose": "features.extract.poses.alphapose:AlphaPoseRecipe",
-        "import": "features.extract.poses.imported:ImportRecipe",
+        "import": "features.extract.poses.imported:PoseImportRecipe",
     },
     "tracks": {
         "bytetrack": "features.extract.tracks.bytetrack:ByteTrackRecipe",
         "ocsort": "features.extract.tracks.ocsort:OcSortRecipe",
         "botsort": "features.extract.tracks.botsort:BotSortRecipe",
-        "import": "features.extract.tracks.imported:ImportRecipe",
+        "import": "features.extract.tracks.imported:TrackImportRecipe",
     },
     "clips": {
         "i3d": "features.extract.clips.i3d:I3dRecipe",
@@ -82,27 +82,27 @@ BUILTIN: dict[str, dict[str, str]] = {
         "s3d": "features.extract.clips.s3d:S3dRecipe",
         "clip": "features.extract.clips.image_text:ImageTextRecipe",
         "mobilenet": "features.extract.clips.mobilenet:MobileNetRecipe",
-        "timm": "features.extract.clips.timm:TimmRecipe",
-        "transformers": "features.extract.clips.transformers:TransformersRecipe",
-        "import": "features.extract.clips.imported:ImportRecipe",
+        "timm": "features.extract.clips.timm:TimmClipsRecipe",
+        "transformers": "features.extract.clips.transformers:TransformersClipsRecipe",
+        "import": "features.extract.clips.imported:ClipImportRecipe",
     },
     "maps": {
         "mobilenet": "features.extract.maps.mobilenet:MobileNetMapsRecipe",
         "timm": "features.extract.maps.timm:TimmMapsRecipe",
     },
     "clip-format": {
-        "video-features": "features.datasets.clip_formats.npy:Streams",
-        "rtfm": "features.datasets.clip_formats.npy:Rtfm",
-        "crop-files": "features.datasets.clip_formats.npy:CropFiles",
-        "arnet": "features.datasets.clip_formats.npy:ArNet",
-        "sultani": "features.datasets.clip_formats.sultani:Sultani",
-        "mist": "features.datasets.clip_formats.mist:Mist",
+        "video-features": "features.datasets.clip_formats.npy:TwoStreamFormat",
+        "rtfm": "features.datasets.clip_formats.npy:RtfmFormat",
+        "crop-files": "features.datasets.clip_formats.npy:CropFilesFormat",
+        "arnet": "features.datasets.clip_formats.npy:ArNetFormat",
+        "sultani": "features.datasets.clip_formats.sultani:SultaniFormat",
+        "mist": "features.datasets.clip_formats.mist:MistFormat",
     },
     "format": {
         "tracked-person": "features.datasets.formats.tracked_person:TrackedPerson",
         "alphapose": "features.datasets.formats.alphapose:AlphaPoseResults",
-        "njust": "features.datasets.formats.njust:Njust",
-        "trajectories": "features.datasets.formats.trajectories:Trajectories",
+        "njust": "features.datasets.formats.njust:NjustFormat",
+        "trajectories": "features.datasets.formats.trajectories:TrajectoryFormat",
         "chad": "features.datasets.formats.chad:Chad",
         "coco": "features.datasets.formats.coco:Coco",
     },
@@ -181,7 +181,7 @@ def _incompatible(group: str, name: str, module: str, reason: str) -> ConfigErro
     package = module.partition(".")[0]
     return ConfigError(
         f"{group} {name!r} from package {package!r} is incompatible with this version ({reason}); "
-        f"update {package}, or see docs/extending.md"
+        f"update {package}, or see docs/development/plugins.md"
     )
 
 

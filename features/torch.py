@@ -22,10 +22,10 @@ import torch
 from torch import Tensor
 from torch.utils.data import Dataset, Sampler, default_collate
 
-from features.datasets.people import NOBODY
+from features.datasets.people import NO_TRACK_ID
 from features.errors import StoreError
 from features.extract.poses.table import JOINTS
-from features.extract.rows import Rows, files_of, opened, rows_of
+from features.extract.rows import Rows, artifact_locations, open_cached, read_frame_range
 from features.store.library import Library
 from features.store.linked import StorePaths
 
@@ -87,7 +87,10 @@ class Windows(Dataset[Window]):
         self.unpacked, self.raw = None if unpacked is None else Path(unpacked).absolute(), raw
         chosen = recipes or {}
         self._files = [
-            {kind: files_of(library, library.read(dataset, video.id, kind, chosen.get(kind))) for kind in self.kinds}
+            {
+                kind: artifact_locations(library, library.read(dataset, video.id, kind, chosen.get(kind)))
+                for kind in self.kinds
+            }
             for video in self.videos
         ]
         counts = [max(0, (video.frames - length) // self.stride + 1) for video in self.videos]
@@ -118,8 +121,8 @@ class Windows(Dataset[Window]):
         window: Window = {"video": video.id, "start": start, "labels": torch.from_numpy(labels)}
         window["seconds"] = torch.from_numpy(video.seconds[start:stop].copy())
         for kind, files in self._files[row].items():
-            artifact, table = (opened(address, self.unpacked) for address in files)
-            window[kind] = _tensors(rows_of(artifact, table, start, stop, video.frames, self.raw))
+            artifact, table = (open_cached(address, self.unpacked) for address in files)
+            window[kind] = _tensors(read_frame_range(artifact, table, start, stop, video.frames, self.raw))
         return window
 
     def scale(self, kind: str) -> float:
@@ -129,7 +132,7 @@ class Windows(Dataset[Window]):
             kind: Feature name, such as "flow".
         """
         address, _ = self._files[0][kind]
-        return float(opened(address, None).raw(kind).spec.scale_factor or 1)
+        return float(open_cached(address, None).raw(kind).spec.scale_factor or 1)
 
 
 def _tensors(rows: Rows) -> Tensor | dict[str, Tensor]:
@@ -183,7 +186,7 @@ def persons(window: Window) -> Tensor:
         raise StoreError("the tracks were computed from different poses; select matching variants with `recipes`")
     order = torch.argsort(tracks["ids"], stable=True)  # by person, then by frame
     ids, counts = torch.unique_consecutive(tracks["ids"][order], return_counts=True)
-    rows = order[torch.repeat_interleave((counts == length) & (ids != NOBODY), counts)].reshape(-1, length)
+    rows = order[torch.repeat_interleave((counts == length) & (ids != NO_TRACK_ID), counts)].reshape(-1, length)
     rows = rows[(tracks["frame"][rows] == torch.arange(length)).all(dim=1)]
     joints: Tensor = poses["poses"][:, JOINTS].float().unflatten(1, (-1, 3))
     return joints[rows]

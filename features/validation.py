@@ -31,7 +31,7 @@ _EXPECTED = {
 _TYPE_TAG = re.compile(r"str|int|float|bool|constrained-\w+|[\w-]+\[.*\]")
 
 
-class Refusal(NamedTuple):
+class ValidationProblem(NamedTuple):
     """A validation problem: its location (`resize.size`; empty if it involves several fields) and description."""
 
     where: str
@@ -41,7 +41,7 @@ class Refusal(NamedTuple):
         return f"{self.where}: {self.what}" if self.where else self.what
 
 
-def only_known(what: str, names: Iterable[Any], known: Iterable[str], word: str = "parameter") -> None:
+def require_known(what: str, names: Iterable[Any], known: Iterable[str], word: str = "parameter") -> None:
     """Reject names that are not known, suggesting the closest match for each.
 
     Args:
@@ -58,24 +58,24 @@ def only_known(what: str, names: Iterable[Any], known: Iterable[str], word: str 
         raise ConfigError(f"{what} has no {word} {' or '.join(unknown)}; available: {', '.join(known) or 'none'}")
 
 
-def refuse_switches(what: str, given: Any, made: Any) -> None:
+def reject_booleans(what: str, given: Any, made: Any) -> None:
     """Raise ConfigError if a `given` YAML boolean was `made` into a number: pydantic coerces `yes` to 1."""
     if isinstance(given, bool) and isinstance(made, int | float) and not isinstance(made, bool):
         raise ConfigError(f"{what}: expected a number; found {'yes, on or true' if given else 'no, off or false'}")
     if isinstance(given, Mapping):
         for name, value in given.items():
-            refuse_switches(f"{what}: {name}", value, getattr(made, str(name), None))
+            reject_booleans(f"{what}: {name}", value, getattr(made, str(name), None))
     elif isinstance(given, list | tuple) and isinstance(made, list | tuple):
         for value, entry in zip(given, made, strict=False):
-            refuse_switches(what, value, entry)
+            reject_booleans(what, value, entry)
 
 
-def refusal(error: ValidationError, kind: type[BaseModel]) -> Refusal:
+def describe_first_error(error: ValidationError, kind: type[BaseModel]) -> ValidationProblem:
     """Describe the first validation error for the pydantic model `kind`. Unknown names take precedence."""
     return _describe_first(error.errors(include_url=False), kind)
 
 
-def refusals(error: ValidationError, kind: type[BaseModel]) -> list[Refusal]:
+def describe_errors(error: ValidationError, kind: type[BaseModel]) -> list[ValidationProblem]:
     """Describe the first validation error of each invalid parameter."""
     by_parameter: dict[Any, list[ErrorDetails]] = {}
     for each in error.errors(include_url=False):
@@ -83,16 +83,16 @@ def refusals(error: ValidationError, kind: type[BaseModel]) -> list[Refusal]:
     return [_describe_first(errors, kind) for errors in by_parameter.values()]
 
 
-def _describe_first(errors: list[ErrorDetails], kind: type[BaseModel]) -> Refusal:
+def _describe_first(errors: list[ErrorDetails], kind: type[BaseModel]) -> ValidationProblem:
     first = next((each for each in errors if each["type"] == "extra_forbidden"), _innermost(errors))
     path = _path(first)
     where = ".".join(map(str, path))
     if first["type"] == "extra_forbidden":
         known = _fields(kind, path[:-1])
-        return Refusal(where, f"unknown name{nearest(str(path[-1]), known)}; available: {', '.join(known)}")
+        return ValidationProblem(where, f"unknown name{nearest(str(path[-1]), known)}; available: {', '.join(known)}")
     if first["type"] == "missing":
         return _missing(path, first["input"])
-    return Refusal(where, _describe_value([each for each in errors if _path(each) == path]))
+    return ValidationProblem(where, _describe_value([each for each in errors if _path(each) == path]))
 
 
 def _innermost(errors: list[ErrorDetails]) -> ErrorDetails:
@@ -105,10 +105,12 @@ def _path(error: ErrorDetails) -> list[int | str]:
     return [part for part in error["loc"] if isinstance(part, int) or not _TYPE_TAG.fullmatch(part)]
 
 
-def _missing(path: list[int | str], found: Any) -> Refusal:
+def _missing(path: list[int | str], found: Any) -> ValidationProblem:
     if isinstance(path[-1], int):
-        return Refusal(".".join(map(str, path[:-1])), f"expected more than {path[-1]} values; found {found!r}")
-    return Refusal(".".join(map(str, path)), "missing")
+        return ValidationProblem(
+            ".".join(map(str, path[:-1])), f"expected more than {path[-1]} values; found {found!r}"
+        )
+    return ValidationProblem(".".join(map(str, path)), "missing")
 
 
 def _describe_value(errors: list[ErrorDetails]) -> str:

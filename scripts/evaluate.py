@@ -1,6 +1,6 @@
 """Evaluate all scores and the baselines."""
 
-from features.pipeline.job import run
+from features.pipeline.job import run_job
 from features.pipeline.steps.evaluate import evaluate_scores
 
-run(snakemake, evaluate_scores)  # noqa: F821
+run_job(snakemake, evaluate_scores)  # noqa: F821

@@ -1,6 +1,6 @@
 """Extract one feature for one batch of videos."""
 
-from features.pipeline.job import run
+from features.pipeline.job import run_job
 from features.pipeline.steps.extract import extract_batch
 
-run(snakemake, lambda job: extract_batch(job, snakemake.params.feature))  # noqa: F821
+run_job(snakemake, lambda job: extract_batch(job, snakemake.params.feature))  # noqa: F821

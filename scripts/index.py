@@ -1,6 +1,6 @@
 """Index one batch of videos: content hash, frame count and timestamps."""
 
-from features.pipeline.job import run
-from features.pipeline.steps.extract import index_batch
+from features.pipeline.job import run_job
+from features.pipeline.steps.index import index_batch
 
-run(snakemake, index_batch)  # noqa: F821
+run_job(snakemake, index_batch)  # noqa: F821

@@ -1,6 +1,6 @@
 """Render the videos of a synthetic dataset."""
 
-from features.pipeline.job import run
+from features.pipeline.job import run_job
 from features.pipeline.steps.prepare import prepare
 
-run(snakemake, prepare)  # noqa: F821
+run_job(snakemake, prepare)  # noqa: F821

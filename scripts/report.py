@@ -1,6 +1,6 @@
 """Write the report."""
 
-from features.pipeline.job import run
+from features.pipeline.job import run_job
 from features.pipeline.steps.report import write_report
 
-run(snakemake, write_report)  # noqa: F821
+run_job(snakemake, write_report)  # noqa: F821

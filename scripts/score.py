@@ -1,6 +1,6 @@
 """Score the videos with one model."""
 
-from features.pipeline.job import run
+from features.pipeline.job import run_job
 from features.pipeline.steps.train import score_model
 
-run(snakemake, score_model)  # noqa: F821
+run_job(snakemake, score_model)  # noqa: F821

@@ -1,6 +1,6 @@
 """Check the videos against their labels and the free disk space, and write the config's manifest."""
 
-from features.pipeline.job import run
+from features.pipeline.job import run_job
 from features.pipeline.steps.prepare import survey
 
-run(snakemake, survey)  # noqa: F821
+run_job(snakemake, survey)  # noqa: F821

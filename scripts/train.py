@@ -1,6 +1,6 @@
 """Train one model."""
 
-from features.pipeline.job import run
+from features.pipeline.job import run_job
 from features.pipeline.steps.train import train_model
 
-run(snakemake, train_model)  # noqa: F821
+run_job(snakemake, train_model)  # noqa: F821

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from features.errors import ConfigError
-from features.extract.runtime.devices import gpu_count, machine_for
+from features.extract.runtime.devices import configure_machine, gpu_count
 from features.extract.runtime.gpu_check import check_device, cuda_problem
 from features.utils.system import usable_cores
 
@@ -28,7 +28,7 @@ def main(words: list[str]) -> int:
             raise ConfigError(
                 cuda_problem() or "this machine has no NVIDIA GPU; DEVICE=cpu runs the checks without one"
             )
-        device = machine_for(args.device, usable_cores()).device
+        device = configure_machine(args.device, usable_cores()).device
         check_device(device)
     except ConfigError as error:
         print(f"test-gpu: {error}", file=sys.stderr)

@@ -61,7 +61,7 @@ def test_an_entry_point_adds_a_backend_that_a_config_can_name(install: Callable[
 @pytest.mark.parametrize(
     ("code", "reason"),
     [
-        ("from features.plan.stages import Context", "No module named 'features.plan'"),
+        ("from features.planning.stages import Context", "No module named 'features.planning'"),
         ("from features.extract.backend import Backend", "No module named 'features.extract.backend'"),
         ("from features.extract.flow.recipe import flow_recipe", "cannot import name 'flow_recipe'"),
         ("from features.extract.flow.backend import PairBackend as Still", "Still is not a recipe"),

@@ -36,6 +36,8 @@ dependencies:
   - pip:
 """
 GENERATED = re.compile(r"(<!-- generated: make docs, ([^>]+) -->\n).*?(<!-- end -->)", re.DOTALL)
+IMPORT = re.compile(r"^from (features\.[\w.]+) import ([\w, ]+)$", re.MULTILINE)
+PUBLIC_MODULES = ("features.errors", "features.plugin", "features.torch")
 
 # How docs/reference/config.md calls the groups of the registry that a config names, with the page of each.
 NAMED = {
@@ -177,10 +179,28 @@ def _commands() -> Iterator[str]:
         yield f"| `{name}` | {what} | `{module.EXAMPLE.strip().splitlines()[0]}` |"
 
 
+def _documented_imports() -> Iterator[str]:
+    """List what pages and examples import from outside the four public modules."""
+    names: dict[str, set[str]] = {}
+    for path in [
+        *PROJECT.glob("docs/**/*.md"),
+        *PROJECT.glob("examples/**/*.py"),
+        *PROJECT.glob("examples/*/Snakefile"),
+    ]:
+        for module, listed in IMPORT.findall(path.read_text(encoding="utf-8")):
+            if module not in PUBLIC_MODULES:
+                names.setdefault(module, set()).update(listed.split(", "))
+    yield "| module | names |"
+    yield "|---|---|"
+    for module in sorted(names):
+        yield f"| `{module}` | {', '.join(f'`{name}`' for name in sorted(names[module]))} |"
+
+
 TABLES: dict[str, Callable[[], Iterator[str]]] = {
     "keys": _keys,
     "names": _names,
     "commands": _commands,
+    "documented imports": _documented_imports,
     "presets of clips": presets.rows,
     "origins of presets of clips": presets.remarks,
 }

@@ -16,7 +16,7 @@ from features.registry import BUILTIN, find
 
 # Parts of recipes that have a table of their own.
 PARTS = {
-    "boxes kept": "features.extract.boxes.select:Keep",
+    "boxes kept": "features.extract.boxes.select:DetectionFilter",
     "clips view": "features.extract.clips.view:View",
     "clips resize": "features.extract.clips.view:Resize",
     "clips flow": "features.extract.clips.view:FlowView",

@@ -3,8 +3,8 @@
 from collections.abc import Iterator
 
 from features.extract.clips.network import NetworkRecipe
-from features.extract.clips.presets import ALL_PRESETS, Preset
-from features.extract.clips.view import CROPS, FlowView, View
+from features.extract.clips.presets import ALL_PRESETS, ClipPreset
+from features.extract.clips.view import CROP_COUNTS, FlowView, View
 
 CLIPS = {
     "drop": "⌊(n - {length}) / {stride}⌋ + 1",
@@ -31,7 +31,7 @@ def _crops(view: View) -> str:
     if view.side is None:
         return "whole picture"
     where = f", centre at {MIDDLE[view.crops]}" if view.crops in MIDDLE else ""
-    return f"`{view.crops}`: {CROPS[view.crops]} of {view.side}{where}"
+    return f"`{view.crops}`: {CROP_COUNTS[view.crops]} of {view.side}{where}"
 
 
 def _values(view: View) -> str:
@@ -41,7 +41,7 @@ def _values(view: View) -> str:
     return "its mean and std"
 
 
-def _flow(preset: Preset) -> str:
+def _flow(preset: ClipPreset) -> str:
     if "flow" not in preset.view:
         return "-"
     view = FlowView(**preset.view["flow"])

@@ -15,8 +15,8 @@ from features.plugin import (
     PlainRecipe,
     Progress,
     VideoInput,
-    checked,
-    only_known,
+    require_known,
+    validate_options,
 )
 
 
@@ -37,9 +37,9 @@ class SpeedRecipe(PlainRecipe, FeatureRecipe, Extractor):
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "SpeedRecipe":
         """The recipe for `speed: percentile` or `speed: {percentile: 95}`."""
         if isinstance(choice, str):
-            only_known("speed", [choice], ["percentile"], "preset")
+            require_known("speed", [choice], ["percentile"], "preset")
             choice = {}
-        return checked(cls, "speed", choice)
+        return validate_options(cls, "speed", choice)
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """One number for each frame."""

@@ -8,7 +8,16 @@ import numpy as np
 from pydantic import Field
 
 from features.errors import DatasetError
-from features.plugin import ArraySpec, Artifact, ArtifactWriter, Features, Model, ModelRecipe, Say, ScoresWriter
+from features.plugin import (
+    ArraySpec,
+    Artifact,
+    ArtifactWriter,
+    Features,
+    Model,
+    ModelRecipe,
+    ProgressCallback,
+    ScoresWriter,
+)
 
 
 class UsualRecipe(ModelRecipe):
@@ -28,7 +37,7 @@ class UsualRecipe(ModelRecipe):
 class Usual(Model[UsualRecipe]):
     """Mean and standard deviation of the speed in the training videos."""
 
-    def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: Say) -> None:
+    def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: ProgressCallback) -> None:
         """Write `usual` float64 (2,): mean and standard deviation. It takes no time, so it is never resumed."""
         speeds = np.concatenate([video.open("speed")["speed"][:] for video in videos]).astype(np.float64)
         if len(speeds) == 0:
@@ -36,7 +45,9 @@ class Usual(Model[UsualRecipe]):
         out.add(ArraySpec("usual", "float64", row_shape=()))
         out.append("usual", np.array([speeds.mean(), speeds.std() + self.recipe.margin]))
 
-    def score(self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: Say) -> None:
+    def score(
+        self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: ProgressCallback
+    ) -> None:
         """How many standard deviations each frame is from the mean."""
         mean, deviation = model["usual"][:]
         scores = ScoresWriter(out)

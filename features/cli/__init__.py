@@ -21,8 +21,8 @@ from contextlib import suppress
 from typing import NoReturn
 
 from features.errors import FeaturesError, PackageMissing
-from features.installation import install_pipeline
-from features.utils.paths import typed_option
+from features.installation import pipeline_install_command
+from features.utils.paths import expand_option
 from features.utils.telemetry import disable_telemetry
 from features.utils.urls import redact
 
@@ -67,9 +67,9 @@ GROUPS = {
     },
 }
 COMMANDS = {name: line for group in GROUPS.values() for name, line in group.items()}
-MISTAKE, INTERRUPTED, TERMINATED = 2, 130, 143
+EXIT_USER_ERROR, EXIT_INTERRUPTED, EXIT_TERMINATED = 2, 130, 143
 # Name of an option's `type` function -> the values that it accepts.
-EXPECTED = {
+EXPECTED_VALUES = {
     "int": "an integer",
     "natural": "a non-negative integer",
     "positive": "a positive integer",
@@ -82,7 +82,7 @@ EXPECTED = {
 def main(argv: Sequence[str] | None = None) -> int:
     """Run one command and return its exit code. A user error prints one line to stderr and returns 2."""
     with suppress(ValueError):  # only the main thread can set signal handlers
-        signal.signal(signal.SIGTERM, lambda *_: sys.exit(TERMINATED))  # stop child processes and clean up on exit
+        signal.signal(signal.SIGTERM, lambda *_: sys.exit(EXIT_TERMINATED))  # stop child processes and clean up on exit
     disable_telemetry()
     arguments = list(sys.argv[1:] if argv is None else argv)
     if not arguments or arguments[0] in ("-h", "--help", "help"):
@@ -98,7 +98,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         matches = difflib.get_close_matches(name, COMMANDS, n=1)
         hint = f"; did you mean {matches[0]!r}?" if matches else ""
         print(f"features: unknown command {redact(name)!r}{hint} (see features --help)", file=sys.stderr)
-        return MISTAKE
+        return EXIT_USER_ERROR
     return _run(name, arguments[1:])
 
 
@@ -109,12 +109,12 @@ def _run(name: str, arguments: Sequence[str]) -> int:
         package = (error.name or "").partition(".")[0]
         if package in ("", "features") or "--debug" in arguments:
             raise
-        return _fail(name, PackageMissing(f"{package} is not installed; {install_pipeline()}"))
+        return _fail(name, PackageMissing(f"{package} is not installed; {pipeline_install_command()}"))
 
 
 def _parse_and_run(name: str, arguments: Sequence[str]) -> int:
     module = importlib.import_module(f"{__name__}.{name}{'_' if keyword.iskeyword(name) else ''}")
-    parser = Parser(
+    parser = OneLineErrorParser(
         prog=f"features {name}",
         description=(module.__doc__ or COMMANDS[name]).strip(),
         epilog=f"example:\n{_indent(module.EXAMPLE)}",
@@ -126,20 +126,20 @@ def _parse_and_run(name: str, arguments: Sequence[str]) -> int:
     args = parser.parse_args(arguments)
     try:
         # The shell does not expand `~` in `--out=~/flow`.
-        args = argparse.Namespace(**{option: typed_option(option, value) for option, value in vars(args).items()})
+        args = argparse.Namespace(**{option: expand_option(option, value) for option, value in vars(args).items()})
         return int(module.run(args))
     except BrokenPipeError:  # `features ls | head` closes the pipe early
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         return 0
     except KeyboardInterrupt:
-        return INTERRUPTED
+        return EXIT_INTERRUPTED
     except (FeaturesError, OSError) as error:
         if args.debug:
             raise
         return _fail(name, error)
 
 
-class Parser(argparse.ArgumentParser):
+class OneLineErrorParser(argparse.ArgumentParser):
     """An argument parser that reports errors in one line, without the usage text."""
 
     def error(self, message: str) -> NoReturn:
@@ -148,8 +148,8 @@ class Parser(argparse.ArgumentParser):
             option, kind, value = invalid.groups()
             decimal_comma = re.fullmatch(r"'([+-]?\d*),(\d+)'", value) if kind in ("float", "above_zero") else None
             advice = f"; write {decimal_comma[1]}.{decimal_comma[2]}" if decimal_comma else ""
-            message = f"{option}expected {EXPECTED.get(kind, kind)}; found {value}{advice}"
-        self.exit(MISTAKE, f"{self.prog}: {redact(message)} (see --help)\n")
+            message = f"{option}expected {EXPECTED_VALUES.get(kind, kind)}; found {value}{advice}"
+        self.exit(EXIT_USER_ERROR, f"{self.prog}: {redact(message)} (see --help)\n")
 
 
 def _fail(name: str, error: Exception) -> int:
@@ -161,7 +161,7 @@ def _fail(name: str, error: Exception) -> int:
     # Only a FeaturesError may span several lines, e.g. to list all errors of a config.
     lines = message.splitlines() if isinstance(error, FeaturesError) else [" ".join(message.split())]
     print(f"features {name}:", "\n".join(printable(redact(line)) for line in lines), file=sys.stderr)
-    return MISTAKE
+    return EXIT_USER_ERROR
 
 
 def _overview() -> str:

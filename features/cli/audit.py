@@ -9,12 +9,12 @@ import argparse
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from features.cli import common
-from features.installation import config_file
+from features.cli.shared import arguments, output
+from features.installation import find_config_file
 
 if TYPE_CHECKING:
     from features.config.schema import Config
-    from features.forensics.audit import Audit, Scorer
+    from features.forensics.audit import Audit, ScorerMetrics
 
 EXAMPLE = """
 features audit scores.npz --dataset ucf_crime --root /data/UCF-Crime --html audit.html
@@ -31,7 +31,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     truth = parser.add_mutually_exclusive_group(required=True)
     truth.add_argument("--dataset", metavar="NAME", help="use the test labels of this dataset, read from --root")
     truth.add_argument(
-        "--config-file", type=config_file, metavar="FILE", help="use the test labels of this config's dataset"
+        "--config-file", type=find_config_file, metavar="FILE", help="use the test labels of this config's dataset"
     )
     truth.add_argument(
         "--ground-truth",
@@ -51,17 +51,17 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument(
         "--scores-from",
-        type=common.natural,
+        type=arguments.natural,
         metavar="N",
         help="zero-based frame of each video's first score, if the first or last frames are not scored",
     )
     parser.add_argument(
-        "--fps", type=common.above_zero, metavar="N", help="frame rate, if the dataset does not provide one"
+        "--fps", type=arguments.above_zero, metavar="N", help="frame rate, if the dataset does not provide one"
     )
     alarms = parser.add_mutually_exclusive_group()
     alarms.add_argument(
         "--false-alarms",
-        type=common.above_zero,
+        type=arguments.above_zero,
         default=1.0,
         metavar="N",
         help="false alarms per hour of normal video, used to set the alarm threshold (default: 1)",
@@ -72,7 +72,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--name", help="name of the system in the results (default: the file name)")
     parser.add_argument("--html", type=Path, metavar="FILE", help="also write the results as an HTML page")
     parser.add_argument("--latex", action="store_true", help="print the results as a LaTeX table row")
-    common.add_json(parser)
+    arguments.add_json(parser)
 
 
 def run(args: argparse.Namespace) -> int:
@@ -81,28 +81,34 @@ def run(args: argparse.Namespace) -> int:
 
     result = _audit(args)
     if args.html:
-        audit_page.write(args.html, result)
+        audit_page.write_audit(args.html, result)
     if args.latex:
-        print(audit_page.latex(result))
+        print(audit_page.latex_row(result))
     else:
-        common.emit(args, result.to_json(), lambda: _text(result))
+        output.print_result(args, result.to_json(), lambda: _text(result))
     return 0 if result.passed else 1
 
 
 def _audit(args: argparse.Namespace) -> "Audit":
-    from features.forensics.audit import Terms, audit
-    from features.forensics.audit_files import read_list, read_values, scores_by_video, truth_in_file, truth_of_dataset
+    from features.forensics.audit import AlarmOptions, audit
+    from features.forensics.audit_files import (
+        ground_truth_from_dataset,
+        ground_truth_from_file,
+        read_listed_videos,
+        read_values,
+        scores_by_video,
+    )
 
-    video_list = read_list(args.list) if args.list else []
+    video_list = read_listed_videos(args.list) if args.list else []
     scores = read_values(args.scores, column=args.column)
     if args.ground_truth:
-        truth = truth_in_file(args.ground_truth, scores, video_list)
+        truth = ground_truth_from_file(args.ground_truth, scores, video_list)
     else:
         from features.pipeline.run_loader import open_dataset
 
         config = _config(args)
         dataset = open_dataset(config)
-        truth = truth_of_dataset(dataset, config.called(dataset.name), video_list)
+        truth = ground_truth_from_dataset(dataset, config.called(dataset.name), video_list)
     name = args.name or args.scores.stem
     scored = scores_by_video(scores, truth, video_list, args.scores_from, args.scores.stem)
     return audit(
@@ -111,7 +117,7 @@ def _audit(args: argparse.Namespace) -> "Audit":
         name=name,
         dataset=truth.name,
         abnormal=truth.abnormal,
-        terms=Terms(args.fps or truth.fps, args.false_alarms, args.threshold),
+        terms=AlarmOptions(args.fps or truth.fps, args.false_alarms, args.threshold),
         published=truth.published,
     )
 
@@ -130,36 +136,36 @@ def _text(result: "Audit") -> str:
         PUBLISHED_COLUMNS,
         alarm_cells,
         alarm_columns,
-        figure,
-        published,
-        undefined,
-        with_alarms,
+        format_metric,
+        published_rows,
+        scorers_with_alarms,
+        undefined_reasons,
     )
 
-    def label(scorer: "Scorer") -> str:
+    def label(scorer: "ScorerMetrics") -> str:
         return f"{scorer.name}{' *' if scorer.bound else ''}"
 
     head = ("", *(column.title for column in COLUMNS))
-    rows = [(label(scorer), *(figure(scorer, column.key) for column in COLUMNS)) for scorer in result.scorers]
-    alarms = [(label(scorer), *alarm_cells(row)) for scorer, row in with_alarms(result)]
-    reported = ["", common.table(PUBLISHED_COLUMNS, published(result))] if result.published else []
+    rows = [(label(scorer), *(format_metric(scorer, column.key) for column in COLUMNS)) for scorer in result.scorers]
+    alarms = [(label(scorer), *alarm_cells(row)) for scorer, row in scorers_with_alarms(result)]
+    reported = ["", output.format_table(PUBLISHED_COLUMNS, published_rows(result))] if result.published else []
     checks = [(check.state.replace("fail", "FAIL"), check.name, check.says) for check in result.checks]
     return "\n".join(
         [
             f"{result.name} on {result.dataset}: {result.videos:,} videos ({result.abnormal_videos:,} abnormal), "
             f"{result.frames:,} frames ({result.abnormal_frames:,} abnormal)",
             "",
-            common.table(head, rows),
-            *(f"- {why}" for why in undefined(result)),
+            output.format_table(head, rows),
+            *(f"- {why}" for why in undefined_reasons(result)),
             "",
             "in percent; * oracle built from the test labels: the best a system can do without temporal localization",
             "",
-            common.table(("", *alarm_columns(result)), alarms),
+            output.format_table(("", *alarm_columns(result)), alarms),
             "",
             f"threshold: {result.alarms.rule}",
             *reported,
             "",
-            common.table(("", "check", "result"), checks),
+            output.format_table(("", "check", "result"), checks),
             "",
             "passed" if result.passed else "failed",
         ]

@@ -12,21 +12,21 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from features.cli import common
+from features.cli.shared import arguments, output, stores
 from features.errors import ConfigError, StoreError
-from features.utils.formatting import count, printable
+from features.utils.formatting import format_count, printable
 
 if TYPE_CHECKING:
-    from features.forensics.compare.finding import Difference
-    from features.forensics.diff import Side
+    from features.forensics.compare.finding import DiffResult
+    from features.forensics.diff import DiffSide
 
 EXAMPLE = """
 features diff ucf_crime/test/Arrest001_x264/clips Arrest001_x264_i3d.npy
 features diff 3fa9c1 77b0e2
 features diff shanghaitech-weak/clips /data/rtfm/SH_Train_ten_crop_i3d -n 5
 """
-FIGURES = ("cosine", "centred_cosine", "norm_ratio")
-LISTED = 5
+METRICS = ("cosine", "centred_cosine", "norm_ratio")
+MAX_LISTED_VIDEOS = 5
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -34,7 +34,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("a", metavar="A", help="an artifact, DATASET/clips, or a file or folder of clip features")
     parser.add_argument("b", metavar="B", help="features to compare with A, in any of the same forms")
     parser.add_argument(
-        "-n", type=common.positive, metavar="VIDEOS", help="compare only this many videos of two sets (default: all)"
+        "-n", type=arguments.positive, metavar="VIDEOS", help="compare only this many videos of two sets (default: all)"
     )
     parser.add_argument(
         "--format", metavar="NAME", help="format of the feature files (default: detected from their names)"
@@ -45,62 +45,66 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         default="auto",
         help="which axis of a 3-D array holds the crops (default: auto)",
     )
-    common.add_names(parser)
-    common.add_json(parser)
+    arguments.add_lookup_options(parser)
+    arguments.add_json(parser)
 
 
 def run(args: argparse.Namespace) -> int:
     """Print the differences. Return 1 if there are any."""
-    from features.forensics.diff import differences
+    from features.forensics.diff import diff_sides
 
-    diffs = dict(differences(_side(args, args.a), _side(args, args.b), args.n))
+    diffs = dict(diff_sides(_side(args, args.a), _side(args, args.b), args.n))
     result = {name: asdict(diff) for name, diff in diffs.items()}
-    common.emit(args, result, lambda: _text(diffs))
+    output.print_result(args, result, lambda: _text(diffs))
     return 0 if all(diff.equal for diff in diffs.values()) else 1
 
 
-def _side(args: argparse.Namespace, name: str) -> "Side":
+def _side(args: argparse.Namespace, name: str) -> "DiffSide":
     """Resolve the argument A or B. An existing path takes precedence over an artifact name."""
-    from features.forensics.diff import CLIPS, side_of_artifact, side_of_files, side_of_videos
+    from features.forensics.diff import CLIPS, side_from_artifact, side_from_files, side_from_videos
 
     if Path(name).exists():
-        return side_of_files(name, args.format, args.crop_axis)
+        return side_from_files(name, args.format, args.crop_axis)
     if Path(name).is_absolute():
         raise ConfigError(f"{name} is not a file or folder; check the path")
     try:
-        library = common.library(args)
+        library = stores.open_library(args)
         prefix, _, kind = name.rpartition("/")
         is_set = kind == CLIPS and any(f"{prefix}/".startswith(f"{dataset}/") for dataset in library.datasets())
-        videos = common.videos_below(library, prefix) if is_set else []
+        videos = stores.select_videos(library, prefix) if is_set else []
     except StoreError as error:
         raise ConfigError(f"{name} is not a file, folder or artifact name: {error}") from None
     if not videos or any(f"{dataset}/{video}" == prefix for dataset, video in videos):
-        return side_of_artifact(name, library)
-    return side_of_videos(name, library, videos)
+        return side_from_artifact(name, library)
+    return side_from_videos(name, library, videos)
 
 
-def _text(diffs: Mapping[str, "Difference"]) -> str:
+def _text(diffs: Mapping[str, "DiffResult"]) -> str:
     from features.forensics.diff import ONLY_IN
 
     if len(diffs) == 1:
-        return "\n".join(common.findings_table(next(iter(diffs.values())).findings))
+        return "\n".join(output.format_findings(next(iter(diffs.values())).findings))
     both = {name: diff for name, diff in diffs.items() if diff.findings[0].topic != ONLY_IN}
-    rows = [(name, *(_metric(diff, metric) for metric in FIGURES), _time(diff)) for name, diff in both.items()]
+    rows = [(name, *(_metric(diff, metric) for metric in METRICS), _time(diff)) for name, diff in both.items()]
     verdicts = Counter(diff.verdict for diff in both.values())
-    lines = [common.table(("video", *(metric.replace("_", " ") for metric in FIGURES), "time"), rows), ""]
-    lines += [f"{count(videos, 'video')}: {verdict}" for verdict, videos in verdicts.most_common()]
+    lines = [output.format_table(("video", *(metric.replace("_", " ") for metric in METRICS), "time"), rows), ""]
+    lines += [f"{format_count(videos, 'video')}: {verdict}" for verdict, videos in verdicts.most_common()]
     lines += [*_topics(both), *_same_videos([diff.figures for diff in both.values()])]
     only: dict[str, list[str]] = {}
     for name, diff in diffs.items():
         if name not in both:
             only.setdefault(diff.verdict, []).append(name)
     for side, names in only.items():
-        more = f" and {len(names) - LISTED} more" if len(names) > LISTED else ""
-        lines.append(printable(f"{count(len(names), 'video')} {ONLY_IN} {side}: {', '.join(names[:LISTED])}{more}"))
+        more = f" and {len(names) - MAX_LISTED_VIDEOS} more" if len(names) > MAX_LISTED_VIDEOS else ""
+        lines.append(
+            printable(
+                f"{format_count(len(names), 'video')} {ONLY_IN} {side}: {', '.join(names[:MAX_LISTED_VIDEOS])}{more}"
+            )
+        )
     return "\n".join(lines)
 
 
-def _topics(diffs: Mapping[str, "Difference"]) -> Iterator[str]:
+def _topics(diffs: Mapping[str, "DiffResult"]) -> Iterator[str]:
     """Yield one line per aspect in which videos differ: their number, and the finding for the first."""
     by_topic: dict[str, dict[str, str]] = {}
     for video, diff in diffs.items():
@@ -110,29 +114,29 @@ def _topics(diffs: Mapping[str, "Difference"]) -> Iterator[str]:
     for topic, by_video in by_topic.items():
         first, text = next(iter(by_video.items()))
         where = "" if len(set(by_video.values())) == 1 else f"{first}: "
-        yield printable(f"{len(by_video)} of {count(len(diffs), 'video')} differ in {topic}: {where}{text}")
+        yield printable(f"{len(by_video)} of {format_count(len(diffs), 'video')} differ in {topic}: {where}{text}")
 
 
 def _same_videos(metrics: Sequence[Mapping[str, Any]]) -> Iterator[str]:
     """Yield whether the pairs, taken together, come from the same videos; one pair alone may be inconclusive."""
-    from features.forensics.compare.timing import UNRELATED, same_videos
+    from features.forensics.compare.timing import UNRELATED_CORRELATION, are_same_videos
 
     similarities = [float(each["likeness"]) for each in metrics if "likeness" in each]
     if len(similarities) > 1:
-        verdict = "indicates" if same_videos(similarities) else "does not show"
+        verdict = "indicates" if are_same_videos(similarities) else "does not show"
         yield (
             f"the similarity between clips {verdict} that these are the same videos (mean "
-            f"{sum(similarities) / len(similarities):.2f} over {count(len(similarities), 'video')}; unrelated: "
-            f"{UNRELATED[0]})"
+            f"{sum(similarities) / len(similarities):.2f} over {format_count(len(similarities), 'video')}; unrelated: "
+            f"{UNRELATED_CORRELATION[0]})"
         )
 
 
-def _metric(diff: "Difference", name: str) -> str:
+def _metric(diff: "DiffResult", name: str) -> str:
     value = diff.figures.get(name)
     return "-" if value is None else f"{value:.4f}"
 
 
-def _time(diff: "Difference") -> str:
+def _time(diff: "DiffResult") -> str:
     """Describe how the clips are aligned in time, if known."""
     if diff.equal:
         return "equal"

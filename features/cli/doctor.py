@@ -17,10 +17,10 @@ from dataclasses import asdict, dataclass
 from importlib.metadata import PackageNotFoundError, version
 from pathlib import Path
 
-from features.cli import common
+from features.cli.shared import arguments, output, stores
 from features.errors import ConfigError, FeaturesError
 from features.installation import workflow_folder
-from features.utils.formatting import count, size
+from features.utils.formatting import format_count, format_size
 from features.utils.system import usable_cores
 
 EXAMPLE = """
@@ -28,13 +28,13 @@ features doctor
 features doctor --store /data/store --json
 """
 
-READING = ("numpy", "zarr", "numcodecs", "pcodec", "h5py")
-PIPELINE = (
+READER_PACKAGES = ("numpy", "zarr", "numcodecs", "pcodec", "h5py")
+PIPELINE_PACKAGES = (
     "av", "filelock", "jinja2", "matplotlib", "onnxruntime", "open-clip-torch", "opencv-contrib-python-headless",
     "packaging", "pillow", "psutil", "pydantic", "pygments", "python-calamine", "PyYAML", "requests", "rfc8785", "rich",
     "safetensors", "scikit-learn", "scipy", "snakemake", "supervision", "timm", "torch", "torchvision", "trackers",
 )  # fmt: skip
-OPTIONAL = {
+OPTIONAL_PACKAGES = {
     "snakemake-executor-plugin-slurm": "jobs on a SLURM cluster",
     "snakemake-executor-plugin-cluster-generic": "jobs on another cluster",
     "transformers": "models from the Hugging Face Hub",
@@ -47,7 +47,7 @@ OPTIONAL = {
 
 
 @dataclass(frozen=True)
-class Check:
+class DoctorCheck:
     """The result of one check. `state` is "ok", "note" (works, but worth knowing) or "broken"."""
 
     what: str
@@ -57,135 +57,137 @@ class Check:
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add the command's options."""
-    common.add_store(parser)
-    common.add_json(parser)
+    arguments.add_store(parser)
+    arguments.add_json(parser)
 
 
 def run(args: argparse.Namespace) -> int:
     """Print the results of all checks. Return 1 if anything is broken."""
-    checks = [asdict(check) for check in examine(common.store_paths(args)[0])]
-    common.emit(
-        args, checks, lambda: common.table(("check", "state", "details"), [tuple(each.values()) for each in checks])
+    checks = [asdict(check) for check in run_checks(stores.store_paths(args)[0])]
+    output.print_result(
+        args,
+        checks,
+        lambda: output.format_table(("check", "state", "details"), [tuple(each.values()) for each in checks]),
     )
     return 1 if any(check["state"] == "broken" for check in checks) else 0
 
 
-def examine(store: Path) -> Iterator[Check]:
+def run_checks(store: Path) -> Iterator[DoctorCheck]:
     """Run all checks."""
     cores = usable_cores()
-    yield Check("python", "ok", f"{platform.python_version()} on {platform.platform()}, {cores} usable cores")
-    for name in (*READING, *PIPELINE):
-        yield package(name)
-    for name, purpose in OPTIONAL.items():
-        yield package(name, purpose)
-    yield from openmmlab()
-    yield guarded("av", decoding)
-    yield guarded("torch", devices)
-    yield guarded("onnxruntime", onnx_network)
-    yield guarded("torchvision", torchvision_operators)
-    yield workflow()
-    yield from networks()
-    yield from cluster()
-    yield from disk(store)
+    yield DoctorCheck("python", "ok", f"{platform.python_version()} on {platform.platform()}, {cores} usable cores")
+    for name in (*READER_PACKAGES, *PIPELINE_PACKAGES):
+        yield check_package(name)
+    for name, purpose in OPTIONAL_PACKAGES.items():
+        yield check_package(name, purpose)
+    yield from check_openmmlab()
+    yield run_guarded("av", check_decoding)
+    yield run_guarded("torch", check_devices)
+    yield run_guarded("onnxruntime", check_onnxruntime)
+    yield run_guarded("torchvision", check_torchvision)
+    yield check_workflow()
+    yield from check_default_weights()
+    yield from check_cluster()
+    yield from check_disk(store)
 
 
-def workflow() -> Check:
+def check_workflow() -> DoctorCheck:
     """Check that the Snakemake workflow is installed."""
     folder = workflow_folder()
     if (folder / "Snakefile").is_file():
-        return Check("workflow", "ok", str(folder))
-    return Check("workflow", "broken", f"no Snakefile in {folder}; reinstall the project")
+        return DoctorCheck("workflow", "ok", str(folder))
+    return DoctorCheck("workflow", "broken", f"no Snakefile in {folder}; reinstall the project")
 
 
-def networks() -> Iterator[Check]:
+def check_default_weights() -> Iterator[DoctorCheck]:
     """Check the weights of the default detector's optional analyses. Yields nothing without the pipeline packages."""
     try:
-        from features.config.defaults import NEEDS, not_looked_for
-        from features.config.event_labeler import TO_GET, own_names
+        from features.config.defaults import OPTIONAL_ANALYSES, missing_optional_weights
+        from features.config.event_labeler import LABELER_DOWNLOAD_COMMAND, default_labeler_keys
     except ImportError:
         return
-    missing = not_looked_for([Path("weights")])
-    for analysis in NEEDS:
+    missing = missing_optional_weights([Path("weights")])
+    for analysis in OPTIONAL_ANALYSES:
         files = " ".join(missing.get(analysis, []))
         details = f"weights not found; run features weights get --everywhere {files}" if files else "weights found"
-        yield Check(analysis, "note" if files else "ok", details)
-    labeler = own_names([Path("weights")])
-    details = "weights found" if labeler else f"weights not found; run {TO_GET}"
-    yield Check("names of what is unusual", "ok" if labeler else "note", details)
+        yield DoctorCheck(analysis, "note" if files else "ok", details)
+    labeler = default_labeler_keys([Path("weights")])
+    details = "weights found" if labeler else f"weights not found; run {LABELER_DOWNLOAD_COMMAND}"
+    yield DoctorCheck("names of what is unusual", "ok" if labeler else "note", details)
 
 
-def cluster() -> Iterator[Check]:
+def check_cluster() -> Iterator[DoctorCheck]:
     """Report the limits of each SLURM partition. Yields nothing without SLURM."""
-    from features.cluster.partitions import accounting, partitions
+    from features.cluster.partitions import has_accounting, list_partitions
 
     preempted = {"REQUEUE": "; preempted jobs are requeued", "CANCEL": "; preempted jobs are cancelled and resubmitted"}
-    available = partitions()
+    available = list_partitions()
     for partition in available:
         time_limit = "no time limit" if math.isinf(partition.minutes) else f"up to {partition.minutes / 60:g} h"
         default = ", the default" if partition.default else ""
-        cores = count(partition.cores, "core") if partition.cores else "unknown cores"
-        memory = size(partition.memory * 1e6) if partition.memory > 1 else "unknown memory"
-        details = f"{time_limit}; nodes with {cores}, {memory} and {count(partition.gpus, 'GPU')}{default}"
-        yield Check(f"partition {partition.name}", "ok", details + preempted.get(partition.preempted, ""))
-    if available and not accounting():
-        yield Check("slurm accounting", "note", "off; jobs are tracked with squeue")
+        cores = format_count(partition.cores, "core") if partition.cores else "unknown cores"
+        memory = format_size(partition.memory * 1e6) if partition.memory > 1 else "unknown memory"
+        details = f"{time_limit}; nodes with {cores}, {memory} and {format_count(partition.gpus, 'GPU')}{default}"
+        yield DoctorCheck(f"partition {partition.name}", "ok", details + preempted.get(partition.preempted, ""))
+    if available and not has_accounting():
+        yield DoctorCheck("slurm accounting", "note", "off; jobs are tracked with squeue")
 
 
-def package(name: str, optional: str = "") -> Check:
+def check_package(name: str, optional: str = "") -> DoctorCheck:
     """Check that a package or its GPU build (onnxruntime-gpu) is installed, and report its version."""
     for build in (name, f"{name}-gpu"):
         with suppress(PackageNotFoundError):
-            return Check(name, "ok", version(build))
+            return DoctorCheck(name, "ok", version(build))
     state, why = ("note", f"{optional}; ") if optional else ("broken", "")
-    return Check(name, state, f"not installed; {why}pip install {name}")
+    return DoctorCheck(name, state, f"not installed; {why}pip install {name}")
 
 
-def openmmlab() -> Iterator[Check]:
+def check_openmmlab() -> Iterator[DoctorCheck]:
     """Check that mmdet and mmpose are installed. Upstream and its maintained fork provide the same modules."""
     install = 'pip install --no-deps -r "$(features workflow)/requirements/openmmlab.lock"'
     for module, distributions in {
         "mmdet": ("onedl-mmdetection", "mmdet"),
         "mmpose": ("mmpose", "onedl-mmpose"),
     }.items():
-        versions = [check.says for check in map(package, distributions) if check.state == "ok"]
+        versions = [check.says for check in map(check_package, distributions) if check.state == "ok"]
         missing = [name for name in (module, "mmengine", "mmcv") if importlib.util.find_spec(name) is None]
         if missing:
-            yield Check(module, "note", f"{', '.join(missing)} not installed; backend {module}; {install}")
+            yield DoctorCheck(module, "note", f"{', '.join(missing)} not installed; backend {module}; {install}")
         else:
-            yield Check(module, "ok", versions[0] if versions else "installed")
+            yield DoctorCheck(module, "ok", versions[0] if versions else "installed")
 
 
-def decoding() -> Check:
+def check_decoding() -> DoctorCheck:
     """Check that the decoder subprocess returns a frame."""
     from features.video.self_test import decode_test_video
 
     try:
         decode_test_video()
     except FeaturesError as error:
-        return Check("video decoding", "broken", str(error))
-    return Check("video decoding", "ok", "a test frame was decoded and scaled")
+        return DoctorCheck("video decoding", "broken", str(error))
+    return DoctorCheck("video decoding", "ok", "a test frame was decoded and scaled")
 
 
-def guarded(name: str, look: Callable[[], Check]) -> Check:
+def run_guarded(name: str, look: Callable[[], DoctorCheck]) -> DoctorCheck:
     """Run a check that needs a package, which may be missing or fail to load."""
     if importlib.util.find_spec(name) is None:
-        return Check(f"{name} at work", "note", f"{name} is not installed")
+        return DoctorCheck(f"{name} at work", "note", f"{name} is not installed")
     try:
         return look()
     except (ImportError, OSError, RuntimeError) as error:
-        return Check(f"{name} at work", "broken", f"fails to load: {' '.join(str(error).split())[:200]}")
+        return DoctorCheck(f"{name} at work", "broken", f"fails to load: {' '.join(str(error).split())[:200]}")
 
 
-def devices() -> Check:
+def check_devices() -> DoctorCheck:
     """Check that each GPU computes a matrix product and a convolution, or report why torch cannot use it."""
     from features.extract.runtime.gpu_check import check_device, cuda_problem
 
     torch = importlib.import_module("torch")
     if not torch.cuda.is_available():
         if problem := cuda_problem():  # a CPU build may be what the user wanted
-            return Check("devices", "broken" if torch.version.cuda else "note", problem)
+            return DoctorCheck("devices", "broken" if torch.version.cuda else "note", problem)
         built = f"torch is built for CUDA {torch.version.cuda}" if torch.version.cuda else "torch is built for CPU only"
-        return Check("devices", "note", f"no CUDA device ({built}); everything runs on the CPU")
+        return DoctorCheck("devices", "note", f"no CUDA device ({built}); everything runs on the CPU")
     working, problems = [], []
     for number in range(torch.cuda.device_count()):
         try:
@@ -194,10 +196,10 @@ def devices() -> Check:
         except ConfigError as error:
             problems.append(str(error))
     details = f"CUDA {torch.version.cuda}: {'; '.join([*working, *problems])}"
-    return Check("devices", "broken" if problems else "ok", details)
+    return DoctorCheck("devices", "broken" if problems else "ok", details)
 
 
-def onnx_network() -> Check:
+def check_onnxruntime() -> DoctorCheck:
     """Check that onnxruntime runs a model on each GPU that torch sees, or else on the CPU."""
     import numpy as np
 
@@ -212,58 +214,64 @@ def onnx_network() -> Check:
         for device in targets:
             run_session(open_session(example, name, Machine(device)), name, {"X": np.ones((3, 2), np.float32)})
     except FeaturesError as error:
-        return Check("onnxruntime at work", "broken", str(error))
-    return Check("onnxruntime at work", "ok", f"a test model ran on {', '.join(targets)}")
+        return DoctorCheck("onnxruntime at work", "broken", str(error))
+    return DoctorCheck("onnxruntime at work", "ok", f"a test model ran on {', '.join(targets)}")
 
 
-def torchvision_operators() -> Check:
+def check_torchvision() -> DoctorCheck:
     """Check torchvision and its compiled operators, which do not load if they were built for another torch."""
-    from features.extract.runtime.torchvision_shim import extension_loads, torchvision
+    from features.extract.runtime.torchvision_shim import extension_loads, import_torchvision
 
-    module = torchvision()
+    module = import_torchvision()
     if extension_loads(Path(str(module.__file__)).parent):
-        return Check("torchvision at work", "ok", "compiled operators loaded")
-    return Check("torchvision at work", "note", "compiled operators are for another torch build; not needed")
+        return DoctorCheck("torchvision at work", "ok", "compiled operators loaded")
+    return DoctorCheck("torchvision at work", "note", "compiled operators are for another torch build; not needed")
 
 
-def disk(store: Path) -> Iterator[Check]:
+def check_disk(store: Path) -> Iterator[DoctorCheck]:
     """Check the free disk space and that the store's folder is writable."""
     from features.store.layout import may_become_store
 
     folder = next(path for path in (store.absolute(), *store.absolute().parents) if path.is_dir())
     remark = "" if folder == store.absolute() else f" ({store} does not exist yet; checking its parent)"
     free, files = shutil.disk_usage(folder).free, os.statvfs(folder)
-    yield Check("free space", "ok" if free > 10e9 else "note", f"{size(free)} in {folder}{remark}")
+    yield DoctorCheck("free space", "ok" if free > 10e9 else "note", f"{format_size(free)} in {folder}{remark}")
     if files.f_files:  # some file systems allocate inodes on demand
-        yield Check("free files", "ok" if files.f_favail > 100_000 else "note", f"{files.f_favail:,} free inodes")
+        yield DoctorCheck("free files", "ok" if files.f_favail > 100_000 else "note", f"{files.f_favail:,} free inodes")
     try:
         with tempfile.TemporaryDirectory(prefix=".features-doctor-", dir=folder) as scratch:
-            yield Check("store writable", "ok", str(folder))
-            yield links(Path(scratch))
+            yield DoctorCheck("store writable", "ok", str(folder))
+            yield check_hard_links(Path(scratch))
     except OSError as error:
-        yield Check("store writable", "note", f"no ({error.strerror}): reading works, computing needs another store")
+        yield DoctorCheck(
+            "store writable", "note", f"no ({error.strerror}): reading works, computing needs another store"
+        )
     if (store / "format").exists():
-        yield layout(store)
+        yield check_store_layout(store)
     elif store.exists() and not (store.is_dir() and may_become_store(store)):
-        yield Check("store layout", "broken", f"{store} contains unrelated files; use a separate folder for the store")
+        yield DoctorCheck(
+            "store layout", "broken", f"{store} contains unrelated files; use a separate folder for the store"
+        )
 
 
-def links(scratch: Path) -> Check:
+def check_hard_links(scratch: Path) -> DoctorCheck:
     """Check that the file system supports hard links, which are used to commit artifacts."""
     (scratch / "file").write_bytes(b"")
     try:
         (scratch / "link").hardlink_to(scratch / "file")
     except OSError as error:
-        return Check("hard links", "note", f"no ({error.strerror}): artifacts are committed by renaming, which is safe")
-    return Check("hard links", "ok", "artifacts are committed without ever replacing a file")
+        return DoctorCheck(
+            "hard links", "note", f"no ({error.strerror}): artifacts are committed by renaming, which is safe"
+        )
+    return DoctorCheck("hard links", "ok", "artifacts are committed without ever replacing a file")
 
 
-def layout(store: Path) -> Check:
+def check_store_layout(store: Path) -> DoctorCheck:
     """Check that this version can read the store."""
     from features.store.layout import check_layout
 
     try:
         check_layout(store)
     except FeaturesError as error:
-        return Check("store layout", "broken", str(error))
-    return Check("store layout", "ok", (store / "format").read_text(encoding="utf-8").strip())
+        return DoctorCheck("store layout", "broken", str(error))
+    return DoctorCheck("store layout", "ok", (store / "format").read_text(encoding="utf-8").strip())

@@ -7,7 +7,7 @@ import sys
 from contextlib import ExitStack
 from pathlib import Path
 
-from features.cli import common
+from features.cli.shared import arguments, stores
 from features.errors import ConfigError, PackageMissing
 
 EXAMPLE = """
@@ -26,8 +26,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--model", metavar="NAME", help="model whose scores to show (default: the first that scored the video)"
     )
-    common.add_source(parser)
-    common.add_names(parser)
+    arguments.add_source(parser)
+    arguments.add_lookup_options(parser)
 
 
 def run(args: argparse.Namespace) -> int:
@@ -39,17 +39,19 @@ def run(args: argparse.Namespace) -> int:
     if args.save and not args.save.parent.is_dir():
         raise ConfigError(f"no folder {args.save.parent} for {args.save.name}; create it, or change --save")
     from features.exchange.view.overlays import frame_range
-    from features.exchange.view.rerun_viewer import explore
-    from features.exchange.view.videos import open_video, scorer, scorers
+    from features.exchange.view.rerun_viewer import show_in_rerun
+    from features.exchange.view.videos import open_video, scoring_models, select_scores
 
-    library = common.library(args)
-    dataset, video = common.dataset_and_video(library, args.video)
-    has_scores = args.model or scorers(library, dataset, video)
-    name = scorer(library, dataset, video, args.model) if has_scores else None
+    library = stores.open_library(args)
+    dataset, video = stores.split_video_name(library, args.video)
+    has_scores = args.model or scoring_models(library, dataset, video)
+    name = select_scores(library, dataset, video, args.model) if has_scores else None
     with ExitStack() as stack:
-        opened = open_video(library, dataset, video, name, lambda: common.video_file(args, dataset, video), stack)
+        opened = open_video(
+            library, dataset, video, name, lambda: stores.find_source_video(args, dataset, video), stack
+        )
         frames = frame_range(args.frames, opened.footage.count, None, opened.footage.source_numbers)
-        explore(opened, frames, args.video, args.save)
+        show_in_rerun(opened, frames, args.video, args.save)
     if args.save:
         print(args.save)
     return 0

@@ -9,12 +9,12 @@ import argparse
 from functools import partial
 from pathlib import Path
 
-from features.cli import common
+from features.cli.shared import arguments, configs, stores
 from features.errors import ConfigError
 from features.registry import names
 from features.store.layout import kind_of
 from features.utils.formatting import printable
-from features.validation import only_known
+from features.validation import require_known
 
 EXAMPLE = """
 features export flow plaza/test --out flow
@@ -61,12 +61,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="modality under which --layout files clip features (default: rgb)",
     )
     parser.add_argument("--replace", action="store_true", help="overwrite existing files whose content differs")
-    common.add_names(parser)
+    arguments.add_lookup_options(parser)
 
 
 def run(args: argparse.Namespace) -> int:
     """Write the files and print what was written or lost. Return 1 if a video has nothing to export."""
-    only_known("the store", [kind_of(args.what)], (*names("feature"), "scores", "labels"), "feature")
+    require_known("the store", [kind_of(args.what)], (*names("feature"), "scores", "labels"), "feature")
     whole = args.what == "labels" or args.layout
     if whole and args.videos:
         raise ConfigError(f"{args.what} are exported for the config's whole dataset; omit the videos")
@@ -81,37 +81,38 @@ def run(args: argparse.Namespace) -> int:
 def _export_dataset(args: argparse.Namespace) -> tuple[list[str], list[str]]:
     """Export the config's whole dataset. Return lines on what was written and on each skipped video."""
     from features.exchange.export.clips import export_for_trainer
-    from features.exchange.export.cube_files import TRAINERS
-    from features.exchange.export.cubes import export_for_cubes
-    from features.exchange.export.poses import export_for_stgnf, export_labels
+    from features.exchange.export.cube_layouts import CUBE_TRAINERS
+    from features.exchange.export.cubes import export_for_cube_trainer
+    from features.exchange.export.labels import export_labels
+    from features.exchange.export.poses import export_for_stgnf
 
     if kind_of(args.what) != args.what:
         raise ConfigError(f"--layout exports the first variant of a feature; put {args.what} first in the config")
-    config = common.config_of(args)
-    if args.what == "labels" and args.layout not in TRAINERS:
+    config = configs.load_config_from_args(args)
+    if args.what == "labels" and args.layout not in CUBE_TRAINERS:
         return [export_labels(config, args.out, args.layout or "shanghaitech", args.replace)], []
     if args.what == "clips":
         chosen = (args.layout, args.modality, args.crop, args.replace)
-        return export_for_trainer(common.library(args), config, args.out, *chosen)
+        return export_for_trainer(stores.open_library(args), config, args.out, *chosen)
     if args.what == "poses":
-        return export_for_stgnf(common.library(args), config, args.out, args.layout, args.replace)
-    return export_for_cubes(common.library(args), config, args.what, args.out, args.layout, args.replace)
+        return export_for_stgnf(stores.open_library(args), config, args.out, args.layout, args.replace)
+    return export_for_cube_trainer(stores.open_library(args), config, args.what, args.out, args.layout, args.replace)
 
 
 def _export_videos(args: argparse.Namespace) -> tuple[list[str], list[str]]:
     """Export the selected videos. Return lines on what was written and on each skipped video."""
     from features.exchange.export.artifacts import export_artifacts
     from features.exchange.export.clips import export_clips
-    from features.exchange.export.output import ENDINGS
     from features.exchange.export.poses import export_poses
+    from features.exchange.export.tables import TABLE_SUFFIXES
 
-    library = common.library(args)
-    videos = [pair for name in args.videos for pair in common.videos_below(library, name)]
+    library = stores.open_library(args)
+    videos = [pair for name in args.videos for pair in stores.select_videos(library, name)]
     if len({video for _, video in videos}) < len(videos):
         raise ConfigError("two of these datasets have videos with the same name; export them to separate folders")
-    if args.what not in ("clips", "poses") or args.format in ENDINGS:
+    if args.what not in ("clips", "poses") or args.format in TABLE_SUFFIXES:
         return export_artifacts(library, videos, args.what, args.out, args.format or "csv", args.replace)
     if args.what == "clips":
         return export_clips(library, videos, args.out, args.format or "rtfm", args.crop, args.replace)
-    config = partial(common.config_of, args)
+    config = partial(configs.load_config_from_args, args)
     return export_poses(library, videos, args.out, args.format or "tracked-person", config, args.replace)

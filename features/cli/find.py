@@ -10,11 +10,11 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from features.cli import common
+from features.cli.shared import arguments, output, stores
 from features.utils.formatting import printable
 
 if TYPE_CHECKING:
-    from features.exchange.search import Found, Moment
+    from features.exchange.search import SearchMatch, SearchResult
     from features.pipeline.source_frames import SourceFrames
 
     Sources = dict[tuple[str, str], SourceFrames]
@@ -36,7 +36,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="datasets, folders or videos to search, as listed by `features ls` (default: all)",
     )
     parser.add_argument(
-        "--most", type=common.positive, default=10, metavar="N", help="maximum number of results (default: 10)"
+        "--most", type=arguments.positive, default=10, metavar="N", help="maximum number of results (default: 10)"
     )
     parser.add_argument(
         "--html", type=Path, metavar="FILE", help="also write an HTML page with an image of each result"
@@ -49,8 +49,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         metavar="DIR",
         help="directories to search for model weights",
     )
-    common.add_names(parser)
-    common.add_json(parser)
+    arguments.add_lookup_options(parser)
+    arguments.add_json(parser)
 
 
 def run(args: argparse.Namespace) -> int:
@@ -58,8 +58,8 @@ def run(args: argparse.Namespace) -> int:
     from features.exchange.search import search
     from features.pipeline.source_frames import SourceFrames
 
-    library = common.library(args)
-    videos = [pair for name in args.names for pair in common.videos_below(library, name)]
+    library = stores.open_library(args)
+    videos = [pair for name in args.names for pair in stores.select_videos(library, name)]
     results = search(library, args.sentence, [*dict.fromkeys(videos)] or None, args.most, args.weights)
     shown = {(moment.dataset, moment.video) for moment in results.moments}
     sources = {pair: SourceFrames.from_store(library, pair[1], library.source(*pair)) for pair in shown}
@@ -67,31 +67,31 @@ def run(args: argparse.Namespace) -> int:
         from features.utils.atomic import write_text
 
         write_text(args.html, _page(args.sentence, results, sources))
-    common.emit(args, _json(results, sources), lambda: _text(results, sources, args.html))
+    output.print_result(args, _json(results, sources), lambda: _text(results, sources, args.html))
     return 0
 
 
-def _page(sentence: str, results: "Found", sources: "Sources") -> str:
+def _page(sentence: str, results: "SearchResult", sources: "Sources") -> str:
     """Render an HTML page with the image of each match."""
-    from features.report.templates import rendered
+    from features.report.templates import render_template
 
-    def position(moment: "Moment", seconds: float) -> str:
+    def position(moment: "SearchMatch", seconds: float) -> str:
         return sources[moment.dataset, moment.video].describe(seconds, 0)
 
     pictures = [b64encode(moment.picture).decode("ascii") for moment in results.moments]
-    return rendered("found.html", sentence=sentence, found=results, pictures=pictures, position=position)
+    return render_template("found.html", sentence=sentence, found=results, pictures=pictures, position=position)
 
 
-def _json(results: "Found", sources: "Sources") -> dict[str, object]:
+def _json(results: "SearchResult", sources: "Sources") -> dict[str, object]:
     moments = [{name: value for name, value in asdict(each).items() if name != "picture"} for each in results.moments]
     for entry, moment in zip(moments, results.moments, strict=True):
         entry["source_frame"] = sources[moment.dataset, moment.video].frame_at(moment.seconds)
     return {**asdict(results), "moments": moments}
 
 
-def _text(results: "Found", sources: "Sources", page: Path | None) -> str:
+def _text(results: "SearchResult", sources: "Sources", page: Path | None) -> str:
     rows = [(number, *_row(moment, sources)) for number, moment in enumerate(results.moments, start=1)]
-    lines = [common.table(("", "video", "at", "from", "to", "similarity"), rows)]
+    lines = [output.format_table(("", "video", "at", "from", "to", "similarity"), rows)]
     if results.left_out:
         lines += [f"not searched (no stored embeddings): {printable(', '.join(results.left_out))}"]
     hint = f"open {printable(str(page))}" if page else "check them with --html FILE"
@@ -102,6 +102,6 @@ def _text(results: "Found", sources: "Sources", page: Path | None) -> str:
     return "\n".join(lines)
 
 
-def _row(moment: "Moment", sources: "Sources") -> tuple[str, ...]:
+def _row(moment: "SearchMatch", sources: "Sources") -> tuple[str, ...]:
     times = map(sources[moment.dataset, moment.video].describe, (moment.seconds, moment.first, moment.last))
     return f"{moment.dataset}/{moment.video}", *times, f"{moment.value:.3f}"

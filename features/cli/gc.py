@@ -8,10 +8,10 @@ import argparse
 from collections import Counter
 from typing import Any
 
-from features.cli import common
+from features.cli.shared import arguments, output, stores
 from features.store.commit import DAY
-from features.store.usage import GRACE, Unused, find_unused
-from features.utils.formatting import count, size
+from features.store.gc import GRACE_PERIOD, UnusedFiles, find_unused
+from features.utils.formatting import format_count, format_size
 
 EXAMPLE = """
 features gc
@@ -28,27 +28,27 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument(
         "--days",
-        type=common.natural,
-        default=round(GRACE / DAY),
+        type=arguments.natural,
+        default=round(GRACE_PERIOD / DAY),
         metavar="N",
         help="keep artifacts newer than this many days (default: 14)",
     )
-    common.add_store(parser)
-    common.add_json(parser)
+    arguments.add_store(parser)
+    arguments.add_json(parser)
 
 
 def run(args: argparse.Namespace) -> int:
     """Find unused artifacts, and delete them if --delete is set."""
-    store = common.own_store(args)
+    store = stores.open_writable_store(args)
     unused = find_unused(store, args.days * DAY, args.changed)
     result = {"store": str(store), "deleted": args.delete, "kinds": _kinds(unused), "young": unused.young}
     if args.delete:
         unused.delete()
-    common.emit(args, result, lambda: _text(result, args.days))
+    output.print_result(args, result, lambda: _text(result, args.days))
     return 0
 
 
-def _kinds(unused: Unused) -> list[dict[str, Any]]:
+def _kinds(unused: UnusedFiles) -> list[dict[str, Any]]:
     """Return the number and size of the artifacts of each kind."""
     counts = Counter(stored.kind for stored in unused.artifacts)
     sizes: Counter[str] = Counter()
@@ -58,11 +58,11 @@ def _kinds(unused: Unused) -> list[dict[str, Any]]:
 
 
 def _text(result: dict[str, Any], days: int) -> str:
-    rows = [(row["kind"], row["artifacts"], size(row["bytes"])) for row in result["kinds"]]
-    totals = sum(row["artifacts"] for row in result["kinds"]), size(sum(row["bytes"] for row in result["kinds"]))
-    lines = [common.table(("kind", "artifacts", "size"), [*rows, ("total", *totals)]), ""] if rows else []
+    rows = [(row["kind"], row["artifacts"], format_size(row["bytes"])) for row in result["kinds"]]
+    totals = sum(row["artifacts"] for row in result["kinds"]), format_size(sum(row["bytes"] for row in result["kinds"]))
+    lines = [output.format_table(("kind", "artifacts", "size"), [*rows, ("total", *totals)]), ""] if rows else []
     if result["young"]:
-        lines.append(f"kept: {count(result['young'], 'unused artifact')} from the last {days} days")
+        lines.append(f"kept: {format_count(result['young'], 'unused artifact')} from the last {days} days")
     if not rows:
         return "\n".join([*lines, f"nothing to delete in {result['store']}"])
     done = "deleted from" if result["deleted"] else "nothing was deleted; --delete removes them from"

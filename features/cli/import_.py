@@ -11,13 +11,13 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from features.cli import common
+from features.cli.shared import arguments, configs, output
 from features.errors import ConfigError
 from features.store.naming import config_name
 from features.utils.formatting import printable
 
 if TYPE_CHECKING:
-    from features.exchange.importing import Imported
+    from features.exchange.importer import ImportResult
 
 EXAMPLE = """
 features import poses /data/njust/test/pose --config-file config/njust.yaml --config root=/data/njust
@@ -54,8 +54,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     _add_poses(parser.add_argument_group("poses"))
     _add_clips(parser.add_argument_group("clips"))
-    common.add_config(parser)
-    common.add_json(parser)
+    arguments.add_config(parser)
+    arguments.add_json(parser)
 
 
 def _add_poses(parser: argparse._ArgumentGroup) -> None:
@@ -65,7 +65,7 @@ def _add_poses(parser: argparse._ArgumentGroup) -> None:
     parser.add_argument(
         "--counted",
         choices=("frames", "constant rate"),
-        help="what the frame numbers in the files count (default: frames); see docs/files.md",
+        help="what the frame numbers in the files count (default: frames); see docs/guides/import-export.md",
     )
     parser.add_argument(
         "--unpadded",
@@ -101,17 +101,17 @@ def _add_clips(parser: argparse._ArgumentGroup) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Import the files and print the counts and failures. Return 1 if anything failed."""
-    from features.exchange.importing import Remarks, import_all, import_config
+    from features.exchange.importer import RemarkCollector, import_all, import_config
 
     parameters = _parameters(args)
     tracks = parameters.pop("tracks", None)
-    config, kinds = import_config(common.config_of(args), args.what, args.folder, parameters, tracks)
+    config, kinds = import_config(configs.load_config_from_args(args), args.what, args.folder, parameters, tracks)
     # The name ignores the options, so that a repeated import replaces the previous one.
     name = config_name([args.config_file], {"features": {args.what: "import"}})
-    with Remarks() as remarks:
+    with RemarkCollector() as remarks:
         imported = import_all(config, kinds, name)
     result = {"imported": [asdict(each) for each in imported], "remarks": remarks.lines}
-    common.emit(args, result, lambda: _text(imported, remarks.lines))
+    output.print_result(args, result, lambda: _text(imported, remarks.lines))
     return 1 if any(each.failed for each in imported) else 0
 
 
@@ -124,12 +124,12 @@ def _parameters(args: argparse.Namespace) -> dict[str, Any]:
     return parameters
 
 
-def _text(imported: Sequence["Imported"], remarks: Sequence[str]) -> str:
+def _text(imported: Sequence["ImportResult"], remarks: Sequence[str]) -> str:
     head = ("kind", "videos", "imported", "existing", "failed")
     rows = [(each.kind, each.videos, each.imported, each.there, len(each.failed)) for each in imported]
     # Tracks fail for the same reason as their poses; print it once.
     failed = {video: reason for each in reversed(imported) for video, reason in each.failed.items()}
-    lines = [common.table(head, rows)]
+    lines = [output.format_table(head, rows)]
     reasons = [f"{video}: {_as_options(reason)}" for video, reason in failed.items()]
     for title, entries in (("failed", reasons), ("remarks", remarks)):
         lines += ["", title, *(f"  {printable(line)}" for line in entries)] if entries else []

@@ -8,10 +8,10 @@ from typing import Any
 
 import numpy as np
 
-from features.cli import common
+from features.cli.shared import arguments, output, stores
 from features.errors import StoreError
 from features.store.library import Library
-from features.store.manifest import Root
+from features.store.manifest import Manifest
 from features.store.store import Store
 
 EXAMPLE = """
@@ -25,28 +25,28 @@ _MARKS = {"there": "yes", "untrained": "untrained", "failed": "failed", "missing
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add the command's options."""
     parser.add_argument("dataset", nargs="?", help="list the videos of this dataset")
-    common.add_names(parser)
-    common.add_json(parser)
+    arguments.add_lookup_options(parser)
+    arguments.add_json(parser)
 
 
 def run(args: argparse.Namespace) -> int:
     """Print the datasets or the videos."""
-    library, store = common.library(args), common.store(args)
+    library, store = stores.open_library(args), stores.open_stores(args)
     if args.dataset:
         dataset = library.called(args.dataset)
         rows = video_rows(library, store, dataset)
-        common.emit(args, rows, lambda: _videos_text(rows, library.kinds(dataset)))
+        output.print_result(args, rows, lambda: _videos_text(rows, library.kinds(dataset)))
     else:
         result = {
             "store": str(store),
             "datasets": _sorted(row for root in library.roots for row in dataset_rows(store, root)),
             "named": _sorted(row for root in library.roots for row in named_rows(store, root)),
         }
-        common.emit(args, result, lambda: _store_text(result))
+        output.print_result(args, result, lambda: _store_text(result))
     return 0
 
 
-def dataset_rows(store: Store, root: Root) -> list[dict[str, Any]]:
+def dataset_rows(store: Store, root: Manifest) -> list[dict[str, Any]]:
     """Return one row per dataset of a manifest: video count, artifact counts by kind, and untrained kinds."""
     rows = []
     for dataset, videos in root.datasets.items():
@@ -58,7 +58,7 @@ def dataset_rows(store: Store, root: Root) -> list[dict[str, Any]]:
     return rows
 
 
-def named_rows(store: Store, root: Root) -> list[dict[str, Any]]:
+def named_rows(store: Store, root: Manifest) -> list[dict[str, Any]]:
     """Return one row per dataset-level artifact of a manifest, such as a model or its scores."""
     return [
         _owner(root) | {"kind": kind, "name": name, "there": store.has(kind, key)}
@@ -67,7 +67,7 @@ def named_rows(store: Store, root: Root) -> list[dict[str, Any]]:
     ]
 
 
-def _owner(root: Root) -> dict[str, Any]:
+def _owner(root: Manifest) -> dict[str, Any]:
     return {"project": root.path, "config": root.config, "root": root.name}
 
 
@@ -80,9 +80,9 @@ def _sorted(rows: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
 
 def video_rows(library: Library, store: Store, dataset: str) -> list[dict[str, Any]]:
     """Return each video with the state of its features: there, untrained, failed, missing or unplanned."""
-    from features.video.scan import scan_cache
+    from features.video.scan import open_scan_cache
 
-    videos, unusable = library.videos(dataset), scan_cache(store).unusable()
+    videos, unusable = library.videos(dataset), open_scan_cache(store).unusable()
     states = {kind: _states(library, store, dataset, videos, kind) for kind in library.kinds(dataset)}
     rows = []
     for row, video in enumerate(videos):
@@ -128,7 +128,7 @@ def _table(head: tuple[str, ...], rows: list[tuple[Any, ...]], owners: list[dict
     """Format the rows, adding config and project columns if these vary."""
     shown = [name for name in ("config", "project") if len({row[name] for row in owners}) > 1]
     extended = [(*row, *(owner[name] or "" for name in shown)) for row, owner in zip(rows, owners, strict=True)]
-    return common.table((*head, *shown), extended)
+    return output.format_table((*head, *shown), extended)
 
 
 def _counts(row: dict[str, Any]) -> Iterator[str]:
@@ -137,6 +137,6 @@ def _counts(row: dict[str, Any]) -> Iterator[str]:
 
 
 def _videos_text(rows: list[dict[str, Any]], kinds: list[str]) -> str:
-    return common.table(
+    return output.format_table(
         ("video", *kinds), [(row["video"], *(_MARKS[row["features"][kind]] for kind in kinds)) for row in rows]
     )

@@ -13,17 +13,18 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from features.cli import common
-from features.cli.provenance import in_one_line
+from features.cli.provenance import format_recipe_line
+from features.cli.shared import arguments, configs, output
 from features.errors import ConfigError, FeaturesError
-from features.forensics.match_set import Made, is_set, made
+from features.forensics.match_store import PublishedRecipe, is_store, published_recipes
 from features.store.library import Library
-from features.store.recipe_diff import Difference, differences, shown, weights
-from features.utils.formatting import count, printable
+from features.store.provenance import iter_weights
+from features.store.recipe_diff import RecipeDifference, diff_metadata, format_value
+from features.utils.formatting import format_count, printable
 from features.utils.urls import redact
 
 if TYPE_CHECKING:
-    from features.forensics.match import Match, Ranked
+    from features.forensics.match import MatchResult, RankedCandidate
 
 EXAMPLE = """
 features match hf://datasets/ann/ped2-flow
@@ -31,7 +32,7 @@ features match SH_Train_ten_crop_i3d
 features match SH_Train_ten_crop_i3d --frames frames.txt
 features match SH_Train_ten_crop_i3d --videos /data/shanghaitech -n 5 --weights i3d_baseline_32x2_IN_pretrain_400k.pkl
 """
-CLIPS = 16
+DEFAULT_CLIPS = 16
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -44,17 +45,17 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--videos", type=Path, metavar="DIR", help="folder of the source videos")
     parser.add_argument(
         "-n",
-        type=common.positive,
+        type=arguments.positive,
         metavar="VIDEOS",
         help="number of videos to examine (default: 5, or 100 without --videos)",
     )
     parser.add_argument("--weights", type=Path, nargs="*", default=[], metavar="FILE", help="weight files to try")
     parser.add_argument(
         "--clips",
-        type=common.natural,
-        default=CLIPS,
+        type=arguments.natural,
+        default=DEFAULT_CLIPS,
         metavar="N",
-        help=f"compare only the first N clips of each video (default: {CLIPS}; 0: all)",
+        help=f"compare only the first N clips of each video (default: {DEFAULT_CLIPS}; 0: all)",
     )
     parser.add_argument(
         "--frames", type=Path, metavar="FILE", help="file with each video's frame count, if the videos are unavailable"
@@ -72,18 +73,18 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--device", default="auto", help="device to compute on: auto, cpu, cuda or cuda:N (default: auto)"
     )
     parser.add_argument("--threads", type=int, default=1, help="number of CPU threads (default: 1)")
-    common.add_config(parser, "a published set is compared with it (default: config.yaml)")
-    common.add_json(parser)
+    arguments.add_config(parser, "a published set is compared with it (default: config.yaml)")
+    arguments.add_json(parser)
 
 
 def run(args: argparse.Namespace) -> int:
     """Print the recipe of a published set or the analysis of files. Return 1 if a set fails its checks."""
-    return _run_on_set(args) if is_set(args.published) else _run_on_files(args, Path(args.published))
+    return _run_on_set(args) if is_store(args.published) else _run_on_files(args, Path(args.published))
 
 
 def _run_on_set(args: argparse.Namespace) -> int:
     """Print the recipe of each feature. Return 1 if an artifact does not match its recipe."""
-    published = list(made(Library(args.published, project="all")))
+    published = list(published_recipes(Library(args.published, project="all")))
     own_recipes, problem = _own_recipes(args)
     compared = [_compare(feature, own_recipes) for feature in published]
     features = [
@@ -95,7 +96,7 @@ def _run_on_set(args: argparse.Namespace) -> int:
     ]
     lines += [f"not compared with {args.config_file}: {printable(problem)}"] if problem else []
     result = {"published": redact(args.published), "features": features, "not_compared": problem}
-    common.emit(args, result, lambda: "\n".join(lines))
+    output.print_result(args, result, lambda: "\n".join(lines))
     return 1 if any(feature.problems for feature in published) else 0
 
 
@@ -104,54 +105,56 @@ def _own_recipes(args: argparse.Namespace) -> tuple[Mapping[str, Any], str]:
     from features.config.resolve import resolve
     from features.pipeline.run_loader import open_dataset
 
-    if args.config_file is common.DEFAULT_CONFIG and not args.config_file.exists():
+    if args.config_file is arguments.DEFAULT_CONFIG and not args.config_file.exists():
         return {}, ""
     try:
-        config = common.config_of(args)
+        config = configs.load_config_from_args(args)
         recipes = resolve(config, open_dataset(config).name).recipes
     except FeaturesError as error:
         return {}, str(error)
     return {kind: recipe.content() for kind, recipe in recipes.items()}, ""
 
 
-def _compare(theirs: Made, mine: Mapping[str, Any]) -> tuple[Difference, ...] | None:
+def _compare(theirs: PublishedRecipe, mine: Mapping[str, Any]) -> tuple[RecipeDifference, ...] | None:
     """Diff against the user's recipe of the same name, or else the same kind. None if there is neither."""
     own = mine.get(theirs.name.rpartition("/")[2], mine.get(theirs.recipe["kind"]))
-    return None if own is None else differences({"recipe": own, "inputs": {}}, {"recipe": theirs.recipe, "inputs": {}})
+    return (
+        None if own is None else diff_metadata({"recipe": own, "inputs": {}}, {"recipe": theirs.recipe, "inputs": {}})
+    )
 
 
-def _set_lines(feature: Made, compared: tuple[Difference, ...] | None, config: str) -> Iterator[str]:
-    yield f"{printable(feature.name)}, {count(feature.videos, 'video')}: {in_one_line(feature.recipe)}"
+def _set_lines(feature: PublishedRecipe, compared: tuple[RecipeDifference, ...] | None, config: str) -> Iterator[str]:
+    yield f"{printable(feature.name)}, {format_count(feature.videos, 'video')}: {format_recipe_line(feature.recipe)}"
     if feature.asked is not None:
-        yield f"  in a config: {feature.recipe['kind']}: {printable(shown(feature.asked))}"
-    yield from (f"  weights {digest[:12]} ({printable(name)})" for name, digest in weights(feature.recipe))
+        yield f"  in a config: {feature.recipe['kind']}: {printable(format_value(feature.asked))}"
+    yield from (f"  weights {digest[:12]} ({printable(name)})" for name, digest in iter_weights(feature.recipe))
     if compared is not None:
         yield f"  {config} {'has different parameters, yours -> theirs:' if compared else 'has the same recipe'}"
         yield from (f"    {printable(str(each)).replace('parameters.', '')}" for each in compared)
     yield from (f"  error: {printable(line)}" for line in feature.problems)
     if not feature.problems:
-        yield f"  checked {count(feature.checked, 'artifact')}: keys and values match this recipe"
+        yield f"  checked {format_count(feature.checked, 'artifact')}: keys and values match this recipe"
 
 
 def _run_on_files(args: argparse.Namespace, path: Path) -> int:
     """Describe the files, recompute their videos if available, and print both results."""
-    from features.extract.runtime.devices import machine_for
-    from features.forensics.clip_files import with_videos, without_videos
-    from features.forensics.match import match
-    from features.forensics.match_files import describe
+    from features.extract.runtime.devices import configure_machine
+    from features.forensics.clip_files import load_with_videos, load_without_videos
+    from features.forensics.match import match_recipe
+    from features.forensics.match_files import describe_features
 
     if args.weights and not args.videos:
         raise ConfigError("--weights is used to recompute features; also pass --videos DIR")
     if args.videos:
-        inputs = with_videos(path, args.videos, args.n, args.format, args.crop_axis)
+        inputs = load_with_videos(path, args.videos, args.n, args.format, args.crop_axis)
     else:
-        inputs = without_videos(path, args.frames, args.n, args.format, args.crop_axis)
-    description = describe(list(inputs.sets.values()))
+        inputs = load_without_videos(path, args.frames, args.n, args.format, args.crop_axis)
+    description = describe_features(list(inputs.sets.values()))
     matched = None
     if inputs.videos:
         published = {name: inputs.sets[name] for name in inputs.videos}
-        machine = machine_for(args.device, args.threads)
-        matched = match(published, inputs.videos, args.weights, machine, args.clips or None)
+        machine = configure_machine(args.device, args.threads)
+        matched = match_recipe(published, inputs.videos, args.weights, machine, args.clips or None)
     remarks = {name: [text] for name, text in {**inputs.problems, **description.remarks}.items()}
     for name, findings in (matched.remarks if matched else {}).items():
         remarks.setdefault(name, []).extend(finding.said for finding in findings)
@@ -164,11 +167,13 @@ def _run_on_files(args: argparse.Namespace, path: Path) -> int:
         "videos": remarks,
         "command": _command(args, description.segments, matched),
     }
-    common.emit(args, result, lambda: "\n".join(_lines(result, common.findings_table(description.findings), matched)))
+    output.print_result(
+        args, result, lambda: "\n".join(_lines(result, output.format_findings(description.findings), matched))
+    )
     return 0
 
 
-def _command(args: argparse.Namespace, segments: bool, matched: "Match | None") -> str:
+def _command(args: argparse.Namespace, segments: bool, matched: "MatchResult | None") -> str:
     """Return the command for all videos: a run with the matching recipe, or else an import of the files."""
     if matched and matched.ranking and matched.ranking[0].found and not segments:
         attempt = matched.ranking[0].attempt
@@ -184,7 +189,7 @@ def _inline(entry: Mapping[str, Any]) -> str:
     return "{" + ", ".join(f"{name}: {value}" for name, value in entry.items()) + "}"
 
 
-def _lines(result: Mapping[str, Any], findings: Sequence[str], matched: "Match | None") -> Iterator[str]:
+def _lines(result: Mapping[str, Any], findings: Sequence[str], matched: "MatchResult | None") -> Iterator[str]:
     if matched is not None:
         near = [f"{each.name} {each.cosine:.3f}" for each in matched.ranking]
         impossible = [f"{name}: {why}" for name, why in matched.impossible.items() if "not possible" in why]
@@ -201,14 +206,14 @@ def _lines(result: Mapping[str, Any], findings: Sequence[str], matched: "Match |
     yield from ("", f"for all videos: {result['command']}")
 
 
-def _ranking(title: str, ranking: Sequence["Ranked"]) -> Iterator[str]:
+def _ranking(title: str, ranking: Sequence["RankedCandidate"]) -> Iterator[str]:
     if ranking:
         head = ("recipe", "distance", "cosine", "centred", "norm ratio")
         rows = [
             (each.name, f"{each.apart:.4f}", f"{each.cosine:.6f}", f"{each.centred:.4f}", f"{each.ratio:.4f}")
             for each in ranking
         ]
-        yield from ("", title, common.table(head, rows))
+        yield from ("", title, output.format_table(head, rows))
 
 
 def _section(title: str, lines: Sequence[str]) -> Iterator[str]:
@@ -216,7 +221,7 @@ def _section(title: str, lines: Sequence[str]) -> Iterator[str]:
         yield from ("", title, *(f"  {printable(line)}" for line in lines))
 
 
-def _ranking_json(ranking: Sequence["Ranked"]) -> list[dict[str, Any]]:
+def _ranking_json(ranking: Sequence["RankedCandidate"]) -> list[dict[str, Any]]:
     return [
         {"recipe": each.name, "apart": each.apart, "cosine": each.cosine, "centred": each.centred, "norms": each.ratio}
         for each in ranking

@@ -11,15 +11,15 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from features.cli import common
-from features.cli.score import learned_model
+from features.cli.shared import arguments, output, stores
+from features.cli.shared.trained_model import select_trained_model
 from features.errors import ConfigError
 from features.store.library import Library
 from features.utils.formatting import printable
 
 if TYPE_CHECKING:
     from features.models.unusual.marks import Mark
-    from features.pipeline.feedback import Learned
+    from features.pipeline.feedback import FeedbackModel
 
 EXAMPLE = """
 features normal Test003 0:14
@@ -28,7 +28,7 @@ features normal --undo Test003 0:14
 features normal
 """
 # Also accepts a line copied from the summary: `Test003  0:08.4 to 0:11.8`.
-MOMENT = re.compile(r"(\S.*?)\s+(?:(?:(\d+):)?(\d+):)?(\d+(?:\.\d+)?)(?:\s+to\s+[\d:.]+)?\s*", re.ASCII)
+TIME_PATTERN = re.compile(r"(\S.*?)\s+(?:(?:(\d+):)?(\d+):)?(\d+(?:\.\d+)?)(?:\s+to\s+[\d:.]+)?\s*", re.ASCII)
 # For an image folder, the summary shows `Test003  frame 102 to frame 117` and the report `frames 102 to 117`.
 _FRAME_PATTERN = re.compile(r"(\S.*?)\s+frames?\s+(\d[\d,]{0,14})(?:\s+to\s+(?:frame\s+)?[\d,]+)?\s*", re.ASCII)
 
@@ -47,14 +47,14 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--model", metavar="NAME", help="trained model to use, by its dataset name (required if there are several)"
     )
-    common.add_store(parser)
+    arguments.add_store(parser)
 
 
 def run(args: argparse.Namespace) -> int:
     """Add, remove or list false-positive marks."""
-    library = Library(common.store(args))
+    library = Library(stores.open_stores(args))
     if args.model is not None:
-        learned_model(library, args.model)  # rejects an unknown model name
+        select_trained_model(library, args.model)  # rejects an unknown model name
     if args.undo:
         _undo(args, library)
     elif args.moment:
@@ -65,25 +65,26 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _add_mark(args: argparse.Namespace, library: Library) -> None:
-    from features.models.unusual.marks import words
-    from features.pipeline.feedback import describe_mark, mark_of_alarm, mark_of_video
+    from features.models.unusual.marks import summarise_mark
+    from features.pipeline.feedback_marks import describe_mark, mark_from_alarm, mark_from_video
 
     file = _alarm_file(args.moment)
     learned, mark = (
-        mark_of_alarm(library, file, args.model)
+        mark_from_alarm(library, file, args.model)
         if file
-        else mark_of_video(library, *_video_and_seconds(args, library), args.model)
+        else mark_from_video(library, *_video_and_seconds(args, library), args.model)
     )
     _save_marks(args, learned, [*learned.recipe.normal, mark])
     moment = describe_mark(library, learned, mark)
-    print(printable(f"{moment}  normal from now on: {words(mark)}{learned.camera(library.store, mark)}"))
+    print(printable(f"{moment}  normal from now on: {summarise_mark(mark)}{learned.camera(library.store, mark)}"))
 
 
 def _undo(args: argparse.Namespace, library: Library) -> None:
     """Remove the mark at the given moment, or else the latest one."""
-    from features.pipeline.feedback import describe_mark, told
+    from features.pipeline.feedback import feedback_models
+    from features.pipeline.feedback_marks import describe_mark
 
-    marks = [(learned, mark) for learned in told(library, args.model) for mark in learned.recipe.normal]
+    marks = [(learned, mark) for learned in feedback_models(library, args.model) for mark in learned.recipe.normal]
     if file := _alarm_file(args.moment):
         marks = [(learned, mark) for learned, mark in marks if mark.name == file.stem]
     elif args.moment:
@@ -101,22 +102,23 @@ def _undo(args: argparse.Namespace, library: Library) -> None:
 
 
 def _list(args: argparse.Namespace, library: Library) -> None:
-    from features.models.unusual.marks import words
-    from features.pipeline.feedback import describe_mark, told
+    from features.models.unusual.marks import summarise_mark
+    from features.pipeline.feedback import feedback_models
+    from features.pipeline.feedback_marks import describe_mark
 
     rows = [
-        (learned.name, describe_mark(library, learned, mark), words(mark))
-        for learned in told(library, args.model)
+        (learned.name, describe_mark(library, learned, mark), summarise_mark(mark))
+        for learned in feedback_models(library, args.model)
         for mark in learned.recipe.normal
     ]
     none = "nothing is marked as normal yet; to mark an alarm, run: features normal VIDEO TIME"
-    print(common.table(("model", "event", "accepted as normal"), rows) if rows else none)
+    print(output.format_table(("model", "event", "accepted as normal"), rows) if rows else none)
 
 
-def _save_marks(args: argparse.Namespace, learned: "Learned", marks: Sequence["Mark"]) -> None:
-    from features.pipeline.feedback import tell
+def _save_marks(args: argparse.Namespace, learned: "FeedbackModel", marks: Sequence["Mark"]) -> None:
+    from features.pipeline.feedback import apply_marks
 
-    if not tell(common.store(args), learned, marks):
+    if not apply_marks(stores.open_stores(args), learned, marks):
         normal = json.dumps([mark.data() for mark in marks])
         print(f"{learned.file} was not changed, since you wrote it; add this to its model: normal: {normal}")
 
@@ -129,18 +131,18 @@ def _alarm_file(moment: Sequence[str]) -> Path | None:
 
 def _video_and_seconds(args: argparse.Namespace, library: Library) -> tuple[str, float]:
     """Return the video name and the time in seconds, given either a time or a source frame number."""
-    from features.pipeline.feedback import judged_video, source_frames
+    from features.pipeline.scored_videos import find_scored_video, load_source_frames
 
     match = _FRAME_PATTERN.fullmatch(" ".join(args.moment))
     if not match:
-        return video_and_time(args.moment)
-    frames = source_frames(library, judged_video(library, match[1], args.model))
+        return parse_video_and_time(args.moment)
+    frames = load_source_frames(library, find_scored_video(library, match[1], args.model))
     return match[1], frames.seconds_of(int(match[2].replace(",", "")))
 
 
-def video_and_time(moment: Sequence[str]) -> tuple[str, float]:
+def parse_video_and_time(moment: Sequence[str]) -> tuple[str, float]:
     """Parse a video name and a time into (name, seconds). Raises ConfigError otherwise."""
-    match = MOMENT.fullmatch(" ".join(moment))
+    match = TIME_PATTERN.fullmatch(" ".join(moment))
     if not match:
         raise ConfigError(f"expected a video and a time, e.g. Test003 0:14; found {' '.join(moment)}")
     hours, minutes, seconds = (float(part or 0) for part in match.groups()[1:])

@@ -6,11 +6,11 @@ Only the artifacts that the config refers to now are pinned. Without NAME, list 
 import argparse
 from datetime import datetime
 
-from features.cli import common
+from features.cli.shared import arguments, output, stores
 from features.errors import NotStored
-from features.store.commit import delete
+from features.store.commit import delete_file
 from features.store.library import Library
-from features.store.manifest import Root, root_path
+from features.store.manifest import Manifest, manifest_path
 from features.store.store import Store
 
 EXAMPLE = """
@@ -24,19 +24,19 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add the command's options."""
     parser.add_argument("names", nargs="*", metavar="NAME", help="dataset to pin, as listed by `features ls`")
     parser.add_argument("--remove", action="store_true", help="unpin the datasets")
-    common.add_names(parser)
-    common.add_json(parser)
+    arguments.add_lookup_options(parser)
+    arguments.add_json(parser)
 
 
 def run(args: argparse.Namespace) -> int:
     """Pin or unpin datasets, then list all pins."""
-    store = common.own_store(args)
-    library = common.library(args, store)
+    store = stores.open_writable_store(args)
+    library = stores.open_library(args, store)
     for name in args.names:
         _remove(store, library, name) if args.remove else _pin(store, library, name)
-    rows = [_row(root) for root in common.library(args, store).pins().values()]
+    rows = [_row(root) for root in stores.open_library(args, store).pins().values()]
     head = ("dataset", "config", "project", "results from")
-    common.emit(args, rows, lambda: common.table(head, [tuple(row.values()) for row in rows]))
+    output.print_result(args, rows, lambda: output.format_table(head, [tuple(row.values()) for row in rows]))
     return 0
 
 
@@ -50,10 +50,10 @@ def _remove(store: Store, library: Library, name: str) -> None:
     if not pins:
         raise NotStored(f"{name!r} is not pinned in {store}; `features pin` lists all pins")
     for file in pins:
-        delete(store.path / root_path(file))
+        delete_file(store.path / manifest_path(file))
 
 
-def _row(root: Root) -> dict[str, str]:
+def _row(root: Manifest) -> dict[str, str]:
     return {
         "dataset": ", ".join(root.datasets),
         "config": root.config or "",

@@ -6,14 +6,15 @@ from typing import Any
 
 import numpy as np
 
-from features.cli import common
+from features.cli.shared import arguments, configs, output
 from features.pipeline.checks.config_errors import check_config
-from features.pipeline.checks.required_weights import describe, required_weights
+from features.pipeline.checks.required_weights import describe_missing_weights, required_weights
 from features.pipeline.estimates.forecast import Forecast
-from features.pipeline.estimates.measurements import free_bytes, measured_rates
+from features.pipeline.estimates.measurements import measured_rates
+from features.pipeline.estimates.sizes import free_bytes
 from features.pipeline.inspection import inspect_run
 from features.pipeline.run import Run
-from features.utils.formatting import count, duration, printable, roughly, size
+from features.utils.formatting import format_count, format_duration, format_rough_duration, format_size, printable
 
 EXAMPLE = """
 features plan
@@ -23,21 +24,21 @@ features plan --config-file config/ucsdped2.yaml --config root=/data/ucsd weight
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add the command's options."""
-    common.add_config(parser)
-    common.add_json(parser)
+    arguments.add_config(parser)
+    arguments.add_json(parser)
 
 
 def run(args: argparse.Namespace) -> int:
     """Print one row per feature of the config."""
     if not args.config:
-        args.config_file = common.config_to_run(args)
-    planned = inspect_run(check_config({**common.file_keys(args), **common.changed_keys(args.config)}))
-    result = {"dataset": planned.called, "free": _free(planned), "features": list(table_rows(planned))}
+        args.config_file = configs.config_to_run(args)
+    planned = inspect_run(check_config({**configs.config_file_keys(args), **configs.parse_overrides(args.config)}))
+    result = {"dataset": planned.called, "free": _free(planned), "features": list(plan_rows(planned))}
     result |= {
         "skipped_models": planned.stages.skipped,
         "missing_weights": [weights.name for weights in required_weights(planned)],
     }
-    common.emit(args, result, lambda: plan_text(planned))
+    output.print_result(args, result, lambda: format_plan(planned))
     return 0
 
 
@@ -45,7 +46,7 @@ def _free(run: Run) -> int:
     return free_bytes(run.config.store[0])
 
 
-def table_rows(run: Run) -> Iterator[dict[str, Any]]:
+def plan_rows(run: Run) -> Iterator[dict[str, Any]]:
     """Yield each feature's stored and remaining work and its cost. `seconds` is an estimate unless `measured`.
 
     `cores` is the number of cores needed to keep a GPU busy, or 0 if no GPU run has measured it.
@@ -77,23 +78,25 @@ def _work(forecast: Forecast, rule: str) -> dict[str, Any]:
     }
 
 
-def plan_text(run: Run) -> str:
+def format_plan(run: Run) -> str:
     """Format the table of stored and remaining work, with notes below it."""
     forecast = Forecast(run, measured_rates(run.config.work, update_cache=False))
     rows = list(_rows(forecast))
     counts = ("feature", "videos", "there", "failed", "to_do", "frames")
-    cells = [(*(row[name] for name in counts), _time(row), size(row["bytes"])) for row in rows]
+    cells = [(*(row[name] for name in counts), _time(row), format_size(row["bytes"])) for row in rows]
     head = ("feature", "videos", "stored", "failed", "to do", "frames", "time", "size")
     stores = ", ".join(map(str, run.config.store))
-    lines = [f"dataset {run.called}, store {stores}", "", common.table(head, cells), ""]
-    lines.append(f"{size(sum(row['bytes'] for row in rows))} needed, {size(_free(run))} free")
+    lines = [f"dataset {run.called}, store {stores}", "", output.format_table(head, cells), ""]
+    lines.append(f"{format_size(sum(row['bytes'] for row in rows))} needed, {format_size(_free(run))} free")
     if unknown := int(np.count_nonzero(~run.videos.known)):
-        indexing = duration(_work(forecast, "index")["seconds"])
-        lines.append(f"{count(unknown, 'video is', 'videos are')} not indexed yet, which takes about {indexing}")
+        indexing = format_duration(_work(forecast, "index")["seconds"])
+        lines.append(f"{format_count(unknown, 'video is', 'videos are')} not indexed yet, which takes about {indexing}")
     if any(row["to_do"] and not row["measured"] for row in rows):
         lines.append("~ estimated from frame size and codec; this recipe has not been timed on this machine yet")
     lines += [
-        f"{row['feature']}: a GPU needs {count(row['cores'], 'core')} to stay busy" for row in rows if row["cores"]
+        f"{row['feature']}: a GPU needs {format_count(row['cores'], 'core')} to stay busy"
+        for row in rows
+        if row["cores"]
     ]
     if run.stages.models:
         lines.append(f"models: {', '.join(stage.label for stage in run.stages.models)}")
@@ -105,17 +108,17 @@ def brief_plan(run: Run) -> str:
     forecast = Forecast(run, measured_rates(run.config.work, update_cache=False))
     rows = [row for row in _rows(forecast) if row["to_do"]]
     seconds, needed = (sum(row[name] for row in rows) for name in ("seconds", "bytes"))
-    cost = f"about {roughly(seconds)} of work, {size(needed)}"
+    cost = f"about {format_rough_duration(seconds)} of work, {format_size(needed)}"
     work = f"computing {', '.join(row['feature'] for row in rows)} ({cost})" if rows else "no features to compute"
-    return "\n".join([printable(f"{run.called}: {count(len(run.videos), 'video')}, {work}"), *_warnings(run)])
+    return "\n".join([printable(f"{run.called}: {format_count(len(run.videos), 'video')}, {work}"), *_warnings(run)])
 
 
 def _warnings(run: Run) -> list[str]:
     lines = [f"skipping model {label}: {reason}" for label, reason in run.stages.skipped.items()]
     if missing := required_weights(run):
-        lines.append(f"before a run, {describe(missing, run.config)}")
+        lines.append(f"before a run, {describe_missing_weights(missing, run.config)}")
     return lines
 
 
 def _time(row: dict[str, Any]) -> str:
-    return ("" if row["measured"] or not row["to_do"] else "~") + duration(row["seconds"])
+    return ("" if row["measured"] or not row["to_do"] else "~") + format_duration(row["seconds"])

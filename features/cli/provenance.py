@@ -8,29 +8,30 @@ from collections.abc import Iterator, Mapping
 from textwrap import shorten
 from typing import Any
 
-from features.cli import common
-from features.store.recipe_diff import chain, digests, shown, weights
+from features.cli.shared import arguments, output, stores
+from features.store.provenance import input_digests, iter_weights, trace_provenance
+from features.store.recipe_diff import format_value
 from features.utils.formatting import printable
 
 EXAMPLE = """
 features provenance plaza/test/1/flow
 features provenance plaza/unusual/scores --json
 """
-WIDTH = 110
+MAX_LINE_WIDTH = 110
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add the command's options."""
-    common.add_artifact(parser)
-    common.add_names(parser)
-    common.add_json(parser)
+    arguments.add_artifact(parser)
+    arguments.add_lookup_options(parser)
+    arguments.add_json(parser)
 
 
 def run(args: argparse.Namespace) -> int:
     """Print the provenance as a tree."""
-    kind, key = common.library(args).locate(args.artifact)
-    artifacts = chain(common.store(args), kind, key, everything=args.json)
-    common.emit(args, {"artifact": key, "made": artifacts}, lambda: "\n".join(_tree(artifacts, key, "", set())))
+    kind, key = stores.open_library(args).locate(args.artifact)
+    artifacts = trace_provenance(stores.open_stores(args), kind, key, everything=args.json)
+    output.print_result(args, {"artifact": key, "made": artifacts}, lambda: "\n".join(_tree(artifacts, key, "", set())))
     return 0
 
 
@@ -40,15 +41,15 @@ def _tree(
     """Yield the lines of an artifact and its inputs. An artifact that was already printed gets only one line."""
     artifact = artifacts[key]
     above = "" if key not in printed else ", see above"
-    yield f"{indent}{artifact['kind']} {key[:12]}{common.named(artifact)}{note}{above}"
+    yield f"{indent}{artifact['kind']} {key[:12]}{output.format_source_names(artifact)}{note}{above}"
     if above:
         return
     printed.add(key)
-    yield f"{indent}  by {in_one_line(artifact['recipe'])}"
-    for name, digest in weights(artifact["recipe"]):
+    yield f"{indent}  by {format_recipe_line(artifact['recipe'])}"
+    for name, digest in iter_weights(artifact["recipe"]):
         yield f"{indent}  weights {digest[:12]} ({printable(name)})"
     for role, entry in artifact["inputs"].items():
-        first, *others = digests(entry) or [""]
+        first, *others = input_digests(entry) or [""]
         note = f", the first of {len(others) + 1:,}" if others else ""
         if first in artifacts:
             yield from _tree(artifacts, first, f"{indent}  ", printed, note)
@@ -56,15 +57,17 @@ def _tree(
             yield f"{indent}  {role} {first[:12]}{note}"
 
 
-def in_one_line(recipe: Mapping[str, Any]) -> str:
+def format_recipe_line(recipe: Mapping[str, Any]) -> str:
     """Format a recipe as one line: its backend and as many parameters as fit, nested recipes last."""
     parameters = sorted(recipe["parameters"].items(), key=lambda pair: isinstance(pair[1], Mapping))
     listed = ", ".join(f"{name} {_parameter(value)}" for name, value in parameters if value is not None)
-    return printable(shorten(f"{recipe['backend']}, version {recipe['version']}: {listed}", WIDTH, placeholder=" ..."))
+    return printable(
+        shorten(f"{recipe['backend']}, version {recipe['version']}: {listed}", MAX_LINE_WIDTH, placeholder=" ...")
+    )
 
 
 def _parameter(value: Any) -> str:
     """Abbreviate a parameter: a nested recipe to its backend, a weights file to its name."""
     if isinstance(value, Mapping):
         value = value.get("backend") or value.get("name") or value
-    return shown(value)
+    return format_value(value)

@@ -12,12 +12,12 @@ same command to resume.
 import argparse
 from dataclasses import asdict
 
-from features.cli import common
-from features.cli.pull import add_selection, progress
-from features.exchange.publish.card import Description
+from features.cli.shared import output, stores
+from features.cli.shared.transfer import add_selection, show_copy_progress
+from features.exchange.publish.card import PublicationMetadata
 from features.exchange.publish.publisher import publish
-from features.store.copying import Copied
-from features.utils.formatting import count, printable, size
+from features.store.copying import CopyResult
+from features.utils.formatting import format_count, format_size, printable
 from features.utils.urls import redact
 
 EXAMPLE = """
@@ -49,17 +49,21 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Write the feature set. Return 1 if it is incomplete because an artifact is damaged."""
-    description = Description(args.title or ", ".join(args.names), args.licence, args.url, args.cite, args.creator)
-    library = common.library(args)
+    description = PublicationMetadata(
+        args.title or ", ".join(args.names), args.licence, args.url, args.cite, args.creator
+    )
+    library = stores.open_library(args)
     names = [library.called(name) for name in args.names]
-    copied = publish(library, names, args.place, description, progress, args.portable)
+    copied = publish(library, names, args.place, description, show_copy_progress, args.portable)
     destination = redact(args.place)
-    common.emit(args, {"place": destination, **asdict(copied)}, lambda: _text(copied, destination))
+    output.print_result(args, {"place": destination, **asdict(copied)}, lambda: _text(copied, destination))
     return 1 if copied.damaged else 0
 
 
-def _text(copied: Copied, destination: str) -> str:
-    totals = f"{count(copied.copied + copied.there, 'artifact')} in {destination}, {size(copied.bytes)} copied"
+def _text(copied: CopyResult, destination: str) -> str:
+    totals = (
+        f"{format_count(copied.copied + copied.there, 'artifact')} in {destination}, {format_size(copied.bytes)} copied"
+    )
     lines = [f"{totals}; read its README.md" if not copied.damaged else totals]
     lines += [f"{copied.absent:,} not included: not computed, or failed"] if copied.absent else []
     if copied.damaged:

@@ -10,9 +10,9 @@ The target records your user name and project folder. To share features publicly
 import argparse
 from pathlib import Path
 
-from features.cli import common
-from features.cli.pull import add_selection, copy
-from features.store.copying import created
+from features.cli.shared import stores
+from features.cli.shared.transfer import add_selection, copy_selection
+from features.store.copying import open_or_create_store
 from features.store.ranges import is_remote
 from features.store.remote import RemoteStore
 from features.store.store import Store
@@ -31,9 +31,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Copy from the config's stores. Return 1 if a file is damaged."""
-    return copy(args, common.library(args), _target(args.target), only_named=True)
+    return copy_selection(args, stores.open_library(args), _target(args.target), only_named=True)
 
 
 def _target(address: str) -> Store | RemoteStore:
     # A missing folder may be an unmounted disk, so it is not created.
-    return created(address) if is_remote(address) or Path(address).is_dir() else Store(address)
+    return open_or_create_store(address) if is_remote(address) or Path(address).is_dir() else Store(address)

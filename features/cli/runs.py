@@ -13,22 +13,22 @@ from datetime import datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from features.cli import common
-from features.utils.formatting import count, percent
-from features.validation import only_known
+from features.cli.shared import arguments, output, stores
+from features.utils.formatting import format_count, format_percent
+from features.validation import require_known
 
 if TYPE_CHECKING:
-    from features.report.columns import Metric
-    from features.report.compare import Comparison, Step
-    from features.report.runs import Entry
+    from features.report.columns import MetricColumn
+    from features.report.compare import MetricChange, RunComparison
+    from features.report.runs import RunEntry
 
 EXAMPLE = """
 features runs
 features runs ucsdped2 --metric eer --since 2026-03-01 --html runs.html
 features runs --compare 3fa9c1 88b56e --html compare.html
 """
-ORDERS = ("best", "newest", "config", "model")
-VIDEOS = 5  # most-changed videos listed in the text output
+SORT_ORDERS = ("best", "newest", "config", "model")
+MAX_CHANGED_VIDEOS = 5  # most-changed videos listed in the text output
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -42,12 +42,15 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--earlier", action="store_true", help="include results of earlier versions of each config")
     parser.add_argument("--metric", default="micro_auc", metavar="NAME", help="metric to show (default: micro_auc)")
     parser.add_argument(
-        "--sort", choices=ORDERS, default=ORDERS[0], help="sort order (default: best first within each dataset)"
+        "--sort",
+        choices=SORT_ORDERS,
+        default=SORT_ORDERS[0],
+        help="sort order (default: best first within each dataset)",
     )
     parser.add_argument("--compare", nargs=2, metavar=("RUN", "RUN"), help="compare two runs")
     parser.add_argument("--html", type=Path, metavar="FILE", help="also write an HTML page with all metrics")
-    common.add_names(parser)
-    common.add_json(parser)
+    arguments.add_lookup_options(parser)
+    arguments.add_json(parser)
 
 
 def day(word: str) -> datetime:
@@ -67,24 +70,24 @@ def run(args: argparse.Namespace) -> int:
 def _list(args: argparse.Namespace) -> None:
     from features.evaluate.protocols import PROTOCOLS
     from features.report.columns import find_metric
-    from features.report.runs import entries, stored_runs
+    from features.report.runs import list_runs, run_entries
 
     metric = find_metric(args.metric)
-    only_known("the table", [args.protocol] if args.protocol else [], PROTOCOLS, "protocol")
-    library = common.library(args)
+    require_known("the table", [args.protocol] if args.protocol else [], PROTOCOLS, "protocol")
+    library = stores.open_library(args)
     args.dataset = args.dataset and library.called(args.dataset)
     selected = [
-        entry for entry in entries(stored_runs(library, args.earlier), args.protocol) if _matches_filters(args, entry)
+        entry for entry in run_entries(list_runs(library, args.earlier), args.protocol) if _matches_filters(args, entry)
     ]
     selected = _sorted(selected, args.sort, metric)
     if args.html:
         from features.report.runs_page import write_table  # imports matplotlib
 
         write_table(args.html, selected, str(library.store))
-    common.emit(args, [entry.to_json() for entry in selected], lambda: _text(selected, metric))
+    output.print_result(args, [entry.to_json() for entry in selected], lambda: _text(selected, metric))
 
 
-def _matches_filters(args: argparse.Namespace, entry: "Entry") -> bool:
+def _matches_filters(args: argparse.Namespace, entry: "RunEntry") -> bool:
     run = entry.run
     return (
         args.dataset in (None, run.dataset)
@@ -93,83 +96,87 @@ def _matches_filters(args: argparse.Namespace, entry: "Entry") -> bool:
     )
 
 
-def _sorted(entries: Sequence["Entry"], order: str, metric: "Metric") -> list["Entry"]:
-    from features.report.runs import best_first
+def _sorted(entries: Sequence["RunEntry"], order: str, metric: "MetricColumn") -> list["RunEntry"]:
+    from features.report.runs import sort_entries
 
     if order == "best":
-        return best_first(entries, metric)
+        return sort_entries(entries, metric)
     sort_keys = {"newest": lambda entry: -entry.run.root.time, "config": lambda entry: entry.run.config}
     return sorted(entries, key=sort_keys.get(order, lambda entry: entry.run.name))
 
 
-def _text(entries: Sequence["Entry"], metric: "Metric") -> str:
+def _text(entries: Sequence["RunEntry"], metric: "MetricColumn") -> str:
     """Format the runs as a table, in percent."""
-    from features.report.runs import DIGITS
+    from features.report.runs import KEY_DIGITS
 
     if not entries:
         return "no runs found: no model has been evaluated yet, or none matches the filters"
     head = ("run", "dataset", "protocol", "config", "model", metric.title, "best baseline", "videos", "time")
     rows = [
         (
-            *(entry.run.key[:DIGITS], entry.run.dataset, entry.protocol),
+            *(entry.run.key[:KEY_DIGITS], entry.run.dataset, entry.protocol),
             entry.run.config + (" (earlier)" if entry.run.earlier else ""),
             _model_name(entry),
             _format_metric(entry, metric),
-            f"{percent(baseline.metrics[metric.key].value or 0)} {baseline.system}"
+            f"{format_percent(baseline.metrics[metric.key].value or 0)} {baseline.system}"
             if (baseline := entry.baseline(metric))
             else "-",
             *(len(entry.run.result.videos), entry.run.when),
         )
         for entry in entries
     ]
-    return f"{common.table(head, rows)}\n\n{count(len(rows), 'run')}, in percent"
+    return f"{output.format_table(head, rows)}\n\n{format_count(len(rows), 'run')}, in percent"
 
 
-def _model_name(entry: "Entry") -> str:
+def _model_name(entry: "RunEntry") -> str:
     seeds = len(entry.family.members)
     return entry.run.name + (f", {seeds} seeds" if seeds > 1 else "")
 
 
-def _format_metric(entry: "Entry", metric: "Metric") -> str:
+def _format_metric(entry: "RunEntry", metric: "MetricColumn") -> str:
     value, spread = entry.value(metric), entry.family.spreads.get(metric.key)
-    return ("-" if value is None else percent(value)) + ("" if spread is None else f" ± {percent(spread)}")
+    return ("-" if value is None else format_percent(value)) + (
+        "" if spread is None else f" ± {format_percent(spread)}"
+    )
 
 
 def _compare(args: argparse.Namespace) -> None:
-    from features.report.compare import Comparison
-    from features.report.runs import find_run, stored_runs
+    from features.report.compare import RunComparison
+    from features.report.runs import find_run, list_runs
 
-    library = common.library(args)
-    runs = stored_runs(library, earlier=True)
-    comparison = Comparison(*(find_run(runs, word) for word in args.compare))
+    library = stores.open_library(args)
+    runs = list_runs(library, earlier=True)
+    comparison = RunComparison(*(find_run(runs, word) for word in args.compare))
     if args.html:
         from features.report.runs_page import write_comparison  # imports matplotlib
 
         write_comparison(args.html, library, comparison)
-    common.emit(args, comparison.to_json(), lambda: "\n".join(_comparison_lines(comparison)))
+    output.print_result(args, comparison.to_json(), lambda: "\n".join(_comparison_lines(comparison)))
 
 
-def _comparison_lines(comparison: "Comparison") -> Iterator[str]:
+def _comparison_lines(comparison: "RunComparison") -> Iterator[str]:
     """Yield the lines of a comparison: runs, metrics per protocol, recipe changes, most-changed videos."""
     for title, each in (("before", comparison.before), ("after ", comparison.after)):
         yield f"{title}  {each.name}, {each.config}, {each.when}, scores {each.key[:12]}"
     yield from comparison.notes
     for protocol in comparison.protocols:
-        yield "\n" + common.table((protocol, "before", "after", "change", "best baseline"), _rows(comparison, protocol))
+        yield "\n" + output.format_table(
+            (protocol, "before", "after", "change", "best baseline"), _rows(comparison, protocol)
+        )
     yield "\nrecipe" + ("" if comparison.recipes else ": nothing changed")
     for part, changes in comparison.recipes.items():
         yield from (f"  {part}  {change}" for change in changes)
     if changed := comparison.changed_videos:
         yield f"\nvideos whose AUC changed most, of {len(comparison.videos)} with a defined AUC"
-        yield from (f"  {_signed(step.change)}  {step.video}" for step in changed[:VIDEOS])
+        yield from (f"  {_signed(step.change)}  {step.video}" for step in changed[:MAX_CHANGED_VIDEOS])
 
 
-def _rows(comparison: "Comparison", protocol: str) -> list[Any]:
+def _rows(comparison: "RunComparison", protocol: str) -> list[Any]:
     before, after = comparison.entries(protocol)
 
-    def row(step: "Step") -> tuple[str, ...]:
+    def row(step: "MetricChange") -> tuple[str, ...]:
         bar = after.baseline(step.metric)
-        best = f"{percent(bar.metrics[step.metric.key].value or 0)} {bar.system}" if bar else "-"
+        best = f"{format_percent(bar.metrics[step.metric.key].value or 0)} {bar.system}" if bar else "-"
         change = "-" if step.change is None else _signed(step.change)
         return step.metric.title, _format_metric(before, step.metric), _format_metric(after, step.metric), change, best
 

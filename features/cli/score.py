@@ -9,10 +9,11 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from features.cli import common
-from features.cli.run import places, run_config
+from features.cli.shared import arguments, configs, stores
+from features.cli.shared.run_setup import location_keys
+from features.cli.shared.runner import run_config
+from features.cli.shared.trained_model import select_trained_model
 from features.datasets.base import Video
-from features.errors import ConfigError
 from features.store.library import Library
 from features.utils.system import usable_cores
 
@@ -29,24 +30,24 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--name", help="dataset name for the new videos (default: the file or folder name)")
     parser.add_argument(
-        "--cores", type=common.positive, default=usable_cores(), help="number of CPU cores to use (default: all)"
+        "--cores", type=arguments.positive, default=usable_cores(), help="number of CPU cores to use (default: all)"
     )
     parser.add_argument("--get-weights", action="store_true", help="download missing weight files without asking")
-    common.add_store(parser)
+    arguments.add_store(parser)
 
 
 def run(args: argparse.Namespace) -> int:
     """Generate a config that uses the trained model, run it, and print the results."""
-    from features.config.event_labeler import names_as_in
-    from features.config.schema import with_paths
+    from features.config.event_labeler import inherit_labeler_keys
+    from features.config.schema import expand_paths
 
-    values = places(args, args.videos, args.name)
-    library = Library(common.store(args))
-    model = learned_model(library, args.model)
-    training_config = with_paths(
-        common.config_values(Path(model) if Path(model).is_file() else Path("work", model, "config.yaml"))
+    values = location_keys(args, args.videos, args.name)
+    library = Library(stores.open_stores(args))
+    model = select_trained_model(library, args.model)
+    training_config = expand_paths(
+        configs.config_values(Path(model) if Path(model).is_file() else Path("work", model, "config.yaml"))
     )
-    values |= {"learned": model, **names_as_in(training_config)}
+    values |= {"learned": model, **inherit_labeler_keys(training_config)}
     status = run_config(Path(values["work"], "config.yaml"), values, args.cores, args.get_weights)
     if not args.videos.is_dir():
         # Reopen the library, so that it sees the new scores.
@@ -57,25 +58,9 @@ def run(args: argparse.Namespace) -> int:
 
 def _write_clip(library: Library, file: Path, values: Mapping[str, Any]) -> Path:
     """Write the video with the model's alarms drawn on it, next to the report, and return its path."""
-    from features.exchange.view.overlays import ALARMS, Drawing
+    from features.exchange.view.overlays import ALARMS, OverlayRequest
 
     dataset, clip = values["dataset"]["as"], Path(values["work"], "clip.mp4")
     (video,) = library.videos(dataset)
-    Drawing(library, dataset, video, ALARMS).write(clip, lambda: Video(video, file, "test"))
+    OverlayRequest(library, dataset, video, ALARMS).write(clip, lambda: Video(video, file, "test"))
     return clip
-
-
-def learned_model(library: Library, named: str | None) -> str:
-    """Return the dataset or config file whose models to use: `named`, or else the only trained dataset.
-
-    Raises ConfigError, listing the trained datasets, if there is no unique match.
-    """
-    from features.config.stages import learned_datasets
-
-    trained = learned_datasets(library)
-    if named in trained or (named and any(root.config == named for root in library.roots)):
-        return str(named)
-    if named is not None or len(trained) != 1:
-        hint = f"available: {', '.join(trained)}" if trained else "none exists yet; start with features run VIDEOS"
-        raise ConfigError(f"--model {named or 'NAME'}: expected the name of a trained model; {hint}")
-    return trained[0]

@@ -3,9 +3,9 @@
 import argparse
 from typing import Any
 
-from features.cli import common
+from features.cli.shared import arguments, output, stores
 from features.store.artifact import Artifact
-from features.utils.formatting import size
+from features.utils.formatting import format_size
 
 EXAMPLE = """
 features show plaza/test/1/flow
@@ -18,19 +18,19 @@ _HIDDEN = ("leaves", "recipe", "statistics", "inputs")
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add the command's options."""
-    common.add_artifact(parser)
-    common.add_names(parser)
-    common.add_json(parser)
+    arguments.add_artifact(parser)
+    arguments.add_lookup_options(parser)
+    arguments.add_json(parser)
 
 
 def run(args: argparse.Namespace) -> int:
     """Print the artifact's metadata."""
-    store, (kind, key) = common.store(args), common.library(args).locate(args.artifact)
+    store, (kind, key) = stores.open_stores(args), stores.open_library(args).locate(args.artifact)
     with store.open(kind, key) as artifact:
         arrays = {name: _array(artifact, name) for name in artifact.names}
         path = store.find(kind, key)
         result = {**artifact.meta, "file": str(path), "bytes": path.stat().st_size if path else 0, "arrays": arrays}
-    common.emit(args, result, lambda: _text(result))
+    output.print_result(args, result, lambda: _text(result))
     return 0
 
 
@@ -41,16 +41,16 @@ def _array(artifact: Artifact, name: str) -> dict[str, Any]:
 
 def _text(result: dict[str, Any]) -> str:
     arrays = result.pop("arrays")
-    lines = [f"{result['kind']} {result['key']}", f"file      {result.pop('file')}, {size(result['bytes'])}"]
+    lines = [f"{result['kind']} {result['key']}", f"file      {result.pop('file')}, {format_size(result['bytes'])}"]
     sections = {
-        "recipe": common.indented(result["recipe"]),
-        "inputs": common.indented(result["inputs"]),
+        "recipe": output.format_nested(result["recipe"]),
+        "inputs": output.format_nested(result["inputs"]),
         "arrays": [
             f"  {name}: {array['dtype']} {tuple(array['shape'])} {_notes(array)}".rstrip()
             for name, array in arrays.items()
         ],
-        "statistics": common.indented(result["statistics"]),
-        "metadata": common.indented({name: value for name, value in result.items() if name not in _HIDDEN}),
+        "statistics": output.format_nested(result["statistics"]),
+        "metadata": output.format_nested({name: value for name, value in result.items() if name not in _HIDDEN}),
     }
     for title, content in sections.items():
         lines += ["", title, *content]

@@ -12,14 +12,21 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
-from features.cli import common
+from features.cli.shared import arguments, configs, output, stores
 from features.errors import ConfigError, FeaturesError
 from features.store.invariants import Invariant
-from features.store.layout import Stored, unknown_files
+from features.store.layout import ArtifactFile, unknown_files
 from features.store.store import Store
-from features.store.verify import DEPTHS, Depth, Problem, broken_records, check, implausible_values
-from features.utils import formatting as text
-from features.utils.quoting import in_shell
+from features.store.verify import (
+    DEPTHS,
+    Depth,
+    IntegrityProblem,
+    find_damaged_records,
+    find_implausible_values,
+    verify_artifact,
+)
+from features.utils import formatting
+from features.utils.quoting import quote_shell
 
 EXAMPLE = """
 features verify
@@ -44,11 +51,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--recompute", metavar="1%", help="recompute this fraction of the config's features and report the differences"
     )
-    common.add_names(parser)
-    common.add_json(parser)
+    arguments.add_lookup_options(parser)
+    arguments.add_json(parser)
 
 
-def share(text: str, option: str = "--share") -> float:
+def parse_fraction(text: str, option: str = "--share") -> float:
     """Parse a fraction written as `5%` or `0.05`. Raises ConfigError, naming the `option`, otherwise."""
     try:
         value = float(text.removesuffix("%")) / (100 if text.endswith("%") else 1)
@@ -65,11 +72,11 @@ def run(args: argparse.Namespace) -> int:
         return _recompute(args)
     if args.share is not None and args.depth != "share":
         raise ConfigError(f"--share has no effect with --depth {args.depth}; add --depth share")
-    store = common.store(args)
-    located = [common.library(args).locate(reference) for reference in args.artifacts]
-    chosen = [Stored(kind, key, path) for kind, key in located if (path := store.find(kind, key))]
+    store = stores.open_stores(args)
+    located = [stores.open_library(args).locate(reference) for reference in args.artifacts]
+    chosen = [ArtifactFile(kind, key, path) for kind, key in located if (path := store.find(kind, key))]
     invariants = RecordedInvariants()
-    artifacts, size, damages = verify(store, chosen, args.depth, share(args.share or "10%"), invariants)
+    artifacts, size, damages = verify_store(store, chosen, args.depth, parse_fraction(args.share or "10%"), invariants)
     result = {
         "store": str(store.path),
         "depth": args.depth,
@@ -79,9 +86,9 @@ def run(args: argparse.Namespace) -> int:
         "not checked": [] if chosen else [str(other.path) for other in store.others],
         "unknown recipes": invariants.unknown,
     }
-    common.emit(args, result, lambda: _text(result))
+    output.print_result(args, result, lambda: _text(result))
     if invariants.unknown:
-        unchecked = text.count(invariants.unknown, "artifact")
+        unchecked = formatting.format_count(invariants.unknown, "artifact")
         print(f"values not checked for plausibility: {unchecked} with unknown recipes", file=sys.stderr)
     return 1 if damages else 0
 
@@ -109,31 +116,35 @@ class RecordedInvariants:
 
 def _invariants_of(content: Any) -> Sequence[Invariant] | None:
     try:
-        from features.config.stages import unfrozen
+        from features.config.stages import unfreeze_recipe
 
-        return getattr(unfrozen(content), "invariants", None)
+        return getattr(unfreeze_recipe(content), "invariants", None)
     except (ImportError, FeaturesError):  # a read-only installation, or a recipe of another version
         return None
 
 
-def verify(
-    store: Store, chosen: Sequence[Stored], depth: Depth, part: float, invariants: RecordedInvariants | None = None
-) -> tuple[int, int, list[Problem]]:
+def verify_store(
+    store: Store,
+    chosen: Sequence[ArtifactFile],
+    depth: Depth,
+    part: float,
+    invariants: RecordedInvariants | None = None,
+) -> tuple[int, int, list[IntegrityProblem]]:
     """Return the number of artifacts and bytes checked, and the problems found.
 
     Without `chosen` artifacts, checks the whole store, including unknown files and damaged records.
     """
-    findings: list[Problem] = []
+    findings: list[IntegrityProblem] = []
     if not chosen:
         unknown = "not a valid artifact name, or a broken link"
-        findings += [Problem(path, "name", unknown) for path in unknown_files(store.path)]
-        findings += broken_records(store.path)
+        findings += [IntegrityProblem(path, "name", unknown) for path in unknown_files(store.path)]
+        findings += find_damaged_records(store.path)
     invariants = invariants or RecordedInvariants()
     artifacts = size = 0
     for stored in chosen or store.artifacts():
         try:
-            damages = check(stored.path, depth, part)
-            findings += damages if damages or depth == "structure" else implausible_values(stored.path, invariants)
+            damages = verify_artifact(stored.path, depth, part)
+            findings += damages if damages or depth == "structure" else find_implausible_values(stored.path, invariants)
             size += stored.path.stat().st_size
         except FileNotFoundError:  # removed since it was listed
             continue
@@ -146,28 +157,30 @@ def _recompute(args: argparse.Namespace) -> int:
     """Recompute a sample and print the differences. Always returns 0, since no tolerance suits all features."""
     from features.pipeline.recompute import recompute
 
-    fraction = share(args.recompute, "--recompute")
+    fraction = parse_fraction(args.recompute, "--recompute")
     changes = {"store": args.store} if args.store else {}
-    keys = [common.library(args).locate(reference)[1] for reference in args.artifacts]
-    results = list(recompute(common.config_of(args, **changes), fraction, only=keys))
+    keys = [stores.open_library(args).locate(reference)[1] for reference in args.artifacts]
+    results = list(recompute(configs.load_config_from_args(args, **changes), fraction, only=keys))
     rows = [(each.kind, each.video, name, f"{value:g}") for each in results for name, value in each.largest.items()]
     result = [asdict(each) for each in results]
-    common.emit(args, result, lambda: common.table(("kind", "video", "array", "largest difference"), rows))
+    output.print_result(
+        args, result, lambda: output.format_table(("kind", "video", "array", "largest difference"), rows)
+    )
     return 0
 
 
 def _progress(artifacts: int, size: int, findings: int) -> None:
     if sys.stderr.isatty():
-        line = f"\r{artifacts:,} artifacts, {text.size(size)}, {findings} findings"
+        line = f"\r{artifacts:,} artifacts, {formatting.format_size(size)}, {findings} findings"
         print(line, end="", file=sys.stderr, flush=True)
 
 
 def _text(result: dict[str, Any]) -> str:
-    checked = f"{result['artifacts']:,} artifacts, {text.size(result['bytes'])}, depth {result['depth']}"
-    others = [f"not checked: {other}; pass --store {in_shell(other)}" for other in result["not checked"]]
+    checked = f"{result['artifacts']:,} artifacts, {formatting.format_size(result['bytes'])}, depth {result['depth']}"
+    others = [f"not checked: {other}; pass --store {quote_shell(other)}" for other in result["not checked"]]
     if not result["findings"]:
         return "\n".join([f"{checked}: no damage found", *others])
     lines = [f"{finding['file']}: {finding['where']}: {finding['what']}" for finding in result["findings"]]
     files = len({Path(finding["file"]) for finding in result["findings"]})
     advice = "delete them and rerun the pipeline, which recomputes only the deleted artifacts"
-    return "\n".join([*lines, "", f"{checked}: {text.count(files, 'damaged file')}; {advice}", *others])
+    return "\n".join([*lines, "", f"{checked}: {formatting.format_count(files, 'damaged file')}; {advice}", *others])

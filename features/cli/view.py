@@ -4,7 +4,7 @@ import argparse
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from features.cli import common
+from features.cli.shared import arguments, stores
 from features.errors import ConfigError
 
 if TYPE_CHECKING:
@@ -18,9 +18,9 @@ features view ucsdped2/Test/Test001 --kind cubes --out cubes.png
 features view plaza/test/1 --kind clips --out clips.png
 features view ucsdped2/Test/Test001 --kind boxes --source /data/Test001.mkv
 """
-ALARMS, ALL = "alarms", "overlay"
-KINDS = (ALARMS, ALL, "boxes", "poses", "scores", "flow", "cubes", "clips")
-SHEETS = ("cubes", "clips")  # kinds rendered as a single image
+ALARMS, OVERLAY = "alarms", "overlay"
+KINDS = (ALARMS, OVERLAY, "boxes", "poses", "scores", "flow", "cubes", "clips")
+IMAGE_KINDS = ("cubes", "clips")  # kinds rendered as a single image
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -44,36 +44,36 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--cubes", type=int, default=32, metavar="N", help="number of cubes to show with --kind cubes (default: 32)"
     )
-    common.add_source(parser)
-    common.add_names(parser)
+    arguments.add_source(parser)
+    arguments.add_lookup_options(parser)
 
 
 def run(args: argparse.Namespace) -> int:
     """Write the clip or image and print its path."""
-    library = common.library(args)
-    dataset, video = common.dataset_and_video(library, args.video)
+    library = stores.open_library(args)
+    dataset, video = stores.split_video_name(library, args.video)
     kind = args.kind or _default_kind(library, dataset, video, args.model)
-    suffix = ".png" if kind in SHEETS else ".mp4"
+    suffix = ".png" if kind in IMAGE_KINDS else ".mp4"
     out = args.out or Path(f"{dataset}-{video.replace('/', '-')}-{kind}{suffix}")
     if not out.parent.is_dir():
         raise ConfigError(f"no folder {out.parent} for {out.name}; create it, or change --out")
-    if kind in SHEETS:
-        from features.report.feature_images import clips_overview, marked_untrained
-        from features.report.view import cubes_picture, write_picture
+    if kind in IMAGE_KINDS:
+        from features.report.feature_images import clips_overview, stamp_untrained
+        from features.report.view import draw_cubes, write_png
 
         if out.suffix.lower() != ".png":
             raise ConfigError(f"{kind} are rendered as one image and cannot be written to {out.name}; use a .png file")
         with library.read(dataset, video, kind) as artifact:
             if kind == "cubes":
-                image = cubes_picture(artifact, args.cubes, _source_numbers(library, dataset, video))
+                image = draw_cubes(artifact, args.cubes, _source_numbers(library, dataset, video))
             else:
                 image = clips_overview(artifact)
-            write_picture(out, marked_untrained(image) if artifact.untrained else image)
+            write_png(out, stamp_untrained(image) if artifact.untrained else image)
     else:
-        from features.exchange.view.overlays import Drawing
+        from features.exchange.view.overlays import OverlayRequest
 
-        drawing = Drawing(library, dataset, video, kind, args.frames, args.joints, args.model)
-        drawing.write(out, lambda: common.video_file(args, dataset, video))
+        drawing = OverlayRequest(library, dataset, video, kind, args.frames, args.joints, args.model)
+        drawing.write(out, lambda: stores.find_source_video(args, dataset, video))
     print(out)
     return 0
 
@@ -93,6 +93,6 @@ def _source_numbers(library: "Library", dataset: str, video: str) -> list[int] |
 
 
 def _default_kind(library: "Library", dataset: str, video: str, model: str | None) -> str:
-    from features.exchange.view.videos import scorers
+    from features.exchange.view.videos import scoring_models
 
-    return ALARMS if model or scorers(library, dataset, video) else ALL
+    return ALARMS if model or scoring_models(library, dataset, video) else OVERLAY

@@ -12,13 +12,13 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from features.cli import common
+from features.cli.shared import arguments, output
 from features.errors import ConfigError
-from features.installation import WEIGHTS, config_file
+from features.installation import SHARED_WEIGHTS_DIR, find_config_file
 
 if TYPE_CHECKING:
     from features.config.schema import Config
-    from features.extract.clips.references import Verdict
+    from features.extract.clips.references import ReferenceComparison
 
 EXAMPLE = """
 features weights ls yolox
@@ -29,7 +29,7 @@ features weights get --for ucsdped2-vec
 features weights check
 features weights verify i3d_rgb --weights /data/weights --reference golden/video_features
 """
-DEFAULT = Path("weights")
+DEFAULT_WEIGHTS_DIR = Path("weights")
 WEIGHTS_SUFFIXES = (".bin", ".ckpt", ".npz", ".onnx", ".pkl", ".pt", ".pth", ".safetensors", ".tar", ".weights")
 
 
@@ -43,7 +43,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     get.add_argument(
         "--for",
         dest="config_file",
-        type=config_file,
+        type=find_config_file,
         metavar="CONFIG",
         help="download all weights that this config needs",
     )
@@ -60,7 +60,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
             "--weights",
             type=Path,
             metavar="DIR",
-            help=f"folder of the weight files (default: the config's, or ./{DEFAULT})",
+            help=f"folder of the weight files (default: the config's, or ./{DEFAULT_WEIGHTS_DIR})",
         )
     verify = actions.add_parser("verify", help="compare the features of a sample video with reference features")
     verify.add_argument("name", metavar="NAME", help="weights to verify: i3d_rgb, r2plus1d or clip")
@@ -77,7 +77,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     verify.add_argument("--threads", type=int, default=1, help="number of CPU threads (default: 1)")
     for action in actions.choices.values():
-        common.add_json(action)
+        arguments.add_json(action)
 
 
 def run(args: argparse.Namespace) -> int:
@@ -86,49 +86,53 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _list(args: argparse.Namespace) -> int:
-    from features.extract.pretrained.catalog import known_weights
+    from features.extract.pretrained.catalog import load_catalog
 
-    matches = {name: entry for name, entry in known_weights().items() if args.part.lower() in name.lower()}
+    matches = {name: entry for name, entry in load_catalog().items() if args.part.lower() in name.lower()}
     rows = [(name, entry.size or "?", entry.licence or "not stated", entry.place) for name, entry in matches.items()]
-    common.emit(
+    output.print_result(
         args,
         {name: entry.model_dump() for name, entry in matches.items()},
-        lambda: common.table(("file", "size", "licence", "from"), rows),
+        lambda: output.format_table(("file", "size", "licence", "from"), rows),
     )
     return 0
 
 
 def _get(args: argparse.Namespace) -> int:
-    folder = WEIGHTS if args.everywhere else args.weights
+    folder = SHARED_WEIGHTS_DIR if args.everywhere else args.weights
     if args.config_file:
         from features.config.schema import load_config
 
-        paths = get_for(load_config(args.config_file), folder)
+        paths = download_for_config(load_config(args.config_file), folder)
     elif args.names:
-        paths = _get_named(args.names, folder or DEFAULT)
+        paths = _get_named(args.names, folder or DEFAULT_WEIGHTS_DIR)
     else:
         raise ConfigError("specify which weights: names as in features weights ls, or --for CONFIG")
-    common.emit(args, [str(path) for path in paths], lambda: "\n".join(map(str, paths)) or "all weights are present")
+    output.print_result(
+        args, [str(path) for path in paths], lambda: "\n".join(map(str, paths)) or "all weights are present"
+    )
     return 0
 
 
 def _get_named(names: list[str], folder: Path) -> list[Path]:
-    from features.extract.pretrained.catalog import suggest
+    from features.extract.pretrained.catalog import suggest_weights
     from features.extract.pretrained.missing import can_download, download_all
-    from features.extract.pretrained.weights import placeholder
+    from features.extract.pretrained.weights import placeholder_weights
 
-    wanted = [placeholder(name) for name in names]
-    if unknown := [f"{weights.name!r}{suggest(weights.name)}" for weights in wanted if not can_download(weights)]:
+    wanted = [placeholder_weights(name) for name in names]
+    if unknown := [
+        f"{weights.name!r}{suggest_weights(weights.name)}" for weights in wanted if not can_download(weights)
+    ]:
         raise ConfigError(f"unknown weights {', '.join(unknown)}; see features weights ls")
     return download_all(wanted, [folder])
 
 
-def get_for(config: "Config", folder: Path | None = None) -> list[Path]:
+def download_for_config(config: "Config", folder: Path | None = None) -> list[Path]:
     """Download every weight file that a config needs and lacks, into `folder` or the config's first folder.
 
     Raises WeightsError, after trying all files, if one is unknown or could not be downloaded.
     """
-    from features.config.event_labeler import namer
+    from features.config.event_labeler import resolve_labeler
     from features.config.resolve import resolve
     from features.extract.pretrained.missing import download_all, missing_weights, weights_table
     from features.extract.pretrained.weights import allow_missing_weights
@@ -136,47 +140,49 @@ def get_for(config: "Config", folder: Path | None = None) -> list[Path]:
 
     with allow_missing_weights():
         stages = resolve(config, open_dataset(config).name)
-        missing = missing_weights([stages.recipes, [model.recipe for model in stages.models], namer(config)])
+        missing = missing_weights([stages.recipes, [model.recipe for model in stages.models], resolve_labeler(config)])
     if missing:
         print(weights_table(missing), file=sys.stderr)
     return download_all(missing, [folder] if folder else config.weights)
 
 
-def get_shown(name: str, folder: Path) -> Path:
-    """Download one file or Hub model; see `features.extract.pretrained.downloads.download`."""
-    from features.extract.pretrained.downloads import download
+def download_one(name: str, folder: Path) -> Path:
+    """Download one file or Hub model; see `features.extract.pretrained.downloads.download_weights`."""
+    from features.extract.pretrained.downloads import download_weights
 
-    return download(name, folder)
+    return download_weights(name, folder)
 
 
 def _check(args: argparse.Namespace) -> int:
-    from features.extract.pretrained.downloads import check
+    from features.extract.pretrained.downloads import verify_weights
     from features.extract.pretrained.integrity import Integrity
     from features.utils.safe_read import error_text
 
-    folder = args.weights or DEFAULT
+    folder = args.weights or DEFAULT_WEIGHTS_DIR
     if not folder.is_dir():
         raise ConfigError(f"no folder {folder}; pass --weights DIR")
     results = {}
     for path in _weights_files(folder):
         try:
-            result = check(path)
+            result = verify_weights(path)
         except OSError as error:
             result = Integrity("wrong", f"it cannot be read: {error_text(error)}")
         results[path.relative_to(folder).as_posix()] = result
     faults = {name: result.reason if result.status == "wrong" else "" for name, result in results.items()}
     details = {name: result._asdict() for name, result in results.items()}
     rows = [(name, *result) for name, result in results.items()]
-    common.emit(args, details if args.details else faults, lambda: common.table(("file", "status", "reason"), rows))
+    output.print_result(
+        args, details if args.details else faults, lambda: output.format_table(("file", "status", "reason"), rows)
+    )
     return 1 if any(faults.values()) else 0
 
 
 def _weights_files(folder: Path, ancestors: tuple[Path, ...] = ()) -> Iterator[Path]:
     """Yield all files in a folder, but only weight files in its subfolders, which may hold configs and code."""
-    from features.store.layout import SUMS
+    from features.store.layout import CHECKSUM_FILE
 
     for path in sorted(folder.iterdir()):
-        if path.name.startswith(".") or path.name == SUMS:
+        if path.name.startswith(".") or path.name == CHECKSUM_FILE:
             continue
         if path.is_dir():
             if path.resolve() not in (parents := (*ancestors, folder.resolve())):  # guard against symlink cycles
@@ -186,15 +192,15 @@ def _weights_files(folder: Path, ancestors: tuple[Path, ...] = ()) -> Iterator[P
 
 
 def _verify(args: argparse.Namespace) -> int:
-    from features.extract.clips.references import verify
-    from features.extract.runtime.devices import machine_for
+    from features.extract.clips.references import verify_weights
+    from features.extract.runtime.devices import configure_machine
 
-    verdict = verify(args.name, args.weights, args.reference, machine_for(args.device, args.threads))
-    common.emit(args, {**asdict(verdict), "same": verdict.same}, lambda: _text(verdict))
+    verdict = verify_weights(args.name, args.weights, args.reference, configure_machine(args.device, args.threads))
+    output.print_result(args, {**asdict(verdict), "same": verdict.same}, lambda: _text(verdict))
     return 0 if verdict.same else 1
 
 
-def _text(verdict: "Verdict") -> str:
+def _text(verdict: "ReferenceComparison") -> str:
     computed, reference = verdict.clips
     if computed != reference:
         return f"{verdict.name}: {computed} clips, but the reference has {reference}: different recipe or video"

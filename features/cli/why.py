@@ -6,8 +6,8 @@ The comparison is with the most similar artifact of the same kind. Each line rea
 import argparse
 from dataclasses import asdict
 
-from features.cli import common
-from features.store.recipe_diff import Comparison, why
+from features.cli.shared import arguments, output, stores
+from features.store.recipe_diff import RecipeComparison, compare_with_nearest
 
 EXAMPLE = """
 features why plaza/test/1/flow
@@ -17,14 +17,14 @@ features why 3fa9c1 --json
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add the command's options."""
-    common.add_artifact(parser)
-    common.add_names(parser)
-    common.add_json(parser)
+    arguments.add_artifact(parser)
+    arguments.add_lookup_options(parser)
+    arguments.add_json(parser)
 
 
 def run(args: argparse.Namespace) -> int:
     """Print the differences from the most similar artifact."""
-    comparison = why(common.store(args), *common.library(args).locate(args.artifact))
+    comparison = compare_with_nearest(stores.open_stores(args), *stores.open_library(args).locate(args.artifact))
     result = {
         "kind": comparison.meta["kind"],
         "key": comparison.meta["key"],
@@ -35,22 +35,22 @@ def run(args: argparse.Namespace) -> int:
         "compared": comparison.compared,
         "others": comparison.others,
     }
-    common.emit(args, result, lambda: _text(comparison))
+    output.print_result(args, result, lambda: _text(comparison))
     return 0
 
 
-def _text(comparison: Comparison) -> str:
+def _text(comparison: RecipeComparison) -> str:
     lines = [
-        f"{comparison.meta['kind']} {comparison.meta['key'][:12]}{common.named(comparison.meta)}",
+        f"{comparison.meta['kind']} {comparison.meta['key'][:12]}{output.format_source_names(comparison.meta)}",
         *_difference_lines(comparison),
     ]
-    return "\n".join([*lines, "", "recipe", *common.indented(comparison.meta["recipe"])])
+    return "\n".join([*lines, "", "recipe", *output.format_nested(comparison.meta["recipe"])])
 
 
-def _difference_lines(comparison: Comparison) -> list[str]:
+def _difference_lines(comparison: RecipeComparison) -> list[str]:
     if comparison.kin is None or comparison.kin_meta is None:
         return ["no other readable artifact of this kind"]
-    lines = [f"most similar: {comparison.kin.key[:12]}{common.named(comparison.kin_meta)}"]
+    lines = [f"most similar: {comparison.kin.key[:12]}{output.format_source_names(comparison.kin_meta)}"]
     lines += [f"  {difference}" for difference in comparison.differences]
     if comparison.compared < comparison.others:
         lines.append(f"(compared with {comparison.compared} of the {comparison.others} others of its kind)")

@@ -11,13 +11,13 @@ from typing import Any
 
 import yaml
 
-from features.cluster.partitions import Partition, partitions
+from features.cluster.partitions import Partition, list_partitions
 
-PARTITION_FILE = "SNAKEMAKE_SLURM_PARTITIONS"
+PARTITION_FILE_VARIABLE = "SNAKEMAKE_SLURM_PARTITIONS"
 
 
 @dataclass(frozen=True)
-class Sending:
+class SubmissionOptions:
     """How Snakemake submits jobs.
 
     executor    the executor plugin: `slurm`, `cluster-generic`, `local`, ...; "" if unknown
@@ -28,10 +28,10 @@ class Sending:
     partitions: Path | None = None
 
 
-UNKNOWN = Sending()
+UNKNOWN_SUBMISSION = SubmissionOptions()
 
 
-def sending() -> Sending:
+def read_submission_options() -> SubmissionOptions:
     """Determine how this Snakemake process submits jobs, by parsing its command line and profiles again.
 
     Snakemake exposes this to a workflow only after the plan is made, and never in a dry run.
@@ -40,16 +40,16 @@ def sending() -> Sending:
 
     program = Path(sys.argv[0])
     if "snakemake" not in (program.stem, program.parent.name):
-        return UNKNOWN
+        return UNKNOWN_SUBMISSION
     with redirect_stderr(StringIO()):  # Snakemake has already printed its warnings for these arguments
         _, options = parse_args(sys.argv[1:])
     file = getattr(options, "slurm_partition_config", None)
     if not isinstance(file, str | Path):  # the default of a plugin's option is dataclasses.MISSING
-        file = os.environ.get(PARTITION_FILE)
-    return Sending(options.executor or "local", Path(file) if file else None)
+        file = os.environ.get(PARTITION_FILE_VARIABLE)
+    return SubmissionOptions(options.executor or "local", Path(file) if file else None)
 
 
-def complete(run: Any, folder: Path) -> None:
+def configure_slurm_executor(run: Any, folder: Path) -> None:
     """Complete the SLURM settings of Snakemake's workflow object. Other executors are left unchanged.
 
     The plugin logs to its own `folder`, because two runs that share a log folder delete each other's logs.
@@ -62,14 +62,14 @@ def complete(run: Any, folder: Path) -> None:
     run.executor_plugin.executor = PatientExecutor
     settings.status_command = None  # the executor queries job states itself, so skip the plugin's check
     settings.logdir = settings.logdir or folder
-    file, patched = settings.partition_config or os.environ.get(PARTITION_FILE), folder / "partitions.yaml"
+    file, patched = settings.partition_config or os.environ.get(PARTITION_FILE_VARIABLE), folder / "partitions.yaml"
     if file and Path(file) != patched:
         folder.mkdir(parents=True, exist_ok=True)
-        patched.write_text(with_gpus(Path(file).read_text(encoding="utf-8"), partitions()), encoding="utf-8")
+        patched.write_text(add_gpu_limits(Path(file).read_text(encoding="utf-8"), list_partitions()), encoding="utf-8")
         settings.partition_config = patched
 
 
-def with_gpus(text: str, known: Sequence[Partition]) -> str:
+def add_gpu_limits(text: str, known: Sequence[Partition]) -> str:
     """Add GPU counts to the output of `generate-slurm-partition-config`, which omits them without GPU accounting."""
     config, gpus = yaml.safe_load(text), {each.name: each.gpus for each in known}
     for name, limits in config["partitions"].items():
@@ -77,7 +77,7 @@ def with_gpus(text: str, known: Sequence[Partition]) -> str:
     return yaml.safe_dump(config)
 
 
-def offered(known: Sequence[Partition], file: Path) -> list[Partition]:
+def configured_partitions(known: Sequence[Partition], file: Path) -> list[Partition]:
     """Return the partitions listed in a partition config file, capped by the file's limits."""
     from snakemake_executor_plugin_slurm.partitions import read_partition_file  # type: ignore[import-untyped]
 

@@ -33,7 +33,7 @@ class Partition:
     preempted: str = "OFF"
 
 
-def partitions() -> list[Partition]:
+def list_partitions() -> list[Partition]:
     """List the cluster's partitions, including hidden ones. Empty without SLURM."""
     nodes: dict[str, list[list[str]]] = {}
     # Without these flags, sinfo prints 1,024 cores as `1K` and reports only the smallest of different nodes.
@@ -50,10 +50,10 @@ def _partition(name: str, kinds: Sequence[Sequence[str]], settings: Mapping[str,
     """Build a partition from its node types. Its settings may allow less than a node has."""
     return Partition(
         name.rstrip("*"),
-        minutes(kinds[0][0]),
+        parse_minutes(kinds[0][0]),
         _min_known(max(_number(cores) for _, cores, _, _ in kinds), _number(settings.get("MaxCPUsPerNode", ""))),
         _min_known(max(_number(memory) for _, _, memory, _ in kinds), _number(settings.get("MaxMemPerNode", ""))),
-        max(gpus(generic) for _, _, _, generic in kinds),
+        max(count_gpus(generic) for _, _, _, generic in kinds),
         name.endswith("*"),
         settings.get("PreemptMode", "OFF"),
     )
@@ -77,7 +77,7 @@ def _min_known(*limits: int) -> int:
     return min(filter(None, limits), default=0)
 
 
-def granted(known: Sequence[Partition], names: Sequence[str] = ()) -> Partition | None:
+def common_limits(known: Sequence[Partition], names: Sequence[str] = ()) -> Partition | None:
     """Return the limits that hold in all named partitions, or in the default one. None if there is no such partition.
 
     SLURM starts a job in whichever partition is free first, so a job must fit each of them. GPUs count if any of them
@@ -126,15 +126,15 @@ def named_partitions(resources: Any) -> list[str] | None:
     return [name.strip() for name in str(evaluated.value or "").split(",") if name.strip()]
 
 
-def accounting() -> bool:
+def has_accounting() -> bool:
     """Return whether SLURM accounting is enabled, so that the state of long-finished jobs is available."""
     return which("sacct") is not None and "disabled" not in _command_output("sacct", "--noheader", "--starttime=now")
 
 
-def minutes(text: str) -> float:
+def parse_minutes(text: str) -> float:
     """Convert a SLURM time to minutes.
 
-    >>> minutes("1-12:00:00"), minutes("30:00"), minutes("infinite")
+    >>> parse_minutes("1-12:00:00"), parse_minutes("30:00"), parse_minutes("infinite")
     (2160.0, 30.0, inf)
     """
     if not text[:1].isdigit():
@@ -146,10 +146,10 @@ def minutes(text: str) -> float:
     return int(days or 0) * 1440 + seconds / 60
 
 
-def gpus(text: str) -> int:
+def count_gpus(text: str) -> int:
     """Count the GPUs in a node's generic resources (GRES).
 
-    >>> gpus("gpu:a100:4(S:0-1),gpu:t4:no_consume:1"), gpus("(null)")
+    >>> count_gpus("gpu:a100:4(S:0-1),gpu:t4:no_consume:1"), count_gpus("(null)")
     (5, 0)
     """
     return sum(map(int, re.findall(r"gpu(?::[^:,()]+)*:(\d+)", text)))

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from features.cluster.options import UNKNOWN, Sending, offered
-from features.cluster.partitions import Partition, granted, named_partitions, partitions
-from features.extract.runtime.devices import gpu_files, torch_uses_gpus
+from features.cluster.options import UNKNOWN_SUBMISSION, SubmissionOptions, configured_partitions
+from features.cluster.partitions import Partition, common_limits, list_partitions, named_partitions
+from features.extract.runtime.gpus import gpu_files, torch_has_cuda
 from features.utils.system import usable_cores
 
 # CPU inference gains little from more cores, and smaller jobs are scheduled sooner.
@@ -17,10 +17,12 @@ MAX_BATCH_CORES = 16  # one video uses no more threads than this; other cores st
 # Cores that decode and prepare frames for a GPU.
 FEEDING_CORES = 4
 # Memory in MB for each additional video that a GPU job processes concurrently.
-VIDEO_MEMORY = 700
-NOT_KNOWN = "slurm_partition varies by job, so the resource limits are unknown; pass --config device=cuda to use GPUs"
+VIDEO_MEMORY_MB = 700
+UNKNOWN_LIMITS_NOTE = (
+    "slurm_partition varies by job, so the resource limits are unknown; pass --config device=cuda to use GPUs"
+)
 # Memory in MB of the two Snakemake processes in each cluster job.
-SNAKEMAKE_MEMORY = 800
+SNAKEMAKE_MEMORY_MB = 800
 
 
 @dataclass(frozen=True)
@@ -54,12 +56,12 @@ class Resources:
     refusal: str = ""
 
 
-def resources_of_run(device: str, settings: Any, sent: Sending = UNKNOWN) -> Resources:
+def resources_of_run(device: str, settings: Any, sent: SubmissionOptions = UNKNOWN_SUBMISSION) -> Resources:
     """Derive a run's resources from Snakemake's settings. A job limit without a core limit indicates a cluster.
 
     Both limits are set in a cluster dry run, or if the user passes both. The executor then decides.
     """
-    available = partitions() if settings.nodes and sent.executor != "local" else []
+    available = list_partitions() if settings.nodes and sent.executor != "local" else []
     if settings.nodes and (settings.cores is None or available or sent.executor not in ("", "local")):
         return _on_cluster(device, settings.default_resources, available, sent)
     cores = settings.cores or usable_cores()
@@ -68,30 +70,32 @@ def resources_of_run(device: str, settings: Any, sent: Sending = UNKNOWN) -> Res
     return Resources(device, cores, min(MAX_BATCH_CORES, max(1, cores // max(1, count))), count, groups=cores)
 
 
-def resources_of_rules(device: str, settings: Any, sent: Sending = UNKNOWN) -> dict[str, Resources]:
+def resources_of_rules(
+    device: str, settings: Any, sent: SubmissionOptions = UNKNOWN_SUBMISSION
+) -> dict[str, Resources]:
     """Return feature or step -> resources, for the rules that `set-resources` assigns to their own partition."""
     rules = (settings.overwrite_resources or {}) if settings.nodes and sent.executor != "local" else {}
     own = {rule: resources for rule, resources in rules.items() if named_partitions(resources) != []}
-    available = partitions() if own else []
+    available = list_partitions() if own else []
     # Rule `flow_batch` maps to `flow`, and `train_model` to `train`.
     return {rule.rpartition("_")[0] or rule: _on_cluster(device, each, available, sent) for rule, each in own.items()}
 
 
-def _on_cluster(device: str, resources: Any, known: Sequence[Partition], sent: Sending) -> Resources:
+def _on_cluster(device: str, resources: Any, known: Sequence[Partition], sent: SubmissionOptions) -> Resources:
     names, wants_gpu = named_partitions(resources), device.startswith("cuda")
     if sent.partitions and names == []:
-        limits = _largest_partition(offered(known, sent.partitions), device)
+        limits = _largest_partition(configured_partitions(known, sent.partitions), device)
     else:
-        limits = None if names is None else granted(known, names)
+        limits = None if names is None else common_limits(known, names)
     refusal = _gpu_rejection(known, limits if sent.executor == "slurm" else None)
     if limits is None:  # another scheduler, or each job has a partition of its own
-        notice = NOT_KNOWN if names is None else ""
+        notice = UNKNOWN_LIMITS_NOTE if names is None else ""
         return Resources(
-            device, JOB_CORES, FEEDING_CORES, int(wants_gpu), overhead=SNAKEMAKE_MEMORY, note=notice, refusal=refusal
+            device, JOB_CORES, FEEDING_CORES, int(wants_gpu), overhead=SNAKEMAKE_MEMORY_MB, note=notice, refusal=refusal
         )
     note = ""
     if device == "auto" and limits.gpus:
-        device = "cuda" if torch_uses_gpus() else "cpu"
+        device = "cuda" if torch_has_cuda() else "cpu"
         if device == "cpu":
             note = f"partition {limits.name} has GPUs, but the installed torch is CPU-only; run make setup TORCH=cuda"
     elif device == "auto" and sent.executor == "slurm" and (with_gpus := [each.name for each in known if each.gpus]):
@@ -108,7 +112,7 @@ def _on_cluster(device: str, resources: Any, known: Sequence[Partition], sent: S
         minutes=limits.minutes,
         # If node memory is not configured, SLURM rejects any memory request.
         memory={0: math.inf, 1: 0}.get(limits.memory, limits.memory),
-        overhead=SNAKEMAKE_MEMORY,
+        overhead=SNAKEMAKE_MEMORY_MB,
         note=note,
         refusal=refusal,
     )

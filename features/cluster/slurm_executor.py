@@ -11,17 +11,17 @@ from typing import Any
 
 from snakemake_executor_plugin_slurm import Executor  # type: ignore[import-untyped]
 
-from features.cluster.slurm_jobs import Status, statuses, user_has_jobs
+from features.cluster.slurm_jobs import SlurmStatus, query_statuses, user_has_jobs
 
 # Maximum seconds between status checks. A longer interval would delay a user who cancels the run.
-LONGEST_PAUSE = 30
+MAX_POLL_SECONDS = 30
 # Seconds after which a job unknown to SLURM counts as purged. A job that was just submitted may be unknown too.
 FORGOTTEN = 60
 # The plugin's message for each job of an array that `sbatch` rejects. Such jobs are resubmitted one by one.
-ARRAY = "Part of failed array sbatch submission"
+ARRAY_REJECTED = "Part of failed array sbatch submission"
 # Temporary `sbatch` errors: too many jobs, or a controller that is busy or restarting.
-LATER = re.compile(
-    rf"\w*SubmitJob\w*|temporarily un\w+|Unable to contact slurm controller|timed out|Zero Bytes|{ARRAY}"
+TEMPORARY_ERRORS = re.compile(
+    rf"\w*SubmitJob\w*|temporarily un\w+|Unable to contact slurm controller|timed out|Zero Bytes|{ARRAY_REJECTED}"
 )
 # Seconds for which to retry rejected submissions while the user has no jobs in the queue. The user's own submission
 # limit cannot be the cause then, and a missing or wrong account gives the same message. Other errors may clear up when
@@ -29,7 +29,7 @@ LATER = re.compile(
 OWN_LIMIT_TIMEOUT, REFUSAL_TIMEOUT = 15, 1800
 OWN_LIMIT = re.compile(r"MaxSubmitJob")
 # Pending reasons of jobs that will start without intervention.
-USUAL = ("None", "Priority", "Resources", "Dependency", "BeginTime", "Prolog", "JobArrayTaskLimit")
+NORMAL_PENDING_REASONS = ("None", "Priority", "Resources", "Dependency", "BeginTime", "Prolog", "JobArrayTaskLimit")
 
 
 class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no types
@@ -57,14 +57,14 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
         for job in active_jobs:
             status = by_job.get(job.external_jobid)
             if status is None or status.word == "running" or _may_be_new(job, status):
-                if status is not None and status.state == "PENDING" and status.reason not in USUAL:
+                if status is not None and status.state == "PENDING" and status.reason not in NORMAL_PENDING_REASONS:
                     self._warn_once(f"SLURM is not starting job {job.external_jobid}: {status.reason}")
                 yield job
                 continue
             ended += 1
             self._end(job, status)
         first = self.workflow.executor_settings.init_seconds_before_status_checks
-        self._pause = first if ended or not active_jobs else min(self._pause + 10, max(first, LONGEST_PAUSE))
+        self._pause = first if ended or not active_jobs else min(self._pause + 10, max(first, MAX_POLL_SECONDS))
         await asyncio.to_thread(self._resubmit)
         self._watched = ()
 
@@ -74,7 +74,7 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
         while self.wait and monotonic() < end:
             await asyncio.sleep(0.5)
 
-    def _end(self, job: Any, status: Status) -> None:
+    def _end(self, job: Any, status: SlurmStatus) -> None:
         log = job.aux["slurm_logfile"]
         if status.word == "success":
             self.report_job_success(job)
@@ -89,17 +89,17 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
 
     def report_job_error(self, job_info: Any, msg: str | None = None, **more: Any) -> None:
         """Report a failed job, or defer it if SLURM may accept it later."""
-        refused = LATER.search(msg or "") if job_info.external_jobid is None else None
+        refused = TEMPORARY_ERRORS.search(msg or "") if job_info.external_jobid is None else None
         if refused is None:
             super().report_job_error(job_info, msg=msg, **more)
             return
-        if refused[0] != ARRAY and self._is_permanent(refused[0]):
+        if refused[0] != ARRAY_REJECTED and self._is_permanent(refused[0]):
             advice = "check slurm_account in the profile's default-resources" if "SubmitJob" in refused[0] else ""
             line = f"SLURM keeps rejecting jobs although you have none in the queue ({refused[0]})"
             self._warn_once(f"{line}; {advice or 'check the cluster with sinfo'}")
             super().report_job_error(job_info, msg=msg, **more)
             return
-        if refused[0] != ARRAY:
+        if refused[0] != ARRAY_REJECTED:
             self._warn_once(f"SLURM is not accepting more jobs ({refused[0]}); the rest will be submitted later")
         self._deferred.append(job_info.job)
 
@@ -146,11 +146,11 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
             self.logger.warning(f"features: {line}")
 
 
-def _query_statuses(jobs: Sequence[Any]) -> dict[str, Status]:
+def _query_statuses(jobs: Sequence[Any]) -> dict[str, SlurmStatus]:
     """Return job ID -> status, querying the cluster that each job was submitted to."""
-    by_job: dict[str, Status] = {}
+    by_job: dict[str, SlurmStatus] = {}
     for cluster, group in groupby(sorted(jobs, key=_cluster), _cluster):
-        by_job |= statuses([job.external_jobid for job in group], cluster)
+        by_job |= query_statuses([job.external_jobid for job in group], cluster)
     return by_job
 
 
@@ -159,7 +159,7 @@ def _cluster(job: Any) -> str:
     return next((str(name) for name in names if name), "")
 
 
-def _may_be_new(job: Any, status: Status) -> bool:
+def _may_be_new(job: Any, status: SlurmStatus) -> bool:
     """Return whether a job that SLURM does not know, and that has no output, may have just been submitted."""
     if status.state or all(Path(file).exists() for file in job.job.output):
         return False

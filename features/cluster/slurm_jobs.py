@@ -6,13 +6,13 @@ import sys
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-FAILED = frozenset(
+FAILED_STATES = frozenset(
     {"BOOT_FAIL", "CANCELLED", "DEADLINE", "FAILED", "NODE_FAIL", "OUT_OF_MEMORY", "PREEMPTED", "TIMEOUT"}
 )
 
 
 @dataclass(frozen=True)
-class Status:
+class SlurmStatus:
     """The SLURM status of a job.
 
     state   job state; "" if SLURM has purged the job
@@ -29,12 +29,12 @@ class Status:
         A purged job counts as a success: Snakemake then checks its output files, and fails it if they are missing.
         Unknown and non-final states count as running.
         """
-        if self.state in FAILED:
+        if self.state in FAILED_STATES:
             return "failed"
         return "success" if self.state in ("COMPLETED", "") else "running"
 
 
-def statuses(jobs: Sequence[str], cluster: str = "") -> dict[str, Status]:
+def query_statuses(jobs: Sequence[str], cluster: str = "") -> dict[str, SlurmStatus]:
     """Return job ID -> status for all jobs that SLURM reports on.
 
     The controller (`squeue`) is authoritative, but purges jobs minutes after they end (`MinJobAge`). Accounting
@@ -45,7 +45,7 @@ def statuses(jobs: Sequence[str], cluster: str = "") -> dict[str, Status]:
     queue = _lines("squeue", *where, "--states=all", "--array", "--noheader", "--format=%i|%T|%r", listed)
     if queue is None:
         return {}
-    queued = {job: Status(state, reason) for job, state, reason in queue}
+    queued = {job: SlurmStatus(state, reason) for job, state, reason in queue}
     if not (gone := [job for job in jobs if job not in queued]):
         return queued
     listed = f"--jobs={','.join(gone)}"
@@ -53,7 +53,7 @@ def statuses(jobs: Sequence[str], cluster: str = "") -> dict[str, Status]:
     if ended is None:
         return queued
     # `sacct` may append words to a state: `CANCELLED by 1000`.
-    return dict.fromkeys(gone, Status("")) | {job: Status(state.split()[0]) for job, state in ended} | queued
+    return dict.fromkeys(gone, SlurmStatus("")) | {job: SlurmStatus(state.split()[0]) for job, state in ended} | queued
 
 
 def user_has_jobs() -> bool:
@@ -82,7 +82,7 @@ def main(arguments: Sequence[str]) -> Iterator[str]:
     """Yield `running`, `success` or `failed` for each job, given in `sbatch --parsable` form: `15;cluster`."""
     for argument in arguments:
         job, _, cluster = argument.partition(";")
-        yield statuses([job], cluster).get(job, Status("UNKNOWN")).word
+        yield query_statuses([job], cluster).get(job, SlurmStatus("UNKNOWN")).word
 
 
 if __name__ == "__main__":

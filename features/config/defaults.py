@@ -1,48 +1,31 @@
 """The default config for a user's own videos, chosen according to the pretrained weights that are available."""
 
-import os
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-import yaml
-
-from features.config.schema import with_paths
 from features.errors import MissingWeights
 from features.extract.adapters.huggingface import has_model
-from features.extract.pretrained.catalog import HUB, known_weights
+from features.extract.pretrained.catalog import HUB_PREFIX, load_catalog
 from features.extract.pretrained.weights import find_weights
-from features.installation import snakemake
-from features.utils.atomic import write_text
-from features.utils.paths import path_to_type
-from features.utils.quoting import in_shell
 
 # The first available file of each tuple is used. Without them, moving objects are scored by speed alone.
 DETECTORS = ("yolox_nano.onnx", "rtmdet_nano.onnx", "nanodet.onnx")
-POSES = ("ultralight_simplepose_256x192.onnx", "movenet-lightning.onnx")
-FOLDERS = ("", "onnx/")
-MODEL = "unusual"
+POSE_ESTIMATORS = ("ultralight_simplepose_256x192.onnx", "movenet-lightning.onnx")
+WEIGHT_SUBFOLDERS = ("", "onnx/")
+DEFAULT_MODEL = "unusual"
 # Optional analysis -> the weights that it needs. The keys appear in the JSON of `features doctor`.
-NEEDS: dict[str, tuple[tuple[str, ...], ...]] = {"how persons move and stand": (DETECTORS, POSES)}
+OPTIONAL_ANALYSES: dict[str, tuple[tuple[str, ...], ...]] = {"how persons move and stand": (DETECTORS, POSE_ESTIMATORS)}
 # Models of the `things` feature, with their download sizes.
-SEARCHING = {"facebook/detr-resnet-50": "167 MB", "google/siglip-base-patch16-224": "816 MB"}
-
-# The first line identifies generated files (see `is_own`), so it must not change.
-HEAD = """\
-# Written by a command of `features`, and written anew by the next one. To change it, copy it, and name the copy:
-#   features run --config-file COPY
-# To run it with Snakemake directly, locally or on a cluster:
-#   {local} --cores 4 --configfile {file}
-#   {cluster} --configfile {file}
-"""
+SEARCH_MODELS = {"facebook/detr-resnet-50": "167 MB", "google/siglip-base-patch16-224": "816 MB"}
 
 
-def own_features(weights: Sequence[Path]) -> dict[str, Any]:
+def default_features(weights: Sequence[Path]) -> dict[str, Any]:
     """Return the default features for arbitrary videos.
 
     Sampling at 10 fps captures human motion and takes less than half the time of using every frame.
     """
-    detector, poses = (_first_available(names, weights) for names in (DETECTORS, POSES))
+    detector, poses = (_first_available(names, weights) for names in (DETECTORS, POSE_ESTIMATORS))
     features: dict[str, Any] = {"frames": {"fps": 10, "max_side": 640}, "motion": "dis"}
     if detector and poses:
         features["boxes"] = {"backend": "onnx", "weights": detector}
@@ -51,25 +34,25 @@ def own_features(weights: Sequence[Path]) -> dict[str, Any]:
     return features
 
 
-def searchable(weights: Sequence[Path]) -> dict[str, Any]:
+def search_features(weights: Sequence[Path]) -> dict[str, Any]:
     """Return the feature that `features find` needs. Raises MissingWeights with one download command otherwise."""
-    missing = [model for model in SEARCHING if not has_model(model, weights)]
+    missing = [model for model in SEARCH_MODELS if not has_model(model, weights)]
     if missing:
-        sizes = " and ".join(SEARCHING[model] for model in missing)
-        names = " ".join(f"{HUB}{model}" for model in missing)
+        sizes = " and ".join(SEARCH_MODELS[model] for model in missing)
+        names = " ".join(f"{HUB_PREFIX}{model}" for model in missing)
         raise MissingWeights(
             f"--search needs models that are missing ({sizes}); run features weights get --everywhere {names}",
-            f"{HUB}{missing[0]}",
+            f"{HUB_PREFIX}{missing[0]}",
         )
     return {"things": "siglip"}
 
 
-def own_model(features: Mapping[str, Any]) -> str:
+def default_model(features: Mapping[str, Any]) -> str:
     """Return the default model for these features."""
     return "attributes" if "objects" in features and "motion" not in features else "unusual"
 
 
-def project_choices(new: Mapping[str, Any], former: Mapping[str, Any], features_given: bool) -> dict[str, Any]:
+def choices_to_keep(new: Mapping[str, Any], former: Mapping[str, Any], features_given: bool) -> dict[str, Any]:
     """Return the `features` and `models` of a project's `former` config if the `new` one would replace them, else {}.
 
     Defaults change between versions, and a different model has different names and a different score scale. Features
@@ -87,32 +70,32 @@ def project_choices(new: Mapping[str, Any], former: Mapping[str, Any], features_
     return {"features": new["features"] if features_given else old | searched, "models": with_marks(models, [])}
 
 
-def not_looked_for(weights: Sequence[Path]) -> dict[str, list[str]]:
+def missing_optional_weights(weights: Sequence[Path]) -> dict[str, list[str]]:
     """Return the optional analyses that lack weights, each with the files to download."""
     missing = {
         analysis: [names[0] for names in needed if not _first_available(names, weights)]
-        for analysis, needed in NEEDS.items()
+        for analysis, needed in OPTIONAL_ANALYSES.items()
     }
     return {analysis: files for analysis, files in missing.items() if files}
 
 
-def to_get(lacking: Mapping[str, Sequence[str]]) -> str:
-    """Return the command that downloads the files from `not_looked_for`."""
+def weights_download_command(lacking: Mapping[str, Sequence[str]]) -> str:
+    """Return the command that downloads the files from `missing_optional_weights`."""
     files = dict.fromkeys(file for needed in lacking.values() for file in needed)
     return f"features weights get --everywhere {' '.join(files)}"
 
 
-def how_to_see_more(weights: Sequence[Path]) -> str:
+def person_detection_advice(weights: Sequence[Path]) -> str:
     """Return advice on detecting motionless people, with the download size, or "" if the weights are present."""
-    missing = not_looked_for(weights)
-    sizes = [known_weights()[file].size for files in missing.values() for file in files]
+    missing = missing_optional_weights(weights)
+    sizes = [load_catalog()[file].size for files in missing.values() for file in files]
     advice = f"to detect people who stand or lie still, download pretrained weights ({' and '.join(sizes)}) and rerun"
-    return f"{advice}: {to_get(missing)}" if missing else ""
+    return f"{advice}: {weights_download_command(missing)}" if missing else ""
 
 
 def _first_available(names: Sequence[str], weights: Sequence[Path]) -> str:
     """Return the config name of the first available weight file among `names`, or "" if there is none."""
-    for name in (f"{folder}{name}" for name in names for folder in FOLDERS):
+    for name in (f"{folder}{name}" for name in names for folder in WEIGHT_SUBFOLDERS):
         try:
             return find_weights(name, weights).name
         except MissingWeights:
@@ -120,30 +103,18 @@ def _first_available(names: Sequence[str], weights: Sequence[Path]) -> str:
     return ""
 
 
-def write_config(file: Path, values: Mapping[str, Any]) -> None:
-    """Write a config file with a usage header. Its paths are literal, so any `$` in them is escaped."""
-    # Flow style puts each row of numbers in a mark on one line.
-    style: dict[str, Any] = {"default_flow_style": None, "width": 120, "sort_keys": False, "allow_unicode": True}
-    text = yaml.safe_dump(with_paths(values, path_to_type), **style)
-    header = HEAD.format(file=in_shell(os.path.relpath(file)), local=snakemake(), cluster=snakemake("slurm"))
-    write_text(file, header + text)
-
-
-def is_own(file: Path) -> bool:
-    """Return whether `write_config` generated this file. Any other config belongs to the user."""
-    return file.read_text(encoding="utf-8", errors="replace").startswith(HEAD.partition("\n")[0])
-
-
-def marks_in(values: Mapping[str, Any]) -> list[Any]:
+def read_marks(values: Mapping[str, Any]) -> list[Any]:
     """Return the false-positive marks of the default model in a config."""
     entries = _entries(values.get("models"))
-    return next((entry["normal"] for entry in entries if entry.get("name") == MODEL and entry.get("normal")), [])
+    return next(
+        (entry["normal"] for entry in entries if entry.get("name") == DEFAULT_MODEL and entry.get("normal")), []
+    )
 
 
 def with_marks(models: Any, marks: Sequence[Any]) -> list[Any]:
     """Return a config's `models` with the default model's marks replaced by `marks`."""
     entries = _entries(models)
-    for entry in (entry for entry in entries if entry.get("name") == MODEL):
+    for entry in (entry for entry in entries if entry.get("name") == DEFAULT_MODEL):
         entry.pop("normal", None)
         entry |= {"normal": list(marks)} if marks else {}
     return [entry["name"] if entry.keys() == {"name"} else entry for entry in entries]

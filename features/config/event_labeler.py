@@ -6,20 +6,20 @@ from typing import Any
 
 from features.config.schema import OFF, Choice, Config
 from features.errors import ConfigError
-from features.evaluate.naming import NAMED
+from features.evaluate.object_names import NAMED_CLASSES
 from features.extract.adapters.huggingface import has_model
 from features.extract.boxes.backend import DETECTOR, BoxBackendRecipe
 from features.extract.boxes.transformers import DETR
-from features.extract.pretrained.catalog import HUB
+from features.extract.pretrained.catalog import HUB_PREFIX
 from features.recipe import Context
 from features.registry import find
 
-NAMER = str(DETR["model"])
-TO_GET = f"features weights get --everywhere {HUB}{NAMER}"
-TO_LEARN = "to label events, e.g. as a bicycle or a truck, download a detector (167 MB) and rerun"
+DEFAULT_LABELER = str(DETR["model"])
+LABELER_DOWNLOAD_COMMAND = f"features weights get --everywhere {HUB_PREFIX}{DEFAULT_LABELER}"
+LABELER_ADVICE = "to label events, e.g. as a bicycle or a truck, download a detector (167 MB) and rerun"
 
 
-def namer(config: Config) -> BoxBackendRecipe | None:
+def resolve_labeler(config: Config) -> BoxBackendRecipe | None:
     """Return the detector recipe for the config key `names`, or None if it is unset or off.
 
     Raises ConfigError if the backend is not a detector or has none of the reported classes, and MissingWeights.
@@ -29,11 +29,14 @@ def namer(config: Config) -> BoxBackendRecipe | None:
     entry = _entry(config.names)
     backend: type[BoxBackendRecipe] = find("boxes", str(entry.pop("backend")))
     if backend.origin != DETECTOR:
-        raise ConfigError(f"config key 'names': {backend.backend} is not an object detector; use e.g. names: {NAMER}")
-    recipe = backend.configured(entry, Context(config.dataset_name, config.weights, {}))
-    if not {*NAMED} & {*recipe.classes.values()}:
         raise ConfigError(
-            f"config key 'names': this detector has none of the classes {', '.join(NAMED)}; use names: {NAMER}"
+            f"config key 'names': {backend.backend} is not an object detector; use e.g. names: {DEFAULT_LABELER}"
+        )
+    recipe = backend.configured(entry, Context(config.dataset_name, config.weights, {}))
+    if not {*NAMED_CLASSES} & {*recipe.classes.values()}:
+        raise ConfigError(
+            f"config key 'names': this detector has none of the classes {', '.join(NAMED_CLASSES)}; "
+            f"use names: {DEFAULT_LABELER}"
         )
     return recipe
 
@@ -46,20 +49,24 @@ def _entry(choice: Choice) -> dict[str, object]:
     return {"side": DETR["side"], **entry} if entry["backend"] == "transformers" else entry
 
 
-def called(recipe: BoxBackendRecipe) -> str:
+def labeler_name(recipe: BoxBackendRecipe) -> str:
     """Return a detector's display name: its model or file name, without the revision."""
     network = getattr(recipe, "model", None) or getattr(recipe, "weights", None)
     return str(network.name).partition("@")[0] if network else recipe.backend
 
 
-def own_names(weights: Sequence[Path]) -> dict[str, Any]:
+def default_labeler_keys(weights: Sequence[Path]) -> dict[str, Any]:
     """Return the default `names` key, or {} if the weights are missing, which is not the same as choosing `off`."""
-    return {"names": NAMER} if has_model(NAMER, weights) else {}
+    return {"names": DEFAULT_LABELER} if has_model(DEFAULT_LABELER, weights) else {}
 
 
-def names_as_in(config: Mapping[str, Any]) -> dict[str, Any]:
+def inherit_labeler_keys(config: Mapping[str, Any]) -> dict[str, Any]:
     """Return the `names` and `weights` keys for scoring new videos, taken from the training config."""
     folders = {"weights": config["weights"]} if "weights" in config else {}
     listed = folders.get("weights", "weights")
-    own = own_names([Path(folder) for folder in ([listed] if isinstance(listed, str) else listed)])
-    return {**folders, **own, **({"names": config["names"]} if config.get("names", NAMER) != NAMER else {})}
+    own = default_labeler_keys([Path(folder) for folder in ([listed] if isinstance(listed, str) else listed)])
+    return {
+        **folders,
+        **own,
+        **({"names": config["names"]} if config.get("names", DEFAULT_LABELER) != DEFAULT_LABELER else {}),
+    }

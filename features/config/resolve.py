@@ -11,8 +11,9 @@ from contextlib import suppress
 from itertools import product
 from typing import Any
 
-from features.config.schema import Choice, Choices, Config, collecting, open_store
-from features.config.stages import ModelStage, Stages, learned_stages
+from features.config.schema import Choice, Choices, Config, collect_errors, open_store
+from features.config.stages import ModelStage, Stages
+from features.config.trained import load_trained_stages
 from features.errors import ConfigError, ConfigErrors, FeaturesError
 from features.extract.feature import FeatureRecipe
 from features.extract.pretrained.weights import allow_missing_weights
@@ -22,7 +23,7 @@ from features.recipe import Context
 from features.registry import find, names
 from features.store.library import Library
 
-LABEL = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
+LABEL_PATTERN = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
 # Placeholders for invalid entries, so that the entries that depend on them can still be checked. Never computed.
 SUBSTITUTES = {
     "frames": "native",
@@ -44,17 +45,17 @@ def resolve(config: Config, dataset: str) -> Stages:
     never added implicitly.
     """
     if config.learned:
-        return learned_stages(Library(open_store(config)), config.learned, config.weights)
-    builder = Combined()
+        return load_trained_stages(Library(open_store(config)), config.learned, config.weights)
+    builder = StagesBuilder()
     errors: list[FeaturesError] = []
-    for labels, features in combinations(config.features):
+    for labels, features in variant_combinations(config.features):
         recipes = _features(features, Context(dataset, config.weights, {}), errors)
         variants = {} if errors else builder.add_features(recipes, labels)
         context = Context(dataset, config.weights, recipes)
         for number, choice in enumerate(config.models):
             label = "-".join([str(choice.get("label") or choice["name"]), *labels])
-            with collecting(errors):
-                for entry in seeded({**choice, "label": label}):
+            with collect_errors(errors):
+                for entry in expand_seeds({**choice, "label": label}):
                     builder.add_model(
                         number, ModelStage(str(entry["label"]), _model(entry, context), variants=variants)
                     )
@@ -63,7 +64,7 @@ def resolve(config: Config, dataset: str) -> Stages:
     return builder.stages()
 
 
-class Combined:
+class StagesBuilder:
     """The deduplicated features and models of several combinations of variants.
 
     An entry that first appears in a later combination has that combination's labels in its name.
@@ -108,10 +109,10 @@ class Combined:
         return Stages(recipes, tuple(models), self._variants)
 
 
-def combinations(features: Mapping[str, Choices]) -> Iterator[tuple[list[str], dict[str, Choice]]]:
+def variant_combinations(features: Mapping[str, Choices]) -> Iterator[tuple[list[str], dict[str, Choice]]]:
     """Yield each combination of feature variants, with the labels of the variants that are not listed first.
 
-    >>> list(combinations({"flow": ["dis", "raft"], "boxes": "motion"}))
+    >>> list(variant_combinations({"flow": ["dis", "raft"], "boxes": "motion"}))
     [([], {'flow': 'dis', 'boxes': 'motion'}), (['raft'], {'flow': 'raft', 'boxes': 'motion'})]
     """
     listed = {kind: _variants(kind, entry) for kind, entry in features.items()}
@@ -142,7 +143,7 @@ def _variants(kind: str, entry: Choices) -> list[tuple[str, Choice]]:
     for choice in entry:
         parameters = {"backend": choice} if isinstance(choice, str) else dict(choice)
         label = str(parameters.pop("label", None) or parameters.get("backend", parameters.get("preset", "")))
-        if variants and not LABEL.fullmatch(label):
+        if variants and not LABEL_PATTERN.fullmatch(label):
             raise ConfigError(f"a variant of {kind} needs a 'label' of letters and digits: {choice}")
         variants.append((label if variants else "", choice if isinstance(choice, str) else parameters))
     return variants
@@ -154,7 +155,7 @@ def _features(wanted: Mapping[str, Choice], context: Context, errors: list[Featu
     wanted = {"frames": "native", **wanted}
     for kind in (kind for kind in names("feature") if kind in wanted):
         upstream = Context(context.dataset, context.weights, dict(recipes))
-        with collecting(errors):
+        with collect_errors(errors):
             recipes[kind] = find("feature", kind).resolve(wanted[kind], upstream)
             if recipes[kind].stored:
                 _require(kind, recipes[kind].reads, upstream)
@@ -179,10 +180,10 @@ def _require(what: str, reads: Sequence[str], context: Context) -> None:
         raise ConfigError(f"{what} needs {', '.join(missing)}; add it under 'features' in the config")
 
 
-def seeded(choice: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+def expand_seeds(choice: Mapping[str, Any]) -> list[Mapping[str, Any]]:
     """Expand a model entry with `seeds` into one entry per seed.
 
-    >>> seeded({"name": "gru", "label": "gru", "seeds": [0, 1]})
+    >>> expand_seeds({"name": "gru", "label": "gru", "seeds": [0, 1]})
     [{'name': 'gru', 'label': 'gru 0', 'seed': 0}, {'name': 'gru', 'label': 'gru 1', 'seed': 1}]
     """
     if "seeds" not in choice:

@@ -10,22 +10,22 @@ from typing import Any, Literal
 
 from pydantic import BaseModel, ConfigDict, Field, ValidationError, field_validator
 
-from features.config.yaml_loader import PATHS, read_yaml, refuse_repeated
+from features.config.yaml_loader import PATH_KEYS, check_expansion_limits, read_yaml
 from features.errors import ConfigError, ConfigErrors, FeaturesError
 from features.installation import config_names
 from features.registry import find, names, nearest, require_name
 from features.store.store import Store
-from features.utils.paths import each_path, typed_path
-from features.validation import only_known, refusal, refuse_switches
+from features.utils.paths import expand_path, map_paths
+from features.validation import describe_first_error, reject_booleans, require_known
 
 Choice = str | dict[str, Any]
 Choices = Choice | tuple[Choice, ...]
 # Placeholder for the dataset folder in a config that is shared with others.
-VIDEOS = "VIDEOS"
+ROOT_PLACEHOLDER = "VIDEOS"
 OFF = "off"  # value of the key `names`; YAML parses it as False
 
 
-class Extra(BaseModel):
+class DatasetExtras(BaseModel):
     """Features and models added for one dataset only, e.g. because only it has precomputed poses."""
 
     model_config = ConfigDict(frozen=True, extra="forbid")
@@ -81,7 +81,7 @@ class Config(BaseModel):
         description="name of another dataset, or its config file, whose features and trained models are used without "
         "retraining",
     )
-    only: dict[str, Extra] = Field(
+    only: dict[str, DatasetExtras] = Field(
         default_factory=dict,
         description="mapping from a dataset name to `features` and `models` that are added for it alone",
     )
@@ -182,7 +182,7 @@ class Config(BaseModel):
     @property
     def asked(self) -> dict[str, Any]:
         """The config keys that others need to compute the same features, with uppercase placeholders for folders."""
-        folders: dict[str, Any] = {} if self.root is None else {"root": VIDEOS}
+        folders: dict[str, Any] = {} if self.root is None else {"root": ROOT_PLACEHOLDER}
         if self.published:
             folders["published"] = {role: role.upper() for role in self.published}
         return {"dataset": _strip_local_paths(self.dataset), **folders, "features": _strip_local_paths(self.features)}
@@ -228,7 +228,7 @@ def _model_entries(value: Any) -> Any:
 
 def _with_extras(config: Config) -> Config:
     """Merge the `only` entry of the config's dataset into the config, and clear `only` so that it applies once."""
-    extra = config.only.get(config.dataset_name, Extra())
+    extra = config.only.get(config.dataset_name, DatasetExtras())
     return config.model_copy(
         update={
             "features": {**config.features, **extra.features},
@@ -238,16 +238,16 @@ def _with_extras(config: Config) -> Config:
     )
 
 
-def with_paths(values: Mapping[str, Any], change: Callable[[str], str] = typed_path) -> dict[str, Any]:
+def expand_paths(values: Mapping[str, Any], change: Callable[[str], str] = expand_path) -> dict[str, Any]:
     """Expand `~` and variables such as `$SCRATCH` in a config's paths, or apply another `change` to them.
 
     Raises ConfigError if a variable is not set.
     """
-    return {name: each_path(value, change, among_words=name not in PATHS) for name, value in values.items()}
+    return {name: map_paths(value, change, among_words=name not in PATH_KEYS) for name, value in values.items()}
 
 
 def read_config(values: Mapping[str, Any], typed: bool = True) -> Config:
-    """Validate a config. If a user `typed` it, `~` and variables in its paths are expanded (`with_paths`).
+    """Validate a config. If a user `typed` it, `~` and variables in its paths are expanded (`expand_paths`).
 
     Raises ConfigError listing each invalid key, its value, and the closest valid name.
     """
@@ -259,7 +259,7 @@ def read_config(values: Mapping[str, Any], typed: bool = True) -> Config:
 
 def read_valid_keys(values: Mapping[str, Any], typed: bool = True) -> tuple[Config, list[FeaturesError]]:
     """Return a config without its invalid keys, unknown features and unknown models, and an error for each."""
-    refuse_repeated(values)
+    check_expansion_limits(values)
     options = values.get("dataset") or {}
     if values.get("root") and isinstance(options, Mapping) and "name" not in options:
         # A root without a dataset name means the user's own videos, not an output folder for the demo.
@@ -267,16 +267,16 @@ def read_valid_keys(values: Mapping[str, Any], typed: bool = True) -> tuple[Conf
     errors: list[FeaturesError] = []
     valid: dict[str, Any] = {}
     for key, value in values.items():
-        with collecting(errors):
+        with collect_errors(errors):
             valid[key] = _valid_value(key, value, typed)
     config = Config.model_validate(valid)
     features, models = {}, []
     for kind, choice in _with_extras(config).features.items():
-        with collecting(errors):
+        with collect_errors(errors):
             require_name("feature", kind)
             features[kind] = choice
     for model in _with_extras(config).models:
-        with collecting(errors):
+        with collect_errors(errors):
             if "name" not in model:
                 raise ConfigError(f"config key 'models': {model} has no name; available: {', '.join(names('model'))}")
             require_name("model", str(model["name"]))
@@ -285,22 +285,22 @@ def read_valid_keys(values: Mapping[str, Any], typed: bool = True) -> tuple[Conf
 
 
 def _valid_value(key: str, value: Any, typed: bool) -> Any:
-    only_known("config", [key], Config.model_fields, "key")
-    expanded = with_paths({key: value})[key] if typed else value
+    require_known("config", [key], Config.model_fields, "key")
+    expanded = expand_paths({key: value})[key] if typed else value
     try:
         single = Config.model_validate({key: expanded})
     except ValidationError as error:
-        where, problem = refusal(error, Config)
+        where, problem = describe_first_error(error, Config)
         raise ConfigError(f"config key {where!r}: {problem}") from None
     if key == "batch":
-        refuse_switches("config key 'batch'", value, single.batch)
+        reject_booleans("config key 'batch'", value, single.batch)
     for dataset in (single.dataset_name, *single.only):
         require_name("dataset", dataset)
     return expanded
 
 
 @contextmanager
-def collecting(errors: list[FeaturesError]) -> Iterator[None]:
+def collect_errors(errors: list[FeaturesError]) -> Iterator[None]:
     """Catch a ConfigError raised in the block and append it to `errors`."""
     try:
         yield
@@ -321,10 +321,10 @@ def load_config(path: Path, **changes: Any) -> Config:
     Raises:
         ConfigError: The file is missing, is not a YAML mapping, or has invalid keys.
     """
-    return read_config({**config_keys(path), **changes})
+    return read_config({**read_config_keys(path), **changes})
 
 
-def config_keys(path: Path) -> dict[str, Any]:
+def read_config_keys(path: Path) -> dict[str, Any]:
     """Return the raw keys of a config file. Raises ConfigError if it is missing or not a YAML mapping."""
     if not path.exists():
         known = config_names()

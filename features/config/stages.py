@@ -4,29 +4,23 @@ A feature is named after its kind. If the config lists several variants, all but
 features derived from them: `flow: [dis, raft]` gives `flow` and `flow-raft`, `cubes` and `cubes-raft`.
 """
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from functools import cached_property
-from pathlib import Path
 from typing import Any, Self
 
 from pydantic import SerializeAsAny, ValidationError
 
 from features.errors import ConfigError
-from features.extract.adapters.huggingface import find_again
 from features.extract.feature import FeatureRecipe
-from features.extract.frames.recipe import FramesRecipe, OnFrames
+from features.extract.frames.recipe import FrameBasedRecipe, FramesRecipe
 from features.models.base import ModelRecipe
-from features.recipe import Recipe, Weights
+from features.recipe import Recipe
 from features.registry import find, names
 from features.store.digest import artifact_key
-from features.store.library import Library
-from features.store.manifest import Root
-from features.video.rate import STEADY
+from features.video.rate import DEFAULT_FPS
 from features.video.sampling import Sampling
-
-SEARCHED = "things"  # used only for text search; no model reads it
 
 
 class ScoresRecipe(Recipe):
@@ -102,7 +96,7 @@ class Stages:
     def threaded(self, name: str) -> bool:
         """Return whether more threads speed up a feature without changing its values."""
         recipe = self.features.get(name)
-        return isinstance(recipe, OnFrames) and recipe.threaded
+        return isinstance(recipe, FrameBasedRecipe) and recipe.threaded
 
     def reads(self, name: str) -> dict[str, str]:
         """Return kind -> name of each feature that this feature reads."""
@@ -138,11 +132,11 @@ class Stages:
         return tuple(dict.fromkeys(role for recipe in self.features.values() for role in recipe.roles))
 
     def keys(
-        self, source: str, files: Mapping[str, str], rate: float = STEADY, has_gaps: bool = False
+        self, source: str, files: Mapping[str, str], rate: float = DEFAULT_FPS, has_gaps: bool = False
     ) -> dict[str, str]:
         """Compute name -> key of each feature of a video, from the digests of its source and precomputed files.
 
-        rate  the video's frame rate, see `features.video.rate.steady_rate`
+        rate  the video's frame rate, see `features.video.rate.constant_frame_rate`
         """
         keys: dict[str, str] = {}
         for name, recipe in self.features.items():
@@ -155,7 +149,7 @@ class Stages:
         source: str,
         files: Mapping[str, str],
         keys: Mapping[str, str],
-        rate: float = STEADY,
+        rate: float = DEFAULT_FPS,
         has_gaps: bool = False,
     ) -> dict[str, str]:
         """Return role -> digest or key of each input of an artifact, as recorded in the artifact.
@@ -192,30 +186,30 @@ class Stages:
     @classmethod
     def unfrozen(cls, frozen: Mapping[str, Any]) -> Self:
         """Rebuild the stages from the output of `frozen`. Raises ConfigError if a recipe has changed since."""
-        recipes = [unfrozen(recipe) for recipe in frozen["features"]]
+        recipes = [unfreeze_recipe(recipe) for recipe in frozen["features"]]
         names = frozen.get("names", [recipe.kind for recipe in recipes])
         learned, variants = frozen["learned"], frozen.get("of_models", {})
         models = [
-            ModelStage(label, unfrozen(recipe), learned.get(label, ""), variants.get(label, {}))
+            ModelStage(label, unfreeze_recipe(recipe), learned.get(label, ""), variants.get(label, {}))
             for label, recipe in frozen["models"].items()
         ]
         named = dict(zip(names, recipes, strict=True))
         return cls(named, tuple(models), frozen.get("variants", {}), frozen.get("skipped", {}))
 
 
-def unfrozen(value: Any) -> Any:
+def unfreeze_recipe(value: Any) -> Any:
     """Rebuild a recipe, or one of its parameters, from the output of `Recipe.frozen`.
 
     Raises ConfigError if the recipe's version or parameters have changed since.
     """
     if isinstance(value, list):
-        return [unfrozen(entry) for entry in value]
+        return [unfreeze_recipe(entry) for entry in value]
     if not isinstance(value, dict):
         return value
     if value.keys() != {"kind", "backend", "version", "parameters"}:
-        return {name: unfrozen(entry) for name, entry in value.items()}
+        return {name: unfreeze_recipe(entry) for name, entry in value.items()}
     recipe = _recipe_class(value["kind"], value["backend"])
-    parameters = {name: unfrozen(entry) for name, entry in value["parameters"].items()}
+    parameters = {name: unfreeze_recipe(entry) for name, entry in value["parameters"].items()}
     if recipe.version == value["version"]:
         with suppress(ValidationError):
             return recipe(**parameters)
@@ -226,63 +220,3 @@ def _recipe_class(kind: str, backend: str) -> type[Recipe]:
     """Return the recipe class of a backend, or that of the feature itself if there is no such backend."""
     recipe: type[Recipe] = find(kind, backend) if backend in names(kind) else find("feature", kind)
     return recipe
-
-
-def learned_stages(library: Library, learned: str, weights: Sequence[Path] = (Path("weights"),)) -> Stages:
-    """Load the recipes of the latest training run, with the keys of its trained models.
-
-    `learned` is a dataset name, or a config file if several configs trained on the same dataset. `weights` are the
-    folders to search for weight files that have moved since.
-
-    Raises StoreError if the store knows neither name, ConfigError if there is no trained model or it comes from an
-    incompatible version, and MissingWeights.
-    """
-    root = learned_root(library, learned)
-    frozen = with_weights(root.frozen, weights)
-    try:
-        stages = Stages.unfrozen(frozen)
-    except ConfigError as error:
-        reason = str(error).partition("; ")[0]
-        raise ConfigError(
-            f"the model trained on {learned!r} cannot be used ({reason}); run that dataset again"
-        ) from None
-    by_label = {name.partition("/")[2]: key for name, key in root.named["model"].items()}
-    models = [replace(model, learned=by_label[model.label]) for model in stages.models]
-    # Scoring a new video does not include the search embeddings, which take far longer.
-    recipes = {name: recipe for name, recipe in stages.recipes.items() if recipe.kind != SEARCHED}
-    return replace(stages, recipes=recipes, models=tuple(models), skipped={})
-
-
-def learned_root(library: Library, learned: str) -> Root:
-    """Return the manifest of the latest training run. See `learned_stages` for `learned` and the errors."""
-    roots = [root for root in library.roots if root.config == learned] or library.roots_of(learned)
-
-    def rank(root: Root) -> tuple[bool, bool]:
-        """Sort training runs first. `run VIDEOS --config-file` does not displace the default detector."""
-        return bool(root.frozen.get("learned")), str(root.config).startswith(f"work/{learned}-")
-
-    for root in sorted(roots, key=rank):
-        keys = root.named.get("model", {})
-        if root.frozen and keys and all(library.store.has("model", key) for key in keys.values()):
-            return root
-    raise ConfigError(f"no model has been trained on {learned!r} yet; run that dataset with a model first")
-
-
-def with_weights(frozen: Any, folders: Sequence[Path]) -> Any:
-    """Update the weight file paths in frozen recipes, or recipe contents, to their current local paths."""
-    if isinstance(frozen, list):
-        return [with_weights(entry, folders) for entry in frozen]
-    if not isinstance(frozen, Mapping):
-        return frozen
-    if {"name", "sha256"} <= frozen.keys() <= {*Weights.model_fields}:
-        if frozen.get("path") and Path(frozen["path"]).exists():
-            return frozen
-        located = find_again(frozen["name"], folders)
-        return {**frozen, "path": located.path} if located.sha256 == frozen["sha256"] else frozen
-    return {name: with_weights(entry, folders) for name, entry in frozen.items()}
-
-
-def learned_datasets(library: Library) -> list[str]:
-    """Return the datasets that models were trained on, excluding those that were only scored."""
-    roots = [root for root in library.roots if root.named.get("model") and not root.frozen.get("learned")]
-    return sorted({dataset for root in roots for dataset in root.datasets})

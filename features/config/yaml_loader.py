@@ -15,17 +15,17 @@ from typing import Any
 import yaml
 
 from features.errors import ConfigError
-from features.utils.paths import typed_path
+from features.utils.paths import expand_path
 from features.utils.safe_read import reading
 from features.utils.text_files import parse_json, read_text
 
 # Aliases can expand a few lines into more entries than fit in memory.
-MOST = 100_000
+MAX_ENTRIES = 100_000
 # Levels of nested lists and mappings. Real configs have fewer than ten; Python's stack overflows at a few hundred.
 MAX_DEPTH = 64
 _TOO_DEEP = f"the config is nested more than {MAX_DEPTH} levels deep; check its brackets and indentation"
 # Config keys whose values are paths.
-PATHS = ("root", "store", "work", "weights", "published")
+PATH_KEYS = ("root", "store", "work", "weights", "published")
 _STR_TAG = "tag:yaml.org,2002:str"
 _NULL_TAG = "tag:yaml.org,2002:null"
 _INT_TAG = "tag:yaml.org,2002:int"
@@ -48,12 +48,12 @@ def read_yaml(path: Path) -> Any:
         except yaml.YAMLError as error:
             with suppress(ValueError):
                 values = parse_json(text)  # JSON may contain tabs
-                refuse_repeated(values)
+                check_expansion_limits(values)
                 return values
             raise ValueError(_reason(error, text)) from None
 
 
-def read_words(words: Sequence[str]) -> dict[str, Any]:
+def parse_key_values(words: Sequence[str]) -> dict[str, Any]:
     """Parse the KEY=VALUE arguments of --config. Values are YAML. Raises ConfigError naming the key."""
     changes: dict[str, Any] = {}
     for word in words:
@@ -77,7 +77,7 @@ def restore_nulls(loaded: Any, parsed: Any, key: str = "") -> Any:
         }
     if isinstance(loaded, list) and isinstance(parsed, list) and len(loaded) == len(parsed):
         return [restore_nulls(*pair, key) for pair in zip(loaded, parsed, strict=True)]
-    is_home = loaded == "~" and key in PATHS
+    is_home = loaded == "~" and key in PATH_KEYS
     return None if parsed is None and loaded in ("", "~", "null", "Null", "NULL") and not is_home else loaded
 
 
@@ -91,9 +91,9 @@ def parse_yaml(text: str, key: str = "") -> Any:
     node = loader.get_single_node()
     if node is None:
         return None
-    if key in PATHS and _is_plain(node) and node.tag != _NULL_TAG:
+    if key in PATH_KEYS and _is_plain(node) and node.tag != _NULL_TAG:
         return text.strip()  # on the command line, `#` is part of the path
-    refuse_repeated(node)
+    check_expansion_limits(node)
     where = f"--config {key}: " if key else ""
     for name, first, second in _duplicate_keys(node):
         raise ConfigError(f"{where}{name[:80]!r} appears twice, in lines {first} and {second}; merge the two")
@@ -207,18 +207,18 @@ def _is_plain(node: yaml.Node) -> bool:
 def _keep_names(node: yaml.Node, key: str = "") -> None:
     """Retag names as strings, so that YAML does not parse `01_0014` as a number or `2024-05-01` as a date.
 
-    This applies to all values of `PATHS`, and in `dataset` to integers that would not round-trip.
+    This applies to all values of `PATH_KEYS`, and in `dataset` to integers that would not round-trip.
     """
     if isinstance(node, yaml.MappingNode) and not key:
         for name, value in node.value:
             _keep_names(value, str(name.value) or "-")
     elif isinstance(node, yaml.ScalarNode):
         odd = node.tag == _INT_TAG and not re.fullmatch("-?[1-9][0-9]*|0", node.value)
-        if _is_plain(node) and node.tag != _NULL_TAG and (key in PATHS or (key == "dataset" and odd)):
+        if _is_plain(node) and node.tag != _NULL_TAG and (key in PATH_KEYS or (key == "dataset" and odd)):
             node.tag = _STR_TAG
-        if _is_plain(node) and node.tag == _STR_TAG and key in (*PATHS, "dataset"):
+        if _is_plain(node) and node.tag == _STR_TAG and key in (*PATH_KEYS, "dataset"):
             node.value = _restore_hash_suffix(node)
-    elif key in PATHS or key == "dataset":
+    elif key in PATH_KEYS or key == "dataset":
         for inside in _children(node):
             _keep_names(inside, key)
 
@@ -243,15 +243,15 @@ def _restore_hash_suffix(node: yaml.Node) -> str:
 
 def _exists(path: str) -> bool:
     with suppress(ConfigError, OSError):  # a comment may contain an unset variable or be too long for a path
-        return Path(typed_path(path)).exists()
+        return Path(expand_path(path)).exists()
     return False
 
 
-def refuse_repeated(value: Any) -> None:
-    """Raise ConfigError if values or YAML nodes expand to more than `MOST` entries or `MAX_DEPTH` levels."""
+def check_expansion_limits(value: Any) -> None:
+    """Raise ConfigError if values or YAML nodes expand to more than `MAX_ENTRIES` entries or `MAX_DEPTH` levels."""
     counts: dict[int, float] = {}
-    if _count_entries(value, counts) > max(MOST, len(counts)):
-        raise ConfigError(f"aliases (*name) in the config expand to more than {MOST:,} entries; use fewer")
+    if _count_entries(value, counts) > max(MAX_ENTRIES, len(counts)):
+        raise ConfigError(f"aliases (*name) in the config expand to more than {MAX_ENTRIES:,} entries; use fewer")
     # Aliases can nest values more deeply than the text does.
     level = [value]
     for _ in range(MAX_DEPTH + 1):

@@ -12,11 +12,11 @@ import numpy as np
 from pydantic import BaseModel, BeforeValidator, ConfigDict, ValidationError
 
 from features.datasets.annotations.labels import FrameLabels, IntervalLabels
-from features.datasets.files import remembered
+from features.datasets.files import cached_array
 from features.errors import ConfigError, DatasetError
 from features.registry import nearest
 from features.store.digest import file_digest
-from features.validation import only_known, refusal, refuse_switches
+from features.validation import describe_first_error, reject_booleans, require_known
 
 Split = Literal["train", "test"]
 NORMAL = "normal"
@@ -108,7 +108,7 @@ def numbered_files(role: str, paths: Sequence[Path]) -> dict[str, Path]:
 
 
 @dataclass(frozen=True)
-class Totals:
+class OfficialCounts:
     """Official counts of a benchmark: videos per split, test frames and abnormal frames (0 if unknown)."""
 
     train: int
@@ -127,7 +127,7 @@ class Totals:
         ]
 
 
-class Options(BaseModel):
+class DatasetOptions(BaseModel):
     """Base class for a dataset's options, which a config lists next to `name`. Every option has a default."""
 
     model_config = ConfigDict(frozen=True, extra="forbid")
@@ -155,11 +155,11 @@ class Dataset(ABC):
 
     name: str
     title: str = "the videos"
-    offers: ClassVar[type[Options]] = Options
+    offers: ClassVar[type[DatasetOptions]] = DatasetOptions
     own: ClassVar[bool] = False
     classes: Sequence[str] = ()
     open_ended: ClassVar[bool] = False
-    options: Options
+    options: DatasetOptions
 
     def __init__(self, root: Path | None, work: Path, **options: Any) -> None:
         """Validate the options. No files are read yet.
@@ -176,14 +176,14 @@ class Dataset(ABC):
         self.work = work
         self.options = self._read_options(options)
 
-    def _read_options(self, values: Mapping[str, Any]) -> Options:
-        only_known(f"dataset {self.name!r}", values, self.offers.model_fields, "option")
+    def _read_options(self, values: Mapping[str, Any]) -> DatasetOptions:
+        require_known(f"dataset {self.name!r}", values, self.offers.model_fields, "option")
         try:
             options = self.offers.model_validate(dict(values))
         except ValidationError as error:
-            option, problem = refusal(error, self.offers)
+            option, problem = describe_first_error(error, self.offers)
             raise ConfigError(f"option {option!r} of dataset {self.name!r}: {problem}") from None
-        refuse_switches(f"dataset {self.name!r}", values, options)
+        reject_booleans(f"dataset {self.name!r}", values, options)
         return options
 
     @property
@@ -326,7 +326,7 @@ class Dataset(ABC):
         labels, source = self.labels(video_id), self.published_labels(video_id)
         data = b"-1 " if labels is None else b"%d %s" % (len(labels), np.ascontiguousarray(labels, np.int8).tobytes())
         if source and (files := source.mask_files()):
-            data += remembered(self.work / "masks", files, partial(_file_digests, files)).tobytes()
+            data += cached_array(self.work / "masks", files, partial(_file_digests, files)).tobytes()
         return data
 
 

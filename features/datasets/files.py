@@ -9,25 +9,25 @@ from typing import Any
 import numpy as np
 
 from features.errors import SourceError
-from features.utils.atomic import written
+from features.utils.atomic import atomic_write
 
 
 def write_array(path: Path, array: np.ndarray) -> None:
     """Write an npy file atomically, keeping the suffix of `path`."""
-    with written(path) as partial, partial.open("wb") as file:
+    with atomic_write(path) as partial, partial.open("wb") as file:
         np.save(file, array)
 
 
 def write_blocks(path: Path, shape: tuple[int, ...], kind: np.dtype[Any], blocks: Iterable[np.ndarray]) -> None:
     """Write an npy file from blocks of rows, holding only one block in memory."""
     kind = kind.newbyteorder("<")
-    with written(path) as partial, partial.open("wb") as file:
+    with atomic_write(path) as partial, partial.open("wb") as file:
         np.lib.format.write_array_header_1_0(file, {"descr": kind.str, "fortran_order": False, "shape": shape})
         for block in blocks:
             file.write(np.ascontiguousarray(block, kind).data)
 
 
-def remembered(folder: Path, sources: Sequence[Path], read: Callable[[], np.ndarray]) -> np.ndarray:
+def cached_array(folder: Path, sources: Sequence[Path], read: Callable[[], np.ndarray]) -> np.ndarray:
     """Return `read()`, cached in `folder` and keyed by the path, size and times of the source files.
 
     Reading all masks of a benchmark takes up to a minute, which is too slow for planning. The cache may be deleted at
@@ -43,13 +43,13 @@ def remembered(folder: Path, sources: Sequence[Path], read: Callable[[], np.ndar
     return array
 
 
-def remembered_count(folder: Path | None, sources: Iterable[Path], count: Callable[[], int]) -> int:
+def cached_count(folder: Path | None, sources: Iterable[Path], count: Callable[[], int]) -> int:
     """Return `count()`, cached in `folder` if one is given, or 1 if the files cannot be read.
 
     The fallback keeps a video with a damaged file in the listing, so that only this video fails on import.
     """
     try:
-        return count() if folder is None else int(remembered(folder, list(sources), lambda: np.array([count()]))[0])
+        return count() if folder is None else int(cached_array(folder, list(sources), lambda: np.array([count()]))[0])
     except (SourceError, OSError):
         return 1
 

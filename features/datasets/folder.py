@@ -28,38 +28,42 @@ from pydantic import Field
 
 from features.datasets.annotations.folder_annotations import (
     annotation_from,
+    format_first_few,
     implicitly_normal,
     label_summary,
-    left_out_note,
-    some,
+    one_class_note,
 )
-from features.datasets.annotations.folder_labels import INTERVALS, label_files, open_labels, read_intervals
-from features.datasets.annotations.folder_labels import LabelFile as LabelFile
+from features.datasets.annotations.folder_labels import INTERVALS_FILE, find_label_files, open_labels, read_intervals
 from features.datasets.annotations.labels import FrameLabels
-from features.datasets.annotations.video_labels import SPLIT_FOLDERS as SPLIT_FOLDERS
-from features.datasets.annotations.video_labels import VideoLabel, labels_from_folders, labels_from_table, merge_labels
-from features.datasets.base import ABNORMAL, NORMAL, Annotation, Dataset, Options, Split, Video
-from features.datasets.discovery.start_time import began
+from features.datasets.annotations.video_labels import (
+    SPLIT_FOLDERS,
+    VideoLabel,
+    labels_from_folders,
+    labels_from_table,
+    merge_labels,
+)
+from features.datasets.base import ABNORMAL, NORMAL, Annotation, Dataset, DatasetOptions, Split, Video
+from features.datasets.discovery.file_types import is_video_name
+from features.datasets.discovery.start_time import read_start_time
 from features.datasets.discovery.videos import (
-    LABELS,
-    composed,
+    LABELS_FOLDER,
+    format_listing,
     is_image_folder,
-    is_video_name,
-    listing,
+    normalize_nfc,
     videos_by_id,
 )
 from features.errors import DatasetError
 from features.store.digest import digest
-from features.utils.formatting import count
-from features.utils.tables import SPLIT, TABLES, VIDEO, WORKBOOKS, Sheet, normalize_spaces, read_sheet
-from features.video.frame_names import in_natural_order
+from features.utils.formatting import format_count
+from features.utils.tables import SPLIT, TABLE_SUFFIXES, VIDEO, WORKBOOK_SUFFIXES, Sheet, normalize_spaces, read_sheet
+from features.video.frame_names import natural_sorted
 
 SPLITS: tuple[Split, ...] = ("train", "test")
 # Names that users commonly give to label files. These are not read, so a note points to `labels/`.
-OTHER_LABELS = r"label|labels?\.(csv|txt|tsv|xlsx|ods|npy|npz|json)"
+MISPLACED_LABELS = r"label|labels?\.(csv|txt|tsv|xlsx|ods|npy|npz|json)"
 
 
-class FolderOptions(Options):
+class FolderOptions(DatasetOptions):
     """Options of the `folder` dataset."""
 
     split: Path | None = Field(
@@ -129,8 +133,9 @@ class Folder(Dataset):
             for video in unlabelled:
                 video.annotation = Annotation(NORMAL)
             self._split_notes.append(
-                f"only anomalies are labelled, so {count(len(unlabelled), 'unlabelled training video')} will count "
-                f"as normal: {some([video.id for video in unlabelled])}"
+                f"only anomalies are labelled, so {format_count(len(unlabelled), 'unlabelled training video')} "
+                f"will count "
+                f"as normal: {format_first_few([video.id for video in unlabelled])}"
             )
         return videos
 
@@ -191,7 +196,7 @@ class Folder(Dataset):
             if duplicate := next((name for name in normal if name in splits), ""):
                 raise DatasetError(f"{self.root} also has a video {duplicate}; rename its folder {NORMAL}")
             paths, splits = paths | normal, splits | dict.fromkeys(normal, "train")
-        order = in_natural_order(splits)
+        order = natural_sorted(splits)
         return [Video(name, paths[name], split) for split in SPLITS for name in order if splits[name] == split]
 
     def _without_normal(self, paths: dict[str, Path]) -> dict[str, Path]:
@@ -229,7 +234,12 @@ class Folder(Dataset):
     def _split_file(self) -> Path | None:
         """Find the split file in the root: `split.csv` or another table format, case-insensitive."""
         candidates = [path for path in _entries(self.folder) if re.match(r"(\w*[-_ ])?splits?\.", path.name.lower())]
-        tables = [path for suffix in (*TABLES, *WORKBOOKS) for path in candidates if path.name.lower().endswith(suffix)]
+        tables = [
+            path
+            for suffix in (*TABLE_SUFFIXES, *WORKBOOK_SUFFIXES)
+            for path in candidates
+            if path.name.lower().endswith(suffix)
+        ]
         matches = [path for path in tables if path.name.lower().startswith("split.")]
         if not matches:
             others = [path.name for path in candidates if path.is_file() and not is_video_name(path.name)]
@@ -257,15 +267,15 @@ class Folder(Dataset):
 
         Raises DatasetError for labels of unknown videos, or for a video with two label files.
         """
-        folders = [path for path in _entries(self.folder) if path.name.lower() == LABELS and path.is_dir()]
+        folders = [path for path in _entries(self.folder) if path.name.lower() == LABELS_FOLDER and path.is_dir()]
         if self.options.labels == "none" or not folders:
             return None
         if len(folders) > 1:
             raise DatasetError(f"{folders[0]} and {folders[1].name} both exist; put all labels in one of them")
         ids = _ids_by_name({video.id: video.path for video in self._videos})
-        files, intervals = label_files(folders[0], ids), read_intervals(folders[0] / INTERVALS)
+        files, intervals = find_label_files(folders[0], ids), read_intervals(folders[0] / INTERVALS_FILE)
         for name in files.keys() & intervals.keys():
-            raise DatasetError(f"{files[name]} and {INTERVALS} both have labels of {name}; remove one")
+            raise DatasetError(f"{files[name]} and {INTERVALS_FILE} both have labels of {name}; remove one")
         ids = _with_spellings(ids, [*files, *intervals])
         left_out = _ids_by_name(self._paths).keys() - ids.keys()
         all_labels: dict[str, Path | FrameLabels] = {**files, **intervals}
@@ -329,7 +339,7 @@ class Folder(Dataset):
 
     def began(self, video: Video) -> str:
         """Return the start time of a video, from its path or its file header."""
-        return began(video.path)
+        return read_start_time(video.path)
 
     def labelling(self) -> str:
         """Return instructions for adding labels to unlabelled test videos."""
@@ -341,7 +351,8 @@ class Folder(Dataset):
         folder = self.folder if self.folder.is_dir() else Path("FOLDER")
         move = "" if self.folder.is_dir() else "move the video into its own FOLDER, pass that folder instead, and "
         return (
-            f"{move}put a file for each {'abnormal ' if abnormal else ''}test video into {folder / LABELS}, such "
+            f"{move}put a file for each {'abnormal ' if abnormal else ''}test video into "
+            f"{folder / LABELS_FOLDER}, such "
             f"as {first}.csv with one line per frame: 1 for abnormal, 0 for normal"
         )
 
@@ -350,14 +361,14 @@ class Folder(Dataset):
         videos = self.videos()
         notes = list(self._split_notes)
         if self.options.labels != "none":
-            unread = [path.name for path in _entries(self.folder) if re.fullmatch(OTHER_LABELS, path.name.lower())]
-            notes += [f"{name} is ignored; labels belong in the folder {LABELS}" for name in unread]
+            unread = [path.name for path in _entries(self.folder) if re.fullmatch(MISPLACED_LABELS, path.name.lower())]
+            notes += [f"{name} is ignored; labels belong in the folder {LABELS_FOLDER}" for name in unread]
         notes += self._label_notes()
         if self._labels is not None:
             for video in self._labels:
                 self.published_labels(video)
             labelled = len(self._labels.keys() - self.unreadable.keys())
-            notes.append(f"labels of {labelled} of {len(videos)} videos in {LABELS}/")
+            notes.append(f"labels of {labelled} of {len(videos)} videos in {LABELS_FOLDER}/")
             training = {video.id for video in videos if video.split == "train"} if self.unreadable else set()
             for name, reason in self.unreadable.items():
                 notes.append(f"{name} {'has no frame labels' if name in training else 'is not evaluated'}: {reason}")
@@ -375,10 +386,12 @@ class Folder(Dataset):
                 "models that need training videos are trained on the labelled videos that they score, so their "
                 "results say nothing about new videos; to hold videos out, use train/ and test/"
             )
-        notes += left_out_note([video for video in videos if video.split == "train" or self.trains_on_test()])
+        notes += one_class_note([video for video in videos if video.split == "train" or self.trains_on_test()])
         test = (video for video in videos if video.split == "test" and video.id not in framed)
         if coarse := [video.id for video in test if video.annotation and video.annotation.abnormal]:
-            notes.append(f"abnormal test videos without frame labels are scored, but not evaluated: {some(coarse)}")
+            notes.append(
+                f"abnormal test videos without frame labels are scored, but not evaluated: {format_first_few(coarse)}"
+            )
         return notes
 
 
@@ -388,9 +401,11 @@ def _require_videos(root: Path, notes: list[str]) -> dict[str, Path]:
     if not paths and not root.is_dir():
         raise DatasetError(f"dataset 'folder': {root} is neither a folder nor a video; check the path")
     if not paths and is_image_folder(root):  # the frames of one video
-        return {composed(root.resolve().name): root}
+        return {normalize_nfc(root.resolve().name): root}
     if not paths:
-        raise DatasetError(f"dataset 'folder': expected videos under {root}, found {listing(root)}; check the path")
+        raise DatasetError(
+            f"dataset 'folder': expected videos under {root}, found {format_listing(root)}; check the path"
+        )
     return paths
 
 
@@ -416,7 +431,7 @@ def _parse_splits(sheet: Sheet) -> dict[str, Split]:
         split = SPLIT_FOLDERS.get(row[splits].lower()) if sheet.head or len(row) in (2, 3) else None
         if split is None:
             raise DatasetError(f"{sheet.where(number)}: expected id,train or id,test, found {','.join(row)!r}")
-        name = composed(row[names])
+        name = normalize_nfc(row[names])
         if by_video.setdefault(name, split) != split:
             raise DatasetError(f"{sheet.where(number)}: {name} is both train and test; keep one")
     return by_video

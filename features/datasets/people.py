@@ -6,49 +6,7 @@ import numpy as np
 
 from features.errors import SourceError
 
-# The 17 COCO keypoints, in order.
-COCO17 = (
-    *("nose", "left_eye", "right_eye", "left_ear", "right_ear"),
-    *("left_shoulder", "right_shoulder", "left_elbow", "right_elbow", "left_wrist", "right_wrist"),
-    *("left_hip", "right_hip", "left_knee", "right_knee", "left_ankle", "right_ankle"),
-)
-# The sigmas of COCO's object keypoint similarity (OKS): standard deviations of annotated joints relative to the
-# person's size (cocodataset/cocoapi, cocoeval.py).
-SIGMAS = np.array(
-    [0.26, 0.25, 0.25, 0.35, 0.35, 0.79, 0.79, 0.72, 0.72, 0.62, 0.62, 1.07, 1.07, 0.87, 0.87, 0.89, 0.89]
-) / 10  # fmt: skip
-# Skeleton edges for drawing, as pairs of joint indices.
-BONES = (
-    *((0, 1), (0, 2), (1, 3), (2, 4), (5, 6), (5, 7), (7, 9), (6, 8), (8, 10)),
-    *((5, 11), (6, 12), (11, 12), (11, 13), (13, 15), (12, 14), (14, 16)),
-)
-# The index of each joint after a horizontal flip.
-MIRRORED = (0, 2, 1, 4, 3, 6, 5, 8, 7, 10, 9, 12, 11, 14, 13, 16, 15)
-SHOULDERS = (5, 6)
-# OpenPose's 18 joints, as indices into COCO's 17 with the neck appended (orhir/STG-NF @edb5f32, dataset.py).
-OPENPOSE18 = (0, 17, 6, 8, 10, 5, 7, 9, 12, 14, 16, 11, 13, 15, 2, 1, 4, 3)
-
-
-def box_around(points: np.ndarray, seen: np.ndarray) -> np.ndarray:
-    """Return boxes (n, 4) as x1, y1, x2, y2 around points (n, k, 2).
-
-    Only points where `seen`, bool (n, k), is True count. A box without such points is infinite.
-    """
-    low = np.where(seen[..., None], points, np.inf).min(axis=1)
-    high = np.where(seen[..., None], points, -np.inf).max(axis=1)
-    return np.concatenate([low, high], axis=1)
-
-
-def openpose18(keypoints: np.ndarray) -> np.ndarray:
-    """Convert COCO keypoints (..., 17, c) to OpenPose order (..., 18, c).
-
-    The neck is the mean of the shoulders in all c values, including the confidence.
-    """
-    neck = keypoints[..., SHOULDERS, :].mean(axis=-2, keepdims=True)
-    return np.concatenate([keypoints, neck], axis=-2)[..., OPENPOSE18, :]
-
-
-NOBODY = -1
+NO_TRACK_ID = -1
 
 
 @dataclass(frozen=True)
@@ -78,10 +36,10 @@ class People:
     @classmethod
     def nobody(cls) -> "People":
         """Return an empty table."""
-        return people(np.empty(0, np.int64), np.empty(0, np.int64), np.empty((0, 17, 3)))
+        return make_people(np.empty(0, np.int64), np.empty(0, np.int64), np.empty((0, 17, 3)))
 
 
-def people(
+def make_people(
     frames: np.ndarray,
     ids: np.ndarray,
     keypoints: np.ndarray,
@@ -100,17 +58,17 @@ def people(
     )
 
 
-def spot(person: int, frame: int) -> str:
+def describe_row(person: int, frame: int) -> str:
     """Format a row for messages: `person 3, frame 12`, or `frame 12` if the person has no ID."""
-    return f"frame {frame}" if person == NOBODY else f"person {person}, frame {frame}"
+    return f"frame {frame}" if person == NO_TRACK_ID else f"person {person}, frame {frame}"
 
 
 # How far outside the frame a joint may be without a warning, in frame widths and heights. Estimators extrapolate joints
 # beyond the border, but not this far.
-WILD = 1.0
+MAX_JOINT_OVERSHOOT = 1.0
 
 
-def counted_from_zero(found: People, first: int, name: str) -> People:
+def to_zero_based(found: People, first: int, name: str) -> People:
     """Shift frame numbers that start at `first` so that they start at 0.
 
     Raises SourceError if the file contains an earlier frame.
@@ -122,7 +80,7 @@ def counted_from_zero(found: People, first: int, name: str) -> People:
     return People(found.frames - first, found.ids, found.keypoints, found.scores, found.boxes)
 
 
-def check_against(found: People, frames: int, height: int, width: int, name: str) -> tuple[str, ...]:
+def validate_poses(found: People, frames: int, height: int, width: int, name: str) -> tuple[str, ...]:
     """Validate poses against their video and return warnings. `name` identifies the file in messages.
 
     Raises SourceError with the likely cause if frames are out of range (1-based numbering, or poses of another video),
@@ -152,17 +110,17 @@ def _check_frames(poses: People, frames: int, name: str) -> None:
 
 
 def _check_duplicates(poses: People, name: str) -> None:
-    tracked = poses.only(poses.ids != NOBODY)
+    tracked = poses.only(poses.ids != NO_TRACK_ID)
     pairs, counts = np.unique(np.stack([tracked.frames, tracked.ids]), axis=1, return_counts=True)
     if (counts > 1).any():
         frame, person = pairs[:, counts > 1][:, 0].tolist()
-        raise SourceError(f"{name}: {spot(person, frame)} appears twice; keep one of them")
+        raise SourceError(f"{name}: {describe_row(person, frame)} appears twice; keep one of them")
 
 
 def _outlier_warnings(poses: People, height: int, width: int, name: str) -> tuple[str, ...]:
     size = np.array([width, height])
     points = poses.keypoints[poses.keypoints[..., 2] > 0, :2]
-    far = ((points < -WILD * size) | (points > (1 + WILD) * size)).any(axis=-1)
+    far = ((points < -MAX_JOINT_OVERSHOOT * size) | (points > (1 + MAX_JOINT_OVERSHOOT) * size)).any(axis=-1)
     if not far.any():
         return ()
     x, y = points[far][0].tolist()

@@ -6,18 +6,18 @@ from typing import Any
 
 import numpy as np
 
-from features.datasets.people import NOBODY
+from features.datasets.people import NO_TRACK_ID
 from features.errors import DatasetError
-from features.extract.cubes.cut import corners
+from features.extract.cubes.crop import crop_bounds
 from features.extract.flow.backend import frame_flows
-from features.extract.objects.motion import body_velocities
-from features.extract.poses.table import boxes_of, read_people
+from features.extract.objects.motion import pose_velocities
+from features.extract.poses.table import person_boxes, read_people
 from features.store.table import OFFSETS
 
-FLOW_ROWS = 16
-MOTION_ROWS = 500
-SECOND = 10  # frames treated as one second in the speed histograms
-EVERYTHING = "everything abnormal"
+FLOW_CHUNK_FRAMES = 16
+MOTION_CHUNK_FRAMES = 500
+NOMINAL_FPS = 10  # frames treated as one second in the speed histograms
+CONSTANT_BASELINE = "everything abnormal"
 
 Artifacts = Mapping[str, Any]
 
@@ -70,7 +70,7 @@ def body_speed(artifacts: Artifacts, frames: int) -> np.ndarray:
     """
     people = read_people(artifacts["poses"], artifacts["tracks"])
     centres = body_centres(people.keypoints)
-    valid = np.flatnonzero((people.ids != NOBODY) & np.isfinite(centres[:, 0]))
+    valid = np.flatnonzero((people.ids != NO_TRACK_ID) & np.isfinite(centres[:, 0]))
     rows = valid[np.lexsort((people.frames[valid], people.ids[valid]))]
     frame_indices = people.frames[rows]
     consecutive = (np.diff(people.ids[rows]) == 0) & (np.diff(frame_indices) == 1)
@@ -87,8 +87,8 @@ def joint_speed(artifacts: Artifacts, frames: int) -> np.ndarray:
     in two consecutive frames.
     """
     people = read_people(artifacts["poses"], artifacts["tracks"])
-    boxes = boxes_of(people)
-    speeds = body_velocities(people).sum(axis=1) / np.maximum(boxes[:, 3] - boxes[:, 1], 1)
+    boxes = person_boxes(people)
+    speeds = pose_velocities(people).sum(axis=1) / np.maximum(boxes[:, 3] - boxes[:, 1], 1)
     valid = np.isfinite(speeds)
     fastest = np.zeros(frames)
     np.maximum.at(fastest, people.frames[valid], speeds[valid])
@@ -117,8 +117,8 @@ def mean_flow(artifacts: Artifacts, frames: int) -> np.ndarray:
     """
     fields = artifacts["flow"]["flow"]
     means = []
-    for start in range(0, fields.shape[0], FLOW_ROWS):
-        block = np.asarray(fields[start : min(start + FLOW_ROWS, fields.shape[0])], np.float32)
+    for start in range(0, fields.shape[0], FLOW_CHUNK_FRAMES):
+        block = np.asarray(fields[start : min(start + FLOW_CHUNK_FRAMES, fields.shape[0])], np.float32)
         magnitude = np.hypot(block[:, 0], block[:, 1]).reshape(len(block), -1)
         finite = np.isfinite(magnitude)
         total = np.where(finite, magnitude, 0).sum(axis=1, dtype=np.float64)
@@ -145,7 +145,7 @@ def box_flows(artifacts: Artifacts) -> np.ndarray:
     for frame, flow in enumerate(frame_flows(artifacts["flow"]["flow"], range(table.frames))):
         length = np.nan_to_num(np.hypot(flow[..., 0], flow[..., 1]))
         start = int(table.frame_offsets[frame])
-        for row, (x1, y1, x2, y2) in enumerate(corners(table.frame(frame), *length.shape).tolist(), start):
+        for row, (x1, y1, x2, y2) in enumerate(crop_bounds(table.frame(frame), *length.shape).tolist(), start):
             if x2 > x1 and y2 > y1:
                 means[row] = length[y1:y2, x1:x2].mean()
     return np.column_stack([table.frame_numbers(), table.values[:, :4], means])
@@ -159,13 +159,13 @@ def window_speed(artifacts: Artifacts, frames: int) -> np.ndarray:
     return np.concatenate([np.zeros(0), *(speeds.max(axis=(1, 2)) for speeds in _window_speeds(artifacts))])
 
 
-def window_speed_by_place(artifacts: Artifacts, frames: int) -> np.ndarray:
+def relative_window_speed(artifacts: Artifacts, frames: int) -> np.ndarray:
     """Score each frame by its highest window speed relative to that location's usual speed in the same video."""
-    from features.models.unusual.speeds import Passages, usual_speeds
+    from features.models.unusual.speeds import SpeedHistograms, usual_speeds
 
-    histograms = Passages.none()
+    histograms = SpeedHistograms.none()
     for speeds in _window_speeds(artifacts):
-        histograms += Passages.of(speeds, SECOND)
+        histograms += SpeedHistograms.of(speeds, NOMINAL_FPS)
     if not histograms.rows.size:
         return np.zeros(frames)
     usual = usual_speeds(histograms)
@@ -177,7 +177,7 @@ def _window_speeds(artifacts: Artifacts) -> Iterator[np.ndarray]:
     from features.models.unusual.speeds import window_speeds  # slow to import, and not needed for planning
 
     motion = artifacts["motion"]["motion"]
-    chunks = (motion[start : start + MOTION_ROWS] for start in range(0, motion.shape[0], MOTION_ROWS))
+    chunks = (motion[start : start + MOTION_CHUNK_FRAMES] for start in range(0, motion.shape[0], MOTION_CHUNK_FRAMES))
     return (speeds for speeds, _ in window_speeds(chunks))
 
 
@@ -186,7 +186,7 @@ def frame_number(nothing: Artifacts, frames: int) -> np.ndarray:
     return np.arange(frames, dtype=np.float64)
 
 
-def everything(nothing: Artifacts, frames: int) -> np.ndarray:
+def constant_score(nothing: Artifacts, frames: int) -> np.ndarray:
     """Score every frame 1."""
     return np.ones(frames)
 
@@ -247,9 +247,11 @@ BASELINES: dict[str, Baseline] = {
             1,
             ("motion",),
             "highest ratio of a window's mean speed to the usual speed at that location in the same video",
-            window_speed_by_place,
+            relative_window_speed,
         ),
-        Baseline(EVERYTHING, 1, (), "the same score for all frames: the chance level of each metric", everything),
+        Baseline(
+            CONSTANT_BASELINE, 1, (), "the same score for all frames: the chance level of each metric", constant_score
+        ),
         Baseline("frame number", 1, (), "index of the frame in its video", frame_number),
         Baseline("video length", 1, (), "number of frames in the video", video_length),
         Baseline(
@@ -267,48 +269,7 @@ BASELINES: dict[str, Baseline] = {
 }
 
 
-@dataclass(frozen=True)
-class Oracle:
-    """A frame score that is computed from the test labels, as a bound.
-
-    It shows what can be achieved with a perfect video-level label, optionally weighted by position, and no temporal
-    localisation.
-
-    description  one line for the report
-    compute      maps labels, int8 (frames,) of 1, 0 and -1 (unknown), to float64 (frames,) in 0..1
-    """
-
-    name: str
-    version: int
-    description: str
-    compute: Callable[[np.ndarray], np.ndarray]
-
-
-def perfect_video_label(labels: np.ndarray) -> np.ndarray:
-    """Score all frames 1 if the video has an anomalous frame, else 0."""
-    return np.full(len(labels), float((labels == 1).any()))
-
-
-def perfect_label_in_the_middle(labels: np.ndarray) -> np.ndarray:
-    """Weight the perfect video label by 1 - |t / n - 1/2| at frame t of n, which peaks mid-video."""
-    return np.asarray(perfect_video_label(labels) * middle_of_video({}, len(labels)))
-
-
-ORACLES: dict[str, Oracle] = {
-    oracle.name: oracle
-    for oracle in (
-        Oracle("perfect video label", 1, "1 in abnormal videos, 0 in normal ones", perfect_video_label),
-        Oracle(
-            "perfect video label x middle",
-            1,
-            "the perfect video label, highest in the middle of each video",
-            perfect_label_in_the_middle,
-        ),
-    )
-}
-
-
-def available(kinds: Iterable[str], annotated: bool = False) -> tuple[Baseline, ...]:
+def available_baselines(kinds: Iterable[str], annotated: bool = False) -> tuple[Baseline, ...]:
     """Return the baselines that can be computed from the features `kinds`.
 
     `annotated` indicates that the dataset has video-level labels, which some baselines require.

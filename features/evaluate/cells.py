@@ -4,18 +4,18 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from features.evaluate.metrics import Figure, Frames, average_precision, f1_elsewhere, pooled
-from features.extract.cells.grid import Grid, grid_of
+from features.evaluate.metrics import LabelledFrames, MetricValue, average_precision, cross_validated_f1, pool_frames
+from features.extract.cells.grid import Grid, grid_shape
 
 # Cells are 10x10 pixels, as in sudhir5595/Anomaly_Detection, but larger if that would exceed the row limit.
-CELL = 10
-MOST_ROWS = 24
+CELL_PIXELS = 10
+MAX_GRID_ROWS = 24
 # Fraction of anomalous pixels at which a cell is labelled anomalous.
-SHARE = 0.5
+MIN_ABNORMAL_FRACTION = 0.5
 
 
 @dataclass(frozen=True)
-class Maps:
+class ScoreMaps:
     """A model's per-cell output for one video, on a grid that divides the frame evenly.
 
     scores     float32 (frames, rows, columns); higher is more anomalous
@@ -26,17 +26,17 @@ class Maps:
     attention: np.ndarray | None = None
 
 
-def judged_grid(height: int, width: int) -> Grid:
+def evaluation_grid(height: int, width: int) -> Grid:
     """Return the rows and columns of the common grid on which all systems are compared."""
-    return grid_of(height, width, max(CELL, height / MOST_ROWS))
+    return grid_shape(height, width, max(CELL_PIXELS, height / MAX_GRID_ROWS))
 
 
-def at_centres(drawn: np.ndarray, grid: Grid) -> np.ndarray:
+def sample_cell_centres(drawn: np.ndarray, grid: Grid) -> np.ndarray:
     """Sample a pixel map at the centre of each cell. Returns (rows, columns)."""
     y, x = (((np.arange(n) + 0.5) * side / n).astype(int) for n, side in zip(grid, drawn.shape, strict=True))
     return drawn[np.ix_(y, x)]
 
 
-def cell_figures(videos: dict[str, Frames]) -> dict[str, Figure]:
+def cell_metrics(videos: dict[str, LabelledFrames]) -> dict[str, MetricValue]:
     """Compute the cell-level average precision and F1 from each video's cell labels and scores."""
-    return {"cell_ap": average_precision(pooled(videos)), "cell_f1": f1_elsewhere(videos)}
+    return {"cell_ap": average_precision(pool_frames(videos)), "cell_f1": cross_validated_f1(videos)}

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 import numpy as np
 
 from features.evaluate.evaluation import System
-from features.evaluate.metrics import UNKNOWN
+from features.evaluate.metrics import UNKNOWN_LABEL
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 
@@ -14,7 +14,7 @@ LABELS, CURVES, VIDEO_OFFSETS = "labels", "curves", "video_offsets"
 
 
 @dataclass(frozen=True)
-class Curves:
+class ScoreCurves:
     """One video's labels, int8 (frames,) or None if all are unknown, and system -> scores, float32 (frames,)."""
 
     frames: int
@@ -33,14 +33,16 @@ def write_curves(
     out.add(ArraySpec(VIDEO_OFFSETS, "int64", (), 4096, ("video",)))
     for video, count in frames.items():
         video_labels = labels[video]
-        out.append(LABELS, np.full(count, UNKNOWN, np.int8) if video_labels is None else video_labels.astype(np.int8))
+        out.append(
+            LABELS, np.full(count, UNKNOWN_LABEL, np.int8) if video_labels is None else video_labels.astype(np.int8)
+        )
         if systems:
             curves = np.stack([system.scores[video] for system in systems], axis=1)
             out.append(CURVES, curves.astype(np.float32))
     out.append(VIDEO_OFFSETS, np.cumsum([0, *frames.values()], dtype=np.int64))
 
 
-def read_curves(evaluation: Artifact, systems: Sequence[str]) -> dict[str, Curves]:
+def read_curves(evaluation: Artifact, systems: Sequence[str]) -> dict[str, ScoreCurves]:
     """Read the labels and the scores of `systems`, by video ID."""
     offsets, labels = np.asarray(evaluation[VIDEO_OFFSETS][:]), np.asarray(evaluation[LABELS][:])
     columns = list(evaluation.meta["statistics"]["systems"])
@@ -48,7 +50,7 @@ def read_curves(evaluation: Artifact, systems: Sequence[str]) -> dict[str, Curve
     by_video = {}
     for row, video in enumerate(evaluation.meta["names"]):
         part = slice(int(offsets[row]), int(offsets[row + 1]))
-        video_labels = None if (labels[part] == UNKNOWN).all() else labels[part]
+        video_labels = None if (labels[part] == UNKNOWN_LABEL).all() else labels[part]
         scores = {name: curves[part, columns.index(name)] for name in systems}
-        by_video[video] = Curves(part.stop - part.start, video_labels, scores)
+        by_video[video] = ScoreCurves(part.stop - part.start, video_labels, scores)
     return by_video

@@ -9,32 +9,31 @@ from pydantic import TypeAdapter, ValidationError
 
 from features.datasets.base import NORMAL
 from features.errors import DatasetError, StoreError
-from features.evaluate.alarms import AlarmFigures, AlarmTest
-from features.evaluate.cells import Maps
+from features.evaluate.alarm_metrics import AlarmEvaluator, AlarmMetrics
+from features.evaluate.cells import ScoreMaps
 from features.evaluate.metrics import (
-    UNKNOWN,
+    UNKNOWN_LABEL,
     ClassAuc,
-    Figure,
-    Frames,
+    LabelledFrames,
+    MetricValue,
     all_metrics,
     auc,
     camera_aucs,
     camera_metrics,
-    check_labels,
-    check_scores,
     class_aucs,
-    pooled,
+    pool_frames,
     rates_above,
     roc_points,
     video_metrics,
 )
 from features.evaluate.protocols import Protocol
-from features.evaluate.scores import Threshold
+from features.evaluate.scores import AlarmThreshold
+from features.evaluate.validation import check_labels, check_scores
 
 Role = Literal["model", "baseline", "oracle"]
-Labels = Mapping[str, np.ndarray]
-Scores = Mapping[str, np.ndarray]
-LISTED = 5
+LabelsByVideo = Mapping[str, np.ndarray]
+ScoresByVideo = Mapping[str, np.ndarray]
+MAX_LISTED_VIDEOS = 5
 
 
 @dataclass(frozen=True)
@@ -54,16 +53,16 @@ class System:
 
     name: str
     role: Role
-    scores: Scores
+    scores: ScoresByVideo
     training: str = ""
-    threshold: Threshold | None = None
-    snapshots: Scores = field(default_factory=dict)
+    threshold: AlarmThreshold | None = None
+    snapshots: ScoresByVideo = field(default_factory=dict)
     objects: Callable[[str], np.ndarray] | None = None
-    maps: Callable[[str], Maps] | None = None
+    maps: Callable[[str], ScoreMaps] | None = None
 
 
 @dataclass(frozen=True)
-class Row:
+class ResultRow:
     """The metrics of one system under one protocol.
 
     metrics     by name: micro_auc, macro_auc, ap, eer, eer_nearest_fpr, eer_nearest_fnr, f1, f1_elsewhere; with
@@ -79,17 +78,17 @@ class Row:
     system: str
     role: Role
     protocol: str
-    metrics: Mapping[str, Figure]
-    video_auc: Mapping[str, Figure] = field(default_factory=dict)
+    metrics: Mapping[str, MetricValue]
+    video_auc: Mapping[str, MetricValue] = field(default_factory=dict)
     fpr: Sequence[float] = ()
     tpr: Sequence[float] = ()
     notes: tuple[str, ...] = ()
     classes: Mapping[str, ClassAuc] = field(default_factory=dict)
-    cameras: Mapping[str, Figure] = field(default_factory=dict)
+    cameras: Mapping[str, MetricValue] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
-class Kinds:
+class VideoGroups:
     """Video metadata for the per-class and per-camera metrics.
 
     classes  video ID -> anomaly class or `normal`; None if the dataset has no classes
@@ -101,7 +100,7 @@ class Kinds:
 
 
 @dataclass(frozen=True)
-class Alarms:
+class ThresholdResult:
     """The performance of a model's own alarm threshold on the evaluated frames.
 
     false_alarms   fraction of normal frames above the threshold
@@ -110,23 +109,23 @@ class Alarms:
     """
 
     system: str
-    threshold: Threshold
-    false_alarms: Figure
-    detections: Figure
-    figures: AlarmFigures = field(default_factory=AlarmFigures)
+    threshold: AlarmThreshold
+    false_alarms: MetricValue
+    detections: MetricValue
+    figures: AlarmMetrics = field(default_factory=AlarmMetrics)
 
 
 @dataclass(frozen=True)
-class Place:
+class LocalisationResult:
     """The spatial localisation metrics of one system. `report.columns` describes them."""
 
     system: str
     role: Role
-    metrics: Mapping[str, Figure]
+    metrics: Mapping[str, MetricValue]
 
 
 @dataclass(frozen=True)
-class VideoCount:
+class FrameCounts:
     """The number of frames in a video: in total, anomalous, and unlabelled."""
 
     frames: int
@@ -149,16 +148,16 @@ class ProtocolInfo:
 class Evaluation:
     """All results of an evaluation. `places` are the localisation metrics, and `places_note` their method."""
 
-    rows: tuple[Row, ...] = ()
+    rows: tuple[ResultRow, ...] = ()
     protocols: tuple[ProtocolInfo, ...] = ()
-    videos: Mapping[str, VideoCount] = field(default_factory=dict)
+    videos: Mapping[str, FrameCounts] = field(default_factory=dict)
     notes: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
-    alarms: tuple[Alarms, ...] = ()
-    places: tuple[Place, ...] = ()
+    alarms: tuple[ThresholdResult, ...] = ()
+    places: tuple[LocalisationResult, ...] = ()
     places_note: str = ""
 
-    def row(self, system: str, protocol: str) -> Row:
+    def row(self, system: str, protocol: str) -> ResultRow:
         """Return the row of a system under a protocol, or raise KeyError."""
         for row in self.rows:
             if (row.system, row.protocol) == (system, protocol):
@@ -186,7 +185,7 @@ class Evaluation:
 
 def evaluate(
     systems: Sequence[System],
-    labels: Labels,
+    labels: LabelsByVideo,
     protocols: Sequence[Protocol],
     notes: Sequence[str] = (),
     classes: Mapping[str, str] | None = None,
@@ -215,7 +214,7 @@ def evaluate(
     if not labels or not systems:
         return Evaluation(protocols=infos, notes=tuple(notes))
     labels = {video: check_labels(video, values) for video, values in labels.items()}
-    groups = Kinds(classes, cameras or {})
+    groups = VideoGroups(classes, cameras or {})
     rows = tuple(row for system in systems for row in _rows(system, labels, protocols, groups))
     return Evaluation(
         rows,
@@ -223,20 +222,30 @@ def evaluate(
         {video: _count_labels(values) for video, values in labels.items()},
         tuple(dict.fromkeys([*notes, *_missing_snapshot_notes(systems, protocols)])),
         (*_one_class_warnings(labels), *_below_chance_warnings(rows)),
-        tuple(alarms(each.name, each.threshold, each.scores, labels, fps) for each in systems if each.threshold),
+        tuple(
+            evaluate_threshold(each.name, each.threshold, each.scores, labels, fps)
+            for each in systems
+            if each.threshold
+        ),
     )
 
 
-def alarms(
-    system: str, threshold: Threshold, scores: Scores, labels: Labels, fps: Mapping[str, float] | None = None
-) -> Alarms:
+def evaluate_threshold(
+    system: str,
+    threshold: AlarmThreshold,
+    scores: ScoresByVideo,
+    labels: LabelsByVideo,
+    fps: Mapping[str, float] | None = None,
+) -> ThresholdResult:
     """Evaluate an alarm threshold on the labelled videos."""
-    frames = pooled({video: Frames.known(values, scores[video]) for video, values in labels.items()})
-    event_metrics = AlarmTest(scores, labels, fps).figures(threshold.value) if fps else AlarmFigures()
-    return Alarms(system, threshold, *rates_above(frames, threshold.value), event_metrics)
+    frames = pool_frames({video: LabelledFrames.known(values, scores[video]) for video, values in labels.items()})
+    event_metrics = AlarmEvaluator(scores, labels, fps).figures(threshold.value) if fps else AlarmMetrics()
+    return ThresholdResult(system, threshold, *rates_above(frames, threshold.value), event_metrics)
 
 
-def _rows(system: System, labels: Labels, protocols: Sequence[Protocol], groups: Kinds) -> Iterator[Row]:
+def _rows(
+    system: System, labels: LabelsByVideo, protocols: Sequence[Protocol], groups: VideoGroups
+) -> Iterator[ResultRow]:
     scores = check_scores(system.scores, labels)
     notes = [system.training] if system.training else []
     for protocol in protocols:
@@ -250,14 +259,14 @@ def _rows(system: System, labels: Labels, protocols: Sequence[Protocol], groups:
 def _row(
     system: System,
     protocol: Protocol,
-    scores: Scores,
-    labels: Labels,
-    groups: Kinds,
+    scores: ScoresByVideo,
+    labels: LabelsByVideo,
+    groups: VideoGroups,
     notes: Sequence[str],
-) -> Row:
+) -> ResultRow:
     processed = protocol.apply(scores)
     skip = protocol.skip_first
-    videos = {video: Frames.known(values[skip:], processed[video][skip:]) for video, values in labels.items()}
+    videos = {video: LabelledFrames.known(values[skip:], processed[video][skip:]) for video, values in labels.items()}
     video_auc = {video: auc(frames) for video, frames in videos.items()}
     by_camera = camera_aucs(videos, groups.cameras)
     metrics = all_metrics(videos, video_auc) | camera_metrics(by_camera)
@@ -265,12 +274,12 @@ def _row(
     if (classes := groups.classes) is not None:
         metrics |= video_metrics(videos, {video for video in videos if classes[video] != NORMAL})
         by_class = class_aucs(videos, classes, NORMAL)
-    fpr, tpr = roc_points(pooled(videos))
+    fpr, tpr = roc_points(pool_frames(videos))
     notes = (*notes, *(f"{name}: {metric.note}" for name, metric in metrics.items() if metric.note))
-    return Row(system.name, system.role, protocol.name, metrics, video_auc, fpr, tpr, notes, by_class, by_camera)
+    return ResultRow(system.name, system.role, protocol.name, metrics, video_auc, fpr, tpr, notes, by_class, by_camera)
 
 
-def best_snapshot(snapshots: Scores, labels: Labels) -> tuple[Scores, str] | None:
+def best_snapshot(snapshots: ScoresByVideo, labels: LabelsByVideo) -> tuple[ScoresByVideo, str] | None:
     """Select the snapshot with the highest micro AUC, the first in a tie. Returns its scores and a note.
 
     `snapshots` is as in `System`. Returns None if there are no snapshots, or if all labels are of one class.
@@ -282,7 +291,10 @@ def best_snapshot(snapshots: Scores, labels: Labels) -> tuple[Scores, str] | Non
         raise DatasetError(f"videos have {min(counts)} to {max(counts)} snapshots of scores; rerun the scoring")
     (count,) = counts
     scores = [check_scores({video: snapshots[video][:, index] for video in labels}, labels) for index in range(count)]
-    aucs = [auc(pooled({v: Frames.known(values, each[v]) for v, values in labels.items()})).value for each in scores]
+    aucs = [
+        auc(pool_frames({v: LabelledFrames.known(values, each[v]) for v, values in labels.items()})).value
+        for each in scores
+    ]
     defined = [value for value in aucs if value is not None]
     if not defined:
         return None
@@ -299,19 +311,19 @@ def _missing_snapshot_notes(systems: Sequence[System], protocols: Sequence[Proto
     return [f"not evaluated under {name} (no snapshots): {', '.join(models)}" for name in selecting if models]
 
 
-def _count_labels(labels: np.ndarray) -> VideoCount:
-    return VideoCount(len(labels), int((labels == 1).sum()), int((labels == UNKNOWN).sum()))
+def _count_labels(labels: np.ndarray) -> FrameCounts:
+    return FrameCounts(len(labels), int((labels == 1).sum()), int((labels == UNKNOWN_LABEL).sum()))
 
 
-def _one_class_warnings(labels: Labels) -> list[str]:
-    reasons = {video: Frames.known(values, values).one_class for video, values in labels.items()}
+def _one_class_warnings(labels: LabelsByVideo) -> list[str]:
+    reasons = {video: LabelledFrames.known(values, values).one_class for video, values in labels.items()}
     listed = [f"{video} ({reason})" for video, reason in reasons.items() if reason]
-    more = f" and {len(listed) - LISTED} more" if len(listed) > LISTED else ""
-    named = ", ".join(listed[:LISTED])
+    more = f" and {len(listed) - MAX_LISTED_VIDEOS} more" if len(listed) > MAX_LISTED_VIDEOS else ""
+    named = ", ".join(listed[:MAX_LISTED_VIDEOS])
     return [f"videos excluded from the macro AUC because their AUC is undefined: {named}{more}"] if listed else []
 
 
-def _below_chance_warnings(rows: Sequence[Row]) -> list[str]:
+def _below_chance_warnings(rows: Sequence[ResultRow]) -> list[str]:
     """Warn about models below chance, which usually indicates inverted labels or scores."""
     values = [(row, row.metrics["micro_auc"].value) for row in rows if row.role == "model"]
     return [

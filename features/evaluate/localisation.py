@@ -6,26 +6,26 @@ from dataclasses import dataclass
 import numpy as np
 
 from features.errors import DatasetError
-from features.evaluate.baselines import EVERYTHING
-from features.evaluate.cells import SHARE, at_centres, cell_figures, judged_grid
-from features.evaluate.evaluation import Place, System
-from features.evaluate.metrics import Figure, Frames, auc, equal_error_rate
-from features.extract.cells.grid import Grid, in_cells, in_pixels
+from features.evaluate.baselines import CONSTANT_BASELINE
+from features.evaluate.cells import MIN_ABNORMAL_FRACTION, cell_metrics, evaluation_grid, sample_cell_centres
+from features.evaluate.evaluation import LocalisationResult, System
+from features.evaluate.metrics import LabelledFrames, MetricValue, auc, equal_error_rate
+from features.extract.cells.grid import Grid, pool_to_cells, upsample_cells
 
 # Street Scene (Ramachandra & Jones, WACV 2020): the IoU at which a region is detected, and the fraction of its regions
 # at which a track is detected.
 BETA = 0.1
 ALPHA = 0.1
 # Mahadevan et al. (CVPR 2010): an anomaly is detected if this fraction of its pixels is flagged.
-PIXEL_SHARE = 0.4
-HOW = (
+MIN_PIXEL_FRACTION = 0.4
+LOCALISATION_NOTE = (
     "regions are the connected components of the masks, and object scores are not post-processed; the masks have no "
     "track IDs, so for TBDC a region continues the track of a region that it overlaps in the previous frame"
 )
 
 
 @dataclass(frozen=True)
-class Regions:
+class RegionBoxes:
     """Boxes from all videos.
 
     video, frame   int64 (n,)
@@ -37,7 +37,7 @@ class Regions:
     boxes: np.ndarray
 
 
-def iou(box: np.ndarray, boxes: np.ndarray) -> np.ndarray:
+def inclusive_iou(box: np.ndarray, boxes: np.ndarray) -> np.ndarray:
     """Compute the IoU (n,) of one box (4,) with several (n, 4), using inclusive pixel coordinates."""
     low, high = np.maximum(box[:2], boxes[:, :2]), np.minimum(box[2:], boxes[:, 2:])
     intersection = np.clip(high - low + 1, 0, None).prod(axis=1)
@@ -47,9 +47,9 @@ def iou(box: np.ndarray, boxes: np.ndarray) -> np.ndarray:
 
 
 def rbdc_tbdc(
-    truth: Regions,
+    truth: RegionBoxes,
     tracks: np.ndarray,
-    detections: Regions,
+    detections: RegionBoxes,
     scores: np.ndarray,
     frames: int,
     alpha: float = ALPHA,
@@ -72,7 +72,7 @@ def rbdc_tbdc(
 
 
 def _curve(
-    truth: Regions, detections: Regions, scores: np.ndarray, frames: int, beta: float
+    truth: RegionBoxes, detections: RegionBoxes, scores: np.ndarray, frames: int, beta: float
 ) -> tuple[np.ndarray, np.ndarray]:
     """Return the rank at which each region is detected, and the cumulative false positives per frame, (ranks + 1,)."""
     if len(truth.frame) == 0:
@@ -88,7 +88,7 @@ def _region_area(found_at: np.ndarray, rate: np.ndarray) -> float:
 
 
 def _match_detections(
-    truth: Regions, detections: Regions, order: np.ndarray, beta: float
+    truth: RegionBoxes, detections: RegionBoxes, order: np.ndarray, beta: float
 ) -> tuple[np.ndarray, np.ndarray]:
     """Match detections to ground-truth regions in rank order.
 
@@ -105,14 +105,14 @@ def _match_detections(
         if frame_keys[row] not in by_frame:
             continue
         candidates = np.array(by_frame[frame_keys[row]], np.int64)
-        matched = candidates[iou(detections.boxes[row], truth.boxes[candidates]) >= beta]
+        matched = candidates[inclusive_iou(detections.boxes[row], truth.boxes[candidates]) >= beta]
         false[rank] = len(matched) == 0
         found_at[matched] = np.minimum(found_at[matched], rank)
     return found_at, false
 
 
 def _track_detection_rate(
-    truth: Regions, tracks: np.ndarray, found_at: np.ndarray, steps: int, alpha: float
+    truth: RegionBoxes, tracks: np.ndarray, found_at: np.ndarray, steps: int, alpha: float
 ) -> np.ndarray:
     """Return the fraction of tracks detected after each detection, (steps + 1,)."""
     _, track = np.unique(np.column_stack([truth.video, tracks]), axis=0, return_inverse=True)
@@ -140,7 +140,7 @@ def _area(rate: np.ndarray, detected: np.ndarray) -> float:
     return float(np.trapezoid(y, x))
 
 
-def regions_of(mask: np.ndarray) -> np.ndarray:
+def mask_regions(mask: np.ndarray) -> np.ndarray:
     """Return the bounding boxes, float64 (k, 4), of the 8-connected components of a bool (height, width) mask."""
     from scipy.ndimage import find_objects, label  # slow to import, and not needed for planning
 
@@ -161,7 +161,7 @@ def score_map(objects: np.ndarray, height: int, width: int, floor: float) -> np.
     return pixels
 
 
-def pixel_level_score(drawn: np.ndarray, mask: np.ndarray, share: float = PIXEL_SHARE) -> float:
+def pixel_level_score(drawn: np.ndarray, mask: np.ndarray, share: float = MIN_PIXEL_FRACTION) -> float:
     """Return the highest threshold at which a frame is flagged under the pixel-level criterion.
 
     A normal frame (empty mask) is a false positive if any pixel is flagged. An anomalous frame is detected if the
@@ -203,7 +203,7 @@ class _Predictions:
 
     def begin(self, name: str, number: int, scale: np.ndarray) -> None:
         """Load the predictions for a video. `scale` converts frame pixels to mask pixels."""
-        objects = np.empty((0, 6)) if self.system.objects is None else drawable(self.system.objects(name))
+        objects = np.empty((0, 6)) if self.system.objects is None else finite_objects(self.system.objects(name))
         self._rows = objects * [1.0, *scale, *scale, 1.0]
         self._maps = None if self.system.maps is None else self.system.maps(name)
         self.objects.append(np.column_stack([np.full(len(objects), number), self._rows]))
@@ -212,19 +212,21 @@ class _Predictions:
     def see(self, frame: int, mask: np.ndarray, grid: Grid | None) -> None:
         """Compare one frame's predictions with its mask, and also cell by cell if there is a `grid`."""
         if self._maps:
-            pixel_scores = in_pixels(self._maps.scores[frame], *mask.shape)
+            pixel_scores = upsample_cells(self._maps.scores[frame], *mask.shape)
             if self._maps.attention is not None and mask.any():
                 attention = self._maps.attention[frame]
-                self.attention.append(float((attention * in_cells(mask, attention.shape)).sum()))
+                self.attention.append(float((attention * pool_to_cells(mask, attention.shape)).sum()))
         else:
             first, last = np.searchsorted(self._rows[:, 0], (frame, frame + 1))
             pixel_scores = score_map(self._rows[first:last, 1:], mask.shape[0], mask.shape[1], -np.inf)
         self.pixels.append(pixel_level_score(pixel_scores, mask))
         if grid:
-            self._cells.append(at_centres(pixel_scores, grid).ravel())
+            self._cells.append(sample_cell_centres(pixel_scores, grid).ravel())
 
 
-def judge_places(videos: Mapping[str, MaskedVideo], systems: Sequence[System]) -> tuple[Place, ...]:
+def evaluate_localisation(
+    videos: Mapping[str, MaskedVideo], systems: Sequence[System]
+) -> tuple[LocalisationResult, ...]:
     """Evaluate the spatial localisation of all systems that score objects or cells.
 
     Returns nothing if only baselines do, since there is no model to compare them with.
@@ -232,10 +234,12 @@ def judge_places(videos: Mapping[str, MaskedVideo], systems: Sequence[System]) -
     spatial = [system for system in systems if system.objects or system.maps]
     if not videos or not any(system.role == "model" for system in spatial):
         return ()
-    return locate(videos, spatial)
+    return localisation_metrics(videos, spatial)
 
 
-def locate(videos: Mapping[str, MaskedVideo], systems: Sequence[System]) -> tuple[Place, ...]:
+def localisation_metrics(
+    videos: Mapping[str, MaskedVideo], systems: Sequence[System]
+) -> tuple[LocalisationResult, ...]:
     """Compute each system's localisation metrics over all frames, reading each mask once.
 
     If any system scores cells, all systems also get cell-level metrics, and a last row gives the chance level.
@@ -248,27 +252,29 @@ def locate(videos: Mapping[str, MaskedVideo], systems: Sequence[System]) -> tupl
         for frame, mask in enumerate(video.masks()):
             if frame == 0:
                 scale = np.array([mask.shape[1] / video.width, mask.shape[0] / video.height])
-                grid = judged_grid(*mask.shape) if by_cells else None
+                grid = evaluation_grid(*mask.shape) if by_cells else None
                 for each in predictions:
                     each.begin(name, number, scale)
-            boxes = regions_of(mask)
+            boxes = mask_regions(mask)
             truth.append(np.column_stack([np.full((len(boxes), 2), (number, frame), np.float64), boxes]))
             abnormal.append(float(mask.mean()))
             if grid:
-                cell_labels.setdefault(name, []).append(in_cells(mask, grid).ravel() >= SHARE)
+                cell_labels.setdefault(name, []).append(pool_to_cells(mask, grid).ravel() >= MIN_ABNORMAL_FRACTION)
             for each in predictions:
                 each.see(frame, mask, grid)
     regions, abnormal_fraction = np.concatenate(truth), np.array(abnormal)
-    tracks = linked(regions)
+    tracks = link_regions(regions)
     labels = {name: np.concatenate(rows).astype(np.int8) for name, rows in cell_labels.items()}
     results = [
-        Place(each.system.name, each.system.role, _system_metrics(regions, tracks, abnormal_fraction, labels, each))
+        LocalisationResult(
+            each.system.name, each.system.role, _system_metrics(regions, tracks, abnormal_fraction, labels, each)
+        )
         for each in predictions
     ]
     return (*results, _chance_level(abnormal_fraction, labels)) if by_cells else tuple(results)
 
 
-def linked(regions: np.ndarray) -> np.ndarray:
+def link_regions(regions: np.ndarray) -> np.ndarray:
     """Link regions (n, 6) into tracks, and return their track IDs, int64 (n,).
 
     Rows are video, frame, x1, y1, x2, y2, sorted by video and frame. A region continues the track of the region that it
@@ -283,14 +289,14 @@ def linked(regions: np.ndarray) -> np.ndarray:
             continue
         video, frame = regions[rows[0], :2].tolist()
         for row in rows.tolist() if previous_frame == (video, frame - 1) else []:
-            overlap = iou(regions[row, 2:], regions[previous_rows, 2:])
+            overlap = inclusive_iou(regions[row, 2:], regions[previous_rows, 2:])
             if overlap.max() > 0:
                 tracks[row] = tracks[previous_rows[overlap.argmax()]]
         previous_rows, previous_frame = rows, (video, frame)
     return tracks
 
 
-def drawable(objects: np.ndarray) -> np.ndarray:
+def finite_objects(objects: np.ndarray) -> np.ndarray:
     """Keep the objects with a finite box and score, sorted by frame, as float64 (n, 6)."""
     rows = np.asarray(objects, np.float64)
     rows = rows[np.isfinite(rows).all(axis=1)]
@@ -303,25 +309,27 @@ def _system_metrics(
     abnormal_fraction: np.ndarray,
     labels: Mapping[str, np.ndarray],
     predictions: _Predictions,
-) -> dict[str, Figure]:
+) -> dict[str, MetricValue]:
     """Compute one system's metrics. `abnormal_fraction` (frames,) is the anomalous fraction of each frame."""
     objects = np.concatenate([np.empty((0, 7)), *predictions.objects])
-    metrics = {name: Figure(None, "no abnormal region") for name in ("rbdc", "tbdc")}
+    metrics = {name: MetricValue(None, "no abnormal region") for name in ("rbdc", "tbdc")}
     if predictions.system.objects is None:
-        metrics = {name: Figure(None, "no predicted regions") for name in metrics}
+        metrics = {name: MetricValue(None, "no predicted regions") for name in metrics}
     elif len(truth):
         criteria = rbdc_tbdc(_regions(truth), tracks, _regions(objects), objects[:, 6], len(abnormal_fraction))
-        metrics = dict(zip(metrics, map(Figure, criteria), strict=True))
-    frames = Frames((abnormal_fraction > 0).astype(np.int8), _fill_unscored(np.array(predictions.pixels)))
+        metrics = dict(zip(metrics, map(MetricValue, criteria), strict=True))
+    frames = LabelledFrames((abnormal_fraction > 0).astype(np.int8), _fill_unscored(np.array(predictions.pixels)))
     metrics |= {"pixel_auc": auc(frames), "pixel_eer": equal_error_rate(frames)}
     if labels:
         ends = np.cumsum([len(row) for row in labels.values()])[:-1]
         scores = np.split(
             _fill_unscored(np.concatenate([row for name in labels for row in predictions.cells[name]])), ends
         )
-        metrics |= cell_figures(dict(zip(labels, map(Frames, labels.values(), scores), strict=True)))
+        metrics |= cell_metrics(dict(zip(labels, map(LabelledFrames, labels.values(), scores), strict=True)))
         attention = predictions.attention
-        metrics["attention"] = Figure(float(np.mean(attention))) if attention else Figure(None, "no attention maps")
+        metrics["attention"] = (
+            MetricValue(float(np.mean(attention))) if attention else MetricValue(None, "no attention maps")
+        )
     return metrics
 
 
@@ -331,23 +339,23 @@ def _fill_unscored(scores: np.ndarray) -> np.ndarray:
     return np.where(marked, scores, scores[marked].min(initial=0.0) - 1.0)
 
 
-def _chance_level(abnormal_fraction: np.ndarray, labels: Mapping[str, np.ndarray]) -> Place:
+def _chance_level(abnormal_fraction: np.ndarray, labels: Mapping[str, np.ndarray]) -> LocalisationResult:
     """Return the metrics of a baseline that flags every location and has uniform attention."""
-    cell_level = cell_figures({name: Frames(cells, np.ones(cells.shape)) for name, cells in labels.items()})
+    cell_level = cell_metrics({name: LabelledFrames(cells, np.ones(cells.shape)) for name, cells in labels.items()})
     attention = (
-        Figure(float(abnormal_fraction[abnormal_fraction > 0].mean()))
+        MetricValue(float(abnormal_fraction[abnormal_fraction > 0].mean()))
         if abnormal_fraction.any()
-        else Figure(None, "no abnormal region")
+        else MetricValue(None, "no abnormal region")
     )
-    undefined = {name: Figure(None, "no predicted regions") for name in ("rbdc", "tbdc", "pixel_auc", "pixel_eer")}
-    return Place(EVERYTHING, "baseline", {**undefined, **cell_level, "attention": attention})
+    undefined = {name: MetricValue(None, "no predicted regions") for name in ("rbdc", "tbdc", "pixel_auc", "pixel_eer")}
+    return LocalisationResult(CONSTANT_BASELINE, "baseline", {**undefined, **cell_level, "attention": attention})
 
 
-def _regions(rows: np.ndarray) -> Regions:
-    return Regions(rows[:, 0].astype(np.int64), rows[:, 1].astype(np.int64), rows[:, 2:6])
+def _regions(rows: np.ndarray) -> RegionBoxes:
+    return RegionBoxes(rows[:, 0].astype(np.int64), rows[:, 1].astype(np.int64), rows[:, 2:6])
 
 
-def sampled(masks: Iterator[np.ndarray], numbers: np.ndarray, video: str) -> Iterator[np.ndarray]:
+def select_masks(masks: Iterator[np.ndarray], numbers: np.ndarray, video: str) -> Iterator[np.ndarray]:
     """Yield the masks of the frames `numbers`, which are 0-based and non-decreasing, and may repeat.
 
     Raises DatasetError if the video has fewer masks than frames.

@@ -7,14 +7,12 @@ from typing import Any
 
 import numpy as np
 
-from features.errors import DatasetError
-
 # Label of an unlabelled frame. The other labels are 1 (anomalous) and 0 (normal).
-UNKNOWN = -1
+UNKNOWN_LABEL = -1
 # Threshold of the false alarm rate, for scores that are probabilities (Sultani 2018, AR-Net 2020).
-ALARM = 0.5
+FAR_THRESHOLD = 0.5
 # Number of candidate thresholds.
-LEVELS = 1000
+NUM_THRESHOLDS = 1000
 
 
 def _sklearn_metrics() -> Any:
@@ -25,7 +23,7 @@ def _sklearn_metrics() -> Any:
 
 
 @dataclass(frozen=True)
-class Figure:
+class MetricValue:
     """The result of one metric: a `value`, or None with a `reason`. `note` is an optional caveat."""
 
     value: float | None = None
@@ -34,16 +32,16 @@ class Figure:
 
 
 @dataclass(frozen=True)
-class Frames:
+class LabelledFrames:
     """The labels (1 anomalous, 0 normal) and scores of a set of frames."""
 
     labels: np.ndarray
     scores: np.ndarray
 
     @classmethod
-    def known(cls, labels: np.ndarray, scores: np.ndarray) -> "Frames":
+    def known(cls, labels: np.ndarray, scores: np.ndarray) -> "LabelledFrames":
         """Keep only the frames whose label is known."""
-        keep = labels != UNKNOWN
+        keep = labels != UNKNOWN_LABEL
         return cls(labels[keep], scores[keep])
 
     @cached_property
@@ -68,88 +66,88 @@ class Frames:
         return fpr, tpr
 
 
-def auc(frames: Frames) -> Figure:
+def auc(frames: LabelledFrames) -> MetricValue:
     """Compute the area under the ROC curve. Bit-identical to `roc_auc_score`, and twice as fast per video."""
     if frames.one_class:
-        return Figure(None, frames.one_class)
-    return Figure(float(_sklearn_metrics().auc(*frames.corners)))
+        return MetricValue(None, frames.one_class)
+    return MetricValue(float(_sklearn_metrics().auc(*frames.corners)))
 
 
-def average_precision(frames: Frames) -> Figure:
+def average_precision(frames: LabelledFrames) -> MetricValue:
     """Compute the average precision (AP), with anomalous frames as the positive class."""
     if frames.one_class:
-        return Figure(None, frames.one_class)
-    return Figure(float(_sklearn_metrics().average_precision_score(frames.labels, frames.scores)))
+        return MetricValue(None, frames.one_class)
+    return MetricValue(float(_sklearn_metrics().average_precision_score(frames.labels, frames.scores)))
 
 
-def trapezoid_precision(frames: Frames) -> Figure:
+def trapezoid_precision(frames: LabelledFrames) -> MetricValue:
     """Compute the trapezoidal area under the precision-recall curve, which differs slightly from the AP.
 
     XD-Violence reports this as AP (Roc-Ng/XDVioDet @f846d8c, test.py).
     """
     if frames.one_class:
-        return Figure(None, frames.one_class)
+        return MetricValue(None, frames.one_class)
     precision, recall, _ = _sklearn_metrics().precision_recall_curve(frames.labels, frames.scores)
-    return Figure(float(_sklearn_metrics().auc(recall, precision)))
+    return MetricValue(float(_sklearn_metrics().auc(recall, precision)))
 
 
-def equal_error_rate(frames: Frames) -> Figure:
+def equal_error_rate(frames: LabelledFrames) -> MetricValue:
     """Compute the equal error rate (EER), interpolating the ROC curve where FPR equals FNR."""
     if frames.one_class:
-        return Figure(None, frames.one_class)
+        return MetricValue(None, frames.one_class)
     fpr, tpr = frames.roc
     gap = fpr - (1 - tpr)
     # The gap rises from -1 to 1 along the curve; it crosses zero between `after - 1` and `after`.
     after = int(np.argmax(gap >= 0))
     if gap[after] == 0:
-        return Figure(float(fpr[after]))
+        return MetricValue(float(fpr[after]))
     fraction = -gap[after - 1] / (gap[after] - gap[after - 1])
-    return Figure(float(fpr[after - 1] + fraction * (fpr[after] - fpr[after - 1])))
+    return MetricValue(float(fpr[after - 1] + fraction * (fpr[after] - fpr[after - 1])))
 
 
-def nearest_error_rates(frames: Frames) -> tuple[Figure, Figure]:
+def nearest_error_rates(frames: LabelledFrames) -> tuple[MetricValue, MetricValue]:
     """Return the FPR and FNR at the ROC point where they differ least.
 
     These are EER1 and EER2 in yuguangnudt/LBR_SPR @420d334, utils.py. Collinear points are dropped first, as there.
     """
     if frames.one_class:
-        return Figure(None, frames.one_class), Figure(None, frames.one_class)
+        return MetricValue(None, frames.one_class), MetricValue(None, frames.one_class)
     fpr, tpr = frames.corners
     nearest = int(np.argmin(np.abs(fpr - (1 - tpr))))
-    return Figure(float(fpr[nearest])), Figure(float(1 - tpr[nearest]))
+    return MetricValue(float(fpr[nearest])), MetricValue(float(1 - tpr[nearest]))
 
 
-def best_f1(frames: Frames) -> Figure:
+def best_f1(frames: LabelledFrames) -> MetricValue:
     """Compute the maximum F1 over all thresholds. This is an upper bound, since it uses the test labels."""
     if frames.one_class:
-        return Figure(None, frames.one_class)
+        return MetricValue(None, frames.one_class)
     precision, recall, _ = _sklearn_metrics().precision_recall_curve(frames.labels, frames.scores)
     total = precision + recall
     f1 = np.divide(2 * precision * recall, total, out=np.zeros_like(total), where=total > 0)
-    return Figure(float(f1.max()), note="threshold chosen on the test labels: an upper bound")
+    return MetricValue(float(f1.max()), note="threshold chosen on the test labels: an upper bound")
 
 
-def f1_elsewhere(videos: Mapping[str, Frames]) -> Figure:
+def cross_validated_f1(videos: Mapping[str, LabelledFrames]) -> MetricValue:
     """Compute the pooled F1 with leave-one-video-out thresholds.
 
     Each video uses the threshold that is best on the other videos, so no threshold is tuned on the labels that it is
     evaluated on. The candidates are 1,000 quantiles of all scores and 1,000 of the anomalous frames, which may be rare.
     """
-    all_frames = pooled(videos)
+    all_frames = pool_frames(videos)
     if all_frames.one_class:
-        return Figure(None, all_frames.one_class)
+        return MetricValue(None, all_frames.one_class)
     if len(videos) < 2:
-        return Figure(None, "choosing the threshold needs at least two videos")
-    quantiles = np.linspace(0, 1, LEVELS)
+        return MetricValue(None, "choosing the threshold needs at least two videos")
+    quantiles = np.linspace(0, 1, NUM_THRESHOLDS)
     thresholds = np.unique(
         [np.quantile(each, quantiles) for each in (all_frames.scores, all_frames.scores[all_frames.labels == 1])]
     )
     counts = np.stack([_counts(each, thresholds) for each in videos.values()])
     best = _f1(counts.sum(axis=0) - counts).argmax(axis=1)
-    return Figure(float(_f1(counts[np.arange(len(best)), :, best].sum(axis=0)[:, None])[0]))
+    return MetricValue(float(_f1(counts[np.arange(len(best)), :, best].sum(axis=0)[:, None])[0]))
 
 
-def _counts(frames: Frames, thresholds: np.ndarray) -> np.ndarray:
+def _counts(frames: LabelledFrames, thresholds: np.ndarray) -> np.ndarray:
     """Count true positives, predicted positives and actual positives at each threshold, int64 (3, thresholds)."""
     abnormal = frames.labels == 1
     above = [
@@ -165,61 +163,61 @@ def _f1(counts: np.ndarray) -> np.ndarray:
     return np.asarray(2 * hits / np.maximum(alarms + truth, 1))
 
 
-def rates_above(frames: Frames, threshold: float) -> tuple[Figure, Figure]:
+def rates_above(frames: LabelledFrames, threshold: float) -> tuple[MetricValue, MetricValue]:
     """Return the fractions of normal and of anomalous frames that score above the threshold (FPR and TPR)."""
     alarms = frames.scores > threshold
     normal, abnormal = alarms[frames.labels == 0], alarms[frames.labels == 1]
     return (
-        Figure(float(normal.mean())) if len(normal) else Figure(None, "no normal frame"),
-        Figure(float(abnormal.mean())) if len(abnormal) else Figure(None, "no abnormal frame"),
+        MetricValue(float(normal.mean())) if len(normal) else MetricValue(None, "no normal frame"),
+        MetricValue(float(abnormal.mean())) if len(abnormal) else MetricValue(None, "no abnormal frame"),
     )
 
 
-def false_alarm_rate(frames: Frames) -> Figure:
+def false_alarm_rate(frames: LabelledFrames) -> MetricValue:
     """Compute the fraction of normal frames that score at least 0.5. Undefined unless all scores are in 0..1."""
     if not len(frames.scores) or frames.labels.all():
-        return Figure(None, "no normal frame")
+        return MetricValue(None, "no normal frame")
     low, high = float(frames.scores.min()), float(frames.scores.max())
     if low < 0 or high > 1:
-        return Figure(None, f"scores range over {low:.4g}..{high:.4g}, outside 0..1")
-    return Figure(float((frames.scores[frames.labels == 0] >= ALARM).mean()))
+        return MetricValue(None, f"scores range over {low:.4g}..{high:.4g}, outside 0..1")
+    return MetricValue(float((frames.scores[frames.labels == 0] >= FAR_THRESHOLD).mean()))
 
 
-def pooled(videos: Mapping[str, Frames]) -> Frames:
+def pool_frames(videos: Mapping[str, LabelledFrames]) -> LabelledFrames:
     """Concatenate the frames of all videos."""
-    return Frames(
+    return LabelledFrames(
         np.concatenate([np.zeros(0, np.int8), *(video.labels for video in videos.values())]),
         np.concatenate([np.zeros(0), *(video.scores for video in videos.values())]),
     )
 
 
-def macro_auc(per_video: Mapping[str, Figure]) -> Figure:
+def macro_auc(per_video: Mapping[str, MetricValue]) -> MetricValue:
     """Average the per-video AUCs. Videos with only one class have no AUC, and are counted in a note."""
     return _mean_auc(per_video, "video")
 
 
-def _mean_auc(aucs: Mapping[str, Figure], unit: str) -> Figure:
+def _mean_auc(aucs: Mapping[str, MetricValue], unit: str) -> MetricValue:
     values = [metric.value for metric in aucs.values() if metric.value is not None]
     if not values:
-        return Figure(None, f"no {unit} has both normal and abnormal frames")
+        return MetricValue(None, f"no {unit} has both normal and abnormal frames")
     excluded = len(aucs) - len(values)
     note = f"{excluded} of {len(aucs)} {unit}s have only one class and are excluded" if excluded else ""
-    return Figure(float(np.mean(values)), note=note)
+    return MetricValue(float(np.mean(values)), note=note)
 
 
-def camera_aucs(videos: Mapping[str, Frames], cameras: Mapping[str, str]) -> dict[str, Figure]:
+def camera_aucs(videos: Mapping[str, LabelledFrames], cameras: Mapping[str, str]) -> dict[str, MetricValue]:
     """Compute the AUC of each camera's frames. `cameras` maps videos to cameras.
 
     Empty unless at least two cameras have an AUC, since a single one would repeat the overall AUC.
     """
     aucs = {
-        name: auc(pooled({video: frames for video, frames in videos.items() if cameras.get(video) == name}))
+        name: auc(pool_frames({video: frames for video, frames in videos.items() if cameras.get(video) == name}))
         for name in sorted({cameras[video] for video in videos if video in cameras})
     }
     return aucs if sum(metric.value is not None for metric in aucs.values()) > 1 else {}
 
 
-def camera_metrics(single: Mapping[str, Figure]) -> dict[str, Figure]:
+def camera_metrics(single: Mapping[str, MetricValue]) -> dict[str, MetricValue]:
     """Return `camera_auc`, the mean of the per-camera AUCs, if there are any.
 
     Unlike the micro AUC, it is unaffected by differences in score scale between cameras.
@@ -227,9 +225,9 @@ def camera_metrics(single: Mapping[str, Figure]) -> dict[str, Figure]:
     return {"camera_auc": _mean_auc(single, "camera")} if single else {}
 
 
-def all_metrics(videos: Mapping[str, Frames], per_video: Mapping[str, Figure]) -> dict[str, Figure]:
+def all_metrics(videos: Mapping[str, LabelledFrames], per_video: Mapping[str, MetricValue]) -> dict[str, MetricValue]:
     """Compute all metrics that need only frame labels, by name."""
-    frames = pooled(videos)
+    frames = pool_frames(videos)
     nearest_fpr, nearest_fnr = nearest_error_rates(frames)
     return {
         "micro_auc": auc(frames),
@@ -239,19 +237,19 @@ def all_metrics(videos: Mapping[str, Frames], per_video: Mapping[str, Figure]) -
         "eer_nearest_fpr": nearest_fpr,
         "eer_nearest_fnr": nearest_fnr,
         "f1": best_f1(frames),
-        "f1_elsewhere": f1_elsewhere(videos),
+        "f1_elsewhere": cross_validated_f1(videos),
     }
 
 
-def video_metrics(videos: Mapping[str, Frames], abnormal: Collection[str]) -> dict[str, Figure]:
+def video_metrics(videos: Mapping[str, LabelledFrames], abnormal: Collection[str]) -> dict[str, MetricValue]:
     """Compute the metrics that need video-level labels, by name. `abnormal` lists the anomalous videos.
 
     Only `auc_abnormal`, the AUC over the frames of anomalous videos, measures temporal localisation. The AUC over all
     frames mostly measures video-level classification.
     """
-    abnormal_frames = pooled({video: frames for video, frames in videos.items() if video in abnormal})
-    normal_frames = pooled({video: frames for video, frames in videos.items() if video not in abnormal})
-    frames = pooled(videos)
+    abnormal_frames = pool_frames({video: frames for video, frames in videos.items() if video in abnormal})
+    normal_frames = pool_frames({video: frames for video, frames in videos.items() if video not in abnormal})
+    frames = pool_frames(videos)
     far = false_alarm_rate(frames)
     return {
         "auc_abnormal": auc(abnormal_frames),
@@ -266,11 +264,11 @@ class ClassAuc:
     """The AUC of one anomaly class: over its `videos` alone, and together with all normal videos."""
 
     videos: int
-    alone: Figure
-    with_normal: Figure
+    alone: MetricValue
+    with_normal: MetricValue
 
 
-def class_aucs(videos: Mapping[str, Frames], classes: Mapping[str, str], normal: str) -> dict[str, ClassAuc]:
+def class_aucs(videos: Mapping[str, LabelledFrames], classes: Mapping[str, str], normal: str) -> dict[str, ClassAuc]:
     """Compute the AUCs of each anomaly class. `classes` maps videos to classes, and `normal` names the normal one.
 
     Empty if there is only one anomaly class, since its AUCs would repeat the overall ones.
@@ -283,12 +281,12 @@ def class_aucs(videos: Mapping[str, Frames], classes: Mapping[str, str], normal:
     for name in names:
         class_videos = {video: frames for video, frames in videos.items() if classes[video] == name}
         aucs[name] = ClassAuc(
-            len(class_videos), auc(pooled(class_videos)), auc(pooled({**class_videos, **normal_videos}))
+            len(class_videos), auc(pool_frames(class_videos)), auc(pool_frames({**class_videos, **normal_videos}))
         )
     return aucs
 
 
-def roc_points(frames: Frames, most: int = 400) -> tuple[list[float], list[float]]:
+def roc_points(frames: LabelledFrames, most: int = 400) -> tuple[list[float], list[float]]:
     """Subsample the ROC curve (FPR, TPR) to at most `most` points for plotting. Empty if it is undefined."""
     if frames.one_class:
         return [], []
@@ -297,45 +295,3 @@ def roc_points(frames: Frames, most: int = 400) -> tuple[list[float], list[float
     along = np.linspace(0, 2, most)
     rows = np.unique(np.searchsorted(fpr + tpr, along).clip(0, len(fpr) - 1))
     return fpr[rows].tolist(), tpr[rows].tolist()
-
-
-def check_labels(video: str, labels: np.ndarray) -> np.ndarray:
-    """Validate a video's frame labels and return them as int8 (frames,).
-
-    Raises DatasetError unless they are a 1-D array of 1 (anomalous), 0 (normal) and -1 (unknown). This rejects pixel
-    masks, arrays with 255, and lists of intervals.
-    """
-    values = np.asarray(labels)
-    if values.ndim != 1:
-        raise DatasetError(f"labels of video {video!r} have shape {values.shape}, expected one number per frame")
-    invalid = np.setdiff1d(np.unique(values), [UNKNOWN, 0, 1])
-    if len(invalid):
-        raise DatasetError(
-            f"labels of video {video!r} contain {invalid[0]}; expected 1 (abnormal), 0 (normal), -1 (unknown)"
-        )
-    return values.astype(np.int8)
-
-
-def check_scores(scores: Mapping[str, np.ndarray], labels: Mapping[str, np.ndarray]) -> dict[str, np.ndarray]:
-    """Validate the scores of the labelled videos. Returns video ID -> float64 (frames,), in the order of `labels`.
-
-    Raises DatasetError if a labelled video does not have exactly one finite score per frame.
-    """
-    checked = {video: _video_scores(video, scores, len(values)) for video, values in labels.items()}
-    bad = {video: int((~np.isfinite(values)).sum()) for video, values in checked.items()}
-    if total := sum(bad.values()):
-        first = next(video for video, count in bad.items() if count)
-        frames = sum(map(len, checked.values()))
-        raise DatasetError(f"{total} of {frames} scores are not finite, the first in video {first!r}")
-    return checked
-
-
-def _video_scores(video: str, scores: Mapping[str, np.ndarray], frames: int) -> np.ndarray:
-    if video not in scores:
-        raise DatasetError(f"video {video!r} has labels but no scores; {len(scores)} videos are scored")
-    values = np.asarray(scores[video], np.float64)
-    if values.shape != (frames,):
-        raise DatasetError(
-            f"video {video!r} has {frames} labels but scores of shape {values.shape}; expected one score per frame"
-        )
-    return values

@@ -4,19 +4,15 @@ Only `best-on-test` uses labels. The `published` protocols reproduce reference c
 `defect` describes their flaws.
 """
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
-from typing import ClassVar
 
 import numpy as np
 
 from features.errors import ConfigError
-from features.evaluate.baselines import BASELINES, ORACLES, available
-from features.extract.tracks.recipe import TracksRecipe
-from features.recipe import Recipe
 from features.registry import nearest
 
-Scores = Mapping[str, np.ndarray]
+VideoScoreMap = Mapping[str, np.ndarray]
 
 
 @dataclass(frozen=True)
@@ -35,14 +31,14 @@ class Protocol:
     name: str
     version: int
     description: str
-    apply: Callable[[Scores], dict[str, np.ndarray]]
+    apply: Callable[[VideoScoreMap], dict[str, np.ndarray]]
     skip_first: int = 0
     published: bool = False
     defect: str = ""
     picks: bool = False
 
 
-def each(change: Callable[[np.ndarray], np.ndarray]) -> Callable[[Scores], dict[str, np.ndarray]]:
+def per_video(change: Callable[[np.ndarray], np.ndarray]) -> Callable[[VideoScoreMap], dict[str, np.ndarray]]:
     """Wrap a function of one video's scores so that it is applied to each video independently."""
     return lambda scores: {video: change(values) if len(values) else values for video, values in scores.items()}
 
@@ -53,7 +49,7 @@ def moving_mean(values: np.ndarray, taps: int = 10) -> np.ndarray:
     return np.asarray(_convolve_same(values, kernel) / _convolve_same(np.ones(len(values)), kernel))
 
 
-def moving_mean_over_all(scores: Scores, taps: int = 10) -> dict[str, np.ndarray]:
+def moving_mean_over_all(scores: VideoScoreMap, taps: int = 10) -> dict[str, np.ndarray]:
     """Apply a zero-padded moving average to the concatenated scores of all videos.
 
     As in yuguangnudt/LBR_SPR @420d334, test.py and utils.py: np.convolve(all scores, ones(10) / 10, "same").
@@ -80,7 +76,7 @@ def hf2vad_median(values: np.ndarray) -> np.ndarray:
     return np.concatenate([values[:4], filtered])
 
 
-def gaussian(values: np.ndarray, sigma: float) -> np.ndarray:
+def gaussian_smooth(values: np.ndarray, sigma: float) -> np.ndarray:
     """Apply a Gaussian filter of `sigma` frames, reflecting at both ends."""
     from scipy.ndimage import gaussian_filter1d
 
@@ -90,11 +86,11 @@ def gaussian(values: np.ndarray, sigma: float) -> np.ndarray:
 def stgnf_gaussian(values: np.ndarray) -> np.ndarray:
     """Apply Gaussian filters of sigma 1, 2, ... 6 in turn, about sigma 9.5 in total (STG-NF, scoring_utils)."""
     for sigma in range(1, 7):
-        values = gaussian(values, sigma)
+        values = gaussian_smooth(values, sigma)
     return values
 
 
-def minmax(values: np.ndarray) -> np.ndarray:
+def minmax_normalise(values: np.ndarray) -> np.ndarray:
     """Min-max normalise to 0..1. Constant values become 0."""
     span = np.ptp(values)
     return (values - values.min()) / span if span > 0 else np.zeros_like(values)
@@ -103,12 +99,12 @@ def minmax(values: np.ndarray) -> np.ndarray:
 PROTOCOLS: dict[str, Protocol] = {
     protocol.name: protocol
     for protocol in (
-        Protocol("raw", 1, "raw model scores, without smoothing or normalisation", each(np.asarray)),
+        Protocol("raw", 1, "raw model scores, without smoothing or normalisation", per_video(np.asarray)),
         Protocol(
             "lbrspr-per-video",
             1,
             "moving average of 10 frames (i-5 .. i+4) within each video, shorter at its ends",
-            each(moving_mean),
+            per_video(moving_mean),
         ),
         Protocol(
             "lbrspr-published",
@@ -122,33 +118,33 @@ PROTOCOLS: dict[str, Protocol] = {
             "gaussian-per-video",
             1,
             "Gaussian filter of sigma 5 frames within each video, reflected at its ends",
-            each(lambda values: gaussian(values, 5)),
+            per_video(lambda values: gaussian_smooth(values, 5)),
         ),
         Protocol(
             "stgnf-per-video",
             1,
             "Gaussian filters of sigma 1, 2, ... 6 frames in turn (about 9.5 in total) within each video",
-            each(stgnf_gaussian),
+            per_video(stgnf_gaussian),
         ),
         Protocol(
             "hf2vad",
             1,
             "median filter of 17 frames within each video, zero-padded; the first 4 frames are not evaluated",
-            each(hf2vad_median),
+            per_video(hf2vad_median),
             skip_first=4,
         ),
         Protocol(
             "per-video-minmax",
             1,
             "min-max normalisation of each video to 0..1, without smoothing",
-            each(minmax),
+            per_video(minmax_normalise),
             defect="needs the whole video to score its first frame, and even a normal video reaches a score of 1",
         ),
         Protocol(
             "best-on-test",
             1,
             "raw scores of the training snapshot with the highest micro AUC on the test labels",
-            each(np.asarray),
+            per_video(np.asarray),
             published=True,
             defect="the snapshot is selected on the test labels, so the result is not a valid estimate",
             picks=True,
@@ -174,52 +170,3 @@ def find_protocols(names: Iterable[str]) -> tuple[Protocol, ...]:
         if name not in PROTOCOLS:
             raise ConfigError(f"unknown protocol {name!r}{nearest(name, PROTOCOLS)}; available: {', '.join(PROTOCOLS)}")
     return tuple(PROTOCOLS[name] for name in listed)
-
-
-class EvaluationRecipe(Recipe):
-    """The recipe of an evaluation: its protocols, and the baselines and oracles that models are compared with.
-
-    protocols, baselines, oracles   name -> version
-    """
-
-    kind: ClassVar[str] = "evaluation"
-    backend: ClassVar[str] = "protocols"
-
-    version: ClassVar[int] = 6
-
-    protocols: dict[str, int]
-    baselines: dict[str, int]
-    oracles: dict[str, int]
-
-    @property
-    def beside(self) -> frozenset[str]:
-        """The names of the baselines and oracles, which models may not use."""
-        return frozenset((*self.baselines, *self.oracles))
-
-    @property
-    def reads(self) -> tuple[str, ...]:
-        """The features that the baselines need."""
-        return tuple(dict.fromkeys(kind for name in self.baselines for kind in BASELINES[name].reads))
-
-
-def evaluation_recipe(
-    protocols: Sequence[str], features: Mapping[str, Recipe], annotated: bool = False
-) -> EvaluationRecipe:
-    """Build the evaluation recipe for a config's protocols, with every baseline that its features allow.
-
-    features   feature name -> recipe
-    annotated  whether the dataset has video-level labels, which oracles require
-
-    Raises ConfigError for an unknown protocol.
-    """
-    # Baselines need pose tracks. Box tracks do not assign IDs to poses.
-    kinds = [kind for kind, recipe in features.items() if not _is_box_tracks(recipe)]
-    return EvaluationRecipe(
-        protocols={protocol.name: protocol.version for protocol in find_protocols(protocols)},
-        baselines={baseline.name: baseline.version for baseline in available(kinds, annotated)},
-        oracles={oracle.name: oracle.version for oracle in ORACLES.values()} if annotated else {},
-    )
-
-
-def _is_box_tracks(recipe: Recipe) -> bool:
-    return isinstance(recipe, TracksRecipe) and recipe.rows.kind == "boxes"

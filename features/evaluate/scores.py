@@ -8,7 +8,7 @@ import numpy as np
 
 from features.datasets.people import People
 from features.errors import Damaged, NotStored
-from features.evaluate.cells import Maps
+from features.evaluate.cells import ScoreMaps
 from features.models.scores import (
     CELL_ATTENTION,
     CELL_GRIDS,
@@ -23,12 +23,12 @@ from features.models.scores import (
     VIDEO_OFFSETS,
 )
 from features.store.artifact import Artifact
-from features.utils.formatting import duration, roughly
+from features.utils.formatting import format_duration, format_rough_duration
 from features.utils.safe_read import from_record
 
 
 @dataclass(frozen=True)
-class Threshold:
+class AlarmThreshold:
     """A model's alarm threshold, calibrated on normal videos. Frames that score above `value` are anomalous.
 
     quantile   fraction of the normal frames below the threshold
@@ -50,16 +50,19 @@ class Threshold:
         if self.per_hour is None:
             return f"{100 * self.quantile:g} % of the scores of normal training data are below it"
         if self.estimated:
-            period = roughly(3600 / self.per_hour).removeprefix("1 ")
-            return f"reached about once every {period}, estimated from {roughly(3600 * self.hours)} of normal footage"
-        footage = f"in {duration(3600 * self.hours)} of held-out normal footage"
+            period = format_rough_duration(3600 / self.per_hour).removeprefix("1 ")
+            return (
+                f"reached about once every {period}, estimated from "
+                f"{format_rough_duration(3600 * self.hours)} of normal footage"
+            )
+        footage = f"in {format_duration(3600 * self.hours)} of held-out normal footage"
         if self.per_hour * self.hours < 1:
             return f"no false alarms {footage}; that is too short to guarantee at most {self.per_hour:g} per hour"
         return f"at most {self.per_hour:g} false alarm{'' if self.per_hour == 1 else 's'} per hour {footage}"
 
 
 @dataclass(frozen=True)
-class Measures:
+class SpeedMeasures:
     """Physical measurements that let a model's events be described in words instead of scores.
 
     times   (n,): each object's speed as a multiple of the usual speed at its location; NaN if it was not measured
@@ -193,7 +196,7 @@ class Scores:
         """Whether the model provides `measures`, so that events can be described without raw scores."""
         return OBJECT_TIMES in self._artifact.names
 
-    def measures(self, source: str) -> Measures | None:
+    def measures(self, source: str) -> SpeedMeasures | None:
         """Read the speed measurements of the objects in one video.
 
         Args:
@@ -209,7 +212,7 @@ class Scores:
             return None
         threshold, unseen = self.threshold, self._artifact.meta["statistics"].get("strangers", ())
         normal = 3600 * threshold.hours if threshold and threshold.estimated and source not in unseen else 0.0
-        return Measures(self._video_rows(OBJECT_TIMES, self._objects, source), normal)
+        return SpeedMeasures(self._video_rows(OBJECT_TIMES, self._objects, source), normal)
 
     @property
     def has_cells(self) -> bool:
@@ -221,7 +224,7 @@ class Scores:
         """Whether the model also provides attention maps."""
         return CELL_ATTENTION in self._artifact.names
 
-    def maps(self, source: str) -> Maps:
+    def maps(self, source: str) -> ScoreMaps:
         """Read the per-cell scores of one video. Requires `has_cells`.
 
         Args:
@@ -243,7 +246,7 @@ class Scores:
             for name in (CELL_SCORES, CELL_ATTENTION)
         )
         assert scores is not None
-        return Maps(scores, attention)
+        return ScoreMaps(scores, attention)
 
     @property
     def remarks(self) -> tuple[str, ...]:
@@ -275,10 +278,10 @@ class Scores:
         return int(self._objects[-1])
 
     @property
-    def threshold(self) -> Threshold | None:
+    def threshold(self) -> AlarmThreshold | None:
         """The model's alarm threshold, or None if it has none."""
         record = self._artifact.meta["statistics"].get("threshold")
-        return from_record(Threshold, record) if record else None
+        return from_record(AlarmThreshold, record) if record else None
 
     @property
     def days(self) -> tuple[Mapping[str, Any], ...]:

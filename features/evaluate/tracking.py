@@ -9,10 +9,10 @@ from dataclasses import astuple, dataclass
 
 import numpy as np
 
-from features.evaluate.metrics import Figure
+from features.evaluate.metrics import MetricValue
 
 # Minimum IoU for a predicted box to match a ground-truth box, as in the MOT Challenge.
-LEAST = 0.5
+MIN_IOU = 0.5
 
 
 @dataclass(frozen=True)
@@ -40,7 +40,7 @@ class Trajectories:
 
 
 @dataclass(frozen=True)
-class Tally:
+class TrackingCounts:
     """The counts behind MOTA and IDF1. Counts of several videos can be added.
 
     truth, found   numbers of ground-truth boxes and of predicted boxes
@@ -56,25 +56,25 @@ class Tally:
     switches: int = 0
     identified: int = 0
 
-    def __add__(self, other: "Tally") -> "Tally":
-        return Tally(*(one + two for one, two in zip(astuple(self), astuple(other), strict=True)))
+    def __add__(self, other: "TrackingCounts") -> "TrackingCounts":
+        return TrackingCounts(*(one + two for one, two in zip(astuple(self), astuple(other), strict=True)))
 
     @property
-    def mota(self) -> Figure:
+    def mota(self) -> MetricValue:
         """MOTA: 1 - (misses + false positives + switches) / ground-truth boxes. It can be negative."""
         if self.truth == 0:
-            return Figure(None, "no ground-truth boxes")
-        return Figure(1 - (self.missed + self.false + self.switches) / self.truth)
+            return MetricValue(None, "no ground-truth boxes")
+        return MetricValue(1 - (self.missed + self.false + self.switches) / self.truth)
 
     @property
-    def idf1(self) -> Figure:
+    def idf1(self) -> MetricValue:
         """IDF1: 2 IDTP / (ground-truth boxes + predicted boxes)."""
         if self.truth + self.found == 0:
-            return Figure(None, "no ground-truth or predicted boxes")
-        return Figure(2 * self.identified / (self.truth + self.found))
+            return MetricValue(None, "no ground-truth or predicted boxes")
+        return MetricValue(2 * self.identified / (self.truth + self.found))
 
 
-def tally(truth: Trajectories, found: Trajectories, least: float = LEAST) -> Tally:
+def count_tracking_errors(truth: Trajectories, found: Trajectories, least: float = MIN_IOU) -> TrackingCounts:
     """Count the tracking errors in one video. Boxes can match if their IoU is at least `least`."""
     truth, found = truth.named(), found.named()
     matched = switches = 0
@@ -88,12 +88,12 @@ def tally(truth: Trajectories, found: Trajectories, least: float = LEAST) -> Tal
             last_match[true_id], last_owner[predicted_id] = predicted_id, true_id
             matched += 1
     count, predicted = len(truth.ids), len(found.ids)
-    return Tally(
+    return TrackingCounts(
         count, predicted, count - matched, predicted - matched, switches, _identity_true_positives(truth, found, least)
     )
 
 
-def overlaps(boxes: np.ndarray, others: np.ndarray) -> np.ndarray:
+def pairwise_iou(boxes: np.ndarray, others: np.ndarray) -> np.ndarray:
     """Compute the pairwise IoU (n, m) of boxes (n, 4) and (m, 4) in continuous coordinates; 0 for empty boxes."""
     low = np.maximum(boxes[:, None, :2], others[None, :, :2])
     high = np.minimum(boxes[:, None, 2:], others[None, :, 2:])
@@ -107,7 +107,7 @@ def _iter_frames(truth: Trajectories, predicted: Trajectories) -> Iterator[tuple
     """Yield the ground-truth IDs, the predicted IDs and their IoU matrix for each frame with boxes."""
     for number in np.unique(np.concatenate([truth.frames, predicted.frames])).tolist():
         (true_ids, boxes), (predicted_ids, others) = truth.frame(number), predicted.frame(number)
-        yield true_ids, predicted_ids, overlaps(boxes, others)
+        yield true_ids, predicted_ids, pairwise_iou(boxes, others)
 
 
 def _persistent_matches(

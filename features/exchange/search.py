@@ -7,21 +7,22 @@ from typing import Any
 
 import numpy as np
 
-from features.config.stages import unfrozen, with_weights
+from features.config.stages import unfreeze_recipe
+from features.config.trained import relocate_weights
 from features.errors import ConfigError, NotStored
 from features.extract.clips.network import NetworkRecipe
-from features.extract.clips.segments import unit_length
+from features.extract.clips.segments import l2_normalise
 from features.extract.things.recipe import LOOK, PICTURE, THINGS
 from features.recipe import recipe_digest
-from features.store.facts import VideoFacts
 from features.store.library import Library
+from features.store.video_metadata import VideoMetadata
 
 # Longest gap within an event, in sampling steps. It bridges one missed detection.
-MISSED = 2.5
+MAX_GAP_STEPS = 2.5
 
 
 @dataclass(frozen=True)
-class Moment:
+class SearchMatch:
     """A segment of a video that matches the query.
 
     Attributes:
@@ -49,7 +50,7 @@ class Moment:
 
 
 @dataclass(frozen=True)
-class Found:
+class SearchResult:
     """The result of a text search.
 
     Attributes:
@@ -59,7 +60,7 @@ class Found:
         left_out: Videos that were skipped because they have no stored `things`.
     """
 
-    moments: list[Moment]
+    moments: list[SearchMatch]
     usual: float
     pictures: int
     left_out: list[str]
@@ -77,7 +78,7 @@ class _Similarities:
     seconds: np.ndarray
 
 
-def searchable(library: Library, datasets: Iterable[str] = ()) -> list[tuple[str, str]]:
+def searchable_videos(library: Library, datasets: Iterable[str] = ()) -> list[tuple[str, str]]:
     """Return (dataset, video) for each video of these datasets; by default, of all datasets that have `things`."""
     chosen = [*datasets] or [name for name in library.datasets() if THINGS in library.kinds(name)]
     return [(dataset, video) for dataset in chosen for video in library.videos(dataset)]
@@ -89,7 +90,7 @@ def search(
     videos: Sequence[tuple[str, str]] | None = None,
     most: int = 10,
     weights: Sequence[Path] = (Path("weights"),),
-) -> Found:
+) -> SearchResult:
     """Find the video segments that best match a text query.
 
     Args:
@@ -107,7 +108,7 @@ def search(
         ConfigError: The videos were embedded with different models.
         MissingWeights: The embedding model was not found.
     """
-    requested = searchable(library) if videos is None else videos
+    requested = searchable_videos(library) if videos is None else videos
     by_key, left_out = dict[str, tuple[str, str]](), list[str]()
     for dataset, video in requested:
         key = library.key(dataset, video, THINGS)
@@ -121,7 +122,7 @@ def search(
             "'features' in the config"
         )
     network = _embedding_model(library, next(iter(by_key)), weights)
-    query = unit_length(network.sentence_vectors([sentence], "cpu"))[0]
+    query = l2_normalise(network.sentence_vectors([sentence], "cpu"))[0]
     facts = {dataset: library.dataset(dataset) for dataset, _ in by_key.values()}
     similarities = [
         _similarities(library, key, facts[dataset][video], dataset, network, query)
@@ -129,15 +130,17 @@ def search(
     ]
     values = np.concatenate([each.values for each in similarities])
     median = float(np.median(values)) if len(values) else 0.0
-    return Found([*_best_matches(library, similarities, median, most)], median, len(values), left_out)
+    return SearchResult([*_best_matches(library, similarities, median, most)], median, len(values), left_out)
 
 
 def _embedding_model(library: Library, key: str, weights: Sequence[Path]) -> NetworkRecipe:
     """Return the recipe of the model that embedded an artifact's detections, with its weights located."""
     with library.store.open(THINGS, key) as artifact:
         embedder = artifact.meta["recipe"]["parameters"][LOOK]
-    candidates = (recipe for recipe in _recorded_models(library) if unfrozen(recipe).digest == recipe_digest(embedder))
-    network: NetworkRecipe = unfrozen(with_weights(next(candidates, embedder), weights))
+    candidates = (
+        recipe for recipe in _recorded_models(library) if unfreeze_recipe(recipe).digest == recipe_digest(embedder)
+    )
+    network: NetworkRecipe = unfreeze_recipe(relocate_weights(next(candidates, embedder), weights))
     return network
 
 
@@ -149,7 +152,7 @@ def _recorded_models(library: Library) -> Iterator[Any]:
 
 
 def _similarities(
-    library: Library, key: str, video: VideoFacts, dataset: str, network: NetworkRecipe, query: np.ndarray
+    library: Library, key: str, video: VideoMetadata, dataset: str, network: NetworkRecipe, query: np.ndarray
 ) -> _Similarities:
     """Compute the cosine similarity between the query embedding and each detection of a video.
 
@@ -164,7 +167,9 @@ def _similarities(
     return _Similarities(dataset, video.id, key, 1 / parameters["fps"], embeddings @ query, seconds)
 
 
-def _best_matches(library: Library, videos: Sequence[_Similarities], median: float, limit: int) -> Iterator[Moment]:
+def _best_matches(
+    library: Library, videos: Sequence[_Similarities], median: float, limit: int
+) -> Iterator[SearchMatch]:
     """Yield the best matches by greedy temporal non-maximum suppression.
 
     Each match grows from the best remaining crop over the adjacent crops that score at least halfway from the median to
@@ -176,7 +181,7 @@ def _best_matches(library: Library, videos: Sequence[_Similarities], median: flo
         if max(peaks) < median or np.isneginf(max(peaks)):
             return
         index = int(np.argmax(peaks))
-        video, best, max_gap = videos[index], int(np.argmax(remaining[index])), MISSED * videos[index].step
+        video, best, max_gap = videos[index], int(np.argmax(remaining[index])), MAX_GAP_STEPS * videos[index].step
         times = np.unique(video.seconds[remaining[index] >= (peaks[index] + median) / 2])
         parts = np.split(times, np.flatnonzero(np.diff(times) > max_gap) + 1)
         first, last = next((float(part[0]), float(part[-1])) for part in parts if video.seconds[best] in part)
@@ -184,11 +189,11 @@ def _best_matches(library: Library, videos: Sequence[_Similarities], median: flo
         remaining[index][(video.seconds >= first - max_gap) & (video.seconds <= last + max_gap)] = -np.inf
 
 
-def _read_match(library: Library, video: _Similarities, row: int, first: float, last: float) -> Moment:
+def _read_match(library: Library, video: _Similarities, row: int, first: float, last: float) -> SearchMatch:
     with library.store.open(THINGS, video.key) as artifact:
         detection, thumbnail = artifact[THINGS][row], artifact[PICTURE][row]
         kind = artifact.meta["statistics"]["classes"].get(str(int(detection[5])), "")
-    return Moment(
+    return SearchMatch(
         video.dataset,
         video.video,
         float(video.values[row]),

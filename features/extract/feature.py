@@ -12,13 +12,13 @@ import numpy as np
 from features.datasets.base import Video, files_of
 from features.errors import SourceError
 from features.extract.frames.stored import StoredFrames
-from features.extract.parameters import checked
+from features.extract.parameters import validate_options
 from features.recipe import Context, Recipe
 from features.store.artifact import Artifact, ArtifactWriter
 from features.store.digest import digest
 from features.store.invariants import NO_INFINITY, Invariant
-from features.video.index import Index
-from features.video.reading import LIMITS, Reader, read_blocks
+from features.video.index import VideoIndex
+from features.video.reading import DEFAULT_LIMITS, ReaderName, read_blocks
 from features.video.sampling import Sampling, frame_size, sampled_frames
 
 Progress = Callable[[int], None]
@@ -66,7 +66,7 @@ class BackendRecipe(Recipe):
             ConfigError: A parameter is unknown or invalid. The message suggests the closest valid name.
             WeightsError: A weights file was not found. The message lists the directories searched.
         """
-        return checked(cls, f"{cls.kind} backend {cls.backend!r}", parameters)
+        return validate_options(cls, f"{cls.kind} backend {cls.backend!r}", parameters)
 
     @property
     def reads(self) -> tuple[str, ...]:
@@ -158,7 +158,7 @@ class FeatureRecipe(BackendRecipe):
     def times(self, rate: float) -> dict[str, str]:
         """Return an extra key input if earlier releases computed wrong frames or timestamps at this frame rate.
 
-        Only the affected artifacts get new keys. `rate` is defined by `features.video.rate.steady_rate`.
+        Only the affected artifacts get new keys. `rate` is defined by `features.video.rate.constant_frame_rate`.
         """
         return {"times": TRUE_TIMES} if self.mistimed(rate) else {}
 
@@ -215,12 +215,12 @@ class VideoInput:
     """
 
     video: Video
-    index: Index
+    index: VideoIndex
     sampling: Sampling
     upstream: Mapping[str, Artifact]
     stored: Artifact | None
     threads: int = field(default=1, kw_only=True)
-    reader: Reader | None = field(default=None, kw_only=True)
+    reader: ReaderName | None = field(default=None, kw_only=True)
     checksum_cache: Path | None = field(default=None, kw_only=True)
 
     @property
@@ -281,7 +281,7 @@ class VideoInput:
             raise SourceError(f"{self.video.path} was published without frames; request only imported features")
         if self.stored is not None:
             return StoredFrames(self.stored).blocks(rows)
-        limits = replace(LIMITS, threads=self.threads)
+        limits = replace(DEFAULT_LIMITS, threads=self.threads)
         return read_blocks(
             self.video.path,
             self.index,
@@ -293,7 +293,7 @@ class VideoInput:
         )
 
 
-def published_files(video: VideoInput, role: str, example: str) -> list[Path]:
+def precomputed_files(video: VideoInput, role: str, example: str) -> list[Path]:
     """Return a video's precomputed files for a role. For a recording, that is the source itself.
 
     Raises SourceError if there are none. `example` is the suffix of a typical file name, for the message.
@@ -309,7 +309,7 @@ def published_files(video: VideoInput, role: str, example: str) -> list[Path]:
     )
 
 
-def block_rows(height: int, width: int, batch: int) -> int:
+def frames_per_block(height: int, width: int, batch: int) -> int:
     """Return the number of frames per block: 16 or one batch if that is larger, capped at 64 MB, and at least 1."""
     return max(1, min(max(16, batch), BLOCK_BYTES // (height * width * 3)))
 

@@ -7,29 +7,29 @@ from pydantic import BaseModel, ConfigDict, ValidationError
 
 from features.errors import ConfigError, ConfigErrors
 from features.registry import names
-from features.validation import only_known, refusals, refuse_switches
+from features.validation import describe_errors, reject_booleans, require_known
 
-Checked = TypeVar("Checked", bound=BaseModel)
+ModelT = TypeVar("ModelT", bound=BaseModel)
 
 
-class Part(BaseModel):
+class RecipePart(BaseModel):
     """Base class for an immutable group of parameters nested in a recipe."""
 
     model_config = ConfigDict(frozen=True, extra="forbid")
 
 
-def entry_of(kind: str, choice: str | Mapping[str, Any], presets: Iterable[str]) -> dict[str, Any]:
+def parse_entry(kind: str, choice: str | Mapping[str, Any], presets: Iterable[str]) -> dict[str, Any]:
     """Normalise a feature's config entry to a mapping. A plain string names a preset or a backend.
 
     Raises ConfigError for an unknown name, and suggests the closest valid one.
     """
     if not isinstance(choice, str):
         return dict(choice)
-    only_known(kind, [choice], sorted({*presets, *names(kind)}), "preset or backend")
+    require_known(kind, [choice], sorted({*presets, *names(kind)}), "preset or backend")
     return {"preset": choice} if choice in presets else {"backend": choice}
 
 
-def checked(kind: type[Checked], what: str, parameters: Mapping[str, Any]) -> Checked:
+def validate_options(kind: type[ModelT], what: str, parameters: Mapping[str, Any]) -> ModelT:
     """Build a recipe or a group of parameters from config values, with readable validation errors.
 
     Args:
@@ -43,10 +43,10 @@ def checked(kind: type[Checked], what: str, parameters: Mapping[str, Any]) -> Ch
     Raises:
         ConfigError: A parameter is invalid or unknown. The message suggests the closest valid name.
     """
-    only_known(what, parameters, kind.model_fields)
+    require_known(what, parameters, kind.model_fields)
     try:
         instance = kind(**parameters)
     except ValidationError as error:
-        raise ConfigErrors.of([ConfigError(f"{what}: {message}") for message in refusals(error, kind)]) from None
-    refuse_switches(what, parameters, instance)
+        raise ConfigErrors.of([ConfigError(f"{what}: {message}") for message in describe_errors(error, kind)]) from None
+    reject_booleans(what, parameters, instance)
     return instance

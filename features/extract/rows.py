@@ -10,35 +10,37 @@ from features.extract.maps.stored import read_maps
 from features.store.artifact import Artifact
 from features.store.library import Library
 from features.store.table import OFFSETS
-from features.store.unpacked import Unpacked
+from features.store.unpacked import UnpackedArtifact
 
 # Maximum number of open artifacts per process.
-OPEN_FILES = 256
+MAX_OPEN_FILES = 256
 # Per-process cache size, and the largest table to cache. On disk a table is one large chunk, so partial reads are slow.
-KEPT_BYTES, SHORT_BYTES = 256 * 2**20, 16 * 2**20
+CACHE_BYTES, MAX_CACHED_TABLE_BYTES = 256 * 2**20, 16 * 2**20
 # Features whose rows correspond to the rows of another feature's table.
-ROWS_OF = {"person_labels": "poses"}
+PARENT_TABLES = {"person_labels": "poses"}
 
-Address = Path | str
+ArtifactLocation = Path | str
 Rows = np.ndarray | dict[str, np.ndarray]
 
 
-def files_of(library: Library, artifact: Artifact) -> tuple[Address, Address]:
+def artifact_locations(library: Library, artifact: Artifact) -> tuple[ArtifactLocation, ArtifactLocation]:
     """Return the locations of an artifact and of the table that maps its rows to frames (usually itself)."""
     with artifact:
-        if artifact.kind not in ROWS_OF:
+        if artifact.kind not in PARENT_TABLES:
             return artifact.address, artifact.address
-        table = ROWS_OF[artifact.kind]
+        table = PARENT_TABLES[artifact.kind]
         return artifact.address, library.store.open(table, artifact.meta["inputs"][table]).address
 
 
-@lru_cache(OPEN_FILES)
-def opened(address: Address, unpacked: Path | None) -> Artifact:
-    """Open an artifact and keep it open in this process. `unpacked` is the cache directory for `Unpacked`."""
-    return Artifact(address) if unpacked is None else Unpacked(address, unpacked)
+@lru_cache(MAX_OPEN_FILES)
+def open_cached(address: ArtifactLocation, unpacked: Path | None) -> Artifact:
+    """Open an artifact and keep it open in this process. `unpacked` is the cache directory for `UnpackedArtifact`."""
+    return Artifact(address) if unpacked is None else UnpackedArtifact(address, unpacked)
 
 
-def rows_of(artifact: Artifact, table: Artifact, start: int, stop: int, frames: int, raw: bool = False) -> Rows:
+def read_frame_range(
+    artifact: Artifact, table: Artifact, start: int, stop: int, frames: int, raw: bool = False
+) -> Rows:
     """Return a copy of an artifact's data for frames `start` to `stop - 1`.
 
     The result is an array with one row per frame, or a mapping of columns in which `frame` gives each row's frame
@@ -83,7 +85,7 @@ def _read_frames(frames: Artifact, start: int, stop: int) -> np.ndarray:
 def _read_rows(artifact: Artifact, name: str, start: int, stop: int) -> np.ndarray:
     """Read a range of rows, from the in-memory cache if the table is small."""
     array = artifact[name]
-    if isinstance(artifact, Unpacked) or array.size * array.dtype.itemsize > SHORT_BYTES:
+    if isinstance(artifact, UnpackedArtifact) or array.size * array.dtype.itemsize > MAX_CACHED_TABLE_BYTES:
         return array[start:stop]
     return _cache.get(artifact, name)[start:stop].copy()
 
@@ -92,7 +94,7 @@ class _ArrayCache:
     """A least-recently-used cache of whole arrays."""
 
     def __init__(self) -> None:
-        self._arrays: dict[tuple[Address, str], np.ndarray] = {}
+        self._arrays: dict[tuple[ArtifactLocation, str], np.ndarray] = {}
         self._bytes = 0
 
     def get(self, artifact: Artifact, name: str) -> np.ndarray:
@@ -102,7 +104,7 @@ class _ArrayCache:
             array = artifact[name][:]
             self._bytes += array.nbytes
         self._arrays[artifact.address, name] = array  # reinsert as the most recently used
-        while self._bytes > KEPT_BYTES:
+        while self._bytes > CACHE_BYTES:
             self._bytes -= self._arrays.pop(next(iter(self._arrays))).nbytes
         return array
 

@@ -7,30 +7,31 @@ from typing import Any
 import numpy as np
 
 from features.errors import DatasetError
-from features.evaluate.alarms import AlarmFigures, AlarmTest
-from features.evaluate.baselines import ORACLES, available
+from features.evaluate.alarm_metrics import AlarmEvaluator, AlarmMetrics
+from features.evaluate.baselines import available_baselines
 from features.evaluate.metrics import (
-    UNKNOWN,
-    Figure,
-    Frames,
+    UNKNOWN_LABEL,
+    LabelledFrames,
+    MetricValue,
     auc,
     average_precision,
-    check_labels,
     macro_auc,
-    pooled,
+    pool_frames,
     video_metrics,
 )
-from features.forensics import audit_checks as checks
-from features.forensics.audit_checks import Check
-from features.forensics.audit_fit import Fit, fit_videos
-from features.utils.formatting import count, duration, percent
+from features.evaluate.oracles import ORACLES
+from features.evaluate.validation import check_labels
+from features.forensics import audit_checks
+from features.forensics.audit_checks import AuditCheck
+from features.forensics.score_layout import ScoreLayout, infer_layout
+from features.utils.formatting import format_count, format_duration, format_percent
 
 ASSUMED_FPS = 25.0
-FRAMES = 1000  # false alarms are reported per this many frames if the frame rate is unknown
+FALSE_ALARM_FRAMES = 1000  # false alarms are reported per this many frames if the frame rate is unknown
 
 
 @dataclass(frozen=True)
-class Terms:
+class AlarmOptions:
     """Options for evaluating alarms.
 
     Attributes:
@@ -46,12 +47,12 @@ class Terms:
 
 
 @dataclass(frozen=True)
-class Alarming:
+class ScorerAlarms:
     """The alarm threshold and alarm metrics of one scorer."""
 
     name: str
     threshold: float
-    figures: AlarmFigures
+    figures: AlarmMetrics
 
 
 @dataclass(frozen=True)
@@ -64,11 +65,11 @@ class AlarmTable:
 
     rule: str
     timed: bool
-    rows: tuple[Alarming, ...]
+    rows: tuple[ScorerAlarms, ...]
 
 
 @dataclass(frozen=True)
-class Published:
+class PublishedResult:
     """A result from the literature: method, source, metric key, and value from 0 to 1."""
 
     system: str
@@ -77,8 +78,8 @@ class Published:
     value: float
 
 
-def _micro_aucs(*entries: tuple[str, str, float]) -> tuple[Published, ...]:
-    return tuple(Published(system, where, "micro_auc", value) for system, where, value in entries)
+def _micro_aucs(*entries: tuple[str, str, float]) -> tuple[PublishedResult, ...]:
+    return tuple(PublishedResult(system, where, "micro_auc", value) for system, where, value in entries)
 
 
 VEC, HF2VAD = ("VEC", "ACM MM 2020"), ("HF2-VAD", "ICCV 2021")
@@ -87,13 +88,13 @@ LBRSPR = "LBR-SPR", "CVPR 2022, as others cite it"
 RTFM, VADCLIP = ("RTFM", "ICCV 2021"), ("VadCLIP", "AAAI 2024")
 # Results reported in papers or the authors' repositories, by full dataset name. They are shown next to the results of
 # trivial baselines on the same labels.
-PUBLISHED = {
+PUBLISHED_RESULTS = {
     "ucsdped2": _micro_aucs((*VEC, 0.973), (*LBRSPR, 0.972), (*HF2VAD, 0.993), (*AIVAD, 0.991)),
     "avenue": _micro_aucs((*VEC, 0.902), (*LBRSPR, 0.928), (*HF2VAD, 0.911), (*AIVAD, 0.936)),
     "shanghaitech": _micro_aucs((*VEC, 0.748), (*LBRSPR, 0.726), (*HF2VAD, 0.762), (*AIVAD, 0.859), (*STGNF, 0.859)),
     "shanghaitech-weak": _micro_aucs(("AR-Net", "ICME 2020", 0.9124), (*RTFM, 0.9721)),
     "ucf_crime": _micro_aucs(("Sultani et al.", "CVPR 2018", 0.7541), (*RTFM, 0.8430), (*VADCLIP, 0.8802)),
-    "xd_violence": (Published(*RTFM, "ap_trapezoid", 0.7781), Published(*VADCLIP, "ap", 0.8451)),
+    "xd_violence": (PublishedResult(*RTFM, "ap_trapezoid", 0.7781), PublishedResult(*VADCLIP, "ap", 0.8451)),
 }
 
 
@@ -101,14 +102,14 @@ ByVideo = Mapping[str, np.ndarray]
 
 
 @dataclass(frozen=True)
-class Scorer:
+class ScorerMetrics:
     """The metrics of the audited scores, a baseline or an oracle.
 
     bound  True for an oracle, which is derived from the test labels
     """
 
     name: str
-    figures: dict[str, Figure]
+    figures: dict[str, MetricValue]
     bound: bool = False
 
 
@@ -128,10 +129,10 @@ class Audit:
     abnormal_videos: int
     frames: int
     abnormal_frames: int
-    scorers: tuple[Scorer, ...]
+    scorers: tuple[ScorerMetrics, ...]
     alarms: AlarmTable
-    published: tuple[Published, ...]
-    checks: tuple[Check, ...]
+    published: tuple[PublishedResult, ...]
+    checks: tuple[AuditCheck, ...]
 
     @property
     def passed(self) -> bool:
@@ -162,8 +163,8 @@ def audit(
     name: str = "scores",
     dataset: str = "",
     abnormal: Sequence[str] | None = None,
-    terms: Terms | None = None,
-    published: Sequence[Published] = (),
+    terms: AlarmOptions | None = None,
+    published: Sequence[PublishedResult] = (),
 ) -> Audit:
     """Evaluate anomaly scores, compare them with trivial baselines, and check them for common mistakes.
 
@@ -193,7 +194,7 @@ def audit(
     if name in references:
         raise DatasetError(f"{name!r} is the name of a baseline; choose another name for the scores")
     scorers = _evaluate_scorers({name: frame_scores} | references, truth, abnormal_videos)
-    all_frames = pooled(_labelled_frames(frame_scores, truth))
+    all_frames = pool_frames(_labelled_frames(frame_scores, truth))
     return Audit(
         name=name,
         dataset=dataset,
@@ -203,22 +204,22 @@ def audit(
         frames=len(all_frames.labels),
         abnormal_frames=int(all_frames.labels.sum()),
         scorers=scorers,
-        alarms=judge_alarms({name: frame_scores} | references, truth, terms or Terms()),
+        alarms=evaluate_alarms({name: frame_scores} | references, truth, terms or AlarmOptions()),
         published=tuple(published),
         checks=(
-            checks.every_video(checked_labels, scores),
-            checks.every_frame(checked_labels, scores, fit, mismatched),
-            checks.numbers({video: scores[video] for video in usable}),
-            checks.ties(all_frames),
-            checks.change(frame_scores),
-            checks.borders(frame_scores, [video for video in scores if video in frame_scores], usable),
-            checks.stretched(frame_scores),
+            audit_checks.check_video_coverage(checked_labels, scores),
+            audit_checks.check_frame_coverage(checked_labels, scores, fit, mismatched),
+            audit_checks.check_finite({video: scores[video] for video in usable}),
+            audit_checks.check_ties(all_frames),
+            audit_checks.check_variation(frame_scores),
+            audit_checks.check_boundaries(frame_scores, [video for video in scores if video in frame_scores], usable),
+            audit_checks.check_normalisation(frame_scores),
             *_baseline_checks(scorers),
         ),
     )
 
 
-def _infer_layout(scores: ByVideo, labels: ByVideo) -> tuple[Fit, list[str]]:
+def _infer_layout(scores: ByVideo, labels: ByVideo) -> tuple[ScoreLayout, list[str]]:
     """Infer how scores map to frames. Also returns the videos that do not follow that rule.
 
     Raises DatasetError if no video has both scores and labels, or if no rule fits at least half of them.
@@ -226,22 +227,24 @@ def _infer_layout(scores: ByVideo, labels: ByVideo) -> tuple[Fit, list[str]]:
     shared = [video for video in labels if video in scores]
     if not shared:
         raise DatasetError(
-            f"no video in the ground truth has scores: the labels are for {checks.some(labels)}, the scores for "
-            f"{checks.some(scores)}; use the same names, or pass --list"
+            f"no video in the ground truth has scores: the labels are for {audit_checks.format_names(labels)}, "
+            f"the scores for "
+            f"{audit_checks.format_names(scores)}; use the same names, or pass --list"
         )
-    fit, mismatched = fit_videos(
+    fit, mismatched = infer_layout(
         {video: len(scores[video]) for video in shared}, {video: len(labels[video]) for video in shared}
     )
     if 2 * len(mismatched) > len(shared):
         raise DatasetError(
             f"in {len(mismatched)} of {len(shared)} videos the number of scores matches neither the frames nor the "
-            f"16-frame clips ({checks.lengths(labels, scores, mismatched)}); provide one score per frame, labels "
+            f"16-frame clips ({audit_checks.format_lengths(labels, scores, mismatched)}); "
+            f"provide one score per frame, labels "
             "for the same frames, or a table with the columns video, frame, score"
         )
     return fit, mismatched
 
 
-def _align(scores: ByVideo, labels: ByVideo, fit: Fit) -> tuple[dict[str, np.ndarray], dict[str, np.ndarray]]:
+def _align(scores: ByVideo, labels: ByVideo, fit: ScoreLayout) -> tuple[dict[str, np.ndarray], dict[str, np.ndarray]]:
     """Align scores and labels frame by frame.
 
     Non-finite scores are linearly interpolated, and their labels are set to unknown.
@@ -252,19 +255,19 @@ def _align(scores: ByVideo, labels: ByVideo, fit: Fit) -> tuple[dict[str, np.nda
         finite = np.isfinite(row)
         indices = np.arange(len(row))
         frame_scores[video] = np.interp(indices, indices[finite], row[finite]) if finite.any() else np.zeros(len(row))
-        truth[video] = np.where(finite, frame_labels, UNKNOWN).astype(np.int8)
+        truth[video] = np.where(finite, frame_labels, UNKNOWN_LABEL).astype(np.int8)
     return frame_scores, truth
 
 
-def _labelled_frames(scores: ByVideo, labels: ByVideo) -> dict[str, Frames]:
-    return {video: Frames.known(video_labels, scores[video]) for video, video_labels in labels.items()}
+def _labelled_frames(scores: ByVideo, labels: ByVideo) -> dict[str, LabelledFrames]:
+    return {video: LabelledFrames.known(video_labels, scores[video]) for video, video_labels in labels.items()}
 
 
 def _reference_scores(labels: ByVideo) -> dict[str, ByVideo]:
     """Compute the scores of the blind baselines, which use no video content, and of the label oracles."""
     blind = {
         baseline.name: {video: baseline.compute({}, len(row)) for video, row in labels.items()}
-        for baseline in available((), annotated=True)
+        for baseline in available_baselines((), annotated=True)
     }
     return blind | {
         name: {video: oracle.compute(row) for video, row in labels.items()} for name, oracle in ORACLES.items()
@@ -273,37 +276,39 @@ def _reference_scores(labels: ByVideo) -> dict[str, ByVideo]:
 
 def _evaluate_scorers(
     scores_by_scorer: Mapping[str, ByVideo], labels: ByVideo, abnormal: set[str]
-) -> tuple[Scorer, ...]:
+) -> tuple[ScorerMetrics, ...]:
     scorers = []
     for name, values in scores_by_scorer.items():
         videos = _labelled_frames(values, labels)
-        pool = pooled(videos)
+        pool = pool_frames(videos)
         within = macro_auc({video: auc(frames) for video, frames in videos.items() if video in abnormal})
         figures = {"micro_auc": auc(pool), "macro_auc": within, "ap": average_precision(pool)}
         figures |= video_metrics(videos, abnormal)
-        scorers.append(Scorer(name, figures, name in ORACLES))
+        scorers.append(ScorerMetrics(name, figures, name in ORACLES))
     return tuple(scorers)
 
 
-def _baseline_checks(scorers: Sequence[Scorer]) -> tuple[Check, ...]:
+def _baseline_checks(scorers: Sequence[ScorerMetrics]) -> tuple[AuditCheck, ...]:
     """Check whether the scores beat the blind baselines and the video-label oracle."""
     own, *others = scorers
     blind = [other for other in others if not other.bound]
     label = [other for other in others if other.name == "perfect video label"]
     lengths = [other for other in blind if other.name.endswith("video length")]
 
-    def beats(name: str, title: str, metric: str, rivals: Sequence[Scorer], otherwise: checks.State) -> Check:
+    def beats(
+        name: str, title: str, metric: str, rivals: Sequence[ScorerMetrics], otherwise: audit_checks.CheckState
+    ) -> AuditCheck:
         value = own.figures[metric]
         candidates = [
             (rival_value, rival.name) for rival in rivals if (rival_value := rival.figures[metric].value) is not None
         ]
         if value.value is None or not candidates:
-            return Check(name, otherwise, f"{title} is undefined: {value.reason}")
+            return AuditCheck(name, otherwise, f"{title} is undefined: {value.reason}")
         rival_value, other = max(candidates)
-        message = f"{title} {percent(value.value)}, {other} alone gives {percent(rival_value)}"
+        message = f"{title} {format_percent(value.value)}, {other} alone gives {format_percent(rival_value)}"
         if rivals is lengths and value.value < 0.5:
             message += "; if high scores mean normal, negate them"
-        return Check(name, "pass" if value.value > rival_value else otherwise, message)
+        return AuditCheck(name, "pass" if value.value > rival_value else otherwise, message)
 
     return (
         beats("more than video length", "AUC", "micro_auc", lengths, "fail"),
@@ -312,47 +317,47 @@ def _baseline_checks(scorers: Sequence[Scorer]) -> tuple[Check, ...]:
     )
 
 
-def judge_alarms(
-    scorers: Mapping[str, Mapping[str, np.ndarray]], labels: Mapping[str, np.ndarray], terms: Terms
+def evaluate_alarms(
+    scorers: Mapping[str, Mapping[str, np.ndarray]], labels: Mapping[str, np.ndarray], terms: AlarmOptions
 ) -> AlarmTable:
     """Evaluate the alarms of all scorers at the same false alarm rate.
 
     `scorers` maps scorer name -> video -> scores (frames,).
     """
     fps = terms.fps or ASSUMED_FPS
-    tests = {name: AlarmTest(scores, labels, dict.fromkeys(labels, fps)) for name, scores in scorers.items()}
+    tests = {name: AlarmEvaluator(scores, labels, dict.fromkeys(labels, fps)) for name, scores in scorers.items()}
     own, *others = tests.items()
     threshold = own[1].threshold(terms.per_hour) if terms.threshold is None else terms.threshold
-    rows = [Alarming(own[0], threshold, own[1].figures(threshold))]
+    rows = [ScorerAlarms(own[0], threshold, own[1].figures(threshold))]
     allowed = terms.per_hour if terms.threshold is None else rows[0].figures.false_alarms.value or 0.0
     for name, test in others:
         level = test.threshold(allowed)
-        rows.append(Alarming(name, level, test.figures(level)))
+        rows.append(ScorerAlarms(name, level, test.figures(level)))
     if terms.fps is None:
         rows = [replace(row, figures=_in_frames(row.figures)) for row in rows]
     return AlarmTable(_describe_threshold(own[1], terms), terms.fps is not None, tuple(rows))
 
 
-def _in_frames(figures: AlarmFigures) -> AlarmFigures:
+def _in_frames(figures: AlarmMetrics) -> AlarmMetrics:
     """Convert alarm metrics to false alarms per 1,000 frames and delays in frames."""
     return replace(
         figures,
-        false_alarms=_scale(figures.false_alarms, FRAMES / (3600 * ASSUMED_FPS)),
+        false_alarms=_scale(figures.false_alarms, FALSE_ALARM_FRAMES / (3600 * ASSUMED_FPS)),
         delay=_scale(figures.delay, ASSUMED_FPS),
     )
 
 
-def _scale(figure: Figure, factor: float) -> Figure:
+def _scale(figure: MetricValue, factor: float) -> MetricValue:
     return figure if figure.value is None else replace(figure, value=figure.value * factor)
 
 
-def _describe_threshold(test: AlarmTest, terms: Terms) -> str:
+def _describe_threshold(test: AlarmEvaluator, terms: AlarmOptions) -> str:
     where = "normal test videos" if test.has_normal_videos else "normal frames (every test video has an anomaly)"
-    normal_footage = f"{duration(3600 * test.hours)} of {where}"
+    normal_footage = f"{format_duration(3600 * test.hours)} of {where}"
     fps_note = "" if terms.fps else f". The frame rate is unknown, so {ASSUMED_FPS:g} fps is assumed"
     if terms.threshold is not None:
         return f"the system's own. The other scorers are allowed as many false alarms in {normal_footage}{fps_note}"
-    allowed = count(int(terms.per_hour * test.hours + 1e-6), "false alarm")
+    allowed = format_count(int(terms.per_hour * test.hours + 1e-6), "false alarm")
     return (
         f"the lowest with {allowed} in {normal_footage} (at most {terms.per_hour:g} per hour). It is chosen on "
         f"normal frames only{fps_note}"

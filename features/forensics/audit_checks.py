@@ -6,37 +6,37 @@ from typing import Literal
 
 import numpy as np
 
-from features.evaluate.metrics import Frames, auc
-from features.forensics.audit_fit import Fit
-from features.utils.formatting import percent
+from features.evaluate.metrics import LabelledFrames, auc
+from features.forensics.score_layout import ScoreLayout
+from features.utils.formatting import format_percent
 
-State = Literal["pass", "note", "fail"]
+CheckState = Literal["pass", "note", "fail"]
 # Maximum AUC uncertainty due to ties. Published results often differ by less than one percentage point.
-LOOSE = 0.005
+MAX_TIE_UNCERTAINTY = 0.005
 # Maximum number of names listed in a message.
-LISTED = 5
+MAX_LISTED_NAMES = 5
 # The jump at a video boundary is compared with the change across this many frames (one clip) on each side.
-REACH = 16
+BOUNDARY_WINDOW = 16
 SHUFFLES = 999
-LEAST_BORDERS = 5
+MIN_BOUNDARIES = 5
 # Scores count as smoothed across videos if the jump is below this fraction of both the surrounding change and the
 # jump in shuffled orders ...
-LOST = 0.5
+MAX_JUMP_RATIO = 0.5
 # ... and the p-value of the permutation test is at most this.
-UNLIKELY = 0.01
+MAX_P_VALUE = 0.01
 
 
 @dataclass(frozen=True)
-class Check:
+class AuditCheck:
     """The result and message of one check. A `note` does not fail the audit."""
 
     name: str
-    state: State
+    state: CheckState
     says: str
 
 
 @dataclass(frozen=True)
-class Borders:
+class BoundaryStats:
     """Statistics of the score jumps from the end of one video to the start of the next.
 
     sharp    the jump across the boundary, relative to the change from 16 frames before to 16 frames after; about 1 if
@@ -52,35 +52,37 @@ class Borders:
     @property
     def crossed(self) -> bool:
         """Whether scores were smoothed across videos: the jumps vanish, but only in this video order."""
-        return self.sharp < LOST and self.ordered < LOST and self.chance <= UNLIKELY
+        return self.sharp < MAX_JUMP_RATIO and self.ordered < MAX_JUMP_RATIO and self.chance <= MAX_P_VALUE
 
 
-def every_video(labels: Mapping[str, np.ndarray], scores: Mapping[str, np.ndarray]) -> Check:
+def check_video_coverage(labels: Mapping[str, np.ndarray], scores: Mapping[str, np.ndarray]) -> AuditCheck:
     """Check that every video in the ground truth has scores."""
     missing = [video for video in labels if video not in scores]
     extra = [video for video in scores if video not in labels]
-    unused = f"; {len(extra)} scored videos are not in the ground truth ({some(extra)})" if extra else ""
+    unused = f"; {len(extra)} scored videos are not in the ground truth ({format_names(extra)})" if extra else ""
     if missing:
-        return Check("every video", "fail", f"{len(missing)} of {len(labels)} have no scores ({some(missing)}){unused}")
-    return Check("every video", "pass", f"all {len(labels)} videos are scored{unused}")
+        return AuditCheck(
+            "every video", "fail", f"{len(missing)} of {len(labels)} have no scores ({format_names(missing)}){unused}"
+        )
+    return AuditCheck("every video", "pass", f"all {len(labels)} videos are scored{unused}")
 
 
-def every_frame(
-    labels: Mapping[str, np.ndarray], scores: Mapping[str, np.ndarray], fit: Fit, off: Sequence[str]
-) -> Check:
+def check_frame_coverage(
+    labels: Mapping[str, np.ndarray], scores: Mapping[str, np.ndarray], fit: ScoreLayout, off: Sequence[str]
+) -> AuditCheck:
     """Check that every frame has a score. `off` lists the videos whose number of scores contradicts `fit`."""
     if off:
-        expected = f"{fit.text} ({lengths(labels, scores, off)})"
+        expected = f"{fit.text} ({format_lengths(labels, scores, off)})"
         message = f"{len(off)} videos do not have {expected}; they are excluded from all metrics"
-        return Check("every frame", "fail", message)
+        return AuditCheck("every frame", "fail", message)
     counts = {video: fit.frames(len(row)) for video, row in scores.items() if video in labels}
     frames = sum(len(labels[video]) for video in counts)
     lost = sum(max(0, len(labels[video]) - count) for video, count in counts.items())
     lost_abnormal = sum(int((labels[video][count:] == 1).sum()) for video, count in counts.items())
     beyond = sum(max(0, count - len(labels[video])) for video, count in counts.items())
-    begin, end = unscored({video: scores[video] for video in counts})
+    begin, end = unscored_margins({video: scores[video] for video in counts})
     if not lost and not beyond and not begin and not end:
-        return Check("every frame", "pass", fit.text)
+        return AuditCheck("every frame", "pass", fit.text)
     parts = [f"{lost:,} of {frames:,} frames, {lost_abnormal:,} of them abnormal, are not in any clip"] if lost else []
     for count, which, rows in (
         (begin, "first", [labels[video][:begin] for video in counts]),
@@ -89,15 +91,15 @@ def every_frame(
         abnormal = sum(int((row == 1).sum()) for row in rows)
         parts += [f"the {which} {count} of each video, {abnormal:,} of them abnormal, have no score"] if count else []
     parts += [f"{beyond:,} evaluated frames are past the end of their videos"] if beyond else []
-    return Check("every frame", "note", f"{fit.text}: {'; '.join(parts)}")
+    return AuditCheck("every frame", "note", f"{fit.text}: {'; '.join(parts)}")
 
 
-def lengths(labels: Mapping[str, np.ndarray], scores: Mapping[str, np.ndarray], videos: Iterable[str]) -> str:
+def format_lengths(labels: Mapping[str, np.ndarray], scores: Mapping[str, np.ndarray], videos: Iterable[str]) -> str:
     """Format the numbers of scores and frames of the first few videos."""
-    return some([f"{video}: {len(scores[video])} scores, {len(labels[video])} frames" for video in videos])
+    return format_names([f"{video}: {len(scores[video])} scores, {len(labels[video])} frames" for video in videos])
 
 
-def unscored(scores: Mapping[str, np.ndarray]) -> tuple[int, int]:
+def unscored_margins(scores: Mapping[str, np.ndarray]) -> tuple[int, int]:
     """Return how many leading and trailing scores are missing in all videos. Many models cannot score these frames."""
     masks = [~np.isnan(row) for row in scores.values() if not np.isnan(row).all()]
     return min((int(row.argmax()) for row in masks), default=0), min(
@@ -105,73 +107,77 @@ def unscored(scores: Mapping[str, np.ndarray]) -> tuple[int, int]:
     )
 
 
-def numbers(scores: Mapping[str, np.ndarray]) -> Check:
+def check_finite(scores: Mapping[str, np.ndarray]) -> AuditCheck:
     """Check that all scores are finite, apart from leading and trailing frames that are unscored in every video."""
-    begin, end = unscored(scores)
+    begin, end = unscored_margins(scores)
     bad = {video: int((~np.isfinite(row[begin : len(row) - end])).sum()) for video, row in scores.items()}
     total = sum(bad.values())
     if not total:
-        return Check("numbers", "pass", "all scores are finite")
+        return AuditCheck("numbers", "pass", "all scores are finite")
     affected = [video for video, count in bad.items() if count]
-    return Check(
-        "numbers", "fail", f"{total:,} scores are missing, NaN or infinite and were excluded, in {some(affected)}"
+    return AuditCheck(
+        "numbers",
+        "fail",
+        f"{total:,} scores are missing, NaN or infinite and were excluded, in {format_names(affected)}",
     )
 
 
-def ties(frames: Frames) -> Check:
+def check_ties(frames: LabelledFrames) -> AuditCheck:
     """Check whether ties between normal and abnormal frames make the AUC uncertain. A tie counts as half correct."""
     if frames.one_class:
-        return Check("ties", "note", frames.one_class)
+        return AuditCheck("ties", "note", frames.one_class)
     _, inverse = np.unique(frames.scores, return_inverse=True)
     abnormal = np.bincount(inverse, weights=frames.labels == 1)
     normal = np.bincount(inverse, weights=frames.labels == 0)
     half = float(abnormal @ normal / abnormal.sum() / normal.sum() / 2)
     value = auc(frames).value or 0.0
     message = f"{len(normal):,} distinct scores in {len(inverse):,} frames"
-    if half <= LOOSE:
-        return Check("ties", "pass", message)
-    auc_range = f"depending on tie-breaking, the AUC is {percent(value - half)} to {percent(value + half)}"
-    return Check("ties", "fail", f"{message}; {auc_range}")
+    if half <= MAX_TIE_UNCERTAINTY:
+        return AuditCheck("ties", "pass", message)
+    auc_range = (
+        f"depending on tie-breaking, the AUC is {format_percent(value - half)} to {format_percent(value + half)}"
+    )
+    return AuditCheck("ties", "fail", f"{message}; {auc_range}")
 
 
-def change(scores: Mapping[str, np.ndarray]) -> Check:
+def check_variation(scores: Mapping[str, np.ndarray]) -> AuditCheck:
     """Check that scores vary within videos."""
     constant = [video for video, values in scores.items() if len(values) and np.ptp(values) == 0]
     if not constant:
-        return Check("change within videos", "pass", "no video has a constant score")
-    state: State = "fail" if len(constant) == len(scores) else "note"
-    return Check("change within videos", state, f"{len(constant)} of {len(scores)} videos have a constant score")
+        return AuditCheck("change within videos", "pass", "no video has a constant score")
+    state: CheckState = "fail" if len(constant) == len(scores) else "note"
+    return AuditCheck("change within videos", state, f"{len(constant)} of {len(scores)} videos have a constant score")
 
 
-def borders(scores: Mapping[str, np.ndarray], *orders: Sequence[str]) -> Check:
+def check_boundaries(scores: Mapping[str, np.ndarray], *orders: Sequence[str]) -> AuditCheck:
     """Check whether scores were smoothed across video boundaries in any of the given video orders."""
     name = "borders between videos"
-    stats = [look_at_borders([scores[video] for video in order]) for order in orders]
+    stats = [measure_boundaries([scores[video] for video in order]) for order in orders]
     measured = [entry for entry in stats if entry]
     if not measured:
-        return Check(name, "note", "inconclusive: too few videos, or constant scores at the boundaries")
+        return AuditCheck(name, "note", "inconclusive: too few videos, or constant scores at the boundaries")
     worst = min(measured, key=lambda stats: (not stats.crossed, stats.sharp))
     message = (
         f"the jump between videos is {worst.sharp:.2f} of the surrounding change and {worst.ordered:.2f} of the "
         f"jump in shuffled orders (p = {worst.chance:.3f})"
     )
     if worst.crossed:
-        return Check(name, "fail", f"smoothed across videos: {message}")
-    return Check(name, "pass", message)
+        return AuditCheck(name, "fail", f"smoothed across videos: {message}")
+    return AuditCheck(name, "pass", message)
 
 
-def look_at_borders(scores: Sequence[np.ndarray]) -> Borders | None:
+def measure_boundaries(scores: Sequence[np.ndarray]) -> BoundaryStats | None:
     """Run a permutation test on the score jumps between consecutive videos.
 
     Returns None if there are too few videos or the scores are constant. Scores that fade to zero at both ends of every
     video are continuous in any order, so they do not count as smoothed.
     """
     videos = [values for values in scores if len(values)]
-    if len(videos) <= LEAST_BORDERS:
+    if len(videos) <= MIN_BOUNDARIES:
         return None
     first, last = np.array([values[0] for values in videos]), np.array([values[-1] for values in videos])
-    early = np.array([values[min(REACH, len(values) - 1)] for values in videos])
-    late = np.array([values[max(-1 - REACH, -len(values))] for values in videos])
+    early = np.array([values[min(BOUNDARY_WINDOW, len(values) - 1)] for values in videos])
+    late = np.array([values[max(-1 - BOUNDARY_WINDOW, -len(values))] for values in videos])
     jump = np.abs(first[1:] - last[:-1]).sum()
     change = np.abs(early[1:] - late[:-1]).sum()
     rng = np.random.default_rng(0)
@@ -180,26 +186,26 @@ def look_at_borders(scores: Sequence[np.ndarray]) -> Borders | None:
     if change == 0 or shuffled.mean() == 0:
         return None
     p_value = (1 + np.count_nonzero(shuffled <= jump)) / (1 + SHUFFLES)
-    return Borders(float(jump / change), float(jump / shuffled.mean()), float(p_value))
+    return BoundaryStats(float(jump / change), float(jump / shuffled.mean()), float(p_value))
 
 
-def stretched(scores: Mapping[str, np.ndarray]) -> Check:
+def check_normalisation(scores: Mapping[str, np.ndarray]) -> AuditCheck:
     """Check whether scores were min-max normalised per video."""
     name = "range of videos"
     spans = [(float(values.min()), float(values.max())) for values in scores.values() if len(values)]
     low, high = next(iter(spans), (0.0, 0.0))
     if len(spans) > 1 and len(set(spans)) == 1 and low < high:
-        return Check(
+        return AuditCheck(
             name,
             "note",
             f"every video is normalised to {low:g}..{high:g}: normal videos also reach the maximum score, and each "
             "score depends on future frames",
         )
-    return Check(name, "pass", "scores are not normalised per video")
+    return AuditCheck(name, "pass", "scores are not normalised per video")
 
 
-def some(names: Iterable[str]) -> str:
+def format_names(names: Iterable[str]) -> str:
     """Format the first few names and the number of remaining ones."""
     listed = list(names)
-    more = f" and {len(listed) - LISTED} more" if len(listed) > LISTED else ""
-    return ", ".join(listed[:LISTED]) + more
+    more = f" and {len(listed) - MAX_LISTED_NAMES} more" if len(listed) > MAX_LISTED_NAMES else ""
+    return ", ".join(listed[:MAX_LISTED_NAMES]) + more

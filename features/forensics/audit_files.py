@@ -15,47 +15,48 @@ from typing import Any
 import numpy as np
 
 from features.datasets.annotations.clip_labels import CLIP_FRAMES
-from features.datasets.annotations.folder_labels import INTERVALS, label_files, read_intervals, without_white
+from features.datasets.annotations.folder_labels import INTERVALS_FILE, find_label_files, map_255_to_1, read_intervals
 from features.datasets.annotations.frame_columns import NORMAL
-from features.datasets.annotations.frame_tables import ByVideo, Numbered, frame_values
-from features.datasets.annotations.video_lists import ListedVideo, read_listed
+from features.datasets.annotations.frame_tables import ByVideo, FrameIndexed, read_frame_values
+from features.datasets.annotations.video_labels import SPLIT_FOLDERS
+from features.datasets.annotations.video_lists import ListedVideo, read_video_list
 from features.datasets.base import Dataset
-from features.datasets.benchmarks.base_weak import WeakVideos
-from features.datasets.discovery.videos import VIDEO_SUFFIXES, composed
-from features.datasets.folder import SPLIT_FOLDERS
+from features.datasets.benchmarks.base_weak import WeakDataset
+from features.datasets.discovery.file_types import VIDEO_SUFFIXES
+from features.datasets.discovery.videos import normalize_nfc
 from features.errors import ConfigError, DatasetError, PackageMissing
-from features.forensics.audit import PUBLISHED, Published
-from features.forensics.audit_fit import fit_row, placed
+from features.forensics.audit import PUBLISHED_RESULTS, PublishedResult
+from features.forensics.score_layout import align_scores, infer_row_layout
 from features.utils.safe_read import reading
 from features.utils.tables import (
     FRAME,
     LABEL,
     MAX_BYTES,
     SCORE,
-    TABLES,
+    TABLE_SUFFIXES,
     VIDEO,
-    WORKBOOKS,
-    Column,
-    as_sheet,
+    WORKBOOK_SUFFIXES,
+    ColumnKind,
     check_cells,
     normalize_spaces,
     read_sheet,
+    sheet_from_rows,
 )
 from features.utils.text_files import read_json
 
 LOGGER = logging.getLogger("features")
-FORMS = (
+SUPPORTED_FORMATS = (
     "a folder of .npy or .csv files, or one file: .npz or .json (video -> values), .csv (video, frame, value), .npy or "
     ".txt (one row)"
 )
-HEAD = VIDEO | FRAME | SCORE | LABEL
-FILES = (".npy", ".npz", ".json", ".parquet", *TABLES, *WORKBOOKS)
-ENDINGS = "|".join(map(re.escape, (*FILES, ".mat", ".h5", *VIDEO_SUFFIXES)))
+HEADER_COLUMNS = VIDEO | FRAME | SCORE | LABEL
+FILE_SUFFIXES = (".npy", ".npz", ".json", ".parquet", *TABLE_SUFFIXES, *WORKBOOK_SUFFIXES)
+EXTENSION_PATTERN = "|".join(map(re.escape, (*FILE_SUFFIXES, ".mat", ".h5", *VIDEO_SUFFIXES)))
 # Suffixes appended to video names by extractors, UCF-Crime (the codec), crop indices and `features export`.
-ADDED = re.compile(rf"(?<=.)(_i3d|_x264|__\d|_scores|_scores_table|{ENDINGS})$", re.IGNORECASE)
+NAME_SUFFIX = re.compile(rf"(?<=.)(_i3d|_x264|__\d|_scores|_scores_table|{EXTENSION_PATTERN})$", re.IGNORECASE)
 
 
-def read_values(path: Path, kind: Column = SCORE, column: str = "", alone: bool = False) -> np.ndarray | ByVideo:
+def read_values(path: Path, kind: ColumnKind = SCORE, column: str = "", alone: bool = False) -> np.ndarray | ByVideo:
     """Read scores or labels as float64 (frames,), either one concatenated row or one array per video.
 
     kind    SCORE or LABEL: which to read if the file has both
@@ -68,9 +69,9 @@ def read_values(path: Path, kind: Column = SCORE, column: str = "", alone: bool 
     if path.is_dir():
         return _read_folder(path, kind, column)
     suffix = path.suffix.lower()
-    with reading(path, "file of scores or labels", DatasetError, f"expected {FORMS}"):
-        if suffix in (*TABLES, *WORKBOOKS):
-            return frame_values(read_sheet(path, HEAD), kind, column, alone)
+    with reading(path, "file of scores or labels", DatasetError, f"expected {SUPPORTED_FORMATS}"):
+        if suffix in (*TABLE_SUFFIXES, *WORKBOOK_SUFFIXES):
+            return read_frame_values(read_sheet(path, HEADER_COLUMNS), kind, column, alone)
         if suffix == ".npy":
             return _read_npy(path, kind, column)
         if suffix == ".npz":
@@ -79,16 +80,16 @@ def read_values(path: Path, kind: Column = SCORE, column: str = "", alone: bool 
             return _read_json_values(path, kind, column)
         if suffix == ".parquet":
             return _read_parquet(path, kind, column)
-    raise DatasetError(f"{path}: unsupported format for scores or labels; expected {FORMS}")
+    raise DatasetError(f"{path}: unsupported format for scores or labels; expected {SUPPORTED_FORMATS}")
 
 
-def read_list(path: Path) -> list[ListedVideo]:
+def read_listed_videos(path: Path) -> list[ListedVideo]:
     """Read an ordered list of videos. Each line is a path or name, optionally followed by a frame count.
 
     Raises DatasetError if the list is empty or has duplicates.
     """
     with reading(path, "list of videos", DatasetError):
-        listed = read_listed(path)
+        listed = read_video_list(path)
     if not listed:
         raise DatasetError(f"{path} lists no videos; write one line per video")
     seen: set[str] = set()
@@ -99,30 +100,31 @@ def read_list(path: Path) -> list[ListedVideo]:
     return listed
 
 
-def plain(name: str) -> str:
+def base_video_name(name: str) -> str:
     """Strip folders, file extensions and extractor suffixes from a video name.
 
-    >>> plain("/data/SH_Train_ten_crop_i3d/01_0014_i3d.npy"), plain("Abuse/Abuse028_x264.mp4")
+    >>> base_video_name("/data/SH_Train_ten_crop_i3d/01_0014_i3d.npy"), base_video_name("Abuse/Abuse028_x264.mp4")
     ('01_0014', 'Abuse028')
     """
-    last = composed(re.split(r"[/\\]", normalize_spaces(name).strip().rstrip("/\\"))[-1])
-    while ADDED.search(last):
-        last = ADDED.sub("", last)
+    last = normalize_nfc(re.split(r"[/\\]", normalize_spaces(name).strip().rstrip("/\\"))[-1])
+    while NAME_SUFFIX.search(last):
+        last = NAME_SUFFIX.sub("", last)
     return last
 
 
-def renamed(values: ByVideo, videos: list[str]) -> ByVideo:
+def match_video_names(values: ByVideo, videos: list[str]) -> ByVideo:
     """Rename the keys of `values` to the matching names in `videos`.
 
-    Names match exactly, or case-insensitively after `plain`. Unmatched keys are kept. Raises DatasetError if two keys
+    Names match exactly, or case-insensitively after `base_video_name`. Unmatched keys are kept. Raises DatasetError if
+    two keys
     match the same video.
     """
-    names = [plain(video).casefold() for video in videos]
+    names = [base_video_name(video).casefold() for video in videos]
     count, exact = Counter(names), set(videos)
     by_base_name = {name: video for name, video in zip(names, videos, strict=True) if count[name] == 1}
     matched: ByVideo = {}
     for name, row in values.items():
-        video = name if name in exact else by_base_name.get(plain(name).casefold(), name)
+        video = name if name in exact else by_base_name.get(base_video_name(name).casefold(), name)
         if len({_split_of(name), _split_of(video)} - {None}) > 1:
             video = name
         if video in matched:
@@ -138,18 +140,18 @@ def _split_of(name: str) -> str | None:
     )
 
 
-def by_video(row: np.ndarray, frames: Mapping[str, int]) -> ByVideo:
+def split_row(row: np.ndarray, frames: Mapping[str, int]) -> ByVideo:
     """Split a concatenated row into videos, given their frame counts.
 
     Raises DatasetError if no layout explains the length of the row.
     """
-    fit = fit_row(len(row), frames)
+    fit = infer_row_layout(len(row), frames)
     ends = np.cumsum([fit.count(video, count) for video, count in frames.items()])
     return dict(zip(frames, np.split(row, ends[:-1]), strict=True))
 
 
 @dataclass(frozen=True)
-class Truth:
+class AuditGroundTruth:
     """The ground truth of an audit.
 
     labels     frame labels by video, int (frames,)
@@ -162,12 +164,12 @@ class Truth:
     labels: Mapping[str, np.ndarray]
     abnormal: Sequence[str] | None = None
     fps: float | None = None
-    published: Sequence[Published] = ()
+    published: Sequence[PublishedResult] = ()
 
 
-def truth_of_dataset(dataset: Dataset, name: str, listed: Sequence[ListedVideo]) -> Truth:
+def ground_truth_from_dataset(dataset: Dataset, name: str, listed: Sequence[ListedVideo]) -> AuditGroundTruth:
     """Load the labels of a dataset's test videos. Raises ConfigError if there are none."""
-    if isinstance(dataset, WeakVideos):
+    if isinstance(dataset, WeakDataset):
         return _truth_of_annotation(dataset, name, listed)
     all_labels = {video.id: dataset.labels(video.id) for video in dataset.videos() if video.split == "test"}
     labels = {
@@ -179,13 +181,15 @@ def truth_of_dataset(dataset: Dataset, name: str, listed: Sequence[ListedVideo])
         LOGGER.warning("%s is not evaluated: %s", video, reason)
     if not labels:
         raise ConfigError(f"{dataset.name} has no labelled test videos; pass --ground-truth")
-    return Truth(name, labels, None, getattr(dataset, "fps", None), PUBLISHED.get(dataset.name, ()))
+    return AuditGroundTruth(name, labels, None, getattr(dataset, "fps", None), PUBLISHED_RESULTS.get(dataset.name, ()))
 
 
-def _truth_of_annotation(dataset: WeakVideos, name: str, listed: Sequence[ListedVideo]) -> Truth:
+def _truth_of_annotation(dataset: WeakDataset, name: str, listed: Sequence[ListedVideo]) -> AuditGroundTruth:
     """Load the labels of all annotated test videos. Needs only their frame counts, not the video files."""
     entries = {entry.id: entry for entry in dataset.entries.values() if entry.split == "test" and entry.annotation}
-    in_list = renamed({each.name: np.array(each.frames) for each in listed if each.frames is not None}, list(entries))
+    in_list = match_video_names(
+        {each.name: np.array(each.frames) for each in listed if each.frames is not None}, list(entries)
+    )
     frames = {video: int(in_list[video]) if video in in_list else entry.frames for video, entry in entries.items()}
     unknown = [video for video, count in frames.items() if count is None]
     if unknown or not entries:
@@ -196,10 +200,10 @@ def _truth_of_annotation(dataset: WeakVideos, name: str, listed: Sequence[Listed
     labels = {video: dataset.labels_for(video, count or 0) for video, count in frames.items()}
     abnormal = [video for video, entry in entries.items() if entry.annotation and entry.annotation.abnormal]
     labelled = {video: video_labels for video, video_labels in labels.items() if video_labels is not None}
-    return Truth(name, labelled, abnormal, dataset.fps, PUBLISHED.get(dataset.name, ()))
+    return AuditGroundTruth(name, labelled, abnormal, dataset.fps, PUBLISHED_RESULTS.get(dataset.name, ()))
 
 
-def truth_in_file(path: Path, scores: np.ndarray | ByVideo, listed: Sequence[ListedVideo]) -> Truth:
+def ground_truth_from_file(path: Path, scores: np.ndarray | ByVideo, listed: Sequence[ListedVideo]) -> AuditGroundTruth:
     """Load labels from a file. A concatenated row is split using the list, or the lengths of the scores.
 
     Raises ConfigError if the video lengths are unknown, and DatasetError if a frame has no label.
@@ -208,7 +212,7 @@ def truth_in_file(path: Path, scores: np.ndarray | ByVideo, listed: Sequence[Lis
     for video, row in labels.items():
         for frame in np.flatnonzero(np.isnan(row))[:1]:
             raise DatasetError(f"{path}: frame {frame} of {video} has no label; write -1 if it is unknown")
-    return Truth(path.name, {video: without_white(row) for video, row in labels.items()})
+    return AuditGroundTruth(path.name, {video: map_255_to_1(row) for video, row in labels.items()})
 
 
 def _labels_in_file(path: Path, scores: np.ndarray | ByVideo, listed: Sequence[ListedVideo]) -> ByVideo:
@@ -220,7 +224,7 @@ def _labels_in_file(path: Path, scores: np.ndarray | ByVideo, listed: Sequence[L
         return {next(iter(scores)) or path.stem: values}
     frames = {video.name: video.frames for video in listed if video.frames is not None}
     if isinstance(scores, dict) and not frames:
-        matched = renamed(scores, [video.name for video in listed])
+        matched = match_video_names(scores, [video.name for video in listed])
         counts = {video.name: len(matched[video.name]) for video in listed if video.name in matched}
         # Labels are always per frame, but scores may be per 16-frame clip.
         frames_per_score = CLIP_FRAMES if len(values) == CLIP_FRAMES * sum(counts.values()) else 1
@@ -233,19 +237,19 @@ def _labels_in_file(path: Path, scores: np.ndarray | ByVideo, listed: Sequence[L
             f"{path} is one row for all videos; pass --list with the videos in order, with a name and frame count "
             "on each line"
         )
-    return by_video(values, frames)
+    return split_row(values, frames)
 
 
 def scores_by_video(
     scores: np.ndarray | ByVideo,
-    truth: Truth,
+    truth: AuditGroundTruth,
     listed: Sequence[ListedVideo],
     first: int | None = None,
     name: str = "",
 ) -> ByVideo:
     """Key the scores by the ground truth's video names. A concatenated row is split in list order.
 
-    first  index of the frame that each video's first score belongs to; see `placed`
+    first  index of the frame that each video's first score belongs to; see `align_scores`
     name   name of the score file, which may be the name of its video
 
     Raises ConfigError if a listed video has no ground truth, and DatasetError if the frame offset is ambiguous.
@@ -253,12 +257,12 @@ def scores_by_video(
     videos = list(truth.labels)
     if isinstance(scores, dict):
         only = videos[0] if len(videos) == 1 else name
-        matched = renamed({video or only: row for video, row in scores.items()}, videos)
-        return placed(matched, truth.labels, first, isinstance(scores, Numbered))
-    single_video = renamed({name: scores}, videos)
+        matched = match_video_names({video or only: row for video, row in scores.items()}, videos)
+        return align_scores(matched, truth.labels, first, isinstance(scores, FrameIndexed))
+    single_video = match_video_names({name: scores}, videos)
     if not listed and single_video.keys() <= truth.labels.keys():
-        return placed(single_video, truth.labels, first)
-    order = list(renamed({video.name: np.zeros(0) for video in listed}, videos)) if listed else videos
+        return align_scores(single_video, truth.labels, first)
+    order = list(match_video_names({video.name: np.zeros(0) for video in listed}, videos)) if listed else videos
     unknown = [video for video in order if video not in truth.labels]
     if unknown:
         raise ConfigError(
@@ -268,7 +272,7 @@ def scores_by_video(
     lacking, rest = divmod(sum(frames.values()) - len(scores), len(frames))
     if first is not None and lacking > 0 and not rest:
         frames = {video: count - lacking for video, count in frames.items()}
-    return placed(by_video(scores, frames), truth.labels, first)
+    return align_scores(split_row(scores, frames), truth.labels, first)
 
 
 def _as_row(values: Any, name: str) -> np.ndarray:
@@ -279,8 +283,8 @@ def _as_row(values: Any, name: str) -> np.ndarray:
     return row.astype(np.float64)
 
 
-def _read_npy(path: Path, kind: Column, column: str) -> np.ndarray | ByVideo:
-    with reading(path, "npy file of numbers", DatasetError, f"expected {FORMS}"):
+def _read_npy(path: Path, kind: ColumnKind, column: str) -> np.ndarray | ByVideo:
+    with reading(path, "npy file of numbers", DatasetError, f"expected {SUPPORTED_FORMATS}"):
         array = np.lib.format.open_memmap(path, mode="r")
         if array.dtype.names:  # a structured array, as written by `features export`
             check_cells(path, len(array.dtype.names) * array.size)
@@ -291,13 +295,13 @@ def _read_npy(path: Path, kind: Column, column: str) -> np.ndarray | ByVideo:
 
 
 def _read_records(
-    path: Path, names: Sequence[str], rows: Iterable[Sequence[Any]], kind: Column, column: str
+    path: Path, names: Sequence[str], rows: Iterable[Sequence[Any]], kind: ColumnKind, column: str
 ) -> np.ndarray | ByVideo:
     cells = [list(names), *([str(cell) for cell in row] for row in rows)]
-    return frame_values(as_sheet(path, cells, range(len(cells)), (HEAD,)), kind, column)
+    return read_frame_values(sheet_from_rows(path, cells, range(len(cells)), (HEADER_COLUMNS,)), kind, column)
 
 
-def _read_parquet(path: Path, kind: Column, column: str) -> np.ndarray | ByVideo:
+def _read_parquet(path: Path, kind: ColumnKind, column: str) -> np.ndarray | ByVideo:
     try:
         parquet = import_module("pyarrow.parquet")
     except ImportError:
@@ -308,10 +312,10 @@ def _read_parquet(path: Path, kind: Column, column: str) -> np.ndarray | ByVideo
     return _read_records(path, list(columns), zip(*columns.values(), strict=True), kind, column)
 
 
-def _read_folder(path: Path, kind: Column, column: str) -> ByVideo:
+def _read_folder(path: Path, kind: ColumnKind, column: str) -> ByVideo:
     """Read a folder with one array or table per video. Labels are read in the same way as by `features run`."""
-    files = label_files(path, (), FILES) if kind is LABEL else {}
-    for suffixes in ((".npy",), (*TABLES, *WORKBOOKS), (".parquet",), (".json",)):
+    files = find_label_files(path, (), FILE_SUFFIXES) if kind is LABEL else {}
+    for suffixes in ((".npy",), (*TABLE_SUFFIXES, *WORKBOOK_SUFFIXES), (".parquet",), (".json",)):
         candidates = (
             file for file in sorted(path.rglob("*")) if file.suffix.lower() in suffixes and file.name[0] != "."
         )
@@ -321,27 +325,27 @@ def _read_folder(path: Path, kind: Column, column: str) -> ByVideo:
         try:
             values = read_values(file, kind, column, alone=True)
         except DatasetError as error:
-            if kind is not LABEL or file.name.lower() == INTERVALS:
+            if kind is not LABEL or file.name.lower() == INTERVALS_FILE:
                 raise
             LOGGER.warning("%s is not evaluated: %s", name, error)
             continue
-        numbered = numbered and isinstance(values, Numbered)
+        numbered = numbered and isinstance(values, FrameIndexed)
         for video, row in values.items() if isinstance(values, dict) else [("", values)]:
             if result.setdefault(video or name, row) is not row:
                 raise DatasetError(f"{path} has two files with values for {video or name}; keep one")
     if not result:
-        raise DatasetError(f"{path} contains no .npy file; expected {FORMS}")
-    return Numbered(result) if numbered else result
+        raise DatasetError(f"{path} contains no .npy file; expected {SUPPORTED_FORMATS}")
+    return FrameIndexed(result) if numbered else result
 
 
-def _read_npz(path: Path, kind: Column) -> np.ndarray | ByVideo:
+def _read_npz(path: Path, kind: ColumnKind) -> np.ndarray | ByVideo:
     with path.open("rb") as file, np.load(file, allow_pickle=False) as stored:
         if (size := sum(entry.file_size for entry in stored.zip.infolist())) > MAX_BYTES:
             raise DatasetError(f"{path} unpacks to {size:,} bytes, the limit is {MAX_BYTES:,}; use one file per video")
         return _select_kind({name: _as_row(stored[name], name) for name in stored.files}, kind)
 
 
-def _read_json_values(path: Path, kind: Column, column: str) -> np.ndarray | ByVideo:
+def _read_json_values(path: Path, kind: ColumnKind, column: str) -> np.ndarray | ByVideo:
     content = read_json(path, nan=True)
     if isinstance(content, list) and content and isinstance(content[0], dict):
         names = list(content[0])
@@ -365,7 +369,7 @@ def _nulls_as_nan(values: Any) -> Any:
     return [np.nan if value is None else _nulls_as_nan(value) for value in values]
 
 
-def _select_kind(rows: ByVideo, kind: Column) -> np.ndarray | ByVideo:
+def _select_kind(rows: ByVideo, kind: ColumnKind) -> np.ndarray | ByVideo:
     """Return the arrays by video, or one concatenated row if the keys are `scores` and `labels`."""
     named = [name for name in rows if kind.fits(name) and not NORMAL.fits(name)]
     if len(named) == 1 and all((SCORE | LABEL).fits(name) for name in rows):

@@ -3,19 +3,19 @@
 from collections.abc import Iterator
 from pathlib import Path
 
-from features.forensics.audit import Alarming, Audit, Scorer
+from features.forensics.audit import Audit, ScorerAlarms, ScorerMetrics
 from features.report.columns import METRICS
-from features.report.templates import rendered
+from features.report.templates import render_template
 from features.utils.atomic import write_text
-from features.utils.formatting import percent, printable
+from features.utils.formatting import format_percent, printable
 
-SHOWN = ("micro_auc", "auc_abnormal", "macro_auc", "ap", "ap_trapezoid", "far_normal", "far")
-COLUMNS = tuple(metric for metric in METRICS if metric.key in SHOWN)
+METRIC_KEYS = ("micro_auc", "auc_abnormal", "macro_auc", "ap", "ap_trapezoid", "far_normal", "far")
+COLUMNS = tuple(metric for metric in METRICS if metric.key in METRIC_KEYS)
 PUBLISHED_COLUMNS = ("published", "metric", "reported", "best baseline here", "perfect video label here")
-LATEX = ("micro_auc", "auc_abnormal", "ap", "far_normal")
-LATEX_BARS = (("minus video length", "micro_auc"), ("perfect video label", "micro_auc"))
+LATEX_METRICS = ("micro_auc", "auc_abnormal", "ap", "far_normal")
+LATEX_BASELINES = (("minus video length", "micro_auc"), ("perfect video label", "micro_auc"))
 # Names may contain any of TeX's special characters.
-ESCAPED = str.maketrans(
+TEX_ESCAPES = str.maketrans(
     {
         **{char: f"\\{char}" for char in "&%$#_{}"},
         "~": r"\textasciitilde{}",
@@ -25,29 +25,32 @@ ESCAPED = str.maketrans(
 )
 
 
-def write(path: Path, found: Audit) -> None:
+def write_audit(path: Path, found: Audit) -> None:
     """Write the audit page to `path` atomically."""
-    write_text(path, render(found))
+    write_text(path, render_audit(found))
 
 
-def render(found: Audit) -> str:
+def render_audit(found: Audit) -> str:
     """Render an audit as self-contained, deterministic HTML."""
     own = found.scorers[0]
-    return rendered(
+    return render_template(
         "audit.html",
         audit=found,
         columns=COLUMNS,
-        rows=[(scorer, scorer is own, [figure(scorer, column.key) for column in COLUMNS]) for scorer in found.scorers],
-        undefined=undefined(found),
-        alarms=[(scorer, scorer is own, alarm_cells(row)) for scorer, row in with_alarms(found)],
+        rows=[
+            (scorer, scorer is own, [format_metric(scorer, column.key) for column in COLUMNS])
+            for scorer in found.scorers
+        ],
+        undefined=undefined_reasons(found),
+        alarms=[(scorer, scorer is own, alarm_cells(row)) for scorer, row in scorers_with_alarms(found)],
         alarm_columns=alarm_columns(found),
-        published=published(found),
+        published=published_rows(found),
         published_columns=PUBLISHED_COLUMNS,
         failed=[check for check in found.checks if check.state == "fail"],
     )
 
 
-def with_alarms(found: Audit) -> Iterator[tuple[Scorer, Alarming]]:
+def scorers_with_alarms(found: Audit) -> Iterator[tuple[ScorerMetrics, ScorerAlarms]]:
     """Pair each scorer with its alarm metrics."""
     return zip(found.scorers, found.alarms.rows, strict=True)
 
@@ -58,19 +61,19 @@ def alarm_columns(found: Audit) -> tuple[str, ...]:
     return "threshold", f"false alarms {rate}", "anomalies detected", f"delay in {delay}"
 
 
-def alarm_cells(row: Alarming) -> tuple[str, ...]:
+def alarm_cells(row: ScorerAlarms) -> tuple[str, ...]:
     """Format a row of the alarm table, without the scorer's name."""
     metrics = row.figures
     cells = [("-" if each.value is None else f"{each.value:.2f}") for each in (metrics.false_alarms, metrics.delay)]
     return (
         f"{row.threshold:.4g}",
         cells[0],
-        "-" if metrics.found.value is None else percent(metrics.found.value),
+        "-" if metrics.found.value is None else format_percent(metrics.found.value),
         cells[1],
     )
 
 
-def published(found: Audit) -> list[tuple[str, ...]]:
+def published_rows(found: Audit) -> list[tuple[str, ...]]:
     """Format the published results: method, metric, reported value, best baseline, and video-label oracle."""
     titles = {column.key: column.title for column in COLUMNS}
     rows = list[tuple[str, ...]]()
@@ -78,33 +81,37 @@ def published(found: Audit) -> list[tuple[str, ...]]:
         name, best = found.best_baseline(result.metric) or ("-", None)
         bound = found.figure("perfect video label", result.metric)
         values = [result.value, best, bound]
-        shown = ["-" if value is None else percent(value) for value in values]
+        shown = ["-" if value is None else format_percent(value) for value in values]
         rows.append(
             (f"{result.system}, {result.where}", titles[result.metric], shown[0], f"{shown[1]} {name}", shown[2])
         )
     return rows
 
 
-def latex(found: Audit) -> str:
+def latex_row(found: Audit) -> str:
     """Format a LaTeX table row: name, AUC, AUC on abnormal videos, AP, FAR on normal videos, two baseline AUCs.
 
     A comment above the row names the columns.
     """
     own = found.scorers[0]
     by_name = {scorer.name: scorer for scorer in found.scorers}
-    cells = [figure(own, key) for key in LATEX] + [figure(by_name[name], key) for name, key in LATEX_BARS]
+    cells = [format_metric(own, key) for key in LATEX_METRICS] + [
+        format_metric(by_name[name], key) for name, key in LATEX_BASELINES
+    ]
     shown = ["--" if cell == "-" else cell for cell in cells]
     verdict = "passed" if found.passed else "not passed"
     titles = "name & AUC & AUC, abnormal videos & AP & FAR, normal videos & minus length & perfect video label"
-    return f"% {printable(found.dataset)}, {verdict}: {titles}\n" + " & ".join([tex(found.name), *shown]) + r" \\"
+    return (
+        f"% {printable(found.dataset)}, {verdict}: {titles}\n" + " & ".join([escape_tex(found.name), *shown]) + r" \\"
+    )
 
 
-def tex(text: str) -> str:
+def escape_tex(text: str) -> str:
     """Escape TeX's special characters."""
-    return printable(text).translate(ESCAPED)
+    return printable(text).translate(TEX_ESCAPES)
 
 
-def undefined(found: Audit) -> list[str]:
+def undefined_reasons(found: Audit) -> list[str]:
     """List the reasons for undefined metrics, such as `AP: only normal frames`."""
     reasons = [(column.title, scorer.figures[column.key].reason) for scorer in found.scorers for column in COLUMNS]
     for row in found.alarms.rows:
@@ -113,7 +120,7 @@ def undefined(found: Audit) -> list[str]:
     return list(dict.fromkeys(f"{title}: {reason}" for title, reason in reasons if reason))
 
 
-def figure(scorer: Scorer, key: str) -> str:
+def format_metric(scorer: ScorerMetrics, key: str) -> str:
     """Format a metric in per cent, or as `-` if it is undefined."""
     value = scorer.figures[key].value
-    return "-" if value is None else percent(value)
+    return "-" if value is None else format_percent(value)

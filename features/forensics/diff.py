@@ -15,41 +15,42 @@ from features.datasets.clip_formats.base import CropAxis
 from features.errors import ConfigError, NotStored, SourceError
 from features.extract.clips.table import read_clips
 from features.extract.poses.table import POSES
-from features.forensics.clip_files import PublishedClips
+from features.forensics.clip_files import PrecomputedClips
 from features.forensics.compare.clips import ClipSet, compare_clips
-from features.forensics.compare.finding import Difference, Finding
+from features.forensics.compare.finding import DiffResult, Finding
 from features.forensics.compare.flow import compare_flow
-from features.forensics.compare.tables import compare_boxes, compare_poses
+from features.forensics.compare.poses import compare_poses
+from features.forensics.compare.tables import compare_boxes
 from features.store.artifact import Artifact
-from features.store.lazy import largest_difference
+from features.store.lazy import max_abs_difference
 from features.store.library import Library
 
 
-def compare(one: Artifact, other: Artifact) -> Difference:
+def compare_artifacts(one: Artifact, other: Artifact) -> DiffResult:
     """Compare two artifacts, referred to as a and b. Raises ConfigError if their kinds differ."""
     if one.kind != other.kind:
         raise ConfigError(f"{one.kind} cannot be compared with {other.kind}; pass two artifacts of the same kind")
-    return BY_KIND.get(one.kind, compare_arrays)(one, other)
+    return COMPARERS_BY_KIND.get(one.kind, compare_arrays)(one, other)
 
 
-def clip_set(artifact: Artifact, name: str) -> ClipSet:
+def read_clip_set(artifact: Artifact, name: str) -> ClipSet:
     """Read the clip features of an artifact as a `ClipSet`."""
     clips = read_clips(artifact)
     length = int(np.median(clips.stop - clips.start)) if len(clips) else 1
     return ClipSet(name, clips.features, length)
 
 
-def compare_arrays(one: Artifact, other: Artifact) -> Difference:
+def compare_arrays(one: Artifact, other: Artifact) -> DiffResult:
     """Compare artifacts of any kind: the maximum difference of each shared array, and the unshared arrays."""
     shared = [name for name in one.names if name in other.names]
     unshared = sorted({*one.names, *other.names} - set(shared))
-    max_differences = {name: largest_difference(one[name], other[name]) for name in shared}
+    max_differences = {name: max_abs_difference(one[name], other[name]) for name in shared}
     findings = [_array_finding(name, one, other, difference) for name, difference in max_differences.items()]
     if unshared:
         findings.append(Finding("arrays", f"only one has {', '.join(unshared)}", False))
     equal = not unshared and not any(max_differences.values())
     findings.append(Finding("verdict", "equal: all values are identical" if equal else "values differ", equal))
-    return Difference(
+    return DiffResult(
         equal, tuple(findings), {name: value for name, value in max_differences.items() if np.isfinite(value)}
     )
 
@@ -63,8 +64,8 @@ def _array_finding(name: str, one: Artifact, other: Artifact, difference: float)
     return Finding("arrays", message, difference == 0)
 
 
-BY_KIND: Mapping[str, Callable[[Artifact, Artifact], Difference]] = {
-    "clips": lambda one, other: compare_clips(clip_set(one, "a"), clip_set(other, "b")),
+COMPARERS_BY_KIND: Mapping[str, Callable[[Artifact, Artifact], DiffResult]] = {
+    "clips": lambda one, other: compare_clips(read_clip_set(one, "a"), read_clip_set(other, "b")),
     "flow": lambda one, other: compare_flow(one["flow"], other["flow"]),
     "boxes": lambda one, other: compare_boxes(one.table("boxes"), other.table("boxes")),
     "poses": lambda one, other: compare_poses(one.table(POSES), other.table(POSES)),
@@ -75,11 +76,11 @@ CLIPS = "clips"
 # Topic of the finding for a video that is on only one side.
 ONLY_IN = "only in"
 
-Open = Callable[[ExitStack], ClipSet]
+ClipOpener = Callable[[ExitStack], ClipSet]
 
 
 @dataclass(frozen=True)
-class Side:
+class DiffSide:
     """One side of a comparison: clip features by video, or a single artifact.
 
     name      the name given by the user
@@ -89,27 +90,27 @@ class Side:
     """
 
     name: str
-    videos: Mapping[str, Open]
+    videos: Mapping[str, ClipOpener]
     artifact: Callable[[], Artifact] | None = None
     kind: str = CLIPS
 
 
-def side_of_files(name: str, format_name: str | None = None, crop_axis: CropAxis = "auto") -> Side:
-    """Build a side from a file or folder of clip features. See `PublishedClips` for the options."""
-    published = PublishedClips(Path(name), None, format_name, crop_axis)
-    return Side(name, {video: partial(_from_file, published, video) for video in published.videos})
+def side_from_files(name: str, format_name: str | None = None, crop_axis: CropAxis = "auto") -> DiffSide:
+    """Build a side from a file or folder of clip features. See `PrecomputedClips` for the options."""
+    published = PrecomputedClips(Path(name), None, format_name, crop_axis)
+    return DiffSide(name, {video: partial(_from_file, published, video) for video in published.videos})
 
 
-def side_of_artifact(name: str, library: Library) -> Side:
+def side_from_artifact(name: str, library: Library) -> DiffSide:
     """Build a side from one artifact, given any name that `Library.locate` accepts."""
     kind, key = library.locate(name)
     open_artifact = partial(library.store.open, kind, key)
     with open_artifact() as artifact:
         video = str([*artifact.meta["names"], key[:12]][0]).rsplit("/", 1)[-1]
-    return Side(name, {video: partial(_from_artifact, open_artifact, key[:12])}, open_artifact, kind)
+    return DiffSide(name, {video: partial(_from_artifact, open_artifact, key[:12])}, open_artifact, kind)
 
 
-def side_of_videos(name: str, library: Library, videos: Sequence[tuple[str, str]]) -> Side:
+def side_from_videos(name: str, library: Library, videos: Sequence[tuple[str, str]]) -> DiffSide:
     """Build a side from stored (dataset, video) pairs, keyed by the last ID component to match file names.
 
     Raises ConfigError if two videos share that component.
@@ -125,10 +126,10 @@ def side_of_videos(name: str, library: Library, videos: Sequence[tuple[str, str]
     openers = {
         stem: partial(library.read, dataset, video, CLIPS) for stem, (dataset, video) in zip(ids, videos, strict=True)
     }
-    return Side(name, {stem: partial(_from_artifact, opener, stem) for stem, opener in openers.items()})
+    return DiffSide(name, {stem: partial(_from_artifact, opener, stem) for stem, opener in openers.items()})
 
 
-def differences(one: Side, other: Side, most: int | None = None) -> Iterator[tuple[str, Difference]]:
+def diff_sides(one: DiffSide, other: DiffSide, most: int | None = None) -> Iterator[tuple[str, DiffResult]]:
     """Yield (video, difference) pairs. Two artifacts give a single difference, under the first one's name.
 
     Compares up to `most` videos with matching names, and reports unmatched ones as `ONLY_IN` one side. Raises
@@ -136,7 +137,7 @@ def differences(one: Side, other: Side, most: int | None = None) -> Iterator[tup
     """
     if one.artifact and other.artifact:
         with one.artifact() as artifact, other.artifact() as another:
-            yield one.name, compare(artifact, another)
+            yield one.name, compare_artifacts(artifact, another)
         return
     for side in (one, other):
         if side.kind != CLIPS:
@@ -147,10 +148,10 @@ def differences(one: Side, other: Side, most: int | None = None) -> Iterator[tup
         return
     for side, others in ((one, other), (other, one)):
         only = [name for name in side.videos if name not in others.videos]
-        yield from ((name, Difference(False, (Finding(ONLY_IN, side.name, False),))) for name in only)
+        yield from ((name, DiffResult(False, (Finding(ONLY_IN, side.name, False),))) for name in only)
 
 
-def _compare_videos(pairs: Sequence[tuple[str, Open, Open]]) -> Iterator[tuple[str, Difference]]:
+def _compare_videos(pairs: Sequence[tuple[str, ClipOpener, ClipOpener]]) -> Iterator[tuple[str, DiffResult]]:
     """Compare each pair. An unreadable video counts as a difference, or raises if it is the only one."""
     for name, one, other in pairs:
         try:
@@ -159,10 +160,10 @@ def _compare_videos(pairs: Sequence[tuple[str, Open, Open]]) -> Iterator[tuple[s
         except (SourceError, NotStored) as error:
             if len(pairs) == 1:
                 raise
-            yield name, Difference(False, (Finding("verdict", str(error), False),))
+            yield name, DiffResult(False, (Finding("verdict", str(error), False),))
 
 
-def _pairs(one: Side, other: Side, most: int | None) -> list[tuple[str, Open, Open]]:
+def _pairs(one: DiffSide, other: DiffSide, most: int | None) -> list[tuple[str, ClipOpener, ClipOpener]]:
     """Pair videos by name. Two single videos are paired regardless of their names."""
     if len(one.videos) == len(other.videos) == 1:
         ((name, a),), (b,) = one.videos.items(), other.videos.values()
@@ -176,9 +177,9 @@ def _pairs(one: Side, other: Side, most: int | None) -> list[tuple[str, Open, Op
     return [(name, one.videos[name], other.videos[name]) for name in shared[:most]]
 
 
-def _from_file(published: PublishedClips, video: str, stack: ExitStack) -> ClipSet:
+def _from_file(published: PrecomputedClips, video: str, stack: ExitStack) -> ClipSet:
     return published.get(video)
 
 
 def _from_artifact(open_artifact: Callable[[], Artifact], name: str, stack: ExitStack) -> ClipSet:
-    return clip_set(stack.enter_context(open_artifact()), name)
+    return read_clip_set(stack.enter_context(open_artifact()), name)

@@ -11,37 +11,43 @@ from features.datasets.base import Video
 from features.errors import ConfigError, SourceError, WeightsError
 from features.extract.clips.backend import ClipBackend, ClipBackendRecipe
 from features.extract.clips.network import Embed, NetworkBackend, NetworkRecipe
-from features.extract.clips.segments import SEGMENT_RULES, segment_means, unit_length
-from features.extract.clips.table import ClipRows, joined
+from features.extract.clips.segments import SEGMENT_RULES, l2_normalise, segment_means
+from features.extract.clips.table import ClipRows, concatenate_rows
 from features.extract.feature import Machine, VideoInput
-from features.extract.frames.recipe import QUALITY
+from features.extract.frames.recipe import DEFAULT_JPEG_QUALITY
 from features.extract.frames.stored import decode_jpeg, encode_jpeg
 from features.forensics.clip_files import IndexedVideo
 from features.forensics.compare.clips import ClipSet, compare_clips
 from features.forensics.compare.finding import Finding
-from features.forensics.compare.vectors import centred_cosine, cosines, unit_rows
+from features.forensics.compare.vectors import centred_cosine, cosine_similarity, has_unit_norm
 from features.forensics.match_files import are_segments
-from features.forensics.match_flow import Flows, flows, frames_needed
-from features.forensics.match_recipes import Attempt, attempts, by_rows, changes, sees_pictures
+from features.forensics.match_flow import FlowCache, frames_needed, temporary_flow_cache
+from features.forensics.match_recipes import (
+    CandidateRecipe,
+    candidate_recipes,
+    filter_by_row_count,
+    is_image_encoder,
+    recipe_variations,
+)
 from features.store.digest import digest
 
 LOGGER = logging.getLogger(__name__)
 
 # Minimum mean cosine similarities for a match. Decoders, JPEG compression and rounding explain the remainder.
-FOUND, FOUND_CENTRED = 0.999, 0.98
+MIN_MATCH_COSINE, MIN_MATCH_CENTRED_COSINE = 0.999, 0.98
 # CLIP embeddings share a large common component, so wrong recipes also reach a cosine of 0.999. The right recipe has at
 # most this relative error, as measured by ApStatsm/vad-frame-sampling @faeee55 on VadCLIP's files.
-FOUND_APART = 0.005
+MAX_MATCH_ERROR = 0.005
 # Features whose norms differ by more than this factor are rescaled before comparison.
-OTHER_SCALE = 2.0
+MAX_NORM_RATIO = 2.0
 # Each variation of the best recipe is tested on this many clips of one video.
-TRIED_CLIPS = 4
+SEARCH_CLIPS = 4
 # Number of changes to combine. CLIP gets one more, since frame choice, cropping and normalisation may all differ.
-ROUNDS = 2
+SEARCH_ROUNDS = 2
 
 
 @dataclass(frozen=True)
-class Ranked:
+class RankedCandidate:
     """A candidate recipe and the similarity of its features to the precomputed ones.
 
     apart     relative L2 error, averaged over videos
@@ -52,7 +58,7 @@ class Ranked:
     """
 
     name: str
-    attempt: Attempt
+    attempt: CandidateRecipe
     apart: float
     cosine: float
     centred: float
@@ -62,15 +68,15 @@ class Ranked:
     @property
     def found(self) -> bool:
         """Whether the recipe matches. The centred cosine is ignored if every video has a single clip."""
-        if sees_pictures(self.attempt.backend):
-            return self.apart <= FOUND_APART
+        if is_image_encoder(self.attempt.backend):
+            return self.apart <= MAX_MATCH_ERROR
         single = all(len(features) == 1 for features in self.computed.values())
-        return self.cosine >= FOUND and (single or self.centred >= FOUND_CENTRED)
+        return self.cosine >= MIN_MATCH_COSINE and (single or self.centred >= MIN_MATCH_CENTRED_COSINE)
 
 
 @dataclass(frozen=True)
-class Match:
-    """The result of `match`.
+class MatchResult:
+    """The result of `match_recipe`.
 
     ranking     all candidates, best first
     changed     variations that improve on the best candidate, best first; empty if it already matches
@@ -78,40 +84,42 @@ class Match:
     remarks     by video, how the precomputed features differ from the best candidate's
     """
 
-    ranking: tuple[Ranked, ...]
-    changed: tuple[Ranked, ...]
+    ranking: tuple[RankedCandidate, ...]
+    changed: tuple[RankedCandidate, ...]
     impossible: Mapping[str, str]
     remarks: Mapping[str, Sequence[Finding]]
 
 
-def match(
+def match_recipe(
     published: Mapping[str, ClipSet],
     videos: Mapping[str, IndexedVideo],
     weights: Sequence[Path],
     machine: Machine,
     clips: int | None = None,
-) -> Match:
+) -> MatchResult:
     """Recompute the first `clips` (None: all) of each video with every plausible preset, and rank the presets.
 
     If the rows are segments, whole videos are computed, because each segment averages a fraction of the video.
     """
     segments = are_segments(list(published.values()))
-    candidates, impossible = attempts(next(iter(published.values())).features.shape, weights)
+    candidates, impossible = candidate_recipes(next(iter(published.values())).features.shape, weights)
     if not segments:
         rows = {name: (videos[name].index.frames, clip_set.features.shape[0]) for name, clip_set in published.items()}
-        candidates, excluded = by_rows(candidates, rows)
+        candidates, excluded = filter_by_row_count(candidates, rows)
         impossible |= excluded
-    with flows(machine) as flow_cache:
-        trial = Trial(published, videos, Loader(machine), None if segments else clips, segments, flow_cache)
+    with temporary_flow_cache(machine) as flow_cache:
+        trial = CandidateEvaluator(
+            published, videos, BackendLoader(machine), None if segments else clips, segments, flow_cache
+        )
         ranking, failed = _rank(candidates, trial)
         if not ranking:
-            return Match((), (), impossible | failed, {})
+            return MatchResult((), (), impossible | failed, {})
         best = ranking[0]
         changed = () if segments or best.found else tuple(_try_changes(best, trial))
-    return Match(tuple(ranking), changed, impossible | failed, _remarks(best, published))
+    return MatchResult(tuple(ranking), changed, impossible | failed, _remarks(best, published))
 
 
-class Loader:
+class BackendLoader:
     """Loads backends, reusing the previous networks if only the preprocessing differs."""
 
     def __init__(self, machine: Machine) -> None:
@@ -140,11 +148,11 @@ class JpegVideo(VideoInput):
     def blocks(self, rows: int) -> Iterator[np.ndarray]:
         """Yield RGB frames as uint8 (up to `rows`, height, width, 3)."""
         for block in super().blocks(rows):
-            yield np.stack([decode_jpeg(encode_jpeg(frame, QUALITY)) for frame in block])
+            yield np.stack([decode_jpeg(encode_jpeg(frame, DEFAULT_JPEG_QUALITY)) for frame in block])
 
 
 @dataclass(frozen=True)
-class Trial:
+class CandidateEvaluator:
     """Evaluates candidate recipes on a set of videos.
 
     clips     number of leading clips to compute per video; None for all
@@ -154,17 +162,17 @@ class Trial:
 
     published: Mapping[str, ClipSet]
     videos: Mapping[str, IndexedVideo]
-    loader: Loader
+    loader: BackendLoader
     clips: int | None
     segments: bool
-    flows: Flows
+    flows: FlowCache
 
-    def run(self, attempt: Attempt) -> Iterator[Ranked]:
+    def run(self, attempt: CandidateRecipe) -> Iterator[RankedCandidate]:
         """Compute and compare a candidate's features. Yields one result, or one per segment rule.
 
         Raises WeightsError or ConfigError if the recipe cannot run, and SourceError if no video is usable.
         """
-        computed = first_clips(attempt, self.videos, self.loader, self.clips, self.flows)
+        computed = compute_first_clips(attempt, self.videos, self.loader, self.clips, self.flows)
         if not self.segments:
             yield _score_candidate(attempt.name, attempt, self.published, computed)
             return
@@ -176,10 +184,12 @@ class Trial:
             yield _score_candidate(f"{attempt.name}, segments by {rule}", attempt, self.published, means)
 
 
-def _rank(candidates: Sequence[Attempt], trial: Trial) -> tuple[list[Ranked], dict[str, str]]:
+def _rank(
+    candidates: Sequence[CandidateRecipe], trial: CandidateEvaluator
+) -> tuple[list[RankedCandidate], dict[str, str]]:
     """Return the results, best first, and the reasons for failed candidates by name."""
-    ranking: list[Ranked] = []
-    failed: list[tuple[Attempt, str]] = []
+    ranking: list[RankedCandidate] = []
+    failed: list[tuple[CandidateRecipe, str]] = []
     for attempt in candidates:
         try:
             ranking += trial.run(attempt)
@@ -191,8 +201,12 @@ def _rank(candidates: Sequence[Attempt], trial: Trial) -> tuple[list[Ranked], di
     return ranking, {attempt.name: reason for attempt, reason in failed if attempt.weights not in used}
 
 
-def first_clips(
-    attempt: Attempt, videos: Mapping[str, IndexedVideo], loader: Loader, clips: int | None, kept: Flows
+def compute_first_clips(
+    attempt: CandidateRecipe,
+    videos: Mapping[str, IndexedVideo],
+    loader: BackendLoader,
+    clips: int | None,
+    kept: FlowCache,
 ) -> dict[str, np.ndarray]:
     """Compute the features (clips, crops, channels) of each video's first clips, loading the network once.
 
@@ -209,9 +223,9 @@ def first_clips(
         try:
             if flow is not None:
                 video = replace(video, upstream={"flow": kept.of(video, flow, frames_needed(recipe, video, clips))})
-            features[name] = joined(list(_take_clips(backend.clips(video, lambda frames: None), clips))).features[
-                :clips
-            ]
+            features[name] = concatenate_rows(
+                list(_take_clips(backend.clips(video, lambda frames: None), clips))
+            ).features[:clips]
         except SourceError as error:
             reason = str(error)
             LOGGER.warning("skipping %s: %s", name, reason)
@@ -231,23 +245,23 @@ def _take_clips(rows: Iterator[ClipRows], clips: int | None) -> Iterator[ClipRow
 
 
 def _score_candidate(
-    name: str, attempt: Attempt, published: Mapping[str, ClipSet], computed: Mapping[str, np.ndarray]
-) -> Ranked:
+    name: str, attempt: CandidateRecipe, published: Mapping[str, ClipSet], computed: Mapping[str, np.ndarray]
+) -> RankedCandidate:
     """Compare recomputed with precomputed features, starting at the first clip."""
     pairs = [_pair_features(features, published[video], attempt) for video, features in computed.items()]
     norms = [[float(np.median(np.linalg.norm(side, axis=-1))) for side in pair] for pair in pairs]
-    return Ranked(
+    return RankedCandidate(
         name,
         attempt,
-        apart=float(np.mean([apart(ours, theirs) for ours, theirs in pairs])),
-        cosine=float(np.mean([cosines(ours, theirs).mean() for ours, theirs in pairs])),
+        apart=float(np.mean([relative_error(ours, theirs) for ours, theirs in pairs])),
+        cosine=float(np.mean([cosine_similarity(ours, theirs).mean() for ours, theirs in pairs])),
         centred=float(np.mean([centred_cosine(ours, theirs) for ours, theirs in pairs])),
         ratio=float(np.median([theirs / max(ours, 1e-12) for ours, theirs in norms])),
         computed=computed,
     )
 
 
-def _pair_features(computed: np.ndarray, published: ClipSet, attempt: Attempt) -> tuple[np.ndarray, np.ndarray]:
+def _pair_features(computed: np.ndarray, published: ClipSet, attempt: CandidateRecipe) -> tuple[np.ndarray, np.ndarray]:
     """Truncate both feature arrays to the same number of clips.
 
     A single precomputed crop is paired with the closest recomputed crop, or with the mean of all crops.
@@ -257,38 +271,38 @@ def _pair_features(computed: np.ndarray, published: ClipSet, attempt: Attempt) -
     if ours.shape[1] == theirs.shape[1]:
         return ours, theirs
     views = [*(ours[:, [crop]] for crop in range(ours.shape[1])), ours.mean(axis=1, keepdims=True)]
-    return min(views, key=lambda view: apart(view, theirs)), theirs
+    return min(views, key=lambda view: relative_error(view, theirs)), theirs
 
 
-def apart(ours: np.ndarray, theirs: np.ndarray) -> float:
+def relative_error(ours: np.ndarray, theirs: np.ndarray) -> float:
     """Return the relative L2 error of features (clips, crops, channels) with respect to `theirs`.
 
     `ours` is L2-normalised first if `theirs` is, and rescaled if the norms differ by a large factor.
     """
-    if unit_rows(theirs):
-        ours = unit_length(ours)
+    if has_unit_norm(theirs):
+        ours = l2_normalise(ours)
     lengths = [float(np.median(np.linalg.norm(side, axis=-1))) for side in (ours, theirs)]
     ratio = lengths[1] / max(lengths[0], 1e-12)
-    if not 1 / OTHER_SCALE <= ratio <= OTHER_SCALE:
+    if not 1 / MAX_NORM_RATIO <= ratio <= MAX_NORM_RATIO:
         ours = ours * ratio
     return float(np.linalg.norm(ours - theirs)) / max(float(np.linalg.norm(theirs)), 1e-12)
 
 
-def _published_rows(published: ClipSet, rows: int, attempt: Attempt) -> np.ndarray:
+def _published_rows(published: ClipSet, rows: int, attempt: CandidateRecipe) -> np.ndarray:
     """Return the first rows as float32, restricted to the channels that the candidate computes."""
     features = np.asarray(published.features[:rows], np.float32)
     return attempt.half.of(features) if attempt.half else features
 
 
-def _try_changes(best: Ranked, trial: Trial) -> list[Ranked]:
+def _try_changes(best: RankedCandidate, trial: CandidateEvaluator) -> list[RankedCandidate]:
     """Greedily search for variations of the best candidate on one video. Returns only improvements."""
     video = next(iter(best.computed))
-    small_trial = replace(trial, videos={video: trial.videos[video]}, clips=TRIED_CLIPS)
-    current = _score_candidate(best.name, best.attempt, trial.published, {video: best.computed[video][:TRIED_CLIPS]})
-    improvements: list[Ranked] = []
+    small_trial = replace(trial, videos={video: trial.videos[video]}, clips=SEARCH_CLIPS)
+    current = _score_candidate(best.name, best.attempt, trial.published, {video: best.computed[video][:SEARCH_CLIPS]})
+    improvements: list[RankedCandidate] = []
     crops = trial.published[video].features.shape[1]
-    for _ in range(ROUNDS + sees_pictures(best.attempt.backend)):
-        tried = [each for attempt in changes(current.attempt, crops) for each in small_trial.run(attempt)]
+    for _ in range(SEARCH_ROUNDS + is_image_encoder(best.attempt.backend)):
+        tried = [each for attempt in recipe_variations(current.attempt, crops) for each in small_trial.run(attempt)]
         better = sorted((each for each in tried if each.apart < current.apart), key=lambda each: each.apart)
         improvements += better
         if not better or better[0].found:
@@ -297,7 +311,7 @@ def _try_changes(best: Ranked, trial: Trial) -> list[Ranked]:
     return sorted(improvements, key=lambda each: each.apart)
 
 
-def _remarks(best: Ranked, published: Mapping[str, ClipSet]) -> dict[str, list[Finding]]:
+def _remarks(best: RankedCandidate, published: Mapping[str, ClipSet]) -> dict[str, list[Finding]]:
     """Describe, for each video, how the precomputed features differ from the best candidate's."""
     remarks: dict[str, list[Finding]] = {}
     for video, computed in best.computed.items():

@@ -10,7 +10,7 @@ from tempfile import TemporaryDirectory
 
 import numpy as np
 
-from features.extract.clips.cuts import cuts_of
+from features.extract.clips.clip_indices import split_into_clips
 from features.extract.clips.network import NetworkRecipe
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.feature import Extractor, Machine, VideoInput
@@ -24,7 +24,7 @@ LOGGER = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True)
-class FirstFrames(VideoInput):
+class TruncatedVideo(VideoInput):
     """A video truncated to its first `most` frames."""
 
     most: int
@@ -44,7 +44,7 @@ class FirstFrames(VideoInput):
                 return
 
 
-class Flows:
+class FlowCache:
     """A temporary store of flow artifacts."""
 
     def __init__(self, folder: Path, machine: Machine) -> None:
@@ -59,7 +59,7 @@ class Flows:
         key = artifact_key(recipe.digest, [digest("beginning", [video.index.digest, frames])])
         if not self._store.has("flow", key):
             LOGGER.info("%s: computing %s flow for %d frames", video.names[0], recipe.backend, frames)
-            first = FirstFrames(video.video, video.index, recipe.frames.sampling, {}, None, frames)
+            first = TruncatedVideo(video.video, video.index, recipe.frames.sampling, {}, None, frames)
             with self._store.create("flow", key, recipe=recipe, inputs={}) as out:
                 self._extractor(recipe).extract(first, out, lambda done: None)
         return self._store.open("flow", key)
@@ -77,13 +77,13 @@ def frames_needed(recipe: ClipsRecipe, video: VideoInput, clips: int | None) -> 
     Raises SourceError if the video is too short for a clip.
     """
     assert isinstance(recipe.source, NetworkRecipe)
-    cuts = cuts_of(recipe.source.view, video)
+    cuts = split_into_clips(recipe.source.view, video)
     last = len(cuts) if clips is None else min(clips, len(cuts))
     return min(video.frames, int(cuts.frames(last - 1)[-1]) + 2)
 
 
 @contextmanager
-def flows(machine: Machine) -> Iterator[Flows]:
+def temporary_flow_cache(machine: Machine) -> Iterator[FlowCache]:
     """Create a flow cache that is deleted when the context exits."""
     with TemporaryDirectory(prefix="features-flow-") as folder:
-        yield Flows(Path(folder), machine)
+        yield FlowCache(Path(folder), machine)

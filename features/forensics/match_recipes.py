@@ -8,33 +8,33 @@ from pathlib import Path
 from typing import Any
 
 from features.errors import ConfigError, WeightsError
-from features.extract.clips.image_text import WIDTHS, ImageTextRecipe, Network
-from features.extract.clips.network import ROLES
+from features.extract.clips.image_text import EMBEDDING_DIMS, ClipModelName, ImageTextRecipe
+from features.extract.clips.network import WEIGHTS_FIELDS
 from features.extract.clips.presets import PRESETS
-from features.extract.clips.recipe import ClipsRecipe, merged
-from features.extract.clips.view import CROPS
+from features.extract.clips.recipe import ClipsRecipe, merge_parameters
+from features.extract.clips.view import CROP_COUNTS
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FramesRecipe
-from features.extract.pretrained.weights import RANDOM, find_weights, load_torch
-from features.forensics.compare.vectors import Half, halves
-from features.forensics.match_files import ClipRule
+from features.extract.pretrained.weights import RANDOM_WEIGHTS, find_weights, load_state_dict
+from features.forensics.compare.vectors import ChannelHalf, channel_halves
+from features.forensics.match_files import ClipCountRule
 from features.recipe import Context
 from features.registry import find
-from features.utils.formatting import count
+from features.utils.formatting import format_count
 
 # Variations for image encoders (CLIP): the sampling rate, the frame within a clip, and the crop. The row count is
 # checked before any network runs, because it determines the clip length.
 
 # Clip rules to try for CLIP features that fit none of the presets.
-ROWS = (
-    ClipRule(16, 16, "drop"),
-    ClipRule(16, 16, "repeat"),
-    ClipRule(1, 1, "drop"),
-    ClipRule(8, 8, "half"),
-    ClipRule(64, 64, "drop"),
+CLIP_RULES = (
+    ClipCountRule(16, 16, "drop"),
+    ClipCountRule(16, 16, "repeat"),
+    ClipCountRule(1, 1, "drop"),
+    ClipCountRule(8, 8, "half"),
+    ClipCountRule(64, 64, "drop"),
 )
 # Which frames of a clip are encoded. The embeddings of several frames are averaged.
-FRAMES: Mapping[str, Mapping[str, Any]] = {
+FRAME_CHANGES: Mapping[str, Mapping[str, Any]] = {
     "frame 0 of each clip": {"shown": (0,)},
     "frame 8 of each clip": {"shown": (8,)},
     "frame 7 of each clip": {"shown": (7,)},
@@ -43,7 +43,7 @@ FRAMES: Mapping[str, Mapping[str, Any]] = {
     "frame 15 of each clip": {"shown": (15,)},
 }
 _TEN = {"crops": "vadclip", "side": 224}
-PICTURES: Mapping[str, Mapping[str, Any]] = {
+CROP_CHANGES: Mapping[str, Mapping[str, Any]] = {
     "enlarged to 256, ten crops": {"resize": {"rule": "at-least", "size": 256, "filter": "cv2-bilinear"}, **_TEN},
     "shorter side 224, its centre": {
         "resize": {"rule": "shorter", "size": 224, "filter": "pil-bicubic"},
@@ -65,44 +65,44 @@ PICTURES: Mapping[str, Mapping[str, Any]] = {
         **_TEN,
     },
 }
-GELU = "exact GELU"
-JPEG = "JPEG files in between"
+GELU_CHANGE = "exact GELU"
+JPEG_CHANGE = "JPEG files in between"
 # OpenAI's CLIP models by the (width, patch size) of their first layer.
-_LAYERS: Mapping[tuple[int, int], Network] = {
+_LAYERS: Mapping[tuple[int, int], ClipModelName] = {
     (768, 16): "ViT-B-16-quickgelu",
     (768, 32): "ViT-B-32-quickgelu",
     (1024, 14): "ViT-L-14-quickgelu",
 }
 
 
-def sees_pictures(backend: str) -> bool:
+def is_image_encoder(backend: str) -> bool:
     """Return whether a backend is an image-text encoder such as CLIP."""
     return issubclass(find("clips", backend), ImageTextRecipe)
 
 
-def networks_of(channels: int) -> list[Network]:
+def clip_models_with_dimension(channels: int) -> list[ClipModelName]:
     """Return OpenAI's CLIP models with this embedding dimension."""
-    return [model for model in _LAYERS.values() if WIDTHS[model] == channels]
+    return [model for model in _LAYERS.values() if EMBEDDING_DIMS[model] == channels]
 
 
 @cache
-def network_in(path: Path) -> Network | None:
+def detect_clip_model(path: Path) -> ClipModelName | None:
     """Identify the OpenAI CLIP model in a weights file. Returns None for other or unreadable files."""
     try:
-        layer = load_torch(find_weights(str(path), [path.parent])).get("visual.conv1.weight")
+        layer = load_state_dict(find_weights(str(path), [path.parent])).get("visual.conv1.weight")
     except WeightsError:
         return None  # the error is reported when the weights are used
     return None if layer is None else _LAYERS.get((layer.shape[0], layer.shape[-1]))
 
 
-def fits(rule: ClipRule, rows: Mapping[str, tuple[int, int]]) -> bool:
+def rule_fits(rule: ClipCountRule, rows: Mapping[str, tuple[int, int]]) -> bool:
     """Return whether a rule predicts the row count of most videos. `rows` maps each video to (frames, rows)."""
     return 2 * sum(rule.count(frames) == row_count for frames, row_count in rows.values()) > len(rows)
 
 
 # Implementations often deviate from the recipe that they follow. Each change overrides some preset parameters.
 # For RGB input to any network:
-PICTURE_CHANGES: Mapping[str, Mapping[str, Any]] = {
+RGB_CHANGES: Mapping[str, Mapping[str, Any]] = {
     "values 0..255": {"mean": (0.0,) * 3, "std": (1.0,) * 3},
     "values 0..1": {"mean": (0.0,) * 3, "std": (255.0,) * 3},
     "values -1..1": {"mean": (127.5,) * 3, "std": (127.5,) * 3},
@@ -120,7 +120,7 @@ FLOW_CHANGES: Mapping[str, Mapping[str, Any]] = {
     "levels of the source's flow": {"flow": {"at": "source"}},
 }
 # For both:
-CHANGES: Mapping[str, Mapping[str, Any]] = {
+COMMON_CHANGES: Mapping[str, Mapping[str, Any]] = {
     "resized to 340x256": {"resize": {"rule": "exact", "size": (256, 340), "filter": "pil-bilinear"}},
     "resized to 256x256": {"resize": {"rule": "exact", "size": (256, 256), "filter": "pil-bilinear"}},
     "shorter side 256": {"resize": {"rule": "shorter", "size": 256, "filter": "pil-bilinear"}},
@@ -136,7 +136,7 @@ CHANGES: Mapping[str, Mapping[str, Any]] = {
 
 
 @dataclass(frozen=True)
-class Attempt:
+class CandidateRecipe:
     """A candidate recipe.
 
     name    the preset, plus the weights file if there are several
@@ -149,7 +149,7 @@ class Attempt:
     name: str
     choice: Mapping[str, Any]
     folder: Path
-    half: Half | None = None
+    half: ChannelHalf | None = None
     jpeg: bool = False
 
     def recipe(self) -> ClipsRecipe:
@@ -162,10 +162,10 @@ class Attempt:
         return PRESETS[self.choice["preset"]].backend
 
     @property
-    def rule(self) -> ClipRule:
+    def rule(self) -> ClipCountRule:
         """The rule for cutting clips."""
         view = {**PRESETS[self.choice["preset"]].view, **self.choice}
-        return ClipRule(view["length"], view["stride"], view["tail"])
+        return ClipCountRule(view["length"], view["stride"], view["tail"])
 
     @property
     def flow(self) -> FlowRecipe | None:
@@ -178,7 +178,7 @@ class Attempt:
     def weights(self) -> tuple[str, Path]:
         """The preset name and the weights file."""
         stream = str(self.choice["stream"])
-        return str(self.choice["preset"]), self.folder / str(self.choice[ROLES[stream]])
+        return str(self.choice["preset"]), self.folder / str(self.choice[WEIGHTS_FIELDS[stream]])
 
     @property
     def features(self) -> dict[str, Any]:
@@ -208,16 +208,18 @@ class Attempt:
         return replace(context, recipes={**context.recipes, "flow": FlowRecipe.resolve(self._flow_config, context)})
 
 
-def by_rows(possible: Sequence[Attempt], rows: Mapping[str, tuple[int, int]]) -> tuple[list[Attempt], dict[str, str]]:
+def filter_by_row_count(
+    possible: Sequence[CandidateRecipe], rows: Mapping[str, tuple[int, int]]
+) -> tuple[list[CandidateRecipe], dict[str, str]]:
     """Filter candidates by row count. Also returns the reasons for those excluded, by name.
 
     `rows` maps each video to (frames, rows). Only CLIP candidates are filtered. If none of them fits, they are switched
     to a clip rule that does.
     """
-    image_encoders = [attempt for attempt in possible if sees_pictures(attempt.backend)]
-    if any(fits(attempt.rule, rows) for attempt in image_encoders):
+    image_encoders = [attempt for attempt in possible if is_image_encoder(attempt.backend)]
+    if any(rule_fits(attempt.rule, rows) for attempt in image_encoders):
         video, (frames, row_count) = next(iter(rows.items()))
-        excluded = [attempt for attempt in image_encoders if not fits(attempt.rule, rows)]
+        excluded = [attempt for attempt in image_encoders if not rule_fits(attempt.rule, rows)]
         reasons = {
             attempt.name: (
                 f"not possible, {attempt.rule.count(frames)} rows for {frames} frames, but {video} has {row_count}"
@@ -225,7 +227,7 @@ def by_rows(possible: Sequence[Attempt], rows: Mapping[str, tuple[int, int]]) ->
             for attempt in excluded
         }
         return [attempt for attempt in possible if attempt not in excluded], reasons
-    rule = next((rule for rule in ROWS if fits(rule, rows)), None)
+    rule = next((rule for rule in CLIP_RULES if rule_fits(rule, rows)), None)
     if rule is None:
         return list(possible), {}
     cut = {"length": rule.length, "stride": rule.stride, "tail": rule.tail, "shown": (0,) if rule.length > 1 else None}
@@ -237,12 +239,12 @@ def by_rows(possible: Sequence[Attempt], rows: Mapping[str, tuple[int, int]]) ->
     ], {}
 
 
-def attempts(shape: tuple[int, ...], weights: Sequence[Path]) -> tuple[list[Attempt], dict[str, str]]:
+def candidate_recipes(shape: tuple[int, ...], weights: Sequence[Path]) -> tuple[list[CandidateRecipe], dict[str, str]]:
     """Build a candidate for each weights file and each preset that yields this shape (clips, crops, channels).
 
     Also returns the reasons for the excluded presets, by name.
     """
-    possible: list[Attempt] = []
+    possible: list[CandidateRecipe] = []
     impossible: dict[str, str] = {}
     for name, preset in PRESETS.items():
         if preset.missing:
@@ -262,20 +264,22 @@ def attempts(shape: tuple[int, ...], weights: Sequence[Path]) -> tuple[list[Atte
     return possible, impossible
 
 
-def changes(attempt: Attempt, crops: int | None = None) -> Iterator[Attempt]:
+def recipe_variations(attempt: CandidateRecipe, crops: int | None = None) -> Iterator[CandidateRecipe]:
     """Yield variations of a candidate that differ in one setting, skipping those without effect.
 
     `crops` is the number of precomputed crops. For CLIP, a single crop may be any one of a multi-crop scheme.
     """
     original = attempt.recipe()
     seen_digests, allowed_crops = {original.digest}, {original.source.crops}
-    image_encoder = sees_pictures(attempt.backend)
+    image_encoder = is_image_encoder(attempt.backend)
     if image_encoder and crops == 1:
-        allowed_crops |= {*CROPS.values()}
+        allowed_crops |= {*CROP_COUNTS.values()}
     if image_encoder and not attempt.jpeg:
-        yield replace(attempt, name=f"{attempt.name}, {JPEG}", jpeg=True)
+        yield replace(attempt, name=f"{attempt.name}, {JPEG_CHANGE}", jpeg=True)
     for description, change in _changes(attempt, image_encoder).items():
-        changed = replace(attempt, name=f"{attempt.name}, {description}", choice=merged(attempt.choice, change))
+        changed = replace(
+            attempt, name=f"{attempt.name}, {description}", choice=merge_parameters(attempt.choice, change)
+        )
         with suppress(ConfigError):
             recipe = changed.recipe()
             if recipe.digest not in seen_digests and recipe.source.crops in allowed_crops:
@@ -283,12 +287,12 @@ def changes(attempt: Attempt, crops: int | None = None) -> Iterator[Attempt]:
                 yield changed
 
 
-def _changes(attempt: Attempt, image_encoder: bool) -> Mapping[str, Mapping[str, Any]]:
+def _changes(attempt: CandidateRecipe, image_encoder: bool) -> Mapping[str, Mapping[str, Any]]:
     """Return the applicable parameter overrides by description."""
     if not image_encoder:
-        return {**(FLOW_CHANGES if attempt.flow else PICTURE_CHANGES), **CHANGES}
+        return {**(FLOW_CHANGES if attempt.flow else RGB_CHANGES), **COMMON_CHANGES}
     model = str(attempt.choice.get("model", "")).removesuffix("-quickgelu")
-    return {**FRAMES, **PICTURES, **PICTURE_CHANGES, **({GELU: {"model": model}} if model else {})}
+    return {**FRAME_CHANGES, **CROP_CHANGES, **RGB_CHANGES, **({GELU_CHANGE: {"model": model}} if model else {})}
 
 
 def _streams(name: str) -> list[str]:
@@ -303,21 +307,23 @@ def _shape_mismatch(name: str, stream: str, shape: tuple[int, ...]) -> str | Non
 
     A single crop may be any of the preset's crops.
     """
-    choice = {"preset": name, "stream": stream, "weights": RANDOM}  # the shape does not depend on the weights
-    if sees_pictures(PRESETS[name].backend) and (models := networks_of(shape[2])):
+    choice = {"preset": name, "stream": stream, "weights": RANDOM_WEIGHTS}  # the shape does not depend on the weights
+    if is_image_encoder(PRESETS[name].backend) and (models := clip_models_with_dimension(shape[2])):
         choice["model"] = models[0]
     source = ClipsRecipe.resolve(choice, Context("match", (), {"frames": FramesRecipe.resolve("native")})).source
     crops, channels = source.crops, source.channels
     if channels != shape[2]:
         return f"not possible, {channels}-d"
-    return None if shape[1] in (1, crops) else f"not possible, {count(crops or 0, 'crop')}"
+    return None if shape[1] in (1, crops) else f"not possible, {format_count(crops or 0, 'crop')}"
 
 
-def _attempt(name: str, stream: str, halved: bool, path: Path, shape: tuple[int, ...], weights: int) -> Attempt:
+def _attempt(name: str, stream: str, halved: bool, path: Path, shape: tuple[int, ...], weights: int) -> CandidateRecipe:
     """Build the candidate for one stream and one of `weights` files. In concatenated features, RGB comes first."""
-    half = halves(shape[2])[stream == "flow"] if halved else None
+    half = channel_halves(shape[2])[stream == "flow"] if halved else None
     label = f"{name}, {stream}" if halved or stream == "flow" else name
-    choice = {"preset": name, "stream": stream, ROLES[stream]: path.name}
-    if sees_pictures(PRESETS[name].backend):
-        choice["model"] = network_in(path) or PRESETS[name].network.get("model", networks_of(shape[2])[0])
-    return Attempt(f"{label} ({path.name})" if weights > 1 else label, choice, path.parent, half)
+    choice = {"preset": name, "stream": stream, WEIGHTS_FIELDS[stream]: path.name}
+    if is_image_encoder(PRESETS[name].backend):
+        choice["model"] = detect_clip_model(path) or PRESETS[name].network.get(
+            "model", clip_models_with_dimension(shape[2])[0]
+        )
+    return CandidateRecipe(f"{label} ({path.name})" if weights > 1 else label, choice, path.parent, half)

@@ -11,15 +11,15 @@ from pathlib import Path
 from types import TracebackType
 from typing import NamedTuple
 
-from features.utils.formatting import count
+from features.utils.formatting import format_count
 
-LONGEST_SECONDS = 60.0  # per invocation
-WAITING = 10  # maximum number of queued alarms
+TIMEOUT_SECONDS = 60.0  # per invocation
+MAX_QUEUED_CALLS = 10  # maximum number of queued alarms
 STDERR = 2  # stdout is reserved for alarms
-PICTURE = "ALARM_PICTURE"  # environment variable with the image path
+IMAGE_VARIABLE = "ALARM_PICTURE"  # environment variable with the image path
 
 
-class Call(NamedTuple):
+class HookCall(NamedTuple):
     """One invocation of the command: the alarm's number, its JSON line, and the path of its image."""
 
     alarm: int
@@ -37,7 +37,7 @@ class AlarmCommand:
 
     def __init__(self, command: str | None, tell: Callable[[str], None], hidden: Collection[str] = ()) -> None:
         self._command, self._tell, self._hidden = command, tell, hidden
-        self._waiting: queue.Queue[Call | None] = queue.Queue(WAITING)
+        self._waiting: queue.Queue[HookCall | None] = queue.Queue(MAX_QUEUED_CALLS)
         self._process: subprocess.Popen[bytes] | None = None
         self._ended = False
         self._worker = threading.Thread(target=self._work, daemon=True)
@@ -60,7 +60,7 @@ class AlarmCommand:
             if process := self._process:
                 _stop(process)
 
-    def add(self, call: Call) -> None:
+    def add(self, call: HookCall) -> None:
         """Queue a call without blocking. It is dropped, with a message, if the queue is full."""
         if self._command is None:
             return
@@ -68,7 +68,8 @@ class AlarmCommand:
             self._waiting.put_nowait(call)
         except queue.Full:
             self._tell(
-                f"--run: {count(WAITING, 'alarm')} are already queued; skipping the command for alarm {call.alarm}"
+                f"--run: {format_count(MAX_QUEUED_CALLS, 'alarm')} are already queued; "
+                f"skipping the command for alarm {call.alarm}"
             )
 
     def _work(self) -> None:
@@ -80,22 +81,22 @@ class AlarmCommand:
             if problem and not self._ended:
                 self._tell(f"--run: the command {problem} at alarm {call.alarm}")
 
-    def _run(self, call: Call) -> str:
+    def _run(self, call: HookCall) -> str:
         """Run the command once. Return a description of the failure, or "" on success."""
         inherited = {name: value for name, value in os.environ.items() if name not in self._hidden}
         process = subprocess.Popen(
             ["/bin/sh", "-c", str(self._command)],
             stdin=subprocess.PIPE,
             stdout=STDERR,
-            env={**inherited, PICTURE: str(Path(call.picture).absolute()) if call.picture else ""},
+            env={**inherited, IMAGE_VARIABLE: str(Path(call.picture).absolute()) if call.picture else ""},
             start_new_session=True,  # so that its child processes can be killed too
         )
         self._process = process
         try:
-            process.communicate(f"{call.line}\n".encode(), timeout=LONGEST_SECONDS)
+            process.communicate(f"{call.line}\n".encode(), timeout=TIMEOUT_SECONDS)
         except subprocess.TimeoutExpired:
             _stop(process)
-            return f"was stopped after {LONGEST_SECONDS:.0f} s"
+            return f"was stopped after {TIMEOUT_SECONDS:.0f} s"
         finally:
             self._process = None
         return f"failed with status {process.returncode}" if process.returncode else ""

@@ -8,13 +8,13 @@ from dataclasses import dataclass, replace
 import numpy as np
 
 from features.video.sampling import Sampling
-from features.video.stream import Break, Shot, lasting_frames
+from features.video.stream import ConnectionEvent, LiveFrame, reconnecting_frames
 
-WAITING = 2  # maximum number of chunks queued for the model
+MAX_QUEUED_CHUNKS = 2  # maximum number of chunks queued for the model
 
 
 @dataclass(frozen=True)
-class Piece:
+class Chunk:
     """A chunk of n consecutive frames plus one context frame on each side: uint8 (n + 2, height, width, 3) RGB.
 
     first    number of the first of the n frames
@@ -36,15 +36,19 @@ class Piece:
     began: str = ""
 
 
-def pieces(source: str, sampling: Sampling, seconds: float, live: bool, paced: bool) -> Iterator[Piece | Break]:
+def read_chunks(
+    source: str, sampling: Sampling, seconds: float, live: bool, paced: bool
+) -> Iterator[Chunk | ConnectionEvent]:
     """Yield chunks of the given duration and the interruptions of a source, read in a background thread.
 
     At most two chunks are queued. If `live`, further chunks are dropped and counted in the next chunk's `lost`;
     otherwise reading blocks.
     """
-    waiting: queue.Queue[Piece | Break | BaseException | None] = queue.Queue(WAITING)
-    frames = lasting_frames(source, sampling, paced)
-    threading.Thread(target=_read, args=(cut(frames, sampling.fps, seconds), live, waiting), daemon=True).start()
+    waiting: queue.Queue[Chunk | ConnectionEvent | BaseException | None] = queue.Queue(MAX_QUEUED_CHUNKS)
+    frames = reconnecting_frames(source, sampling, paced)
+    threading.Thread(
+        target=_read, args=(split_into_chunks(frames, sampling.fps, seconds), live, waiting), daemon=True
+    ).start()
     while (part := waiting.get()) is not None:
         if isinstance(part, BaseException):
             raise part
@@ -52,12 +56,14 @@ def pieces(source: str, sampling: Sampling, seconds: float, live: bool, paced: b
 
 
 def _read(
-    parts: Iterable[Piece | Break], live: bool, waiting: "queue.Queue[Piece | Break | BaseException | None]"
+    parts: Iterable[Chunk | ConnectionEvent],
+    live: bool,
+    waiting: "queue.Queue[Chunk | ConnectionEvent | BaseException | None]",
 ) -> None:
     lost = 0.0
     try:
         for part in parts:
-            if isinstance(part, Break):
+            if isinstance(part, ConnectionEvent):
                 waiting.put(part)
                 continue
             try:
@@ -70,26 +76,28 @@ def _read(
         waiting.put(error)
 
 
-def cut(frames: Iterable[Shot | Break], fps: float | None, seconds: float) -> Iterator[Piece | Break]:
+def split_into_chunks(
+    frames: Iterable[LiveFrame | ConnectionEvent], fps: float | None, seconds: float
+) -> Iterator[Chunk | ConnectionEvent]:
     """Group frames into chunks of the given duration. Each frame belongs to one chunk.
 
     Without `fps`, the rate is estimated from the first chunk. A change of frame size or an interruption starts a new
     chunk.
     """
-    buffer: list[Shot] = []
+    buffer: list[LiveFrame] = []
     number = 1
 
-    def make_chunk() -> Piece:
+    def make_chunk() -> Chunk:
         rate = fps or (len(buffer) - 1) / max(buffer[-1].seconds - buffer[0].seconds, 1e-3)
         times, pictures, sizes = zip(*buffer, strict=True)
-        return Piece(number, times[1], rate, np.stack(pictures), np.array(times), sizes[0])
+        return Chunk(number, times[1], rate, np.stack(pictures), np.array(times), sizes[0])
 
     for shot in frames:
-        if buffer and (isinstance(shot, Break) or shot.picture.shape != buffer[-1].picture.shape):
+        if buffer and (isinstance(shot, ConnectionEvent) or shot.picture.shape != buffer[-1].picture.shape):
             if len(buffer) > 2:
                 yield make_chunk()
             number, buffer = number + len(buffer), []
-        if isinstance(shot, Break):
+        if isinstance(shot, ConnectionEvent):
             yield shot
             continue
         buffer.append(shot)

@@ -12,23 +12,23 @@ import numpy as np
 from features.config.stages import Stages
 from features.datasets.base import Video
 from features.errors import ConfigError
-from features.evaluate.scores import Measures, Scores
+from features.evaluate.scores import Scores, SpeedMeasures
 from features.extract.feature import Machine, VideoInput
 from features.extract.frames.stored import StoredFrames
-from features.live.chunks import Piece
+from features.live.chunks import Chunk
 from features.models.base import Features
 from features.models.unusual.marks import Mark
 from features.store.artifact import Artifact
 from features.store.store import Store
-from features.video.index import Index
+from features.video.index import VideoIndex
 from features.video.sampling import Sampling
 
 # Temporary files go to this RAM disk if it exists.
-MEMORY = Path("/dev/shm")  # noqa: S108
+RAM_DISK = Path("/dev/shm")  # noqa: S108
 
 
 @dataclass(frozen=True)
-class PieceInput(VideoInput):
+class ChunkInput(VideoInput):
     """A chunk, wrapped as input for the regular feature extractors."""
 
     pictures: np.ndarray = field(default_factory=lambda: np.empty((0, 1, 1, 3), np.uint8))
@@ -41,7 +41,7 @@ class PieceInput(VideoInput):
 
 
 @dataclass(frozen=True)
-class Judged:
+class ChunkScores:
     """A model's output for the n frames of a chunk.
 
     frames    float32 (n,): frame scores
@@ -56,11 +56,11 @@ class Judged:
     objects: np.ndarray
     reasons: np.ndarray
     names: tuple[str, ...]
-    measures: Measures | None = None
+    measures: SpeedMeasures | None = None
     normal: Mark | None = None
 
 
-class InMemory:
+class CachedModel:
     """A trained model whose arrays are cached in memory on first read."""
 
     def __init__(self, model: Artifact) -> None:
@@ -73,7 +73,7 @@ class InMemory:
         return self._arrays[name]
 
 
-class Watcher:
+class LiveScorer:
     """A scorer of chunks that uses the first model of `stages`, already trained and saved in `store`.
 
     `shortest` is the minimum chunk length that the model needs, in seconds.
@@ -90,7 +90,7 @@ class Watcher:
         self.shortest = 2 * stage.recipe.window / stages.sampling.fps if stages.sampling.fps else 0.0
         self.label, self._features = stage.label, stages.below(stage)
         self._extractors = {kind: recipe.load(machine) for kind, recipe in self._features.items()}
-        self._model, self._learned = stage.recipe.load(machine), InMemory(store.open("model", stage.learned))
+        self._model, self._learned = stage.recipe.load(machine), CachedModel(store.open("model", stage.learned))
 
     @cached_property
     def threshold(self) -> float | None:
@@ -98,12 +98,14 @@ class Watcher:
         recorded = self._learned.meta["statistics"].get("threshold")
         return float(recorded["value"]) if recorded else None
 
-    def judge(self, piece: Piece, alarm: float = np.inf) -> Judged:
+    def judge(self, piece: Chunk, alarm: float = np.inf) -> ChunkScores:
         """Score a chunk. Its features are computed as for a stored video, then discarded.
 
         alarm  score above which a mark is prepared, in case the user reports a false positive
         """
-        with tempfile.TemporaryDirectory(prefix="features-watch-", dir=MEMORY if MEMORY.is_dir() else None) as folder:
+        with tempfile.TemporaryDirectory(
+            prefix="features-watch-", dir=RAM_DISK if RAM_DISK.is_dir() else None
+        ) as folder:
             store = Store(Path(folder) / "store", create=True)
             self._extract(piece, store)
             height, width = piece.pictures.shape[1:3]
@@ -121,16 +123,18 @@ class Watcher:
             everything = slice(0, len(piece.pictures))
             return replace(result, normal=self._model.mark(self._learned, video, everything, alarm))
 
-    def _extract(self, piece: Piece, store: Store) -> None:
+    def _extract(self, piece: Chunk, store: Store) -> None:
         count, height, width, _ = piece.pictures.shape
         seconds = tuple((piece.times - piece.times[0]).tolist())
         # Some cameras give timestamps only in milliseconds.
-        index = Index(_key(0), "none", count, height, width, 0, seconds, (), clock="frame rate", time_base=(1, 1000))
+        index = VideoIndex(
+            _key(0), "none", count, height, width, 0, seconds, (), clock="frame rate", time_base=(1, 1000)
+        )
         upstream: dict[str, Artifact] = {}
         for kind, recipe in self._features.items():
             read = {name: upstream[name] for name in recipe.reads}
             frames = upstream.get("frames")
-            video = PieceInput(Video("live", Path(), "test"), index, Sampling(), read, frames, pictures=piece.pictures)
+            video = ChunkInput(Video("live", Path(), "test"), index, Sampling(), read, frames, pictures=piece.pictures)
             inputs = {"source": index.digest, **{name: artifact.key for name, artifact in read.items()}}
             with store.create(kind, _key(0), recipe=recipe, inputs=inputs) as out:
                 self._extractors[kind].extract(video, out, _silent)
@@ -149,13 +153,13 @@ def _silent(_: Any) -> None:
     """Ignore progress updates."""
 
 
-def _trim_context(scores: Scores, count: int) -> Judged:
+def _trim_context(scores: Scores, count: int) -> ChunkScores:
     """Return the scores without the context frames at both ends of the chunk."""
     objects = scores.objects(_key(0))
     inner = (objects[:, 0] >= 1) & (objects[:, 0] <= count)
     reasons = scores.object_reasons(_key(0)) if scores.reasons else objects[:, 5:]
     measures = scores.measures(_key(0))
-    return Judged(
+    return ChunkScores(
         scores.frames(_key(0))[1:-1],
         objects[inner] - np.array([1, 0, 0, 0, 0, 0]),
         reasons[inner],

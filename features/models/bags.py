@@ -11,15 +11,15 @@ import numpy as np
 from features.datasets.base import Annotation
 from features.errors import DatasetError
 from features.extract.clips.table import read_clips
-from features.models.base import BagModelRecipe, Features, Say
+from features.models.base import BagModelRecipe, Features, ProgressCallback
 from features.recipe import Recipe
 from features.store.artifact import ArtifactWriter
 from features.store.digest import digest
 from features.store.lazy import LazyArray
 
-READ_CLIPS = 1024
-Prepare = Callable[[LazyArray], np.ndarray]
-AnyBagRecipe = TypeVar("AnyBagRecipe", bound=BagModelRecipe)
+READ_BATCH_CLIPS = 1024
+PreprocessFn = Callable[[LazyArray], np.ndarray]
+BagRecipeT = TypeVar("BagRecipeT", bound=BagModelRecipe)
 
 
 @dataclass(frozen=True)
@@ -65,12 +65,12 @@ class Bags:
         return {"videos": len(self), "abnormal_videos": abnormal, "rows": len(self.rows), "channels": self.channels}
 
 
-def in_order(videos: Sequence[Features]) -> list[Features]:
+def sort_by_digest(videos: Sequence[Features]) -> list[Features]:
     """Sort videos by digest, so that a model, like its key, does not depend on the video names."""
     return sorted(videos, key=lambda video: (video.source, str(video.annotation)))
 
 
-def gather(videos: Sequence[Features], prepare: Prepare, folder: Path) -> Bags:
+def load_bags(videos: Sequence[Features], prepare: PreprocessFn, folder: Path) -> Bags:
     """Preprocess each video's clip features and collect them into bags, sorted by digest.
 
     `prepare` maps (clips, crops, channels) to float32 (rows, ...). The backing file in `folder` is anonymous, so
@@ -79,8 +79,8 @@ def gather(videos: Sequence[Features], prepare: Prepare, folder: Path) -> Bags:
     Raises DatasetError if a video has no annotation, or if its features are not finite or differ in shape from those of
     the first video.
     """
-    ordered = in_order(videos)
-    annotations = tuple(annotation_of(video) for video in ordered)
+    ordered = sort_by_digest(videos)
+    annotations = tuple(require_annotation(video) for video in ordered)
     keys, lengths, shape = [], [], ()
     with tempfile.TemporaryFile(dir=folder) as file:
         for video in ordered:
@@ -96,13 +96,15 @@ def gather(videos: Sequence[Features], prepare: Prepare, folder: Path) -> Bags:
     return Bags(mapped, np.cumsum([0, *lengths]), annotations, tuple(keys))
 
 
-def one_view(features: LazyArray) -> np.ndarray:
+def mean_over_crops(features: LazyArray) -> np.ndarray:
     """Average clip features (clips, crops, channels) over the crops. Returns float32 (clips, channels)."""
-    parts = [features[start : start + READ_CLIPS].mean(axis=1) for start in range(0, len(features), READ_CLIPS)]
+    parts = [
+        features[start : start + READ_BATCH_CLIPS].mean(axis=1) for start in range(0, len(features), READ_BATCH_CLIPS)
+    ]
     return np.concatenate(parts)
 
 
-def annotation_of(video: Features) -> Annotation:
+def require_annotation(video: Features) -> Annotation:
     """Return the annotation of a training video, or raise DatasetError if it has none."""
     if video.annotation is None:
         raise DatasetError(
@@ -112,7 +114,7 @@ def annotation_of(video: Features) -> Annotation:
     return video.annotation
 
 
-def fit_sample_size(recipe: AnyBagRecipe, bags: Bags, out: ArtifactWriter, progress: Say) -> AnyBagRecipe:
+def fit_sample_size(recipe: BagRecipeT, bags: Bags, out: ArtifactWriter, progress: ProgressCallback) -> BagRecipeT:
     """Return the recipe, with `sample_size` capped at the size of the smaller class if `fit_sample_size` is set."""
     if not recipe.fit_sample_size:
         return recipe
@@ -123,7 +125,7 @@ def fit_sample_size(recipe: AnyBagRecipe, bags: Bags, out: ArtifactWriter, progr
     return recipe.fitted(size)
 
 
-def groups(bags: Bags, size: int, both: bool = False) -> tuple[np.ndarray, np.ndarray]:
+def split_by_label(bags: Bags, size: int, both: bool = False) -> tuple[np.ndarray, np.ndarray]:
     """Return the indices of the anomalous and of the normal videos. With `both`, every video is in both sets.
 
     Raises DatasetError if either set is smaller than `size`, the number that each training step samples.

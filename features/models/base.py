@@ -12,19 +12,19 @@ from pydantic import Field
 
 from features.datasets.base import Annotation
 from features.extract.feature import Machine
-from features.extract.parameters import checked
+from features.extract.parameters import validate_options
 from features.recipe import Context, Recipe
 from features.store.artifact import Artifact, ArtifactWriter
-from features.validation import only_known
-from features.video.rate import STEADY
+from features.validation import require_known
+from features.video.rate import DEFAULT_FPS
 
 if TYPE_CHECKING:
     from features.models.unusual.marks import Mark
 
-Say = Callable[[str], None]
+ProgressCallback = Callable[[str], None]
 # The supervision that a model receives in training: none; video-level labels; also frame-level labels; or frame labels
 # and pixel masks. With "pixels", only videos that have this ground truth are used for training.
-Taught = Literal["", "videos", "frames", "pixels"]
+Supervision = Literal["", "videos", "frames", "pixels"]
 
 
 @dataclass(frozen=True)
@@ -55,7 +55,7 @@ class Features:
     split: str
     open: Callable[[str], Artifact]
     annotation: Annotation | None = None
-    truth: "Truth | None" = None
+    truth: "FrameTruth | None" = None
     id: str = ""
     clock: Callable[[], np.ndarray] | None = None
     camera: str = ""
@@ -67,14 +67,14 @@ class Features:
 
         Not cached, because a model may be given 100,000 videos.
         """
-        return np.arange(self.frames) / STEADY if self.clock is None else self.clock()
+        return np.arange(self.frames) / DEFAULT_FPS if self.clock is None else self.clock()
 
     @cached_property
     def rate(self) -> float:
         """Mean frame rate, in frames per second."""
         seconds = self.seconds
         span = float(seconds[-1] - seconds[0]) if len(seconds) else 0.0
-        return (len(seconds) - 1) / span if span > 0 else STEADY
+        return (len(seconds) - 1) / span if span > 0 else DEFAULT_FPS
 
     @property
     def name(self) -> str:
@@ -83,7 +83,7 @@ class Features:
 
 
 @dataclass(frozen=True)
-class Truth:
+class FrameTruth:
     """Ground truth for the frames of one video.
 
     Attributes:
@@ -119,7 +119,7 @@ class ModelRecipe(Recipe):
         Raises:
             ConfigError: A parameter is unknown or invalid. The message gives its value and the closest valid name.
         """
-        return checked(cls, f"model {cls.backend}", parameters_of(choice))
+        return validate_options(cls, f"model {cls.backend}", entry_parameters(choice))
 
     @property
     @abstractmethod
@@ -142,7 +142,7 @@ class ModelRecipe(Recipe):
         return ("test",)
 
     @property
-    def taught(self) -> Taught:
+    def taught(self) -> Supervision:
         """The level of supervision. By default there is none, and the model is trained on normal videos only."""
         return ""
 
@@ -228,12 +228,12 @@ class BagModelRecipe(ClipModelRecipe):
         return type(self)(**{**values, "fit_sample_size": True, "sample_size": sample_size or self.sample_size})
 
 
-def parameters_of(choice: Mapping[str, Any], *others: str) -> dict[str, Any]:
+def entry_parameters(choice: Mapping[str, Any], *others: str) -> dict[str, Any]:
     """Return the parameters of a config entry, without `name`, `label` and the keys in `others`."""
     return {name: value for name, value in choice.items() if name not in ("name", "label", *others)}
 
 
-def published_settings(
+def preset_settings(
     model: str, presets: Mapping[str, Mapping[str, Any]], preset: str | None, fits: Callable[[str], bool]
 ) -> Mapping[str, Any]:
     """Return the settings of `preset` or, if it is None, of the first preset whose name `fits` the dataset.
@@ -242,14 +242,14 @@ def published_settings(
     """
     if preset is None:
         return next((values for name, values in presets.items() if fits(name)), {})
-    only_known(f"model {model}", [preset], presets, "preset")
+    require_known(f"model {model}", [preset], presets, "preset")
     return presets[preset]
 
 
-AnyRecipe = TypeVar("AnyRecipe", bound=ModelRecipe)
+ModelRecipeT = TypeVar("ModelRecipeT", bound=ModelRecipe)
 
 
-class Model(ABC, Generic[AnyRecipe]):
+class Model(ABC, Generic[ModelRecipeT]):
     """Base class for models. Subclasses implement `train` and `score`.
 
     Args:
@@ -257,11 +257,11 @@ class Model(ABC, Generic[AnyRecipe]):
         machine: The execution environment. Its device is available as `self.device`.
     """
 
-    def __init__(self, recipe: AnyRecipe, machine: Machine) -> None:
+    def __init__(self, recipe: ModelRecipeT, machine: Machine) -> None:
         self.recipe, self.device = recipe, machine.device
 
     @abstractmethod
-    def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: Say) -> None:
+    def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: ProgressCallback) -> None:
         """Train the model, or load pretrained weights, and write the parameters to `out`.
 
         Args:
@@ -276,7 +276,9 @@ class Model(ABC, Generic[AnyRecipe]):
         """
 
     @abstractmethod
-    def score(self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: Say) -> None:
+    def score(
+        self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: ProgressCallback
+    ) -> None:
         """Score every frame of every video, and write the scores to `out` with a `ScoresWriter`.
 
         Any exception, including SourceError, leaves all of `videos` without scores.

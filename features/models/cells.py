@@ -10,12 +10,12 @@ from typing import Any, ClassVar, Self
 
 import numpy as np
 from pydantic import Field
-from scipy.ndimage import find_objects, label, uniform_filter
+from scipy.ndimage import uniform_filter
 
 from features.errors import DatasetError
-from features.extract.cells.grid import Grid, in_cells
 from features.extract.cells.recipe import COLUMNS
-from features.models.base import Features, Model, ModelRecipe, Say, Taught, Truth
+from features.models.base import Features, Model, ModelRecipe, ProgressCallback, Supervision
+from features.models.cell_regions import find_regions, label_cells
 from features.models.scores import CELL_SCORES, ScoresWriter
 from features.recipe import Context
 from features.store.arrays import ArraySpec
@@ -24,12 +24,12 @@ from features.store.lazy import LazyArray
 
 FOREGROUND = COLUMNS.index("foreground")
 # Number of frames processed at a time.
-STRETCH = 500
+CHUNK_FRAMES = 500
 # Neighbourhood sizes (frames, rows, columns) over which cell features are averaged.
-AROUND = ((5, 3, 3), (11, 7, 7))
+NEIGHBOURHOODS = ((5, 3, 3), (11, 7, 7))
 # A frame's score is the mean of its top-k cells, because a single cell is noisy.
-HIGHEST = 5
-NODE = ("feature", "limit", "left", "right", "leaf", "value")
+TOP_K_CELLS = 5
+NODE_COLUMNS = ("feature", "limit", "left", "right", "leaf", "value")
 
 
 class CellsModelRecipe(ModelRecipe):
@@ -46,7 +46,7 @@ class CellsModelRecipe(ModelRecipe):
 
     backend: ClassVar[str] = "cells"
     reads: ClassVar[tuple[str, ...]] = ("cells",)
-    taught: ClassVar[Taught] = "pixels"
+    taught: ClassVar[Supervision] = "pixels"
     uses_gpu: ClassVar[bool] = False
     worker: ClassVar[str] = "features.models.cells:CellsModel"
 
@@ -67,7 +67,7 @@ class CellsModelRecipe(ModelRecipe):
 class CellsModel(Model[CellsModelRecipe]):
     """A cell classifier that is supervised by pixel masks."""
 
-    def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: Say) -> None:
+    def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: ProgressCallback) -> None:
         """Fit the trees and write `nodes` (all nodes, 6) and `roots` (trees,). Too fast to need checkpoints."""
         inputs, targets = [], []
         for video in videos:
@@ -77,8 +77,8 @@ class CellsModel(Model[CellsModelRecipe]):
                 continue
             with video.open("cells") as artifact:
                 grid = artifact["cells"].shape[1:3]
-                abnormal = abnormal_cells(video.truth, (grid[0], grid[1]), self.recipe.share)
-                for start, foreground, rows in stretches(artifact["cells"], self.recipe.by_place):
+                abnormal = label_cells(video.truth, (grid[0], grid[1]), self.recipe.share)
+                for start, foreground, rows in iter_chunks(artifact["cells"], self.recipe.by_place):
                     inputs.append(rows)
                     targets.append(abnormal[start : start + len(foreground)][foreground])
         labels = np.concatenate([np.zeros(0, bool), *targets])
@@ -88,48 +88,50 @@ class CellsModel(Model[CellsModelRecipe]):
                 "if only the test videos have masks, set folds: 4"
             )
         progress(f"training on {len(labels):,} cells, {labels.sum():,} of them abnormal")
-        nodes, roots, base = boosted(np.concatenate(inputs), labels, self.recipe)
-        out.add(ArraySpec("nodes", "float64", (len(NODE),), 4096, ("node", "number"), columns=NODE))
+        nodes, roots, base = fit_trees(np.concatenate(inputs), labels, self.recipe)
+        out.add(ArraySpec("nodes", "float64", (len(NODE_COLUMNS),), 4096, ("node", "number"), columns=NODE_COLUMNS))
         out.append("nodes", nodes)
         out.add(ArraySpec("roots", "int64", (), 4096, ("tree",)))
         out.append("roots", roots)
         out.note(start=base, cells=len(labels), abnormal=int(labels.sum()))
 
-    def score(self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: Say) -> None:
+    def score(
+        self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: ProgressCallback
+    ) -> None:
         """Write anomaly probabilities for cells, regions and frames (the mean of the top five cells)."""
         trees = model["nodes"][:], model["roots"][:], float(model.meta["statistics"]["start"])
         writer = ScoresWriter(out, cells=[CELL_SCORES])
         for number, video in enumerate(videos, start=1):
             with video.open("cells") as artifact:
-                scores = probabilities(artifact["cells"], *trees, by_place=self.recipe.by_place)
-            frame_scores = np.sort(scores.reshape(len(scores), -1), axis=1)[:, -HIGHEST:].mean(axis=1)
-            boxes = regions(scores, video.height, video.width)
+                scores = predict_cells(artifact["cells"], *trees, by_place=self.recipe.by_place)
+            frame_scores = np.sort(scores.reshape(len(scores), -1), axis=1)[:, -TOP_K_CELLS:].mean(axis=1)
+            boxes = find_regions(scores, video.height, video.width)
             writer.video(video.source, frame_scores, boxes, cells={CELL_SCORES: scores})
             progress(f"video {number} of {len(videos)}: {video.frames} frames")
         writer.close()
 
 
-def stretches(cells: LazyArray | np.ndarray, by_place: bool = True) -> Iterator[tuple[int, np.ndarray, np.ndarray]]:
+def iter_chunks(cells: LazyArray | np.ndarray, by_place: bool = True) -> Iterator[tuple[int, np.ndarray, np.ndarray]]:
     """Iterate over a video in chunks of frames, to bound memory use.
 
     Yields the first frame, the foreground mask bool (frames, rows, columns), and the features of the foreground cells.
     """
-    margin = max(frames for frames, _, _ in AROUND) // 2
-    for start in range(0, cells.shape[0], STRETCH):
+    margin = max(frames for frames, _, _ in NEIGHBOURHOODS) // 2
+    for start in range(0, cells.shape[0], CHUNK_FRAMES):
         before = min(start, margin)
-        padded = np.asarray(cells[start - before : start + STRETCH + margin])
-        chunk = slice(before, before + STRETCH)
+        padded = np.asarray(cells[start - before : start + CHUNK_FRAMES + margin])
+        chunk = slice(before, before + CHUNK_FRAMES)
         foreground = padded[chunk, ..., FOREGROUND] > 0
-        yield start, foreground, examples(padded, by_place)[chunk][foreground]
+        yield start, foreground, cell_features(padded, by_place)[chunk][foreground]
 
 
-def examples(cells: np.ndarray, by_place: bool = True) -> np.ndarray:
+def cell_features(cells: np.ndarray, by_place: bool = True) -> np.ndarray:
     """Build the classifier input: each cell's values, their neighbourhood means, and its position in 0..1.
 
     Maps the stored feature (frames, rows, columns, 11) to float32 (frames, rows, columns, 35). Without `by_place`, the
     last two channels are omitted.
     """
-    channels = [cells, *(uniform_filter(cells, (*size, 1), mode="nearest") for size in AROUND)]
+    channels = [cells, *(uniform_filter(cells, (*size, 1), mode="nearest") for size in NEIGHBOURHOODS)]
     if by_place:
         rows, columns = cells.shape[1:3]
         position = np.stack(np.meshgrid(np.arange(rows) / rows, np.arange(columns) / columns, indexing="ij"), axis=-1)
@@ -137,7 +139,7 @@ def examples(cells: np.ndarray, by_place: bool = True) -> np.ndarray:
     return np.concatenate(channels, axis=-1, dtype=np.float32)
 
 
-def boosted(seen: np.ndarray, labels: np.ndarray, recipe: CellsModelRecipe) -> tuple[np.ndarray, np.ndarray, float]:
+def fit_trees(seen: np.ndarray, labels: np.ndarray, recipe: CellsModelRecipe) -> tuple[np.ndarray, np.ndarray, float]:
     """Fit boosted trees to samples (n, features). Returns nodes (all nodes, 6), roots (trees,) and the base logit."""
     from sklearn.ensemble import HistGradientBoostingClassifier
 
@@ -162,14 +164,14 @@ def boosted(seen: np.ndarray, labels: np.ndarray, recipe: CellsModelRecipe) -> t
     return np.concatenate(rows), roots, float(inner._baseline_prediction.item())
 
 
-def probabilities(
+def predict_cells(
     cells: LazyArray | np.ndarray, nodes: np.ndarray, roots: np.ndarray, start: float, by_place: bool = True
 ) -> np.ndarray:
     """Predict each cell's anomaly probability, float32 (frames, rows, columns). Cells without foreground get 0."""
     scores = np.zeros(cells.shape[:3], np.float32)
     feature, limit, left, right, leaf, value = nodes.T
     splits = feature.astype(np.int64), limit, left.astype(np.int64), right.astype(np.int64)
-    for first, foreground, samples in stretches(cells, by_place):
+    for first, foreground, samples in iter_chunks(cells, by_place):
         logits = np.full(len(samples), start)
         for root in roots:
             logits += value[_leaves(samples, int(root), leaf.astype(bool), *splits)]
@@ -192,33 +194,3 @@ def _leaves(
         node = current[active]
         current[active] = np.where(samples[active, feature[node]] <= limit[node], left[node], right[node])
     return current
-
-
-# Minimum score of a cell in a region. Anomalous cells are rare, so few probabilities reach 0.5.
-MARKED = 0.25
-
-
-def abnormal_cells(truth: Truth, grid: Grid, share: float) -> np.ndarray:
-    """Label the cells in which at least the fraction `share` of pixels is anomalous, bool (frames, rows, columns).
-
-    Without masks, all cells are normal.
-    """
-    if truth.masks is None:
-        return np.zeros((len(truth.labels), *grid), bool)
-    return np.stack([in_cells(mask, grid) >= share for mask in truth.masks()])
-
-
-def regions(scores: np.ndarray, height: int, width: int) -> np.ndarray:
-    """Find connected regions of high-scoring cells. Returns float32 (n, 6): frame, x1, y1, x2, y2, score.
-
-    `scores` (frames, rows, columns) are probabilities. A region's score is that of its highest cell. Boxes are in
-    pixels of a `height` x `width` frame.
-    """
-    cell_size = np.array([width / scores.shape[2], height / scores.shape[1]] * 2)
-    rows = [np.empty((0, 6))]
-    for frame, cells in enumerate(scores):
-        parts = find_objects(label(cells >= MARKED, np.ones((3, 3)))[0])
-        boxes = np.array([(x.start, y.start, x.stop, y.stop) for y, x in parts]).reshape(-1, 4) * cell_size
-        peaks = [cells[part].max() for part in parts]
-        rows.append(np.column_stack([np.full(len(parts), frame), boxes, np.array(peaks).reshape(-1)]))
-    return np.concatenate(rows).astype(np.float32)

@@ -9,13 +9,13 @@ from dataclasses import dataclass
 
 import numpy as np
 
-STEADY_SECONDS = 0.5  # median filter width; a peak shorter than half of this is detector flicker
-APART_SECONDS = 1.0  # intervals that are closer than this are merged into one event
-LONGEST_SECONDS = 30.0  # maximum extent of an event on each side of its peak
+MEDIAN_FILTER_SECONDS = 0.5  # median filter width; a peak shorter than half of this is detector flicker
+MIN_EVENT_GAP_SECONDS = 1.0  # intervals that are closer than this are merged into one event
+MAX_EVENT_EXTENT_SECONDS = 30.0  # maximum extent of an event on each side of its peak
 
 
 @dataclass(frozen=True)
-class Moment:
+class AnomalyEvent:
     """An event: frames `first` to `last`, inclusive, with the maximum `score` at frame `peak`."""
 
     first: int
@@ -24,7 +24,7 @@ class Moment:
     score: float
 
 
-def steady(scores: np.ndarray, fps: float) -> np.ndarray:
+def median_smooth(scores: np.ndarray, fps: float) -> np.ndarray:
     """Smooth scores (frames,) with a half-second median filter. Returns float64 (frames,).
 
     NaN is replaced by the lowest score. Both ends are reflected, so single-frame spikes are removed there too.
@@ -35,10 +35,10 @@ def steady(scores: np.ndarray, fps: float) -> np.ndarray:
     if not finite.any():
         return np.full(len(scores), -np.inf)
     filled = np.where(finite, scores, scores[finite].min()).astype(np.float64)
-    return np.asarray(median_filter(filled, 2 * round(STEADY_SECONDS * fps / 2) + 1, mode="reflect"))
+    return np.asarray(median_filter(filled, 2 * round(MEDIAN_FILTER_SECONDS * fps / 2) + 1, mode="reflect"))
 
 
-def moments(scores: np.ndarray, fps: float) -> Iterator[Moment]:
+def find_events(scores: np.ndarray, fps: float) -> Iterator[AnomalyEvent]:
     """Yield the events in smoothed scores (frames,), highest first. Constant scores have no events.
 
     An event extends from its peak while the score is closer to the peak than to the video's median. Events do not
@@ -46,7 +46,7 @@ def moments(scores: np.ndarray, fps: float) -> Iterator[Moment]:
     """
     median = float(np.median(scores)) if len(scores) else 0.0
     unclaimed = np.ones(len(scores), bool)
-    min_gap, max_extent = max(1, round(APART_SECONDS * fps)), max(1, round(LONGEST_SECONDS * fps))
+    min_gap, max_extent = max(1, round(MIN_EVENT_GAP_SECONDS * fps)), max(1, round(MAX_EVENT_EXTENT_SECONDS * fps))
     for peak in np.argsort(-scores, kind="stable").tolist():
         if scores[peak] <= median:
             return
@@ -58,7 +58,7 @@ def moments(scores: np.ndarray, fps: float) -> Iterator[Moment]:
         first = peak - _run_extent(high[: peak - start + 1][::-1], min_gap)
         last = peak + _run_extent(high[peak - start :], min_gap)
         unclaimed[max(0, first - min_gap) : last + min_gap + 1] = False
-        yield Moment(first, last, peak, float(scores[peak]))
+        yield AnomalyEvent(first, last, peak, float(scores[peak]))
 
 
 def _run_extent(high: np.ndarray, gap: int) -> int:
@@ -77,7 +77,7 @@ def alarm_threshold(normal: Sequence[np.ndarray], fps: Sequence[float], per_hour
     An alarm is an event above the threshold. With less than 1 / `per_hour` hours of video, no false alarm is allowed.
     """
     hours = sum(len(scores) / rate for scores, rate in zip(normal, fps, strict=True)) / 3600
-    peaks = [event.score for scores, rate in zip(normal, fps, strict=True) for event in moments(scores, rate)]
+    peaks = [event.score for scores, rate in zip(normal, fps, strict=True) for event in find_events(scores, rate)]
     if not peaks:
         return float(max(scores.max(initial=-np.inf) for scores in normal))
     return lowest_threshold(peaks, int(per_hour * hours))

@@ -14,14 +14,14 @@ from pydantic import Field, SerializeAsAny
 
 from features.errors import ConfigError, DatasetError
 from features.extract.feature import Machine
-from features.extract.parameters import checked
-from features.models.base import Features, Model, ModelRecipe, Say, Taught
-from features.models.scores import JoinedScores
+from features.extract.parameters import validate_options
+from features.models.base import Features, Model, ModelRecipe, ProgressCallback, Supervision
+from features.models.scores import ConcatScoresWriter
 from features.store.arrays import Array, ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 from features.store.lazy import LazyArray
 
-SAME = "same-videos"
+SAME_VIDEOS = "same-videos"
 
 
 class FoldsRecipe(ModelRecipe):
@@ -33,7 +33,7 @@ class FoldsRecipe(ModelRecipe):
 
     kind: ClassVar[str] = "validation"
     backend: ClassVar[str] = "folds"
-    worker: ClassVar[str] = "features.models.folds:Folds"
+    worker: ClassVar[str] = "features.models.folds:CrossValidation"
 
     model: SerializeAsAny[ModelRecipe]
     folds: Annotated[int, Field(ge=2, le=1000)] | Literal["same-videos"]
@@ -46,7 +46,7 @@ class FoldsRecipe(ModelRecipe):
         """
         if not model.taught:
             raise ConfigError(f"model {model.backend} does not use labels, so it needs no folds; remove 'folds'")
-        return checked(cls, f"model {model.backend}", {"model": model, "folds": folds})
+        return validate_options(cls, f"model {model.backend}", {"model": model, "folds": folds})
 
     @property
     def reads(self) -> tuple[str, ...]:
@@ -54,7 +54,7 @@ class FoldsRecipe(ModelRecipe):
         return self.model.reads
 
     @property
-    def taught(self) -> Taught:
+    def taught(self) -> Supervision:
         """The wrapped model's level of supervision."""
         return self.model.taught
 
@@ -81,24 +81,24 @@ class FoldsRecipe(ModelRecipe):
     @property
     def on_test(self) -> str:
         """A note on how the test videos were used in training."""
-        if self.folds == SAME:
+        if self.folds == SAME_VIDEOS:
             return super().on_test + ": the results do not predict performance on new videos"
         return f"cross-validated with {self.folds} folds: each video was scored by a model not trained on it"
 
 
-class Folds(Model[FoldsRecipe]):
+class CrossValidation(Model[FoldsRecipe]):
     """Trains one model per fold, and scores each video with the model that held it out."""
 
     def __init__(self, recipe: FoldsRecipe, machine: Machine) -> None:
         super().__init__(recipe, machine)
         self.model = recipe.model.load(machine)
 
-    def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: Say) -> None:
+    def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: ProgressCallback) -> None:
         """Train one model per fold. Their arrays are named `fold-0.<name>` and so on."""
-        folds = folds_of([video.source for video in videos if video.split == "test"], self.recipe.folds)
+        folds = split_into_folds([video.source for video in videos if video.split == "test"], self.recipe.folds)
         statistics = []
         for number, fold in enumerate(folds):
-            train_videos = [video for video in videos if video.source not in fold or self.recipe.folds == SAME]
+            train_videos = [video for video in videos if video.source not in fold or self.recipe.folds == SAME_VIDEOS]
             progress(f"fold {number + 1} of {len(folds)}: training on {len(train_videos)} videos")
             writer = _FoldWriter(out, _prefix(number))
             folder = resume / f"fold-{number}"
@@ -107,11 +107,13 @@ class Folds(Model[FoldsRecipe]):
             statistics.append(writer.facts)
         out.note(folds=folds, facts=statistics)
 
-    def score(self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: Say) -> None:
+    def score(
+        self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: ProgressCallback
+    ) -> None:
         """Score each video with the model that held it out. Videos outside all folds use the first model."""
         statistics = model.meta["statistics"]
         fold_of = {source: number for number, fold in enumerate(statistics["folds"]) for source in fold}
-        joined = JoinedScores(out)
+        joined = ConcatScoresWriter(out)
         for number, fold_statistics in enumerate(statistics["facts"]):
             held_out = [video for video in videos if fold_of.get(video.source, 0) == number]
             if held_out:
@@ -119,7 +121,7 @@ class Folds(Model[FoldsRecipe]):
         joined.close()
 
 
-def folds_of(sources: Sequence[str], folds: int | str) -> list[list[str]]:
+def split_into_folds(sources: Sequence[str], folds: int | str) -> list[list[str]]:
     """Split video digests into folds. Sorting by digest makes the split reproducible but effectively random.
 
     Raises DatasetError if there are fewer labelled test videos than folds.

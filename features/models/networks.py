@@ -9,15 +9,15 @@ import torch
 from torch import Tensor, nn
 
 from features.models.bags import Bags
-from features.models.base import ClipModelRecipe, Say
-from features.models.training import AnyNetwork, LossesOf, Schedule, State, read_state, train_steps
+from features.models.base import ClipModelRecipe, ProgressCallback
+from features.models.training import CheckpointPaths, NetworkT, StepLossFn, TrainingSchedule, read_state, train_steps
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 
 Precision = Literal["float32", "bfloat16"]
 
 
-def products(precision: Precision, device: torch.device) -> torch.autocast:
+def autocast(precision: Precision, device: torch.device) -> torch.autocast:
     """Return an autocast context for `precision`. The caller converts the results back to float32."""
     return torch.autocast(device.type, torch.bfloat16, enabled=precision == "bfloat16")
 
@@ -25,22 +25,22 @@ def products(precision: Precision, device: torch.device) -> torch.autocast:
 _CHUNK_VALUES = 1_048_576
 
 
-def train_on(
+def train_on_bags(
     bags: Bags,
     recipe: ClipModelRecipe,
     steps: int,
     network: nn.Module,
-    losses_of: LossesOf,
+    losses_of: StepLossFn,
     resume: Path,
     out: ArtifactWriter,
-    progress: Say,
+    progress: ProgressCallback,
 ) -> None:
     """Train a network on bags of clips, and write its parameters and training statistics to `out`.
 
     The parameters of intermediate snapshots are named `snapshot-1.<name>` and so on. See `train_steps`.
     """
-    state = State(resume, bags.identity(recipe))
-    schedule = Schedule(steps, recipe.learning_rate, recipe.weight_decay, recipe.seed, recipe.snapshots)
+    state = CheckpointPaths(resume, bags.identity(recipe))
+    schedule = TrainingSchedule(steps, recipe.learning_rate, recipe.weight_decay, recipe.seed, recipe.snapshots)
     trained = train_steps(network, losses_of, schedule, state, progress)
     write_parameters(out, trained.parameters)
     for path in trained.snapshots:
@@ -59,7 +59,7 @@ def write_parameters(out: ArtifactWriter, parameters: Mapping[str, Tensor], pref
         out.append(prefix + name, values)
 
 
-def xavier(network: AnyNetwork) -> AnyNetwork:
+def init_xavier(network: NetworkT) -> NetworkT:
     """Initialise linear and 1-D convolution layers with Xavier uniform weights and zero biases, in place."""
     for layer in network.modules():
         if isinstance(layer, nn.Linear | nn.Conv1d):
@@ -69,7 +69,7 @@ def xavier(network: AnyNetwork) -> AnyNetwork:
     return network
 
 
-def read_networks(model: Artifact, build: Callable[[], AnyNetwork], snapshots: int, device: str) -> list[AnyNetwork]:
+def load_networks(model: Artifact, build: Callable[[], NetworkT], snapshots: int, device: str) -> list[NetworkT]:
     """Load one network per snapshot, in eval mode. The final model is last."""
     networks = []
     for prefix in [*(f"snapshot-{number}." for number in range(1, snapshots)), ""]:

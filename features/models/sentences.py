@@ -14,25 +14,31 @@ from pydantic import Field, SerializeAsAny
 
 from features.errors import ConfigError, SourceError
 from features.extract.adapters.huggingface import tokenizer_digest
-from features.extract.clips.image_text import OPENAI, ImageTextRecipe, Network, published_weights, text_vectors
-from features.extract.clips.imported import PUBLISHED, ImportRecipe
+from features.extract.clips.image_text import (
+    VADCLIP_MODEL,
+    ClipModelName,
+    ImageTextRecipe,
+    encode_text,
+    openai_weights_name,
+)
+from features.extract.clips.imported import KNOWN_RELEASES, ClipImportRecipe
 from features.extract.clips.network import NetworkRecipe
 from features.extract.clips.recipe import ClipsRecipe
-from features.extract.clips.segments import unit_length
+from features.extract.clips.segments import l2_normalise
 from features.extract.clips.table import Clips
-from features.extract.clips.transformers import TransformersRecipe
-from features.extract.parameters import checked
-from features.extract.pretrained.weights import RANDOM, find_weights
-from features.models.base import Features, Model, ModelRecipe, Say, parameters_of
-from features.models.scores import score_videos, spread
+from features.extract.clips.transformers import TransformersClipsRecipe
+from features.extract.parameters import validate_options
+from features.extract.pretrained.weights import RANDOM_WEIGHTS, find_weights
+from features.models.base import Features, Model, ModelRecipe, ProgressCallback, entry_parameters
+from features.models.clip_scoring import clip_to_frame_scores, score_clip_videos
 from features.recipe import Context, Weights
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
-from features.validation import only_known
+from features.validation import require_known
 
 Sentence = Annotated[str, Field(min_length=1, max_length=300)]
-# Actions that are visible in a single frame, four per category. No prompt in `NORMAL` may resemble them.
-ABNORMAL = (
+# Actions that are visible in a single frame, four per category. No prompt in `NORMAL_PROMPTS` may resemble them.
+ABNORMAL_PROMPTS = (
     *("two people fighting", "a person punching another person", "a group of people in a brawl"),
     *("a person kicking someone on the ground", "a person pointing a gun", "a man shooting with a gun"),
     *("a person threatening others with a knife", "people running away from a gunman", "a robber at a shop counter"),
@@ -50,14 +56,14 @@ ABNORMAL = (
     *("a person running away from a crime", "a person climbing over a fence", "an intruder in a closed area"),
     *("a person forcing a door open", "a burglar with a crowbar at night"),
 )
-NORMAL = (
+NORMAL_PROMPTS = (
     *("ordinary footage of a surveillance camera", "a normal day on a surveillance camera"),
     *("a surveillance camera picture in which nothing happens", "an empty street", "an empty walkway"),
     *("an empty room", "a person standing still", "a person sitting on a chair", "a person walking slowly"),
     *("two people talking calmly", "people waiting quietly"),
 )
 # Provenances of the precomputed features that were extracted with CLIP ViT-B/16.
-BY_B16 = {str(PUBLISHED[name]["provenance"]) for name in ("vadclip", "lagovad", "anomalyclip")}
+VIT_B16_PROVENANCES = {str(KNOWN_RELEASES[name]["provenance"]) for name in ("vadclip", "lagovad", "anomalyclip")}
 DIRECTIONS = "directions"
 _BATCH_CLIPS = 4096
 
@@ -80,12 +86,12 @@ class SentencesRecipe(ModelRecipe):
     trains_on: ClassVar[tuple[str, ...]] = ()
     worker: ClassVar[str] = "features.models.sentences:Sentences"
 
-    network: Network | None = Field(None, exclude_if=lambda network: network is None)
+    network: ClipModelName | None = Field(None, exclude_if=lambda network: network is None)
     weights: Weights | None = None
     source: SerializeAsAny[NetworkRecipe] | None = Field(None, exclude_if=lambda source: source is None)
     tokenizer: str = Field("", exclude_if=lambda digest: not digest)
-    abnormal: tuple[Sentence, ...] = Field(ABNORMAL, min_length=1)
-    normal: tuple[Sentence, ...] = Field(NORMAL, min_length=1)
+    abnormal: tuple[Sentence, ...] = Field(ABNORMAL_PROMPTS, min_length=1)
+    normal: tuple[Sentence, ...] = Field(NORMAL_PROMPTS, min_length=1)
     scale: float = Field(100.0, gt=0)
     smooth: int = Field(5, ge=1, le=999)
 
@@ -96,11 +102,13 @@ class SentencesRecipe(ModelRecipe):
         Raises ConfigError if the model that embedded the clips is unknown or has no text encoder, and WeightsError if
         its weights are missing.
         """
-        entry = parameters_of(choice)
-        only_known("model sentences", entry, [name for name in cls.model_fields if name not in ("source", "tokenizer")])
+        entry = entry_parameters(choice)
+        require_known(
+            "model sentences", entry, [name for name in cls.model_fields if name not in ("source", "tokenizer")]
+        )
         clips = context.recipes.get("clips")
         source = clips.source if isinstance(clips, ClipsRecipe) else None
-        if isinstance(source, ImportRecipe):
+        if isinstance(source, ClipImportRecipe):
             entry = _imported_clips_entry(entry, source, context)
         elif isinstance(source, NetworkRecipe) and source.reads_text:
             if redundant := [name for name in ("network", "weights") if name in entry]:
@@ -109,14 +117,14 @@ class SentencesRecipe(ModelRecipe):
                 entry |= {"network": source.model, "weights": source.weights}
             else:
                 entry |= {"source": source}
-                if isinstance(source, TransformersRecipe):
+                if isinstance(source, TransformersClipsRecipe):
                     entry |= {"tokenizer": tokenizer_digest(source.model)}
         elif source is not None:
             raise ConfigError(
                 f"model sentences needs a network with a text encoder, but the clips use {source.backend!r}; set "
                 "clips: vadclip, another CLIP preset, or a Hugging Face model such as google/siglip-base-patch16-224"
             )
-        recipe = checked(cls, "model sentences", entry)
+        recipe = validate_options(cls, "model sentences", entry)
         if recipe.smooth % 2 == 0:
             raise ConfigError(f"model sentences: smooth is {recipe.smooth}, expected an odd number")
         return recipe
@@ -132,50 +140,56 @@ class SentencesRecipe(ModelRecipe):
         if self.source is not None:
             return self.source.sentence_vectors(sentences, device)
         assert self.network is not None
-        return text_vectors(sentences, self.network, self.weights, device)
+        return encode_text(sentences, self.network, self.weights, device)
 
 
-def _imported_clips_entry(entry: Mapping[str, Any], source: ImportRecipe, context: Context) -> dict[str, Any]:
+def _imported_clips_entry(entry: Mapping[str, Any], source: ClipImportRecipe, context: Context) -> dict[str, Any]:
     """Add the network and weights for imported clips to a config entry, from their provenance or the entry."""
-    if source.provenance not in BY_B16 and "network" not in entry:
+    if source.provenance not in VIT_B16_PROVENANCES and "network" not in entry:
         raise ConfigError(
             "model sentences: cannot tell which CLIP network embedded the imported clips; set provenance: "
             "vadclip under clips, or network: ViT-B-16-quickgelu in the model's entry"
         )
-    network = entry.get("network", OPENAI)
-    name = entry.get("weights") or published_weights(network)
+    network = entry.get("network", VADCLIP_MODEL)
+    name = entry.get("weights") or openai_weights_name(network)
     if name is None:
         raise ConfigError(f"model sentences: no known weights file for {network}; set weights")
-    return {**entry, "network": network, "weights": None if name == RANDOM else find_weights(name, context.weights)}
+    return {
+        **entry,
+        "network": network,
+        "weights": None if name == RANDOM_WEIGHTS else find_weights(name, context.weights),
+    }
 
 
 class Sentences(Model[SentencesRecipe]):
     """A zero-shot model made of two text embeddings: the mean anomalous prompt and the mean normal prompt."""
 
-    def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: Say) -> None:
+    def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: ProgressCallback) -> None:
         """Embed the prompts and write `directions`, float32 (2, channels) of unit length. No video is read."""
         recipe = self.recipe
         progress(f"embedding {len(recipe.abnormal) + len(recipe.normal)} sentences")
         vectors = recipe.vectors(self.device)
-        means = directions(vectors[: len(recipe.abnormal)], vectors[len(recipe.abnormal) :])
+        means = mean_text_embeddings(vectors[: len(recipe.abnormal)], vectors[len(recipe.abnormal) :])
         out.add(ArraySpec(DIRECTIONS, "float32", means.shape[1:]))
         out.append(DIRECTIONS, means)
 
-    def score(self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: Say) -> None:
+    def score(
+        self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: ProgressCallback
+    ) -> None:
         """Score each clip, and assign the clip scores to their frames."""
         recipe = self.recipe
 
         def frame_scores(networks: Sequence[np.ndarray], clips: Clips, frames: int) -> np.ndarray:
-            scores = smoothed(clip_scores(clips, networks[0], recipe.scale), recipe.smooth)
-            return spread(scores, clips.start, clips.stop, frames)[None]
+            scores = moving_average(clip_scores(clips, networks[0], recipe.scale), recipe.smooth)
+            return clip_to_frame_scores(scores, clips.start, clips.stop, frames)[None]
 
-        score_videos([np.asarray(model[DIRECTIONS][:])], videos, out, 0, frame_scores, progress)
+        score_clip_videos([np.asarray(model[DIRECTIONS][:])], videos, out, 0, frame_scores, progress)
 
 
-def directions(abnormal: np.ndarray, normal: np.ndarray) -> np.ndarray:
+def mean_text_embeddings(abnormal: np.ndarray, normal: np.ndarray) -> np.ndarray:
     """Average and normalise each class's text embeddings (sentences, channels). Returns float32 (2, channels)."""
-    means = [unit_length(vectors.astype(np.float64)).mean(axis=0) for vectors in (abnormal, normal)]
-    return unit_length(np.stack(means)).astype(np.float32)
+    means = [l2_normalise(vectors.astype(np.float64)).mean(axis=0) for vectors in (abnormal, normal)]
+    return l2_normalise(np.stack(means)).astype(np.float32)
 
 
 def clip_scores(clips: Clips, found: np.ndarray, scale: float) -> np.ndarray:
@@ -190,12 +204,12 @@ def clip_scores(clips: Clips, found: np.ndarray, scale: float) -> np.ndarray:
     axis = (found[0] - found[1]).astype(np.float64)
     parts = [np.empty(0)]
     for first in range(0, len(clips), _BATCH_CLIPS):
-        margin = unit_length(np.asarray(clips.features[first : first + _BATCH_CLIPS], np.float64)) @ axis
+        margin = l2_normalise(np.asarray(clips.features[first : first + _BATCH_CLIPS], np.float64)) @ axis
         parts.append((1 / (1 + np.exp(-scale * margin))).mean(axis=1))
     return np.concatenate(parts)
 
 
-def smoothed(scores: np.ndarray, width: int) -> np.ndarray:
+def moving_average(scores: np.ndarray, width: int) -> np.ndarray:
     """Return the centred moving average of `width` scores, float64 (clips,). The window shrinks at both ends."""
     sums = np.concatenate([[0.0], np.cumsum(scores, dtype=np.float64)])
     indices = np.arange(len(scores))

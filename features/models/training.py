@@ -20,23 +20,23 @@ from torch import Tensor, nn
 from torch.utils import deterministic
 
 from features.errors import ConfigError, FeaturesError
-from features.extract.runtime.devices import exact
-from features.models.base import Say
-from features.utils.atomic import written
+from features.extract.runtime.devices import deterministic_float32
+from features.models.base import ProgressCallback
+from features.utils.atomic import atomic_write
 
 REPORT_STEPS = 100
 SAVE_SECONDS = 60.0
 ADAM_MOMENTS = ("exp_avg", "exp_avg_sq", "step")
-NETWORK, OPTIMISER = "network.", "optimiser."
+NETWORK_PREFIX, OPTIMISER_PREFIX = "network.", "optimiser."
 
-NEW_MEMORY: Any = deterministic  # typed as Any because mypy cannot see its attribute
+DETERMINISTIC_SETTINGS: Any = deterministic  # typed as Any because mypy cannot see its attribute
 
-LossesOf = Callable[[int], Tensor]
-AnyNetwork = TypeVar("AnyNetwork", bound=nn.Module)
+StepLossFn = Callable[[int], Tensor]
+NetworkT = TypeVar("NetworkT", bound=nn.Module)
 
 
 @dataclass(frozen=True)
-class Schedule:
+class TrainingSchedule:
     """Hyperparameters of a training run with Adam.
 
     steps      number of training steps
@@ -62,7 +62,7 @@ class Schedule:
 
 
 @dataclass(frozen=True)
-class State:
+class CheckpointPaths:
     """The checkpoint files of one training run.
 
     folder    directory that is private to this run
@@ -83,7 +83,7 @@ class State:
 
 
 @dataclass(frozen=True)
-class Trained:
+class TrainingResult:
     """The result of a training run.
 
     parameters  the network's state dict, on the CPU
@@ -96,7 +96,7 @@ class Trained:
     losses: list[list[float]]
 
 
-def seeded(seed: int, build: Callable[[], AnyNetwork]) -> AnyNetwork:
+def build_seeded(seed: int, build: Callable[[], NetworkT]) -> NetworkT:
     """Call `build` with a seeded generator, so that the initial weights are the same for every device."""
     with torch.random.fork_rng(devices=[]):
         torch.manual_seed(seed)
@@ -104,26 +104,28 @@ def seeded(seed: int, build: Callable[[], AnyNetwork]) -> AnyNetwork:
 
 
 @contextmanager
-def repeatable(device: torch.device) -> Iterator[None]:
+def deterministic_mode(device: torch.device) -> Iterator[None]:
     """Enable deterministic algorithms and full float32 precision within the context.
 
     If a GPU operation has no deterministic implementation, PyTorch warns and training continues.
     """
-    with exact():
+    with deterministic_float32():
         if device.type != "cuda":  # CPU kernels are already deterministic
             yield
             return
         os.environ.setdefault("CUBLAS_WORKSPACE_CONFIG", ":4096:8")  # cuBLAS reads it on first use
         before = torch.get_deterministic_debug_mode()
         torch.use_deterministic_algorithms(True, warn_only=True)
-        NEW_MEMORY.fill_uninitialized_memory = False  # costs time, and no uninitialised memory is read
+        DETERMINISTIC_SETTINGS.fill_uninitialized_memory = False  # costs time, and no uninitialised memory is read
         try:
             yield
         finally:
             torch.set_deterministic_debug_mode(before)
 
 
-def train_steps(network: nn.Module, losses_of: LossesOf, schedule: Schedule, state: State, say: Say) -> Trained:
+def train_steps(
+    network: nn.Module, losses_of: StepLossFn, schedule: TrainingSchedule, state: CheckpointPaths, say: ProgressCallback
+) -> TrainingResult:
     """Train a network on its device with Adam, resuming from the checkpoint if there is one.
 
     `losses_of` maps a 0-based step to the total loss followed by its terms, (k,). PyTorch's generators are reseeded for
@@ -135,14 +137,14 @@ def train_steps(network: nn.Module, losses_of: LossesOf, schedule: Schedule, sta
     trainer = _Trainer(network.train(), losses_of, schedule, state)
     trainer.load()
     last_save = time.monotonic()
-    with repeatable(trainer.device):
+    with deterministic_mode(trainer.device):
         while trainer.steps < schedule.steps:
             say(trainer.stretch())
             if time.monotonic() - last_save > SAVE_SECONDS:
                 trainer.save()
                 last_save = time.monotonic()
     parameters = {name: value.detach().cpu() for name, value in network.state_dict().items()}
-    return Trained(parameters, tuple(map(state.snapshot, schedule.early.values())), trainer.losses)
+    return TrainingResult(parameters, tuple(map(state.snapshot, schedule.early.values())), trainer.losses)
 
 
 class _Trainer:
@@ -153,7 +155,9 @@ class _Trainer:
     losses  mean loss per 100 steps: the total, then its terms
     """
 
-    def __init__(self, network: nn.Module, losses_of: LossesOf, schedule: Schedule, state: State) -> None:
+    def __init__(
+        self, network: nn.Module, losses_of: StepLossFn, schedule: TrainingSchedule, state: CheckpointPaths
+    ) -> None:
         self._network, self._losses_of, self._schedule, self._state = network, losses_of, schedule, state
         self.device = next(network.parameters()).device
         self._optimiser = torch.optim.Adam(
@@ -177,14 +181,14 @@ class _Trainer:
 
     def save(self) -> None:
         """Write a checkpoint."""
-        adam, state = moments(self._network, self._optimiser), self._state
-        save_training(state.file, state.identity, self._network, adam, steps=self.steps, losses=self.losses)
+        adam, state = adam_state(self._network, self._optimiser), self._state
+        save_checkpoint(state.file, state.identity, self._network, adam, steps=self.steps, losses=self.losses)
 
     def load(self) -> None:
         """Resume from the latest checkpoint, if there is one."""
-        if saved := saved_training(self._state.file, self._state.identity):
+        if saved := load_checkpoint(self._state.file, self._state.identity):
             self._network.load_state_dict(saved.parameters)
-            restore_moments(self._network, self._optimiser, saved.moments)
+            restore_adam_state(self._network, self._optimiser, saved.moments)
             self.steps, self.losses = saved.facts["steps"], saved.facts["losses"]
 
     def _step(self) -> Tensor:
@@ -198,7 +202,7 @@ class _Trainer:
         return losses.detach()
 
 
-class Saved(NamedTuple):
+class TrainingCheckpoint(NamedTuple):
     """A loaded checkpoint: the network's parameters, the optimiser state, and metadata (`facts`)."""
 
     parameters: dict[str, Tensor]
@@ -206,20 +210,24 @@ class Saved(NamedTuple):
     facts: dict[str, Any]
 
 
-def save_training(path: Path, identity: str, network: nn.Module, moments: Mapping[str, Tensor], **facts: Any) -> None:
+def save_checkpoint(path: Path, identity: str, network: nn.Module, moments: Mapping[str, Tensor], **facts: Any) -> None:
     """Atomically write the network and optimiser state to `path`. `identity` identifies the run."""
-    tensors = {NETWORK + name: value for name, value in network.state_dict().items()}
-    write_state(path, identity, tensors | {OPTIMISER + name: value for name, value in moments.items()}, **facts)
+    tensors = {NETWORK_PREFIX + name: value for name, value in network.state_dict().items()}
+    write_state(path, identity, tensors | {OPTIMISER_PREFIX + name: value for name, value in moments.items()}, **facts)
 
 
-def saved_training(path: Path, identity: str) -> Saved | None:
-    """Load a checkpoint written by `save_training`, or return None if the file does not exist.
+def load_checkpoint(path: Path, identity: str) -> TrainingCheckpoint | None:
+    """Load a checkpoint written by `save_checkpoint`, or return None if the file does not exist.
 
     Raises FeaturesError if the file is damaged or belongs to another run.
     """
     state = read_state(path, identity)
     return (
-        None if state is None else Saved(_strip_prefix(state[0], NETWORK), _strip_prefix(state[0], OPTIMISER), state[1])
+        None
+        if state is None
+        else TrainingCheckpoint(
+            _strip_prefix(state[0], NETWORK_PREFIX), _strip_prefix(state[0], OPTIMISER_PREFIX), state[1]
+        )
     )
 
 
@@ -228,7 +236,7 @@ def write_state(path: Path, identity: str, tensors: Mapping[str, Tensor], **fact
     # Clone, because parameters may be views of one vector, which safetensors rejects.
     packed = {name: value.detach().cpu().clone().contiguous() for name, value in tensors.items()}
     text = {name: json.dumps(value) for name, value in facts.items()}
-    with written(path) as partial:
+    with atomic_write(path) as partial:
         partial.write_bytes(save(packed, {"identity": identity, **text}))
 
 
@@ -254,7 +262,7 @@ def _strip_prefix(tensors: Mapping[str, Tensor], prefix: str) -> dict[str, Tenso
     return {name.removeprefix(prefix): value for name, value in tensors.items() if name.startswith(prefix)}
 
 
-def moments(network: nn.Module, optimiser: torch.optim.Optimizer) -> dict[str, Tensor]:
+def adam_state(network: nn.Module, optimiser: torch.optim.Optimizer) -> dict[str, Tensor]:
     """Return Adam's state, keyed by state name and parameter, as in `exp_avg.classifier.weight`."""
     return {
         f"{kind}.{name}": optimiser.state[parameter][kind]
@@ -263,7 +271,7 @@ def moments(network: nn.Module, optimiser: torch.optim.Optimizer) -> dict[str, T
     }
 
 
-def restore_moments(network: nn.Module, optimiser: torch.optim.Optimizer, saved: Mapping[str, Tensor]) -> None:
+def restore_adam_state(network: nn.Module, optimiser: torch.optim.Optimizer, saved: Mapping[str, Tensor]) -> None:
     """Restore Adam's state from the result of `adam_state`."""
     for name, parameter in network.named_parameters():
         state: dict[str, Tensor] = {}

@@ -5,16 +5,17 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 
 from features.errors import StoreError
-from features.pipeline.job import LOGGER, sleep
-from features.pipeline.run import Run, Selection
+from features.pipeline.job import sleep
+from features.pipeline.job_logging import LOGGER
+from features.pipeline.run import Run, VideoSelection
 from features.store.layout import kind_of
 from features.store.store import Store
-from features.utils.formatting import count
+from features.utils.formatting import format_count
 
 # Polling interval for an artifact that another job is computing.
-WAIT_SECONDS = 5.0
+POLL_SECONDS = 5.0
 # The longest that a network file system may take to show a file written on another machine.
-LATE_SECONDS = 90.0
+MAX_LATENCY_SECONDS = 90.0
 
 
 @contextmanager
@@ -29,24 +30,24 @@ def artifact_lock(store: Store, kind: str, key: str) -> Iterator[bool]:
         if not logged:
             LOGGER.info("%s %s is being computed by another job; waiting for it", kind, key[:12])
             logged = True
-        sleep(WAIT_SECONDS)
+        sleep(POLL_SECONDS)
     yield False
 
 
-def await_late(run: Run, lacking: Sequence[tuple[int, str]]) -> list[tuple[int, str]]:
+def wait_for_artifacts(run: Run, lacking: Sequence[tuple[int, str]]) -> list[tuple[int, str]]:
     """Wait for a slow network file system, and return the (row, feature) pairs that are still missing."""
 
     def missing(row: int, name: str) -> bool:
         return not run.store.has(kind_of(name), run.keys[name][row])
 
     while lacking := [each for each in lacking if missing(*each)]:
-        if time.monotonic() > run.asked + LATE_SECONDS:
+        if time.monotonic() > run.asked + MAX_LATENCY_SECONDS:
             break
-        sleep(WAIT_SECONDS)
+        sleep(POLL_SECONDS)
     return list(lacking)
 
 
-def require(run: Run, selection: Selection, features: Iterable[str]) -> dict[str, str]:
+def require_artifacts(run: Run, selection: VideoSelection, features: Iterable[str]) -> dict[str, str]:
     """Check that each video has its features or a recorded failure. Returns video ID -> reason for the failures.
 
     Raises StoreError if all videos failed, or if one has neither an artifact nor a failure, which means that its job
@@ -56,11 +57,11 @@ def require(run: Run, selection: Selection, features: Iterable[str]) -> dict[str
         row, reason = next(iter(selection.failed.items()))
         raise StoreError(f"no usable video is left; {run.videos[row].id}: {reason}")
     lacking = [(row, name) for name in features for row in selection.used if not run.present[name][row]]
-    if lacking := await_late(run, lacking):
+    if lacking := wait_for_artifacts(run, lacking):
         row, name = lacking[0]
         others = f" (and {len(lacking) - 1} more are missing)" if len(lacking) > 1 else ""
         raise StoreError(f"{run.videos[row].id} has no {name}{others}, for an unknown reason; run snakemake again")
-    LOGGER.info("using %d of %s", len(selection.used), count(selection.total, "video"))
+    LOGGER.info("using %d of %s", len(selection.used), format_count(selection.total, "video"))
     failed = {run.videos[row].id: reason for row, reason in selection.failed.items()}
     for video, reason in failed.items():
         LOGGER.warning("skipping %s: %s", video, reason)

@@ -11,33 +11,45 @@ from typing import Any
 import numpy as np
 
 from features.config.resolve import resolve
-from features.config.schema import Config, config_keys, open_store, read_config
+from features.config.schema import Config, open_store, read_config, read_config_keys
 from features.config.stages import Stages
 from features.datasets.base import Video
-from features.datasets.discovery.videos import is_video
+from features.datasets.discovery.file_types import is_video
 from features.datasets.folder import Folder
-from features.datasets.precomputed.boxes import placed
+from features.datasets.precomputed.boxes import with_frame_offsets
 from features.errors import ConfigError, SourceError, StoreError, Transient, WeightsUnavailable
 from features.extract.pretrained.weights import allow_missing_weights
-from features.installation import config_file
+from features.installation import find_config_file
 from features.pipeline.artifact_wait import artifact_lock
-from features.pipeline.checks.required_weights import describe, own_missing_weights
+from features.pipeline.checks.required_weights import describe_missing_weights, own_missing_weights
 from features.pipeline.compute_manifest import add_to_manifest
-from features.pipeline.job import LOGGER
+from features.pipeline.job_logging import LOGGER
 from features.pipeline.run import Run
-from features.pipeline.run_loader import asked, list_videos, open_dataset
-from features.pipeline.sources import file_digests, index_of, make_index_of, scans_for
-from features.pipeline.steps.extract_video import Extraction, with_repairs
-from features.pipeline.videos import Videos
+from features.pipeline.run_loader import build_run, list_videos, open_dataset
+from features.pipeline.sources import cached_index, file_digests, index_video, scan_cache_for
+from features.pipeline.steps.extract_video import Extraction
+from features.pipeline.steps.repair import with_repairs
+from features.pipeline.videos import RunVideos
 from features.registry import names
 from features.store.artifact import Artifact
 from features.store.linked import with_linked_stores
 from features.utils.system import usable_cores
-from features.validation import only_known
-from features.video.index import Index, interruptions, shortfall
+from features.validation import require_known
+from features.video.index import VideoIndex, describe_defects, describe_gaps
 
 # The config keys that affect features. The others concern models, reports or scheduling.
-SETTINGS = ("store", "weights", "device", "format", "reader", "dataset", "published", "retry", "work", "features")
+COMPUTE_CONFIG_KEYS = (
+    "store",
+    "weights",
+    "device",
+    "format",
+    "reader",
+    "dataset",
+    "published",
+    "retry",
+    "work",
+    "features",
+)
 THREAD_VARIABLES = ("OMP_NUM_THREADS", "MKL_NUM_THREADS")
 
 
@@ -77,10 +89,10 @@ def _video_path(video: object) -> Path:
 def _config(options: Mapping[str, Any], file: Path | str | None) -> Config:
     """Build a config from keyword arguments, which override the keys and features of the config file."""
     kinds = names("feature")
-    only_known("features.compute", options, [*kinds, *SETTINGS], "argument")
-    from_file = {} if file is None else config_keys(config_file(str(file)))
-    values = {key: value for key, value in from_file.items() if key in (*SETTINGS, "only")}
-    values |= {key: value for key, value in options.items() if key in SETTINGS and value is not None}
+    require_known("features.compute", options, [*kinds, *COMPUTE_CONFIG_KEYS], "argument")
+    from_file = {} if file is None else read_config_keys(find_config_file(str(file)))
+    values = {key: value for key, value in from_file.items() if key in (*COMPUTE_CONFIG_KEYS, "only")}
+    values |= {key: value for key, value in options.items() if key in COMPUTE_CONFIG_KEYS and value is not None}
     chosen = {**(values.get("features") or {}), **{kind: options[kind] for kind in kinds if kind in options}}
     features = {kind: choice for kind, choice in chosen.items() if choice is not None}
     config = read_config({"dataset": "folder", **values, "features": features})
@@ -97,19 +109,19 @@ def _open_run(config: Config, stages: Stages, path: Path) -> Run:
     if not store.others:
         store = with_linked_stores(store)
         config = config.model_copy(update={"store": (store.path, *(other.path for other in store.others))})
-    scans, video = scans_for(config, store), listed[0]
-    index = index_of(scans, video) or make_index_of(scans, video)
-    for remark in filter(None, (shortfall(index), interruptions(index))):
+    scans, video = scan_cache_for(config, store), listed[0]
+    index = cached_index(scans, video) or index_video(scans, video)
+    for remark in filter(None, (describe_defects(index), describe_gaps(index))):
         LOGGER.warning("%s: %s", path, remark)
     files = {role: [file_digest] for role, file_digest in file_digests(scans, video, stages.roles).items()}
-    videos = _video_table(placed(listed, [index.frames]), index, files)
-    return asked(config, "", dataset, stages, store, videos)
+    videos = _video_table(with_frame_offsets(listed, [index.frames]), index, files)
+    return build_run(config, "", dataset, stages, store, videos)
 
 
-def _video_table(listed: Sequence[Video], index: Index, files: Mapping[str, list[str]]) -> Videos:
+def _video_table(listed: Sequence[Video], index: VideoIndex, files: Mapping[str, list[str]]) -> RunVideos:
     numbers = (np.array([value]) for value in (index.frames, index.height, index.width, index.rate))
     frames, heights, widths, rates = numbers
-    return Videos(
+    return RunVideos(
         listed,
         [index.digest],
         [""],
@@ -127,7 +139,7 @@ def _require_weights(run: Run) -> None:
     """Raise one WeightsUnavailable for all weights that the missing features need."""
     pending = [name for name in run.stages.features if not run.present[name][0]]
     if missing := [weights for name in pending for weights in own_missing_weights(run.stages, name)]:
-        raise WeightsUnavailable(describe(missing, run.config))
+        raise WeightsUnavailable(describe_missing_weights(missing, run.config))
 
 
 def _open_or_compute(run: Run, name: str, threads: int) -> Artifact:

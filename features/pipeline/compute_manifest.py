@@ -5,11 +5,11 @@ import time
 from dataclasses import replace
 from pathlib import Path
 
-from features.pipeline.ground_truth import facts_of
+from features.pipeline.ground_truth import video_metadata_json
 from features.pipeline.manifest import recipes_digest
 from features.pipeline.run import Run
 from features.store.digest import digest
-from features.store.manifest import Root, new_root
+from features.store.manifest import Manifest, new_manifest
 
 # These manifests get their own project. If the caller's folder became a project, it would no longer see the names of
 # other projects, including the enclosing one.
@@ -20,14 +20,14 @@ RETRY_SECONDS = 0.05
 def add_to_manifest(run: Run) -> None:
     """Add a run's only video to the user's manifest for its recipes. Raises StoreError if that is not writable."""
     video, store = run.videos[0].path.resolve().as_posix().lstrip("/"), run.store
-    empty = new_root(Path(PROJECT), {}, {}, {}, "features.compute", recipes=recipes_digest(run.stages))
+    empty = new_manifest(Path(PROJECT), {}, {}, {}, "features.compute", recipes=recipes_digest(run.stages))
     dataset = f"{PROJECT}-{digest('manifest', [empty.owner, empty.recipes])[:8]}"
     empty = replace(empty, project=PROJECT, path=PROJECT, datasets={dataset: {}})
 
-    def current() -> Root:
+    def current() -> Manifest:
         return store.root(empty.name) if empty.name in store.root_names() else empty
 
-    def is_listed(root: Root) -> bool:
+    def is_listed(root: Manifest) -> bool:
         return all(root.key(dataset, video, name) == keys[0] for name, keys in run.keys.items())
 
     while not is_listed(current()):
@@ -38,7 +38,7 @@ def add_to_manifest(run: Run) -> None:
         time.sleep(RETRY_SECONDS)
 
 
-def _with_video(manifest: Root, dataset: str, video: str, run: Run) -> Root:
+def _with_video(manifest: Manifest, dataset: str, video: str, run: Run) -> Manifest:
     source = run.videos.digests[0]
     videos = {**manifest.datasets[dataset], video: source}
     # If the file at this path has changed, the features of its earlier content are released.
@@ -50,7 +50,7 @@ def _with_video(manifest: Root, dataset: str, video: str, run: Run) -> Root:
         }
         for name, keys in run.keys.items()
     }
-    (row,) = json.loads(facts_of(run)).values()
+    (row,) = json.loads(video_metadata_json(run)).values()
     facts = json.dumps({**json.loads(manifest.facts.get(dataset, "{}")), video: row}, separators=(",", ":"))
     return replace(
         manifest, time=time.time(), datasets={dataset: videos}, features={dataset: features}, facts={dataset: facts}

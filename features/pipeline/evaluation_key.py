@@ -2,45 +2,44 @@
 
 from collections.abc import Sequence
 
-from features.config.event_labeler import namer
+from features.config.event_labeler import resolve_labeler
 from features.config.schema import Config
 from features.config.stages import Stages
 from features.datasets.base import Video
 from features.errors import ConfigError
-from features.evaluate.protocols import EvaluationRecipe
-from features.evaluate.protocols import evaluation_recipe as recipe_of
-from features.pipeline.run import Run, Selection
+from features.evaluate.recipe import EvaluationRecipe, evaluation_recipe
+from features.pipeline.run import Run, VideoSelection
 from features.store.digest import artifact_key, digest
 
-JUDGED = ("test",)
+EVALUATED_SPLITS = ("test",)
 
 
-def evaluation_recipe(config: Config, stages: Stages, videos: Sequence[Video]) -> EvaluationRecipe:
+def resolve_evaluation(config: Config, stages: Stages, videos: Sequence[Video]) -> EvaluationRecipe:
     """Build the evaluation recipe of a config.
 
     Raises ConfigError for an unknown protocol, or for a model that has the name of a baseline.
     """
-    recipe = recipe_of(config.protocols, stages.features, annotated(videos))
+    recipe = evaluation_recipe(config.protocols, stages.features, all_test_videos_annotated(videos))
     for stage in stages.models:
         if stage.label in recipe.beside:
             raise ConfigError(f"model {stage.label!r} has the same name as a baseline; give it another 'label'")
     return recipe
 
 
-def annotated(videos: Sequence[Video]) -> bool:
+def all_test_videos_annotated(videos: Sequence[Video]) -> bool:
     """Return whether there are test videos and all of them are annotated."""
-    test_videos = [video for video in videos if video.split in JUDGED]
+    test_videos = [video for video in videos if video.split in EVALUATED_SPLITS]
     return bool(test_videos) and all(video.annotation is not None for video in test_videos)
 
 
-def judged_features(recipe: EvaluationRecipe, stages: Stages) -> list[str]:
+def evaluated_features(recipe: EvaluationRecipe, stages: Stages) -> list[str]:
     """Return the features that the baselines and models read."""
     return list(dict.fromkeys([*recipe.reads, *(name for stage in stages.models for name in stage.reads.values())]))
 
 
-def judged_videos(recipe: EvaluationRecipe, run: Run) -> Selection:
+def evaluated_videos(recipe: EvaluationRecipe, run: Run) -> VideoSelection:
     """Select the test videos that the baselines and all models can score, along with those that failed."""
-    return run.select(judged_features(recipe, run.stages), JUDGED)
+    return run.select(evaluated_features(recipe, run.stages), EVALUATED_SPLITS)
 
 
 def evaluation_inputs(recipe: EvaluationRecipe, run: Run) -> dict[str, list[str]]:
@@ -49,26 +48,30 @@ def evaluation_inputs(recipe: EvaluationRecipe, run: Run) -> dict[str, list[str]
     Labels, classes and cameras are hashed together with their videos' digests, and model names with their scores. A key
     sorts its inputs, so it would otherwise not change when two videos or two models swap names.
     """
-    rows = judged_videos(recipe, run).used
+    rows = evaluated_videos(recipe, run).used
     videos, sources = [run.videos[row] for row in rows], [run.videos.digests[row] for row in rows]
-    categories, by_camera = list(classes(videos).values()), cameras(videos)
+    categories, by_camera = list(video_classes(videos).values()), video_cameras(videos)
     return {
         "sources": sources,
         "scores": [run.scores_key(stage) for stage in run.stages.models],
         "models": [digest("models", [[stage.label, run.scores_key(stage)] for stage in run.stages.models])],
         "labels": [digest("labels", [run.dataset.labels_digest([video.id for video in videos]), sources])],
-        **({"classes": [digest("classes", [categories, sources])]} if annotated(run.videos.listed) else {}),
+        **(
+            {"classes": [digest("classes", [categories, sources])]}
+            if all_test_videos_annotated(run.videos.listed)
+            else {}
+        ),
         **({"cameras": [digest("cameras", [list(by_camera.values()), sources])]} if by_camera else {}),
         **{kind: [run.keys[kind][row] for row in rows] for kind in recipe.reads},
     }
 
 
-def classes(videos: Sequence[Video]) -> dict[str, str]:
+def video_classes(videos: Sequence[Video]) -> dict[str, str]:
     """Return video ID -> anomaly class or `normal`, for the annotated videos."""
     return {video.id: video.annotation.category for video in videos if video.annotation}
 
 
-def cameras(videos: Sequence[Video]) -> dict[str, str]:
+def video_cameras(videos: Sequence[Video]) -> dict[str, str]:
     """Return video ID -> camera. Empty unless every video has a camera and there are several cameras."""
     by_video = {video.id: video.camera for video in videos}
     return by_video if len(set(by_video.values())) > 1 and all(by_video.values()) else {}
@@ -76,14 +79,14 @@ def cameras(videos: Sequence[Video]) -> dict[str, str]:
 
 def evaluation_key(run: Run) -> str:
     """Compute the key of a run's evaluation."""
-    recipe = evaluation_recipe(run.config, run.stages, run.videos.listed)
+    recipe = resolve_evaluation(run.config, run.stages, run.videos.listed)
     inputs = evaluation_inputs(recipe, run)
     return artifact_key(recipe.digest, [entry for listed in inputs.values() for entry in listed])
 
 
 def report_digest(run: Run) -> str:
     """Compute the digest of a report's content: the evaluation, the videos' features and the event labeler."""
-    detector = namer(run.config)
+    detector = resolve_labeler(run.config)
     names = detector.digest if detector else digest("names", run.config.names) if run.config.names else ""
     recipes = [recipe.digest for recipe in run.stages.features.values()]
     skipped = digest("skipped", dict(run.stages.skipped))

@@ -5,12 +5,12 @@ from dataclasses import replace
 from features.pipeline.job import Job
 from features.pipeline.receipts import failed_models
 from features.pipeline.run import Run
-from features.pipeline.run_loader import run_of
+from features.pipeline.run_loader import open_job_run
 
 
 def run_without_failed_models(job: Job) -> Run:
     """Open the job's run, with failed models moved from `stages.models` to `stages.failed`."""
-    run, failed = run_of(job), failed_models(job.plan.folder)
+    run, failed = open_job_run(job), failed_models(job.plan.folder)
     if not failed:
         return run
     models = tuple(stage for stage in run.stages.models if stage.label not in failed)

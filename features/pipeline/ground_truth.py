@@ -7,28 +7,28 @@ from typing import Any
 import numpy as np
 
 from features.errors import StoreError
-from features.extract.frames.alignment import position_of_image
-from features.models.base import Truth
+from features.extract.frames.alignment import transform_for_image
+from features.models.base import FrameTruth
 from features.pipeline.run import Run
-from features.utils.run_lengths import runs
-from features.video.index import Index
+from features.utils.run_lengths import encode_runs
+from features.video.index import VideoIndex
 from features.video.sampling import frame_size, sampled_frames
 
 
-def labels_of(run: Run, row: int) -> np.ndarray | None:
+def frame_labels(run: Run, row: int) -> np.ndarray | None:
     """Return int8 (frames,) labels: 1 abnormal, 0 normal, -1 unknown. None if the video has no labels."""
     labels = _native_labels(run, run.videos[row].id, run.index(row))
     return None if labels is None else labels[run.frame_numbers(row)]
 
 
-def _native_labels(run: Run, video: str, index: Index) -> np.ndarray | None:
+def _native_labels(run: Run, video: str, index: VideoIndex) -> np.ndarray | None:
     """Return int8 (frames,) labels for all decodable frames, before sampling."""
     labels = run.dataset.labels_for(video, int(index.whole[-1]) + 1)
     positions = None if labels is None else index.places(len(labels))
     return labels if labels is None or positions is None else labels[positions]
 
 
-def masks_of(run: Run, row: int) -> Callable[[], Iterator[np.ndarray]] | None:
+def frame_masks(run: Run, row: int) -> Callable[[], Iterator[np.ndarray]] | None:
     """Return a function that yields a bool (height, width) mask per frame. None if the video has no masks."""
     video, numbers = run.videos[row].id, run.frame_numbers(row)
     labelled = run.dataset.label_frames(video)
@@ -36,30 +36,30 @@ def masks_of(run: Run, row: int) -> Callable[[], Iterator[np.ndarray]] | None:
     numbers = numbers if positions is None else positions[numbers]
 
     def masks() -> Iterator[np.ndarray]:
-        from features.evaluate.localisation import sampled  # lazy: the survey does not need it
+        from features.evaluate.localisation import select_masks  # lazy: the survey does not need it
 
         all_masks = run.dataset.masks(video)
         assert all_masks is not None
         index = run.index(row)
-        chosen = sampled(all_masks, numbers, video)
-        return (position_of_image(mask.shape[0], mask.shape[1], index).orient(mask) for mask in chosen)
+        chosen = select_masks(all_masks, numbers, video)
+        return (transform_for_image(mask.shape[0], mask.shape[1], index).orient(mask) for mask in chosen)
 
     return None if run.dataset.masks(video) is None else masks
 
 
-def truth_of(run: Run, row: int) -> Truth:
+def load_ground_truth(run: Run, row: int) -> FrameTruth:
     """Return the labels and masks of a video, for a model that trains on them.
 
     Raises StoreError if they changed after the model's key was computed.
     """
-    labels, video = labels_of(run, row), run.videos[row]
+    labels, video = frame_labels(run, row), run.videos[row]
     if labels is None or run.dataset.truth_digest(video.id) != video.truth:
         raise StoreError(f"the labels of {video.id} changed since the run was planned; run snakemake again")
-    return Truth(labels, masks_of(run, row))
+    return FrameTruth(labels, frame_masks(run, row))
 
 
-def facts_of(run: Run) -> str:
-    """Serialise the metadata of the usable videos for `features.store.facts`, as JSON: video ID -> row."""
+def video_metadata_json(run: Run) -> str:
+    """Serialise the metadata of the usable videos for `features.store.video_metadata`, as JSON: video ID -> row."""
     rows = {
         video.id: _metadata_row(run, row)
         for row, video in enumerate(run.videos)
@@ -79,6 +79,6 @@ def _metadata_row(run: Run, row: int) -> list[Any]:
         len(numbers),
         *frame_size(index, sampling)[:2],
         list(index.time_base),
-        runs(ticks.tolist()),
-        None if labels is None else runs(labels[numbers].tolist()),
+        encode_runs(ticks.tolist()),
+        None if labels is None else encode_runs(labels[numbers].tolist()),
     ]

@@ -9,7 +9,7 @@ from typing import Any
 from features import registry
 from features.pipeline.backend_names import backend_label, own_backends
 from features.pipeline.plan import Plan
-from features.utils.formatting import count
+from features.utils.formatting import format_count
 
 
 def job_label(plan: Plan, rule: str, batch_id: str) -> str:
@@ -23,7 +23,7 @@ def job_label(plan: Plan, rule: str, batch_id: str) -> str:
     # A feature with one way to compute it, such as cubes, has no backend worth naming.
     has_choice = recipe is not None and (bool(registry.names(recipe.kind)) or [*own_backends(recipe)] != [recipe])
     backend = f" {backend_label(recipe)}" if recipe and has_choice else ""
-    return f"{rule}{backend}, {count(batch.videos, 'video')}"
+    return f"{rule}{backend}, {format_count(batch.videos, 'video')}"
 
 
 def label_nodes(dag: Any, plan: Plan) -> None:

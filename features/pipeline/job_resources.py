@@ -4,9 +4,15 @@ import math
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from features.cluster.resources import VIDEO_MEMORY, Resources
+from features.cluster.resources import VIDEO_MEMORY_MB, Resources
 from features.config.schema import OFF
-from features.pipeline.checks.preflight import LARGEST_GPU, gres_problem, local_memory, memory_problem, software_problem
+from features.pipeline.checks.preflight import (
+    MAX_GPU_MEMORY_MB,
+    gres_problem,
+    local_memory,
+    memory_problem,
+    software_problem,
+)
 from features.pipeline.plan import Batch, Plan
 
 Wildcards = Any
@@ -50,7 +56,7 @@ class JobResources:
         def mem_mb(wildcards: Wildcards, attempt: int, threads: int) -> int:
             needed = megabytes
             if kind and self.gpus(kind):
-                needed += VIDEO_MEMORY * (threads - 1)
+                needed += VIDEO_MEMORY_MB * (threads - 1)
             elif kind in self.plan.batches and kind in self.plan.stages.features:
                 needed += self.plan.batch(kind, wildcards.batch).extra_memory
             return int(min(needed * attempt + resources.overhead, resources.memory))
@@ -107,7 +113,7 @@ class JobResources:
         for rule in self.plan.stages.features:
             resources = self._resources(rule)
             host = (resources.memory or math.inf) if resources.overhead else local_memory()
-            problems.append(memory_problem(self.plan, rule, LARGEST_GPU if self.gpus(rule) else host))
+            problems.append(memory_problem(self.plan, rule, MAX_GPU_MEMORY_MB if self.gpus(rule) else host))
         for rule in self._gpu_rules():
             # With conda or a container, jobs get an environment that matches their device.
             if self.plan.device(rule).startswith("cuda") and not self._run.deployment_settings.deployment_method:

@@ -11,16 +11,17 @@ from pathlib import Path
 
 from features.errors import ConfigError, FeaturesError
 from features.installation import workflow_folder
-from features.pipeline.job import PROGRESS, logged_errors
-from features.pipeline.plan import PLAN_VARIABLE, Batch, Plan, load, receipt_path
+from features.pipeline.job import PROGRESS_FOLDER
+from features.pipeline.job_logging import logged_errors
+from features.pipeline.plan import PLAN_VARIABLE, Batch, Plan, load_plan, receipt_path
 
 SNAKEFILE = workflow_folder() / "Snakefile"
-LOG = "run.log"
-LOOK_SECONDS = 0.5  # interval between progress checks
+LOG_NAME = "run.log"
+POLL_SECONDS = 0.5  # interval between progress checks
 
 
 @dataclass(frozen=True)
-class Stand:
+class RuleProgress:
     """The progress of one rule: `done` of `total` videos or step outputs. `done` includes partial videos."""
 
     rule: str
@@ -28,7 +29,7 @@ class Stand:
     total: int
 
 
-def run_workflow(config: Path, folder: Path, cores: int) -> Iterator[Sequence[Stand]]:
+def run_workflow(config: Path, folder: Path, cores: int) -> Iterator[Sequence[RuleProgress]]:
     """Run Snakemake for a config file, and yield the progress of all rules twice a second, in execution order.
 
     The plan is written to `folder`, which must be new (see `new_folder`), so that concurrent runs of the same config
@@ -38,21 +39,21 @@ def run_workflow(config: Path, folder: Path, cores: int) -> Iterator[Sequence[St
     """
     if not SNAKEFILE.is_file():
         raise ConfigError(f"{SNAKEFILE} is missing, so the installation is incomplete; reinstall the package")
-    (folder / PROGRESS).mkdir()  # makes the jobs report their progress
+    (folder / PROGRESS_FOLDER).mkdir()  # makes the jobs report their progress
     # -P keeps the working directory off the import path, where a user's own features.py would hide this package.
     command = [sys.executable, "-P", "-m", "snakemake", "--snakefile", str(SNAKEFILE), "--configfile", str(config)]
     command += ["--workflow-profile", str(SNAKEFILE.parent / "profiles" / "default")]
     command += ["--cores", str(cores), "--quiet", "rules", "progress", "host", "reason"]
-    with (folder / LOG).open("wb") as log:
+    with (folder / LOG_NAME).open("wb") as log:
         environment = {**os.environ, PLAN_VARIABLE: str(folder.absolute())}
         process = subprocess.Popen(command, stdout=log, stderr=subprocess.STDOUT, env=environment)
         plan: Plan | None = None
         try:
             while process.poll() is None:
-                time.sleep(LOOK_SECONDS)
+                time.sleep(POLL_SECONDS)
                 plan = plan or _plan_in(folder)
                 if plan:
-                    yield stands(plan)
+                    yield rule_progress(plan)
         finally:
             if process.poll() is None:
                 process.terminate()
@@ -61,19 +62,19 @@ def run_workflow(config: Path, folder: Path, cores: int) -> Iterator[Sequence[St
     if process.returncode and not receipt_path(folder, "report", "report").exists():
         raise FeaturesError(_failure_message(folder))
     if plan := plan or _plan_in(folder):
-        yield stands(plan)
+        yield rule_progress(plan)
 
 
 def _plan_in(folder: Path) -> Plan | None:
     """Load the run's plan; None until it is written."""
-    return load(folder) if (folder / "plan.zip").exists() else None
+    return load_plan(folder) if (folder / "plan.zip").exists() else None
 
 
-def stands(plan: Plan) -> list[Stand]:
+def rule_progress(plan: Plan) -> list[RuleProgress]:
     """Return the progress of each rule of a plan, in execution order."""
     order = ["prepare", "index", "survey", *plan.stages.features, "train", "score", "evaluate"]
     progress = [
-        Stand(
+        RuleProgress(
             rule,
             sum(_videos_done(plan, rule, batch) for batch in batches),
             sum(max(1, batch.videos) for batch in batches),
@@ -83,9 +84,9 @@ def stands(plan: Plan) -> list[Stand]:
     ]
     report_done = plan.receipt("report", "report").exists()
     report_started = (
-        report_done or (plan.folder / PROGRESS / "report-report").exists()
+        report_done or (plan.folder / PROGRESS_FOLDER / "report-report").exists()
     )  # most runs without work write no report
-    return [*progress, Stand("report", int(report_done), 1)] if report_started else progress
+    return [*progress, RuleProgress("report", int(report_done), 1)] if report_started else progress
 
 
 def _videos_done(plan: Plan, rule: str, batch: Batch) -> float:
@@ -93,7 +94,7 @@ def _videos_done(plan: Plan, rule: str, batch: Batch) -> float:
     if plan.receipt(rule, batch.id).exists():
         return max(1, batch.videos)
     try:
-        done, total = (plan.folder / PROGRESS / f"{rule}-{batch.id}").read_text().split()
+        done, total = (plan.folder / PROGRESS_FOLDER / f"{rule}-{batch.id}").read_text().split()
     except (FileNotFoundError, ValueError):
         return 0.0
     return max(1, batch.videos) * int(done) / max(1, int(total))
@@ -102,10 +103,10 @@ def _videos_done(plan: Plan, rule: str, batch: Batch) -> float:
 def _failure_message(folder: Path) -> str:
     """Explain a failed run with its jobs' errors, else our own last message, else Snakemake's last lines."""
     errors = list(dict.fromkeys(error for log in sorted(folder.glob("logs/*/*.log")) for error in logged_errors(log)))
-    lines = [line.strip() for line in (folder / LOG).read_text(encoding="utf-8", errors="replace").splitlines()]
+    lines = [line.strip() for line in (folder / LOG_NAME).read_text(encoding="utf-8", errors="replace").splitlines()]
     ours = [line.removeprefix("features: ") for line in lines[-1:] if line.startswith("features: ")]
     reasons = errors[:3] or ours or [" ".join(_last_error(lines)) or "Snakemake gave no reason"]
-    return f"{'; '.join(reasons)} (full log: {folder / LOG})"
+    return f"{'; '.join(reasons)} (full log: {folder / LOG_NAME})"
 
 
 def _last_error(lines: Sequence[str]) -> list[str]:

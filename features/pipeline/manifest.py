@@ -7,21 +7,21 @@ from features.config.stages import Stages
 from features.errors import ConfigError, StoreError
 from features.pipeline.run import Run
 from features.store.digest import digest
-from features.store.manifest import Root, new_root
+from features.store.manifest import Manifest, new_manifest
 from features.store.store import Store
 
 
-def write_root(run: Run, evaluation: str, facts: str | None = None) -> None:
+def write_manifest(run: Run, evaluation: str, facts: str | None = None) -> None:
     """Write the manifest of a run's config, leaving those of other configs untouched.
 
-    `facts` is the video metadata from `features.pipeline.ground_truth.facts_of`; None keeps it as stored.
+    `facts` is the video metadata from `features.pipeline.ground_truth.video_metadata_json`; None keeps it as stored.
     """
-    manifest, previous = root_of(run, evaluation), former_root(run)
+    manifest, previous = build_manifest(run, evaluation), stored_manifest(run)
     metadata = previous.facts if facts is None and previous else {run.called: facts or "{}"}
-    replace_root(run.store, previous, replace(manifest, facts=metadata))
+    replace_manifest(run.store, previous, replace(manifest, facts=metadata))
 
 
-def replace_root(store: Store, former: Root | None, root: Root) -> None:
+def replace_manifest(store: Store, former: Manifest | None, root: Manifest) -> None:
     """Replace a config's manifest.
 
     If the recipes changed since the last run, the previous manifest is kept under another name, so that its artifacts
@@ -32,11 +32,11 @@ def replace_root(store: Store, former: Root | None, root: Root) -> None:
     store.write_root(root.name, root)
 
 
-def root_of(run: Run, evaluation: str) -> Root:
+def build_manifest(run: Run, evaluation: str) -> Manifest:
     """Build the manifest of a run's config with its current recipes."""
     datasets, features = {run.called: _sources(run)}, {run.called: _feature_keys(run)}
     named, recipes = _named_keys(run, evaluation), (recipes_digest(run.stages), run.stages.frozen())
-    manifest = new_root(Path.cwd(), datasets, features, named, run.named, run.config.own_folder, *recipes)
+    manifest = new_manifest(Path.cwd(), datasets, features, named, run.named, run.config.own_folder, *recipes)
     return replace(manifest, asked=run.config.asked)
 
 
@@ -46,16 +46,16 @@ def recipes_digest(stages: Stages) -> str:
     return digest("recipes", [recipe.digest for recipe in recipes])
 
 
-def former_root(run: Run) -> Root | None:
+def stored_manifest(run: Run) -> Manifest | None:
     """Read the stored manifest of a run's config; None if it is missing or unreadable."""
-    name = new_root(Path.cwd(), {run.called: {}}, {}, {}, run.named).name
+    name = new_manifest(Path.cwd(), {run.called: {}}, {}, {}, run.named).name
     try:
         return run.store.root(name)
     except (FileNotFoundError, StoreError):
         return None
 
 
-def same_content(former: Root | None, now: Root) -> bool:
+def is_manifest_current(former: Manifest | None, now: Manifest) -> bool:
     """Return whether the stored manifest is up to date. One from an older version without video metadata is not.
 
     Frozen recipes are compared by name only, since they also hold weight paths, which are resolved again when a model
@@ -72,7 +72,7 @@ def same_content(former: Root | None, now: Root) -> bool:
     )
 
 
-def refuse_taken_name(run: Run, former: Root | None) -> None:
+def check_name_available(run: Run, former: Manifest | None) -> None:
     """Raise ConfigError if a video folder would take the dataset name of another, unless the config sets that name.
 
     A previous folder that no longer exists is assumed to have been moved.

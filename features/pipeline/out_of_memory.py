@@ -5,7 +5,7 @@ import re
 from features.utils.system import memory_advice, reports_out_of_memory
 
 # The setting that saves the most memory for each feature or step. For all others it is the frame size.
-SETTINGS = {
+MEMORY_SETTINGS = {
     "flow": "set the flow's size, such as size: 480, or frames: {max_side: 960}",
     "clips": "use fewer crops or shorter clips",
     "train": "lower the model's batch size or sample_size",
@@ -18,18 +18,18 @@ def is_out_of_memory(error: BaseException) -> bool:
     return isinstance(error, MemoryError) or reports_out_of_memory(str(error))
 
 
-def on_gpu(error: BaseException) -> bool:
+def is_gpu_error(error: BaseException) -> bool:
     """Return whether it was GPU memory that ran out. onnxruntime names its device allocator, the BFC arena."""
     return bool(re.search("cuda|bfc_?arena", f"{type(error).__module__} {error}", re.IGNORECASE))
 
 
-def setting_for(kind: str) -> str:
+def memory_setting_advice(kind: str) -> str:
     """Return the config change that makes a feature or step need less memory."""
-    return SETTINGS.get(kind, "scale the frames down, such as frames: {max_side: 960}")
+    return MEMORY_SETTINGS.get(kind, "scale the frames down, such as frames: {max_side: 960}")
 
 
-def explain(error: BaseException, kind: str) -> str:
+def out_of_memory_message(error: BaseException, kind: str) -> str:
     """Return a one-line message for a feature or step that ran out of memory."""
-    if on_gpu(error):
-        return f"out of GPU memory; {setting_for(kind)}, or use a larger GPU"
-    return f"out of memory; {setting_for(kind)}, or {memory_advice()}"
+    if is_gpu_error(error):
+        return f"out of GPU memory; {memory_setting_advice(kind)}, or use a larger GPU"
+    return f"out of memory; {memory_setting_advice(kind)}, or {memory_advice()}"

@@ -8,7 +8,8 @@ covers a job that was killed, for example for lack of memory, and so could recor
 from collections.abc import Collection
 
 from features.pipeline.dependencies import JobId
-from features.pipeline.job import Job, logged_errors, logging_to
+from features.pipeline.job import Job
+from features.pipeline.job_logging import logged_errors, logging_to
 from features.pipeline.plan import Plan, batch_id
 from features.pipeline.receipts import Receipt, write_receipt
 

@@ -25,9 +25,9 @@ from features.config.stages import Stages
 from features.datasets.base import Annotation, Recording, Split, Video
 from features.datasets.discovery.videos import NO_MEDIA
 from features.errors import ConfigError
-from features.utils.atomic import make_folder, written
+from features.utils.atomic import atomic_write, make_folder
 
-PART = 1000
+SHARD_SIZE = 1000
 # The environment variable that passes the plan folder to jobs, local or remote.
 PLAN_VARIABLE = "FEATURES_PLAN"
 
@@ -109,8 +109,8 @@ class Plan:
         """Read one batch as dataset row -> video. Raises ConfigError if the plan folder was deleted."""
         with _open_archive(self.folder) as file:
             rows = json.loads(file.read(f"batches/{rule}/{batch}.json"))
-            parts = {part: _read_shard(file, part) for part in dict.fromkeys(row // PART for row in rows)}
-        return {row: parts[row // PART][row % PART] for row in rows}
+            parts = {part: _read_shard(file, part) for part in dict.fromkeys(row // SHARD_SIZE for row in rows)}
+        return {row: parts[row // SHARD_SIZE][row % SHARD_SIZE] for row in rows}
 
     def videos(self) -> list[Video]:
         """Read all videos of the dataset, in order. Raises ConfigError if the plan folder was deleted."""
@@ -159,18 +159,18 @@ def batch_id(rule: str, ids: Sequence[str]) -> str:
     return hashlib.sha256("\0".join([rule, *ids]).encode("utf-8", "surrogateescape")).hexdigest()[:12]
 
 
-def new_folder(work: Path) -> Path:
+def new_plan_folder(work: Path) -> Path:
     """Create a new plan folder in the work folder. Names start with the time, so they sort by age."""
-    return create_folder(work, folder_path(work))
+    return create_plan_folder(work, new_plan_path(work))
 
 
-def folder_path(work: Path) -> Path:
+def new_plan_path(work: Path) -> Path:
     """Return a path for a new plan folder without creating it."""
     stamp = datetime.now(UTC).strftime("%Y%m%dT%H%M%S.%f")
     return work / "plans" / f"{stamp}-{secrets.token_hex(3)}"
 
 
-def create_folder(work: Path, folder: Path) -> Path:
+def create_plan_folder(work: Path, folder: Path) -> Path:
     """Create a plan folder, and mark the work folder so that its previews are never listed as input videos."""
     make_folder(folder)
     make_folder(work)
@@ -179,21 +179,23 @@ def create_folder(work: Path, folder: Path) -> Path:
     return folder
 
 
-def freeze(plan: Plan, videos: Sequence[Video], members: Mapping[tuple[str, str], Sequence[int] | np.ndarray]) -> None:
+def write_plan(
+    plan: Plan, videos: Sequence[Video], members: Mapping[tuple[str, str], Sequence[int] | np.ndarray]
+) -> None:
     """Write the plan file atomically. `members` maps (rule, batch ID) to rows of `videos`."""
     with (
-        written(plan.folder / "plan.zip") as partial,
+        atomic_write(plan.folder / "plan.zip") as partial,
         zipfile.ZipFile(partial, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as file,
     ):
         # Python's json module preserves file names that are not valid Unicode.
         file.writestr("plan.json", json.dumps(_header(plan), default=os.fspath))
-        for part in range(0, len(videos), PART):
-            file.writestr(f"videos/{part // PART}.json", json.dumps(_rows(videos[part : part + PART])))
+        for part in range(0, len(videos), SHARD_SIZE):
+            file.writestr(f"videos/{part // SHARD_SIZE}.json", json.dumps(_rows(videos[part : part + SHARD_SIZE])))
         for (rule, batch), rows in members.items():
             file.writestr(f"batches/{rule}/{batch}.json", json.dumps(rows, default=np.ndarray.tolist))
 
 
-def load(folder: Path) -> Plan:
+def load_plan(folder: Path) -> Plan:
     """Read the plan in a folder.
 
     Raises ConfigError if there is none, as when the folder was deleted while a run still needed it.

@@ -20,24 +20,25 @@ import numpy as np
 from features.config.schema import Config, open_store
 from features.config.stages import ModelStage
 from features.extract.pretrained.weights import allow_missing_weights
-from features.extract.runtime.devices import resolves_to_gpu
+from features.extract.runtime.gpus import resolves_to_gpu
 from features.pipeline.checks.required_weights import require_weights
 from features.pipeline.estimates.forecast import Forecast
-from features.pipeline.estimates.measurements import Rates, as_stated, expected_frames, measured_rates, refuse_if_full
-from features.pipeline.evaluation_key import JUDGED, evaluation_key, evaluation_recipe, report_digest
+from features.pipeline.estimates.measurements import MeasuredRates, measured_rates
+from features.pipeline.estimates.sizes import check_disk_space, expected_frames, with_header_estimates
+from features.pipeline.evaluation_key import EVALUATED_SPLITS, evaluation_key, report_digest, resolve_evaluation
 from features.pipeline.inspection import inspect_run
-from features.pipeline.manifest import former_root, refuse_taken_name, root_of, same_content
-from features.pipeline.plan import Batch, Plan, batch_id, create_folder, folder_path, freeze
+from features.pipeline.manifest import build_manifest, check_name_available, is_manifest_current, stored_manifest
+from features.pipeline.plan import Batch, Plan, batch_id, create_plan_folder, new_plan_path, write_plan
 from features.pipeline.run import Run
-from features.pipeline.videos import write_known
+from features.pipeline.videos import write_planned_videos
 
 JOB_SECONDS = 600.0
-MOST_GROUPS = 500
-NETWORK_SECONDS = 5.0  # to start a job, import its framework and load its network
+MAX_GROUPS = 500
+NETWORK_STARTUP_SECONDS = 5.0  # to start a job, import its framework and load its network
 # Plan folders are kept for a while: a run may still be using one, receipts provide timings, and users read the logs.
 # The folder of a run without jobs holds only the plan, and is deleted after a day.
-KEPT_SECONDS = 14 * 86_400.0
-KEPT_DRY_SECONDS = 86_400.0
+PLAN_RETENTION_SECONDS = 14 * 86_400.0
+IDLE_PLAN_RETENTION_SECONDS = 86_400.0
 
 Members = dict[tuple[str, str], np.ndarray]
 # Rule -> its device, for rules that do not use the config's.
@@ -46,7 +47,7 @@ SAME_DEVICE: Devices = MappingProxyType({})
 
 
 @contextmanager
-def without_collector() -> Iterator[None]:
+def gc_disabled() -> Iterator[None]:
     """Disable Python's garbage collector, which would repeatedly scan a plan's millions of objects for nothing."""
     enabled = gc.isenabled()
     gc.disable()
@@ -58,7 +59,7 @@ def without_collector() -> Iterator[None]:
 
 
 @dataclass(frozen=True)
-class Draft:
+class PlanDraft:
     """A plan that exists only in memory, which is enough for a dry run or `--dag`."""
 
     plan: Plan
@@ -66,7 +67,7 @@ class Draft:
     members: Members
 
 
-@without_collector()
+@gc_disabled()
 def make_plan(config: Config, cores: int, named: str = "", folder: Path | None = None) -> Plan:
     """Plan a run and write the plan to a new folder. `named` is the config's name.
 
@@ -75,17 +76,17 @@ def make_plan(config: Config, cores: int, named: str = "", folder: Path | None =
     return save_plan(draft_plan(config, cores, named, folder))
 
 
-@without_collector()
+@gc_disabled()
 @allow_missing_weights()
 def draft_plan(
     config: Config, cores: int, named: str = "", folder: Path | None = None, devices: Devices = SAME_DEVICE
-) -> Draft:
+) -> PlanDraft:
     """Plan a run without writing to the store or the work folder, and without needing weight files.
 
     Raises ConfigError, DatasetError, or NoSpace if the results do not fit on the disk.
     """
     run, rates = inspect_run(config, named), measured_rates(config.work, update_cache=False)
-    refuse_if_full(run)
+    check_disk_space(run)
     batches, members = feature_batches(run, rates, cores, devices)
     settled = bool(run.videos.known.all())
     pending, failures = any(batches.values()), any(run.failed.values())
@@ -93,7 +94,7 @@ def draft_plan(
     for rule, steps in step_batches(run, rates, settled, pending, devices).items():
         batches[rule] = [_with_input_groups(run, rule, step, groups) for step in steps]
     plan = Plan(
-        folder=folder or folder_path(config.work),
+        folder=folder or new_plan_path(config.work),
         config=config,
         dataset=run.dataset.name,
         frozen=run.stages.frozen(),
@@ -105,20 +106,20 @@ def draft_plan(
         named=named,
         devices=devices,
     )
-    return Draft(plan, run, members)
+    return PlanDraft(plan, run, members)
 
 
-@without_collector()
-def save_plan(draft: Draft) -> Plan:
+@gc_disabled()
+def save_plan(draft: PlanDraft) -> Plan:
     """Create the store and the plan's folder, and write the plan for the jobs. Raises WeightsUnavailable."""
     plan, work = draft.plan, draft.plan.config.work
     require_weights(draft.run)
     open_store(plan.config)
     measured_rates(work)  # caches the sums of the last run's receipts
-    forget_old_plans(work)
-    create_folder(work, plan.folder)
-    freeze(plan, draft.run.videos.listed, draft.members)
-    write_known(plan, draft.run.videos)
+    delete_old_plans(work)
+    create_plan_folder(work, plan.folder)
+    write_plan(plan, draft.run.videos.listed, draft.members)
+    write_planned_videos(plan, draft.run.videos)
     return plan
 
 
@@ -141,12 +142,12 @@ def _with_input_groups(run: Run, rule: str, step: Batch, groups: Mapping[str, se
         stage = run.stages.model(step.name)
         splits = run.trained_splits(stage) if rule == "train" else stage.recipe.scores_on
     else:
-        splits = JUDGED if rule == "evaluate" else ()
+        splits = EVALUATED_SPLITS if rule == "evaluate" else ()
     return replace(step, input_groups=sorted({group for split in splits for group in groups.get(split, ())}))
 
 
 def feature_batches(
-    run: Run, rates: Rates, cores: int, devices: Devices = SAME_DEVICE
+    run: Run, rates: MeasuredRates, cores: int, devices: Devices = SAME_DEVICE
 ) -> tuple[dict[str, list[Batch]], Members]:
     """Return the batches of the index and of every feature, and the dataset rows of each batch."""
     forecast = Forecast(run, rates, devices)
@@ -157,9 +158,9 @@ def feature_batches(
     seconds = {rule: forecast.seconds(rule) * needed for rule, needed in wanted.items() if needed.any()}
     total = np.sum([*seconds.values()], axis=0)
     # Each group loads every network again, which only pays off if it has enough work.
-    startup = NETWORK_SECONDS * sum(run.stages.features[name].uses_gpu for name in seconds if name != "index")
+    startup = NETWORK_STARTUP_SECONDS * sum(run.stages.features[name].uses_gpu for name in seconds if name != "index")
     worthwhile = max(1, int(total.sum() / (2 * startup))) if startup else cores
-    groups = cut_groups(pending, total, run.config.batch, min(cores, worthwhile))
+    groups = split_into_groups(pending, total, run.config.batch, min(cores, worthwhile))
     ids, source_frames = [video.id for video in run.videos], forecast.frames("index")
     for rule, estimate in seconds.items():
         frames, modelled = forecast.frames(rule), forecast.modelled(rule)
@@ -169,7 +170,7 @@ def feature_batches(
                 names = [ids[row] for row in chosen.tolist()]
                 batch = Batch(
                     id=batch_id(rule, names),
-                    name=called([names[0], names[-1]], len(chosen)),
+                    name=batch_name([names[0], names[-1]], len(chosen)),
                     group=group,
                     videos=len(chosen),
                     frames=int(source_frames[chosen].sum()),
@@ -182,20 +183,20 @@ def feature_batches(
     return batches, members
 
 
-def called(ends: Sequence[str], videos: int) -> str:
+def batch_name(ends: Sequence[str], videos: int) -> str:
     """Name a batch for messages, from the IDs of its first and last video.
 
-    >>> called(["walk 1", "walk 9"], 9)
+    >>> batch_name(["walk 1", "walk 9"], 9)
     'walk 1 to walk 9 (9 videos)'
     """
     return ends[0] if videos == 1 else f"{ends[0]} to {ends[1]} ({videos:,} videos)"
 
 
-def cut_groups(rows: np.ndarray, seconds: np.ndarray, size: int | None, cores: int) -> list[np.ndarray]:
+def split_into_groups(rows: np.ndarray, seconds: np.ndarray, size: int | None, cores: int) -> list[np.ndarray]:
     """Split rows into consecutive groups of about equal work.
 
     A group is about ten minutes of work. There is at least one group per core, so that small datasets use all cores,
-    and at most `MOST_GROUPS`, so that Snakemake's DAG stays small.
+    and at most `MAX_GROUPS`, so that Snakemake's DAG stays small.
     """
     if not len(rows):
         return []
@@ -203,14 +204,14 @@ def cut_groups(rows: np.ndarray, seconds: np.ndarray, size: int | None, cores: i
         return [rows[start : start + size] for start in range(0, len(rows), size)]
     # A video that only needs indexing still costs something.
     work = np.cumsum(seconds[rows] + 0.01)
-    count = int(np.clip(np.ceil(work[-1] / JOB_SECONDS), min(cores, len(rows)), MOST_GROUPS))
+    count = int(np.clip(np.ceil(work[-1] / JOB_SECONDS), min(cores, len(rows)), MAX_GROUPS))
     # Each video goes to the group that holds its midpoint, so a long one never shares a group with another long one.
     edges = np.searchsorted(work - (seconds[rows] + 0.01) / 2, work[-1] * np.arange(1, count) / count)
     return [part for part in np.split(rows, edges) if len(part)]
 
 
 def step_batches(
-    run: Run, rates: Rates, settled: bool, computing: bool, devices: Devices = SAME_DEVICE
+    run: Run, rates: MeasuredRates, settled: bool, computing: bool, devices: Devices = SAME_DEVICE
 ) -> dict[str, list[Batch]]:
     """Return the batches of the dataset-wide steps: prepare, survey, train, score and evaluate.
 
@@ -235,10 +236,10 @@ def step_batches(
     evaluation = evaluation_key(run) if settled and not steps["score"] else ""
     if everything or not (evaluation and run.store.has("evaluation", evaluation)):
         steps["evaluate"] = [_step("evaluate", run.dataset.name)]
-    previous = former_root(run)
-    refuse_taken_name(run, previous)
+    previous = stored_manifest(run)
+    check_name_available(run, previous)
     has_work = computing or any(steps.values())
-    if has_work or not same_content(previous, root_of(run, evaluation)):
+    if has_work or not is_manifest_current(previous, build_manifest(run, evaluation)):
         steps["survey"] = [_step("survey", run.dataset.name)]
     return steps
 
@@ -253,7 +254,7 @@ def _reads(run: Run) -> dict[str, list[str]]:
         if name != "frames"
     }
     models = [name for name in stages.features if any(name in stage.reads.values() for stage in stages.models)]
-    wanted = evaluation_recipe(run.config, stages, run.videos.listed).reads
+    wanted = resolve_evaluation(run.config, stages, run.videos.listed).reads
     evaluated = [name for name in stages.features if name in wanted]
     return {"frames": [], "train": models, "score": models, "evaluate": evaluated, **reads}
 
@@ -262,21 +263,21 @@ def _step(rule: str, name: str, seconds: float = 0.0) -> Batch:
     return Batch(batch_id(rule, [name]), name, 0, 0, 0, seconds)
 
 
-def _estimate_step_seconds(run: Run, rates: Rates, rule: str, stage: ModelStage, devices: Devices) -> float:
+def _estimate_step_seconds(run: Run, rates: MeasuredRates, rule: str, stage: ModelStage, devices: Devices) -> float:
     """Estimate the seconds of a dataset-wide step; 0 if no earlier run measured this recipe on this device."""
     recipe = stage.recipe if rule == "train" else stage.scores
     device = "cuda" if stage.recipe.uses_gpu and resolves_to_gpu(devices.get(rule, run.config.device)) else "cpu"
     if not rates.measured(rule, recipe.digest, device):
         return 0.0
-    frames = expected_frames(as_stated(run.videos), run.stages.sampling)
+    frames = expected_frames(with_header_estimates(run.videos), run.stages.sampling)
     return float(frames.sum() / rates.of(rule, recipe.digest, device=device))
 
 
-def forget_old_plans(work: Path) -> None:
+def delete_old_plans(work: Path) -> None:
     """Delete plan folders that have not been used for a long time."""
     for folder in (work / "plans").glob("*/"):
         with suppress(FileNotFoundError):  # another run deleted it first
             used = list((folder / "logs").glob("*"))
             latest = max(path.stat().st_mtime for path in [folder, *used])
-            if time.time() - latest > (KEPT_SECONDS if used else KEPT_DRY_SECONDS):
+            if time.time() - latest > (PLAN_RETENTION_SECONDS if used else IDLE_PLAN_RETENTION_SECONDS):
                 shutil.rmtree(folder, ignore_errors=True)

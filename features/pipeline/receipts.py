@@ -8,7 +8,7 @@ from pathlib import Path
 from features.errors import StoreError
 from features.pipeline.plan import Plan, receipt_path
 from features.utils.atomic import write_text
-from features.utils.safe_read import from_record, readable, reading
+from features.utils.safe_read import from_record, read_each, reading
 
 
 @dataclass
@@ -45,24 +45,24 @@ class Receipt:
 
 def write_receipt(plan: Plan, receipt: Receipt) -> None:
     """Write a receipt of a plan atomically."""
-    write_into(plan.folder, receipt)
+    write_receipt_to(plan.folder, receipt)
 
 
-def write_into(folder: Path, receipt: Receipt) -> None:
+def write_receipt_to(folder: Path, receipt: Receipt) -> None:
     """Write a receipt into a plan folder atomically."""
     # ASCII-only JSON, because a reason may contain a path that is not valid Unicode.
     write_text(receipt_path(folder, receipt.rule, receipt.batch), json.dumps(asdict(receipt), indent=1))
 
 
-def left_out(folder: Path) -> dict[str, str]:
+def failed_videos(folder: Path) -> dict[str, str]:
     """Return video ID -> reason, for all videos that failed in the run of a plan folder."""
-    return {video: reason for receipt in receipts(folder) for video, reason in receipt.failed.items()}
+    return {video: reason for receipt in read_receipts(folder) for video, reason in receipt.failed.items()}
 
 
 def failed_models(folder: Path) -> dict[str, str]:
     """Return label -> error, for the models whose training or scoring failed in the run of a plan folder."""
     paths = [path for rule in ("train", "score") for path in sorted((folder / "receipts" / rule).glob("[!.]*.json"))]
-    return {label: error for receipt in readable(paths, _read) for label, error in receipt.errors.items()}
+    return {label: error for receipt in read_each(paths, _read) for label, error in receipt.errors.items()}
 
 
 def receipt_files(folder: Path) -> list[Path]:
@@ -70,9 +70,9 @@ def receipt_files(folder: Path) -> list[Path]:
     return sorted((folder / "receipts").glob("*/[!.]*.json"))
 
 
-def receipts(folder: Path) -> Iterator[Receipt]:
+def read_receipts(folder: Path) -> Iterator[Receipt]:
     """Read all receipts of a plan folder by rule. Damaged ones are logged and skipped."""
-    return readable(receipt_files(folder), _read)
+    return read_each(receipt_files(folder), _read)
 
 
 def _read(path: Path) -> Receipt:

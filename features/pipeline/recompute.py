@@ -9,17 +9,17 @@ from pathlib import Path
 from features.config.schema import Config
 from features.config.stages import Stages
 from features.datasets.base import Video
-from features.datasets.precomputed.boxes import own_files
+from features.datasets.precomputed.boxes import video_input_digests
 from features.errors import NotStored, SourceError
 from features.pipeline.run_loader import open_run
-from features.pipeline.sources import file_digests, index_of
+from features.pipeline.sources import cached_index, file_digests
 from features.pipeline.steps.extract_video import Extraction
-from features.store.lazy import largest_difference
+from features.store.lazy import max_abs_difference
 from features.store.store import Store
 
 
 @dataclass(frozen=True)
-class Difference:
+class RecomputeDifference:
     """The difference between a stored artifact and its recomputation.
 
     largest   array -> maximum absolute difference in the array's units; infinite if shapes or missing values differ
@@ -33,7 +33,7 @@ class Difference:
 
 def recompute(
     config: Config, share: float, seed: int | None = None, only: Collection[str] = ()
-) -> Iterator[Difference]:
+) -> Iterator[RecomputeDifference]:
     """Recompute a random fraction `share` of a config's features (at least one) in a temporary store.
 
     `only` restricts the choice to these keys, unless it is empty. Raises NotStored if there is nothing to compare,
@@ -58,15 +58,15 @@ def recompute(
             yield _recompute_one(config, run.stages, name, run.videos[row], scratch)
 
 
-def _recompute_one(config: Config, stages: Stages, name: str, video: Video, scratch: Store) -> Difference:
+def _recompute_one(config: Config, stages: Stages, name: str, video: Video, scratch: Store) -> RecomputeDifference:
     extraction, kind = Extraction(config, stages, name, threads=1), stages.recipes[name].kind
-    index = index_of(extraction.scans, video)
-    files = own_files(video, file_digests(extraction.scans, video, stages.roles))
+    index = cached_index(extraction.scans, video)
+    files = video_input_digests(video, file_digests(extraction.scans, video, stages.roles))
     if index is None or not all(files.values()):
         raise SourceError(f"{video.id} changed while its artifacts were compared; run the command again")
     key = stages.keys(index.digest, files, index.rate, bool(index.gaps))[name]
     extraction.write(video, index, scratch)
     with extraction.store.open(kind, key) as stored, scratch.open(kind, key) as fresh:
-        return Difference(
-            kind, video.id, key, {name: largest_difference(stored[name], fresh[name]) for name in stored.names}
+        return RecomputeDifference(
+            kind, video.id, key, {name: max_abs_difference(stored[name], fresh[name]) for name in stored.names}
         )

@@ -11,19 +11,19 @@ from features.config.schema import Config
 from features.config.stages import ModelStage, Stages
 from features.datasets.annotations.folder_annotations import abnormal_runs
 from features.datasets.base import Annotation, Dataset, Video
-from features.models.base import Taught
-from features.pipeline.sources import make_index_of, scans_for
-from features.pipeline.videos import Videos, complete
+from features.models.base import Supervision
+from features.pipeline.sources import index_video, scan_cache_for
+from features.pipeline.videos import RunVideos, complete_rows
 from features.store.digest import artifact_key, digest
 from features.store.store import Failure, Store
-from features.video.index import Index
+from features.video.index import VideoIndex
 from features.video.sampling import exact_seconds, frame_size, sampled_frames
 from features.video.scan import ScanCache
-from features.video.source import changed_while_read
+from features.video.signature import file_changed_error
 
 
 @dataclass(frozen=True)
-class Selection:
+class VideoSelection:
     """The videos of a dataset-wide step, split into usable and failed ones.
 
     used    rows of the usable videos
@@ -55,7 +55,7 @@ class Run:
     dataset: Dataset
     stages: Stages
     store: Store
-    videos: Videos
+    videos: RunVideos
     keys: Mapping[str, Sequence[str]]
     present: Mapping[str, np.ndarray]
     failed: Mapping[str, Mapping[int, Failure]]
@@ -83,30 +83,30 @@ class Run:
 
     # Video selection
 
-    def select(self, names: Iterable[str], splits: Sequence[str], taught: Taught | None = None) -> Selection:
+    def select(self, names: Iterable[str], splits: Sequence[str], taught: Supervision | None = None) -> VideoSelection:
         """Select the videos of these splits that have all these features and suit the supervision `taught`."""
         return self._select(names, self._rows(splits, taught))
 
-    def _rows(self, splits: Sequence[str], taught: Taught | None) -> list[int]:
+    def _rows(self, splits: Sequence[str], taught: Supervision | None) -> list[int]:
         return [
             row
             for row, video in enumerate(self.videos)
             if video.split in splits and (taught is None or _suits_supervision(video, taught))
         ]
 
-    def _select(self, names: Iterable[str], wanted: Sequence[int]) -> Selection:
+    def _select(self, names: Iterable[str], wanted: Sequence[int]) -> VideoSelection:
         listed = list(names)
         reasons = {row: problem for row, problem in enumerate(self.videos.problems) if problem}
         for name in reversed(listed):
             reasons |= {row: failure.reason for row, failure in self.failed[name].items()}
         # During planning, a video that was never indexed has no keys yet.
-        keyed = complete(self.videos.digests, *(self.keys[name] for name in listed)).tolist()
-        return Selection(
+        keyed = complete_rows(self.videos.digests, *(self.keys[name] for name in listed)).tolist()
+        return VideoSelection(
             [row for row in wanted if keyed[row] and row not in reasons],
             {row: reasons[row] for row in wanted if row in reasons},
         )
 
-    def trained_on(self, stage: ModelStage) -> Selection:
+    def trained_on(self, stage: ModelStage) -> VideoSelection:
         """Select a model's training videos: the usable and the failed ones among `training_rows`."""
         return self._select(stage.reads.values(), self.training_rows(stage))
 
@@ -161,7 +161,7 @@ class Run:
         )
         return recipe.trains_on if available else recipe.else_trains_on or recipe.trains_on
 
-    def scored(self, stage: ModelStage) -> Selection:
+    def scored(self, stage: ModelStage) -> VideoSelection:
         """Select the videos that a model scores."""
         return self.select(stage.reads.values(), stage.recipe.scores_on)
 
@@ -263,15 +263,15 @@ class Run:
 
     # The sampled frames that all features share. Each method raises Transient if the video changed since indexing.
 
-    def index(self, row: int) -> Index:
+    def index(self, row: int) -> VideoIndex:
         """Return a video's index: from this run, from a cached scan of the same content, or built now."""
         if row in self.videos.indexes:
-            return Index.from_json(dict(self.videos.indexes[row]))
+            return VideoIndex.from_json(dict(self.videos.indexes[row]))
         video, content = self.videos[row], self.videos.digests[row]
         index = self.scans.index_by_digest(content) if video.recording is None else None
-        index = index or make_index_of(self.scans, video)
+        index = index or index_video(self.scans, video)
         if index.digest != content:
-            raise changed_while_read(video.path)
+            raise file_changed_error(video.path)
         return index
 
     def frame_numbers(self, row: int) -> np.ndarray:
@@ -300,7 +300,7 @@ class Run:
     @cached_property
     def scans(self) -> ScanCache:
         """The scan cache, which maps paths to digests and indexes."""
-        return scans_for(self.config, self.store)
+        return scan_cache_for(self.config, self.store)
 
 
 def _is_training_example(video: Video, one_class: bool) -> bool:
@@ -308,7 +308,7 @@ def _is_training_example(video: Video, one_class: bool) -> bool:
     return video.annotation is not None and not (one_class and video.annotation.abnormal)
 
 
-def _suits_supervision(video: Video, taught: Taught) -> bool:
+def _suits_supervision(video: Video, taught: Supervision) -> bool:
     """Return whether a model with this supervision may train on a video. Without labels, not on abnormal ones."""
     if taught == "pixels":
         return bool(video.truth)

@@ -7,19 +7,19 @@ from types import MappingProxyType
 
 import numpy as np
 
-from features.config.event_labeler import namer
+from features.config.event_labeler import resolve_labeler
 from features.config.schema import Config, open_store
 from features.config.stages import ModelStage, Stages
 from features.datasets.base import Dataset, Video
-from features.datasets.precomputed.boxes import in_shared_file, own_digests, placed
-from features.datasets.precomputed.matching import require_published, with_published
+from features.datasets.precomputed.boxes import in_shared_file, input_digests, with_frame_offsets
+from features.datasets.precomputed.matching import attach_precomputed, require_precomputed
 from features.errors import ConfigError
 from features.pipeline.checks.trainable import missing_video_labels, with_trainable_models
 from features.pipeline.job import Job
 from features.pipeline.plan import Plan
 from features.pipeline.run import Run
-from features.pipeline.sources import gapped_rows, only, scan_of, scans_for
-from features.pipeline.videos import Videos, read_videos
+from features.pipeline.sources import gapped_rows, keep_roles, lookup_videos, scan_cache_for
+from features.pipeline.videos import RunVideos, read_videos
 from features.registry import find, nearest
 from features.store.digest import artifact_key
 from features.store.store import Failure, Store
@@ -33,50 +33,50 @@ def open_run(config: Config, named: str = "") -> Run:
     """
     # Lazy imports: jobs do not need them, and each job is a new process.
     from features.config.resolve import resolve
-    from features.pipeline.evaluation_key import evaluation_recipe
+    from features.pipeline.evaluation_key import resolve_evaluation
 
     dataset = open_dataset(config)
     stages = resolve(config, dataset.name)
     listed = _videos_for(config, dataset, stages)
-    evaluation_recipe(config, stages, listed)  # rejects unknown protocols
-    namer(config)  # rejects a missing detector
+    resolve_evaluation(config, stages, listed)  # rejects unknown protocols
+    resolve_labeler(config)  # rejects a missing detector
     store, retry = open_store(config), config.retry == "failed"
-    scans = scans_for(config, store)
-    videos = scan_of(scans, listed, stages.roles)
+    scans = scan_cache_for(config, store)
+    videos = lookup_videos(scans, listed, stages.roles)
     if any(recipe.splits_at_gaps for recipe in stages.features.values()):
         videos = replace(videos, gapped=gapped_rows(scans, videos))
-    videos = replace(videos, listed=placed(listed, videos.frames.tolist()))
-    run = asked(config, named, dataset, stages, store, videos.untried() if retry else videos, retry=retry)
+    videos = replace(videos, listed=with_frame_offsets(listed, videos.frames.tolist()))
+    run = build_run(config, named, dataset, stages, store, videos.untried() if retry else videos, retry=retry)
     return with_trainable_models(run)
 
 
-def run_of(job: Job) -> Run:
+def open_job_run(job: Job) -> Run:
     """Open a job's run with all videos of the plan."""
     plan = job.plan
     videos = read_videos(plan)
     # One file may hold the boxes of many videos. A video's offset in it depends on the lengths of the others.
-    videos = replace(videos, listed=placed(videos.listed, videos.frames.tolist()))
+    videos = replace(videos, listed=with_frame_offsets(videos.listed, videos.frames.tolist()))
     return _run(plan, videos, None)
 
 
-def batch_run_of(job: Job) -> Run:
+def open_batch_run(job: Job) -> Run:
     """Open a job's run with only the videos of its batch. Rows are numbered within the batch."""
     plan = job.plan
     members = plan.members(job.rule, job.batch)
     if any(map(in_shared_file, members.values())):
         all_videos = read_videos(plan)
-        listed = placed(all_videos.listed, all_videos.frames.tolist())
+        listed = with_frame_offsets(all_videos.listed, all_videos.frames.tolist())
         members = {row: listed[row] for row in members}
     return _run(plan, read_videos(plan, members), plan.batch(job.rule, job.batch).group)
 
 
-def _run(plan: Plan, videos: Videos, group: int | None) -> Run:
+def _run(plan: Plan, videos: RunVideos, group: int | None) -> Run:
     config, stages = plan.config, plan.stages
-    failures = transient(plan, list(stages.features), group)
-    return asked(config, plan.named, open_dataset(config), stages, open_store(config), videos, failures)
+    failures = transient_failures(plan, list(stages.features), group)
+    return build_run(config, plan.named, open_dataset(config), stages, open_store(config), videos, failures)
 
 
-def transient(plan: Plan, features: Sequence[str], group: int | None = None) -> dict[str, Mapping[str, str]]:
+def transient_failures(plan: Plan, features: Sequence[str], group: int | None = None) -> dict[str, Mapping[str, str]]:
     """Read this run's failures from the receipts of one group or all, as feature -> video ID -> reason."""
     failures: dict[str, Mapping[str, str]] = {}
     for name in features:
@@ -87,13 +87,13 @@ def transient(plan: Plan, features: Sequence[str], group: int | None = None) -> 
     return failures
 
 
-def asked(
+def build_run(
     config: Config,
     named: str,
     dataset: Dataset,
     stages: Stages,
     store: Store,
-    videos: Videos,
+    videos: RunVideos,
     transient: Mapping[str, Mapping[str, str]] = MappingProxyType({}),
     retry: bool = False,
 ) -> Run:
@@ -121,10 +121,10 @@ def asked(
     return Run(config, named, dataset, stages, store, videos, keys, present, failed)
 
 
-def _keys(stages: Stages, videos: Videos) -> dict[str, list[str]]:
+def _keys(stages: Stages, videos: RunVideos) -> dict[str, list[str]]:
     """Compute the keys of many videos at once, like `Stages.keys`."""
     keys: dict[str, list[str]] = {}
-    files, rates = own_digests(videos.listed, videos.files), videos.rates.tolist()
+    files, rates = input_digests(videos.listed, videos.files), videos.rates.tolist()
     for name, recipe in stages.features.items():
         upstream = [keys[read] for read in stages.reads(name).values()]
         inputs = [videos.digests, *upstream, *(files[role] for role in recipe.roles)]
@@ -173,7 +173,7 @@ def list_videos(config: Config, dataset: Dataset, stages: Stages) -> list[Video]
     """
     videos = _videos_for(config, dataset, stages)
     for stage in stages.models:
-        require_teachers(stage, videos)
+        require_training_labels(stage, videos)
     return videos
 
 
@@ -184,9 +184,9 @@ def _videos_for(config: Config, dataset: Dataset, stages: Stages) -> list[Video]
             read = ", ".join(stages.roles) or "none"
             hint = nearest(role, stages.roles)
             raise ConfigError(f"published: no configured feature reads {role!r}{hint}; they read: {read}")
-    videos = only(with_published(dataset.videos(), config.published), stages.roles)
+    videos = keep_roles(attach_precomputed(dataset.videos(), config.published), stages.roles)
     # An imported feature requires the files of the role with its name. Files of other roles are optional.
-    require_published(videos, [recipe.kind for recipe in stages.features.values() if recipe.kind in recipe.roles])
+    require_precomputed(videos, [recipe.kind for recipe in stages.features.values() if recipe.kind in recipe.roles])
     if any(stage.recipe.taught in ("videos", "frames") and "test" in stage.recipe.trains_on for stage in stages.models):
         videos = [replace(video, annotation=dataset.annotation(video)) for video in videos]
     if any(stage.recipe.taught == "pixels" for stage in stages.models):
@@ -203,7 +203,7 @@ def _videos_for(config: Config, dataset: Dataset, stages: Stages) -> list[Video]
     return videos
 
 
-def require_teachers(stage: ModelStage, videos: Sequence[Video]) -> None:
+def require_training_labels(stage: ModelStage, videos: Sequence[Video]) -> None:
     """Raise ConfigError unless a supervised model's training videos are labelled and include abnormal ones."""
     if stage.learned or stage.recipe.taught not in ("videos", "frames"):
         return

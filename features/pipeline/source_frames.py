@@ -6,9 +6,9 @@ import numpy as np
 
 from features.errors import ConfigError
 from features.store.library import Library
-from features.utils.formatting import clock
-from features.video.index import Index
-from features.video.scan import scan_cache
+from features.utils.formatting import format_timestamp
+from features.video.index import VideoIndex
+from features.video.scan import open_scan_cache
 
 
 @dataclass(frozen=True)
@@ -16,12 +16,12 @@ class SourceFrames:
     """The frames of a video before sampling, numbered from 0. `index` is None if the store never scanned it."""
 
     video: str
-    index: Index | None = None
+    index: VideoIndex | None = None
 
     @classmethod
     def from_store(cls, library: Library, video: str, source: str | None) -> "SourceFrames":
         """Look up the frames of the video whose sha256 is `source`."""
-        return cls(video, scan_cache(library.store).index_by_digest(source) if source else None)
+        return cls(video, open_scan_cache(library.store).index_by_digest(source) if source else None)
 
     @property
     def has_clock(self) -> bool:
@@ -44,4 +44,4 @@ class SourceFrames:
 
     def describe(self, seconds: float, decimals: int = 1) -> str:
         """Format a position as the report does: `0:04.1`, or `frame 102` in a folder of images."""
-        return clock(seconds, decimals) if self.has_clock else f"frame {self.frame_at(seconds):,}"
+        return format_timestamp(seconds, decimals) if self.has_clock else f"frame {self.frame_at(seconds):,}"

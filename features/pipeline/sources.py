@@ -10,39 +10,39 @@ import numpy as np
 
 from features.config.schema import Config
 from features.datasets.base import Recording, Video, files_of
-from features.pipeline.videos import Videos
+from features.pipeline.videos import RunVideos
 from features.registry import find
 from features.store.digest import digest
 from features.store.store import Store
-from features.video.index import Index, corrected, displayed
-from features.video.scan import ScanCache, scan_cache
+from features.video.index import VideoIndex, corrected_digest, display_digest
+from features.video.scan import ScanCache, open_scan_cache
 from features.video.source import source_digest
 
 # The key input for a role in which a video has no file, so that the key changes if one is added.
-NO_FILE = digest("no file", None)
+NO_FILE_DIGEST = digest("no file", None)
 
 
-def scans_for(config: Config, store: Store) -> ScanCache:
+def scan_cache_for(config: Config, store: Store) -> ScanCache:
     """Return the store's scan cache, set up for how this config's videos are decoded.
 
     Public datasets are read as stored, ignoring display tags, as their reference code does.
     """
     own = find("dataset", config.dataset_name).own
-    return scan_cache(store, as_stored=not own or config.dataset_options.get("display") == "stored")
+    return open_scan_cache(store, as_stored=not own or config.dataset_options.get("display") == "stored")
 
 
-def scan_of(scans: ScanCache, listed: Sequence[Video], roles: Sequence[str]) -> Videos:
+def lookup_videos(scans: ScanCache, listed: Sequence[Video], roles: Sequence[str]) -> RunVideos:
     """Look up videos and their precomputed files of these roles in the scan cache, without reading them."""
     role_paths = [(role, row, files_of(video.files, role)) for role in roles for row, video in enumerate(listed)]
     count, sidecars = len(listed), [path for *_, paths in role_paths for path in paths]
     # Precomputed files are never decoded as frames, even inside a video's image folder.
     as_stored = [video.recording is not None for video in listed] + [True] * len(sidecars)
     cached = scans.lookup([video.path for video in listed] + sidecars, as_stored=as_stored)
-    files = {role: [NO_FILE] * count for role in roles}
+    files = {role: [NO_FILE_DIGEST] * count for role in roles}
     sidecar_digests = iter(cached.digests[count:])
     for role, row, paths in role_paths:
         files[role][row] = _combine_digests([next(sidecar_digests) for _ in paths])
-    videos = Videos(
+    videos = RunVideos(
         listed,
         list(cached.digests[:count]),
         list(cached.problems[:count]),
@@ -59,34 +59,34 @@ def scan_of(scans: ScanCache, listed: Sequence[Video], roles: Sequence[str]) -> 
     return videos
 
 
-def gapped_rows(scans: ScanCache, videos: Videos) -> set[int]:
+def gapped_rows(scans: ScanCache, videos: RunVideos) -> set[int]:
     """Return the rows of scanned videos with recording gaps. Only those without a steady rate are looked up."""
     unsteady = np.flatnonzero((videos.rates == 0) & (videos.frames > 0)).tolist()
-    return {row for row in unsteady if (index := index_of(scans, videos[row])) and index.gaps}
+    return {row for row in unsteady if (index := cached_index(scans, videos[row])) and index.gaps}
 
 
-def _set_recording(videos: Videos, row: int, recording: Recording) -> None:
-    videos.digests[row], videos.problems[row] = recorded_digest(videos.digests[row], recording), ""
+def _set_recording(videos: RunVideos, row: int, recording: Recording) -> None:
+    videos.digests[row], videos.problems[row] = recording_digest(videos.digests[row], recording), ""
     videos.frames[row], videos.rates[row] = recording.frames, recording.fps
     videos.heights[row], videos.widths[row] = recording.height, recording.width
 
 
-def index_of(scans: ScanCache, video: Video) -> Index | None:
+def cached_index(scans: ScanCache, video: Video) -> VideoIndex | None:
     """Return a video's cached index; None if it was never scanned, has changed or is unusable."""
     if video.recording is None:
         return scans.index(video.path)
     content = scans.digest(video.path)
-    return recorded_index(content, video.recording) if content else None
+    return recording_index(content, video.recording) if content else None
 
 
-def make_index_of(scans: ScanCache, video: Video) -> Index:
+def index_video(scans: ScanCache, video: Video) -> VideoIndex:
     """Index a video and add the result to the scan cache. For a recording, only hash its pose file.
 
     Raises SourceError if the video cannot be used.
     """
     if video.recording is None:
         return scans.make_index(video.path)
-    return recorded_index(scans.make_digest(video.path), video.recording)
+    return recording_index(scans.make_digest(video.path), video.recording)
 
 
 def file_digests(scans: ScanCache, video: Video, roles: Collection[str]) -> dict[str, str]:
@@ -100,34 +100,34 @@ def file_digests(scans: ScanCache, video: Video, roles: Collection[str]) -> dict
     return {role: _combine_digests(digests) for role, digests in by_role.items()}
 
 
-def is_content_of(scans: ScanCache, video: Video, digest_: str) -> bool:
+def has_digest(scans: ScanCache, video: Video, digest_: str) -> bool:
     """Return whether a video's current content has this digest, hashing it if it is not cached.
 
     Raises SourceError if the video cannot be read.
     """
     content = scans.digest(video.path) or source_digest(video.path)
     if video.recording:
-        return digest_ == recorded_digest(content, video.recording)
-    stored = (content, corrected(content))
-    return digest_ in (*stored, *map(displayed, stored))
+        return digest_ == recording_digest(content, video.recording)
+    stored = (content, corrected_digest(content))
+    return digest_ in (*stored, *map(display_digest, stored))
 
 
 def _combine_digests(digests: Sequence[str]) -> str:
     """Combine the digests of a video's files in one role; "" if one of them was never scanned."""
     if len(digests) < 2:
-        return digests[0] if digests else NO_FILE
+        return digests[0] if digests else NO_FILE_DIGEST
     return digest("files", list(digests)) if all(digests) else ""
 
 
-def recorded_digest(content: str, recording: Recording) -> str:
+def recording_digest(content: str, recording: Recording) -> str:
     """Compute a recording's digest from its pose file and its frame count, size and rate."""
     return digest("recording", [content, recording.frames, recording.height, recording.width, recording.fps])
 
 
-def recorded_index(content: str, recording: Recording) -> Index:
+def recording_index(content: str, recording: Recording) -> VideoIndex:
     """Build the index of a recording. Its reader is `none`."""
-    return Index(
-        digest=recorded_digest(content, recording),
+    return VideoIndex(
+        digest=recording_digest(content, recording),
         reader="none",
         frames=recording.frames,
         height=recording.height,
@@ -139,7 +139,7 @@ def recorded_index(content: str, recording: Recording) -> Index:
     )
 
 
-def only(videos: Sequence[Video], roles: Collection[str]) -> list[Video]:
+def keep_roles(videos: Sequence[Video], roles: Collection[str]) -> list[Video]:
     """Return the videos with only the precomputed files of these roles, so that the others are never read."""
     return [
         replace(video, files={name: path for name, path in video.files.items() if name.partition("/")[0] in roles})

@@ -19,23 +19,23 @@ import numpy as np
 
 from features.datasets.base import Video
 from features.errors import ConfigError, StoreError
-from features.pipeline.plan import PART, Plan
-from features.utils.atomic import write_text, written
-from features.video.index import Index
+from features.pipeline.plan import SHARD_SIZE, Plan
+from features.utils.atomic import atomic_write, write_text
+from features.video.index import VideoIndex
 
 # The numeric columns and their dtypes.
-NUMBERS = {"frames": np.int64, "heights": np.int64, "widths": np.int64, "rates": np.float64}
+NUMERIC_COLUMNS = {"frames": np.int64, "heights": np.int64, "widths": np.int64, "rates": np.float64}
 
 
 @dataclass(frozen=True, eq=False)
-class Videos:
+class RunVideos:
     """A columnar table with one row per video.
 
     listed    the videos as the dataset lists them
     digests   content digest of each source, "" if never scanned
     problems  why a source is unusable; "" if it is usable or not yet scanned
     frames, heights, widths   int64 (n,) of the source, 0 if unknown
-    rates     float64 (n,), see `features.video.rate.steady_rate`
+    rates     float64 (n,), see `features.video.rate.constant_frame_rate`
     files     role -> digest of each video's precomputed files in that role, "" if one was never scanned
     indexes   row -> index as JSON, for the videos indexed in this run
     gapped    rows of the videos with recording gaps; complete only if a feature `splits_at_gaps`
@@ -67,14 +67,14 @@ class Videos:
     @property
     def known(self) -> np.ndarray:
         """bool (n,): True if the video and all its precomputed files were scanned, even if it cannot be decoded."""
-        return complete(self.digests, *self.files.values())
+        return complete_rows(self.digests, *self.files.values())
 
     @property
     def usable(self) -> np.ndarray:
         """bool (n,): True if the video has no known problem."""
         return np.fromiter((not problem for problem in self.problems), bool, len(self))
 
-    def untried(self) -> "Videos":
+    def untried(self) -> "RunVideos":
         """Return a copy in which videos with a problem count as never scanned."""
         digests = ["" if problem else digest for digest, problem in zip(self.digests, self.problems, strict=True)]
         return replace(self, digests=digests, problems=[""] * len(digests))
@@ -95,14 +95,14 @@ class Videos:
                     )
 
 
-def complete(*columns: Sequence[str]) -> np.ndarray:
+def complete_rows(*columns: Sequence[str]) -> np.ndarray:
     """Return bool (n,): True for rows in which no column is an empty string."""
     filled: np.ndarray = np.all([np.fromiter(map(bool, column), bool, len(column)) for column in columns], axis=0)
     return filled
 
 
 @dataclass(frozen=True)
-class Found:
+class IndexResult:
     """The result of indexing one video.
 
     digest   content digest of the source; "" if it could not be read
@@ -112,17 +112,17 @@ class Found:
     """
 
     digest: str
-    index: Index | None
+    index: VideoIndex | None
     problem: str = ""
     files: Mapping[str, str] = field(default_factory=dict)
 
 
-def write_known(plan: Plan, videos: Videos) -> None:
+def write_planned_videos(plan: Plan, videos: RunVideos) -> None:
     """Write the table as it is at planning time."""
     _write(plan.folder / "known.zip", videos)
 
 
-def write_found(plan: Plan, batch: str, found: Mapping[int, Found]) -> None:
+def write_index_results(plan: Plan, batch: str, found: Mapping[int, IndexResult]) -> None:
     """Write the results of one `index` job, given as dataset row -> result."""
     rows = {
         row: [one.digest, one.index.to_json() if one.index else None, one.problem, dict(one.files)]
@@ -131,7 +131,7 @@ def write_found(plan: Plan, batch: str, found: Mapping[int, Found]) -> None:
     write_text(_results_path(plan, batch), json.dumps(rows))
 
 
-def gather(plan: Plan) -> None:
+def merge_index_results(plan: Plan) -> None:
     """Merge the results of the `index` jobs into the planned table, and write it for all later jobs.
 
     Raises StoreError if a video was neither indexed nor rejected.
@@ -149,7 +149,7 @@ def gather(plan: Plan) -> None:
 
 
 def _set_result(
-    videos: Videos, row: int, digest: str, index: Mapping[str, Any] | None, problem: str, files: Mapping[str, str]
+    videos: RunVideos, row: int, digest: str, index: Mapping[str, Any] | None, problem: str, files: Mapping[str, str]
 ) -> None:
     """Store the index result of one video in the table."""
     videos.digests[row], videos.problems[row] = digest, problem
@@ -158,12 +158,12 @@ def _set_result(
     if index:
         videos.indexes[row] = index
         videos.frames[row], videos.heights[row], videos.widths[row] = index["frames"], index["height"], index["width"]
-        parsed = Index.from_json(dict(index))
+        parsed = VideoIndex.from_json(dict(index))
         videos.rates[row] = parsed.rate
         (videos.gapped.add if parsed.gaps else videos.gapped.discard)(row)
 
 
-def read_videos(plan: Plan, members: Mapping[int, Video] | None = None) -> Videos:
+def read_videos(plan: Plan, members: Mapping[int, Video] | None = None) -> RunVideos:
     """Read the table of all videos of a plan, or only of `members` (dataset row -> video)."""
     listed = dict(enumerate(plan.videos())) if members is None else members
     return _read(plan.folder / ("videos.zip" if plan.batches.get("survey") else "known.zip"), listed)
@@ -173,37 +173,42 @@ def _results_path(plan: Plan, batch: str) -> Path:
     return plan.folder / "found" / f"{batch}.json"
 
 
-def _write(path: Path, videos: Videos) -> None:
+def _write(path: Path, videos: RunVideos) -> None:
     # Compressing digests would dominate the run time and only halve their size. Indexes compress well.
     method = zipfile.ZIP_DEFLATED if videos.indexes else zipfile.ZIP_STORED
-    with written(path) as partial, zipfile.ZipFile(partial, "w", method, compresslevel=1) as out:
-        for first in range(0, len(videos), PART):
-            rows = slice(first, first + PART)
+    with atomic_write(path) as partial, zipfile.ZipFile(partial, "w", method, compresslevel=1) as out:
+        for first in range(0, len(videos), SHARD_SIZE):
+            rows = slice(first, first + SHARD_SIZE)
             part = {
                 "digests": videos.digests[rows],
                 "problems": videos.problems[rows],
-                **{name: getattr(videos, name)[rows].tolist() for name in NUMBERS},
+                **{name: getattr(videos, name)[rows].tolist() for name in NUMERIC_COLUMNS},
                 "files": {role: listed[rows] for role, listed in videos.files.items()},
                 "indexes": [videos.indexes.get(row) for row in range(*rows.indices(len(videos)))],
-                "gapped": [row - first for row in videos.gapped if first <= row < first + PART],
+                "gapped": [row - first for row in videos.gapped if first <= row < first + SHARD_SIZE],
             }
-            out.writestr(f"{first // PART}.json", json.dumps(part))
+            out.writestr(f"{first // SHARD_SIZE}.json", json.dumps(part))
 
 
-def _read(path: Path, listed: Mapping[int, Video]) -> Videos:
+def _read(path: Path, listed: Mapping[int, Video]) -> RunVideos:
     """Read the table for some videos, given as dataset row -> video."""
     try:
         with zipfile.ZipFile(path) as file:
-            parts = {number: json.loads(file.read(f"{number}.json")) for number in {row // PART for row in listed}}
+            parts = {
+                number: json.loads(file.read(f"{number}.json")) for number in {row // SHARD_SIZE for row in listed}
+            }
     except (FileNotFoundError, zipfile.BadZipFile):
         raise ConfigError(f"no {path.name} in {path.parent}; run snakemake again to create a new plan") from None
-    locations = [(parts[row // PART], row % PART) for row in listed]
+    locations = [(parts[row // SHARD_SIZE], row % SHARD_SIZE) for row in listed]
     roles = locations[0][0]["files"] if locations else {}
-    return Videos(
+    return RunVideos(
         [*listed.values()],
         [part["digests"][offset] for part, offset in locations],
         [part["problems"][offset] for part, offset in locations],
-        **{name: np.array([part[name][offset] for part, offset in locations], kind) for name, kind in NUMBERS.items()},
+        **{
+            name: np.array([part[name][offset] for part, offset in locations], kind)
+            for name, kind in NUMERIC_COLUMNS.items()
+        },
         files={role: [part["files"][role][offset] for part, offset in locations] for role in roles},
         indexes={
             row: part["indexes"][offset] for row, (part, offset) in enumerate(locations) if part["indexes"][offset]

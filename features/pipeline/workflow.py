@@ -4,45 +4,42 @@ import os
 import re
 import sys
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
-from datetime import date
 from pathlib import Path
 from types import MappingProxyType
 from typing import Any
 
-import yaml
-
-from features.cluster.options import UNKNOWN, complete, sending
+from features.cluster.options import UNKNOWN_SUBMISSION, configure_slurm_executor, read_submission_options
 from features.cluster.resources import Resources, resources_of_job, resources_of_rules, resources_of_run
 from features.config.schema import Config, has_braces
-from features.config.yaml_loader import PATHS, parse_yaml, read_yaml, restore_nulls
+from features.config.yaml_loader import read_yaml
 from features.errors import ConfigError, FeaturesError
 from features.extract.feature import FeatureRecipe
 from features.installation import default_config
 from features.pipeline.checks.config_errors import check_config
-from features.pipeline.checks.required_weights import describe, required_weights
+from features.pipeline.checks.required_weights import describe_missing_weights, required_weights
 from features.pipeline.checks.trainable import UntrainableModels
 from features.pipeline.dependencies import Dependencies, JobId
 from features.pipeline.inspection import scratch_store
 from features.pipeline.job_labels import label_nodes
 from features.pipeline.job_resources import JobResources, Wildcards
 from features.pipeline.partial_report import only_models_failed, record_failures, write_partial_report
-from features.pipeline.plan import PLAN_VARIABLE, Plan, load
-from features.pipeline.planner import Draft, draft_plan, save_plan
-from features.pipeline.receipts import failed_models, left_out
+from features.pipeline.plan import PLAN_VARIABLE, Plan, load_plan
+from features.pipeline.planner import PlanDraft, draft_plan, save_plan
+from features.pipeline.receipts import failed_models, failed_videos
+from features.pipeline.snakemake_config import reparse_config
 from features.registry import names
 from features.store.layout import kind_of
 from features.store.naming import config_name
-from features.utils.formatting import count
+from features.utils.formatting import format_count
 
 # Makes glibc's malloc use 2 MB huge pages. A network on a CPU uses more memory than the TLB covers with 4 KB pages, so
 # huge pages are faster and make run times more consistent. It is read at process startup.
-LARGE_PAGES = ("GLIBC_TUNABLES", "glibc.malloc.hugetlb=1")
+HUGE_PAGES_ENV = ("GLIBC_TUNABLES", "glibc.malloc.hugetlb=1")
 
 # For `--sdm conda`: the pins in envs/ are complete, but a conda environment file cannot pass --no-deps to pip.
-PINS_ALONE = ("PIP_NO_DEPS", "1")
+PIP_NO_DEPS_ENV = ("PIP_NO_DEPS", "1")
 
-FORCED = (
+FORCE_MESSAGE = (
     "features: --force, --forceall and --forcerun do not recompute anything, because stored artifacts are reused; "
     "run 'features verify --recompute 100%' to recompute and compare, or add -n to --forceall to list every job"
 )
@@ -66,7 +63,7 @@ class Workflow(JobResources):
         resources: Resources,
         run: Any = None,
         by_rule: Mapping[str, Resources] = MappingProxyType({}),
-        draft: Draft | None = None,
+        draft: PlanDraft | None = None,
         untrainable: str = "",
     ) -> None:
         super().__init__(plan, resources, run, by_rule)
@@ -132,7 +129,7 @@ class Workflow(JobResources):
             self._unsaved = self._run.execution_settings is None or self._run.dryrun
         forced = {*settings.forcerun, *(settings.targets or {"all"} if settings.forcetargets else ())}
         if (settings.forceall and not self._unsaved) or forced - {"report", self.report}:
-            sys.exit(FORCED)
+            sys.exit(FORCE_MESSAGE)
         if draft and self._run.execution_settings is not None and (problem := self._preflight()):  # not for a graph
             sys.exit(f"features: {problem}")
         try:
@@ -143,16 +140,18 @@ class Workflow(JobResources):
         except FeaturesError as error:
             sys.exit(f"features: {error}")
         if not self._unsaved:
-            complete(self._run, self.plan.folder / "logs" / "slurm")
+            configure_slurm_executor(self._run, self.plan.folder / "logs" / "slurm")
 
-    def _inspect(self, draft: Draft, everything: bool) -> None:
+    def _inspect(self, draft: PlanDraft, everything: bool) -> None:
         if everything:
             config = self.plan.config.model_copy(update={"plan": "all"})
             plan = self.plan
             self.plan = draft_plan(config, self.resources.groups, plan.named, plan.folder, plan.devices).plan
             self._dependencies = Dependencies(self.plan)
         if missing := required_weights(draft.run):
-            print(f"features: before a real run, {describe(missing, self.plan.config)}", file=sys.stderr)
+            print(
+                f"features: before a real run, {describe_missing_weights(missing, self.plan.config)}", file=sys.stderr
+            )
         label_nodes(self._run.dag, self.plan)
 
     def _receipts(self, *rules: str) -> list[str]:
@@ -183,7 +182,7 @@ class Workflow(JobResources):
             sys.exit(f"features: {self._untrainable}")
         self._apply_options()
         receipts = self._paths(self._dependencies.final)
-        current = self.plan.report and page_digest(Path(self.report)) == self.plan.report
+        current = self.plan.report and read_report_digest(Path(self.report)) == self.plan.report
         if current and not receipts:
             return []
         if self._unsaved:  # there is no plan file; the scratch store is just as new
@@ -192,9 +191,9 @@ class Workflow(JobResources):
 
     def end(self) -> None:
         """Exit with status 1 and one line if any video failed. All other work is done by then."""
-        if failed := left_out(self.plan.folder):
+        if failed := failed_videos(self.plan.folder):
             video, reason = next(iter(failed.items()))
-            sys.exit(f"features: {count(len(failed), 'video')} failed, all others are done; {video}: {reason}")
+            sys.exit(f"features: {format_count(len(failed), 'video')} failed, all others are done; {video}: {reason}")
 
     def end_after_failure(self) -> None:
         """Write the report without the failed models, if nothing else failed. Snakemake then exits with status 1."""
@@ -226,7 +225,7 @@ class Workflow(JobResources):
         return str(self.plan.folder / "benchmarks" / "report" / "report.tsv")
 
 
-def default_file() -> str:
+def default_config_file() -> str:
     """Return the default config file, or exit with one line if Snakemake could not read it."""
     file = default_config()
     try:
@@ -239,7 +238,7 @@ def default_file() -> str:
     return str(file)
 
 
-def workflow_of(
+def load_workflow(
     config: Mapping[str, Any],
     main: bool,
     files: Sequence[str | Path] = (),
@@ -256,20 +255,20 @@ def workflow_of(
 
     User errors exit with one line and no traceback. Jobs use huge pages unless the environment sets GLIBC_TUNABLES.
     """
-    os.environ.setdefault(*LARGE_PAGES)
-    os.environ.setdefault(*PINS_ALONE)
+    os.environ.setdefault(*HUGE_PAGES_ENV)
+    os.environ.setdefault(*PIP_NO_DEPS_ENV)
     planned = Path(os.environ[PLAN_VARIABLE]) if PLAN_VARIABLE in os.environ else None
     try:
         if has_braces(folder):
             raise ConfigError(f"the Snakefile is in {folder}, and Snakemake treats {{...}} as a wildcard; rename it")
         if planned is not None and not main:
-            plan = load(planned)
+            plan = load_plan(planned)
             rule_resources = {rule: resources_of_job(device) for rule, device in plan.devices.items()}
             return Workflow(plan, resources_of_job(plan.config.device), by_rule=rule_resources)
         if not run.modifier.skip_configfile:  # as a module, it gets its config from another workflow
-            config = as_typed(config, run.configfiles, run.config_settings.config_args)
+            config = reparse_config(config, run.configfiles, run.config_settings.config_args)
         checked = check_config(config)
-        submission = sending() if run.resource_settings.nodes else UNKNOWN
+        submission = read_submission_options() if run.resource_settings.nodes else UNKNOWN_SUBMISSION
         resources = resources_of_run(checked.device, run.resource_settings, submission)
         by_rule = resources_of_rules(checked.device, run.resource_settings, submission)
         # A preset folder without a plan is meant for this run. One that has a plan belongs to another run.
@@ -294,7 +293,7 @@ def workflow_of(
 
 def _draft(
     config: Config, cores: int, named: str, folder: Path | None, devices: Mapping[str, str]
-) -> tuple[Draft, str]:
+) -> tuple[PlanDraft, str]:
     """Draft the plan. If its models are untrainable, drop them and return why: the targets may not need them."""
     try:
         return draft_plan(config, cores, named, folder, devices), ""
@@ -302,49 +301,7 @@ def _draft(
         return draft_plan(config.model_copy(update={"models": ()}), cores, named, folder, devices), str(error)
 
 
-def as_typed(config: Mapping[str, Any], files: Sequence[str | Path], words: Any) -> dict[str, Any]:
-    """Correct the config that Snakemake read from `files` and the `words` of --config.
-
-    Snakemake parses a folder named `01_0014` as a number and the end of `vids #1` as a comment. It silently drops the
-    first of two duplicate keys, and treats `null` in --config as a string. So everything is parsed again with this
-    package's YAML loader, which raises ConfigError for invalid input.
-
-    `root=DIR` alone replaces the demo dataset of the default config with the videos in DIR.
-    """
-    from snakemake.utils import update_config
-
-    typed: dict[str, Any] = {}
-    for file in files:
-        update_config(typed, read_yaml(Path(file)) or {})
-    words = words if isinstance(words, list) else []  # it is a string if there was no command line
-    for word in words:
-        with suppress(yaml.YAMLError, ValueError):  # Snakemake treats invalid YAML as a string
-            key, _, value = word.partition("=")
-            update_config(typed, {key: parse_yaml(value, key)})
-    values = {
-        key: _restore_spelling(value, typed.get(key)) if key in (*PATHS, "dataset") else value
-        for key, value in restore_nulls(dict(config), typed).items()
-    }
-    changed = {word.partition("=")[0] for word in words}
-    is_demo = values.get("dataset") == "plaza" and [Path(file).resolve() for file in files] == [
-        default_config().resolve()
-    ]
-    if is_demo and values.get("root") and "root" in changed and "dataset" not in changed:
-        values["dataset"] = "folder"
-    return values
-
-
-def _restore_spelling(read: Any, typed: Any) -> Any:
-    """Restore the `typed` spelling of names in a value that Snakemake `read`, unless another Snakefile changed it."""
-    if isinstance(read, Mapping) and isinstance(typed, Mapping):
-        return {name: _restore_spelling(value, typed.get(name)) for name, value in read.items()}
-    if isinstance(read, list) and isinstance(typed, list) and len(read) == len(typed):
-        return [*map(_restore_spelling, read, typed)]
-    cut = isinstance(read, str) and str(typed).removeprefix(read).lstrip().startswith("#")
-    return typed if isinstance(typed, str) and (cut or isinstance(read, int | float | date)) else read
-
-
-def page_digest(page: Path) -> str:
+def read_report_digest(page: Path) -> str:
     """Read the content digest from the head of a report; "" if there is no report."""
     try:
         with page.open(encoding="utf-8") as file:

@@ -11,20 +11,20 @@ import av
 import numpy as np
 from pydantic import Field, field_validator
 
-from features.datasets.base import NORMAL, Annotation, Dataset, Options, Size, Split, Video
+from features.datasets.base import NORMAL, Annotation, Dataset, DatasetOptions, Size, Split, Video
 from features.errors import ConfigError
 from features.plaza.camera import Camera, Window, camera_over
 from features.plaza.cast import FPS, PlazaClip
 from features.plaza.render import draw, noisy
 from features.plaza.truth import ABSENT, HIDDEN, VISIBLE, Person, Truth, people_of
-from features.utils.atomic import sync, written_folder
+from features.utils.atomic import atomic_folder, fsync_file
 
 # Raised when the same options would give other frames.
 VERSION = 1
 LAYOUT = ("train/videos", "train/pose", "test/videos", "test/pose", "test/mask")
 
 
-class PlazaOptions(Options):
+class PlazaOptions(DatasetOptions):
     """The options of a plaza. Other options give other videos, in a folder of their own."""
 
     clips: int = Field(6, ge=1, le=999, description="training clips, and as many test clips")
@@ -132,13 +132,13 @@ class Plaza(Dataset):
         if self.ready():
             return
         try:
-            with written_folder(self.folder) as folder:
+            with atomic_folder(self.folder) as folder:
                 for name in LAYOUT:
                     (folder / name).mkdir(parents=True)
                 for truth in self._truths.values():
                     film(truth.clip, folder)
                 for path in (*folder.rglob("*"), folder):
-                    sync(path)
+                    fsync_file(path)
         except ConfigError:
             if not self.ready():
                 raise

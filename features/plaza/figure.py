@@ -10,7 +10,7 @@ from typing import Literal
 
 import numpy as np
 
-from features.datasets.people import COCO17
+from features.datasets.keypoints import COCO17
 
 Role = Literal["walker", "runner", "cyclist", "fall"]
 

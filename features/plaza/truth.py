@@ -5,7 +5,7 @@ from functools import lru_cache
 
 import numpy as np
 
-from features.datasets.people import COCO17
+from features.datasets.keypoints import COCO17
 from features.plaza.body import Drawn
 from features.plaza.cast import Actor, PlazaClip
 from features.plaza.figure import INDEX, Role

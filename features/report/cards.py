@@ -6,30 +6,30 @@ from dataclasses import dataclass
 import numpy as np
 from markupsafe import Markup
 
-from features.evaluate.moments import Unusual
+from features.evaluate.events import DescribedEvent
 from features.report import charts
-from features.report.charts import Curve, Look
-from features.report.colours import far_out, heat_steps
-from features.report.data import Film, ReportData, Timeline, Video
-from features.report.framecharts import score_curves, thin, ticks, timelines
-from features.utils import formatting as text
+from features.report.charts import ChartLine, LineStyle
+from features.report.colours import score_colour_indices, upper_fence
+from features.report.data import PersonTimeline, Preview, ReportData, ReportVideo
+from features.report.framecharts import downsample_min_max, plot_score_curves, plot_timelines, time_ticks
+from features.utils import formatting
 
-STRIKING = 12  # events per model at the top of the page
-CARDS = 500  # videos with a preview and score curves
-CURVES = 3  # per card
-PERSONS = 12  # per card, highest scores first
-NAMED = 3  # events listed per card
+MAX_TOP_EVENTS = 12  # events per model at the top of the page
+MAX_CARDS = 500  # videos with a preview and score curves
+MAX_CURVES_PER_CARD = 3  # per card
+MAX_PEOPLE_PER_CARD = 12  # per card, highest scores first
+MAX_EVENTS_PER_CARD = 3  # events listed per card
 HEADROOM = 1.5  # maximum factor by which the score axis is extended to include a high threshold
 
 
 @dataclass(frozen=True)
-class Scene:
+class EventView:
     """An event, formatted for the report.
 
     when            start and end, as text
     at              time of the peak in the video's preview, in seconds
     film            preview clip of this event, or None
-    amount, rarity  as in `Unusual`; shown instead of the score when present
+    amount, rarity  as in `DescribedEvent`; shown instead of the score when present
     """
 
     video: str
@@ -38,13 +38,13 @@ class Scene:
     score: str
     reason: str
     alarm: bool
-    film: Film | None
+    film: Preview | None
     amount: str = ""
     rarity: str = ""
 
 
 @dataclass(frozen=True)
-class Scenes:
+class TopEvents:
     """The top events of one model across all videos.
 
     threshold  formatted alarm threshold; "" if the model has none
@@ -55,7 +55,7 @@ class Scenes:
     """
 
     model: str
-    shown: Sequence[Scene]
+    shown: Sequence[EventView]
     threshold: str
     rule: str
     alarms: int
@@ -64,7 +64,7 @@ class Scenes:
 
 
 @dataclass(frozen=True)
-class Card:
+class VideoCard:
     """A video's card with its charts.
 
     score    formatted score of the top event; "" without events, or if they are described by measurements
@@ -77,10 +77,10 @@ class Card:
     which    description of the subset of people shown; "" if all are shown
     """
 
-    video: Video
+    video: ReportVideo
     score: str
     alarms: int
-    scenes: Sequence[Scene]
+    scenes: Sequence[EventView]
     chart: Markup | None
     ticks: Sequence[tuple[float, str]]
     verdict: str
@@ -89,7 +89,9 @@ class Card:
     which: str
 
 
-def striking(videos: Sequence[Video], scorer: str, of_each: int | None = None) -> list[tuple[Video, Unusual]]:
+def highlighted_events(
+    videos: Sequence[ReportVideo], scorer: str, of_each: int | None = None
+) -> list[tuple[ReportVideo, DescribedEvent]]:
     """Return the top events across videos, at most `of_each` per video.
 
     Each video's best event comes first, sorted by score, then each video's second best, and so on. This keeps one video
@@ -99,67 +101,67 @@ def striking(videos: Sequence[Video], scorer: str, of_each: int | None = None) -
         (rank, video, event) for video in videos for rank, event in enumerate(video.moments.get(scorer, ())[:of_each])
     ]
     candidates.sort(key=lambda candidate: (candidate[0], -candidate[2].moment.score))
-    return [(video, event) for _, video, event in candidates[:STRIKING]]
+    return [(video, event) for _, video, event in candidates[:MAX_TOP_EVENTS]]
 
 
-def pictured(videos: Sequence[Video], scorer: str) -> list[Video]:
+def videos_with_cards(videos: Sequence[ReportVideo], scorer: str) -> list[ReportVideo]:
     """Return the videos that get a card, sorted by descending top event score."""
-    return sorted(videos, key=lambda video: -_top_score(video, scorer))[:CARDS]
+    return sorted(videos, key=lambda video: -_top_score(video, scorer))[:MAX_CARDS]
 
 
-def _top_score(video: Video, scorer: str) -> float:
+def _top_score(video: ReportVideo, scorer: str) -> float:
     return max((event.moment.score for event in video.moments.get(scorer, ())), default=-np.inf)
 
 
-class Videos:
+class CardBuilder:
     """Builds event lists and video cards with shared score ranges, thresholds and line styles."""
 
-    def __init__(self, data: ReportData, drawn: Mapping[str, Look]) -> None:
+    def __init__(self, data: ReportData, drawn: Mapping[str, LineStyle]) -> None:
         self._data, self._styles = data, drawn
         self._lead = data.scorers[0] if data.scorers else ""
         self._score_ranges = _score_ranges(data)
 
-    def scenes(self) -> list[Scenes]:
+    def scenes(self) -> list[TopEvents]:
         """Return the top events of each scorer that has any, in scorer order."""
-        by_scorer = [(name, striking(self._data.videos, name)) for name in self._data.scorers]
+        by_scorer = [(name, highlighted_events(self._data.videos, name)) for name in self._data.scorers]
         return [self._event_list(name, events) for name, events in by_scorer if events]
 
-    def cards(self) -> list[Card]:
+    def cards(self) -> list[VideoCard]:
         """Return the video cards, sorted by descending top event score."""
-        return [self._card(video) for video in pictured(self._data.videos, self._lead)]
+        return [self._card(video) for video in videos_with_cards(self._data.videos, self._lead)]
 
     def legend(self) -> list[tuple[Markup, str]]:
         """Return a swatch and a name for each line in the score charts."""
-        names = dict.fromkeys(name for video in self._data.videos for name in list(video.curves)[:CURVES])
+        names = dict.fromkeys(name for video in self._data.videos for name in list(video.curves)[:MAX_CURVES_PER_CARD])
         lines = [(charts.swatch(self._styles[name]), name) for name in names]
         levels = [name for name in names if name == self._lead and name in self._data.thresholds]
         return lines + [
             (charts.swatch(_threshold_style(self._styles[name])), f"alarm threshold of {name}") for name in levels
         ]
 
-    def _count_alarms(self, video: Video, scorer: str) -> int:
+    def _count_alarms(self, video: ReportVideo, scorer: str) -> int:
         return sum(self._is_alarm(event, scorer) for event in video.moments.get(scorer, ()))
 
-    def _is_alarm(self, event: Unusual, scorer: str) -> bool:
+    def _is_alarm(self, event: DescribedEvent, scorer: str) -> bool:
         threshold = self._data.thresholds.get(scorer)
         return threshold is not None and event.moment.score > threshold.value
 
-    def _event_list(self, scorer: str, events: Sequence[tuple[Video, Unusual]]) -> Scenes:
+    def _event_list(self, scorer: str, events: Sequence[tuple[ReportVideo, DescribedEvent]]) -> TopEvents:
         threshold = self._data.thresholds.get(scorer)
         alarms = [self._count_alarms(video, scorer) for video in self._data.videos]
-        return Scenes(
+        return TopEvents(
             scorer,
             [self._event_view(video, event, scorer) for video, event in events],
-            text.score(threshold.value, *self._score_ranges[scorer]) if threshold else "",
+            formatting.format_score(threshold.value, *self._score_ranges[scorer]) if threshold else "",
             threshold.rule if threshold else "",
             sum(alarms),
             sum(map(bool, alarms)),
             self._data.remarks.get(scorer, ()),
         )
 
-    def _event_view(self, video: Video, event: Unusual, scorer: str) -> Scene:
+    def _event_view(self, video: ReportVideo, event: DescribedEvent, scorer: str) -> EventView:
         interval = event.moment
-        score = text.score(interval.score, *self._score_ranges[scorer])
+        score = formatting.format_score(interval.score, *self._score_ranges[scorer])
         at = 0.0
         if video.film:
             at = (
@@ -167,31 +169,33 @@ class Videos:
             )
         alarm, preview = self._is_alarm(event, scorer), video.clips.get((scorer, interval.peak))
         when = _format_interval(video, interval.first, interval.last)
-        return Scene(video.id, when, float(at), score, event.reason, alarm, preview, event.amount, event.rarity)
+        return EventView(video.id, when, float(at), score, event.reason, alarm, preview, event.amount, event.rarity)
 
-    def _card(self, video: Video) -> Card:
+    def _card(self, video: ReportVideo) -> VideoCard:
         lead, events = self._lead, video.moments.get(self._lead, ())
-        persons, subset = most_suspect(video.persons)
-        return Card(
+        persons, subset = top_people(video.persons)
+        return VideoCard(
             video,
-            text.score(_top_score(video, lead), *self._score_ranges[lead]) if events and not events[0].amount else "",
+            formatting.format_score(_top_score(video, lead), *self._score_ranges[lead])
+            if events and not events[0].amount
+            else "",
             self._count_alarms(video, lead),
-            [self._event_view(video, event, lead) for event in events[:NAMED]],
+            [self._event_view(video, event, lead) for event in events[:MAX_EVENTS_PER_CARD]],
             self._chart(video),
-            ticks(video) if video.frames else [],
-            verdict(video),
+            time_ticks(video) if video.frames else [],
+            format_auc(video),
             self._timelines(video, persons) if persons else None,
             [str(person.person) for person in persons],
             subset,
         )
 
-    def _chart(self, video: Video) -> Markup | None:
+    def _chart(self, video: ReportVideo) -> Markup | None:
         """Plot the video's first curves, each in its scorer's range, with the lead scorer's events and threshold."""
         curves, levels = [], []
-        for name, scores in list(video.curves.items())[:CURVES]:
+        for name, scores in list(video.curves.items())[:MAX_CURVES_PER_CARD]:
             low, high = self._score_ranges[name]
-            x, y = thin(np.where(np.isfinite(scores), scores, np.nan))
-            curves.append(Curve(x, np.minimum((y - low) / (high - low), 1.0), self._styles[name]))
+            x, y = downsample_min_max(np.where(np.isfinite(scores), scores, np.nan))
+            curves.append(ChartLine(x, np.minimum((y - low) / (high - low), 1.0), self._styles[name]))
             if name == self._lead and name in self._data.thresholds:
                 levels.append(
                     ((self._data.thresholds[name].value - low) / (high - low), _threshold_style(self._styles[name]))
@@ -200,17 +204,17 @@ class Videos:
             return None
         events = video.moments.get(self._lead, ())
         marked = [(event.moment, self._is_alarm(event, self._lead)) for event in reversed(events)]
-        label = f"Scores of video {video.id} over {text.count(video.frames, 'frame')}; {verdict(video)}"
-        return score_curves(video, curves, marked, levels, text.printable(label))
+        label = f"Scores of video {video.id} over {formatting.format_count(video.frames, 'frame')}; {format_auc(video)}"
+        return plot_score_curves(video, curves, marked, levels, formatting.printable(label))
 
-    def _timelines(self, video: Video, persons: Sequence[Timeline]) -> Markup:
+    def _timelines(self, video: ReportVideo, persons: Sequence[PersonTimeline]) -> Markup:
         lanes = []
         for person in persons:
             steps = np.full(video.frames, -1, np.int64)
-            steps[person.frames] = heat_steps(person.scores, *self._data.heat)
+            steps[person.frames] = score_colour_indices(person.scores, *self._data.heat)
             lanes.append(steps)
-        label = f"Scores of {text.count(len(persons), 'person')} in video {video.id} over time"
-        return timelines(video, lanes, text.printable(label))
+        label = f"Scores of {formatting.format_count(len(persons), 'person')} in video {video.id} over time"
+        return plot_timelines(video, lanes, formatting.printable(label))
 
 
 def _score_ranges(data: ReportData) -> dict[str, tuple[float, float]]:
@@ -226,35 +230,35 @@ def _score_ranges(data: ReportData) -> dict[str, tuple[float, float]]:
     scales = {}
     for name, parts in finite_scores.items():
         pooled = np.concatenate([*parts, np.zeros(0)])
-        low, high = (float(pooled.min()), min(float(pooled.max()), far_out(pooled))) if len(pooled) else (0.0, 1.0)
+        low, high = (float(pooled.min()), min(float(pooled.max()), upper_fence(pooled))) if len(pooled) else (0.0, 1.0)
         if name in data.thresholds:
             high = max(high, min(data.thresholds[name].value, low + HEADROOM * (high - low)))
         scales[name] = low, high if high > low else low + 1.0
     return scales
 
 
-def _threshold_style(style: Look) -> Look:
-    return Look(style.colour, (2, 3), 1.25)
+def _threshold_style(style: LineStyle) -> LineStyle:
+    return LineStyle(style.colour, (2, 3), 1.25)
 
 
-def _format_interval(video: Video, first: int, last: int) -> str:
+def _format_interval(video: ReportVideo, first: int, last: int) -> str:
     """Format the start and end of an event as times, or as frame numbers without timestamps."""
     if video.times is None:
         return f"frames {video.source_frame(first):,} to {video.source_frame(last):,}"
-    start, end = text.clock(video.times[first]), text.clock(video.times[last])
+    start, end = formatting.format_timestamp(video.times[first]), formatting.format_timestamp(video.times[last])
     return f"{start} to {end}" if start != end else start
 
 
-def verdict(video: Video) -> str:
+def format_auc(video: ReportVideo) -> str:
     """Format a video's AUC, or the reason why it is undefined."""
     if video.auc.value is not None:
-        return f"AUC {text.percent(video.auc.value)} %"
+        return f"AUC {formatting.format_percent(video.auc.value)} %"
     if video.labels is None:
         return "no ground truth"
     return f"AUC undefined: {video.auc.reason}" if video.auc.reason else "AUC undefined"
 
 
-def most_suspect(persons: Sequence[Timeline], most: int = PERSONS) -> tuple[list[Timeline], str]:
+def top_people(persons: Sequence[PersonTimeline], most: int = MAX_PEOPLE_PER_CARD) -> tuple[list[PersonTimeline], str]:
     """Return the `most` highest-scoring people in order of appearance, and a description of the subset."""
     scored = [person for person in persons if np.isfinite(person.scores).any()]
     kept = sorted(scored, key=lambda person: -float(np.nanmax(person.scores)))[:most]
@@ -267,4 +271,4 @@ def heat_legend(data: ReportData) -> tuple[Markup, str, str] | None:
     if not any(video.persons for video in data.videos):
         return None
     low, high = data.heat
-    return charts.heat_bar(), text.score(low, low, high), text.score(high, low, high)
+    return charts.heat_bar(), formatting.format_score(low, low, high), formatting.format_score(high, low, high)

@@ -19,7 +19,7 @@ from markupsafe import Markup
 from matplotlib.figure import Figure
 from matplotlib.ticker import MaxNLocator
 
-from features.report.colours import HEAT, as_hex
+from features.report.colours import HEAT_COLOURS, to_hex
 
 OKABE_ITO = {
     "blue": "#0072b2",
@@ -34,7 +34,7 @@ PALETTE = {**OKABE_ITO, **TONES}
 
 DASHES: tuple[tuple[float, ...], ...] = ((5, 2), (1.5, 1.5), (7, 2, 1.5, 2), (3, 1.5), (9, 3), (1, 3))
 PIXEL = 1 / 96  # inches, CSS's reference pixel
-POINTS = 600  # maximum per curve; more than a chart is wide in pixels
+MAX_CURVE_POINTS = 600  # maximum per curve; more than a chart is wide in pixels
 
 STYLE: dict[str, Any] = {
     "figure.facecolor": "none",
@@ -71,7 +71,7 @@ STYLE: dict[str, Any] = {
 
 
 @dataclass(frozen=True)
-class Look:
+class LineStyle:
     """A scorer's line style in all charts of a page: a `PALETTE` name, a dash pattern (empty for solid) and a width."""
 
     colour: str
@@ -86,32 +86,32 @@ class Look:
 
 
 @dataclass(frozen=True)
-class Curve:
+class ChartLine:
     """A line through the points (x, y), with its style."""
 
     x: np.ndarray
     y: np.ndarray
-    look: Look
+    look: LineStyle
 
 
-def looks(models: Sequence[str], baselines: Sequence[str]) -> dict[str, Look]:
+def assign_line_styles(models: Sequence[str], baselines: Sequence[str]) -> dict[str, LineStyle]:
     """Assign a line style to each scorer: solid for models, thinner and dashed for baselines.
 
     After six scorers the colours repeat with different dash patterns, which gives 36 distinct styles.
     """
     colours = list(OKABE_ITO)
-    styles: dict[str, Look] = {}
+    styles: dict[str, LineStyle] = {}
     for number, name in enumerate(dict.fromkeys([*models, *baselines])):
         cycle, index = divmod(number, len(colours))
         if name in models:
-            styles[name] = Look(colours[index], DASHES[(cycle - 1) % len(DASHES)] if cycle else ())
+            styles[name] = LineStyle(colours[index], DASHES[(cycle - 1) % len(DASHES)] if cycle else ())
         else:
-            styles[name] = Look(colours[index], DASHES[(index + cycle) % len(DASHES)], 1.25)
+            styles[name] = LineStyle(colours[index], DASHES[(index + cycle) % len(DASHES)], 1.25)
     return styles
 
 
 @contextmanager
-def drawing(width: int, height: int) -> Iterator[Figure]:
+def styled_figure(width: int, height: int) -> Iterator[Figure]:
     """Create an empty figure in the report's style. Draw and save it inside the `with` block.
 
     Args:
@@ -131,14 +131,14 @@ def save(figure: Figure, path: Path) -> None:
     """Save a figure on a white background.
 
     Args:
-        figure: Figure created by `drawing`.
+        figure: Figure created by `styled_figure`.
         path: Output file. The suffix selects the format, `.svg` or `.png`.
     """
     metadata = {"Date": None} if path.suffix == ".svg" else {}
     figure.savefig(path, dpi=192, facecolor="white", metadata=metadata)
 
 
-def inline(figure: Figure, label: str) -> Markup:
+def to_inline_svg(figure: Figure, label: str) -> Markup:
     """Render a figure as an `<svg>` element that uses the page's fonts and colours. `label` is for screen readers."""
     buffer = io.StringIO()
     figure.savefig(buffer, format="svg", metadata={"Date": None, "Creator": None, "Format": None, "Type": None})
@@ -166,13 +166,15 @@ def _minify_svg(svg: str) -> str:
 def heat_bar() -> Markup:
     """Render the score colour map, from low to high, for legends."""
     cells = Markup("").join(
-        Markup('<rect x="{}" y="0" width="9" height="10" style="fill: {}"/>').format(9 * number, as_hex(colour))
-        for number, colour in enumerate(HEAT)
+        Markup('<rect x="{}" y="0" width="9" height="10" style="fill: {}"/>').format(9 * number, to_hex(colour))
+        for number, colour in enumerate(HEAT_COLOURS)
     )
-    return Markup('<svg class="heat" viewBox="0 0 {} 10" aria-hidden="true">{}</svg>').format(9 * len(HEAT), cells)
+    return Markup('<svg class="heat" viewBox="0 0 {} 10" aria-hidden="true">{}</svg>').format(
+        9 * len(HEAT_COLOURS), cells
+    )
 
 
-def swatch(look: Look) -> Markup:
+def swatch(look: LineStyle) -> Markup:
     """Render a short sample of a line style, for legends."""
     dashes = ",".join(f"{dash * look.width:g}" for dash in look.dashes)
     return Markup(
@@ -181,24 +183,24 @@ def swatch(look: Look) -> Markup:
     ).format(look.colour, look.width * 1.3, dashes or "none")
 
 
-def roc(curves: Sequence[Curve], label: str) -> Markup:
+def plot_roc(curves: Sequence[ChartLine], label: str) -> Markup:
     """Plot ROC curves and the chance diagonal, in per cent."""
-    with drawing(400, 380) as figure:
-        axes = framed(figure, left=52, right=14, top=10, bottom=46)
+    with styled_figure(400, 380) as figure:
+        axes = add_axes(figure, left=52, right=14, top=10, bottom=46)
         axes.plot([0, 100], [0, 100], color=TONES["muted"], linewidth=0.75)
         for curve in reversed(curves):
-            x, y = along(curve.x, curve.y)
+            x, y = subsample_roc(curve.x, curve.y)
             axes.plot(100 * x, 100 * y, **curve.look.line)
         axes.set(xlim=(0, 100), ylim=(0, 100), xlabel="false positive rate (% of normal frames)")
         axes.set_ylabel("true positive rate (% of anomalous frames)")
-        return inline(figure, label)
+        return to_inline_svg(figure, label)
 
 
-def bars(rows: Mapping[str, float], texts: Sequence[str], quantity: str, label: str) -> Markup:
+def plot_bars(rows: Mapping[str, float], texts: Sequence[str], quantity: str, label: str) -> Markup:
     """Plot one horizontal bar per row, top to bottom, labelled with `texts`."""
     height = 26 * max(len(rows), 1)
-    with drawing(420, height + 52) as figure:
-        axes = framed(figure, left=84, right=64, top=6, bottom=46)
+    with styled_figure(420, height + 52) as figure:
+        axes = add_axes(figure, left=84, right=64, top=6, bottom=46)
         positions = np.arange(len(rows))
         axes.barh(positions, list(rows.values()), height=0.62, color=PALETTE["blue"], linewidth=0)
         for position, value, text in zip(positions, rows.values(), texts, strict=True):
@@ -209,16 +211,16 @@ def bars(rows: Mapping[str, float], texts: Sequence[str], quantity: str, label: 
         axes.xaxis.set_major_locator(MaxNLocator(4))
         axes.grid(axis="y", visible=False)
         axes.spines["left"].set_visible(False)
-        return inline(figure, label)
+        return to_inline_svg(figure, label)
 
 
-def framed(figure: Figure, left: int, right: int, top: int, bottom: int) -> Any:
+def add_axes(figure: Figure, left: int, right: int, top: int, bottom: int) -> Any:
     """Add axes with margins in CSS pixels, so that adjacent charts line up."""
     width, height = (side / PIXEL for side in figure.get_size_inches())
     return figure.add_axes((left / width, bottom / height, 1 - (left + right) / width, 1 - (top + bottom) / height))
 
 
-def along(x: np.ndarray, y: np.ndarray, points: int = POINTS) -> tuple[np.ndarray, np.ndarray]:
+def subsample_roc(x: np.ndarray, y: np.ndarray, points: int = MAX_CURVE_POINTS) -> tuple[np.ndarray, np.ndarray]:
     """Subsample a ROC curve to about `points` points, evenly spaced along the curve and including both ends."""
     if len(x) <= points:
         return x, y

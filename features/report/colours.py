@@ -8,7 +8,7 @@ import numpy as np
 Colour = tuple[int, int, int]
 
 # The light colours of Okabe & Ito (2008). They stand out on dark frames; a dark halo helps on light ones.
-IDS: tuple[Colour, ...] = (
+ID_COLOURS: tuple[Colour, ...] = (
     (86, 180, 233),
     (230, 159, 0),
     (0, 158, 115),
@@ -19,7 +19,7 @@ IDS: tuple[Colour, ...] = (
 )
 # Eight steps of matplotlib's `plasma` from 0.2 to 0.92, dark to light. The darkest part is omitted because it is
 # invisible on dark pages and in shadows.
-HEAT: tuple[Colour, ...] = (
+HEAT_COLOURS: tuple[Colour, ...] = (
     (106, 0, 168),
     (145, 14, 163),
     (178, 43, 143),
@@ -32,39 +32,39 @@ HEAT: tuple[Colour, ...] = (
 GREY: Colour = (160, 165, 170)
 
 
-def as_hex(colour: Colour) -> str:
+def to_hex(colour: Colour) -> str:
     """Format a colour as a CSS hex string.
 
-    >>> as_hex((86, 180, 233))
+    >>> to_hex((86, 180, 233))
     '#56b4e9'
     """
     return "#{:02x}{:02x}{:02x}".format(*colour)
 
 
-def heat(score: float, low: float, high: float) -> Colour:
+def score_colour(score: float, low: float, high: float) -> Colour:
     """Return the colour of a score in the range from `low` to `high`, or grey for NaN."""
     if not np.isfinite(score):
         return GREY
-    return HEAT[int(heat_steps(np.array([score]), low, high)[0])]
+    return HEAT_COLOURS[int(score_colour_indices(np.array([score]), low, high)[0])]
 
 
-def heat_steps(scores: np.ndarray, low: float, high: float) -> np.ndarray:
-    """Quantise scores in the range from `low` to `high` to indices into `HEAT`, int64 (n,); -1 for NaN."""
+def score_colour_indices(scores: np.ndarray, low: float, high: float) -> np.ndarray:
+    """Quantise scores in the range from `low` to `high` to indices into `HEAT_COLOURS`, int64 (n,); -1 for NaN."""
     finite = np.isfinite(scores)
     fraction = (np.where(finite, scores, low) - low) / (high - low) if high > low else np.ones(len(scores))
-    return np.where(finite, (fraction * len(HEAT)).clip(0, len(HEAT) - 1).astype(np.int64), -1)
+    return np.where(finite, (fraction * len(HEAT_COLOURS)).clip(0, len(HEAT_COLOURS) - 1).astype(np.int64), -1)
 
 
-def score_scale(scores: np.ndarray) -> tuple[float, float]:
-    """Return the score range of the colour map: the 1st to the 99th percentile, capped at `far_out`."""
+def score_range(scores: np.ndarray) -> tuple[float, float]:
+    """Return the score range of the colour map: the 1st to the 99th percentile, capped at `upper_fence`."""
     finite = scores[np.isfinite(scores)]
     if len(finite) == 0:
         return 0.0, 1.0
     low, high = np.percentile(finite, (1, 99)).tolist()
-    return low, min(high, far_out(finite))
+    return low, min(high, upper_fence(finite))
 
 
-def far_out(scores: np.ndarray) -> float:
+def upper_fence(scores: np.ndarray) -> float:
     """Return Tukey's upper outer fence of finite `scores`: Q3 + 3 IQR (Exploratory Data Analysis, 1977).
 
     Score axes end here so that a few outliers do not flatten all other scores. If the IQR is zero, returns the maximum.

@@ -2,16 +2,16 @@
 
 from dataclasses import dataclass
 
-from features.evaluate.evaluation import Evaluation, Place, Row
-from features.evaluate.metrics import Figure
-from features.validation import only_known
+from features.evaluate.evaluation import Evaluation, LocalisationResult, ResultRow
+from features.evaluate.metrics import MetricValue
+from features.validation import require_known
 
 
 @dataclass(frozen=True)
-class Metric:
+class MetricColumn:
     """A metric column of a result table.
 
-    key       name of the metric in `Row.metrics`
+    key       name of the metric in `ResultRow.metrics`
     text      glossary entry
     always    whether to show the column even if no row has a value
     compared  whether models are compared with baselines on it. False for false alarm rates, which a scorer minimises by
@@ -27,42 +27,44 @@ class Metric:
 
 
 METRICS = (
-    Metric("micro_auc", "Micro AUC", "Frame-level area under the ROC curve, pooled over all test videos.", always=True),
-    Metric(
+    MetricColumn(
+        "micro_auc", "Micro AUC", "Frame-level area under the ROC curve, pooled over all test videos.", always=True
+    ),
+    MetricColumn(
         "auc_abnormal",
         "AUC, abnormal videos",
         "Micro AUC on the abnormal videos only, which measures temporal localisation. Chance level is 50 %.",
     ),
-    Metric(
+    MetricColumn(
         "macro_auc",
         "Macro AUC",
         "Mean per-video AUC, over the videos that have both normal and abnormal frames.",
         always=True,
     ),
-    Metric(
+    MetricColumn(
         "camera_auc",
         "AUC by camera",
         "Mean per-camera AUC. Unlike the micro AUC, it does not require scores to be comparable across cameras.",
     ),
-    Metric(
+    MetricColumn(
         "ap",
         "AP",
         "Average precision: precision at each threshold, weighted by the gain in recall, pooled over all frames.",
         always=True,
     ),
-    Metric(
+    MetricColumn(
         "ap_trapezoid",
         "AP, trapezoid",
         "Area under the precision-recall curve with linear interpolation, which XD-Violence papers report as AP.",
     ),
-    Metric(
+    MetricColumn(
         "eer",
         "EER",
         "Equal error rate: the point where the false positive and false negative rates are equal. Lower is better.",
         more_is_better=False,
         always=True,
     ),
-    Metric(
+    MetricColumn(
         "far_normal",
         "FAR, normal videos",
         "False alarm rate: the fraction of frames in normal videos that score 0.5 or more. Only defined for scores "
@@ -70,79 +72,85 @@ METRICS = (
         more_is_better=False,
         compared=False,
     ),
-    Metric(
+    MetricColumn(
         "far",
         "FAR",
         "False alarm rate: the fraction of normal frames in all videos that score 0.5 or more. Lower is better.",
         more_is_better=False,
         compared=False,
     ),
-    Metric(
+    MetricColumn(
         "f1", "F1", "Best F1 over all thresholds. An upper bound, because the threshold is tuned on the test labels."
     ),
-    Metric(
+    MetricColumn(
         "f1_elsewhere",
         "F1, leave-one-out",
         "F1 with each video's threshold tuned on all other videos.",
     ),
 )
-HEADLINE = METRICS[0]
-PLACES = (
-    Metric(
+HEADLINE_METRIC = METRICS[0]
+LOCALISATION_METRICS = (
+    MetricColumn(
         "rbdc",
         "RBDC",
         "Region-based detection criterion: the fraction of anomalous regions detected, integrated over false positive "
         "regions per frame.",
     ),
-    Metric(
+    MetricColumn(
         "tbdc",
         "TBDC",
         "Track-based detection criterion: like RBDC, but counts the anomalies detected in at least 10 % of their "
         "frames.",
     ),
-    Metric(
+    MetricColumn(
         "pixel_auc",
         "Pixel AUC",
         "Pixel-level AUC: an abnormal frame counts as detected once 40 % of its abnormal pixels are marked.",
     ),
-    Metric("pixel_eer", "Pixel EER", "Equal error rate under the pixel-level criterion. Lower is better.", False),
-    Metric("cell_ap", "Cell AP", "Average precision over grid cells. A cell is abnormal if half of its pixels are."),
-    Metric("cell_f1", "Cell F1", "F1 over grid cells, with each video's threshold tuned on all other videos."),
-    Metric("attention", "Attention", "Fraction of the model's attention that falls on the anomaly in abnormal frames."),
+    MetricColumn("pixel_eer", "Pixel EER", "Equal error rate under the pixel-level criterion. Lower is better.", False),
+    MetricColumn(
+        "cell_ap", "Cell AP", "Average precision over grid cells. A cell is abnormal if half of its pixels are."
+    ),
+    MetricColumn("cell_f1", "Cell F1", "F1 over grid cells, with each video's threshold tuned on all other videos."),
+    MetricColumn(
+        "attention", "Attention", "Fraction of the model's attention that falls on the anomaly in abnormal frames."
+    ),
 )
 
 
-def find_metric(name: str) -> Metric:
+def find_metric(name: str) -> MetricColumn:
     """Look up a metric by key. Raises ConfigError, suggesting the closest match, if it is unknown."""
     by_key = {metric.key: metric for metric in METRICS}
-    only_known("the table", [name], by_key, "metric")
+    require_known("the table", [name], by_key, "metric")
     return by_key[name]
 
 
-def columns(evaluation: Evaluation) -> tuple[Metric, ...]:
+def metric_columns(evaluation: Evaluation) -> tuple[MetricColumn, ...]:
     """Return the frame-level metrics to show for an evaluation."""
     return tuple(
         metric
         for metric in METRICS
-        if metric.always or any(value_of(row, metric) is not None for row in evaluation.rows)
+        if metric.always or any(metric_value(row, metric) is not None for row in evaluation.rows)
     )
 
 
-def place_columns(evaluation: Evaluation) -> tuple[Metric, ...]:
+def localisation_columns(evaluation: Evaluation) -> tuple[MetricColumn, ...]:
     """Return the localisation metrics that at least one scorer has."""
-    return tuple(metric for metric in PLACES if any(metric.key in place.metrics for place in evaluation.places))
+    return tuple(
+        metric for metric in LOCALISATION_METRICS if any(metric.key in place.metrics for place in evaluation.places)
+    )
 
 
-def figure_of(row: Row | Place, metric: Metric) -> Figure:
+def metric_result(row: ResultRow | LocalisationResult, metric: MetricColumn) -> MetricValue:
     """Return a row's result for a metric, which is undefined if the row lacks it."""
-    return row.metrics.get(metric.key, Figure())
+    return row.metrics.get(metric.key, MetricValue())
 
 
-def value_of(row: Row | Place, metric: Metric) -> float | None:
+def metric_value(row: ResultRow | LocalisationResult, metric: MetricColumn) -> float | None:
     """Return a row's value for a metric, or None if it is undefined."""
-    return figure_of(row, metric).value
+    return metric_result(row, metric).value
 
 
-def better(value: float, than: float, metric: Metric) -> bool:
+def is_better(value: float, than: float, metric: MetricColumn) -> bool:
     """Return whether `value` is strictly better than `than` for this metric."""
     return value > than if metric.more_is_better else value < than

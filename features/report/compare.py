@@ -7,20 +7,20 @@ from statistics import fmean
 from typing import Any
 
 from features.errors import StoreError
-from features.report.columns import HEADLINE, METRICS, Metric
-from features.report.results import Family
-from features.report.runs import Entry, Run
-from features.store.recipe_diff import Difference, changes
+from features.report.columns import HEADLINE_METRIC, METRICS, MetricColumn
+from features.report.results import SeedFamily
+from features.report.runs import RunEntry, StoredRun
+from features.store.recipe_diff import RecipeDifference, diff_mappings
 
 # Fields of `Recipe.frozen` that hold machine-specific paths and do not affect results.
-PLACES = ("path", "checkout")
+PATH_FIELDS = ("path", "checkout")
 
 
 @dataclass(frozen=True)
-class Step:
+class MetricChange:
     """A metric in both runs, as fractions. Either value may be undefined."""
 
-    metric: Metric
+    metric: MetricColumn
     before: float | None
     after: float | None
 
@@ -36,7 +36,7 @@ class Step:
 
 
 @dataclass(frozen=True)
-class VideoStep:
+class VideoChange:
     """The AUC of a video in both runs."""
 
     video: str
@@ -50,11 +50,11 @@ class VideoStep:
 
 
 @dataclass(frozen=True)
-class Comparison:
+class RunComparison:
     """Two runs on the same dataset."""
 
-    before: Run
-    after: Run
+    before: StoredRun
+    after: StoredRun
 
     def __post_init__(self) -> None:
         """Raise StoreError unless the runs share a dataset and a protocol."""
@@ -69,34 +69,34 @@ class Comparison:
         """The protocols under which both runs were evaluated."""
         return [name for name in self.before.families if name in self.after.families]
 
-    def entries(self, protocol: str) -> tuple[Entry, Entry]:
+    def entries(self, protocol: str) -> tuple[RunEntry, RunEntry]:
         """Return the results of both runs under a protocol."""
-        return Entry(self.before, protocol), Entry(self.after, protocol)
+        return RunEntry(self.before, protocol), RunEntry(self.after, protocol)
 
-    def figures(self, protocol: str) -> list[Step]:
+    def figures(self, protocol: str) -> list[MetricChange]:
         """Return the change in micro AUC and in every other metric that at least one run has."""
         before, after = self.entries(protocol)
-        metric_changes = [Step(metric, before.value(metric), after.value(metric)) for metric in METRICS]
+        metric_changes = [MetricChange(metric, before.value(metric), after.value(metric)) for metric in METRICS]
         return [
             change
             for change in metric_changes
-            if change.metric is HEADLINE or (change.before, change.after) != (None, None)
+            if change.metric is HEADLINE_METRIC or (change.before, change.after) != (None, None)
         ]
 
     @cached_property
-    def videos(self) -> list[VideoStep]:
+    def videos(self) -> list[VideoChange]:
         """Per-video AUCs under the first protocol, largest change first. Covers videos with an AUC in both runs."""
         before, after = (_video_aucs(entry.family) for entry in self.entries(self.protocols[0]))
-        video_changes = [VideoStep(video, before[video], after[video]) for video in before if video in after]
+        video_changes = [VideoChange(video, before[video], after[video]) for video in before if video in after]
         return sorted(video_changes, key=lambda step: -abs(step.change))
 
     @property
-    def changed_videos(self) -> list[VideoStep]:
+    def changed_videos(self) -> list[VideoChange]:
         """The videos whose AUC changed."""
         return [step for step in self.videos if step.change]
 
     @cached_property
-    def recipes(self) -> dict[str, tuple[Difference, ...]]:
+    def recipes(self) -> dict[str, tuple[RecipeDifference, ...]]:
         """Recipe differences by feature name or `model`. A change is not repeated for the recipes that depend on it."""
         before, after = _recipes_by_part(self.before), _recipes_by_part(self.after)
         by_part = {part: _diff_part(before.get(part, {}), after.get(part, {})) for part in {**before, **after}}
@@ -115,15 +115,15 @@ class Comparison:
     def to_json(self) -> dict[str, Any]:
         """Return a JSON-serialisable dict."""
         return {
-            "before": [entry.to_json() for entry in (Entry(self.before, name) for name in self.protocols)],
-            "after": [entry.to_json() for entry in (Entry(self.after, name) for name in self.protocols)],
+            "before": [entry.to_json() for entry in (RunEntry(self.before, name) for name in self.protocols)],
+            "after": [entry.to_json() for entry in (RunEntry(self.after, name) for name in self.protocols)],
             "recipes": {part: [asdict(each) for each in differences] for part, differences in self.recipes.items()},
             "videos": [{**asdict(step), "change": step.change} for step in self.videos],
             "notes": self.notes,
         }
 
 
-def _video_aucs(family: Family) -> dict[str, float]:
+def _video_aucs(family: SeedFamily) -> dict[str, float]:
     """Return each video's AUC, averaged over seeds."""
     aucs: dict[str, float] = {}
     for video in family.mean.video_auc:
@@ -134,7 +134,7 @@ def _video_aucs(family: Family) -> dict[str, float]:
     return aucs
 
 
-def _recipes_by_part(run: Run) -> dict[str, Any]:
+def _recipes_by_part(run: StoredRun) -> dict[str, Any]:
     """Return the simplified recipes of a run by feature name or `model`."""
     features = list(run.root.features_of(run.models[0]).values())
     model = run.root.frozen.get("models", {}).get(run.models[0])
@@ -142,11 +142,11 @@ def _recipes_by_part(run: Run) -> dict[str, Any]:
     return {**parts, "model": _simplify(model, features)} if model else parts
 
 
-def _diff_part(before: Mapping[str, Any], after: Mapping[str, Any]) -> tuple[Difference, ...]:
+def _diff_part(before: Mapping[str, Any], after: Mapping[str, Any]) -> tuple[RecipeDifference, ...]:
     """Return the differences between two recipes. If only one run has the recipe, report just its backend."""
     if before and after:
-        return changes(before, after)
-    return changes(*({"backend": part["backend"]} if part else {} for part in (before, after)))
+        return diff_mappings(before, after)
+    return diff_mappings(*({"backend": part["backend"]} if part else {} for part in (before, after)))
 
 
 def _simplify(value: Any, elsewhere: Sequence[Any]) -> Any:
@@ -159,4 +159,4 @@ def _simplify(value: Any, elsewhere: Sequence[Any]) -> Any:
         return f"the run's {value['kind']}"
     if value.keys() == {"kind", "backend", "version", "parameters"}:
         value = {"backend": value["backend"], "version": value["version"], **value["parameters"]}
-    return {name: _simplify(entry, elsewhere) for name, entry in value.items() if name not in PLACES}
+    return {name: _simplify(entry, elsewhere) for name, entry in value.items() if name not in PATH_FIELDS}

@@ -7,47 +7,12 @@ from typing import Any
 
 import numpy as np
 
-from features.evaluate.evaluation import Evaluation, ProtocolInfo, Role, Row
-from features.evaluate.metrics import Figure
-from features.evaluate.moments import Unusual
-from features.evaluate.scores import Threshold
+from features.evaluate.evaluation import Evaluation
+from features.evaluate.events import DescribedEvent
+from features.evaluate.metrics import MetricValue
+from features.evaluate.scores import AlarmThreshold
 from features.report.feature_data import FeatureSection
-
-
-@dataclass(frozen=True)
-class Protocol:
-    """A protocol description in the legacy format."""
-
-    name: str
-    text: str
-    published: bool = False
-    defect: str = ""
-
-
-@dataclass(frozen=True)
-class Result:
-    """The metrics of one scorer under one protocol in the legacy format: 0 to 1, or None if undefined."""
-
-    name: str
-    is_baseline: bool
-    protocol: str
-    metrics: Mapping[str, float | None]
-    notes: tuple[str, ...] = ()
-    uses_labels: bool = False
-
-
-def evaluation_of(protocols: Sequence[Protocol], results: Sequence[Result]) -> Evaluation:
-    """Convert legacy protocols and results to an `Evaluation`."""
-    return Evaluation(
-        tuple(_row(result) for result in results),
-        tuple(ProtocolInfo(each.name, 1, each.text, each.published, each.defect) for each in protocols),
-    )
-
-
-def _row(result: Result) -> Row:
-    role: Role = "oracle" if result.uses_labels else "baseline" if result.is_baseline else "model"
-    metrics = {name: Figure(value) for name, value in result.metrics.items()}
-    return Row(result.name, role, result.protocol, metrics, notes=result.notes)
+from features.report.legacy import LegacyProtocol, LegacyResult, evaluation_from_legacy
 
 
 @dataclass(frozen=True)
@@ -69,13 +34,13 @@ class ModelInfo:
     ground_truth: tuple[str, ...] = ()
 
 
-def family_of(unseeded: str, variants: Mapping[str, str]) -> str:
+def family_id(unseeded: str, variants: Mapping[str, str]) -> str:
     """Return a model's family ID, given its recipe without the seed and its feature variants."""
     return "/".join([unseeded, *variants.values()])
 
 
 @dataclass(frozen=True)
-class Film:
+class Preview:
     """A preview clip of a video or event. Paths are relative to the page.
 
     mp4      path of the clip; "" if there is only a poster image
@@ -93,7 +58,7 @@ class Film:
 
 
 @dataclass(frozen=True)
-class Timeline:
+class PersonTimeline:
     """The scores of one person in a video.
 
     frames  int64 (n,), ascending: the frames in which the person was scored
@@ -106,7 +71,7 @@ class Timeline:
 
 
 @dataclass(frozen=True)
-class Video:
+class ReportVideo:
     """A video in the report.
 
     Attributes:
@@ -137,11 +102,11 @@ class Video:
     times: np.ndarray | None = None
     labels: np.ndarray | None = None
     curves: Mapping[str, np.ndarray] = field(default_factory=dict)
-    auc: Figure = field(default_factory=Figure)
-    moments: Mapping[str, Sequence[Unusual]] = field(default_factory=dict)
-    film: Film | None = None
-    clips: Mapping[tuple[str, int], Film] = field(default_factory=dict)
-    persons: Sequence[Timeline] = ()
+    auc: MetricValue = field(default_factory=MetricValue)
+    moments: Mapping[str, Sequence[DescribedEvent]] = field(default_factory=dict)
+    film: Preview | None = None
+    clips: Mapping[tuple[str, int], Preview] = field(default_factory=dict)
+    persons: Sequence[PersonTimeline] = ()
     trouble: str = ""
     remarks: Sequence[str] = ()
     numbers: np.ndarray | None = None
@@ -159,7 +124,7 @@ class Video:
 
 
 @dataclass(frozen=True)
-class Visit:
+class OffHoursActivity:
     """Activity at an unusual time of day.
 
     began    start time of the video, such as `2026-12-24T08:53:00`
@@ -196,11 +161,11 @@ class CameraDay:
     video: str
     usual: Sequence[float | None]
     dates: Mapping[str, Sequence[float | None]]
-    visits: Sequence[Visit] = ()
+    visits: Sequence[OffHoursActivity] = ()
 
 
 @dataclass(frozen=True)
-class Work:
+class WorkStats:
     """Work statistics of one feature or step in this run, over all videos.
 
     seconds  compute time in this run, summed over jobs
@@ -219,7 +184,7 @@ class Work:
 
 
 @dataclass(frozen=True)
-class Failure:
+class VideoFailure:
     """The reason why a feature failed for a video."""
 
     video: str
@@ -228,7 +193,7 @@ class Failure:
 
 
 @dataclass(frozen=True)
-class Provenance:
+class ProvenanceEntry:
     """How one kind of artifact was computed.
 
     recipe  full recipe as JSON
@@ -285,11 +250,11 @@ class ReportData:
     config: str
     when: str
     shows: str = ""
-    videos: Sequence[Video] = ()
+    videos: Sequence[ReportVideo] = ()
     evaluation: Evaluation = field(default_factory=Evaluation)
     models: Sequence[ModelInfo] = ()
     scorers: Sequence[str] = ()
-    thresholds: Mapping[str, Threshold] = field(default_factory=dict)
+    thresholds: Mapping[str, AlarmThreshold] = field(default_factory=dict)
     remarks: Mapping[str, Sequence[str]] = field(default_factory=dict)
     names: str = ""
     to_name: str = ""
@@ -299,13 +264,13 @@ class ReportData:
     places: bool = False
     heat: tuple[float, float] = (0.0, 1.0)
     days: Sequence[CameraDay] = ()
-    work: Sequence[Work] = ()
-    failures: Sequence[Failure] = ()
-    provenance: Sequence[Provenance] = ()
+    work: Sequence[WorkStats] = ()
+    failures: Sequence[VideoFailure] = ()
+    provenance: Sequence[ProvenanceEntry] = ()
     software: Mapping[str, str] = field(default_factory=dict)
     machine: Mapping[str, str] = field(default_factory=dict)
-    protocols: InitVar[Sequence[Protocol]] = ()
-    results: InitVar[Sequence[Result]] = ()
+    protocols: InitVar[Sequence[LegacyProtocol]] = ()
+    results: InitVar[Sequence[LegacyResult]] = ()
     baselines: Sequence[ModelInfo] = ()
     skipped_models: Mapping[str, str] = field(default_factory=dict)
     failed_models: Mapping[str, str] = field(default_factory=dict)
@@ -317,6 +282,6 @@ class ReportData:
         """Whether the page shows features instead of scores."""
         return self.features is not None and not self.models
 
-    def __post_init__(self, protocols: Sequence[Protocol], results: Sequence[Result]) -> None:
+    def __post_init__(self, protocols: Sequence[LegacyProtocol], results: Sequence[LegacyResult]) -> None:
         if results:
-            object.__setattr__(self, "evaluation", evaluation_of(protocols, results))
+            object.__setattr__(self, "evaluation", evaluation_from_legacy(protocols, results))

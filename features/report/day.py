@@ -8,13 +8,16 @@ from typing import Any
 import numpy as np
 from markupsafe import Markup
 
-from features.report.charts import PALETTE, Look, drawing, framed, inline, swatch
-from features.report.data import CameraDay, Visit
-from features.utils import formatting as text
+from features.report.charts import PALETTE, LineStyle, add_axes, styled_figure, swatch, to_inline_svg
+from features.report.data import CameraDay, OffHoursActivity
+from features.utils import formatting
 
-LISTED = 12  # per camera, longest first
-NEAR = 0.8  # hours: markers closer than this share one time label
-HIGHEST, TOP = 1.25, 1.5  # relative to the busiest typical hour: cap on scored days, and height of the markers
+MAX_LISTED_EVENTS = 12  # per camera, longest first
+MIN_LABEL_GAP_HOURS = 0.8  # hours: markers closer than this share one time label
+MAX_ACTIVITY, MARKER_HEIGHT = (
+    1.25,
+    1.5,
+)  # relative to the busiest typical hour: cap on scored days, and height of the markers
 
 
 @dataclass(frozen=True)
@@ -32,14 +35,14 @@ class DayChart:
     dates: str
     line: Markup
     chart: Markup
-    departures: Sequence[Visit]
+    departures: Sequence[OffHoursActivity]
     more: int
 
 
-def camera_day(noted: Mapping[str, Any], videos: Mapping[str, str]) -> CameraDay:
+def parse_camera_day(noted: Mapping[str, Any], videos: Mapping[str, str]) -> CameraDay:
     """Build a `CameraDay` from a model's statistics. `videos` maps source sha256 to video ID."""
     visits = [
-        Visit(videos[source], of_video["began"], at, seconds)
+        OffHoursActivity(videos[source], of_video["began"], at, seconds)
         for source, of_video in noted["visits"].items()
         if source in videos
         for at, seconds in of_video["at"]
@@ -53,10 +56,12 @@ def day_charts(days: Sequence[CameraDay]) -> list[DayChart]:
 
 
 def _day_chart(day: CameraDay, alone: bool) -> DayChart:
-    longest = sorted(day.visits, key=lambda visit: -visit.seconds)[:LISTED]
+    longest = sorted(day.visits, key=lambda visit: -visit.seconds)[:MAX_LISTED_EVENTS]
     shown = sorted(longest, key=lambda visit: visit.time)
-    video, dates, line = "" if alone else day.video, _format_dates(list(day.dates)), swatch(Look("blue"))
-    label = f"Motion per hour on a typical day, and {text.count(len(day.visits), 'visit')} at unusual hours"
+    video, dates, line = "" if alone else day.video, _format_dates(list(day.dates)), swatch(LineStyle("blue"))
+    label = (
+        f"Motion per hour on a typical day, and {formatting.format_count(len(day.visits), 'visit')} at unusual hours"
+    )
     return DayChart(video, dates, line, _plot_day(day, shown, label), shown, len(day.visits) - len(shown))
 
 
@@ -66,28 +71,30 @@ def _format_dates(dates: Sequence[str]) -> str:
     return first if len(dates) == 1 else f"{len(dates)} days from {first} to {last}"
 
 
-def _plot_day(day: CameraDay, departures: Sequence[Visit], label: str) -> Markup:
+def _plot_day(day: CameraDay, departures: Sequence[OffHoursActivity], label: str) -> Markup:
     """Plot the typical day as bars, each scored day as lines, and activity at unusual hours as markers."""
     usual = np.array(day.usual, np.float64)  # None becomes NaN
     busiest = float(np.nanmax(usual)) or 1.0
     hours = np.arange(24)
-    with drawing(1000, 210) as figure:
-        axes = framed(figure, left=28, right=20, top=12, bottom=24)
+    with styled_figure(1000, 210) as figure:
+        axes = add_axes(figure, left=28, right=20, top=12, bottom=24)
         axes.bar(hours + 0.5, np.nan_to_num(usual / busiest), width=0.94, color=PALETTE["muted"], alpha=0.35)
         for motion in day.dates.values():
-            heights = np.minimum(np.array(motion, np.float64) / busiest, HIGHEST)
+            heights = np.minimum(np.array(motion, np.float64) / busiest, MAX_ACTIVITY)
             axes.hlines(heights, hours + 0.03, hours + 0.97, color=PALETTE["blue"], linewidth=2)
         last_labelled = -np.inf
         for clock in sorted(visit.time.time() for visit in departures):
             hour = clock.hour + clock.minute / 60
-            axes.plot([hour, hour], [0, TOP], color=PALETTE["vermillion"], linewidth=1.25)
-            axes.plot([hour], [TOP], marker="v", markersize=8, color=PALETTE["vermillion"])
-            if hour - last_labelled > NEAR:
+            axes.plot([hour, hour], [0, MARKER_HEIGHT], color=PALETTE["vermillion"], linewidth=1.25)
+            axes.plot([hour], [MARKER_HEIGHT], marker="v", markersize=8, color=PALETTE["vermillion"])
+            if hour - last_labelled > MIN_LABEL_GAP_HOURS:
                 time_label = f"{clock.hour}:{clock:%M}"
-                axes.annotate(time_label, (hour, TOP), (8, 0), textcoords="offset points", va="center", weight="bold")
+                axes.annotate(
+                    time_label, (hour, MARKER_HEIGHT), (8, 0), textcoords="offset points", va="center", weight="bold"
+                )
                 last_labelled = hour
-        axes.set(xlim=(0, 24), ylim=(0, TOP), yticks=[], ylabel="amount of motion", xticks=range(0, 25, 3))
+        axes.set(xlim=(0, 24), ylim=(0, MARKER_HEIGHT), yticks=[], ylabel="amount of motion", xticks=range(0, 25, 3))
         axes.set_xticklabels([f"{hour}:00" for hour in range(0, 25, 3)])
         axes.grid(visible=False)
         axes.spines["left"].set_visible(False)
-        return inline(figure, label)
+        return to_inline_svg(figure, label)

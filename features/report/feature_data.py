@@ -8,7 +8,7 @@ Origin = Literal["pretrained", "weight-free", "imported", "ground truth", "untra
 
 
 @dataclass(frozen=True)
-class Node:
+class FeatureNode:
     """A feature or model in the graph.
 
     backend  backend name, such as `raft`
@@ -38,7 +38,7 @@ class ArtifactFacts:
     warning  whether `health` needs attention
     """
 
-    node: Node
+    node: FeatureNode
     arrays: Sequence[tuple[str, tuple[int, ...], str]] = ()
     bytes: int = 0
     code: str = ""
@@ -47,7 +47,7 @@ class ArtifactFacts:
 
 
 @dataclass(frozen=True)
-class Tile:
+class FeatureTile:
     """An image and the features it shows. `image` is a path relative to the page, or "" with the reason in `note`."""
 
     artifacts: Sequence[ArtifactFacts]
@@ -56,7 +56,7 @@ class Tile:
 
 
 @dataclass(frozen=True)
-class Instant:
+class SampleFrame:
     """The features of one video at a sample frame.
 
     seconds  timestamp of the frame; None if the source has no timestamps
@@ -71,7 +71,7 @@ class Instant:
     frames: int = 0
     seconds: float | None = None
     size: tuple[int, int] = (0, 0)
-    tiles: Sequence[Tile] = ()
+    tiles: Sequence[FeatureTile] = ()
     problem: str = ""
     row: int | None = None
 
@@ -80,8 +80,8 @@ class Instant:
 class FeatureSection:
     """The Features section. `setup` is the code to run before the tiles' snippets; `videos` is the dataset size."""
 
-    nodes: Sequence[Node]
-    instants: Sequence[Instant]
+    nodes: Sequence[FeatureNode]
+    instants: Sequence[SampleFrame]
     setup: str
     videos: int
 

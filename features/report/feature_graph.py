@@ -5,24 +5,24 @@ from dataclasses import dataclass
 from itertools import pairwise
 from statistics import fmean
 
-from features.report.feature_data import Node
+from features.report.feature_data import FeatureNode
 
-WIDTH, HEIGHT = 150, 82  # of a node, in CSS pixels
+NODE_WIDTH, NODE_HEIGHT = 150, 82  # of a node, in CSS pixels
 COLUMN_GAP, ROW_GAP = 27, 14
-LANE = 4  # height reserved for an edge that crosses a column
+LANE_HEIGHT = 4  # height reserved for an edge that crosses a column
 
 
 @dataclass(frozen=True)
-class Graph:
+class GraphLayout:
     """Nodes with their upper left corners (x, y), and edges as SVG paths."""
 
-    nodes: Sequence[tuple[Node, int, int]]
+    nodes: Sequence[tuple[FeatureNode, int, int]]
     edges: Sequence[str]
     width: int
     height: int
 
 
-def direct_inputs(nodes: Sequence[Node]) -> list[list[int]]:
+def direct_inputs(nodes: Sequence[FeatureNode]) -> list[list[int]]:
     """Return the indices of each node's inputs after transitive reduction.
 
     `nodes` must be in topological order.
@@ -38,7 +38,7 @@ def direct_inputs(nodes: Sequence[Node]) -> list[list[int]]:
     return direct
 
 
-def layout(nodes: Sequence[Node]) -> Graph:
+def layout_graph(nodes: Sequence[FeatureNode]) -> GraphLayout:
     """Place each node one column to the right of its last input. Edges never pass through a node."""
     inputs = direct_inputs(nodes)
     columns = _columns(nodes, inputs)
@@ -53,18 +53,18 @@ def layout(nodes: Sequence[Node]) -> Graph:
                 columns.append(column)
             parents[target].append(route[-1])
             routes.append([*route, target])
-    heights = [HEIGHT if index < len(nodes) else LANE for index in range(len(columns))]
+    heights = [NODE_HEIGHT if index < len(nodes) else LANE_HEIGHT for index in range(len(columns))]
     middles = _middles(columns, parents, heights)
-    lefts = [1 + column * (WIDTH + COLUMN_GAP) for column in columns]
-    return Graph(
-        [(node, lefts[index], middles[index] - HEIGHT // 2) for index, node in enumerate(nodes)],
+    lefts = [1 + column * (NODE_WIDTH + COLUMN_GAP) for column in columns]
+    return GraphLayout(
+        [(node, lefts[index], middles[index] - NODE_HEIGHT // 2) for index, node in enumerate(nodes)],
         [_path([(lefts[index], middles[index]) for index in route]) for route in routes],
-        max(lefts, default=0) + WIDTH + 1,
+        max(lefts, default=0) + NODE_WIDTH + 1,
         max((middles[index] + height // 2 for index, height in enumerate(heights)), default=0) + 1,
     )
 
 
-def _columns(nodes: Sequence[Node], inputs: Sequence[Sequence[int]]) -> list[int]:
+def _columns(nodes: Sequence[FeatureNode], inputs: Sequence[Sequence[int]]) -> list[int]:
     """Return the column of each node. Models that did not run have no inputs and go in the last column."""
     columns: list[int] = []
     for sources in inputs:
@@ -88,8 +88,8 @@ def _middles(columns: Sequence[int], parents: Mapping[int, Sequence[int]], heigh
 
 def _path(stops: Sequence[tuple[int, int]]) -> str:
     """Return an SVG path through the (left, middle) points of a source, its lanes and its target."""
-    parts = [f"M{stops[0][0] + WIDTH} {stops[0][1]}"]
+    parts = [f"M{stops[0][0] + NODE_WIDTH} {stops[0][1]}"]
     for (left, start), (end_x, end) in pairwise(stops):
-        bend = left + WIDTH + COLUMN_GAP // 3
-        parts.append(f"H{left + WIDTH}C{bend + 3} {start} {bend - 3} {end} {end_x - 7} {end}")
+        bend = left + NODE_WIDTH + COLUMN_GAP // 3
+        parts.append(f"H{left + NODE_WIDTH}C{bend + 3} {start} {bend - 3} {end} {end_x - 7} {end}")
     return "".join(parts)

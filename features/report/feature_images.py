@@ -6,35 +6,36 @@ import cv2
 import numpy as np
 
 from features.extract.clips.table import FEATURES, START
-from features.report.drawing import INK, PAPER, Pen, draw_people, id_colour, id_tag, plate
-from features.report.view import contact_sheet, draw_boxes, flow_wheel, wheel_legend
+from features.report.drawing import draw_people, id_colour, id_tag
+from features.report.text import BLACK, WHITE, Pen, draw_label
+from features.report.view import contact_sheet, draw_boxes, flow_to_rgb, wheel_legend
 from features.store.artifact import Artifact
 
 Size = tuple[int, int]  # height, width
 
-LARGEST: Size = (480, 640)
+MAX_TILE_SIZE: Size = (480, 640)
 # Tiles are displayed at half size for high-DPI screens, so lines and text must stay legible when scaled down.
 PEN = Pen(line=2, dot=2, edge=1, font=0.55, weight=1)
-DIMMED = 0.72  # brightness of the frame behind boxes and skeletons
+BACKGROUND_BRIGHTNESS = 0.72  # brightness of the frame behind boxes and skeletons
 CUBE_COLUMNS = 2
-MOST_CLIPS = 256  # rows of a heat map
-MARGINS = (12, 14, 34, 62)  # of a heat map: top, right, bottom, left
+MAX_HEATMAP_ROWS = 256  # rows of a heat map
+HEATMAP_MARGINS = (12, 14, 34, 62)  # of a heat map: top, right, bottom, left
 
 
 def tile_size(height: int, width: int) -> Size:
-    """Return the size of a frame scaled to fit `LARGEST`."""
-    scale = min(LARGEST[0] / height, LARGEST[1] / width)
+    """Return the size of a frame scaled to fit `MAX_TILE_SIZE`."""
+    scale = min(MAX_TILE_SIZE[0] / height, MAX_TILE_SIZE[1] / width)
     return max(1, round(height * scale)), max(1, round(width * scale))
 
 
-def resized(image: np.ndarray, size: Size) -> np.ndarray:
+def resize_image(image: np.ndarray, size: Size) -> np.ndarray:
     """Resize an image, with area interpolation when shrinking and cubic when enlarging."""
     method = cv2.INTER_AREA if size[1] < image.shape[1] else cv2.INTER_CUBIC
     return np.asarray(cv2.resize(image, size[::-1], interpolation=method))
 
 
 def _dimmed(frame: np.ndarray) -> np.ndarray:
-    return np.asarray(cv2.convertScaleAbs(frame, alpha=DIMMED))
+    return np.asarray(cv2.convertScaleAbs(frame, alpha=BACKGROUND_BRIGHTNESS))
 
 
 def flow_image(flow: np.ndarray, size: Size, floor: float, unit: str) -> np.ndarray:
@@ -44,12 +45,12 @@ def flow_image(flow: np.ndarray, size: Size, floor: float, unit: str) -> np.ndar
     # People are a small part of a surveillance frame. Without the floor, noise would fill a still scene.
     limit = max(float(np.percentile(lengths, 99.8)), floor)
     smooth = cv2.INTER_AREA if size[1] < vectors.shape[1] else cv2.INTER_LINEAR
-    image = np.asarray(cv2.resize(flow_wheel(vectors, limit), size[::-1], interpolation=smooth))
+    image = np.asarray(cv2.resize(flow_to_rgb(vectors, limit), size[::-1], interpolation=smooth))
     side, text = 44, f"{limit:.2g} {unit}" if limit < 100 else f"{limit:.0f} {unit}"
     if min(size) >= 4 * side:
         wheel = wheel_legend(side, limit)[:side]
         image[-side - 8 : -8, -side - 8 : -8] = wheel
-        PEN.write(image, text, (size[1] - side - 14 - PEN.width_of(text), size[0] - 12), INK)
+        PEN.write(image, text, (size[1] - side - 14 - PEN.width_of(text), size[0] - 12), BLACK)
     return image
 
 
@@ -79,7 +80,7 @@ def tracked_boxes_image(frame: np.ndarray, boxes: np.ndarray, scale: float, ids:
     for (x1, y1, x2, y2), track in zip(np.rint(boxes[:, :4] * scale).astype(int).tolist(), ids, strict=True):
         cv2.rectangle(image, (x1, y1), (x2, y2), id_colour(track), PEN.line)
         if tag := id_tag(track):
-            plate(image, tag, (x1, y1), id_colour(track), PEN)
+            draw_label(image, tag, (x1, y1), id_colour(track), PEN)
     return image
 
 
@@ -100,9 +101,9 @@ def cubes_image(cubes: np.ndarray, flow_cubes: np.ndarray | None, size: Size) ->
     sheet = contact_sheet(cubes, flow_cubes, columns=CUBE_COLUMNS if len(cubes) > 2 else 1)
     scale = min(size[0] / sheet.shape[0], size[1] / sheet.shape[1])
     height, width = (max(1, int(side * scale)) for side in sheet.shape[:2])
-    image = np.full((*size, 3), PAPER, np.uint8)
+    image = np.full((*size, 3), WHITE, np.uint8)
     top, left = (size[0] - height) // 2, (size[1] - width) // 2
-    image[top : top + height, left : left + width] = resized(sheet, (height, width))
+    image[top : top + height, left : left + width] = resize_image(sheet, (height, width))
     return image
 
 
@@ -114,41 +115,48 @@ def clips_image(clips: Artifact, rows: Sequence[int], size: Size, current: int |
     """
     values = np.stack([clips[FEATURES][row, 0] for row in rows])
     size = max(size[0], 160), max(size[1], 320)
-    top, right, bottom, left = MARGINS
+    top, right, bottom, left = HEATMAP_MARGINS
     height, width = size[0] - top - bottom, size[1] - left - right
     low, high = np.percentile(values, (1, 99)).tolist()
     levels = (np.clip((values - low) / (high - low or 1), 0, 1) * 255).astype(np.uint8)
     narrow = cv2.resize(levels, (min(width, levels.shape[1]), len(rows)), interpolation=cv2.INTER_AREA)
     grid = cv2.resize(narrow, (width, height), interpolation=cv2.INTER_NEAREST)
-    image = np.full((*size, 3), PAPER, np.uint8)
+    image = np.full((*size, 3), WHITE, np.uint8)
     image[top : top + height, left : left + width] = cv2.applyColorMap(grid, cv2.COLORMAP_MAGMA)[..., ::-1]
     step = height / len(rows)
     if step >= 12:
-        image[[top + round(number * step) for number in range(1, len(rows))], left : left + width] = PAPER
+        image[[top + round(number * step) for number in range(1, len(rows))], left : left + width] = WHITE
     starts = clips[START][rows[0] : rows[-1] + 1]
     for number in range(0, len(rows), int(np.ceil(40 / step))):
         label = str(starts[rows[number] - rows[0]])
         y = top + round((number + 0.5) * step) + PEN.height // 2
-        PEN.write(image, label, (max(0, left - 6 - PEN.width_of(label)), y), INK)
+        PEN.write(image, label, (max(0, left - 6 - PEN.width_of(label)), y), BLACK)
     if current is not None and current in rows:
         x, y = left + width + 2, top + round((list(rows).index(current) + 0.5) * step)
-        cv2.fillConvexPoly(image, np.array([(x, y), (x + 10, y - 7), (x + 10, y + 7)]), INK, cv2.LINE_AA)
-    PEN.write(image, "frame", (4, size[0] - 11), INK)
+        cv2.fillConvexPoly(image, np.array([(x, y), (x + 10, y - 7), (x + 10, y + 7)]), BLACK, cv2.LINE_AA)
+    PEN.write(image, "frame", (4, size[0] - 11), BLACK)
     legend = f"{values.shape[1]} channels; dark {low:.2g}, bright {high:.2g}"
-    PEN.write(image, legend, (max(left, left + (width - PEN.width_of(legend)) // 2), size[0] - 11), INK)
+    PEN.write(image, legend, (max(left, left + (width - PEN.width_of(legend)) // 2), size[0] - 11), BLACK)
     return image
 
 
 def clips_overview(clips: Artifact) -> np.ndarray:
-    """Draw the heat map of a whole video, using at most `MOST_CLIPS` evenly spaced clips."""
+    """Draw the heat map of a whole video, using at most `MAX_HEATMAP_ROWS` evenly spaced clips."""
     count = len(clips[FEATURES])
-    rows = np.linspace(0, count - 1, min(count, MOST_CLIPS)).round().astype(int).tolist()
-    return clips_image(clips, rows, (MARGINS[0] + MARGINS[2] + 2 * MOST_CLIPS, MARGINS[1] + MARGINS[3] + 1024))
+    rows = np.linspace(0, count - 1, min(count, MAX_HEATMAP_ROWS)).round().astype(int).tolist()
+    return clips_image(
+        clips,
+        rows,
+        (
+            HEATMAP_MARGINS[0] + HEATMAP_MARGINS[2] + 2 * MAX_HEATMAP_ROWS,
+            HEATMAP_MARGINS[1] + HEATMAP_MARGINS[3] + 1024,
+        ),
+    )
 
 
-def marked_untrained(image: np.ndarray) -> np.ndarray:
+def stamp_untrained(image: np.ndarray) -> np.ndarray:
     """Return a copy of the image stamped as untrained, so that the warning survives copying it from the page."""
     marked = np.ascontiguousarray(image).copy()
     pen, text = Pen(2, 2, 6, 0.6, 1), "UNTRAINED: random weights"
-    plate(marked, text, ((marked.shape[1] - pen.width_of(text)) // 2, 0), (230, 159, 0), pen)
+    draw_label(marked, text, ((marked.shape[1] - pen.width_of(text)) // 2, 0), (230, 159, 0), pen)
     return marked

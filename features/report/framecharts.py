@@ -10,57 +10,60 @@ from itertools import pairwise
 import numpy as np
 from markupsafe import Markup
 
-from features.evaluate.metrics import UNKNOWN
-from features.models.events import Moment
-from features.report.charts import Curve, Look
-from features.report.colours import HEAT, as_hex
-from features.report.data import Video
-from features.utils import formatting as text
-from features.video.rate import without_gaps
+from features.evaluate.metrics import UNKNOWN_LABEL
+from features.models.events import AnomalyEvent
+from features.report.charts import ChartLine, LineStyle
+from features.report.colours import HEAT_COLOURS, to_hex
+from features.report.data import ReportVideo
+from features.utils import formatting
+from features.video.rate import close_gaps
 
-WIDE, HIGH = 1000, 100  # SVG user units
+CHART_WIDTH, CHART_HEIGHT = 1000, 100  # SVG user units
 CEILING, FLOOR = 3, 94  # curves are drawn between these; event markers go below
-POINTS = 300  # maximum per curve; about the width of a card in pixels
-STEPS = 160  # colour segments per lane; segments narrower than two pixels are invisible
-TICKS = 5
-SECONDS = (1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 18000, 36000, 86400)
+MAX_CURVE_POINTS = 300  # maximum per curve; about the width of a card in pixels
+MAX_LANE_SEGMENTS = 160  # colour segments per lane; segments narrower than two pixels are invisible
+MAX_TICKS = 5
+TICK_STEPS_SECONDS = (1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 18000, 36000, 86400)
 
 
-def edges(video: Video) -> np.ndarray:
+def frame_edges(video: ReportVideo) -> np.ndarray:
     """Return the x coordinates of the frame boundaries, float64 (frames + 1,)."""
     if video.times is None or not video.seconds:
-        return np.linspace(0, WIDE, video.frames + 1)
-    return np.append(without_gaps(video.times), video.seconds) * (WIDE / video.seconds)
+        return np.linspace(0, CHART_WIDTH, video.frames + 1)
+    return np.append(close_gaps(video.times), video.seconds) * (CHART_WIDTH / video.seconds)
 
 
-def ticks(video: Video) -> list[tuple[float, str]]:
+def time_ticks(video: ReportVideo) -> list[tuple[float, str]]:
     """Return the time axis ticks as (per cent of the width, label). Uses frame numbers without timestamps."""
     if video.seconds:
-        step = next((step for step in SECONDS if video.seconds <= TICKS * step), SECONDS[-1])
+        step = next((step for step in TICK_STEPS_SECONDS if video.seconds <= MAX_TICKS * step), TICK_STEPS_SECONDS[-1])
         marks = range(0, int(0.96 * video.seconds) + 1, step)
-        return [(100 * at / video.seconds, text.clock(at + _gap_seconds_before(video, at), 0)) for at in marks]
+        return [
+            (100 * at / video.seconds, formatting.format_timestamp(at + _gap_seconds_before(video, at), 0))
+            for at in marks
+        ]
     sizes = (base * 10**power for power in range(12) for base in (1, 2, 5))
     numbers = np.arange(video.frames) if video.numbers is None else video.numbers
     total = int(numbers.max(initial=-1)) + 1
-    step = next(step for step in sizes if total <= TICKS * step)
+    step = next(step for step in sizes if total <= MAX_TICKS * step)
     rows = np.arange(video.frames)
     return [(100 * float(np.interp(at, numbers, rows)) / video.frames, f"{at:,}") for at in range(0, total, step)]
 
 
-def _gap_seconds_before(video: Video, at: float) -> float:
+def _gap_seconds_before(video: ReportVideo, at: float) -> float:
     """Return the total duration of the recording gaps before chart time `at`, in seconds."""
     if video.times is None:
         return 0.0
-    played = without_gaps(video.times)
+    played = close_gaps(video.times)
     frame = int(np.searchsorted(played, at, "right")) - 1
     return float(video.times[frame] - played[frame])
 
 
-def score_curves(
-    video: Video,
-    curves: Sequence[Curve],
-    marked: Sequence[tuple[Moment, bool]],
-    levels: Sequence[tuple[float, Look]],
+def plot_score_curves(
+    video: ReportVideo,
+    curves: Sequence[ChartLine],
+    marked: Sequence[tuple[AnomalyEvent, bool]],
+    levels: Sequence[tuple[float, LineStyle]],
     label: str,
 ) -> Markup:
     """Plot a video's scores (x in frames, y from 0 to 1), with the ground truth shaded and events marked.
@@ -68,39 +71,39 @@ def score_curves(
     marked  events, and whether each is an alarm
     levels  horizontal lines such as thresholds, clipped to 0..1
     """
-    at = edges(video)
+    at = frame_edges(video)
     parts = [*_ground_truth_bars(video.labels, at)]
     for event, alarm in marked:
         parts.append(_bar("alarm" if alarm else "moment", at[event.first], at[event.last + 1], FLOOR))
     for level, style in levels:
         y = _score_to_y(min(max(level, 0.0), 1.0))
-        parts.append(_line(f"M0 {y}H{WIDE}", style))
+        parts.append(_line(f"M0 {y}H{CHART_WIDTH}", style))
     parts += [_line(_path(at[curve.x], curve.y), curve.look) for curve in reversed(curves)]
-    return _chart("curves", HIGH, parts, label)
+    return _chart("curves", CHART_HEIGHT, parts, label)
 
 
-def timelines(video: Video, lanes: Sequence[np.ndarray], label: str) -> Markup:
+def plot_timelines(video: ReportVideo, lanes: Sequence[np.ndarray], label: str) -> Markup:
     """Plot one row per person over time, coloured by score.
 
-    lanes  for each person, the index into `HEAT` of each frame; -1 if unscored
+    lanes  for each person, the index into `HEAT_COLOURS` of each frame; -1 if unscored
     """
-    at = edges(video)
+    at = frame_edges(video)
     parts = [*_ground_truth_bars(video.labels, at)]
-    for step, colour in enumerate(HEAT):
+    for step, colour in enumerate(HEAT_COLOURS):
         bars = [
             f"M{at[start]:.0f} {10 * row + 2}H{at[stop]:.0f}v6H{at[start]:.0f}z"
             for row, lane in enumerate(lanes)
-            for start, stop in spans(_max_pool(lane), step)
+            for start, stop in label_spans(_max_pool(lane), step)
         ]
         if bars:
-            parts.append(Markup('<path style="fill: {}" d="{}"/>').format(as_hex(colour), "".join(bars)))
+            parts.append(Markup('<path style="fill: {}" d="{}"/>').format(to_hex(colour), "".join(bars)))
     return _chart("lanes", 10 * len(lanes), parts, label)
 
 
 def _chart(kind: str, height: int, parts: Sequence[Markup], label: str) -> Markup:
     return Markup(
         '<svg class="{}" role="img" aria-label="{}" viewBox="0 0 {} {}" preserveAspectRatio="none">{}</svg>'
-    ).format(kind, label, WIDE, height, Markup("").join(parts))
+    ).format(kind, label, CHART_WIDTH, height, Markup("").join(parts))
 
 
 def _bar(kind: str, start: float, stop: float, top: int = 0) -> Markup:
@@ -109,7 +112,7 @@ def _bar(kind: str, start: float, stop: float, top: int = 0) -> Markup:
     return Markup('<rect class="{}" x="{:.0f}" y="{}" width="{:.0f}" height="100%"/>').format(kind, start, top, width)
 
 
-def _line(path: str, look: Look) -> Markup:
+def _line(path: str, look: LineStyle) -> Markup:
     dashes = f"; stroke-dasharray: {','.join(map(str, look.dashes))}" if look.dashes else ""
     style = f"stroke: var(--{look.colour}); stroke-width: {look.width}{dashes}"
     return Markup('<path class="line" style="{}" d="{}"/>').format(style, path)
@@ -132,8 +135,8 @@ def _score_to_y(fraction: np.ndarray | float) -> np.ndarray:
 
 
 def _max_pool(steps: np.ndarray) -> np.ndarray:
-    """Max-pool colour indices into `STEPS` segments, keeping the length, so that short peaks stay visible."""
-    size = -(-len(steps) // STEPS)
+    """Max-pool colour indices into `MAX_LANE_SEGMENTS` segments, keeping the length, so short peaks stay visible."""
+    size = -(-len(steps) // MAX_LANE_SEGMENTS)
     if size <= 1:
         return steps
     highest = np.maximum.reduceat(steps, np.arange(0, len(steps), size))
@@ -142,12 +145,12 @@ def _max_pool(steps: np.ndarray) -> np.ndarray:
 
 def _ground_truth_bars(labels: np.ndarray | None, at: np.ndarray) -> Iterator[Markup]:
     """Yield the background rectangles for unlabelled and abnormal frames."""
-    for value, kind in ((UNKNOWN, "unknown"), (1, "shade")):
-        for start, stop in spans(labels, value):
+    for value, kind in ((UNKNOWN_LABEL, "unknown"), (1, "shade")):
+        for start, stop in label_spans(labels, value):
             yield _bar(kind, at[start], at[stop])
 
 
-def thin(values: np.ndarray, points: int = POINTS) -> tuple[np.ndarray, np.ndarray]:
+def downsample_min_max(values: np.ndarray, points: int = MAX_CURVE_POINTS) -> tuple[np.ndarray, np.ndarray]:
     """Downsample a curve to at most `points` (x, y) points by keeping the minimum and maximum of each bin."""
     if len(values) <= points:
         return np.arange(len(values)), values
@@ -164,7 +167,7 @@ def _extremes(block: np.ndarray) -> tuple[int, ...]:
     return int(finite[block[finite].argmin()]), int(finite[block[finite].argmax()])
 
 
-def spans(labels: np.ndarray | None, value: int, pieces: int = POINTS) -> list[tuple[int, int]]:
+def label_spans(labels: np.ndarray | None, value: int, pieces: int = MAX_CURVE_POINTS) -> list[tuple[int, int]]:
     """Return the runs [start, stop) where labels equal `value`. For long videos, the ends are rounded outwards."""
     if labels is None or len(labels) == 0:
         return []

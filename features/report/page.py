@@ -9,41 +9,48 @@ from pathlib import Path
 import numpy as np
 from markupsafe import Markup
 
-from features.evaluate.evaluation import Evaluation, Place, Row
+from features.evaluate.evaluation import Evaluation, LocalisationResult, ResultRow
 from features.report import cards, charts, feature_graph, results
-from features.report.charts import Curve, Look
-from features.report.columns import HEADLINE, Metric, columns, figure_of, place_columns, value_of
-from features.report.data import ReportData, Video, Work
+from features.report.charts import ChartLine, LineStyle
+from features.report.columns import (
+    HEADLINE_METRIC,
+    MetricColumn,
+    localisation_columns,
+    metric_columns,
+    metric_result,
+    metric_value,
+)
+from features.report.data import ReportData, ReportVideo, WorkStats
 from features.report.day import day_charts
-from features.report.results import Table
-from features.report.summary import total
-from features.report.templates import rendered
-from features.utils import formatting as text
+from features.report.results import ResultTable
+from features.report.summary import total_work
+from features.report.templates import render_template
+from features.utils import formatting
 from features.utils.atomic import write_text
 
-LISTED_VIDEOS = 2000
-LISTED_FAILURES = 200
-LISTED_KEYS = 20
+MAX_LISTED_VIDEOS = 2000
+MAX_LISTED_FAILURES = 200
+MAX_LISTED_KEYS = 20
 
 
-def write(path: Path, data: ReportData) -> None:
+def write_page(path: Path, data: ReportData) -> None:
     """Render a report and write it atomically.
 
     Args:
         path: Output HTML file.
         data: Content of the report.
     """
-    write_text(path, render(data))
+    write_text(path, render_page(data))
 
 
-def render(data: ReportData) -> str:
+def render_page(data: ReportData) -> str:
     """Render the report as HTML. The output is deterministic and loads no external script, font or image."""
     styles = _line_styles(data)
-    builder = cards.Videos(data, styles)
-    tables, localisation = results.tables(data), results.place_table(data.evaluation)
-    metrics = columns(data.evaluation)
+    builder = cards.CardBuilder(data, styles)
+    tables, localisation = results.protocol_tables(data), results.localisation_table(data.evaluation)
+    metrics = metric_columns(data.evaluation)
     linked = {path for path in media_paths(data) if path not in data.files}
-    return rendered(
+    return render_template(
         "report.html",
         data=data,
         evaluation=data.evaluation,
@@ -57,13 +64,13 @@ def render(data: ReportData) -> str:
         address=partial(_media_url, data.files),
         beside=next((path.partition("/")[0] for path in sorted(linked)), ""),
         origins="data: 'self' file:" if linked else "data:",
-        headline=results.headline(data),
-        beaten=results.beaten(data),
-        unjudged=results.unjudged(data),
+        headline=results.format_headline(data),
+        beaten=results.no_model_beats_baseline(data),
+        unjudged=results.why_not_evaluated(data),
         unsaid=_remaining_notes(data),
         judged=_auc_source(data),
         scored=sum(bool(video.curves) for video in data.videos),
-        short=results.short_table(data),
+        short=results.summary_table(data),
         metrics=metrics,
         tables=tables,
         seeds=results.seed_tables(data),
@@ -73,26 +80,26 @@ def render(data: ReportData) -> str:
         classes=results.class_rows(data.evaluation),
         cameras=results.camera_rows(data.evaluation),
         notes=_footnotes(data.evaluation, tables, metrics, localisation),
-        figure_of=figure_of,
+        figure_of=metric_result,
         rocs=list(_roc_charts(data.evaluation, styles)),
         places=localisation,
-        place_metrics=place_columns(data.evaluation),
-        videos=data.videos[:LISTED_VIDEOS],
-        total=total(data.work),
+        place_metrics=localisation_columns(data.evaluation),
+        videos=data.videos[:MAX_LISTED_VIDEOS],
+        total=total_work(data.work),
         work_charts=_work_charts(data.work) if data.work else [],
-        failures=data.failures[:LISTED_FAILURES],
+        failures=data.failures[:MAX_LISTED_FAILURES],
         provenance=[
             (entry, json.dumps(entry.recipe, indent=2, ensure_ascii=False, sort_keys=True)) for entry in data.provenance
         ],
-        listed_keys=LISTED_KEYS,
+        listed_keys=MAX_LISTED_KEYS,
         features_only=data.features_only,
-        graph=feature_graph.layout(data.features.nodes) if data.features else None,
-        node_size=(feature_graph.WIDTH, feature_graph.HEIGHT),
-        clock=text.clock,
+        graph=feature_graph.layout_graph(data.features.nodes) if data.features else None,
+        node_size=(feature_graph.NODE_WIDTH, feature_graph.NODE_HEIGHT),
+        clock=formatting.format_timestamp,
     )
 
 
-def film_paths(videos: Sequence[Video]) -> list[str]:
+def preview_paths(videos: Sequence[ReportVideo]) -> list[str]:
     """Return the paths of these videos' preview clips and posters."""
     previews = [preview for video in videos for preview in (video.film, *video.clips.values()) if preview]
     return [path for preview in previews for path in (preview.mp4, preview.jpeg) if path]
@@ -100,7 +107,7 @@ def film_paths(videos: Sequence[Video]) -> list[str]:
 
 def media_paths(data: ReportData) -> list[str]:
     """Return the paths of all media files on the page: previews and feature images."""
-    return [*film_paths(data.videos), *(data.features.images if data.features else ())]
+    return [*preview_paths(data.videos), *(data.features.images if data.features else ())]
 
 
 def _media_url(files: Mapping[str, bytes], path: str) -> Markup | str:
@@ -126,23 +133,26 @@ def _remaining_notes(data: ReportData) -> list[str]:
 def _subtitle(data: ReportData) -> list[str]:
     """Return the items of the subtitle line."""
     if data.features and data.features_only:
-        return [text.count(data.features.videos, "video"), "no model", data.config, data.when]
+        return [formatting.format_count(data.features.videos, "video"), "no model", data.config, data.when]
     splits = [video.split for video in data.videos if video.split]
-    videos = text.count(len(data.videos), f"{splits[0]} video" if len(set(splits)) == 1 else "video")
+    videos = formatting.format_count(len(data.videos), f"{splits[0]} video" if len(set(splits)) == 1 else "video")
     if len(set(splits)) > 1:
         videos += " (" + ", ".join(f"{splits.count(split):,} {split}" for split in dict.fromkeys(splits)) + ")"
     seconds = sum(video.seconds or 0.0 for video in data.videos)
-    frames = text.count(sum(video.frames for video in data.videos), "frame")
-    return [videos, *([text.duration(seconds)] if seconds else []), frames, data.config, data.when]
+    frames = formatting.format_count(sum(video.frames for video in data.videos), "frame")
+    return [videos, *([formatting.format_duration(seconds)] if seconds else []), frames, data.config, data.when]
 
 
 def _footnotes(
-    evaluation: Evaluation, tables: Sequence[Table[Row]], metrics: Sequence[Metric], places: Table[Place]
+    evaluation: Evaluation,
+    tables: Sequence[ResultTable[ResultRow]],
+    metrics: Sequence[MetricColumn],
+    places: ResultTable[LocalisationResult],
 ) -> dict[str, int]:
     """Number the footnotes: first the notes on scorers, then the reasons for undefined metrics."""
     rows = [row for table in tables for row in table.rows]
-    figures = [figure_of(row, metric) for row in rows for metric in metrics]
-    figures += [figure_of(row, metric) for row in places.rows for metric in place_columns(evaluation)]
+    figures = [metric_result(row, metric) for row in rows for metric in metrics]
+    figures += [metric_result(row, metric) for row in places.rows for metric in localisation_columns(evaluation)]
     figures += [figure for entry in evaluation.alarms for figure in (entry.false_alarms, entry.detections)]
     alarms = [entry.figures for entry in evaluation.alarms]
     figures += [figure for entry in alarms for figure in (entry.false_alarms, entry.found, entry.delay)]
@@ -154,41 +164,41 @@ def _footnotes(
     return {note: number for number, note in enumerate(footnotes, start=1)}
 
 
-def _line_styles(data: ReportData) -> dict[str, Look]:
+def _line_styles(data: ReportData) -> dict[str, LineStyle]:
     """Assign each scorer one line style for the whole page. A scorer with curves but no metrics counts as a model."""
     baselines = dict.fromkeys(row.system for row in data.evaluation.rows if row.role != "model")
     names = [row.system for row in data.evaluation.rows] + [name for video in data.videos for name in video.curves]
-    return charts.looks([name for name in dict.fromkeys(names) if name not in baselines], list(baselines))
+    return charts.assign_line_styles([name for name in dict.fromkeys(names) if name not in baselines], list(baselines))
 
 
 def _roc_charts(
-    evaluation: Evaluation, styles: Mapping[str, Look]
+    evaluation: Evaluation, styles: Mapping[str, LineStyle]
 ) -> Iterator[tuple[str, Markup, list[tuple[Markup, str, str]]]]:
     """Yield each protocol with its ROC chart and legend entries (swatch, name, formatted AUC)."""
     curves = [row for row in evaluation.rows if row.fpr]
     for protocol in dict.fromkeys(row.protocol for row in curves):
-        rows = results.best_first([row for row in curves if row.protocol == protocol])
-        aucs = [(row.system, text.percent(value_of(row, HEADLINE) or 0.0)) for row in rows]
+        rows = results.sort_by_auc([row for row in curves if row.protocol == protocol])
+        aucs = [(row.system, formatting.format_percent(metric_value(row, HEADLINE_METRIC) or 0.0)) for row in rows]
         label = f"ROC curves under {protocol}; AUC in per cent: " + ", ".join(f"{n} {auc}" for n, auc in aucs)
-        lines = [Curve(np.array(row.fpr), np.array(row.tpr), styles[row.system]) for row in rows]
-        chart = charts.roc(lines, text.printable(label))
+        lines = [ChartLine(np.array(row.fpr), np.array(row.tpr), styles[row.system]) for row in rows]
+        chart = charts.plot_roc(lines, formatting.printable(label))
         yield protocol, chart, [(charts.swatch(styles[name]), name, auc) for name, auc in aucs]
 
 
-def _work_charts(rows: Sequence[Work]) -> list[Markup]:
+def _work_charts(rows: Sequence[WorkStats]) -> list[Markup]:
     """Plot bar charts of the compute time and stored size of each feature."""
-    second, time_unit = text.seconds_unit(max(row.seconds for row in rows))
-    byte, size_unit = text.bytes_unit(max(row.bytes for row in rows))
+    second, time_unit = formatting.seconds_unit(max(row.seconds for row in rows))
+    byte, size_unit = formatting.bytes_unit(max(row.bytes for row in rows))
     return [
-        charts.bars(
-            {text.printable(row.feature): row.seconds / second for row in rows},
-            [text.duration(row.seconds) for row in rows],
+        charts.plot_bars(
+            {formatting.printable(row.feature): row.seconds / second for row in rows},
+            [formatting.format_duration(row.seconds) for row in rows],
             f"compute time in this run ({time_unit})",
             "Time per feature; the values are in the table above",
         ),
-        charts.bars(
-            {text.printable(row.feature): row.bytes / byte for row in rows},
-            [text.size(row.bytes) for row in rows],
+        charts.plot_bars(
+            {formatting.printable(row.feature): row.bytes / byte for row in rows},
+            [formatting.format_size(row.bytes) for row in rows],
             f"size in the store ({size_unit})",
             "Size per feature; the values are in the table above",
         ),

@@ -8,12 +8,12 @@ from itertools import islice
 
 import numpy as np
 
-from features.datasets.people import NOBODY, People
-from features.evaluate.moments import Unusual, described
-from features.evaluate.scores import Measures
+from features.datasets.people import NO_TRACK_ID, People
+from features.evaluate.events import DescribedEvent, describe_event
+from features.evaluate.scores import SpeedMeasures
 from features.extract.boxes.backend import COCO80
-from features.models.events import moments, steady
-from features.report.known import Curve, Known, Thing
+from features.models.events import find_events, median_smooth
+from features.report.frame_info import FrameDetection, FrameInfo, ScoreCurve
 from features.store.artifact import Artifact
 from features.store.table import Table
 
@@ -29,18 +29,18 @@ def class_name(label: float, classes: Mapping[int, str] | None = None) -> str:
     return COCO80[int(label)] if 0 <= label < len(COCO80) else ""
 
 
-def classes_in(boxes: Artifact) -> dict[int, str] | None:
+def custom_classes(boxes: Artifact) -> dict[int, str] | None:
     """Return the class names by label if the detector has custom classes, otherwise None."""
     classes = boxes.meta["statistics"].get("classes")
     return None if classes is None else {int(label): str(name) for label, name in classes.items()}
 
 
-Mark = int | tuple[int, ...]
-MOMENTS = 100  # per video; any further alarm takes the reason of the nearest event
+MatchKey = int | tuple[int, ...]
+MAX_EVENTS_PER_VIDEO = 100  # per video; any further alarm takes the reason of the nearest event
 
 
 @dataclass(frozen=True)
-class Verdict:
+class VideoPredictions:
     """A model's predictions for a video.
 
     model      model name
@@ -62,19 +62,19 @@ class Verdict:
     tracks: np.ndarray | None = None
     reasons: np.ndarray | None = None
     words: tuple[str, ...] = ()
-    measures: Measures | None = None
+    measures: SpeedMeasures | None = None
 
     @cached_property
-    def curve(self) -> Curve:
+    def curve(self) -> ScoreCurve:
         """The smoothed scores, on which all alarms are based."""
-        return Curve(steady(self.scores, self.fps), self.threshold)
+        return ScoreCurve(median_smooth(self.scores, self.fps), self.threshold)
 
     @cached_property
-    def moments(self) -> list[Unusual]:
+    def moments(self) -> list[DescribedEvent]:
         """The top events, highest score first."""
         reasons = self.objects[:, 5:] if self.reasons is None else self.reasons
-        events = islice(moments(self.curve.scores, self.fps), MOMENTS)
-        return [described(event, self.objects, reasons, self.words, self.fps, self.measures) for event in events]
+        events = islice(find_events(self.curve.scores, self.fps), MAX_EVENTS_PER_VIDEO)
+        return [describe_event(event, self.objects, reasons, self.words, self.fps, self.measures) for event in events]
 
     @cached_property
     def alarms(self) -> np.ndarray:
@@ -97,7 +97,7 @@ class Verdict:
         reason = nearest.reason if nearest else ""
         return reason if self.alarms[frame] else ": ".join(filter(None, ("highest score", reason)))
 
-    def things(self, frame: int) -> Iterator[Thing]:
+    def things(self, frame: int) -> Iterator[FrameDetection]:
         """Yield the scored objects of a frame.
 
         In an anomalous frame, the top object and all others above the threshold are highlighted.
@@ -109,9 +109,9 @@ class Verdict:
             highlighted |= scores > self.threshold
         highlighted &= self.unusual(frame)
         for row in range(first, last):
-            yield Thing(
+            yield FrameDetection(
                 box=self.objects[row, 1:5].tolist(),
-                track=NOBODY if self.tracks is None else int(self.tracks[row]),
+                track=NO_TRACK_ID if self.tracks is None else int(self.tracks[row]),
                 score=float("nan") if self.measures else float(self.objects[row, 5]),
                 reason=self._reason(row),
                 unusual=bool(highlighted[row - first]),
@@ -126,13 +126,13 @@ class Verdict:
         return self.words[int(self.reasons[row].argmax())]
 
 
-def _distance(event: Unusual, frame: int) -> int:
+def _distance(event: DescribedEvent, frame: int) -> int:
     """Return the distance in frames between an event and a frame; 0 inside the event."""
     return max(event.moment.first - frame, frame - event.moment.last, 0)
 
 
 @dataclass(frozen=True)
-class Facts:
+class VideoInfo:
     """The detections, poses and predictions of a video. Only `seconds` is required.
 
     seconds  (frames,): frame timestamps
@@ -146,73 +146,73 @@ class Facts:
     boxes: Table | None = None
     tracks: np.ndarray | None = None
     people: People = field(default_factory=People.nobody)
-    verdict: Verdict | None = None
+    verdict: VideoPredictions | None = None
     classes: Mapping[int, str] | None = None
     numbers: np.ndarray | None = None
 
-    def at(self, frame: int) -> Known:
+    def at(self, frame: int) -> FrameInfo:
         """Return the information to draw on a frame."""
-        detections, clock = self.things(frame), clock_text(float(self.seconds[frame]))
+        detections, clock = self.things(frame), format_timestamp(float(self.seconds[frame]))
         if self.numbers is not None:
             clock = f"frame {self.numbers[frame]:,}"
         if self.verdict is None:
-            return Known(detections, clock)
+            return FrameInfo(detections, clock)
         reason, measured = self.verdict.reason(frame), self.verdict.measures is not None
-        return Known(detections, clock, self.verdict.model, self.verdict.curve, frame, reason, measured)
+        return FrameInfo(detections, clock, self.verdict.model, self.verdict.curve, frame, reason, measured)
 
-    def things(self, frame: int) -> list[Thing]:
+    def things(self, frame: int) -> list[FrameDetection]:
         """Return the detections of a frame, merging boxes, poses and scores that belong to the same object."""
         scored = self.verdict.things(frame) if self.verdict else ()
-        merged: list[Thing] = []
-        indices: dict[Mark, int] = {}
+        merged: list[FrameDetection] = []
+        indices: dict[MatchKey, int] = {}
         for detection in (*self._boxes(frame), *self._people(frame), *scored):
             keys = _match_keys(detection)
             index = next((indices[key] for key in keys if key in indices), len(merged))
             if index == len(merged):
                 merged.append(detection)
             else:
-                merged[index] = joined(merged[index], detection)
+                merged[index] = merge_detections(merged[index], detection)
             indices |= dict.fromkeys(keys, index)
         return merged
 
-    def _boxes(self, frame: int) -> Iterator[Thing]:
+    def _boxes(self, frame: int) -> Iterator[FrameDetection]:
         if self.boxes is None:
             return
         first = int(self.boxes.frame_offsets[frame])
         for row, box in enumerate(self.boxes.frame(frame), start=first):
-            track = NOBODY if self.tracks is None else int(self.tracks[row])
-            yield Thing(box[:4].tolist(), name=class_name(box[5], self.classes), track=track)
+            track = NO_TRACK_ID if self.tracks is None else int(self.tracks[row])
+            yield FrameDetection(box[:4].tolist(), name=class_name(box[5], self.classes), track=track)
 
-    def _people(self, frame: int) -> Iterator[Thing]:
+    def _people(self, frame: int) -> Iterator[FrameDetection]:
         for row in range(*np.searchsorted(self.people.frames, (frame, frame + 1)).tolist()):
             box = self.people.boxes[row, :4]
             corners = box.tolist() if np.isfinite(box).all() else None
-            yield Thing(corners, self.people.keypoints[row], track=int(self.people.ids[row]))
+            yield FrameDetection(corners, self.people.keypoints[row], track=int(self.people.ids[row]))
 
 
-def _match_keys(detection: Thing) -> list[Mark]:
+def _match_keys(detection: FrameDetection) -> list[MatchKey]:
     """Return the keys that identify a detection across sources: its track ID, and its box in whole pixels."""
-    track: list[Mark] = [detection.track] if detection.track != NOBODY else []
+    track: list[MatchKey] = [detection.track] if detection.track != NO_TRACK_ID else []
     return track if detection.box is None else [*track, tuple(round(side) for side in detection.box)]
 
 
-def joined(one: Thing, other: Thing) -> Thing:
+def merge_detections(one: FrameDetection, other: FrameDetection) -> FrameDetection:
     """Merge two records of the same detection. The first takes precedence where both have a value."""
-    return Thing(
+    return FrameDetection(
         box=other.box if one.box is None else one.box,
         joints=other.joints if one.joints is None else one.joints,
         name=one.name or other.name,
-        track=other.track if one.track == NOBODY else one.track,
+        track=other.track if one.track == NO_TRACK_ID else one.track,
         score=other.score if math.isnan(one.score) else one.score,
         reason=one.reason or other.reason,
         unusual=one.unusual or other.unusual,
     )
 
 
-def clock_text(seconds: float) -> str:
+def format_timestamp(seconds: float) -> str:
     """Format seconds as `m:ss.t` or `h:mm:ss.t`.
 
-    >>> clock_text(14.26), clock_text(3725.0)
+    >>> format_timestamp(14.26), format_timestamp(3725.0)
     ('0:14.2', '1:02:05.0')
     """
     tenths = int(seconds * 10 + 1e-6)

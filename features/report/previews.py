@@ -8,7 +8,7 @@ import re
 import time
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, nullcontext, suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from fractions import Fraction
 from functools import cached_property
 from pathlib import Path
@@ -17,95 +17,26 @@ from typing import Any
 import cv2
 import numpy as np
 
-from features.datasets.people import NOBODY, People
+from features.datasets.people import NO_TRACK_ID, People
 from features.errors import SourceError
 from features.evaluate.scores import Scores, person_scores
-from features.report.colours import score_scale
-from features.report.data import Film, Timeline
-from features.report.overlays import Draw, skeletons
-from features.utils.atomic import LEFT_SECONDS, written
+from features.report.colours import score_range
+from features.report.data import PersonTimeline, Preview
+from features.report.footage import Footage
+from features.report.overlays import Overlay, skeletons_overlay
+from features.utils.atomic import ABANDONED_SECONDS, atomic_write
 from features.utils.safe_read import error_text
-from features.video.index import Index
-from features.video.rate import without_gaps
-from features.video.reading import LIMITS, read_chosen
-from features.video.sampling import Sampling, frame_size, sampled_frames
 
-PLAIN = (232, 234, 237)
-TALLEST = 4  # maximum height / width: H.264 limits the frame size, and very narrow previews are useless
-
-
-@dataclass(frozen=True)
-class Footage:
-    """The sampled frames of a video from which its features were computed.
-
-    Frames are decoded again from the source, on `threads` threads. A source without images (its index has the reader
-    `none`) yields blank frames of the recorded size.
-    """
-
-    path: Path
-    index: Index
-    sampling: Sampling
-    threads: int = 1
-
-    @cached_property
-    def sampled(self) -> np.ndarray:
-        """The indices of the sampled frames in the video, int64 (count,)."""
-        return sampled_frames(self.index, self.sampling)
-
-    @property
-    def source_numbers(self) -> np.ndarray:
-        """The frame numbers shown to users, int64 (count,). They count frames that are missing from the source."""
-        return np.asarray(self.index.whole[self.sampled])
-
-    @property
-    def count(self) -> int:
-        """The number of sampled frames."""
-        return len(self.sampled)
-
-    @property
-    def fps(self) -> float:
-        """Sampled frames per second."""
-        return self.index.fps * self.count / self.index.frames
-
-    @cached_property
-    def times(self) -> np.ndarray:
-        """The timestamps of the sampled frames in seconds, float64 (count,)."""
-        return np.take(self.index.seconds, self.sampled)
-
-    @cached_property
-    def played(self) -> np.ndarray:
-        """The timestamps with recording gaps removed, as played in a preview."""
-        return without_gaps(self.times)
-
-    def size(self, width: int | None = None) -> tuple[int, int]:
-        """Return the frames' height and width, scaled down to fit `width` and the maximum aspect ratio."""
-        height, full_width, _ = frame_size(self.index, self.sampling)
-        if width is None or (full_width <= width and height <= TALLEST * width):
-            return height, full_width
-        if height > TALLEST * full_width:
-            return TALLEST * width, max(1, round(TALLEST * width * full_width / height))
-        return max(1, round(height * width / full_width)), width
-
-    def frames(self, numbers: Sequence[int], width: int | None = None) -> Iterator[np.ndarray]:
-        """Yield the sampled frames with these ascending indices as RGB uint8 (h, w, 3), resized as by `size`."""
-        size = self.size(width)
-        if self.index.reader == "none":
-            return (np.full((*size, 3), PLAIN, np.uint8) for _ in numbers)
-        limits = replace(LIMITS, threads=self.threads)
-        chosen = self.sampled[list(numbers)]
-        return read_chosen(self.path, self.index, chosen, size, quick=width is not None, limits=limits)
-
-
-WIDTH = 400  # pixels; about the width of a card
-QUALITY = 30  # H.264 constant rate factor: 0 is lossless, 51 is the worst
+PREVIEW_WIDTH = 400  # pixels; about the width of a card
+H264_CRF = 30  # H.264 constant rate factor: 0 is lossless, 51 is the worst
 JPEG_QUALITY = 75
-KEYED = 5  # minimum number of frames between keyframes
-TICKS = 1000  # time base of a preview, in ticks per second
-EMBEDDED_BYTES = 30_000_000  # total size above which media files are linked instead of embedded
+MIN_KEYFRAME_INTERVAL = 5  # minimum number of frames between keyframes
+TICKS_PER_SECOND = 1000  # time base of a preview, in ticks per second
+MAX_EMBEDDED_BYTES = 30_000_000  # total size above which media files are linked instead of embedded
 
 
 @dataclass(frozen=True)
-class Take:
+class PreviewSpec:
     """The specification of a preview. Frame numbers are indices of sampled frames.
 
     name     file stem: a digest of the content
@@ -118,11 +49,11 @@ class Take:
     name: str
     numbers: Sequence[int]
     poster: int
-    drawing: Callable[[], Draw]
+    drawing: Callable[[], Overlay]
     panels: int = 1
 
 
-def shoot(footage: Footage, takes: Sequence[Take], folder: Path) -> list[Film]:
+def make_previews(footage: Footage, takes: Sequence[PreviewSpec], folder: Path) -> list[Preview]:
     """Return the previews of one video, encoding those missing from `folder` in a single decoding pass.
 
     Raises SourceError if the video cannot be read. No partial files are left behind.
@@ -140,16 +71,16 @@ def _touch_cached(clip: Path) -> bool:
     return clip.with_suffix(".jpg").exists()
 
 
-def _preview_record(footage: Footage, spec: Take, folder: str) -> Film:
+def _preview_record(footage: Footage, spec: PreviewSpec, folder: str) -> Preview:
     first, last = footage.played[spec.numbers[0]], footage.played[spec.numbers[-1]]
     path = f"{folder}/{spec.name}"
     mp4 = f"{path}.mp4" if len(spec.numbers) > 1 else ""
     duration, start = float(last - first) + 1 / footage.fps, float(footage.played[spec.poster] - first)
-    height, width = footage.size(WIDTH)
-    return Film(mp4, f"{path}.jpg", spec.panels * height, width, duration, start)
+    height, width = footage.size(PREVIEW_WIDTH)
+    return Preview(mp4, f"{path}.jpg", spec.panels * height, width, duration, start)
 
 
-def _encode_previews(footage: Footage, specs: Sequence[Take], folder: Path) -> None:
+def _encode_previews(footage: Footage, specs: Sequence[PreviewSpec], folder: Path) -> None:
     """Encode previews in one pass over the video. Raises SourceError if decoding or encoding fails."""
     import av
 
@@ -157,7 +88,7 @@ def _encode_previews(footage: Footage, specs: Sequence[Take], folder: Path) -> N
     try:
         with ExitStack() as stack:
             writers = [stack.enter_context(_preview_writer(folder, spec, footage)) for spec in specs]
-            for number, frame in zip(numbers, footage.frames(numbers, WIDTH), strict=True):
+            for number, frame in zip(numbers, footage.frames(numbers, PREVIEW_WIDTH), strict=True):
                 for writer in writers:
                     writer(number, frame)
     except (av.FFmpegError, cv2.error) as error:
@@ -165,9 +96,9 @@ def _encode_previews(footage: Footage, specs: Sequence[Take], folder: Path) -> N
 
 
 @contextmanager
-def _preview_writer(folder: Path, spec: Take, footage: Footage) -> Iterator[Callable[[int, np.ndarray], None]]:
+def _preview_writer(folder: Path, spec: PreviewSpec, footage: Footage) -> Iterator[Callable[[int, np.ndarray], None]]:
     """Yield a function that receives every (number, frame), and draws and writes those that belong to one preview."""
-    height, width = footage.size(WIDTH)
+    height, width = footage.size(PREVIEW_WIDTH)
     draw, shown, scale = spec.drawing(), set(spec.numbers), width / footage.size()[1]
     times = footage.played - footage.played[spec.numbers[0]]
     rate = len(spec.numbers) / (times[spec.numbers[-1]] or 1)
@@ -187,7 +118,7 @@ def _preview_writer(folder: Path, spec: Take, footage: Footage) -> Iterator[Call
 
         yield add
     # Write the poster last, so that its presence implies a complete preview.
-    with written(path.with_suffix(".jpg")) as partial:
+    with atomic_write(path.with_suffix(".jpg")) as partial:
         partial.write_bytes(poster)
 
 
@@ -199,39 +130,44 @@ def _encoder(path: Path, height: int, width: int, rate: float) -> Iterator[Calla
     """
     import av
 
-    rate = min(max(1, round(rate)), TICKS)
-    with written(path) as partial, av.open(str(partial), "w", "mp4", {"movflags": "faststart"}) as file:
+    rate = min(max(1, round(rate)), TICKS_PER_SECOND)
+    with atomic_write(path) as partial, av.open(str(partial), "w", "mp4", {"movflags": "faststart"}) as file:
         stream: Any = file.add_stream("libx264", rate=rate)
         stream.height, stream.width = height + height % 2, width + width % 2  # 4:2:0 needs even sides
         stream.pix_fmt = "yuv420p"
-        stream.codec_context.time_base = Fraction(1, TICKS)
+        stream.codec_context.time_base = Fraction(1, TICKS_PER_SECOND)
         stream.codec_context.thread_count = 1  # the output bytes depend on the thread count
-        stream.options = {"crf": str(QUALITY), "preset": "veryfast", "bf": "0", "g": str(max(KEYED, rate))}
+        stream.options = {
+            "crf": str(H264_CRF),
+            "preset": "veryfast",
+            "bf": "0",
+            "g": str(max(MIN_KEYFRAME_INTERVAL, rate)),
+        }
 
         last = -1
 
         def encode(seconds: float, image: np.ndarray) -> None:
             nonlocal last
-            if round(seconds * TICKS) <= last:  # sampling may repeat a frame
+            if round(seconds * TICKS_PER_SECOND) <= last:  # sampling may repeat a frame
                 return
-            last = round(seconds * TICKS)
+            last = round(seconds * TICKS_PER_SECOND)
             even = np.pad(image, ((0, height % 2), (0, width % 2), (0, 0)), mode="edge")
             frame = av.VideoFrame.from_ndarray(np.ascontiguousarray(even), format="rgb24")
-            frame.pts, frame.time_base = last, Fraction(1, TICKS)
+            frame.pts, frame.time_base = last, Fraction(1, TICKS_PER_SECOND)
             file.mux(stream.encode(frame))
 
         yield encode
         file.mux(stream.encode())
 
 
-def embedded(folder: Path, paths: Collection[str]) -> dict[str, bytes]:
+def read_embedded_files(folder: Path, paths: Collection[str]) -> dict[str, bytes]:
     """Read media files for embedding in the page, by path. Returns nothing if their total size is too large."""
     files = {path: folder / Path(path).name for path in paths}
     total_bytes = sum(file.stat().st_size for file in files.values())
-    return {path: file.read_bytes() for path, file in files.items()} if total_bytes <= EMBEDDED_BYTES else {}
+    return {path: file.read_bytes() for path, file in files.items()} if total_bytes <= MAX_EMBEDDED_BYTES else {}
 
 
-def remove_others(folder: Path, paths: Collection[str]) -> None:
+def remove_unused_previews(folder: Path, paths: Collection[str]) -> None:
     """Delete the previews and images in the folder that are not in `paths`.
 
     Files from the last day are kept, because a concurrent run may be using them.
@@ -240,12 +176,12 @@ def remove_others(folder: Path, paths: Collection[str]) -> None:
     for entry in folder.iterdir() if folder.exists() else ():
         if re.fullmatch(r"[0-9a-f]{32}\.(mp4|jpg)", entry.name) and entry.name not in used:
             with suppress(OSError):  # another run deleted it first, or it belongs to another user
-                if time.time() - entry.stat().st_mtime > LEFT_SECONDS:
+                if time.time() - entry.stat().st_mtime > ABANDONED_SECONDS:
                     entry.unlink()
 
 
 @dataclass(frozen=True)
-class ScoredPersons:
+class PersonTimelines:
     """One model's per-person scores for all videos. `source` is the sha256 of a video."""
 
     scores: Scores
@@ -253,21 +189,21 @@ class ScoredPersons:
     @cached_property
     def scale(self) -> tuple[float, float]:
         """The score range of the colour map, shared by all videos."""
-        return score_scale(self.scores.object_scores())
+        return score_range(self.scores.object_scores())
 
-    def drawing(self, source: str, found: People) -> Draw:
+    def drawing(self, source: str, found: People) -> Overlay:
         """Return an overlay of a video's skeletons, coloured by score."""
         values = person_scores(found, self.scores.objects(source), self.scores.ids(source))
-        return skeletons(found, values, self.scale)
+        return skeletons_overlay(found, values, self.scale)
 
-    def timelines(self, source: str) -> list[Timeline]:
+    def timelines(self, source: str) -> list[PersonTimeline]:
         """Return the score timeline of each tracked person in a video."""
         objects, ids = self.scores.objects(source), self.scores.ids(source)
         order = np.lexsort((objects[:, 0], ids))
-        order = order[ids[order] != NOBODY]
+        order = order[ids[order] != NO_TRACK_ID]
         objects, ids = objects[order], ids[order]
         if len(ids) == 0:
             return []
         persons, starts = np.unique(ids, return_index=True)
         parts = zip(persons.tolist(), np.split(objects, starts[1:]), strict=True)
-        return [Timeline(person, rows[:, 0].astype(np.int64), rows[:, 5]) for person, rows in parts]
+        return [PersonTimeline(person, rows[:, 0].astype(np.int64), rows[:, 5]) for person, rows in parts]

@@ -7,20 +7,27 @@ from functools import cached_property
 from statistics import fmean, stdev
 from typing import Generic, TypeVar
 
-from features.evaluate.evaluation import Evaluation, Place, ProtocolInfo, Row
-from features.evaluate.metrics import Figure
-from features.report.columns import HEADLINE, PLACES, Metric, better, figure_of, value_of
+from features.evaluate.evaluation import Evaluation, LocalisationResult, ProtocolInfo, ResultRow
+from features.evaluate.metrics import MetricValue
+from features.report.columns import (
+    HEADLINE_METRIC,
+    LOCALISATION_METRICS,
+    MetricColumn,
+    is_better,
+    metric_result,
+    metric_value,
+)
 from features.report.data import ModelInfo, ReportData
-from features.utils.formatting import count, percent
+from features.utils.formatting import format_count, format_percent
 
-AnyRow = TypeVar("AnyRow", Row, Place)
+AnyRow = TypeVar("AnyRow", ResultRow, LocalisationResult)
 # Number of models plotted in addition to the best baseline; more curves would hide each other.
-MOST_CURVES = 2
-BEST_BASELINES = 3  # in the short table
+MAX_MODEL_CURVES = 2
+MAX_SUMMARY_BASELINES = 3  # in the short table
 
 
 @dataclass(frozen=True)
-class Table(Generic[AnyRow]):
+class ResultTable(Generic[AnyRow]):
     """Rows of scorers that were evaluated in the same way, best first.
 
     compared  all comparable rows; a model has to beat the best baseline among them
@@ -30,27 +37,27 @@ class Table(Generic[AnyRow]):
     rows: Sequence[AnyRow]
     compared: Sequence[AnyRow]
     protocol: ProtocolInfo | None = None
-    families: Mapping[str, "Family"] = field(default_factory=dict)
+    families: Mapping[str, "SeedFamily"] = field(default_factory=dict)
 
-    def short_of(self, row: AnyRow, metric: Metric) -> str:
+    def short_of(self, row: AnyRow, metric: MetricColumn) -> str:
         """Return the name of the best baseline on this metric if the model does not beat it, otherwise ""."""
         rival = best_baseline(self.compared, metric) if row.role == "model" and metric.compared else None
-        value = value_of(row, metric)
-        if rival is None or value is None or better(value, value_of(rival, metric) or 0.0, metric):
+        value = metric_value(row, metric)
+        if rival is None or value is None or is_better(value, metric_value(rival, metric) or 0.0, metric):
             return ""
         return rival.system
 
     def verdict(self, row: AnyRow) -> tuple[bool | None, str]:
         """Return whether a model beats the best baseline, and a description that includes the oracle bound."""
-        beats, description = judge(row, best_baseline(self.compared, HEADLINE))
+        beats, description = compare_to_baseline(row, best_baseline(self.compared, HEADLINE_METRIC))
         return beats, description + _oracle_note(row, self.compared)
 
 
 @dataclass(frozen=True)
-class Family:
+class SeedFamily:
     """The rows of models that differ only in their seed, under one protocol. Most families have one member."""
 
-    members: tuple[Row, ...]
+    members: tuple[ResultRow, ...]
 
     @property
     def name(self) -> str:
@@ -60,7 +67,7 @@ class Family:
         return names[0] if len(names) == 1 or len(stems) > 1 else stems.pop() or names[0]
 
     @cached_property
-    def mean(self) -> Row:
+    def mean(self) -> ResultRow:
         """The first member's row with metrics averaged over all members.
 
         A metric is undefined if any member lacks it.
@@ -68,15 +75,15 @@ class Family:
         keys = dict.fromkeys(key for member in self.members for key in member.metrics)
         return replace(self.members[0], metrics={key: self._mean(key) for key in keys}, notes=())
 
-    def _mean(self, key: str) -> Figure:
+    def _mean(self, key: str) -> MetricValue:
         if values := self.values(key):
-            return Figure(fmean(values))
+            return MetricValue(fmean(values))
         reasons = [member.metrics[key].reason for member in self.members if key in member.metrics]
-        return Figure(None, next(filter(None, reasons), ""))
+        return MetricValue(None, next(filter(None, reasons), ""))
 
     def values(self, key: str) -> list[float]:
         """Return a metric's value for each member, or an empty list if any member lacks it."""
-        values = [member.metrics.get(key, Figure()).value for member in self.members]
+        values = [member.metrics.get(key, MetricValue()).value for member in self.members]
         defined = [value for value in values if value is not None]
         return defined if len(defined) == len(values) else []
 
@@ -87,144 +94,148 @@ class Family:
         return {key: stdev(values) for key, values in by_metric.items() if len(values) > 1}
 
 
-def families(rows: Sequence[Row], models: Sequence[ModelInfo]) -> list[Family]:
+def group_by_seed(rows: Sequence[ResultRow], models: Sequence[ModelInfo]) -> list[SeedFamily]:
     """Group the model rows of one protocol into seed families, in order of first appearance."""
     family_of = {model.name: model.family for model in models}
-    groups: dict[str, list[Row]] = {}
+    groups: dict[str, list[ResultRow]] = {}
     for row in rows:
         if row.role == "model":
             groups.setdefault(family_of.get(row.system) or f"name {row.system}", []).append(row)
-    return [Family(tuple(members)) for members in groups.values()]
+    return [SeedFamily(tuple(members)) for members in groups.values()]
 
 
-def by_protocol(evaluation: Evaluation) -> list[tuple[ProtocolInfo, list[Row]]]:
+def group_by_protocol(evaluation: Evaluation) -> list[tuple[ProtocolInfo, list[ResultRow]]]:
     """Return each protocol that has rows, with its rows."""
     groups = [(each, [row for row in evaluation.rows if row.protocol == each.name]) for each in evaluation.protocols]
     return [(protocol, rows) for protocol, rows in groups if rows]
 
 
-def headline_rows(evaluation: Evaluation) -> list[Row]:
+def headline_rows(evaluation: Evaluation) -> list[ResultRow]:
     """Return the rows of the first non-empty protocol, which the headline reports."""
-    return next((rows for _, rows in by_protocol(evaluation)), [])
+    return next((rows for _, rows in group_by_protocol(evaluation)), [])
 
 
-def tables(data: ReportData) -> list[Table[Row]]:
+def protocol_tables(data: ReportData) -> list[ResultTable[ResultRow]]:
     """Build one table per protocol. Notes on the whole evaluation are attached to each model's row."""
     general_notes = (*data.evaluation.notes, *data.evaluation.warnings)
     result = []
-    for protocol, rows in by_protocol(data.evaluation):
+    for protocol, rows in group_by_protocol(data.evaluation):
         annotated_rows = [
             replace(row, notes=(*row.notes, *general_notes)) if row.role == "model" else row for row in rows
         ]
-        result.append(Table(best_first(annotated_rows), rows, protocol))
+        result.append(ResultTable(sort_by_auc(annotated_rows), rows, protocol))
     return result
 
 
-def short_table(data: ReportData) -> Table[Row] | None:
+def summary_table(data: ReportData) -> ResultTable[ResultRow] | None:
     """Build the summary table of models and best baselines under the first protocol; None without results."""
-    for table in tables(data)[:1]:
-        best = [row for row in table.rows if row.role == "baseline"][:BEST_BASELINES]
+    for table in protocol_tables(data)[:1]:
+        best = [row for row in table.rows if row.role == "baseline"][:MAX_SUMMARY_BASELINES]
         return replace(table, rows=[replace(row, notes=()) for row in table.rows if row.role == "model" or row in best])
     return None
 
 
-def seed_tables(data: ReportData) -> list[Table[Row]]:
+def seed_tables(data: ReportData) -> list[ResultTable[ResultRow]]:
     """Build one table per protocol with a row of means for each family that has several seeds."""
     result = []
-    for protocol, rows in by_protocol(data.evaluation):
-        multi_seed = {each.mean.system: each for each in families(rows, data.models) if len(each.members) > 1}
+    for protocol, rows in group_by_protocol(data.evaluation):
+        multi_seed = {each.mean.system: each for each in group_by_seed(rows, data.models) if len(each.members) > 1}
         if multi_seed:
-            result.append(Table(best_first([each.mean for each in multi_seed.values()]), rows, protocol, multi_seed))
+            result.append(
+                ResultTable(sort_by_auc([each.mean for each in multi_seed.values()]), rows, protocol, multi_seed)
+            )
     return result
 
 
-def place_table(evaluation: Evaluation) -> Table[Place]:
+def localisation_table(evaluation: Evaluation) -> ResultTable[LocalisationResult]:
     """Build the table of localisation metrics, with models before baselines."""
-    ordered = sorted(evaluation.places, key=lambda row: (row.role != "model", _rank(row, PLACES[0])))
-    return Table(ordered, evaluation.places)
+    ordered = sorted(evaluation.places, key=lambda row: (row.role != "model", _rank(row, LOCALISATION_METRICS[0])))
+    return ResultTable(ordered, evaluation.places)
 
 
-def class_rows(evaluation: Evaluation) -> list[Row]:
+def class_rows(evaluation: Evaluation) -> list[ResultRow]:
     """Return the rows with per-class metrics under the first protocol that has any, models first."""
     return _first_protocol_rows([row for row in evaluation.rows if row.classes])
 
 
-def camera_rows(evaluation: Evaluation) -> list[Row]:
+def camera_rows(evaluation: Evaluation) -> list[ResultRow]:
     """Return the rows with per-camera metrics under the first protocol that has any, models first."""
     return _first_protocol_rows([row for row in evaluation.rows if row.cameras])
 
 
-def _first_protocol_rows(rows: Sequence[Row]) -> list[Row]:
+def _first_protocol_rows(rows: Sequence[ResultRow]) -> list[ResultRow]:
     """Keep the rows that share the first row's protocol. Sorts models first, then by descending micro AUC."""
     return sorted(
-        best_first([row for row in rows if row.protocol == rows[0].protocol]), key=lambda row: row.role != "model"
+        sort_by_auc([row for row in rows if row.protocol == rows[0].protocol]), key=lambda row: row.role != "model"
     )
 
 
-def best_first(rows: Sequence[Row]) -> list[Row]:
+def sort_by_auc(rows: Sequence[ResultRow]) -> list[ResultRow]:
     """Sort rows by descending micro AUC, with undefined values last."""
     return sorted(rows, key=_rank)
 
 
-def _rank(row: Row | Place, metric: Metric = HEADLINE) -> float:
-    value = value_of(row, metric)
+def _rank(row: ResultRow | LocalisationResult, metric: MetricColumn = HEADLINE_METRIC) -> float:
+    value = metric_value(row, metric)
     return 1.0 if value is None else -value
 
 
-def best_baseline(rows: Sequence[AnyRow], metric: Metric) -> AnyRow | None:
+def best_baseline(rows: Sequence[AnyRow], metric: MetricColumn) -> AnyRow | None:
     """Return the best baseline on a metric (the first in a tie), or None if no baseline has a value."""
     candidates = [
-        (value, row) for row in rows if row.role == "baseline" and (value := value_of(row, metric)) is not None
+        (value, row) for row in rows if row.role == "baseline" and (value := metric_value(row, metric)) is not None
     ]
     choose = max if metric.more_is_better else min
     return choose(candidates, key=lambda pair: pair[0])[1] if candidates else None
 
 
-def judge(row: Row | Place, baseline: Row | Place | None) -> tuple[bool | None, str]:
+def compare_to_baseline(
+    row: ResultRow | LocalisationResult, baseline: ResultRow | LocalisationResult | None
+) -> tuple[bool | None, str]:
     """Return whether a model's micro AUC beats the baseline's (None if undecidable), and a description."""
-    value = value_of(row, HEADLINE)
+    value = metric_value(row, HEADLINE_METRIC)
     if value is None:
         return None, f"cannot be compared: its micro AUC is undefined{_undefined_reason(row)}"
     if baseline is None:
         return None, "no baseline to compare with"
-    baseline_value = value_of(baseline, HEADLINE) or 0.0
+    baseline_value = metric_value(baseline, HEADLINE_METRIC) or 0.0
     if value > baseline_value:
         return True, f"{100 * (value - baseline_value):+.2f} points over {baseline.system}"
-    return False, f"does not beat {baseline.system} ({percent(baseline_value)})"
+    return False, f"does not beat {baseline.system} ({format_percent(baseline_value)})"
 
 
-def _oracle_note(row: Row | Place, compared: Sequence[Row | Place]) -> str:
+def _oracle_note(row: ResultRow | LocalisationResult, compared: Sequence[ResultRow | LocalisationResult]) -> str:
     """Describe the weakest oracle that the model does not beat; "" if it beats them all."""
-    value = value_of(row, HEADLINE)
-    bounds = [(value_of(each, HEADLINE), each.system) for each in compared if each.role == "oracle"]
+    value = metric_value(row, HEADLINE_METRIC)
+    bounds = [(metric_value(each, HEADLINE_METRIC), each.system) for each in compared if each.role == "oracle"]
     unbeaten = sorted(
         (bound, name) for bound, name in bounds if bound is not None and value is not None and bound >= value
     )
-    return f"; does not exceed the oracle {unbeaten[0][1]} ({percent(unbeaten[0][0])})" if unbeaten else ""
+    return f"; does not exceed the oracle {unbeaten[0][1]} ({format_percent(unbeaten[0][0])})" if unbeaten else ""
 
 
-def beaten(data: ReportData) -> bool:
+def no_model_beats_baseline(data: ReportData) -> bool:
     """Return whether no model beats the best baseline under the first protocol. Seeds are averaged."""
     rows = headline_rows(data.evaluation)
-    baseline = best_baseline(rows, HEADLINE)
-    outcomes = [judge(family.mean, baseline)[0] for family in families(rows, data.models)]
+    baseline = best_baseline(rows, HEADLINE_METRIC)
+    outcomes = [compare_to_baseline(family.mean, baseline)[0] for family in group_by_seed(rows, data.models)]
     return False in outcomes and True not in outcomes
 
 
-def ranked_families(evaluation: Evaluation, models: Sequence[ModelInfo]) -> list[Family]:
+def ranked_families(evaluation: Evaluation, models: Sequence[ModelInfo]) -> list[SeedFamily]:
     """Return the seed families under the first protocol, by descending mean micro AUC."""
-    return sorted(families(headline_rows(evaluation), models), key=lambda family: _rank(family.mean))
+    return sorted(group_by_seed(headline_rows(evaluation), models), key=lambda family: _rank(family.mean))
 
 
 def curves_to_show(evaluation: Evaluation, models: Sequence[ModelInfo]) -> list[str]:
     """Return the scorers to plot: the config's first model, the best other model and the best baseline."""
     names = [model.name for model in models]
     best = [family.mean.system for family in ranked_families(evaluation, models)] or names
-    baseline = best_baseline(headline_rows(evaluation), HEADLINE)
-    return [*list(dict.fromkeys([*names[:1], *best]))[:MOST_CURVES], *([baseline.system] if baseline else [])]
+    baseline = best_baseline(headline_rows(evaluation), HEADLINE_METRIC)
+    return [*list(dict.fromkeys([*names[:1], *best]))[:MAX_MODEL_CURVES], *([baseline.system] if baseline else [])]
 
 
-def unjudged(data: ReportData) -> tuple[str, str] | None:
+def why_not_evaluated(data: ReportData) -> tuple[str, str] | None:
     """Return the reason and remedy if videos were scored but not evaluated, otherwise None."""
     if not data.videos or not data.scorers or data.evaluation.rows:
         return None
@@ -233,24 +244,24 @@ def unjudged(data: ReportData) -> tuple[str, str] | None:
     return "no test video has labels", data.labelling
 
 
-def headline(data: ReportData) -> str:
+def format_headline(data: ReportData) -> str:
     """Summarise the result and its protocol in one sentence."""
     if not data.videos:
         if data.failures:
             return "No test video could be used; see the failures below."
         return "This dataset has no test videos."
     if not data.evaluation.rows:
-        videos = count(len(data.videos), "video")
-        if reason := unjudged(data):
+        videos = format_count(len(data.videos), "video")
+        if reason := why_not_evaluated(data):
             return f"{videos} scored by {', '.join(data.scorers)}; there are no metrics because {reason[0]}."
         return f"Features were extracted from {videos}; nothing was scored."
-    protocol, rows = by_protocol(data.evaluation)[0]
-    baseline = best_baseline(rows, HEADLINE)
+    protocol, rows = group_by_protocol(data.evaluation)[0]
+    baseline = best_baseline(rows, HEADLINE_METRIC)
     ranked = ranked_families(data.evaluation, data.models)
-    if ranked and value_of(ranked[0].mean, HEADLINE) is not None:
+    if ranked and metric_value(ranked[0].mean, HEADLINE_METRIC) is not None:
         return _model_headline(ranked, baseline, [*data.models, *data.baselines], protocol.name)
     if baseline is not None:
-        value = percent(value_of(baseline, HEADLINE) or 0.0)
+        value = format_percent(metric_value(baseline, HEADLINE_METRIC) or 0.0)
         name = _with_untrained(baseline.system, data.baselines)
         return (
             f"No model was scored; {name}, which needs no training, has a micro AUC of {value} % under the "
@@ -261,16 +272,16 @@ def headline(data: ReportData) -> str:
     )
 
 
-def figure_in_words(data: ReportData, label: str = "") -> str:
+def format_auc_summary(data: ReportData, label: str = "") -> str:
     """Summarise the AUC of a model (default: the first) and the best baseline in one line; "" if it has no AUC."""
     wanted = [label] if label else data.scorers[:1]
     rows = headline_rows(data.evaluation)
     model = next((row for row in rows if row.role == "model" and row.system in wanted), None)
-    value = value_of(model, HEADLINE) if model else None
+    value = metric_value(model, HEADLINE_METRIC) if model else None
     if model is None or value is None:
         return ""
-    baseline = best_baseline(rows, HEADLINE)
-    baseline_value = (value_of(baseline, HEADLINE) or 0.0) if baseline else 0.0
+    baseline = best_baseline(rows, HEADLINE_METRIC)
+    baseline_value = (metric_value(baseline, HEADLINE_METRIC) or 0.0) if baseline else 0.0
     digits = 1 if f"{100 * value:.1f}" != f"{100 * baseline_value:.1f}" else 2
     sentence = f"{_with_untrained(model.system, data.models)} has an AUC of {100 * value:.{digits}f} %"
     if baseline is None:
@@ -281,24 +292,29 @@ def figure_in_words(data: ReportData, label: str = "") -> str:
     return f"{sentence}; a baseline is {'better' if baseline_value > value else 'equally good'}: {rival}"
 
 
-def _undefined_reason(row: Row | Place) -> str:
+def _undefined_reason(row: ResultRow | LocalisationResult) -> str:
     """Return the reason for an undefined micro AUC, in parentheses."""
-    why = figure_of(row, HEADLINE).reason
+    why = metric_result(row, HEADLINE_METRIC).reason
     return f" ({why})" if why else ""
 
 
-def _model_headline(ranked: Sequence[Family], baseline: Row | None, models: Sequence[ModelInfo], protocol: str) -> str:
+def _model_headline(
+    ranked: Sequence[SeedFamily], baseline: ResultRow | None, models: Sequence[ModelInfo], protocol: str
+) -> str:
     best = ranked[0]
     name = _with_untrained(best.mean.system, models, best.name)
     subject = name if len(ranked) == 1 else f"{name}, the best of {len(ranked)} models,"
-    value = value_of(best.mean, HEADLINE) or 0.0
-    result = f"{subject} has a micro AUC of {percent(value)} %{_seed_note(best)} under the protocol “{protocol}”"
+    value = metric_value(best.mean, HEADLINE_METRIC) or 0.0
+    result = f"{subject} has a micro AUC of {format_percent(value)} %{_seed_note(best)} under the protocol “{protocol}”"
     if baseline is None:
         return f"{result}; there is no baseline to compare with."
-    baseline_value = value_of(baseline, HEADLINE) or 0.0
-    rival = f"{_with_untrained(baseline.system, models)}, the best training-free baseline ({percent(baseline_value)} %)"
+    baseline_value = metric_value(baseline, HEADLINE_METRIC) or 0.0
+    rival = (
+        f"{_with_untrained(baseline.system, models)}, the best training-free baseline "
+        f"({format_percent(baseline_value)} %)"
+    )
     if value > baseline_value:
-        return f"{result}, {percent(value - baseline_value)} points above {rival}."
+        return f"{result}, {format_percent(value - baseline_value)} points above {rival}."
     return f"{result} and does not beat {rival}."
 
 
@@ -308,8 +324,8 @@ def _with_untrained(model: str, models: Sequence[ModelInfo], called: str = "") -
     return f"{called or model} on untrained {' and '.join(untrained)}" if untrained else called or model
 
 
-def _seed_note(family: Family) -> str:
-    values = family.values(HEADLINE.key)
+def _seed_note(family: SeedFamily) -> str:
+    values = family.values(HEADLINE_METRIC.key)
     if len(values) < 2:
         return ""
-    return f" (mean of {len(values)} seeds, {percent(min(values))} to {percent(max(values))})"
+    return f" (mean of {len(values)} seeds, {format_percent(min(values))} to {format_percent(max(values))})"

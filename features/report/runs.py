@@ -1,26 +1,26 @@
 """The evaluated models in a store, each with the best baselines from the same evaluation."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from datetime import datetime
 from itertools import chain
 from typing import Any
 
 from features.errors import NotStored, StoreError
-from features.evaluate.evaluation import Evaluation, Row
+from features.evaluate.evaluation import Evaluation, ResultRow
 from features.recipe import unseeded
-from features.report.columns import METRICS, Metric, better, value_of
-from features.report.data import ModelInfo, family_of
-from features.report.results import Family, best_baseline, by_protocol, families
+from features.report.columns import METRICS, MetricColumn, is_better, metric_value
+from features.report.data import ModelInfo, family_id
+from features.report.results import SeedFamily, best_baseline, group_by_protocol, group_by_seed
 from features.store.library import Library
-from features.store.manifest import Root
-from features.utils.safe_read import readable
+from features.store.manifest import Manifest
+from features.utils.safe_read import read_each
 
-DIGITS = 8  # digits of a run's key shown in tables
+KEY_DIGITS = 8  # digits of a run's key shown in tables
 
 
 @dataclass(frozen=True)
-class Run:
+class StoredRun:
     """A model as evaluated by one config. Models that differ only in their seed form one run.
 
     key         key of its scores (of the first seed, if there are several)
@@ -35,8 +35,8 @@ class Run:
     dataset: str
     evaluation: str
     result: Evaluation
-    families: Mapping[str, Family]
-    root: Root
+    families: Mapping[str, SeedFamily]
+    root: Manifest
     earlier: bool = False
 
     @property
@@ -61,31 +61,33 @@ class Run:
 
 
 @dataclass(frozen=True)
-class Entry:
+class RunEntry:
     """The results of a run under one protocol: one row of the table."""
 
-    run: Run
+    run: StoredRun
     protocol: str
 
     @property
-    def family(self) -> Family:
+    def family(self) -> SeedFamily:
         """The results of all seeds."""
         return self.run.families[self.protocol]
 
-    def value(self, metric: Metric) -> float | None:
+    def value(self, metric: MetricColumn) -> float | None:
         """Return a metric's value, averaged over seeds."""
-        return value_of(self.family.mean, metric)
+        return metric_value(self.family.mean, metric)
 
-    def baseline(self, metric: Metric) -> Row | None:
+    def baseline(self, metric: MetricColumn) -> ResultRow | None:
         """Return the best baseline on a metric, or None if the metric is not compared with baselines."""
         rows = [row for row in self.run.result.rows if row.protocol == self.protocol]
         return best_baseline(rows, metric) if metric.compared else None
 
-    def short_of(self, metric: Metric) -> bool:
+    def short_of(self, metric: MetricColumn) -> bool:
         """Return whether the run fails to beat the best baseline on a metric."""
         value, baseline = self.value(metric), self.baseline(metric)
         return (
-            value is not None and baseline is not None and not better(value, value_of(baseline, metric) or 0.0, metric)
+            value is not None
+            and baseline is not None
+            and not is_better(value, metric_value(baseline, metric) or 0.0, metric)
         )
 
     def to_json(self) -> dict[str, Any]:
@@ -104,9 +106,9 @@ class Entry:
         }
 
 
-def stored_runs(library: Library, earlier: bool = False) -> list[Run]:
+def list_runs(library: Library, earlier: bool = False) -> list[StoredRun]:
     """List the runs of the library's configs, newest first. `earlier` includes earlier versions of the configs."""
-    runs: dict[tuple[str, str, str], Run] = {}
+    runs: dict[tuple[str, str, str], StoredRun] = {}
     manifests = [(root, False) for root in library.roots]
     manifests += [(root, True) for root in library.earlier_roots] if earlier else []
     evaluations = [
@@ -115,12 +117,12 @@ def stored_runs(library: Library, earlier: bool = False) -> list[Run]:
         for dataset, key in root.named.get("evaluation", {}).items()
         if library.store.has("evaluation", key)
     ]
-    for run in chain.from_iterable(readable(evaluations, lambda evaluation: _read_runs(library, *evaluation))):
+    for run in chain.from_iterable(read_each(evaluations, lambda evaluation: _read_runs(library, *evaluation))):
         runs.setdefault((run.root.project, run.config, run.key), run)  # a config change may leave a model unchanged
     return sorted(runs.values(), key=lambda run: -run.root.time)
 
 
-def _read_runs(library: Library, root: Root, dataset: str, key: str, earlier: bool) -> list[Run]:
+def _read_runs(library: Library, root: Manifest, dataset: str, key: str, earlier: bool) -> list[StoredRun]:
     """Return the runs of one evaluation. Raises StoreError if it cannot be read."""
     with library.store.open("evaluation", key) as artifact:
         try:
@@ -128,36 +130,36 @@ def _read_runs(library: Library, root: Root, dataset: str, key: str, earlier: bo
         except StoreError as error:
             raise StoreError(f"skipping {dataset} in {root.path}: {error}; run its config again") from None
     recipes = root.frozen.get("models", {})
-    infos = [ModelInfo(name, family_of(unseeded(recipe), root.variants(name))) for name, recipe in recipes.items()]
-    by_model: dict[str, dict[str, Family]] = {}
-    for protocol, rows in by_protocol(result):
-        for family in families(rows, infos):
+    infos = [ModelInfo(name, family_id(unseeded(recipe), root.variants(name))) for name, recipe in recipes.items()]
+    by_model: dict[str, dict[str, SeedFamily]] = {}
+    for protocol, rows in group_by_protocol(result):
+        for family in group_by_seed(rows, infos):
             by_model.setdefault(family.mean.system, {})[protocol.name] = family
     scores = root.named["scores"]
     return [
-        Run(scores[f"{dataset}/{model}"], dataset, key, result, by_name, root, earlier)
+        StoredRun(scores[f"{dataset}/{model}"], dataset, key, result, by_name, root, earlier)
         for model, by_name in by_model.items()
     ]
 
 
-def entries(runs: Sequence[Run], protocol: str | None = None) -> list[Entry]:
+def run_entries(runs: Sequence[StoredRun], protocol: str | None = None) -> list[RunEntry]:
     """Return a row for each run evaluated under `protocol`. None selects each run's first protocol."""
     chosen = [(run, protocol or next(iter(run.families))) for run in runs]
-    return [Entry(run, name) for run, name in chosen if name in run.families]
+    return [RunEntry(run, name) for run, name in chosen if name in run.families]
 
 
-def best_first(listed: Sequence[Entry], metric: Metric) -> list[Entry]:
+def sort_entries(listed: Sequence[RunEntry], metric: MetricColumn) -> list[RunEntry]:
     """Sort rows best first by a metric, within each dataset and protocol, since only those are comparable."""
     sign = -1 if metric.more_is_better else 1
 
-    def sort_key(entry: Entry) -> tuple[str, str, float]:
+    def sort_key(entry: RunEntry) -> tuple[str, str, float]:
         value = entry.value(metric)
         return entry.run.dataset, entry.protocol, float("inf") if value is None else sign * value
 
     return sorted(listed, key=sort_key)
 
 
-def find_run(runs: Sequence[Run], word: str) -> Run:
+def find_run(runs: Sequence[StoredRun], word: str) -> StoredRun:
     """Find a run by a prefix of its key, or by the current name of its config or model.
 
     Raises NotStored if there is no match, and StoreError if there are several.
@@ -167,70 +169,6 @@ def find_run(runs: Sequence[Run], word: str) -> Run:
     if not matches:
         raise NotStored(f"no run matches {word!r}; list them with `features runs` (--earlier includes changed configs)")
     if len({run.key for run in matches}) > 1:
-        choices = ", ".join(f"{run.key[:DIGITS]} ({run.name}, {run.config}, {run.when})" for run in matches)
+        choices = ", ".join(f"{run.key[:KEY_DIGITS]} ({run.name}, {run.config}, {run.when})" for run in matches)
         raise StoreError(f"{word!r} matches {len(matches)} runs: {choices}; pass the key prefix of one")
     return matches[0]
-
-
-@dataclass(frozen=True)
-class MatrixRow:
-    """A model trained on the dataset `learned`. `values` holds its metric on each test dataset, or None."""
-
-    model: str
-    learned: str
-    values: tuple[float | None, ...]
-
-
-@dataclass(frozen=True)
-class Matrix:
-    """One metric for all models on all datasets, each under the first protocol of its config.
-
-    baselines  name and value of the best baseline for each dataset; ("", 0) if there is none
-    """
-
-    metric: str
-    tested: tuple[str, ...]
-    rows: tuple[MatrixRow, ...]
-    baselines: tuple[tuple[str, float], ...]
-
-    @property
-    def unjudged(self) -> list[str]:
-        """The test datasets for which at least one model has no result, or all of them if there are no models."""
-        return [
-            name
-            for column, name in enumerate(self.tested)
-            if not self.rows or any(row.values[column] is None for row in self.rows)
-        ]
-
-    def to_json(self) -> dict[str, Any]:
-        """Return a JSON-serialisable dict."""
-        return asdict(self)
-
-
-def matrix(library: Library, cells: Mapping[tuple[str, str], str], metric: Metric) -> Matrix:
-    """Build the cross-dataset matrix from stored runs. `cells` maps (training, test) datasets to config names."""
-    by_cell: dict[tuple[str, str], dict[str, Entry]] = {}
-    by_config = {config: pair for pair, config in cells.items()}
-    for entry in reversed(entries(stored_runs(library))):
-        if entry.run.config in by_config:
-            by_cell.setdefault(by_config[entry.run.config], {})[entry.run.name] = entry
-    tested = tuple(dict.fromkeys(name for _, name in cells))
-    models = {(model, tested.index(name)) for (name, _), by_model in by_cell.items() for model in by_model}
-    rows = []
-    for model, trained_on in ((model, tested[index]) for model, index in sorted(models)):
-        of_model = [by_cell.get((trained_on, name), {}).get(model) for name in tested]
-        rows.append(MatrixRow(model, trained_on, tuple(entry.value(metric) if entry else None for entry in of_model)))
-    return Matrix(
-        metric.title,
-        tested,
-        tuple(rows),
-        tuple(_cell_baseline(by_cell.get((name, name), {}), metric) for name in tested),
-    )
-
-
-def _cell_baseline(by_model: Mapping[str, Entry], metric: Metric) -> tuple[str, float]:
-    """Return the name and value of the best baseline from the first of these entries that has one."""
-    for entry in by_model.values():
-        if baseline := entry.baseline(metric):
-            return baseline.system, value_of(baseline, metric) or 0.0
-    return "", 0.0

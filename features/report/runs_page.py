@@ -5,78 +5,84 @@ from pathlib import Path
 
 import numpy as np
 
-from features.evaluate.curves import Curves, read_curves
+from features.evaluate.curves import ScoreCurves, read_curves
 from features.report import cards, charts
-from features.report.columns import HEADLINE, METRICS
-from features.report.compare import Comparison, Step, VideoStep
-from features.report.data import ReportData, Video
-from features.report.runs import DIGITS, Entry, Run
-from features.report.templates import rendered
+from features.report.columns import HEADLINE_METRIC, METRICS
+from features.report.compare import MetricChange, RunComparison, VideoChange
+from features.report.data import ReportData, ReportVideo
+from features.report.runs import KEY_DIGITS, RunEntry, StoredRun
+from features.report.templates import render_template
 from features.store.library import Library
-from features.store.recipe_diff import shown
+from features.store.recipe_diff import format_value
 from features.utils.atomic import write_text
-from features.utils.formatting import percent
+from features.utils.formatting import format_percent
 
-PICTURED = 12  # videos whose score curves are plotted
+MAX_PLOTTED_VIDEOS = 12  # videos whose score curves are plotted
 BEFORE, AFTER = "before", "after"
 
 
-def write_table(path: Path, listed: Sequence[Entry], store: str) -> None:
+def write_table(path: Path, listed: Sequence[RunEntry], store: str) -> None:
     """Write the table of runs to `path` atomically."""
-    write_text(path, table_page(listed, store))
+    write_text(path, render_table(listed, store))
 
 
-def write_comparison(path: Path, library: Library, found: Comparison) -> None:
+def write_comparison(path: Path, library: Library, found: RunComparison) -> None:
     """Write the comparison of two runs to `path` atomically."""
-    write_text(path, comparison_page(library, found))
+    write_text(path, render_comparison(library, found))
 
 
-def table_page(listed: Sequence[Entry], store: str) -> str:
+def render_table(listed: Sequence[RunEntry], store: str) -> str:
     """Render the table of runs as a page that can be sorted and filtered in the browser."""
     metrics = [metric for metric in METRICS if any(entry.value(metric) is not None for entry in listed)]
-    return rendered("runs.html", rows=listed, metrics=metrics or [HEADLINE], store=store, digits=DIGITS)
+    return render_template(
+        "runs.html", rows=listed, metrics=metrics or [HEADLINE_METRIC], store=store, digits=KEY_DIGITS
+    )
 
 
-def comparison_page(library: Library, found: Comparison) -> str:
+def render_comparison(library: Library, found: RunComparison) -> str:
     """Render the comparison of two runs, with score curves for the videos that changed most."""
-    video_changes = found.changed_videos[:PICTURED]
-    styles = charts.looks([AFTER], [BEFORE])
+    video_changes = found.changed_videos[:MAX_PLOTTED_VIDEOS]
+    styles = charts.assign_line_styles([AFTER], [BEFORE])
     data = ReportData(
         found.after.dataset, "", "", videos=list(_videos(library, found, video_changes)), scorers=(AFTER, BEFORE)
     )
-    builder = cards.Videos(data, styles)
+    builder = cards.CardBuilder(data, styles)
     first = found.figures(found.protocols[0])[0]
-    return rendered(
+    return render_template(
         "compare.html",
         found=found,
         first=first,
-        headline=headline(found.protocols[0], first),
+        headline=format_change(found.protocols[0], first),
         cards=list(zip(video_changes, builder.cards(), strict=True)),
         legend=builder.legend(),
-        shown=shown,
-        digits=DIGITS,
+        shown=format_value,
+        digits=KEY_DIGITS,
     )
 
 
-def headline(protocol: str, step: Step) -> str:
+def format_change(protocol: str, step: MetricChange) -> str:
     """Describe the change in the headline metric in one sentence."""
     if step.before is None or step.after is None or step.change is None:
         return f"{step.metric.title} is undefined in one of the runs under the protocol “{protocol}”."
     verb = "rose" if step.change > 0 else "fell" if step.change < 0 else "remained"
-    values = f"from {percent(step.before)} to {percent(step.after)}" if step.change else f"at {percent(step.after)}"
+    values = (
+        f"from {format_percent(step.before)} to {format_percent(step.after)}"
+        if step.change
+        else f"at {format_percent(step.after)}"
+    )
     return f"{step.metric.title} {verb} {values} under the protocol “{protocol}”."
 
 
-def _videos(library: Library, comparison: Comparison, video_changes: Sequence[VideoStep]) -> Iterator[Video]:
+def _videos(library: Library, comparison: RunComparison, video_changes: Sequence[VideoChange]) -> Iterator[ReportVideo]:
     """Yield the changed videos with the scores of both runs, using the first seed of each."""
     before, after = (_curves(library, run) for run in (comparison.before, comparison.after))
     for change in video_changes:
         curves, earlier = after[change.video], before[change.video].scores[comparison.before.models[0]]
         aligned = np.arange(curves.frames) * len(earlier) // curves.frames  # the runs may sample different frames
         scores = {AFTER: curves.scores[comparison.after.models[0]], BEFORE: earlier[aligned]}
-        yield Video(change.video, curves.frames, labels=curves.labels, curves=scores)
+        yield ReportVideo(change.video, curves.frames, labels=curves.labels, curves=scores)
 
 
-def _curves(library: Library, run: Run) -> dict[str, Curves]:
+def _curves(library: Library, run: StoredRun) -> dict[str, ScoreCurves]:
     with library.store.open("evaluation", run.evaluation) as artifact:
         return read_curves(artifact, run.models[:1])

@@ -1,21 +1,21 @@
-"""The plain-text summary of a run, for the terminal and `summary.txt`."""
+"""The plain-text summary of a run, for the terminal and `format_summary.txt`."""
 
 from collections.abc import Mapping, Sequence
 
-from features.evaluate.moments import Unusual
-from features.evaluate.scores import Threshold
-from features.report.cards import striking
-from features.report.data import Failure, ReportData, Work
-from features.utils.formatting import clock, count, duration, printable, size
+from features.evaluate.events import DescribedEvent
+from features.evaluate.scores import AlarmThreshold
+from features.report.cards import highlighted_events
+from features.report.data import ReportData, VideoFailure, WorkStats
+from features.utils.formatting import format_count, format_duration, format_size, format_timestamp, printable
 
 COLUMNS = ("feature", "videos", "computed", "reused", "failed", "time", "bytes")
-NAMED = 3  # videos listed per remark; the report shows the remark on each video's card
+MAX_VIDEOS_PER_REMARK = 3  # videos listed per remark; the report shows the remark on each video's card
 
 
-def summary(
+def format_summary(
     title: str,
-    work: Sequence[Work],
-    failures: Sequence[Failure],
+    work: Sequence[WorkStats],
+    failures: Sequence[VideoFailure],
     notes: Sequence[str] = (),
     moments: Sequence[str] = (),
     figure: str = "",
@@ -38,19 +38,19 @@ def summary(
     return "\n\n".join("\n".join(map(printable, lines)) for lines in paragraphs if lines) + "\n"
 
 
-def work_table(work: Sequence[Work]) -> list[str]:
+def work_table(work: Sequence[WorkStats]) -> list[str]:
     """Format the lines of a table of what each feature and step computed and reused."""
-    totals = [total(work)] if len(work) > 1 else []
+    totals = [total_work(work)] if len(work) > 1 else []
     return _align([COLUMNS, *(_cells(row) for row in (*work, *totals))])
 
 
 def _model_lines(outcome: str, reasons: Mapping[str, str]) -> list[str]:
     """Format a heading such as "2 models skipped:" and each model's reason, or nothing without models."""
     lines = [f"  {printable(label)}: {printable(reason)}" for label, reason in reasons.items()]
-    return [f"{count(len(lines), 'model')} {outcome}:", *lines] if lines else []
+    return [f"{format_count(len(lines), 'model')} {outcome}:", *lines] if lines else []
 
 
-def moments_in_words(data: ReportData, most: int = 3) -> list[str]:
+def describe_top_events(data: ReportData, most: int = 3) -> list[str]:
     """Describe the first model's top events: video, time, reason, and whether each is an alarm.
 
     At most one event per video is listed; the report shows the rest.
@@ -58,10 +58,12 @@ def moments_in_words(data: ReportData, most: int = 3) -> list[str]:
     model = data.scorers[0] if data.scorers else ""
     threshold = data.thresholds.get(model)
     lines = []
-    for video, event in striking(data.videos, model, of_each=1)[:most]:
+    for video, event in highlighted_events(data.videos, model, of_each=1)[:most]:
         ends = (event.moment.first, event.moment.last)
         when = [
-            clock(float(video.times[end])) if video.times is not None else f"frame {video.source_frame(end):,}"
+            format_timestamp(float(video.times[end]))
+            if video.times is not None
+            else f"frame {video.source_frame(end):,}"
             for end in ends
         ]
         lines.append(
@@ -71,7 +73,7 @@ def moments_in_words(data: ReportData, most: int = 3) -> list[str]:
     return lines or (["nothing stands out"] if searched else [])
 
 
-def _event_fields(event: Unusual, model: str, threshold: Threshold | None) -> tuple[str, str]:
+def _event_fields(event: DescribedEvent, model: str, threshold: AlarmThreshold | None) -> tuple[str, str]:
     """Return the two text fields of an event. The score is included only if the event has no description."""
     alarm = threshold is not None and event.moment.score > threshold.value
     if event.told:
@@ -82,14 +84,14 @@ def _event_fields(event: Unusual, model: str, threshold: Threshold | None) -> tu
     return event.reason, f"({score})"
 
 
-def remarks_in_words(data: ReportData) -> list[str]:
+def describe_remarks(data: ReportData) -> list[str]:
     """Return one line per remark about the first model's events or about individual videos."""
     videos_by_remark: dict[str, list[str]] = {}
     for video in data.videos:
         for remark in video.remarks:
             videos_by_remark.setdefault(remark, []).append(video.id)
     subjects = {
-        remark: ", ".join(ids) if len(ids) <= NAMED else f"{len(ids):,} videos"
+        remark: ", ".join(ids) if len(ids) <= MAX_VIDEOS_PER_REMARK else f"{len(ids):,} videos"
         for remark, ids in videos_by_remark.items()
     }
     general = data.remarks.get(data.scorers[0], ()) if data.scorers else ()
@@ -97,9 +99,9 @@ def remarks_in_words(data: ReportData) -> list[str]:
     return [*general, *names, *(f"{videos}: {remark}" for remark, videos in subjects.items())]
 
 
-def total(work: Sequence[Work]) -> Work:
+def total_work(work: Sequence[WorkStats]) -> WorkStats:
     """Sum all rows."""
-    return Work(
+    return WorkStats(
         feature="total",
         computed=sum(row.computed for row in work),
         reused=sum(row.reused for row in work),
@@ -109,10 +111,10 @@ def total(work: Sequence[Work]) -> Work:
     )
 
 
-def _cells(row: Work) -> tuple[str, ...]:
+def _cells(row: WorkStats) -> tuple[str, ...]:
     counts = (f"{number:,}" for number in (row.computed, row.reused, row.failed))
     videos = f"{row.used:,} of {row.total:,}" if row.total else ""
-    return (printable(row.feature), videos, *counts, duration(row.seconds), size(row.bytes))
+    return (printable(row.feature), videos, *counts, format_duration(row.seconds), format_size(row.bytes))
 
 
 def _align(rows: Sequence[Sequence[str]]) -> list[str]:
@@ -127,8 +129,8 @@ def _align(rows: Sequence[Sequence[str]]) -> list[str]:
     ]
 
 
-def _failure_lines(failures: Sequence[Failure]) -> list[str]:
+def _failure_lines(failures: Sequence[VideoFailure]) -> list[str]:
     if not failures:
         return []
-    head = f"{count(len(failures), 'failure')} (set retry=failed to retry unreadable or invalid videos):"
+    head = f"{format_count(len(failures), 'failure')} (set retry=failed to retry unreadable or invalid videos):"
     return [head, *(f"  {printable(f.feature)}  {printable(f.video)}: {printable(f.reason)}" for f in failures)]

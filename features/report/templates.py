@@ -9,10 +9,10 @@ from typing import Any
 import jinja2
 from markupsafe import Markup
 
-from features.utils import formatting as text
+from features.utils import formatting
 
 
-def rendered(name: str, **values: Any) -> str:
+def render_template(name: str, **values: Any) -> str:
     """Render a template, with the style sheet inlined.
 
     Templates may include `script`. The content security policy allows it by its digest and blocks all other scripts.
@@ -33,16 +33,16 @@ def _environment() -> jinja2.Environment:
         finalize=_finalize,
     )
     environment.filters |= {
-        "percent": text.percent,
-        "count": text.count,
-        "duration": text.duration,
-        "size": text.size,
+        "percent": formatting.format_percent,
+        "count": formatting.format_count,
+        "duration": formatting.format_duration,
+        "size": formatting.format_size,
     }
     return environment
 
 
 def _finalize(value: Any) -> Any:
-    return text.printable(value, keep="\n") if isinstance(value, str) and not isinstance(value, Markup) else value
+    return formatting.printable(value, keep="\n") if isinstance(value, str) and not isinstance(value, Markup) else value
 
 
 def _resource(name: str) -> str:

@@ -10,21 +10,11 @@ import numpy as np
 
 from features.datasets.people import People
 from features.errors import ConfigError
-from features.report.drawing import (
-    FONT,
-    INK,
-    JOINT_SCORE,
-    PAPER,
-    Pen,
-    draw_ids,
-    draw_scores,
-    heat_legend,
-    people_at,
-    plate,
-)
-from features.report.predictions import class_name, classes_in
+from features.report.drawing import MIN_KEYPOINT_CONFIDENCE, draw_colour_bar, draw_ids, draw_scores, people_at
+from features.report.predictions import class_name, custom_classes
+from features.report.text import BLACK, FONT, WHITE, Pen, draw_label
 from features.store.artifact import Artifact
-from features.utils.atomic import written
+from features.utils.atomic import atomic_write
 
 DETECTOR_BLUE = (0, 114, 178)
 MOTION_ORANGE = (230, 159, 0)
@@ -32,15 +22,17 @@ IMPORTED_GREEN = (0, 158, 115)
 ORIGIN_COLOURS = (DETECTOR_BLUE, MOTION_ORANGE, IMPORTED_GREEN)
 ORIGIN_NAMES = ("detector", "motion", "imported")
 # Maximum image side for each output format, in pixels; 0 means no limit.
-SUFFIXES = {".mp4": 16_384, ".gif": 65_535, ".png": 0}
-SLOWEST, FASTEST = 0.002, 1000.0  # range of frame rates that players accept
-LIMIT_ROWS = 16
+MAX_SIDE_BY_SUFFIX = {".mp4": 16_384, ".gif": 65_535, ".png": 0}
+MIN_FPS, MAX_FPS = 0.002, 1000.0  # range of frame rates that players accept
+FLOW_SCALE_SAMPLES = 16
 
 # (RGB image uint8 (h, w, 3), frame number) -> the image with something drawn on it or appended to its side
-Layer = Callable[[np.ndarray, int], np.ndarray]
+FrameLayer = Callable[[np.ndarray, int], np.ndarray]
 
 
-def overlays(frames: Iterable[np.ndarray], numbers: Sequence[int], layers: Sequence[Layer]) -> Iterator[np.ndarray]:
+def apply_layers(
+    frames: Iterable[np.ndarray], numbers: Sequence[int], layers: Sequence[FrameLayer]
+) -> Iterator[np.ndarray]:
     """Apply the layers to each frame, yielding RGB uint8 (h, w or more, 3). `numbers` index the artifacts."""
     for frame, number in zip(frames, numbers, strict=True):
         image = frame
@@ -49,9 +41,9 @@ def overlays(frames: Iterable[np.ndarray], numbers: Sequence[int], layers: Seque
         yield image
 
 
-def boxes_layer(boxes: Artifact) -> Layer:
+def boxes_layer(boxes: Artifact) -> FrameLayer:
     """Return a layer that draws boxes, labelled by `box_label`."""
-    table, classes = boxes.table("boxes"), classes_in(boxes)
+    table, classes = boxes.table("boxes"), custom_classes(boxes)
 
     def draw(picture: np.ndarray, number: int) -> np.ndarray:
         rows = table.frame(number)
@@ -66,29 +58,31 @@ def box_label(box: np.ndarray, classes: Mapping[int, str] | None = None) -> str:
     return f"{class_name(box[5], classes)} {score}".strip()
 
 
-def people_layer(found: People, limit: float = JOINT_SCORE) -> Layer:
+def people_layer(found: People, limit: float = MIN_KEYPOINT_CONFIDENCE) -> FrameLayer:
     """Return a layer that draws skeletons with track IDs. Keypoints with confidence below `limit` are omitted."""
     return lambda picture, number: draw_ids(picture, people_at(found, number), limit)
 
 
-def scores_layer(found: People, scores: np.ndarray, scale: tuple[float, float], limit: float = JOINT_SCORE) -> Layer:
+def scores_layer(
+    found: People, scores: np.ndarray, scale: tuple[float, float], limit: float = MIN_KEYPOINT_CONFIDENCE
+) -> FrameLayer:
     """Return a layer that draws skeletons coloured by score (n,), with a colour bar in a corner."""
 
     def draw(picture: np.ndarray, number: int) -> np.ndarray:
         rows = slice(*np.searchsorted(found.frames, (number, number + 1)).tolist())
         image = draw_scores(picture, people_at(found, number), scores[rows], *scale, limit)
-        return heat_legend(image, *scale)
+        return draw_colour_bar(image, *scale)
 
     return draw
 
 
-def flow_layer(flow: Artifact) -> Layer:
+def flow_layer(flow: Artifact) -> FrameLayer:
     """Return a layer that shows the flow next to the frame, on one scale for the whole clip."""
-    limit = clip_limit(flow)
-    return lambda picture, number: np.concatenate([picture, flow_picture(flow, number, limit)], axis=1)
+    limit = clip_flow_limit(flow)
+    return lambda picture, number: np.concatenate([picture, draw_flow(flow, number, limit)], axis=1)
 
 
-def flow_picture(flow: Artifact, number: int, limit: float) -> np.ndarray:
+def draw_flow(flow: Artifact, number: int, limit: float) -> np.ndarray:
     """Colour-code the flow from a frame to the next as uint8 (h, w, 3), with a legend.
 
     The last frame repeats the last flow field.
@@ -97,17 +91,17 @@ def flow_picture(flow: Artifact, number: int, limit: float) -> np.ndarray:
     if rows.shape[0] == 0:
         return np.full((*rows.shape[2:], 3), 255, np.uint8)
     vectors = np.moveaxis(rows[min(number, rows.shape[0] - 1)], 0, -1)
-    return with_legend(flow_wheel(vectors, limit), limit)
+    return add_flow_legend(flow_to_rgb(vectors, limit), limit)
 
 
-def clip_limit(flow: Artifact) -> float:
-    """Return a common colour scale for a flow artifact: the largest `wheel_limit` over evenly spaced rows."""
+def clip_flow_limit(flow: Artifact) -> float:
+    """Return a common colour scale for a flow artifact: the largest `flow_limit` over evenly spaced rows."""
     rows = flow["flow"]
-    spread = np.unique(np.linspace(0, rows.shape[0] - 1, min(LIMIT_ROWS, rows.shape[0])).astype(int))
-    return max((wheel_limit(np.moveaxis(rows[row], 0, -1)) for row in spread.tolist()), default=0.5)
+    spread = np.unique(np.linspace(0, rows.shape[0] - 1, min(FLOW_SCALE_SAMPLES, rows.shape[0])).astype(int))
+    return max((flow_limit(np.moveaxis(rows[row], 0, -1)) for row in spread.tolist()), default=0.5)
 
 
-def cubes_picture(cubes: Artifact, count: int, numbers: Sequence[int] | None = None) -> np.ndarray:
+def draw_cubes(cubes: Artifact, count: int, numbers: Sequence[int] | None = None) -> np.ndarray:
     """Draw a contact sheet of `count` evenly spaced cubes, captioned with their frame and box index.
 
     `numbers` are the source frame numbers of the sampled frames.
@@ -140,18 +134,18 @@ def draw_boxes(frame: np.ndarray, boxes: np.ndarray, labels: Sequence[str] = (),
         x1, y1, x2, y2 = (round(float(corner)) for corner in box[:4])
         cv2.rectangle(image, (x1, y1), (x2, y2), colour, pen.line)
         if row < len(labels) and labels[row]:
-            plate(image, labels[row], (x1, y1), colour, pen)
+            draw_label(image, labels[row], (x1, y1), colour, pen)
     return image
 
 
-def flow_wheel(flow: np.ndarray, limit: float | None = None) -> np.ndarray:
+def flow_to_rgb(flow: np.ndarray, limit: float | None = None) -> np.ndarray:
     """Colour-code flow (h, w, 2) as RGB uint8 (h, w, 3): hue is direction, white is no motion, grey is NaN.
 
-    Colours saturate at a magnitude of `limit` pixels, which defaults to `wheel_limit`.
+    Colours saturate at a magnitude of `limit` pixels, which defaults to `flow_limit`.
     """
     magnitude = np.hypot(flow[..., 0], flow[..., 1])
     finite = np.isfinite(magnitude)
-    top = wheel_limit(flow) if limit is None else limit
+    top = flow_limit(flow) if limit is None else limit
     hue = np.degrees(np.arctan2(np.nan_to_num(flow[..., 1]), np.nan_to_num(flow[..., 0]))) % 360
     strength = np.clip(np.nan_to_num(magnitude) / top, 0, 1)
     hsv = np.stack([hue, strength, np.ones_like(hue)], axis=-1).astype(np.float32)
@@ -160,7 +154,7 @@ def flow_wheel(flow: np.ndarray, limit: float | None = None) -> np.ndarray:
     return image
 
 
-def wheel_limit(flow: np.ndarray) -> float:
+def flow_limit(flow: np.ndarray) -> float:
     """Return the 99th percentile of flow magnitudes (..., 2), but at least 0.5 pixels so that noise stays pale."""
     magnitude = np.hypot(flow[..., 0], flow[..., 1])
     finite = magnitude[np.isfinite(magnitude)]
@@ -171,14 +165,14 @@ def wheel_legend(size: int, limit: float) -> np.ndarray:
     """Draw the colour wheel with the magnitude at its rim written below, RGB uint8 (size + 16, size, 3)."""
     axis = np.linspace(-1, 1, size, dtype=np.float32)
     x, y = np.meshgrid(axis, axis)
-    wheel = flow_wheel(np.stack([x, y], axis=-1), 1.0)
-    wheel[np.hypot(x, y) > 1] = PAPER
-    text = np.full((16, size, 3), PAPER, np.uint8)
-    cv2.putText(text, f"{limit:.1f} px", (2, 12), FONT, 0.38, INK, 1, cv2.LINE_AA)
+    wheel = flow_to_rgb(np.stack([x, y], axis=-1), 1.0)
+    wheel[np.hypot(x, y) > 1] = WHITE
+    text = np.full((16, size, 3), WHITE, np.uint8)
+    cv2.putText(text, f"{limit:.1f} px", (2, 12), FONT, 0.38, BLACK, 1, cv2.LINE_AA)
     return np.concatenate([wheel, text])
 
 
-def with_legend(picture: np.ndarray, limit: float) -> np.ndarray:
+def add_flow_legend(picture: np.ndarray, limit: float) -> np.ndarray:
     """Return the image (h, w, 3) with the colour wheel in its lower right corner, if it is large enough."""
     size = min(picture.shape[:2]) // 5
     if size < 24:
@@ -204,8 +198,8 @@ def contact_sheet(
     strips = [np.concatenate(list(cube), axis=1) for cube in cubes]
     if flow_cubes is not None and len(cubes):
         fields = np.moveaxis(flow_cubes, 2, -1)
-        limit = wheel_limit(fields)
-        wheels = [flow_wheel(np.concatenate(list(field), axis=1), limit) for field in fields]
+        limit = flow_limit(fields)
+        wheels = [flow_to_rgb(np.concatenate(list(field), axis=1), limit) for field in fields]
         strips = [np.concatenate(pair) for pair in zip(strips, wheels, strict=True)]
     cells = [
         _cell(_upscale(strip, zoom), captions[row] if row < len(captions) else "") for row, strip in enumerate(strips)
@@ -224,11 +218,11 @@ def _cell(strip: np.ndarray, caption: str) -> np.ndarray:
     """Add a white border and a caption to a strip."""
     cell = np.full((strip.shape[0] + 20, strip.shape[1] + 8, 3), 255, np.uint8)
     cell[16:-4, 4:-4] = strip
-    cv2.putText(cell, caption, (4, 12), FONT, 0.38, INK, 1, cv2.LINE_AA)
+    cv2.putText(cell, caption, (4, 12), FONT, 0.38, BLACK, 1, cv2.LINE_AA)
     return cell
 
 
-def stills(pictures: Sequence[np.ndarray], columns: int = 4) -> np.ndarray:
+def tile_images(pictures: Sequence[np.ndarray], columns: int = 4) -> np.ndarray:
     """Tile equally sized images into a grid, uint8 (h, w, 3), with `columns` per row. Empty cells are white."""
     gap = [np.full_like(pictures[0], 255)] * (-len(pictures) % min(columns, len(pictures)))
     tiles = [*pictures, *gap]
@@ -243,18 +237,18 @@ def write_clip(path: Path, frames: Iterable[np.ndarray], fps: float) -> None:
     are no frames.
     """
     suffix = path.suffix.lower()
-    if suffix not in SUFFIXES:
-        raise ConfigError(f"cannot write {path.name}: the file name must end in one of {', '.join(SUFFIXES)}")
+    if suffix not in MAX_SIDE_BY_SUFFIX:
+        raise ConfigError(f"cannot write {path.name}: the file name must end in one of {', '.join(MAX_SIDE_BY_SUFFIX)}")
     images = iter(frames)
     first = next(images, None)
     if first is None:
         raise ConfigError(f"nothing to write to {path.name}: the video has no frames")
     images = chain([first], images)
     if suffix == ".png":
-        write_picture(path, stills(list(images)))
+        write_png(path, tile_images(list(images)))
         return
-    resized, fps = (_fit(image, SUFFIXES[suffix]) for image in images), min(max(fps, SLOWEST), FASTEST)
-    with written(path) as partial:
+    resized, fps = (_fit(image, MAX_SIDE_BY_SUFFIX[suffix]) for image in images), min(max(fps, MIN_FPS), MAX_FPS)
+    with atomic_write(path) as partial:
         (_write_gif if suffix == ".gif" else _write_mp4)(partial, resized, fps)
 
 
@@ -268,11 +262,11 @@ def _fit(image: np.ndarray, longest: int) -> np.ndarray:
     return smaller
 
 
-def write_picture(path: Path, picture: np.ndarray) -> None:
+def write_png(path: Path, picture: np.ndarray) -> None:
     """Write an RGB image, uint8 (h, w, 3), as a PNG file."""
     ok, data = cv2.imencode(".png", picture[..., ::-1])
     assert ok
-    with written(path) as partial:
+    with atomic_write(path) as partial:
         partial.write_bytes(data.tobytes())
 
 

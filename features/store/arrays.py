@@ -166,7 +166,7 @@ def _to_physical_scalar(spec: ArraySpec, stored: Any) -> float:
     return number if spec.scale_factor is None else number * spec.scale_factor + spec.add_offset  # type: ignore[no-any-return]
 
 
-def as_stored(spec: ArraySpec, rows: Array, statistics: ValueStatistics) -> Array:
+def to_stored(spec: ArraySpec, rows: Array, statistics: ValueStatistics) -> Array:
     """Convert rows (n, *row_shape) to a C-contiguous array of the stored dtype, and update `statistics`.
 
     For a scaled array, float rows are physical values: they are rounded to the nearest step and clipped to the range of
@@ -228,7 +228,7 @@ def _cast(spec: ArraySpec, rows: Array, dtype: np.dtype[Any]) -> Array:
         return rows.astype(dtype)
 
 
-def as_physical(spec: ArraySpec, stored: Array) -> Array:
+def to_physical(spec: ArraySpec, stored: Array) -> Array:
     """Convert stored values to float32 physical values, with NaN for the fill value.
 
     Unscaled arrays are returned unchanged.

@@ -21,9 +21,9 @@ from typing import TYPE_CHECKING, Any, Self
 import numpy as np
 
 from features.errors import Damaged, Newer, StoreError
-from features.store.arrays import Array, ArraySpec, ValueStatistics, as_stored, chunk_shape
+from features.store.arrays import Array, ArraySpec, ValueStatistics, chunk_shape, to_stored
 from features.store.checksums import LeafHasher, artifact_digest
-from features.store.layout import SUFFIXES, parse_name
+from features.store.layout import SUFFIXES, parse_artifact_name
 from features.store.lazy import LazyArray
 from features.store.table import Table
 from features.utils.urls import redact
@@ -56,7 +56,7 @@ class _ArrayBuffer:
 
     def append(self, rows: Array, out: "FormatWriter") -> None:
         """Buffer rows and write every chunk that they complete."""
-        stored = as_stored(self.spec, rows, self.statistics)
+        stored = to_stored(self.spec, rows, self.statistics)
         self.leaves.update(stored)
         while len(stored):
             part = stored[: self._chunk_rows - self._pending_rows]
@@ -279,7 +279,7 @@ class Artifact:
         try:
             yield
         except Damaged as error:
-            error.key, error.kind = parse_name(self.address) or ("", "")
+            error.key, error.kind = parse_artifact_name(self.address) or ("", "")
             raise
 
     @property
@@ -381,7 +381,7 @@ class Artifact:
                 f"{self.address} has format version {version}, but only {FORMAT_VERSION} is supported; "
                 "update vad-features"
             )
-        if parse_name(self.address) not in (None, identity):
+        if parse_artifact_name(self.address) not in (None, identity):
             self._close_reader()
             raise Damaged(
                 f"{self.address} contains {identity[1]} {identity[0][:12]}, which does not match its name; "

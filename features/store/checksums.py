@@ -33,7 +33,7 @@ from features.store.layout import SUFFIXES
 # Bytes per leaf. 100,000 frames of flow have about 2,000 leaves, or 140 kB of metadata.
 _BLOCK_BYTES = 16 * 2**20
 SEAL_LENGTH = len("sha256:") + 64
-USER_BLOCK = 512
+USER_BLOCK_SIZE = 512
 _READ_BYTES = 2**20
 
 
@@ -84,7 +84,7 @@ def _little_endian(rows: Array) -> memoryview:
     return np.ascontiguousarray(rows, rows.dtype.newbyteorder("<")).reshape(-1).view(np.uint8).data
 
 
-def leaf(rows: Array) -> str:
+def leaf_digest(rows: Array) -> str:
     """Return the SHA-256 (64 hex digits) of one block of stored rows."""
     return hashlib.sha256(_little_endian(rows)).hexdigest()
 
@@ -113,7 +113,7 @@ def artifact_digest(leaves: Mapping[str, Mapping[str, Any]]) -> str:
     return _digest("artifact", {name: entry["digest"] for name, entry in leaves.items()})
 
 
-def blocks(entry: Mapping[str, Any]) -> list[tuple[int, int, str]]:
+def leaf_blocks(entry: Mapping[str, Any]) -> list[tuple[int, int, str]]:
     """Return (start row, stop row, leaf) for each block of an array, given its entry in `leaves`."""
     rows, total = entry["block_rows"], entry["shape"][0]
     starts = range(0, total, rows)
@@ -125,14 +125,14 @@ def _digest(domain: str, value: Any) -> str:
     return hashlib.sha256(domain.encode() + b"\0" + text.encode()).hexdigest()
 
 
-def seal_of(digest: "hashlib._Hash") -> bytes:
+def format_seal(digest: "hashlib._Hash") -> bytes:
     """Format a hash as a 71-byte seal."""
     return f"sha256:{digest.hexdigest()}".encode()
 
 
-def user_block(digest: "hashlib._Hash") -> bytes:
+def format_user_block(digest: "hashlib._Hash") -> bytes:
     """Format a hash as the 512-byte user block of an HDF5 file."""
-    return (seal_of(digest) + b"\n").ljust(USER_BLOCK, b"\0")
+    return (format_seal(digest) + b"\n").ljust(USER_BLOCK_SIZE, b"\0")
 
 
 def is_seal(found: bytes) -> bool:
@@ -140,7 +140,7 @@ def is_seal(found: bytes) -> bool:
     return re.fullmatch(rb"sha256:[0-9a-f]{64}", found) is not None
 
 
-def digest_between(file: Any, start: int, stop: int | None = None) -> "hashlib._Hash":
+def hash_file_range(file: Any, start: int, stop: int | None = None) -> "hashlib._Hash":
     """Hash the bytes of an open file from `start` to `stop` (default: the end) with SHA-256."""
     digest = hashlib.sha256()
     file.seek(start)
@@ -153,22 +153,22 @@ def digest_between(file: Any, start: int, stop: int | None = None) -> "hashlib._
 
 def require_seal(file: BinaryIO, address: str | Path) -> None:
     """Raise Damaged if the open artifact file does not match its seal. `address` determines the format."""
-    if not (hdf5_seal_holds if str(address).endswith(SUFFIXES["hdf5"]) else zip_seal_holds)(file):
+    if not (hdf5_seal_matches if str(address).endswith(SUFFIXES["hdf5"]) else zip_seal_matches)(file):
         raise Damaged(f"{address}: file checksum mismatch; run features verify for details")
 
 
-def zip_seal_holds(file: BinaryIO) -> bool:
+def zip_seal_matches(file: BinaryIO) -> bool:
     """Return whether a zip file matches the seal at its end."""
     size = file.seek(0, os.SEEK_END)
     if size < SEAL_LENGTH:
         return False
     file.seek(size - SEAL_LENGTH)
     seal = file.read(SEAL_LENGTH)
-    return seal == seal_of(digest_between(file, 0, size - SEAL_LENGTH))
+    return seal == format_seal(hash_file_range(file, 0, size - SEAL_LENGTH))
 
 
-def hdf5_seal_holds(file: BinaryIO) -> bool:
+def hdf5_seal_matches(file: BinaryIO) -> bool:
     """Return whether an HDF5 file matches the seal in its user block."""
     file.seek(0)
-    block = file.read(USER_BLOCK)
-    return block == user_block(digest_between(file, USER_BLOCK))
+    block = file.read(USER_BLOCK_SIZE)
+    return block == format_user_block(hash_file_range(file, USER_BLOCK_SIZE))

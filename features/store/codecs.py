@@ -18,7 +18,7 @@ _BytesToBytes = Callable[[Any], Any]
 
 
 def codecs_for(spec: ArraySpec) -> list[dict[str, Any]]:
-    """Return the `codecs` entry of an array's zarr.json. See docs/numbers.md for benchmarks."""
+    """Return the `codecs` entry of an array's zarr.json. See docs/benchmarks/accuracy.md for benchmarks."""
     itemsize = np.dtype(spec.dtype).itemsize
     fixed_point = spec.scale_factor is not None and itemsize > 1
     if spec.codec == "pcodec" or (spec.codec == "default" and fixed_point):
@@ -30,7 +30,7 @@ def codecs_for(spec: ArraySpec) -> list[dict[str, Any]]:
     return [as_bytes, {"name": "blosc", "configuration": blosc}]
 
 
-def encoder(codecs: Codecs) -> Encode:
+def make_encoder(codecs: Codecs) -> Encode:
     """Return a deterministic function that compresses a chunk (little-endian, C order) to bytes."""
     last = codecs[-1]
     settings = last.get("configuration", {})
@@ -45,7 +45,7 @@ def encoder(codecs: Codecs) -> Encode:
     return lambda chunk: bytes(compressor.encode(chunk))
 
 
-def decoder(codecs: Codecs, array: str, dtype: str, shape: tuple[int, ...]) -> Decode:
+def make_decoder(codecs: Codecs, array: str, dtype: str, shape: tuple[int, ...]) -> Decode:
     """Return a function that decompresses a chunk to an array of the given dtype and shape.
 
     Raises StoreError for unsupported codecs, and PackageMissing if pcodec is not installed. The returned function

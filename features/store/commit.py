@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from features.errors import NoSpace, StoreError
-from features.utils.atomic import abandoned, make_folder, share, temporary_name
+from features.utils.atomic import find_abandoned, inherit_permissions, make_folder, temporary_name
 
 DAY = 86_400.0
 # Raised by file systems without hard links: FUSE, exFAT, SMB, and Lustre across metadata servers.
@@ -23,7 +23,7 @@ _NO_LINKS = {errno.EPERM, errno.ENOTSUP, errno.EOPNOTSUPP, errno.ENOSYS, errno.E
 # Some network file systems cannot sync directories. A power failure may then lose a new file's name, in which case the
 # artifact is simply recomputed.
 _NO_FOLDER_SYNC = {errno.EINVAL, errno.ENOTSUP, errno.EBADF}
-FULL = {errno.ENOSPC, errno.EDQUOT}
+DISK_FULL_ERRNOS = {errno.ENOSPC, errno.EDQUOT}
 _READ_ONLY = {errno.EROFS, errno.EACCES, errno.EPERM}
 
 
@@ -45,7 +45,7 @@ class Disk:
     def create(self, path: Path) -> int:
         """Create a file for reading and writing, and return its descriptor. Fails if it exists."""
         handle = os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o666)
-        share(path)
+        inherit_permissions(path)
         return handle
 
     def sync_folder(self, path: Path) -> None:
@@ -60,7 +60,7 @@ class Disk:
             os.close(handle)
 
 
-class File(io.FileIO):
+class DiskFile(io.FileIO):
     """A new file on a `Disk`, whose writes are never partial.
 
     The first error is kept in `failure`, because a library may swallow it. Later writes are skipped, and `finish`
@@ -117,7 +117,7 @@ class File(io.FileIO):
 
 def _store_error(error: OSError, path: Path, written: int = 0) -> StoreError:
     """Convert an OSError to a StoreError. For a full disk, report the bytes written and the bytes free."""
-    if error.errno in FULL:
+    if error.errno in DISK_FULL_ERRNOS:
         cause = "quota exceeded" if error.errno == errno.EDQUOT else "disk full"
         existing = next(parent for parent in path.absolute().parents if parent.exists())
         free = shutil.disk_usage(existing).free
@@ -133,7 +133,7 @@ def _store_error(error: OSError, path: Path, written: int = 0) -> StoreError:
 
 
 @contextmanager
-def new_file(disk: Disk, final: Path) -> Iterator[File]:
+def new_file(disk: Disk, final: Path) -> Iterator[DiskFile]:
     """Yield a temporary file that is committed as `final` on success. An existing `final` is kept.
 
     The file is deleted if the block raises. Disk errors are raised as NoSpace or StoreError.
@@ -145,7 +145,7 @@ def new_file(disk: Disk, final: Path) -> Iterator[File]:
 
 
 @contextmanager
-def replacing_file(disk: Disk, final: Path) -> Iterator[File]:
+def replacing_file(disk: Disk, final: Path) -> Iterator[DiskFile]:
     """Like `new_file`, but replace an existing `final`. For small files such as manifests and failure records."""
     with _temporary(disk, final) as (file, temporary):
         yield file
@@ -155,15 +155,15 @@ def replacing_file(disk: Disk, final: Path) -> Iterator[File]:
 
 
 @contextmanager
-def _temporary(disk: Disk, final: Path) -> Iterator[tuple[File, Path]]:
+def _temporary(disk: Disk, final: Path) -> Iterator[tuple[DiskFile, Path]]:
     temporary = final.parent / temporary_name(final.name)
     with as_store_error(final):
         disk.make_folder(final.parent)
-        file = File(disk, temporary)
+        file = DiskFile(disk, temporary)
     try:
         yield file, temporary
     except BaseException as error:
-        # Cleanup errors would mask the original one. `sweep` removes any leftovers.
+        # Cleanup errors would mask the original one. `sweep_temporary_files` removes any leftovers.
         with suppress(OSError):
             file.close()
         with suppress(OSError):
@@ -199,7 +199,7 @@ def _publish(disk: Disk, temporary: Path, final: Path) -> None:
                 disk.replace(temporary, final)
 
 
-def delete(path: Path) -> None:
+def delete_file(path: Path) -> None:
     """Delete a file if it exists. Raises StoreError on failure."""
     with as_store_error(path), suppress(FileNotFoundError):
         path.unlink()
@@ -214,10 +214,10 @@ def as_store_error(path: Path) -> Iterator[None]:
         raise _store_error(error, path) from error
 
 
-def sweep(disk: Disk, folder: Path, older: float = DAY) -> list[Path]:
+def sweep_temporary_files(disk: Disk, folder: Path, older: float = DAY) -> list[Path]:
     """Delete temporary files abandoned by killed writers at least `older` seconds ago, and return their paths."""
     removed = []
-    for path in abandoned(folder, older):
+    for path in find_abandoned(folder, older):
         with suppress(OSError):  # already removed, or owned by another user
             disk.unlink(path)
             removed.append(path)

@@ -9,21 +9,22 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from features.errors import Damaged, NotStored
+from features.store.hub import HUB_PREFIX, HubStore
 from features.store.layout import kind_of
 from features.store.library import Library
-from features.store.manifest import Root
+from features.store.manifest import Manifest
 from features.store.ranges import is_remote
-from features.store.remote import HUB, HubStore, RemoteStore
+from features.store.remote import RemoteStore
 from features.store.renaming import RenamingStore
-from features.store.selection import select, with_videos
+from features.store.selection import restrict_to_videos, select_by_names
 from features.store.store import Store
 
 # (kind, key) of an artifact.
-Artifact = tuple[str, str]
+ArtifactId = tuple[str, str]
 
 
 @dataclass
-class Copied:
+class CopyResult:
     """The outcome of a copy.
 
     projects  folders of the projects whose manifests were copied
@@ -42,21 +43,21 @@ class Copied:
     damaged: list[str] = field(default_factory=list)
 
 
-def created(address: Path | str) -> Store | RemoteStore:
+def open_or_create_store(address: Path | str) -> Store | RemoteStore:
     """Open the target store at a folder or fsspec URL, creating it if necessary."""
     if not is_remote(address):
         return Store(address, create=True)
-    store_class = HubStore if str(address).startswith(HUB) else RemoteStore
+    store_class = HubStore if str(address).startswith(HUB_PREFIX) else RemoteStore
     return store_class(str(address), create=True)
 
 
-def meant(root: Root, name: str) -> Iterator[Artifact]:
+def select_artifacts(root: Manifest, name: str) -> Iterator[ArtifactId]:
     """Yield the artifacts that a name selects in a manifest: a dataset, some of its videos, or one kind.
 
     `plaza` selects everything, including models and scores. `plaza/test`, `plaza/flow`, `plaza/test/1/flow` and
     `plaza/lbrspr/scores` select subsets.
     """
-    selection = select(root, [name])
+    selection = select_by_names(root, [name])
     for keys_by_name in (*selection.features.values(), selection.named):
         for feature, keys in keys_by_name.items():
             yield from ((kind_of(feature), key) for key in keys.values())
@@ -66,9 +67,9 @@ def copy_named(
     library: Library,
     names: Sequence[str],
     target: Store | RemoteStore,
-    progress: Callable[[Copied], None],
+    progress: Callable[[CopyResult], None],
     only_named: bool = False,
-) -> Copied:
+) -> CopyResult:
     """Copy the artifacts that `names` select in a library to another store, calling `progress` after each.
 
     With `only_named`, the names of all other videos are removed from the copied manifests and artifact metadata.
@@ -76,7 +77,7 @@ def copy_named(
     Raises NotStored if a name matches nothing.
     """
     names = [library.called(name) for name in names]
-    matches = [(name, root, dict.fromkeys(meant(root, name))) for name in names for root in library.roots]
+    matches = [(name, root, dict.fromkeys(select_artifacts(root, name))) for name in names for root in library.roots]
     for name in names:
         if not any(keys for matched_name, _, keys in matches if matched_name == name):
             available = ", ".join(library.datasets()) or "none"
@@ -85,7 +86,7 @@ def copy_named(
     if only_named:
         roots = {name: _shared_part(root, names, target) for name, root in roots.items()}
     for root in roots.values():
-        add_root(target, root)
+        add_manifest(target, root)
     wanted = {artifact: None for _, _, keys in matches for artifact in keys}
     with TemporaryDirectory(prefix="features-") as folder:
         source = library.store
@@ -98,12 +99,12 @@ def copy_named(
     return copied
 
 
-def _shared_part(root: Root, names: Sequence[str], target: Store | RemoteStore) -> Root:
+def _shared_part(root: Manifest, names: Sequence[str], target: Store | RemoteStore) -> Manifest:
     """Restrict a manifest to the named videos and those that the target already lists.
 
     A dataset whose models, scores or evaluations are selected keeps all its videos.
     """
-    selection = select(root, names)
+    selection = select_by_names(root, names)
     in_target = target.root(root.name).datasets if root.name in target.root_names() else {}
     videos: dict[str, Collection[str]] = {}
     for dataset, all_videos in root.datasets.items():
@@ -111,17 +112,17 @@ def _shared_part(root: Root, names: Sequence[str], target: Store | RemoteStore) 
             videos[dataset] = all_videos
         elif dataset in selection.videos or dataset in in_target:
             videos[dataset] = {*selection.videos.get(dataset, ()), *in_target.get(dataset, ())}
-    return with_videos(root, videos)
+    return restrict_to_videos(root, videos)
 
 
 def copy_all(
     source: Store | RemoteStore,
-    wanted: Collection[Artifact],
+    wanted: Collection[ArtifactId],
     target: Store | RemoteStore,
-    progress: Callable[[Copied], None],
-) -> Copied:
+    progress: Callable[[CopyResult], None],
+) -> CopyResult:
     """Copy the artifacts that the target lacks, without manifests, calling `progress` after each."""
-    copied = Copied()
+    copied = CopyResult()
     in_source, in_target = _existing(source, wanted), _existing(target, wanted)
     copied.there = sum(artifact in in_target for artifact in wanted)
     copied.absent = sum(artifact not in in_target and artifact not in in_source for artifact in wanted)
@@ -132,7 +133,7 @@ def copy_all(
     return copied
 
 
-def add_root(store: Store | RemoteStore, root: Root) -> None:
+def add_manifest(store: Store | RemoteStore, root: Manifest) -> None:
     """Add a manifest from another store. Of two manifests for the same config, the newer one stays current."""
     existing = store.root(root.name) if root.name in store.root_names() else root
     # On a tie the incoming copy wins, since it may list more videos of the same manifest.
@@ -142,12 +143,12 @@ def add_root(store: Store | RemoteStore, root: Root) -> None:
     store.write_root(root.name, newer)
 
 
-def _existing(store: Store | RemoteStore, wanted: Collection[Artifact]) -> set[Artifact]:
+def _existing(store: Store | RemoteStore, wanted: Collection[ArtifactId]) -> set[ArtifactId]:
     """Return the stored artifacts in the folders that `wanted` maps to. Each folder is listed once."""
     return {artifact for prefix in {key[:2] for _, key in wanted} for artifact in store.matching(prefix)}
 
 
-def _copy(source: Store | RemoteStore, kind: str, key: str, target: Store | RemoteStore, copied: Copied) -> None:
+def _copy(source: Store | RemoteStore, kind: str, key: str, target: Store | RemoteStore, copied: CopyResult) -> None:
     """Copy one artifact and record the outcome in `copied`."""
     try:
         with source.open(kind, key) as artifact:  # rejects a file whose content does not match its name

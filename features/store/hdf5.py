@@ -20,11 +20,11 @@ import numpy as np
 
 from features.errors import Damaged, PackageMissing, StoreError, Unreachable
 from features.store.arrays import Array, ArraySpec, chunk_shape, spec_from_file
-from features.store.checksums import SEAL_LENGTH, USER_BLOCK, digest_between, is_seal, user_block
+from features.store.checksums import SEAL_LENGTH, USER_BLOCK_SIZE, format_user_block, hash_file_range, is_seal
 from features.store.ranges import RangesFile, is_remote, open_ranges
 
 
-def h5py() -> Any:
+def import_h5py() -> Any:
     """Import and return h5py. Raises PackageMissing if it is not installed."""
     try:
         import h5py
@@ -33,13 +33,13 @@ def h5py() -> Any:
     return h5py
 
 
-def opened(path: Path | str, mode: str = "r") -> Any:
+def open_hdf5(path: Path | str, mode: str = "r") -> Any:
     """Open a local HDF5 file for reading (`r`) or writing (`w`), without file locking.
 
     Many network file systems do not support locks. None are needed, because a file only gets its final name once it is
     complete.
     """
-    return h5py().File(path, mode, locking=False)
+    return import_h5py().File(path, mode, locking=False)
 
 
 METADATA = "metadata.json"
@@ -52,7 +52,7 @@ _GZIP = {"compression": "gzip", "compression_opts": 4}
 _READ_AHEAD = 65_536
 
 Region = tuple[slice, ...]
-Block = tuple[int, Array]
+RowBlock = tuple[int, Array]
 
 
 class _SafeFile(io.RawIOBase):
@@ -134,11 +134,11 @@ class Hdf5Writer:
     def __init__(self, file: Any) -> None:
         self._file = file
         self._safe = _SafeFile(file)
-        self._h5 = h5py().File(self._safe, "w", userblock_size=USER_BLOCK)
+        self._h5 = import_h5py().File(self._safe, "w", userblock_size=USER_BLOCK_SIZE)
         # HDF5 closes open files at exit, after the interpreter has shut down and _SafeFile can no longer be called.
         weakref.finalize(self, _close_discarded, self._h5, self._safe)
         self._specs: dict[str, ArraySpec] = {}
-        self._pending: dict[str, list[Block]] = {}
+        self._pending: dict[str, list[RowBlock]] = {}
 
     def add(self, spec: ArraySpec) -> None:
         """Declare an array."""
@@ -169,7 +169,7 @@ class Hdf5Writer:
         finally:
             self._h5.close()
         self._safe.check()
-        seal = user_block(digest_between(self._file, USER_BLOCK))
+        seal = format_user_block(hash_file_range(self._file, USER_BLOCK_SIZE))
         self._file.seek(0)
         self._file.write(seal)
 
@@ -185,7 +185,7 @@ def _close_discarded(h5: Any, file: _SafeFile) -> None:
     h5.close()
 
 
-def _choose_filters(spec: ArraySpec, blocks: list[Block]) -> dict[str, Any]:
+def _choose_filters(spec: ArraySpec, blocks: list[RowBlock]) -> dict[str, Any]:
     """Choose an array's filters: gzip level 4 after byte shuffle or, for int16, after scaleoffset if smaller.
 
     scaleoffset stores each chunk's minimum and bit width. It wins on smooth flow and loses when a few vectors are
@@ -200,16 +200,16 @@ def _choose_filters(spec: ArraySpec, blocks: list[Block]) -> dict[str, Any]:
     return min((shuffle, scaleoffset), key=lambda filters: _compressed_size(spec, blocks, filters))
 
 
-def _compressed_size(spec: ArraySpec, blocks: list[Block], filters: Mapping[str, Any]) -> int:
+def _compressed_size(spec: ArraySpec, blocks: list[RowBlock], filters: Mapping[str, Any]) -> int:
     """Measure the compressed size of `blocks` in bytes, using an in-memory file."""
     # HDF5 identifies even in-memory files by name, and several threads may run trials at once.
-    with h5py().File(f"trial {threading.get_ident()}", "w", driver="core", backing_store=False) as trial:
+    with import_h5py().File(f"trial {threading.get_ident()}", "w", driver="core", backing_store=False) as trial:
         array = _create_dataset(trial, spec, filters, blocks)
         trial.flush()
         return int(array.id.get_storage_size())
 
 
-def _create_dataset(file: Any, spec: ArraySpec, filters: Mapping[str, Any], blocks: list[Block]) -> Any:
+def _create_dataset(file: Any, spec: ArraySpec, filters: Mapping[str, Any], blocks: list[RowBlock]) -> Any:
     """Create the HDF5 dataset of an array, with its attributes and first rows."""
     dtype = np.dtype(spec.dtype).newbyteorder("<")
     array = file.create_dataset(
@@ -327,8 +327,8 @@ class Hdf5Reader:
 
 def _open(address: str | Path) -> Any:
     if not is_remote(address):
-        return opened(address)
-    return h5py().File(io.BufferedReader(RangesFile(open_ranges(address)), _READ_AHEAD), "r")
+        return open_hdf5(address)
+    return import_h5py().File(io.BufferedReader(RangesFile(open_ranges(address)), _READ_AHEAD), "r")
 
 
 def _first_bytes(address: str | Path) -> bytes:

@@ -7,7 +7,7 @@ from typing import Any
 
 import numpy as np
 
-from features.store.arrays import Array, ArraySpec, as_physical
+from features.store.arrays import Array, ArraySpec, to_physical
 from features.store.artifact import Artifact
 
 EVERY_ARRAY = "*"
@@ -47,7 +47,7 @@ class Invariant:
 NO_INFINITY = Invariant(EVERY_ARRAY, allow_nan=True)
 
 
-def probability(array: str, *columns: str) -> Invariant:
+def probability_invariant(array: str, *columns: str) -> Invariant:
     """Return an invariant for scores between 0 and 1, with NaN for missing values."""
     return Invariant(array, columns, 0, 1 + SCORE_TOLERANCE, allow_nan=True)
 
@@ -76,7 +76,7 @@ def find_violation(invariants: Sequence[Invariant], spec: ArraySpec, rows: Array
     return ""
 
 
-def stored_violations(artifact: Artifact, invariants: Sequence[Invariant]) -> Iterator[tuple[str, str]]:
+def find_stored_violations(artifact: Artifact, invariants: Sequence[Invariant]) -> Iterator[tuple[str, str]]:
     """Yield (array name, description) for the first violation in each array, reading one chunk at a time.
 
     An array is skipped if its statistics already prove the invariants.
@@ -105,7 +105,7 @@ def _applicable(invariants: Sequence[Invariant], spec: ArraySpec) -> Iterator[In
 
 def _physical(spec: ArraySpec, rows: Array) -> Array:
     if rows.dtype == spec.dtype:
-        return as_physical(spec, rows)
+        return to_physical(spec, rows)
     with np.errstate(over="ignore"):  # values that overflow the stored dtype are stored as infinity
         return rows.astype(spec.dtype) if spec.dtype.startswith("float") and rows.dtype.kind == "f" else rows
 

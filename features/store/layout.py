@@ -13,7 +13,7 @@ from features.errors import StoreError
 LAYOUT = "vad-features-store 1"
 FOLDERS = ("objects", "failed", "leases", "refused", "roots", "sources", "trash")
 # Checksums of all files in a published store, in `sha256sum` format.
-SUMS = "SHA256SUMS"
+CHECKSUM_FILE = "SHA256SUMS"
 SUFFIXES = {"zarr": ".zarr.zip", "hdf5": ".h5"}
 # One lookup costs about as much as listing this many names, locally and on NFS. A job that needs only a few artifacts
 # therefore looks them up instead of listing a store of millions.
@@ -24,7 +24,7 @@ _OBJECT = re.compile(rf"({_KEY.pattern})\.({_KIND.pattern})(\.zarr\.zip|\.h5)")
 
 
 @dataclass(frozen=True)
-class Stored:
+class ArtifactFile:
     """One artifact file: its kind, key (64 hex digits) and path."""
 
     kind: str
@@ -47,24 +47,24 @@ def object_path(kind: str, key: str, suffix: str) -> PurePosixPath:
     return PurePosixPath("objects", key[:2], f"{key}.{kind}{suffix}")
 
 
-def parse_name(address: str | Path) -> tuple[str, str] | None:
+def parse_artifact_name(address: str | Path) -> tuple[str, str] | None:
     """Parse a file name of the form `<key>.<kind>.<format>` into (key, kind). Returns None for other names."""
     match = _OBJECT.fullmatch(str(address).rsplit("/", 1)[-1])
     return (match[1], match[2]) if match else None
 
 
-def parse_object(path: PurePath) -> Stored | None:
+def parse_object(path: PurePath) -> ArtifactFile | None:
     """Parse a path under `objects`. Returns None for temporary, unknown and misplaced files."""
-    key, kind = parse_name(path.name) or ("", "")
-    return Stored(kind, key, Path(path)) if key and key[:2] == path.parent.name else None
+    key, kind = parse_artifact_name(path.name) or ("", "")
+    return ArtifactFile(kind, key, Path(path)) if key and key[:2] == path.parent.name else None
 
 
-def is_prefix(text: str) -> bool:
+def is_key_prefix(text: str) -> bool:
     """Return whether `text` is a valid key prefix of at least two hex digits."""
     return re.fullmatch("[0-9a-f]{2,64}", text) is not None
 
 
-def objects(store: Path, begin: str = "[0-9a-f][0-9a-f]") -> Iterator[Stored]:
+def iter_artifacts(store: Path, begin: str = "[0-9a-f][0-9a-f]") -> Iterator[ArtifactFile]:
     """Yield a store's artifacts in key order, optionally only those whose key starts with the two digits `begin`.
 
     Raises OSError if a folder cannot be listed. `glob` would skip it and make the store look empty.
@@ -83,7 +83,7 @@ def kind_of(name: str) -> str:
     return name.partition("-")[0]
 
 
-def present(store: Path, wanted: Mapping[str, Collection[str]]) -> dict[str, set[str]]:
+def find_present(store: Path, wanted: Mapping[str, Collection[str]]) -> dict[str, set[str]]:
     """Return feature -> keys that exist, among those wanted. May include other keys from the same folders."""
     existing: dict[str, set[str]] = {kind_of(name): set() for name in wanted}
     by_suffix = {f"{kind}{suffix}": keys for kind, keys in existing.items() for suffix in SUFFIXES.values()}
@@ -128,12 +128,12 @@ def failure_path(key: str) -> PurePosixPath:
     return PurePosixPath("failed", key[:2], f"{key}.json")
 
 
-def refusal_path(kind: str, key: str) -> PurePosixPath:
+def rejection_path(kind: str, key: str) -> PurePosixPath:
     """Return the store-relative path of the marker that rejects another store's damaged copy of an artifact."""
     return PurePosixPath("refused", f"{key}.{kind}")
 
 
-def refused(store: Path) -> dict[str, set[str]]:
+def read_rejected_keys(store: Path) -> dict[str, set[str]]:
     """Return kind -> keys of the artifacts that must not be reused from other stores."""
     rejected: dict[str, set[str]] = defaultdict(set)
     for name in _files(store / "refused"):
@@ -162,7 +162,7 @@ def check_version(found: bytes, store: Path | str) -> None:
         )
 
 
-def summed(text: bytes) -> dict[str, set[str]]:
+def parse_checksum_file(text: bytes) -> dict[str, set[str]]:
     """Parse `SHA256SUMS` into folder -> file names."""
     files: dict[str, set[str]] = defaultdict(set)
     for line in text.decode(errors="replace").splitlines():

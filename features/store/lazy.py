@@ -7,12 +7,12 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from features.store.arrays import Array, ArraySpec, as_physical
+from features.store.arrays import Array, ArraySpec, to_physical
 
 if TYPE_CHECKING:
     from features.store.artifact import Artifact
 
-COMPARED_ROWS = 64
+COMPARE_BLOCK_ROWS = 64
 
 
 class LazyArray:
@@ -111,7 +111,7 @@ class LazyArray:
         cuts = [_split_index(entry, size) for entry, size in zip(others, self.shape[1:], strict=True)]
         stored, rest = self._read_rows(first, tuple(dense for dense, _ in cuts))
         values = stored[(rest, *(rest for _, rest in cuts))]
-        return values if self._raw else as_physical(self.spec, values)
+        return values if self._raw else to_physical(self.spec, values)
 
     def _read_rows(self, index: Any, others: tuple[slice, ...]) -> tuple[Array, Any]:
         """Read a superset of the requested rows. Returns it with the index that selects the requested ones."""
@@ -131,13 +131,13 @@ class LazyArray:
             return self._artifact.reader.read(self.name, region)
 
 
-def largest_difference(one: LazyArray, other: LazyArray) -> float:
+def max_abs_difference(one: LazyArray, other: LazyArray) -> float:
     """Return the maximum absolute difference of two arrays, or infinity if their shapes or NaN positions differ."""
     if one.shape != other.shape:
         return float("inf")
     largest = 0.0
-    for start in range(0, len(one), COMPARED_ROWS):
-        rows = slice(start, start + COMPARED_ROWS)
+    for start in range(0, len(one), COMPARE_BLOCK_ROWS):
+        rows = slice(start, start + COMPARE_BLOCK_ROWS)
         first, second = np.asarray(one[rows], np.float64), np.asarray(other[rows], np.float64)
         if not np.array_equal(np.isnan(first), np.isnan(second)):
             return float("inf")

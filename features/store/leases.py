@@ -11,11 +11,11 @@ from pathlib import Path
 from filelock import SoftFileLease, Timeout
 
 from features.store.commit import as_store_error
-from features.utils.atomic import EXPIRY, HEARTBEAT, is_alive, make_folder, temporary_name
+from features.utils.atomic import EXPIRY_SECONDS, HEARTBEAT_SECONDS, is_alive, make_folder, temporary_name
 
 
 @contextmanager
-def lease(store: Path, name: str) -> Iterator[bool]:
+def acquire_lease(store: Path, name: str) -> Iterator[bool]:
     """Try to hold the lock `name` during the block. Yields False if another process holds it.
 
     The lease is renewed every minute and expires after five minutes without renewal. If its holder is still running by
@@ -27,7 +27,9 @@ def lease(store: Path, name: str) -> Iterator[bool]:
         make_folder(path.parent)
         # Other users must be able to read who holds the lease.
         permissions = path.parent.stat().st_mode & 0o666
-        lock = SoftFileLease(path, timeout=0, mode=permissions, lease_duration=EXPIRY, heartbeat_interval=HEARTBEAT)
+        lock = SoftFileLease(
+            path, timeout=0, mode=permissions, lease_duration=EXPIRY_SECONDS, heartbeat_interval=HEARTBEAT_SECONDS
+        )
         acquired = _try_acquire(lock) or (_remove_expired(path) and _try_acquire(lock))
     try:
         yield acquired
@@ -60,7 +62,7 @@ def _remove_expired(path: Path) -> bool:
     now = path.with_name(temporary_name(path.name))
     now.touch()
     try:
-        expired = now.stat().st_mtime - path.stat().st_mtime > EXPIRY or _holder_is_dead(
+        expired = now.stat().st_mtime - path.stat().st_mtime > EXPIRY_SECONDS or _holder_is_dead(
             path.read_text(errors="replace")
         )
         if expired:

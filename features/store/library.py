@@ -14,19 +14,19 @@ from features.errors import NotStored, StoreError
 from features.registry import nearest
 from features.store import naming
 from features.store.artifact import Artifact
-from features.store.facts import DatasetFacts
 from features.store.layout import kind_of
 from features.store.linked import StorePaths, open_stores
-from features.store.manifest import Root, is_earlier, is_pin, project_id, project_of, read_all
+from features.store.manifest import Manifest, is_pin, is_superseded, project_id, project_of, read_manifests
 from features.store.ranges import is_remote
 from features.store.remote import RemoteStore
 from features.store.store import Store
-from features.utils.safe_read import readable
+from features.store.video_metadata import DatasetMetadata
+from features.utils.safe_read import read_each
 
-NOT_YET = "it has not been computed yet; run the pipeline, which lists any failures at the end"
+NOT_COMPUTED_MESSAGE = "it has not been computed yet; run the pipeline, which lists any failures at the end"
 
 
-def opened(address: Path | str) -> Store | RemoteStore:
+def open_store(address: Path | str) -> Store | RemoteStore:
     """Open the store at a folder or fsspec URL."""
     return RemoteStore(str(address)) if is_remote(address) else Store(address)
 
@@ -86,7 +86,7 @@ class Library:
         stores = reversed((self.store, *(self.store.named_others if isinstance(self.store, Store) else ())))
         self._store_by_manifest = {name: each for each in stores for name in each.root_names()}
         self._project = self._project_id(project)
-        self._by_dataset: dict[str, list[Root]] = {}
+        self._by_dataset: dict[str, list[Manifest]] = {}
 
     def __repr__(self) -> str:
         return f"Library({str(self.store)!r})"
@@ -96,7 +96,7 @@ class Library:
         project_ids = {project_of(name) for name in self._store_by_manifest}
         if project is None:
             return naming.current_project(project_ids)
-        if project == naming.ALL:
+        if project == naming.ALL_PROJECTS:
             return None
         for candidate in (str(project), project_id(Path(project).resolve())):
             if candidate in project_ids:
@@ -104,43 +104,43 @@ class Library:
         raise StoreError(f"no project {str(project)!r} in {self.store}{_suggestions(str(project), self.projects())}")
 
     @cached_property
-    def roots(self) -> list[Root]:
+    def roots(self) -> list[Manifest]:
         """The manifests of the selected configs, newest first. Read once and cached.
 
         Raises:
             StoreError: `config` matches none of the configs in the store.
         """
-        roots = naming.without_replaced(self._read_manifests(earlier=False))
-        return roots if self._config is None else naming.of_config(roots, self._config)
+        roots = naming.drop_replaced_datasets(self._read_manifests(earlier=False))
+        return roots if self._config is None else naming.filter_by_config(roots, self._config)
 
     @cached_property
-    def earlier_roots(self) -> list[Root]:
+    def earlier_roots(self) -> list[Manifest]:
         """The manifests that the selected configs had before they were changed, newest first."""
         chosen = {(root.project, root.config) for root in self.roots}
         return [root for root in self._read_manifests(earlier=True) if (root.project, root.config) in chosen]
 
-    def _read_manifests(self, earlier: bool) -> list[Root]:
-        return read_all(
+    def _read_manifests(self, earlier: bool) -> list[Manifest]:
+        return read_manifests(
             self._read_manifest, [name for name in self._selected_names() if self._is_earlier(name) == earlier]
         )
 
     def _is_earlier(self, name: str) -> bool:
         """Return whether a manifest has been superseded. A pin counts as current if its original is gone."""
-        return name.rsplit(".", 2)[0] in self._store_by_manifest if is_pin(name) else is_earlier(name)
+        return name.rsplit(".", 2)[0] in self._store_by_manifest if is_pin(name) else is_superseded(name)
 
     def _selected_names(self) -> list[str]:
         """Return the manifest names of the selected projects."""
         return [name for name in self._store_by_manifest if self._project in (None, project_of(name))]
 
-    def pins(self) -> dict[str, Root]:
+    def pins(self) -> dict[str, Manifest]:
         """List the pinned manifests of the selected projects. A pin protects its artifacts from `features gc`.
 
         Returns:
             Manifest name -> manifest. Damaged manifests are logged and skipped.
         """
-        return dict(readable(filter(is_pin, self._selected_names()), lambda name: (name, self._read_manifest(name))))
+        return dict(read_each(filter(is_pin, self._selected_names()), lambda name: (name, self._read_manifest(name))))
 
-    def _read_manifest(self, name: str) -> Root:
+    def _read_manifest(self, name: str) -> Manifest:
         return self._store_by_manifest[name].root(name)
 
     def projects(self) -> list[str]:
@@ -149,7 +149,7 @@ class Library:
         Returns:
             The project folders, most recently run first.
         """
-        return list(dict.fromkeys(root.path for root in read_all(self._read_manifest, self._store_by_manifest)))
+        return list(dict.fromkeys(root.path for root in read_manifests(self._read_manifest, self._store_by_manifest)))
 
     def called(self, name: str) -> str:
         """Resolve the dataset alias "folder" in a name.
@@ -166,7 +166,7 @@ class Library:
         Raises:
             StoreError: The alias matches several datasets.
         """
-        return naming.own_videos(self.roots, name)
+        return naming.resolve_folder_alias(self.roots, name)
 
     def datasets(self) -> list[str]:
         """List the datasets of the selected configs.
@@ -195,7 +195,7 @@ class Library:
         dataset = self.called(dataset)
         return list(dict.fromkeys(video for root in self.roots_of(dataset) for video in root.datasets[dataset]))
 
-    def roots_of(self, dataset: str) -> list[Root]:
+    def roots_of(self, dataset: str) -> list[Manifest]:
         """Find the manifests that list a dataset.
 
         Args:
@@ -210,7 +210,7 @@ class Library:
         """
         dataset = self.called(dataset)
         if dataset not in self._by_dataset:
-            self._by_dataset[dataset] = naming.same_dataset(self.roots, dataset)
+            self._by_dataset[dataset] = naming.filter_by_dataset(self.roots, dataset)
         if not self._by_dataset[dataset]:
             raise self._unknown_dataset_error(dataset)
         return self._by_dataset[dataset]
@@ -222,7 +222,7 @@ class Library:
         )
         return NotStored(f"no dataset {dataset!r} in {self.store}{_suggestions(dataset, self.datasets())}{hint}")
 
-    def dataset(self, name: str) -> DatasetFacts:
+    def dataset(self, name: str) -> DatasetMetadata:
         """Read the metadata of a dataset's videos: split, category, frame labels, size and timestamps.
 
         Args:
@@ -241,9 +241,9 @@ class Library:
         if not manifests:
             raise NotStored(f"no video metadata is stored for {name}; run its config again")
         if other := next((root for root in manifests if root.facts[name] != manifests[0].facts[name]), None):
-            raise naming.ambiguous(f"the frame sampling of {name!r}", [manifests[0], other])
+            raise naming.ambiguity_error(f"the frame sampling of {name!r}", [manifests[0], other])
         try:
-            return DatasetFacts(name, dict(json.loads(manifests[0].facts[name])))
+            return DatasetMetadata(name, dict(json.loads(manifests[0].facts[name])))
         except (ValueError, TypeError):
             advice = "run its config again"
             raise StoreError(f"cannot read the video metadata of {name} from {manifests[0].path}; {advice}") from None
@@ -375,7 +375,7 @@ class Library:
         variants = self.variants(dataset, video, kind_of(kind))
         if not variants:
             return self.key(dataset, video, kind)
-        keys = [variant.key for variant in variants if naming.matches(variant.recipe, wanted)]
+        keys = [variant.key for variant in variants if naming.recipe_matches(variant.recipe, wanted)]
         if len(keys) != 1:
             available = ", ".join(f"{variant.key[:12]} ({', '.join(variant.configs)})" for variant in variants)
             raise NotStored(
@@ -450,7 +450,11 @@ class Library:
         if self.store.has(kind, key):
             return self.store.open(kind, key)
         failure = self.store.failure(kind, key)
-        absent = NOT_YET if isinstance(self.store, Store) else "it is not stored there; compute it in a local store"
+        absent = (
+            NOT_COMPUTED_MESSAGE
+            if isinstance(self.store, Store)
+            else "it is not stored there; compute it in a local store"
+        )
         reason = f"it failed: {failure.reason}" if failure else absent
         raise NotStored(f"no {name} in {self.store}; {reason}")
 
@@ -482,11 +486,11 @@ class Library:
         return f"no {kind} of {dataset}/{video} is planned; add it to the project's config"
 
 
-def _unique_digest(manifests: Mapping[str | None, Root], name: str) -> str | None:
+def _unique_digest(manifests: Mapping[str | None, Manifest], name: str) -> str | None:
     """Return the one digest or key that the manifests give a name, or None. Raises StoreError if they disagree."""
     candidates = {digest: root for digest, root in manifests.items() if digest}
     if len(candidates) > 1:
-        raise naming.ambiguous(name, list(candidates.values()))
+        raise naming.ambiguity_error(name, list(candidates.values()))
     return next(iter(candidates), None)
 
 

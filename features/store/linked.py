@@ -11,7 +11,7 @@ from features.store.manifest import project_id, project_of
 from features.store.ranges import is_remote
 from features.store.remote import RemoteStore
 from features.store.store import Store
-from features.utils.paths import typed_path
+from features.utils.paths import expand_path
 from features.utils.text_files import read_text
 
 LOGGER = logging.getLogger(__name__)
@@ -87,7 +87,7 @@ def _listed_after(store: Store, config: Path, folder: Path) -> list[Path]:
     """Return the other stores of a config that writes to this store. Relative paths start at `folder`."""
     try:
         listed = _read_store_setting(config)
-        paths = [folder / typed_path(str(path)) for path in listed] if isinstance(listed, list) else []
+        paths = [folder / expand_path(str(path)) for path in listed] if isinstance(listed, list) else []
     except (OSError, ValueError, RecursionError, FeaturesError):  # the file may belong to another program
         return []
     return paths[1:] if paths and os.path.realpath(paths[0]) == os.path.realpath(store.path) else []

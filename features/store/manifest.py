@@ -6,7 +6,7 @@ columnar with one row per video, which loads a million videos in a second:
     {"version": 1, "project": ..., "owner": ..., "path": ..., "time": ..., "config": ..., "place": ...,
      "recipes": ..., "frozen": ..., "asked": ...,
      "datasets": {dataset: {"videos": [video ID, ...], "sources": "<digests>", "features": {kind: "<keys>"},
-                            "facts": "<JSON: per-video metadata, see `features.store.facts`>"}},
+                            "facts": "<JSON: per-video metadata, see `features.store.video_metadata`>"}},
      "named": {kind: {name: key}}}
 
 Digests and keys have 64 hex digits each and are concatenated in video order. 64 zeros mark a missing entry.
@@ -29,13 +29,13 @@ from typing import Any
 
 from features.errors import Newer, StoreError
 from features.store.layout import kind_of, object_path
-from features.utils.safe_read import from_record, readable
+from features.utils.safe_read import from_record, read_each
 
 VERSION = 1
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,99}")
 _DIGITS = 64
 _NO_DIGEST = "0" * _DIGITS
-PIN = ".pin"
+PIN_SUFFIX = ".pin"
 # Expected type of each field. Manifests from earlier versions may lack some of them.
 _FIELD_TYPES = {
     **dict.fromkeys(("project", "owner", "path", "place", "recipes"), str),
@@ -107,7 +107,7 @@ class DigestColumn(Mapping[str, str]):
 
 
 @dataclass(frozen=True)
-class Root:
+class Manifest:
     """The videos and artifacts that one config of a project refers to.
 
     project    project ID, see `project_id`
@@ -123,7 +123,8 @@ class Root:
     recipes    digest of all recipes that the config requests
     frozen     these recipes, serialised by `features.config.stages.Stages.frozen`, so that other runs can use its
                models
-    facts      dataset -> per-video metadata (`features.store.facts`), kept as JSON text because planning does not need
+    facts      dataset -> per-video metadata (`features.store.video_metadata`), kept as JSON text because planning does
+               not need
                it
     asked      the config's dataset and feature settings, see `features.config.schema.Config.asked`
     """
@@ -158,7 +159,7 @@ class Root:
     @property
     def pin_name(self) -> str:
         """The file stem of a pinned copy, which survives any change to the config."""
-        return f"{self.earlier_name}{PIN}"
+        return f"{self.earlier_name}{PIN_SUFFIX}"
 
     def key(self, dataset: str, video: str, feature: str) -> str | None:
         """Return the key of one feature of a video, or None if the manifest has none."""
@@ -187,7 +188,7 @@ class Root:
                 yield from ((kind_of(name), key) for key in keys.values())
 
 
-def new_root(
+def new_manifest(
     path: Path,
     datasets: Mapping[str, Mapping[str, str]],
     features: Mapping[str, Mapping[str, Mapping[str, str]]],
@@ -196,7 +197,7 @@ def new_root(
     place: str = "",
     recipes: str = "",
     frozen: Mapping[str, Any] = MappingProxyType({}),
-) -> Root:
+) -> Manifest:
     """Create a manifest for the project in `path`, stamped with the current user and time."""
     try:
         owner = getpass.getuser()
@@ -204,7 +205,7 @@ def new_root(
         owner = "unknown"
     folder = path.absolute()
     settings = (config, place, recipes, frozen)
-    return Root(project_id(folder), owner, str(folder), time.time(), datasets, features, named, *settings)
+    return Manifest(project_id(folder), owner, str(folder), time.time(), datasets, features, named, *settings)
 
 
 def project_id(path: Path) -> str:
@@ -217,24 +218,24 @@ def project_of(name: str) -> str:
     return name.partition(".")[0]
 
 
-def is_earlier(name: str) -> bool:
+def is_superseded(name: str) -> bool:
     """Return whether the name is that of a manifest superseded by a change to its config."""
     return name.count(".") == 2 and not is_pin(name)
 
 
 def is_pin(name: str) -> bool:
     """Return whether the name is that of a pinned manifest."""
-    return name.endswith(PIN)
+    return name.endswith(PIN_SUFFIX)
 
 
-def root_path(name: str) -> str:
+def manifest_path(name: str) -> str:
     """Return a manifest's path relative to the store. Raises StoreError for an invalid name."""
     if not _NAME.fullmatch(name):
         raise StoreError(f"invalid manifest name {name!r}; use letters, digits, '.', '_' and '-'")
     return f"roots/{name}.json"
 
 
-def as_json(root: Root) -> bytes:
+def serialise_manifest(root: Manifest) -> bytes:
     """Serialise a manifest.
 
     Raises StoreError if a source or key is not a digest, or if a feature belongs to none of the videos.
@@ -273,7 +274,7 @@ def _pack_digests(digests: Sequence[str]) -> str:
     return "".join(digests)
 
 
-def parse_root(text: bytes, where: str) -> Root:
+def parse_manifest(text: bytes, where: str) -> Manifest:
     """Parse the manifest read from `where`. Raises StoreError if it is damaged, or Newer for a newer format."""
     try:
         content = json.loads(text)
@@ -291,7 +292,7 @@ def parse_root(text: bytes, where: str) -> Root:
     raise StoreError(f"{where} is not a valid manifest ({reason}); delete it and plan that project again")
 
 
-def _from_json(content: Mapping[str, Any]) -> Root:
+def _from_json(content: Mapping[str, Any]) -> Manifest:
     """Build a manifest from parsed JSON. Malformed input may raise any exception type."""
     for record, types in ((content, _FIELD_TYPES), (content.get("frozen", {}), _FROZEN_FIELD_TYPES)):
         for name, kind in types.items():
@@ -308,7 +309,7 @@ def _from_json(content: Mapping[str, Any]) -> Root:
     named = [(kind, key) for kind, keys in content["named"].items() for key in keys.values()]
     for kind, key in [*named, *((kind, _NO_DIGEST) for by_feature in features.values() for kind in by_feature)]:
         object_path(kind_of(kind), key, "")  # raises for an invalid kind or key
-    return from_record(Root, {**content, "datasets": datasets, "features": features, "facts": facts})
+    return from_record(Manifest, {**content, "datasets": datasets, "features": features, "facts": facts})
 
 
 def _require_strings(values: Any) -> list[str]:
@@ -318,10 +319,11 @@ def _require_strings(values: Any) -> list[str]:
     return values
 
 
-def read_all(read: Callable[[str], Root], names: Iterable[str]) -> list[Root]:
+def read_manifests(read: Callable[[str], Manifest], names: Iterable[str]) -> list[Manifest]:
     """Read the named manifests, newest first. Damaged ones are logged and skipped.
 
-    An artifact that none of the results refers to may therefore still be in use. Check `verify.broken_records` before
+    An artifact that none of the results refers to may therefore still be in use. Check `verify.find_damaged_records`
+    before
     deleting any.
     """
-    return sorted(readable(names, read), key=lambda root: root.time, reverse=True)
+    return sorted(read_each(names, read), key=lambda root: root.time, reverse=True)

@@ -11,15 +11,15 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from features.errors import StoreError
-from features.store.manifest import Root, project_id
-from features.utils.quoting import in_shell
+from features.store.manifest import Manifest, project_id
+from features.utils.quoting import quote_shell
 
 # The `project` value that selects all projects.
-ALL = "all"
+ALL_PROJECTS = "all"
 # Config keys that determine what is computed, as opposed to where and on which machine.
 RESULT_KEYS = ("features", "models", "learned", "only", "protocols")
 # The config's name for a folder of the user's own videos. In the store, the dataset is named after the folder.
-OWN_VIDEOS = "folder"
+FOLDER_DATASET = "folder"
 Entry = TypeVar("Entry")
 
 
@@ -57,7 +57,7 @@ def current_project(projects: Iterable[str]) -> str | None:
     )
 
 
-def of_config(roots: Sequence[Root], config: Path | str) -> list[Root]:
+def filter_by_config(roots: Sequence[Manifest], config: Path | str) -> list[Manifest]:
     """Select the manifests of one config: by exact name, or else by file name with any overrides.
 
     Legacy project-wide manifests are always kept, because their config is unknown. Raises StoreError if only other
@@ -75,31 +75,31 @@ def of_config(roots: Sequence[Root], config: Path | str) -> list[Root]:
     return [root for root in roots if root.config in (None, *selected)]
 
 
-def own_videos(roots: Sequence[Root], name: str) -> str:
+def resolve_folder_alias(roots: Sequence[Manifest], name: str) -> str:
     """Replace the alias `folder` at the start of a name with the dataset's name in the store.
 
     Raises StoreError if the alias matches several datasets.
     """
     head, slash, rest = name.partition("/")
-    if head != OWN_VIDEOS or any(head in root.datasets for root in roots):
+    if head != FOLDER_DATASET or any(head in root.datasets for root in roots):
         return name
     datasets = sorted({dataset for root in roots if _is_folder(root) for dataset in root.datasets})
     if len(datasets) > 1:
-        raise StoreError(f"{OWN_VIDEOS!r} matches several datasets; choose one of: {', '.join(datasets)}")
+        raise StoreError(f"{FOLDER_DATASET!r} matches several datasets; choose one of: {', '.join(datasets)}")
     return f"{datasets[0]}{slash}{rest}" if datasets else name
 
 
-def _is_folder(root: Root) -> bool:
+def _is_folder(root: Manifest) -> bool:
     """Return whether the config has `dataset: folder` without an explicit name."""
     setting = root.asked.get("dataset")
     return bool(root.place) and not (isinstance(setting, Mapping) and setting.get("as"))
 
 
-def without_replaced(roots: Sequence[Root]) -> list[Root]:
+def drop_replaced_datasets(roots: Sequence[Manifest]) -> list[Manifest]:
     """Drop from legacy project-wide manifests the datasets that a per-config manifest now covers."""
     replaced = {(root.project, dataset) for root in roots if root.config is not None for dataset in root.datasets}
     replaced |= {
-        (old.project, OWN_VIDEOS)
+        (old.project, FOLDER_DATASET)
         for old in roots
         if old.config is None
         for new in roots
@@ -108,13 +108,13 @@ def without_replaced(roots: Sequence[Root]) -> list[Root]:
     return [root if root.config is not None else _drop_datasets(root, replaced) for root in roots]
 
 
-def _is_renamed_folder(old: Root, new: Root) -> bool:
+def _is_renamed_folder(old: Manifest, new: Manifest) -> bool:
     """Return whether `new` lists videos of the legacy manifest's `folder` dataset under their folder's name."""
-    old_videos = old.datasets.get(OWN_VIDEOS, {}) if old.project == new.project and _is_folder(new) else {}
+    old_videos = old.datasets.get(FOLDER_DATASET, {}) if old.project == new.project and _is_folder(new) else {}
     return any(not set(old_videos.values()).isdisjoint(videos.values()) for videos in new.datasets.values())
 
 
-def _drop_datasets(root: Root, replaced: set[tuple[str, str]]) -> Root:
+def _drop_datasets(root: Manifest, replaced: set[tuple[str, str]]) -> Manifest:
     datasets = [dataset for project, dataset in replaced if project == root.project]
 
     def kept(names: Mapping[str, Entry]) -> dict[str, Entry]:
@@ -126,7 +126,7 @@ def _drop_datasets(root: Root, replaced: set[tuple[str, str]]) -> Root:
     return replace(root, datasets=kept(root.datasets), features=kept(root.features), named=named)
 
 
-def same_dataset(roots: Sequence[Root], dataset: str) -> list[Root]:
+def filter_by_dataset(roots: Sequence[Manifest], dataset: str) -> list[Manifest]:
     """Return the manifests that list a dataset.
 
     Raises StoreError if two of them have no video in common, which means that the name refers to two datasets.
@@ -136,29 +136,31 @@ def same_dataset(roots: Sequence[Root], dataset: str) -> list[Root]:
     for other in non_empty[1:]:
         first, second = non_empty[0].datasets[dataset], other.datasets[dataset]
         if first != second and set(first.values()).isdisjoint(second.values()):
-            raise ambiguous(f"the dataset {dataset!r}", [non_empty[0], other])
+            raise ambiguity_error(f"the dataset {dataset!r}", [non_empty[0], other])
     return manifests
 
 
-def ambiguous(what: str, roots: Sequence[Root]) -> StoreError:
+def ambiguity_error(what: str, roots: Sequence[Manifest]) -> StoreError:
     """Build the error for a name that differs between these manifests, with advice on how to choose one."""
     projects = {root.project: root.path for root in roots}
     configs = {root.config: root.config or "" for root in roots}
     scope, option, choices = (
         ("project", "--project", projects) if len(projects) > 1 else ("config", "--config-file", configs)
     )
-    quoted = ", ".join(map(in_shell, choices.values()))  # quoted so that they can be pasted into a shell
+    quoted = ", ".join(map(quote_shell, choices.values()))  # quoted so that they can be pasted into a shell
     return StoreError(
         f"{what} differs between the {scope}s {quoted}; choose one with {option} (in Python, {scope}= in features.open)"
     )
 
 
-def matches(recipe: Any, wanted: str | Mapping[str, Any]) -> bool:
+def recipe_matches(recipe: Any, wanted: str | Mapping[str, Any]) -> bool:
     """Return whether a recipe, or one nested in it, has the given backend name or all the given parameters.
 
     >>> boxes = {"backend": "merge", "parameters": {"motion": {"backend": "gradient", "parameters": {"blur": 5}}}}
-    >>> matches(boxes, "gradient"), matches(boxes, {"motion": {"blur": 5}}), matches(boxes, {"blur": 3})
-    (True, True, False)
+    >>> recipe_matches(boxes, "gradient"), recipe_matches(boxes, {"motion": {"blur": 5}})
+    (True, True)
+    >>> recipe_matches(boxes, {"blur": 3})
+    False
     """
     fields = {"backend": wanted} if isinstance(wanted, str) else wanted
     return all(_has_field(recipe, name, value) for name, value in fields.items())
@@ -168,5 +170,7 @@ def _has_field(recipe: Any, name: str, value: Any) -> bool:
     if not isinstance(recipe, Mapping):
         return False
     value = list(value) if isinstance(value, tuple) else value  # as in JSON
-    here = name in recipe and (matches(recipe[name], value) if isinstance(value, Mapping) else recipe[name] == value)
+    here = name in recipe and (
+        recipe_matches(recipe[name], value) if isinstance(value, Mapping) else recipe[name] == value
+    )
     return here or any(_has_field(entry, name, value) for entry in recipe.values())

@@ -9,7 +9,7 @@ from typing import Any, BinaryIO
 
 from features.errors import Damaged
 from features.store.commit import as_store_error
-from features.store.retry import answer, page, remote
+from features.store.retry import call_with_retries, open_filesystem, web_page_error
 
 # Ranges separated by at most this many bytes are merged: another request costs more than the gap.
 _MAX_GAP = 65_536
@@ -62,12 +62,12 @@ class RemoteRanges:
     def __init__(self, address: str) -> None:
         self._address = address
         self._copy: LocalRanges | None = None
-        self._filesystem, self._path = remote(address)
-        info = answer(address, lambda: self._filesystem.info(self._path))
+        self._filesystem, self._path = open_filesystem(address)
+        info = call_with_retries(address, lambda: self._filesystem.info(self._path))
         if info.get("mimetype") == "text/html":
-            raise page(address)
+            raise web_page_error(address)
         if info.get("size") is None:
-            self._copy = _temporary_copy(lambda file: answer(address, lambda: self._download(file)))
+            self._copy = _temporary_copy(lambda file: call_with_retries(address, lambda: self._download(file)))
         self.size = int(info["size"]) if self._copy is None else self._copy.size
         self._last = (0, 0)
         self._buffer = (0, b"")
@@ -88,7 +88,7 @@ class RemoteRanges:
         return buffer[start - first : stop - first]
 
     def _request(self, start: int, stop: int) -> bytes:
-        return answer(self._address, lambda: self._fetch_range(start, stop)) if start < stop else b""
+        return call_with_retries(self._address, lambda: self._fetch_range(start, stop)) if start < stop else b""
 
     def _fetch_range(self, start: int, stop: int) -> bytes:
         data = bytes(self._filesystem.cat_file(self._path, start=start, end=stop))
@@ -164,7 +164,7 @@ def open_ranges(address: str | Path) -> Ranges:
     return RemoteRanges(str(address)) if is_remote(address) else LocalRanges(str(address))
 
 
-def merged(spans: Sequence[tuple[int, int]], gap: int = _MAX_GAP) -> list[tuple[int, int]]:
+def merge_spans(spans: Sequence[tuple[int, int]], gap: int = _MAX_GAP) -> list[tuple[int, int]]:
     """Sort (start, stop) spans and merge those separated by at most `gap` bytes."""
     result: list[tuple[int, int]] = []
     for start, stop in sorted(spans):

@@ -7,16 +7,17 @@ from dataclasses import dataclass
 from typing import Any
 
 from features.errors import StoreError
-from features.store.layout import Stored
+from features.store.layout import ArtifactFile
+from features.store.provenance import read_metadata
 from features.store.store import Store
 
 # Only this many of the newest artifacts are compared, because reading one's metadata takes 3 ms.
-COMPARED = 2000
+MAX_CANDIDATES = 2000
 _ABSENT = "(absent)"
 
 
 @dataclass(frozen=True)
-class Difference:
+class RecipeDifference:
     """A recipe field or input that changed from `kin` to `this`, such as `parameters.iterations: 12 -> 20`."""
 
     path: str
@@ -24,11 +25,11 @@ class Difference:
     this: Any
 
     def __str__(self) -> str:
-        return f"{self.path}: {shown(self.kin)} -> {shown(self.this)}"
+        return f"{self.path}: {format_value(self.kin)} -> {format_value(self.this)}"
 
 
 @dataclass(frozen=True)
-class Comparison:
+class RecipeComparison:
     """A comparison of an artifact with the most similar artifact of the same kind.
 
     meta         metadata of the artifact
@@ -40,48 +41,48 @@ class Comparison:
     """
 
     meta: Mapping[str, Any]
-    kin: Stored | None
+    kin: ArtifactFile | None
     kin_meta: Mapping[str, Any] | None
-    differences: tuple[Difference, ...]
+    differences: tuple[RecipeDifference, ...]
     compared: int
     others: int
 
 
-def why(store: Store, kind: str, key: str) -> Comparison:
+def compare_with_nearest(store: Store, kind: str, key: str) -> RecipeComparison:
     """Compare an artifact with the one of the same kind that differs in the fewest recipe fields and inputs.
 
     Ties go to an artifact of the same video, then to the newest. Raises Damaged if the artifact cannot be read. Other
     damaged artifacts are skipped; `features verify` reports them.
     """
-    meta = metadata(store, kind, key)
+    meta = read_metadata(store, kind, key)
     all_artifacts = (stored for each in (store, *store.others) for stored in each.artifacts())
     others = {stored.key: stored for stored in all_artifacts if stored.kind == kind and stored.key != key}
-    newest = sorted(others.values(), key=lambda stored: stored.path.stat().st_mtime, reverse=True)[:COMPARED]
+    newest = sorted(others.values(), key=lambda stored: stored.path.stat().st_mtime, reverse=True)[:MAX_CANDIDATES]
     candidates = []
     for stored in newest:
         with suppress(StoreError):
-            candidates.append((stored, metadata(store, kind, stored.key)))
+            candidates.append((stored, read_metadata(store, kind, stored.key)))
     if not candidates:
-        return Comparison(meta, None, None, (), 0, len(others))
+        return RecipeComparison(meta, None, None, (), 0, len(others))
     kin, kin_meta = min(candidates, key=lambda pair: _distance(pair[1], meta))
-    return Comparison(meta, kin, kin_meta, differences(kin_meta, meta), len(candidates), len(others))
+    return RecipeComparison(meta, kin, kin_meta, diff_metadata(kin_meta, meta), len(candidates), len(others))
 
 
-def differences(kin: Mapping[str, Any], this: Mapping[str, Any]) -> tuple[Difference, ...]:
+def diff_metadata(kin: Mapping[str, Any], this: Mapping[str, Any]) -> tuple[RecipeDifference, ...]:
     """Return the recipe and input differences between the metadata of two artifacts."""
-    return changes(_identity(kin), _identity(this))
+    return diff_mappings(_identity(kin), _identity(this))
 
 
-def changes(kin: Mapping[str, Any], this: Mapping[str, Any]) -> tuple[Difference, ...]:
+def diff_mappings(kin: Mapping[str, Any], this: Mapping[str, Any]) -> tuple[RecipeDifference, ...]:
     """Return the differences between two nested mappings."""
     before, after = dict(_flatten(kin)), dict(_flatten(this))
     paths = list(dict.fromkeys([*before, *after]))
     pairs = ((path, before.get(path, _ABSENT), after.get(path, _ABSENT)) for path in paths)
-    return tuple(Difference(*pair) for pair in pairs if pair[1] != pair[2])
+    return tuple(RecipeDifference(*pair) for pair in pairs if pair[1] != pair[2])
 
 
 def _distance(kin: Mapping[str, Any], this: Mapping[str, Any]) -> tuple[int, bool]:
-    return len(differences(kin, this)), kin.get("names") != this.get("names")
+    return len(diff_metadata(kin, this)), kin.get("names") != this.get("names")
 
 
 def _identity(meta: Mapping[str, Any]) -> dict[str, Any]:
@@ -102,56 +103,8 @@ def _flatten(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
         yield path, value
 
 
-def metadata(store: Store, kind: str, key: str) -> dict[str, Any]:
-    """Read an artifact's metadata. Raises Damaged if the file is corrupt."""
-    with store.open(kind, key) as artifact:
-        return artifact.meta
-
-
-def shown(value: Any) -> str:
+def format_value(value: Any) -> str:
     """Format a value on one line, shortening digests to 12 digits."""
     if isinstance(value, str) and len(value) == 64 and set(value) <= set("0123456789abcdef"):
         return value[:12]
     return value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
-
-
-# Metadata fields that record provenance. The others describe the content.
-FIELDS = ("kind", "names", "recipe", "recipe_digest", "inputs", "software", "device")
-
-
-def chain(store: Store, kind: str, key: str, everything: bool = True) -> dict[str, dict[str, Any]]:
-    """Return key -> provenance record for an artifact and, transitively, all its inputs.
-
-    Unless `everything` is set, only the first input of each role is followed, since a model may have thousands.
-    """
-    records: dict[str, dict[str, Any]] = {}
-    stack = [(kind, key)]
-    while stack:
-        kind, key = stack.pop()
-        if key not in records:
-            meta = metadata(store, kind, key)
-            records[key] = {name: meta[name] for name in FIELDS}
-            stack += _stored_inputs(store, meta["inputs"], everything)
-    return records
-
-
-def _stored_inputs(store: Store, inputs: Mapping[str, str | list[str]], everything: bool) -> Iterator[tuple[str, str]]:
-    """Yield (kind, key) of the inputs that are stored artifacts, not digests of videos, files or labels."""
-    for role, entry in inputs.items():
-        keys = digests(entry) if everything else digests(entry)[:1]
-        yield from ((role, key) for key, exists in zip(keys, store.present(role, keys), strict=True) if exists)
-
-
-def digests(entry: str | list[str]) -> list[str]:
-    """Return the digests or keys of one input role as a list. Metadata stores either a string or a list."""
-    return [entry] if isinstance(entry, str) else entry
-
-
-def weights(recipe: Any) -> Iterator[tuple[str, str]]:
-    """Yield (name, SHA-256) of every weights file in a recipe."""
-    if isinstance(recipe, Mapping):
-        if recipe.keys() == {"name", "sha256"}:
-            yield recipe["name"], recipe["sha256"]
-        else:
-            for entry in recipe.values():
-                yield from weights(entry)

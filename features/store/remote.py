@@ -4,11 +4,9 @@ A remote store can be read and copied into, but not computed into. Manifests and
 or, if the server cannot list them, in the `SHA256SUMS` file of a published store.
 """
 
-import sys
 from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 from functools import cached_property
-from json import JSONDecodeError
 from pathlib import Path, PurePosixPath
 from typing import Any
 
@@ -16,24 +14,31 @@ from features.errors import NotStored, StoreError, Unreachable
 from features.store.artifact import Artifact, read_artifact
 from features.store.checksums import require_seal
 from features.store.layout import (
+    CHECKSUM_FILE,
     LAYOUT,
     SUFFIXES,
-    SUMS,
     check_version,
     failure_path,
-    is_prefix,
+    is_key_prefix,
     object_path,
+    parse_checksum_file,
     parse_object,
-    summed,
 )
-from features.store.manifest import Root, as_json, parse_root, root_path
-from features.store.retry import TRIES, Answer, answer, is_web, page, remote
+from features.store.manifest import Manifest, manifest_path, parse_manifest, serialise_manifest
+from features.store.retry import (
+    MAX_ATTEMPTS,
+    ResponseT,
+    call_with_retries,
+    is_http_url,
+    open_filesystem,
+    web_page_error,
+)
 from features.store.store import Failure, Store, parse_failure
 from features.utils.safe_read import error_text
 from features.utils.urls import redact
 
 # Object stores have no folders. `makedirs` would create a new bucket if the name is mistyped.
-WITHOUT_FOLDERS = ("s3", "gs", "gcs", "az", "abfs")
+OBJECT_STORE_SCHEMES = ("s3", "gs", "gcs", "az", "abfs")
 
 
 class RemoteStore:
@@ -74,7 +79,7 @@ class RemoteStore:
 
     def matching(self, prefix: str) -> list[tuple[str, str]]:
         """Return (kind, key) of the artifacts whose key starts with `prefix` (at least two hex digits)."""
-        if not is_prefix(prefix):
+        if not is_key_prefix(prefix):
             return []
         artifacts = (parse_object(path) for path in self._files(f"objects/{prefix[:2]}"))
         return [(stored.kind, stored.key) for stored in artifacts if stored and stored.key.startswith(prefix)]
@@ -83,14 +88,14 @@ class RemoteStore:
         """Return the names of all manifests."""
         return sorted(path.stem for path in self._files("roots") if path.match("[!.]*.json"))
 
-    def root(self, name: str) -> Root:
+    def root(self, name: str) -> Manifest:
         """Read a manifest. Raises StoreError if it is damaged."""
         path = f"roots/{name}.json"
-        return parse_root(self.read(path), f"{self.path}/{path}")
+        return parse_manifest(self.read(path), f"{self.path}/{path}")
 
-    def write_root(self, name: str, root: Root) -> None:
+    def write_root(self, name: str, root: Manifest) -> None:
         """Write a manifest, replacing any of the same name."""
-        self.write(root_path(name), as_json(root))
+        self.write(manifest_path(name), serialise_manifest(root))
 
     def take(self, address: Path | str) -> int:
         """Upload a local artifact file and return its size. Raises Damaged if its checksum is wrong.
@@ -133,7 +138,7 @@ class RemoteStore:
         except FileNotFoundError:
             return False
         if info.get("mimetype") == "text/html":
-            raise page(f"{self.path}/{name}")
+            raise web_page_error(f"{self.path}/{name}")
         return True
 
     @cached_property
@@ -142,13 +147,13 @@ class RemoteStore:
         if self._create:  # files that are being uploaded may be listed but missing
             return None
         try:
-            listed, web = self._list_folder("roots", tries=1), is_web(self.path)
+            listed, web = self._list_folder("roots", tries=1), is_http_url(self.path)
             if not web or any(path.suffix == ".json" for path in listed):  # an ordinary HTML page has other links
                 return None
         except (FileNotFoundError, Unreachable):
             pass
         try:
-            return summed(self.read(SUMS))
+            return parse_checksum_file(self.read(CHECKSUM_FILE))
         except StoreError as error:
             if isinstance(error, Unreachable) and not error.refused:
                 raise
@@ -161,17 +166,17 @@ class RemoteStore:
         try:
             return self._list_folder(folder)
         except FileNotFoundError:
-            if self._create or folder != "roots" or not is_web(self.path):
+            if self._create or folder != "roots" or not is_http_url(self.path):
                 return []
         except Unreachable as error:
             if not error.refused:
                 raise
             if self._create:
                 return []
-        advice = f"enable directory listings, or use features publish, which lists all files in {SUMS}"
+        advice = f"enable directory listings, or use features publish, which lists all files in {CHECKSUM_FILE}"
         raise StoreError(f"{self.path} does not list its folders, so names cannot be looked up; {advice}")
 
-    def _list_folder(self, folder: str, tries: int = TRIES) -> list[PurePosixPath]:
+    def _list_folder(self, folder: str, tries: int = MAX_ATTEMPTS) -> list[PurePosixPath]:
         # Web servers recognise folders by the trailing slash.
         paths = self._request(f"{folder}/", lambda fs, remote_path: fs.ls(remote_path, detail=False), tries)
         return [PurePosixPath(folder, path.rstrip("/").rpartition("/")[2]) for path in paths]
@@ -184,20 +189,20 @@ class RemoteStore:
             problem = "no feature store at" if name == "format" else f"no {name} in the store at"
             raise StoreError(f"{problem} {self.path}; check the URL") from None
         if content.lstrip()[:1] == b"<":
-            raise page(f"{self.path}/{name}")
+            raise web_page_error(f"{self.path}/{name}")
         return content
 
-    def _request(self, name: str, request: Callable[[Any, str], Answer], tries: int = TRIES) -> Answer:
+    def _request(self, name: str, request: Callable[[Any, str], ResponseT], tries: int = MAX_ATTEMPTS) -> ResponseT:
         """Call `ask(file system, path)` for a file of the store, with retries."""
         address = f"{self.path}/{name}"
-        fs, remote_path = remote(address)
-        return answer(address, lambda: request(fs, remote_path), tries)
+        fs, remote_path = open_filesystem(address)
+        return call_with_retries(address, lambda: request(fs, remote_path), tries)
 
     def _write_file(self, name: str, write: Callable[[Any, str], object]) -> None:
         """Write a file, creating its folder first."""
 
         def write_with_parents(fs: Any, remote_path: str) -> None:
-            if self.path.partition("://")[0] not in WITHOUT_FOLDERS:
+            if self.path.partition("://")[0] not in OBJECT_STORE_SCHEMES:
                 fs.makedirs(remote_path.rpartition("/")[0], exist_ok=True)
             write(fs, remote_path)
 
@@ -206,94 +211,3 @@ class RemoteStore:
         except FileNotFoundError as error:
             reason = error_text(error.__cause__) if isinstance(error.__cause__, Exception) else error_text(error)
             raise StoreError(f"{self.path} cannot be written ({reason}); create the bucket first") from error
-
-
-HUB = "hf://"
-# Files per commit. The Hub allows 25,000, but smaller commits lose less to an interruption.
-MOST = 1000
-
-
-class HubStore(RemoteStore):
-    """A store in a Hugging Face dataset repository. A missing repository is created as private.
-
-    Uploads are queued until `finish`, or until a commit is full: one commit per file would take seconds each, and the
-    Hub limits commits per hour.
-    """
-
-    def __init__(self, address: str, create: bool = False) -> None:
-        self._pending: dict[str, Path | bytes] = {}
-        self._repo = _parse_dataset_url(address)
-        super().__init__(address, create)
-
-    @property
-    def owner(self) -> str:
-        """The user or organisation that owns the repository."""
-        return str(self._repo.id).partition("/")[0]
-
-    @property
-    def page(self) -> str:
-        """The web page of the repository, or of the store's folder in it."""
-        page, _, folder = self.web_address("").partition("/resolve/")
-        return page if folder == "main/" else f"{page}/tree/{folder}".rstrip("/")
-
-    def web_address(self, name: str) -> str:
-        """Return the HTTPS download URL of a file."""
-        from huggingface_hub import hf_hub_url
-
-        repo = self._repo
-        return str(hf_hub_url(repo.id, name, subfolder=repo.path_in_repo, repo_type=repo.type, revision=repo.revision))
-
-    def put(self, name: str, path: Path) -> None:
-        """Queue a local file for the next commit."""
-        self._add(name, path)
-
-    def write(self, name: str, content: bytes) -> None:
-        """Queue a small file for the next commit."""
-        self._add(name, content)
-
-    def _add(self, name: str, content: Path | bytes) -> None:
-        self._pending[name] = content
-        if len(self._pending) >= MOST:
-            self.finish()
-
-    def finish(self) -> None:
-        """Upload the queued files as one commit. The Hub client skips unchanged files."""
-        if self._pending:
-            try:
-                answer(self.path, self._commit)
-            except FileNotFoundError as error:
-                raise StoreError(f"{self.path} cannot be written; check its name, and run hf auth login") from error
-        self._pending = {}
-
-    def _commit(self) -> None:
-        from huggingface_hub import CommitOperationAdd, HfApi
-        from huggingface_hub.utils import disable_progress_bars  # type: ignore[attr-defined]
-
-        if not sys.stderr.isatty():
-            disable_progress_bars()
-        api, repo = HfApi(), self._repo
-        folder = f"{repo.path_in_repo}/" if repo.path_in_repo else ""
-        if not api.repo_exists(repo.id, repo_type=repo.type):
-            api.create_repo(repo.id, repo_type=repo.type, private=True)
-        files = [CommitOperationAdd(f"{folder}{name}", content) for name, content in self._pending.items()]
-        message = f"Add {len(files)} files of features"
-        try:
-            api.create_commit(repo.id, files, commit_message=message, repo_type=repo.type, revision=repo.revision)
-        except JSONDecodeError:  # the response did not come from the Hub
-            raise
-        except ValueError as error:
-            advice = "fix this, then rerun the command to resume"
-            raise StoreError(f"the Hub rejected the upload to {self.path} ({error}); {advice}") from error
-        remote(self.path)[0].invalidate_cache()
-
-
-def _parse_dataset_url(address: str) -> Any:
-    """Parse a Hub URL into repository, revision and folder. Raises StoreError unless it is a dataset's."""
-    remote(address)  # raises PackageMissing if huggingface_hub is not installed
-    from huggingface_hub import parse_hf_uri
-
-    with suppress(ValueError):
-        repo = parse_hf_uri(address.rstrip("/"))
-        if repo.type == "dataset":
-            return repo
-    raise StoreError(f"{address} is not a Hugging Face dataset; use {HUB}datasets/NAME/REPOSITORY")

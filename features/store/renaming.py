@@ -16,10 +16,10 @@ from features.store.artifact import Artifact, read_artifact
 from features.store.checksums import require_seal
 from features.store.commit import as_store_error
 from features.store.layout import SUFFIXES, kind_of
-from features.store.manifest import Root
+from features.store.manifest import Manifest
 from features.store.ranges import open_ranges
 from features.store.store import Store
-from features.store.zarr_zip import GROUP
+from features.store.zarr_zip import ZARR_JSON
 from features.store.zipped import ZipReader, ZipWriter
 
 
@@ -30,7 +30,7 @@ class RenamingStore(Store):
     latest.
     """
 
-    def __init__(self, store: Store, roots: Iterable[Root], folder: Path, keep: bool = False) -> None:
+    def __init__(self, store: Store, roots: Iterable[Manifest], folder: Path, keep: bool = False) -> None:
         super().__init__(store.path, store.format, others=[other.path for other in store.others])
         self._store, self._folder, self._keep = store, folder, keep
         self._ids: dict[str, list[str]] = {}  # source digest -> IDs of the videos with this content
@@ -89,10 +89,10 @@ def _copy_zarr(artifact: Artifact, metadata: Mapping[str, Any], file: BinaryIO) 
     with closing(open_ranges(artifact.address)) as ranges:
         reader, writer = ZipReader(ranges, str(artifact.address)), ZipWriter(file)
         for name in reader.entries:
-            if name != GROUP:
+            if name != ZARR_JSON:
                 writer.add(name, reader.read(name))
-        group = {**json.loads(reader.read(GROUP)), "attributes": metadata}
-        writer.add(GROUP, json.dumps(group, ensure_ascii=False, indent=1).encode())
+        group = {**json.loads(reader.read(ZARR_JSON)), "attributes": metadata}
+        writer.add(ZARR_JSON, json.dumps(group, ensure_ascii=False, indent=1).encode())
         writer.close()
 
 

@@ -18,27 +18,27 @@ from email.utils import parsedate_to_datetime
 from typing import Any, TypeVar
 
 from features.errors import FeaturesError, PackageMissing, StoreError, Unreachable
-from features.store.commit import FULL
+from features.store.commit import DISK_FULL_ERRNOS
 from features.utils.credentials import expand_login
-from features.utils.formatting import roughly
+from features.utils.formatting import format_rough_duration
 from features.utils.safe_read import error_text
 from features.utils.urls import redact
 
 LOGGER = logging.getLogger("features")
 
 
-TRIES = 5
-PAUSE = 1.0  # seconds before the first retry; doubles with each attempt
-LONGEST_PAUSE = 120.0  # if the server asks for a longer wait, give up and report it
+MAX_ATTEMPTS = 5
+INITIAL_BACKOFF = 1.0  # seconds before the first retry; doubles with each attempt
+MAX_BACKOFF = 120.0  # if the server asks for a longer wait, give up and report it
 TIMEOUT = 30.0  # seconds without data
-ABSENT = (404, 410)
-BUSY = (408, 429, 503)
+NOT_FOUND_STATUSES = (404, 410)
+BUSY_STATUSES = (408, 429, 503)
 # Gateways and restarting servers return 500, 502 and 504 for a few seconds.
-PASSING = (*BUSY, 500, 502, 504)
+RETRYABLE_STATUSES = (*BUSY_STATUSES, 500, 502, 504)
 _CONNECTION_ERRNOS = (errno.ECONNRESET, errno.EPIPE)
 
 
-def status_of(error: BaseException | None) -> int:
+def http_status(error: BaseException | None) -> int:
     """Return the HTTP status of an error or its cause, or 0 if there was no response."""
     while error is not None:
         response = getattr(error, "response", None)
@@ -56,10 +56,10 @@ def status_of(error: BaseException | None) -> int:
     return 0
 
 
-def pause(error: Exception, attempt: int) -> float:
+def backoff_seconds(error: Exception, attempt: int) -> float:
     """Return the seconds to wait after failed attempt 1, 2, ...: `Retry-After`, or else exponential backoff."""
     headers = getattr(error, "headers", None) or getattr(getattr(error, "response", None), "headers", None)
-    return (retry_after(headers) if isinstance(headers, Mapping) else 0) or PAUSE * 2 ** (attempt - 1)
+    return (retry_after(headers) if isinstance(headers, Mapping) else 0) or INITIAL_BACKOFF * 2 ** (attempt - 1)
 
 
 def retry_after(headers: Mapping[str, str]) -> float:
@@ -72,21 +72,21 @@ def retry_after(headers: Mapping[str, str]) -> float:
     return 0.0
 
 
-def wait(address: str, seconds: float) -> None:
+def wait_before_retry(address: str, seconds: float) -> None:
     """Sleep before the next attempt, with a warning if the wait is long."""
     if seconds > 10:
-        LOGGER.warning("%s is busy; retrying in %s", redact(address), roughly(seconds))
+        LOGGER.warning("%s is busy; retrying in %s", redact(address), format_rough_duration(seconds))
     time.sleep(seconds)
 
 
-def may_pass(error: Exception, attempt: int) -> bool:
+def is_retryable(error: Exception, attempt: int) -> bool:
     """Return whether a request is worth retrying. Timeouts are slow, so only the first attempt's is retried."""
-    if status := status_of(error):
-        return status in PASSING
-    return is_broken(error) or (isinstance(error, TimeoutError) and attempt == 1)
+    if status := http_status(error):
+        return status in RETRYABLE_STATUSES
+    return is_connection_lost(error) or (isinstance(error, TimeoutError) and attempt == 1)
 
 
-def is_broken(error: Exception) -> bool:
+def is_connection_lost(error: Exception) -> bool:
     """Return whether the connection closed before the response was complete."""
     if isinstance(error, ConnectionResetError | BrokenPipeError) or getattr(error, "errno", None) in _CONNECTION_ERRNOS:
         return True
@@ -94,16 +94,16 @@ def is_broken(error: Exception) -> bool:
     return client is not None and isinstance(error, client.ClientPayloadError | client.ServerDisconnectedError)
 
 
-Answer = TypeVar("Answer")
+ResponseT = TypeVar("ResponseT")
 _WEB = re.compile(r"(?:^|::)(https?)://")
 
 
-def is_web(address: str) -> bool:
+def is_http_url(address: str) -> bool:
     """Return whether the URL is HTTP(S). Such servers may not list folders and may respond with HTML pages."""
     return _WEB.search(address) is not None
 
 
-def remote(address: str) -> tuple[Any, str]:
+def open_filesystem(address: str) -> tuple[Any, str]:
     """Return the fsspec file system of a URL and the path within it."""
     web = _WEB.search(address)
     try:
@@ -137,7 +137,7 @@ async def _web_client(**options: Any) -> Any:
     return aiohttp.ClientSession(**{**defaults, **options})
 
 
-def answer(address: str, ask: Callable[[], Answer], tries: int = TRIES) -> Answer:
+def call_with_retries(address: str, ask: Callable[[], ResponseT], tries: int = MAX_ATTEMPTS) -> ResponseT:
     """Call `ask`, which sends a request to `address`, up to `tries` times and return its result.
 
     Raises FileNotFoundError if the file does not exist, OSError if a local disk is full, and Unreachable otherwise.
@@ -149,15 +149,15 @@ def answer(address: str, ask: Callable[[], Answer], tries: int = TRIES) -> Answe
         except FeaturesError:
             raise
         except Exception as error:
-            if getattr(error, "errno", None) in FULL:  # a local disk, not the server's
+            if getattr(error, "errno", None) in DISK_FULL_ERRNOS:  # a local disk, not the server's
                 raise
             cause, chained = _underlying_error(error), _safe_cause(address, error)
-            if isinstance(cause, FileNotFoundError) or status_of(cause) in ABSENT:
+            if isinstance(cause, FileNotFoundError) or http_status(cause) in NOT_FOUND_STATUSES:
                 raise FileNotFoundError(errno.ENOENT, "no such file", redact(address)) from chained
-            seconds = pause(cause, attempt)
-            if attempt == tries or seconds > LONGEST_PAUSE or not may_pass(cause, attempt):
+            seconds = backoff_seconds(cause, attempt)
+            if attempt == tries or seconds > MAX_BACKOFF or not is_retryable(cause, attempt):
                 raise _unreachable_error(address, cause, seconds) from chained
-        wait(address, seconds)
+        wait_before_retry(address, seconds)
         attempt += 1
 
 
@@ -173,15 +173,15 @@ def _unreachable_error(address: str, error: Exception, seconds: float) -> Unreac
     if type(error).__name__ == "NoCredentialsError":  # botocore needs credentials even for a public bucket
         advice = "set FSSPEC_S3_ANON=true to read a public bucket, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
         return Unreachable(f"{address}: no AWS credentials were found; {advice}", refused=True)
-    status, reason = status_of(error), getattr(error, "message", None)
+    status, reason = http_status(error), getattr(error, "message", None)
     detail = f"{status} {reason}".strip() if status and isinstance(reason, str) else error_text(error)
-    wait_advice = f"wait {roughly(seconds)}" if seconds > LONGEST_PAUSE else "wait a few minutes"
+    wait_advice = f"wait {format_rough_duration(seconds)}" if seconds > MAX_BACKOFF else "wait a few minutes"
     problem, advice = "cannot be reached", "check the URL, credentials and network"
     if status in (401, 407):
         problem, advice = "requires a login", "check your credentials and the URL"
     elif status == 403:
         problem, advice = "denied access", "check the URL and credentials, or contact its owner"
-    elif status in BUSY:
+    elif status in BUSY_STATUSES:
         problem, advice = "is busy", wait_advice
     elif status in (405, 501):
         problem, advice = "does not support this request", "check the URL"
@@ -189,13 +189,13 @@ def _unreachable_error(address: str, error: Exception, seconds: float) -> Unreac
         problem, advice = "returned a server error", f"{wait_advice} or contact its owner"
     elif isinstance(error, TimeoutError):
         problem, detail = "timed out", f"no data for {TIMEOUT:.0f} s"
-    elif is_broken(error):
+    elif is_connection_lost(error):
         problem, detail = "sent an incomplete response", "the connection closed early"
     text = f"{address} {problem} ({detail}); {advice}, then rerun the command to resume"
-    return Unreachable(text, refused=400 <= status < 500 and status not in BUSY)
+    return Unreachable(text, refused=400 <= status < 500 and status not in BUSY_STATUSES)
 
 
-def page(address: str) -> Unreachable:
+def web_page_error(address: str) -> Unreachable:
     """Build the error for an HTML page (a login, proxy or error page) received instead of a file."""
     advice = "check the URL, or open it in a browser to see whether it requires a login"
     return Unreachable(f"{address} is a web page, not a store file; {advice}", refused=True)

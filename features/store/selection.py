@@ -9,11 +9,11 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from features.store.manifest import Root
+from features.store.manifest import Manifest
 
 
 @dataclass
-class Selection:
+class ManifestSelection:
     """A subset of one manifest.
 
     videos    dataset -> IDs of the selected videos
@@ -33,9 +33,9 @@ class Selection:
         return any(_is_in(name, dataset) for keys in self.named.values() for name in keys)
 
 
-def select(root: Root, names: Iterable[str]) -> Selection:
+def select_by_names(root: Manifest, names: Iterable[str]) -> ManifestSelection:
     """Select the part of a manifest that the names refer to: datasets, some of their videos, or one kind."""
-    selection = Selection()
+    selection = ManifestSelection()
     all_kinds = {*root.named, *(feature for features in root.features.values() for feature in features)}
     for name in names:
         parent, _, last = name.rpartition("/")
@@ -49,7 +49,7 @@ def select(root: Root, names: Iterable[str]) -> Selection:
     return selection
 
 
-def _video_features(root: Root, prefix: str, kinds: Collection[str]) -> Iterator[tuple[str, str, str, str, str]]:
+def _video_features(root: Manifest, prefix: str, kinds: Collection[str]) -> Iterator[tuple[str, str, str, str, str]]:
     """Yield (dataset, video, feature, source, key) for the videos under a prefix."""
     for dataset, videos in root.datasets.items():
         if _is_in(prefix, dataset):
@@ -66,7 +66,7 @@ def _is_in(name: str, folder: str) -> bool:
     return not folder or f"{name}/".startswith(f"{folder}/")
 
 
-def with_videos(root: Root, videos: Mapping[str, Collection[str]]) -> Root:
+def restrict_to_videos(root: Manifest, videos: Mapping[str, Collection[str]]) -> Manifest:
     """Restrict a manifest to the given videos (dataset -> video IDs)."""
     datasets = {
         dataset: {video: source for video, source in listed.items() if video in videos[dataset]}

@@ -15,15 +15,14 @@ import numpy as np
 
 from features import __version__
 from features.errors import NotStored, StoreError
-from features.store import layout
-from features.store import manifest as roots
+from features.store import layout, manifest
 from features.store.artifact import Artifact, ArtifactWriter, open_writer, read_artifact
 from features.store.checksums import require_seal
-from features.store.commit import DAY, Disk, as_store_error, new_file, replacing_file, sweep
-from features.store.layout import SUFFIXES, Stored, failure_path, object_path, refusal_path
-from features.store.manifest import Root
+from features.store.commit import DAY, Disk, as_store_error, new_file, replacing_file, sweep_temporary_files
+from features.store.layout import SUFFIXES, ArtifactFile, failure_path, object_path, rejection_path
+from features.store.manifest import Manifest
 from features.store.ranges import open_ranges
-from features.utils.safe_read import from_record, readable
+from features.utils.safe_read import from_record, read_each
 
 if TYPE_CHECKING:
     from features.recipe import Recipe
@@ -44,7 +43,7 @@ _RECORDED_PACKAGES = (
 
 # Folder with one file per manifest whose run also read from other stores: a JSON list of their paths. This cannot go in
 # the manifest, because earlier versions reject unknown fields there.
-OTHERS = "others"
+OTHER_STORES_FOLDER = "others"
 
 # Block size for copying artifacts, in bytes.
 _COPY_BLOCK_BYTES = 8 << 20
@@ -140,7 +139,7 @@ class Store:
         suffixes = sorted(SUFFIXES.values(), key=lambda suffix: suffix != SUFFIXES[self.format])
         paths = [self.path / object_path(kind, key, suffix) for suffix in suffixes]
         local = next((path for path in paths if path.exists()), None)
-        if local or not self.others or (self.path / refusal_path(kind, key)).exists():
+        if local or not self.others or (self.path / rejection_path(kind, key)).exists():
             return local
         return next(filter(None, (other.find(kind, key) for other in self.others)), None)
 
@@ -162,10 +161,10 @@ class Store:
 
         Three features with a million keys take a few seconds.
         """
-        existing = layout.present(self.path, keys)
-        rejected = layout.refused(self.path) if self.others else {}
+        existing = layout.find_present(self.path, keys)
+        rejected = layout.read_rejected_keys(self.path) if self.others else {}
         for other in self.others:
-            for name, other_keys in layout.present(other.path, keys).items():
+            for name, other_keys in layout.find_present(other.path, keys).items():
                 existing[name] |= other_keys - rejected.get(layout.kind_of(name), set())
         return {
             name: np.fromiter(map(existing[name].__contains__, requested), bool, len(requested))
@@ -209,7 +208,7 @@ class Store:
             "recipe_digest": recipe.digest,
             "inputs": {role: entry if isinstance(entry, str) else list(entry) for role, entry in inputs.items()},
             "names": list(names),
-            "software": software(),
+            "software": software_versions(),
             "device": device,
         }
         start = time.perf_counter()
@@ -224,7 +223,7 @@ class Store:
 
         The checksum is verified before the copy is committed. Raises Damaged on a mismatch.
         """
-        key, kind = layout.parse_name(address) or ("", "")
+        key, kind = layout.parse_artifact_name(address) or ("", "")
         suffix = str(address).rpartition("/")[2].removeprefix(f"{key}.{kind}")
         final = self.path / object_path(kind, key, suffix)
         with closing(open_ranges(address)) as source, new_file(self._disk, final) as file:
@@ -253,7 +252,7 @@ class Store:
         moved = next((trash / file.name for file in files if (trash / file.name).exists()), None)
         notes = [trash / f"{key}.{kind}.txt"] if moved else []
         if any(other.has(kind, key) for other in self.others):
-            notes.append(self.path / refusal_path(kind, key))
+            notes.append(self.path / rejection_path(kind, key))
         if not notes:
             advice = "run the pipeline to compute missing artifacts"
             raise NotStored(f"no {kind} {key[:12]} in {self} to discard; {advice}")
@@ -262,15 +261,17 @@ class Store:
                 reason.write(f"{why}\n".encode())
         return moved or notes[-1]
 
-    def artifacts(self) -> Iterator[Stored]:
+    def artifacts(self) -> Iterator[ArtifactFile]:
         """Yield this store's artifact files in key order, excluding the fallback stores."""
-        return layout.objects(self.path)
+        return layout.iter_artifacts(self.path)
 
     def matching(self, prefix: str) -> list[tuple[str, str]]:
         """Return (kind, key) of the artifacts whose key starts with `prefix` (at least two hex digits)."""
-        if not layout.is_prefix(prefix):
+        if not layout.is_key_prefix(prefix):
             return []
-        artifacts = (stored for store in (self, *self.others) for stored in layout.objects(store.path, prefix[:2]))
+        artifacts = (
+            stored for store in (self, *self.others) for stored in layout.iter_artifacts(store.path, prefix[:2])
+        )
         return [(stored.kind, stored.key) for stored in artifacts if stored.key.startswith(prefix)]
 
     def lease(self, kind: str, key: str) -> AbstractContextManager[bool]:
@@ -279,15 +280,15 @@ class Store:
         This never waits. The lock only avoids duplicate work: if two jobs compute the same artifact, the first commit
         wins.
         """
-        from features.store.leases import lease  # filelock is not needed for reading
+        from features.store.leases import acquire_lease  # filelock is not needed for reading
 
         object_path(kind, key, "")  # raises StoreError for an invalid kind or key
-        return lease(self.path, key)
+        return acquire_lease(self.path, key)
 
     def sweep(self, older: float = DAY) -> list[Path]:
         """Delete abandoned temporary files and trash older than `older` seconds, and return their paths."""
         folders = (path for path in (self.path, *self.path.glob("*"), *self.path.glob("*/??")) if path.is_dir())
-        deleted = [path for folder in folders for path in sweep(self._disk, folder, older)]
+        deleted = [path for folder in folders for path in sweep_temporary_files(self._disk, folder, older)]
         for path in (self.path / "trash").glob("[!.]*"):
             with suppress(FileNotFoundError):  # already removed by another process
                 # Moving a file to the trash changes its ctime, but not its mtime.
@@ -308,7 +309,7 @@ class Store:
         """Return the recorded failure of an artifact, or None if there is no readable record."""
         path = self.path / failure_path(key)
         paths = [path] if path.exists() else []
-        own = next(readable(paths, lambda path: parse_failure(path.read_bytes(), kind, str(path))), None)
+        own = next(read_each(paths, lambda path: parse_failure(path.read_bytes(), kind, str(path))), None)
         return own or next(filter(None, (other.failure(kind, key) for other in self.others)), None)
 
     def failures(self, kind: str, keys: Sequence[str]) -> dict[str, Failure]:
@@ -328,27 +329,27 @@ class Store:
 
     # Manifests
 
-    def write_root(self, name: str, root: Root) -> None:
+    def write_root(self, name: str, root: Manifest) -> None:
         """Write a manifest, replacing any of the same name.
 
         Raises StoreError if the name is invalid or the manifest contains an invalid digest.
         """
-        with replacing_file(self._disk, self.path / roots.root_path(name)) as file:
-            file.write(roots.as_json(root))
+        with replacing_file(self._disk, self.path / manifest.manifest_path(name)) as file:
+            file.write(manifest.serialise_manifest(root))
         self._record_others(name)
 
     def root_names(self) -> list[str]:
         """Return the names of this store's manifests, excluding the fallback stores."""
         return sorted(path.stem for path in (self.path / "roots").glob("[!.]*.json"))
 
-    def root(self, name: str) -> Root:
+    def root(self, name: str) -> Manifest:
         """Read a manifest. Raises StoreError if it is damaged, and FileNotFoundError if it does not exist."""
         path = self.path / "roots" / f"{name}.json"
-        return roots.parse_root(path.read_bytes(), str(path))
+        return manifest.parse_manifest(path.read_bytes(), str(path))
 
     def _record_others(self, name: str) -> None:
         """Record the fallback stores next to a manifest, so that readers can find the artifacts it reuses."""
-        record = self.path / OTHERS / f"{name}.json"
+        record = self.path / OTHER_STORES_FOLDER / f"{name}.json"
         if self.others:
             with replacing_file(self._disk, record) as file:
                 file.write(json.dumps([str(other.path.resolve()) for other in self.others]).encode())
@@ -359,18 +360,18 @@ class Store:
     def recorded_others(self) -> list[Path]:
         """Return the fallback stores that runs have used with this one. Unreadable records are ignored."""
         paths: list[Path] = []
-        for file in sorted((self.path / OTHERS).glob("[!.]*.json")):
+        for file in sorted((self.path / OTHER_STORES_FOLDER).glob("[!.]*.json")):
             with suppress(OSError, ValueError, TypeError, RecursionError):
                 if (self.path / "roots" / file.name).exists():
                     paths += [path for path in map(Path, json.loads(file.read_bytes())) if path.is_absolute()]
         return paths
 
-    def roots(self) -> list[Root]:
+    def roots(self) -> list[Manifest]:
         """Read the manifests of all projects, newest first. Damaged ones are logged and skipped."""
-        return roots.read_all(self.root, self.root_names())
+        return manifest.read_manifests(self.root, self.root_names())
 
 
-def software() -> dict[str, str]:
+def software_versions() -> dict[str, str]:
     """Return the versions of Python, this package and the imported numerical packages."""
     versions = {name: str(sys.modules[name].__version__) for name in _RECORDED_PACKAGES if name in sys.modules}
     return {"python": sys.version.split()[0], "features": __version__, **versions}

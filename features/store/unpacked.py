@@ -14,13 +14,13 @@ import numpy as np
 from features.errors import StoreError
 from features.store.arrays import Array
 from features.store.artifact import Artifact
-from features.store.commit import Disk, new_file, sweep
+from features.store.commit import Disk, new_file, sweep_temporary_files
 from features.store.lazy import LazyArray
 
 _BLOCK_BYTES = 16 * 2**20
 
 
-class Unpacked(Artifact):
+class UnpackedArtifact(Artifact):
     """An artifact that unpacks each array into a cache folder on first read.
 
     Reading raises StoreError if the folder is not writable, and NoSpace if the disk is full.
@@ -58,11 +58,11 @@ class _MappedArray(LazyArray):
     @cached_property
     def _map(self) -> Array:
         if not self._path.exists():
-            unpack(self._packed, self._path)
+            unpack_array(self._packed, self._path)
         return np.asarray(np.load(self._path, "r"))
 
 
-def unpack(array: LazyArray, path: Path) -> None:
+def unpack_array(array: LazyArray, path: Path) -> None:
     """Write an array to a `.npy` file atomically, block by block.
 
     If several processes do so at once, the first to finish wins. Their files are identical.
@@ -72,7 +72,7 @@ def unpack(array: LazyArray, path: Path) -> None:
     rows = max(1, _BLOCK_BYTES // row_bytes)
     try:
         with new_file(Disk(), path) as file:
-            sweep(Disk(), path.parent)  # clean up after killed processes
+            sweep_temporary_files(Disk(), path.parent)  # clean up after killed processes
             np.lib.format.write_array_header_1_0(file, header)
             for start in range(0, len(array), rows):
                 file.write(np.ascontiguousarray(array[start : start + rows]))

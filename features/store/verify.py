@@ -21,12 +21,19 @@ import numpy as np
 
 from features.errors import Damaged, FeaturesError, Newer
 from features.store.artifact import Artifact
-from features.store.checksums import array_digest, artifact_digest, blocks, hdf5_seal_holds, leaf, zip_seal_holds
-from features.store.invariants import Invariant, stored_violations
+from features.store.checksums import (
+    array_digest,
+    artifact_digest,
+    hdf5_seal_matches,
+    leaf_blocks,
+    leaf_digest,
+    zip_seal_matches,
+)
+from features.store.invariants import Invariant, find_stored_violations
 from features.store.layout import SUFFIXES
-from features.store.manifest import parse_root
+from features.store.manifest import parse_manifest
 from features.store.store import parse_failure
-from features.utils.timeout import Patience
+from features.utils.timeout import ProcessTimeout
 
 Depth = Literal["structure", "share", "everything"]
 DEPTHS: tuple[Depth, ...] = ("structure", "share", "everything")
@@ -36,7 +43,7 @@ _REQUIRED_FIELDS = ("format_version", "key", "kind", "statistics", "leaves", "di
 
 
 @dataclass(frozen=True)
-class Problem:
+class IntegrityProblem:
     """One defect in a file: its location (`where`) and description (`what`)."""
 
     path: Path
@@ -47,7 +54,7 @@ class Problem:
         return f"{self.path}: {self.where}: {self.what}"
 
 
-def check(path: Path, depth: Depth = "everything", share: float = 0.1) -> list[Problem]:
+def verify_artifact(path: Path, depth: Depth = "everything", share: float = 0.1) -> list[IntegrityProblem]:
     """Verify the artifact at `path` and return its problems; empty if it is intact.
 
     At depth `share`, the argument `share` (0 to 1) is the fraction of blocks to read, at least one per array. Raises
@@ -59,27 +66,29 @@ def check(path: Path, depth: Depth = "everything", share: float = 0.1) -> list[P
     hdf5 = path.name.endswith(SUFFIXES["hdf5"])
     if hdf5 or depth == "everything":
         with path.open("rb") as file:
-            sealed = hdf5_seal_holds(file) if hdf5 else zip_seal_holds(file)
+            sealed = hdf5_seal_matches(file) if hdf5 else zip_seal_matches(file)
         if not sealed:
             message = "checksum mismatch: the file is corrupt or incomplete"
             return [
-                Problem(path, "seal", message),
+                IntegrityProblem(path, "seal", message),
                 *(_inspect_in_subprocess(path, fraction) if hdf5 else _inspect(path, fraction)),
             ]
     return _inspect(path, fraction)
 
 
-def implausible_values(path: Path, invariants_of: Callable[[Mapping[str, Any]], Sequence[Invariant]]) -> list[Problem]:
+def find_implausible_values(
+    path: Path, invariants_of: Callable[[Mapping[str, Any]], Sequence[Invariant]]
+) -> list[IntegrityProblem]:
     """Check an intact artifact's values against the invariants that `invariants_of` returns for its metadata."""
     with Artifact(path) as artifact:
         try:
-            violations = list(stored_violations(artifact, invariants_of(artifact.meta)))
+            violations = list(find_stored_violations(artifact, invariants_of(artifact.meta)))
         except Damaged as error:  # in rows that a sampled check skipped
-            return [Problem(path, "file", _describe_error(error, path))]
-    return [Problem(path, name, f"implausible values: {violation}") for name, violation in violations]
+            return [IntegrityProblem(path, "file", _describe_error(error, path))]
+    return [IntegrityProblem(path, name, f"implausible values: {violation}") for name, violation in violations]
 
 
-def broken_records(store: Path) -> list[Problem]:
+def find_damaged_records(store: Path) -> list[IntegrityProblem]:
     """Find damaged manifests and failure records. Those written by a newer version are skipped.
 
     A damaged manifest's references are unknown, so no artifact may be deleted as unused while one exists.
@@ -88,29 +97,29 @@ def broken_records(store: Path) -> list[Problem]:
     for path in [*(store / "roots").glob("[!.]*.json"), *(store / "failed").glob("*/[!.]*.json")]:
         try:
             text = path.read_bytes()
-            parse_root(text, str(path)) if path.parent.name == "roots" else parse_failure(text, "", str(path))
+            parse_manifest(text, str(path)) if path.parent.name == "roots" else parse_failure(text, "", str(path))
         except Newer:
             continue
         except (FeaturesError, OSError) as error:
-            problems.append(Problem(path, "record", _describe_error(error, path)))
+            problems.append(IntegrityProblem(path, "record", _describe_error(error, path)))
     return problems
 
 
-def _inspect(path: Path, fraction: float) -> list[Problem]:
+def _inspect(path: Path, fraction: float) -> list[IntegrityProblem]:
     """Inspect a file's contents, reading the given fraction of its blocks."""
     problems = []
     with Artifact(path) as artifact:
         try:
-            for where, what in differences(artifact, fraction):
-                problems.append(Problem(path, where, what))
+            for where, what in find_mismatches(artifact, fraction):
+                problems.append(IntegrityProblem(path, where, what))
         except FileNotFoundError:
             raise
         except Exception as error:  # damaged metadata can cause any error
-            problems.append(Problem(path, "file", _describe_error(error, path)))
+            problems.append(IntegrityProblem(path, "file", _describe_error(error, path)))
     return problems
 
 
-def _inspect_in_subprocess(path: Path, fraction: float) -> list[Problem]:
+def _inspect_in_subprocess(path: Path, fraction: float) -> list[IntegrityProblem]:
     """Inspect a file in a subprocess, which may crash or hang."""
     receiver, sender = multiprocessing.Pipe(duplex=False)
     # Fork, because starting an interpreter takes longer than reading most files. If the child inherits a held lock, the
@@ -120,22 +129,22 @@ def _inspect_in_subprocess(path: Path, fraction: float) -> list[Problem]:
     child.start()
     sender.close()
     assert child.pid is not None
-    timeout = Patience(child.pid, _SECONDS + path.stat().st_size / _BYTES_PER_SECOND)
+    timeout = ProcessTimeout(child.pid, _SECONDS + path.stat().st_size / _BYTES_PER_SECOND)
     try:
         while not receiver.poll(timeout.left):
             if not timeout.left:
-                return [Problem(path, "file", "HDF5 hangs while reading it")]
-        problems: list[Problem] = receiver.recv()
+                return [IntegrityProblem(path, "file", "HDF5 hangs while reading it")]
+        problems: list[IntegrityProblem] = receiver.recv()
         return problems
     except EOFError:
-        return [Problem(path, "file", "HDF5 crashes while reading it")]
+        return [IntegrityProblem(path, "file", "HDF5 crashes while reading it")]
     finally:
         receiver.close()
         child.kill()
         child.join()
 
 
-def differences(artifact: Artifact, share: float) -> Iterator[tuple[str, str]]:
+def find_mismatches(artifact: Artifact, share: float) -> Iterator[tuple[str, str]]:
     """Yield (location, description) of each mismatch with the metadata, reading the fraction `share` of blocks."""
     meta, reader = artifact.meta, artifact.reader
     absent = [name for name in _REQUIRED_FIELDS if name not in meta]
@@ -176,10 +185,10 @@ def _content_differences(
     artifact: Artifact, name: str, entry: Mapping[str, Any], share: float
 ) -> Iterator[tuple[str, str]]:
     array = artifact.raw(name)
-    for start, stop, expected in _sample(blocks(entry), share):
+    for start, stop, expected in _sample(leaf_blocks(entry), share):
         where = f"{name}, rows {start:,} to {stop - 1:,}"
         try:
-            if leaf(array[start:stop]) != expected:
+            if leaf_digest(array[start:stop]) != expected:
                 yield where, "the values do not match their checksum"
         except FeaturesError as error:
             yield where, _describe_error(error, Path(artifact.address))

@@ -16,7 +16,7 @@ from zarr.storage import MemoryStore
 
 from features.store.arrays import chunk_shape
 from features.store.lazy import LazyArray
-from features.store.zarr_zip import GROUP, chunk_name, chunk_places, padded
+from features.store.zarr_zip import ZARR_JSON, chunk_indices, chunk_name, pad_chunk
 
 if TYPE_CHECKING:
     from zarr.abc.buffer import Buffer, BufferPrototype
@@ -36,11 +36,11 @@ class DecodedFiles(Mapping[str, "Buffer"]):
         self.artifact = artifact
 
     def __iter__(self) -> Iterator[str]:
-        yield GROUP
+        yield ZARR_JSON
         for name in self.artifact.names:
-            yield f"{name}/{GROUP}"
+            yield f"{name}/{ZARR_JSON}"
             array = self.artifact[name]
-            yield from (chunk_name(name, index) for index in chunk_places(array.shape, chunk_shape(array.spec)))
+            yield from (chunk_name(name, index) for index in chunk_indices(array.shape, chunk_shape(array.spec)))
 
     def __len__(self) -> int:
         return sum(1 for _ in self)
@@ -53,9 +53,9 @@ class DecodedFiles(Mapping[str, "Buffer"]):
     def __getitem__(self, key: str) -> "Buffer":
         """Generate a file's content. Raises KeyError for an unknown file; read errors propagate."""
         name, _, file = key.partition("/")
-        if key == GROUP:
+        if key == ZARR_JSON:
             content = json.dumps(_group_document(self.artifact)).encode()
-        elif file == GROUP:
+        elif file == ZARR_JSON:
             content = json.dumps(_array_documents(self.artifact)[name]).encode()
         else:
             content = self._chunk(name, key)
@@ -70,7 +70,7 @@ class DecodedFiles(Mapping[str, "Buffer"]):
         region = tuple(slice(i * length, (i + 1) * length) for i, length in zip(index, size, strict=True))
         if not (values := array[region]).size:
             raise KeyError(f"{key} is out of range")
-        return padded(values, size, 0).astype(array.dtype.newbyteorder("<"), copy=False).tobytes()
+        return pad_chunk(values, size, 0).astype(array.dtype.newbyteorder("<"), copy=False).tobytes()
 
 
 class _ThreadedStore(MemoryStore):

@@ -16,11 +16,11 @@ import numpy as np
 
 from features.errors import Damaged
 from features.store.arrays import Array, ArraySpec, chunk_shape, spec_from_file
-from features.store.codecs import Decode, Encode, codecs_for, decoder, encoder
-from features.store.ranges import merged, open_ranges
+from features.store.codecs import Decode, Encode, codecs_for, make_decoder, make_encoder
+from features.store.ranges import merge_spans, open_ranges
 from features.store.zipped import ZipReader, ZipWriter
 
-GROUP = "zarr.json"
+ZARR_JSON = "zarr.json"
 # Maximum bytes per read, which bounds memory use.
 _READ_BYTES = 16 * 2**20
 
@@ -45,7 +45,7 @@ class ZarrWriter:
     def add(self, spec: ArraySpec) -> None:
         """Declare an array."""
         self._specs[spec.name] = spec
-        self._encoders[spec.name] = encoder(codecs_for(spec))
+        self._encoders[spec.name] = make_encoder(codecs_for(spec))
         self._rows[spec.name] = 0
 
     def write(self, name: str, first: int, rows: Array) -> None:
@@ -53,9 +53,9 @@ class ZarrWriter:
         self._rows[name] = first + len(rows)
         spec = self._specs[name]
         shape = chunk_shape(spec)
-        for index in chunk_places(spec.row_shape, shape[1:]):
+        for index in chunk_indices(spec.row_shape, shape[1:]):
             region = tuple(slice(i * size, (i + 1) * size) for i, size in zip(index, shape[1:], strict=True))
-            chunk = padded(rows[(slice(None), *region)], shape, _fill(spec))
+            chunk = pad_chunk(rows[(slice(None), *region)], shape, _fill(spec))
             self._add(chunk_name(name, (first // shape[0], *index)), self._encoders[name], chunk)
 
     def _add(self, name: str, encode: Encode, chunk: Array) -> None:
@@ -79,7 +79,7 @@ class ZarrWriter:
             self._pool.shutdown()
         for name, spec in self._specs.items():
             self._zip.add(f"{name}/zarr.json", _json(_array_document(spec, self._rows[name])))
-        self._zip.add(GROUP, _json({"zarr_format": 3, "node_type": "group", "attributes": metadata}))
+        self._zip.add(ZARR_JSON, _json({"zarr_format": 3, "node_type": "group", "attributes": metadata}))
         self._zip.close()
 
 
@@ -113,12 +113,12 @@ def chunk_name(array: str, place: Sequence[int]) -> str:
     return f"{array}/c/{'/'.join(map(str, place))}"
 
 
-def chunk_places(shape: Sequence[int], chunk: Sequence[int]) -> Iterator[tuple[int, ...]]:
+def chunk_indices(shape: Sequence[int], chunk: Sequence[int]) -> Iterator[tuple[int, ...]]:
     """Yield the index of every chunk in an array's chunk grid."""
     return product(*(range(-(-whole // size)) for whole, size in zip(shape, chunk, strict=True)))
 
 
-def padded(rows: Array, shape: tuple[int, ...], fill: int | float) -> Array:
+def pad_chunk(rows: Array, shape: tuple[int, ...], fill: int | float) -> Array:
     """Pad rows with `fill` to the full chunk shape."""
     if rows.shape == shape:
         return np.ascontiguousarray(rows)
@@ -142,7 +142,7 @@ class ZarrReader:
         self._ranges = open_ranges(address)
         try:
             self._zip = ZipReader(self._ranges, self._address)
-            self.metadata: dict[str, Any] = self._document(GROUP)["attributes"]
+            self.metadata: dict[str, Any] = self._document(ZARR_JSON)["attributes"]
         except BaseException:
             self._ranges.close()
             raise
@@ -167,13 +167,13 @@ class ZarrReader:
     def missing(self, name: str) -> list[str]:
         """Return the names of an array's missing chunks."""
         array = self._array(name)
-        chunks = (chunk_name(name, index) for index in chunk_places(array.shape, array.chunk))
+        chunks = (chunk_name(name, index) for index in chunk_indices(array.shape, array.chunk))
         return [chunk for chunk in chunks if chunk not in self._zip.entries]
 
     def unknown(self) -> list[str]:
         """Return the zip entries that belong to no array."""
         prefixes = tuple(f"{name}/" for name in self.names())
-        return [name for name in self._zip.entries if name != GROUP and not name.startswith(prefixes)]
+        return [name for name in self._zip.entries if name != ZARR_JSON and not name.startswith(prefixes)]
 
     def read(self, name: str, region: Region) -> Array:
         """Read the stored values of a region, given as one slice per axis. Only overlapping chunks are read."""
@@ -190,7 +190,7 @@ class ZarrReader:
         """Yield (name, content) of zip entries in file order, reading adjacent entries together."""
         spans = {name: self._zip.span(name) for name in names}
         for group in _groups(sorted(names, key=spans.__getitem__), spans):
-            pieces = merged([spans[name] for name in group])
+            pieces = merge_spans([spans[name] for name in group])
             read = {start: memoryview(self._zip.bytes_between(start, stop)) for start, stop in pieces}
             for name in group:
                 start, stop = spans[name]
@@ -203,7 +203,7 @@ class ZarrReader:
             shape, chunk = tuple(document["shape"]), tuple(document["chunk_grid"]["configuration"]["chunk_shape"])
             dtype, dims = document["data_type"], tuple(document.get("dimension_names", ()))
             spec = spec_from_file(name, dtype, shape, chunk[0], dims, document["attributes"])
-            self._arrays[name] = _StoredArray(spec, shape, chunk, decoder(document["codecs"], name, dtype, chunk))
+            self._arrays[name] = _StoredArray(spec, shape, chunk, make_decoder(document["codecs"], name, dtype, chunk))
         return self._arrays[name]
 
     def _document(self, name: str) -> dict[str, Any]:

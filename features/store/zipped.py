@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from features.errors import Damaged
-from features.store.checksums import SEAL_LENGTH, is_seal, seal_of
+from features.store.checksums import SEAL_LENGTH, format_seal, is_seal
 from features.store.ranges import Ranges
 
 _LOCAL = struct.Struct("<4s5H3I2H")
@@ -33,7 +33,7 @@ _TAIL = 65_536
 
 
 @dataclass(frozen=True, slots=True)
-class Entry:
+class ZipEntry:
     """One file in a zip: the offset of its header, its size and its CRC-32."""
 
     name: str
@@ -48,12 +48,12 @@ class ZipWriter:
     def __init__(self, file: Any) -> None:
         self._file = file
         self._digest = hashlib.sha256()
-        self._entries: list[Entry] = []
+        self._entries: list[ZipEntry] = []
         self._position = 0
 
     def add(self, name: str, data: bytes) -> None:
         """Append one entry."""
-        entry = Entry(name, self._position, len(data), zlib.crc32(data))
+        entry = ZipEntry(name, self._position, len(data), zlib.crc32(data))
         encoded = name.encode()
         header = _LOCAL.pack(
             *(_LOCAL_MARK, _VERSION, _UTF8, 0, _TIME, _DATE, entry.crc, entry.size, entry.size),
@@ -68,7 +68,7 @@ class ZipWriter:
         for entry in self._entries:
             self._write(_central_header(entry))
         self._write(_end_records(len(self._entries), start, self._position))
-        self._file.write(seal_of(self._digest))
+        self._file.write(format_seal(self._digest))
 
     def _write(self, data: bytes) -> None:
         self._file.write(data)
@@ -76,7 +76,7 @@ class ZipWriter:
         self._position += len(data)
 
 
-def _central_header(entry: Entry) -> bytes:
+def _central_header(entry: ZipEntry) -> bytes:
     encoded = entry.name.encode()
     zip64 = entry.offset >= _MAX_UINT32
     extra = struct.pack("<2HQ", 1, 8, entry.offset) if zip64 else b""
@@ -182,7 +182,7 @@ class ZipReader:
         return count, size, start
 
 
-def _parse_directory(data: bytes, count: int) -> list[Entry]:
+def _parse_directory(data: bytes, count: int) -> list[ZipEntry]:
     entries = []
     position = 0
     for _ in range(count):
@@ -213,7 +213,7 @@ def _parse_directory(data: bytes, count: int) -> list[Entry]:
         if offset == _MAX_UINT32:
             offset = _offset64(data[start + name_length : position])
         position += comment_length
-        entries.append(Entry(name, offset, size, crc))
+        entries.append(ZipEntry(name, offset, size, crc))
     if position != len(data):
         raise ValueError("its length does not match the end record")
     return entries

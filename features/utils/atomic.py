@@ -23,39 +23,39 @@ from pathlib import Path
 
 from features.errors import ConfigError, Unwritable
 
-LEFT_SECONDS = 86_400.0  # a temporary file unmodified for this long counts as abandoned
+ABANDONED_SECONDS = 86_400.0  # a temporary file unmodified for this long counts as abandoned
 _HOST = re.sub(r"[^A-Za-z0-9-]", "-", socket.gethostname())[:40] or "host"
 _TEMPORARY = re.compile(r"\..*\.([A-Za-z0-9-]+)\.([0-9]+)\.[0-9a-f]+\.tmp", re.DOTALL)
 # Errors raised by file systems without lock support, which includes many network mounts.
 _NO_LOCKS = {errno.ENOLCK, errno.ENOSYS, errno.ENOTSUP, errno.EOPNOTSUPP}
 # Seconds between heartbeats of a lease holder, and seconds without a heartbeat until the lease expires. The expiry is
 # ten times the usual cache delay of a network file system.
-HEARTBEAT, EXPIRY = 60.0, 300.0
+HEARTBEAT_SECONDS, EXPIRY_SECONDS = 60.0, 300.0
 # Bytes of the file name that are kept in its temporary name. Names are limited to 255 bytes.
 _MAX_PREFIX_BYTES = 170
 
 
 @contextmanager
-def written(path: Path) -> Iterator[Path]:
+def atomic_write(path: Path) -> Iterator[Path]:
     """Yield a temporary file path that is renamed to `path` on success and deleted on error.
 
     Raises Unwritable if the disk is full or the folder is not writable.
     """
     with _temporary_sibling(path) as temporary:
         yield temporary
-        sync(temporary)
-        share(temporary)
+        fsync_file(temporary)
+        inherit_permissions(temporary)
         temporary.replace(path)
 
 
 def write_text(path: Path, text: str) -> None:
     """Write UTF-8 text atomically."""
-    with written(path) as temporary:
+    with atomic_write(path) as temporary:
         temporary.write_text(text, encoding="utf-8", newline="\n")
 
 
 @contextmanager
-def written_folder(path: Path) -> Iterator[Path]:
+def atomic_folder(path: Path) -> Iterator[Path]:
     """Yield a temporary folder that is renamed to `path` on success and deleted on error.
 
     Raises ConfigError if `path` exists, because it may hold days of work.
@@ -65,7 +65,7 @@ def written_folder(path: Path) -> Iterator[Path]:
         raise exists_error
     with _temporary_sibling(path) as temporary:
         temporary.mkdir()
-        share(temporary)
+        inherit_permissions(temporary)
         yield temporary
         try:
             temporary.replace(path)
@@ -89,11 +89,11 @@ def _temporary_sibling(path: Path) -> Iterator[Path]:
             raise
         raise Unwritable(f"cannot write {path} ({error.strerror}); check the disk and your permissions") from error
     finally:
-        remove(temporary)
+        remove_path(temporary)
 
 
 @contextmanager
-def locked(path: Path) -> Iterator[None]:
+def file_lock(path: Path) -> Iterator[None]:
     """Hold an exclusive inter-process lock on `path`, waiting for it if necessary.
 
     Anyone with write access to the folder can take the lock. File systems without locks fall back to a lease file.
@@ -108,7 +108,7 @@ def locked(path: Path) -> Iterator[None]:
         if error.errno not in _NO_LOCKS:
             raise
         lease_path = path.with_name(f".{path.name}.lease")
-        lock = SoftFileLease(lease_path, mode=mode, lease_duration=EXPIRY, heartbeat_interval=HEARTBEAT)
+        lock = SoftFileLease(lease_path, mode=mode, lease_duration=EXPIRY_SECONDS, heartbeat_interval=HEARTBEAT_SECONDS)
         lock.acquire()
     try:
         yield
@@ -116,7 +116,7 @@ def locked(path: Path) -> Iterator[None]:
         lock.release()
 
 
-def sync(path: Path) -> None:
+def fsync_file(path: Path) -> None:
     """Flush a file to disk. Otherwise a power failure could leave an empty file under the final name."""
     handle = os.open(path, os.O_RDONLY)
     try:
@@ -130,10 +130,10 @@ def make_folder(path: Path) -> None:
     missing = takewhile(lambda folder: not folder.exists(), (path, *path.parents))
     for folder in reversed([*missing]):
         folder.mkdir(exist_ok=True)
-        share(folder)
+        inherit_permissions(folder)
 
 
-def share(path: Path) -> None:
+def inherit_permissions(path: Path) -> None:
     """Extend the permissions of a group-writable folder to a new entry in it, regardless of the umask.
 
     A new folder inherits its parent's permissions. A new file becomes readable by those who can read the parent.
@@ -149,7 +149,7 @@ def share(path: Path) -> None:
         path.chmod(stat.S_IMODE(mode | inherited))
 
 
-def remove(path: Path) -> None:
+def remove_path(path: Path) -> None:
     """Delete a file or a folder tree, ignoring errors."""
     with suppress(OSError):
         if path.is_dir() and not path.is_symlink():
@@ -164,7 +164,7 @@ def temporary_name(name: str) -> str:
     return f".{prefix}.{_HOST}.{os.getpid()}.{secrets.token_hex(6)}.tmp"
 
 
-def abandoned(folder: Path, older: float = LEFT_SECONDS) -> list[Path]:
+def find_abandoned(folder: Path, older: float = ABANDONED_SECONDS) -> list[Path]:
     """Return the temporary files and folders that were unmodified for `older` seconds and whose writer is dead.
 
     For writers on other hosts, only the age is checked.
@@ -181,8 +181,8 @@ def abandoned(folder: Path, older: float = LEFT_SECONDS) -> list[Path]:
 @cache
 def _remove_abandoned(folder: Path) -> None:
     """Remove the leftovers of killed writers. Runs once per process and folder, since folders can be large."""
-    for path in abandoned(folder):
-        remove(path)
+    for path in find_abandoned(folder):
+        remove_path(path)
 
 
 def is_alive(pid: str) -> bool:

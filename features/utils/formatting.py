@@ -3,7 +3,7 @@
 import math
 import unicodedata
 
-LEAST_DIGITS, MOST_DIGITS = 3, 7  # significant digits of a score; float32 has at most 7
+MIN_DIGITS, MAX_DIGITS = 3, 7  # significant digits of a score; float32 has at most 7
 BIDI_CONTROLS = frozenset("\u202a\u202b\u202c\u202d\u202e\u2066\u2067\u2068\u2069")
 
 
@@ -22,41 +22,41 @@ def _unsafe(char: str) -> bool:
     return unicodedata.category(char) in ("Cc", "Cs") or char in BIDI_CONTROLS
 
 
-def percent(fraction: float) -> str:
+def format_percent(fraction: float) -> str:
     """Format a fraction as a percentage with two decimals, without the `%` sign.
 
-    >>> percent(0.9721)
+    >>> format_percent(0.9721)
     '97.21'
     """
     return f"{100 * fraction:.2f}"
 
 
-def score(value: float, low: float, high: float) -> str:
+def format_score(value: float, low: float, high: float) -> str:
     """Format a score with at least three digits, and enough to resolve 1% of the range from `low` to `high`.
 
-    >>> score(7.318, 0, 8), score(13.0127, 12.9, 13.1), score(1.234e-9, 0, 2e-9)
+    >>> format_score(7.318, 0, 8), format_score(13.0127, 12.9, 13.1), format_score(1.234e-9, 0, 2e-9)
     ('7.32', '13.013', '1.23e-09')
     """
-    digits = LEAST_DIGITS
+    digits = MIN_DIGITS
     if math.isfinite(high - low) and high > low:
         log_magnitude, log_range = math.log10(max(abs(low), abs(high))), math.log10(high - low)
-        digits += min(max(math.floor(log_magnitude) - math.floor(log_range), 0), MOST_DIGITS - LEAST_DIGITS)
+        digits += min(max(math.floor(log_magnitude) - math.floor(log_range), 0), MAX_DIGITS - MIN_DIGITS)
     return f"{value:.{digits}g}"
 
 
-def count(number: int, noun: str, plural: str = "") -> str:
+def format_count(number: int, noun: str, plural: str = "") -> str:
     """Format a count with its noun in the singular or plural.
 
-    >>> count(1, "video"), count(12000, "frame")
+    >>> format_count(1, "video"), format_count(12000, "frame")
     ('1 video', '12,000 frames')
     """
     return f"{number:,} {noun if number == 1 else plural or noun + 's'}"
 
 
-def duration(seconds: float) -> str:
+def format_duration(seconds: float) -> str:
     """Format a duration in hours, minutes and seconds.
 
-    >>> duration(0.04), duration(12.3), duration(200), duration(7500)
+    >>> format_duration(0.04), format_duration(12.3), format_duration(200), format_duration(7500)
     ('0.04 s', '12.3 s', '3 min 20 s', '2 h 05 min')
     """
     if seconds < 59.95:
@@ -68,21 +68,21 @@ def duration(seconds: float) -> str:
     return f"{hours:,} h {minutes:02d} min"
 
 
-def roughly(seconds: float) -> str:
+def format_rough_duration(seconds: float) -> str:
     """Format an approximate duration in a single unit.
 
-    >>> [roughly(seconds) for seconds in (0.7, 48.3, 2400, 3600, 100_000, 400_000)]
+    >>> [format_rough_duration(seconds) for seconds in (0.7, 48.3, 2400, 3600, 100_000, 400_000)]
     ['1 second', '48 seconds', '40 minutes', '60 minutes', '28 hours', '5 days']
     """
     units = ((86_400, "day"), (3600, "hour"), (60, "minute"))
     length, unit = next((each for each in units if seconds >= 2 * each[0]), (1, "second"))
-    return count(max(1, round(seconds / length)), unit)
+    return format_count(max(1, round(seconds / length)), unit)
 
 
-def clock(seconds: float, digits: int = 1) -> str:
+def format_timestamp(seconds: float, digits: int = 1) -> str:
     """Format a video timestamp as players show it, with `digits` decimals.
 
-    >>> clock(7.24), clock(59.96), clock(3725.5), clock(90, digits=0)
+    >>> format_timestamp(7.24), format_timestamp(59.96), format_timestamp(3725.5), format_timestamp(90, digits=0)
     ('0:07.2', '1:00.0', '1:02:05.5', '1:30')
     """
     whole, part = divmod(round(seconds * 10**digits), 10**digits)
@@ -91,10 +91,10 @@ def clock(seconds: float, digits: int = 1) -> str:
     return (f"{hours}:{left:02d}" if hours else f"{left}") + f":{rest:02d}" + (f".{part:0{digits}d}" if digits else "")
 
 
-def size(number: float) -> str:
+def format_size(number: float) -> str:
     """Format a number of bytes in decimal units.
 
-    >>> size(120), size(4_300_000)
+    >>> format_size(120), format_size(4_300_000)
     ('120 B', '4.3 MB')
     """
     divisor, unit = bytes_unit(number)

@@ -10,13 +10,13 @@ from typing import Any
 from features.errors import ConfigError
 
 # Path options that are kept as strings, because they may also be a URL or `all`.
-TEXTS = ("store", "project")
+STRING_PATH_OPTIONS = ("store", "project")
 _VARIABLE = re.compile(r"\$(?:(\$)|([A-Za-z_]\w*)|\{([^{}]*)\})", re.ASCII)
 # Starts like a path, or is one word with a slash. Used where a string may be something other than a path.
 _LOOKS_LIKE_PATH = re.compile(r"[~$/.]|\S+/\S*$")
 
 
-def typed_path(text: str) -> str:
+def expand_path(text: str) -> str:
     """Expand `~` and environment variables in a path. URLs such as `s3://bucket/store` are returned unchanged.
 
     Raises ConfigError if a variable is unset, unless a file or folder has that literal name.
@@ -43,25 +43,25 @@ def _variable_value(match: re.Match[str]) -> str:
     return value
 
 
-def path_to_type(path: str) -> str:
-    """Escape a path so that `typed_path` returns it unchanged."""
+def escape_path(path: str) -> str:
+    """Escape a path so that `expand_path` returns it unchanged."""
     return path.replace("$", "$$") if _VARIABLE.search(path) else path
 
 
-def each_path(value: Any, change: Callable[[str], str], among_words: bool = False) -> Any:
+def map_paths(value: Any, change: Callable[[str], str], among_words: bool = False) -> Any:
     """Apply `change` to each path in nested values. With `among_words`, only to strings that look like paths."""
     if isinstance(value, Mapping):
-        return {name: each_path(entry, change, among_words) for name, entry in value.items()}
+        return {name: map_paths(entry, change, among_words) for name, entry in value.items()}
     if isinstance(value, list | tuple):
-        return type(value)(each_path(entry, change, among_words) for entry in value)
+        return type(value)(map_paths(entry, change, among_words) for entry in value)
     return change(value) if isinstance(value, str) and (not among_words or _LOOKS_LIKE_PATH.match(value)) else value
 
 
-def typed_option(name: str, value: Any) -> Any:
-    """Apply `typed_path` to a command-line option that holds one or more paths. Other values pass through."""
+def expand_option(name: str, value: Any) -> Any:
+    """Apply `expand_path` to a command-line option that holds one or more paths. Other values pass through."""
     if isinstance(value, list):
-        return [typed_option(name, entry) for entry in value]
-    if value is None or not (isinstance(value, Path) or name in TEXTS) or Path(value).exists():
+        return [expand_option(name, entry) for entry in value]
+    if value is None or not (isinstance(value, Path) or name in STRING_PATH_OPTIONS) or Path(value).exists():
         return value
-    path = typed_path(str(value))
+    path = expand_path(str(value))
     return value if path == str(value) else type(value)(path)

@@ -32,21 +32,21 @@ _NOT_TEXT = re.compile(
 )
 
 
-def command(begin: str, *names: str) -> str:
+def shell_command(begin: str, *names: str) -> str:
     """Build a copyable shell command from the verbatim prefix `begin` and the quoted `names`.
 
-    >>> command("features pull", "set", "My Videos"), command("features ls", "-1")
+    >>> shell_command("features pull", "set", "My Videos"), shell_command("features ls", "-1")
     ("features pull set 'My Videos'", 'features ls -- -1')
     """
     first = next((index for index, name in enumerate(names) if name.startswith("-")), None)
     words = [*names] if first is None else [*names[:first], "--", *names[first:]]  # or it would be an option
-    return " ".join([begin, *map(in_shell, words)])
+    return " ".join([begin, *map(quote_shell, words)])
 
 
-def in_shell(name: str) -> str:
+def quote_shell(name: str) -> str:
     """Quote a name as one shell word. Control characters are written as octal escapes.
 
-    >>> in_shell("a b"), in_shell("$(date)"), in_shell("a\\nb")
+    >>> quote_shell("a b"), quote_shell("$(date)"), quote_shell("a\\nb")
     ("'a b'", "'$(date)'", "$'a\\\\012b'")
     """
     if printable(name) == name:
@@ -60,26 +60,26 @@ def _ansi_c_escape(char: str) -> str:
     return char if printable(char) == char else "".join(f"\\{byte:03o}" for byte in os.fsencode(char))
 
 
-def in_python(text: str) -> str:
+def quote_python(text: str) -> str:
     """Return a Python string literal, in double quotes unless the text contains one.
 
-    >>> print(in_python("it's"), in_python("C:\\\\new"), in_python('a"b'))
+    >>> print(quote_python("it's"), quote_python("C:\\\\new"), quote_python('a"b'))
     "it's" "C:\\\\new" 'a"b'
     """
     code = repr(text)
     return code if '"' in text else f'"{code[1:-1]}"'
 
 
-def in_markdown(text: str) -> str:
+def escape_markdown(text: str) -> str:
     """Escape text so that it renders literally on one line of Markdown.
 
-    >>> print(in_markdown("<b> & [a](b)"))
+    >>> print(escape_markdown("<b> & [a](b)"))
     \\<b\\> & \\[a\\](b)
     """
     return _MARKDOWN.sub(r"\\\1", printable(" ".join(text.split())))
 
 
-def fenced(text: str, language: str = "") -> str:
+def code_block(text: str, language: str = "") -> str:
     """Wrap text in a Markdown code block whose fence is longer than any run of backticks in the text."""
     fence = "`" * max(3, 1 + max(map(len, re.findall("`+", text)), default=0))
     return f"{fence}{language}\n{text.rstrip()}\n{fence}"
@@ -96,10 +96,10 @@ def csv_line(*cells: object) -> str:
     return line.getvalue().removesuffix("\r\n")
 
 
-def in_spreadsheet(text: str) -> str:
+def escape_formula(text: str) -> str:
     """Escape a CSV cell so that spreadsheets do not run it as a formula. Numbers are left alone.
 
-    >>> in_spreadsheet("=1+1"), in_spreadsheet("-1.5"), in_spreadsheet("flow")
+    >>> escape_formula("=1+1"), escape_formula("-1.5"), escape_formula("flow")
     ("'=1+1", '-1.5', 'flow')
     """
     return f"'{text}" if _FORMULA.match(text) and not _is_number(text) else text
@@ -137,7 +137,7 @@ def csv_table(header: Sequence[str], rows: Iterable[Sequence[object]], names: Co
     escaped = (
         [escape_name(str(cell)) if name else cell for name, cell in zip(is_name, row, strict=True)] for row in rows
     )
-    return "".join(f"{csv_line(*row)}\n" for row in (map(in_spreadsheet, header), *escaped))
+    return "".join(f"{csv_line(*row)}\n" for row in (map(escape_formula, header), *escaped))
 
 
 def _is_number(text: str) -> bool:

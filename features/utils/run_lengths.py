@@ -3,10 +3,10 @@
 from collections.abc import Sequence
 
 
-def runs(values: Sequence[int]) -> list[list[int]]:
+def encode_runs(values: Sequence[int]) -> list[list[int]]:
     """Encode integers as runs with a constant step, each `[first, step, count]`.
 
-    >>> runs([0, 512, 1024]), runs([1, 1, 1, 0])
+    >>> encode_runs([0, 512, 1024]), encode_runs([1, 1, 1, 0])
     ([[0, 512, 3]], [[1, 0, 3], [0, 0, 1]])
     """
     encoded: list[list[int]] = []
@@ -20,6 +20,6 @@ def runs(values: Sequence[int]) -> list[list[int]]:
     return encoded
 
 
-def unrolled(listed: Sequence[Sequence[int]]) -> list[int]:
-    """Decode the output of `runs`."""
+def decode_runs(listed: Sequence[Sequence[int]]) -> list[int]:
+    """Decode the output of `encode_runs`."""
     return [first + step * position for first, step, count in listed for position in range(count)]

@@ -16,15 +16,15 @@ from features.errors import FeaturesError, PackageMissing, SourceError, StoreErr
 from features.utils.urls import redact
 
 LOGGER = logging.getLogger("features")
-Place = TypeVar("Place")
+Location = TypeVar("Location")
 Record = TypeVar("Record")
 
 # Shells put the pipe of `<(command)` here. The user passed it on purpose, so it is allowed.
-GIVEN = Path("/dev/fd")
-LONGEST_TEXT = 120
+PROCESS_SUBSTITUTION_FOLDER = Path("/dev/fd")
+MAX_ERROR_LENGTH = 120
 # The prefix and the maximum size of a Git LFS pointer file (git-lfs/docs/spec.md).
-POINTER = b"version https://git-lfs.github.com/spec/"
-LARGEST_POINTER = 1024
+LFS_POINTER_PREFIX = b"version https://git-lfs.github.com/spec/"
+MAX_LFS_POINTER_BYTES = 1024
 
 
 @contextmanager
@@ -43,9 +43,9 @@ def reading(
         FeaturesError: An instance of `raises`, if the block fails or `path` is a pipe, a device or a Git LFS pointer.
         Transient: If `raises` is SourceError and the cause is the system (memory, permissions, disk), not the file.
     """
-    refuse_endless(path, raises)
+    reject_special_file(path, raises)
     try:
-        refuse_pointer(path, raises)
+        reject_lfs_pointer(path, raises)
         yield
     except (PackageMissing, ImportError):
         raise
@@ -58,7 +58,7 @@ def reading(
         raise raises(f"{path} is not a valid {expected}, or is damaged ({error_text(error)}); {advice}") from error
 
 
-def readable(places: Iterable[Place], read: Callable[[Place], Record]) -> Iterator[Record]:
+def read_each(places: Iterable[Location], read: Callable[[Location], Record]) -> Iterator[Record]:
     """Yield `read(place)` for each location, and skip unreadable ones with a warning.
 
     Raises Unreachable if a server fails, because that does not mean that its files are damaged.
@@ -88,15 +88,19 @@ def is_transient(error: Exception) -> bool:
     return is_system_error or isinstance(error, MemoryError)
 
 
-def refuse_endless(path: Path, raises: type[FeaturesError] = SourceError) -> None:
+def reject_special_file(path: Path, raises: type[FeaturesError] = SourceError) -> None:
     """Raise `raises` if the path is a pipe or a device, for example a link to /dev/zero."""
-    if path.exists() and not path.is_file() and not path.is_dir() and path.parent != GIVEN:
+    if path.exists() and not path.is_file() and not path.is_dir() and path.parent != PROCESS_SUBSTITUTION_FOLDER:
         raise raises(f"{path} is a pipe or a device, not a regular file; remove it")
 
 
-def refuse_pointer(path: Path, raises: type[FeaturesError] = SourceError) -> None:
+def reject_lfs_pointer(path: Path, raises: type[FeaturesError] = SourceError) -> None:
     """Raise `raises` if the file is a Git LFS pointer, which a clone without Git LFS has instead of the real file."""
-    if path.is_file() and path.stat().st_size < LARGEST_POINTER and path.read_bytes().startswith(POINTER):
+    if (
+        path.is_file()
+        and path.stat().st_size < MAX_LFS_POINTER_BYTES
+        and path.read_bytes().startswith(LFS_POINTER_PREFIX)
+    ):
         raise raises(f"{path} is a Git LFS pointer, not the file itself; run `git lfs pull` in its folder")
 
 
@@ -111,4 +115,4 @@ def error_text(error: Exception) -> str:
         text = error.strerror
     elif not text or not isinstance(error, ValueError | OSError):
         text = f"{type(error).__name__}: {text}".removesuffix(": ")
-    return text if len(text) <= LONGEST_TEXT else f"{text[: LONGEST_TEXT - 3]}..."
+    return text if len(text) <= MAX_ERROR_LENGTH else f"{text[: MAX_ERROR_LENGTH - 3]}..."

@@ -29,12 +29,12 @@ from features.utils.system import (
 T = TypeVar("T")
 
 # Limits on CPU time (seconds) and memory (bytes): a fixed allowance plus an amount per byte of the file.
-SECONDS, SECONDS_PER_BYTE = 9, 1e-7
+BASE_CPU_SECONDS, SECONDS_PER_BYTE = 9, 1e-7
 GIB = 1 << 30
-MEMORY, MEMORY_PER_BYTE = 3 * GIB // 2, 20
+BASE_MEMORY, MEMORY_PER_BYTE = 3 * GIB // 2, 20
 # A subprocess that still holds more memory than this after a request is stopped.
-IDLE_MEMORY = GIB // 4
-START = (
+MAX_IDLE_MEMORY = GIB // 4
+STARTUP_CODE = (
     "import sys, json; sys.path[:] = json.loads(sys.argv[1]); "
     "from features.utils import subprocess_reader; subprocess_reader.main()"
 )
@@ -49,7 +49,7 @@ def read_in_subprocess(read: Callable[..., T], path: Path, *more: Any) -> T:
     if _Subprocess.inside:
         return read(path, *more)
     size = path.stat().st_size
-    limits = round(SECONDS + size * SECONDS_PER_BYTE), MEMORY + size * MEMORY_PER_BYTE
+    limits = round(BASE_CPU_SECONDS + size * SECONDS_PER_BYTE), BASE_MEMORY + size * MEMORY_PER_BYTE
     with _lock:
         reader = _running.get(os.getpid())
         if reader is None or not reader.usable():
@@ -71,7 +71,7 @@ class _Subprocess:
         with theirs:
             handle = theirs.fileno()
             self._process = subprocess.Popen(
-                [sys.executable, "-c", START, json.dumps(sys.path), str(handle)],
+                [sys.executable, "-c", STARTUP_CODE, json.dumps(sys.path), str(handle)],
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
                 stderr=self._errors,
@@ -85,7 +85,7 @@ class _Subprocess:
             result, error, memory = self._connection.recv()
         except (EOFError, ConnectionError):
             raise Transient(f"{request[2]} {self._describe_exit(request[0][1])}") from None
-        if memory > IDLE_MEMORY:
+        if memory > MAX_IDLE_MEMORY:
             self.end()
         if error is not None:
             raise error

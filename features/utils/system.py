@@ -147,7 +147,7 @@ def anonymous_file() -> BinaryIO:
     return tempfile.TemporaryFile(buffering=0)
 
 
-def killed_with_parent(command: Sequence[str]) -> list[str]:
+def wrap_kill_with_parent(command: Sequence[str]) -> list[str]:
     """Wrap a command so that Linux kills it when this process dies. On other systems it just runs."""
     return [sys.executable, "-c", EXEC_WITH_PARENT.format(signal=int(signal.SIGKILL), parent=os.getpid()), *command]
 

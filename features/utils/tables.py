@@ -30,28 +30,28 @@ from features.utils.text_files import read_text
 from features.utils.workbooks import read_workbook
 
 SEPARATORS = ",;\t| "  # in the order in which they are tried
-LOOKED_AT = 100  # rows searched for the header and the separator
-LONGEST_HEAD = 80  # characters in a column name
+SNIFF_ROWS = 100  # rows searched for the header and the separator
+MAX_COLUMN_NAME_LENGTH = 80  # characters in a column name
 # Size limits. One row per frame for a day at 30 fps, with three columns, is 8 million cells.
 MAX_BYTES, MAX_CELLS, MAX_COLUMNS = 500_000_000, 50_000_000, 10_000
-TOO_LARGE = "delete stray cells and unused columns, or use a file for each video"
-TABLES = (".csv", ".txt", ".tsv", ".tab")
+TOO_LARGE_ADVICE = "delete stray cells and unused columns, or use a file for each video"
+TABLE_SUFFIXES = (".csv", ".txt", ".tsv", ".tab")
 # Binary spreadsheet formats.
-WORKBOOKS = (".xlsx", ".xlsm", ".xlsb", ".xls", ".ods")
+WORKBOOK_SUFFIXES = (".xlsx", ".xlsm", ".xlsb", ".xls", ".ods")
 # Words that are read as numbers: missing values in R, pandas, databases and Excel (English and German), and labels.
-WORDS = {
+NUMERIC_WORDS = {
     **dict.fromkeys(("", "-", "na", "n/a", "#n/a", "<na>", "#nv", "nan", "null", "none"), math.nan),
     **{"true": 1.0, "false": 0.0, "wahr": 1.0, "falsch": 0.0, "abnormal": 1.0, "normal": 0.0},
 }
 # The rule that Markdown and database shells draw below a header.
-DRAWN = re.compile(r":?-{3}[-+:]*")
+HEADER_RULE = re.compile(r":?-{3}[-+:]*")
 # A row with a numeric cell is data, not a header.
-FIGURE = re.compile(r"[-+\d.,]*\d[-+\d.,]*")
+NUMERIC_CELL = re.compile(r"[-+\d.,]*\d[-+\d.,]*")
 THOUSANDS = re.compile(r"-?[1-9]\d{0,2}([.,]\d{3})+")
 
 
 @dataclass(frozen=True)
-class Column:
+class ColumnKind:
     """A kind of column: its canonical `name`, and a regex `others` for its aliases in lower-case letters and digits.
 
     `VIDEO | FRAME` matches either kind.
@@ -60,37 +60,39 @@ class Column:
     name: str
     others: str
 
-    def __or__(self, other: "Column") -> "Column":
-        return Column(f"{self.name} or {other.name}", "|".join([self.name, self.others, other.name, other.others]))
+    def __or__(self, other: "ColumnKind") -> "ColumnKind":
+        return ColumnKind(f"{self.name} or {other.name}", "|".join([self.name, self.others, other.name, other.others]))
 
     def fits(self, name: str) -> bool:
         """Return whether a column with this name is of this kind."""
-        plain = _normalize_name(name) if len(name) <= LONGEST_HEAD else ""
+        plain = _normalize_name(name) if len(name) <= MAX_COLUMN_NAME_LENGTH else ""
         return plain == self.name or bool(re.fullmatch(self.others, plain))
 
 
-VIDEO = Column(
+VIDEO = ColumnKind(
     "video",
     "(video|vid|clip|movie|scene|seq|sequence|file)s?(id|idx|index|key|name|file|filename|path|title)?"
     "|id|name|key|path|filepath",
 )
-FRAME = Column(
+FRAME = ColumnKind(
     "frame",
     "(video|clip)?(frame|frm|image|img|bild)s?(i|id|ids|idx|index|indices|n|no|nr|num|number|nummer|pos|position)?",
 )
 # The number of frames in a video.
-FRAMES = Column(
+FRAMES = ColumnKind(
     "frames",
     "(n|no|nr|num|number|total|count)(of)?(frame|image)s?|(frame|image)s?(n|no|nr|num|number|count|total)|length|len",
 )
-SCORE = Column("score", r"\w*scores?|\w*prob(s|ability|abilities)?|pred(s|icted|ictions?)?|ypred|yhat|outputs?|values?")
-LABEL = Column(
+SCORE = ColumnKind(
+    "score", r"\w*scores?|\w*prob(s|ability|abilities)?|pred(s|icted|ictions?)?|ypred|yhat|outputs?|values?"
+)
+LABEL = ColumnKind(
     "label",
     "(gt|(frame|video|true|truth|target|anomaly|abnormal|groundtruth))?labels?"
     "|gt|groundtruth|truth|targets?|y|ytrue|(is)?(abnormal|anomaly|anomalous)",
 )
-SPLIT = Column("split", "splits|(sub)?sets?|part|partition|fold|phase|use|usage|traintest|trainortest")
-KINDS = (VIDEO, FRAME, FRAMES, SCORE, LABEL, SPLIT)
+SPLIT = ColumnKind("split", "splits|(sub)?sets?|part|partition|fold|phase|use|usage|traintest|trainortest")
+COLUMN_KINDS = (VIDEO, FRAME, FRAMES, SCORE, LABEL, SPLIT)
 
 
 @dataclass(frozen=True)
@@ -113,7 +115,7 @@ class Sheet:
         """Return the file and line of a row, for messages."""
         return f"{self.path} line {self.lines[row]}"
 
-    def columns(self, kind: Column) -> list[int]:
+    def columns(self, kind: ColumnKind) -> list[int]:
         """Return the indices of the columns of a kind: exact name matches if there are any, else alias matches.
 
         A plain `id` is taken to be a row number if another column matches too.
@@ -123,7 +125,7 @@ class Sheet:
         others = [(index, name) for index, name in plain if kind.fits(name)]
         return exact or [index for index, name in others if name != "id"] or [index for index, _ in others]
 
-    def column(self, kind: Column) -> int | None:
+    def column(self, kind: ColumnKind) -> int | None:
         """Return the index of the column of a kind, or None. Raises DatasetError if several match."""
         matches = self.columns(kind)
         if len(matches) > 1:
@@ -174,7 +176,7 @@ class Sheet:
         next to `901`.
         """
         marked = [cell for cell in cells if "," in cell or "." in cell]
-        if not all(map(FIGURE.match, marked)):
+        if not all(map(NUMERIC_CELL.match, marked)):
             return cells
         both = "," in "".join(marked) and "." in "".join(marked)
         has_integers = any(cell.isdecimal() and cell != "0" for cell in cells)
@@ -188,14 +190,14 @@ class Sheet:
         return [cell.replace(",", ".") for cell in cells]
 
 
-def read_sheet(path: Path, *needed: Column, expected: str = "table") -> Sheet:
+def read_sheet(path: Path, *needed: ColumnKind, expected: str = "table") -> Sheet:
     """Read a table from a text file or a workbook. The header is the row with a column of each `needed` kind.
 
     Raises DatasetError if the file is not a table (the message calls it `expected`), if a row has more cells than the
     header, if a workbook has several tables, or if the table exceeds the size limits.
     """
     with reading(path, expected, DatasetError, "save it as CSV"):
-        if path.suffix.lower() in WORKBOOKS:
+        if path.suffix.lower() in WORKBOOK_SUFFIXES:
             return _read_workbook_table(path, needed)
         text = _table_text(path)
         declared = re.match(r'"?sep=(.)"?\n', text)  # Excel's way to declare the separator
@@ -203,13 +205,13 @@ def read_sheet(path: Path, *needed: Column, expected: str = "table") -> Sheet:
         separator = declared[1] if declared else _detect_separator(text, needed)
         if separator == " " and len(text) > 2 * MAX_CELLS:  # runs of spaces are one separator
             check_cells(path, sum(1 for _ in re.finditer(r"\S+", text)))
-        return as_sheet(path, *_split(text, separator), needed, separator)
+        return sheet_from_rows(path, *_split(text, separator), needed, separator)
 
 
 def _table_text(path: Path) -> str:
     """Read a table's text and check the size limits before splitting it, since cells take far more memory."""
     if (size := path.stat().st_size) > MAX_BYTES:
-        raise DatasetError(f"{path} has {size:,} bytes, the limit for a table is {MAX_BYTES:,}; {TOO_LARGE}")
+        raise DatasetError(f"{path} has {size:,} bytes, the limit for a table is {MAX_BYTES:,}; {TOO_LARGE_ADVICE}")
     text = read_text(path)
     check_cells(path, text.count("\n") + max(map(text.count, SEPARATORS.strip(" "))))
     return unicodedata.normalize("NFC", text)
@@ -218,18 +220,18 @@ def _table_text(path: Path) -> str:
 def check_cells(path: Path, cells: int) -> None:
     """Raise DatasetError if a table has more than `MAX_CELLS` cells, empty ones included."""
     if cells > MAX_CELLS:
-        raise DatasetError(f"{path} has {cells:,} cells, the limit for a table is {MAX_CELLS:,}; {TOO_LARGE}")
+        raise DatasetError(f"{path} has {cells:,} cells, the limit for a table is {MAX_CELLS:,}; {TOO_LARGE_ADVICE}")
 
 
-def as_sheet(
-    path: Path, rows: Sequence[Sequence[str]], lines: Sequence[int], needed: Sequence[Column], separator: str = ""
+def sheet_from_rows(
+    path: Path, rows: Sequence[Sequence[str]], lines: Sequence[int], needed: Sequence[ColumnKind], separator: str = ""
 ) -> Sheet:
     """Build a table from rows that may start with titles. Raises DatasetError if a row is wider than the header."""
     header_index = _find_header(rows, needed)
     if header_index is None:
         return Sheet(path, (), [_strip_padding(row) for row in rows], lines, separator)
     head, header_row = list(rows[header_index]), rows[header_index]
-    if any(map(DRAWN.fullmatch, rows[header_index + 1] if rows[header_index + 1 :] else ())):
+    if any(map(HEADER_RULE.fullmatch, rows[header_index + 1] if rows[header_index + 1 :] else ())):
         header_index += 1
     body, body_lines = rows[header_index + 1 :], lines[header_index + 1 :]
     # R leaves the row-number column unnamed. With a comma separator, decimal commas would look the same.
@@ -237,7 +239,9 @@ def as_sheet(
         head.insert(0, "")
     width = len(head)
     if width > MAX_COLUMNS:
-        raise DatasetError(f"{path} has {width:,} columns, the limit for a table is {MAX_COLUMNS:,}; {TOO_LARGE}")
+        raise DatasetError(
+            f"{path} has {width:,} columns, the limit for a table is {MAX_COLUMNS:,}; {TOO_LARGE_ADVICE}"
+        )
     check_cells(path, width * len(body))  # short rows are padded
     too_wide = next((index for index, row in enumerate(body) if len(row) > width and any(row[width:])), None)
     if too_wide is not None:
@@ -261,13 +265,13 @@ def _unescape_names(head: Sequence[str], rows: list[Sequence[str]]) -> list[Sequ
     return rows
 
 
-def _read_workbook_table(path: Path, needed: Sequence[Column]) -> Sheet:
+def _read_workbook_table(path: Path, needed: Sequence[ColumnKind]) -> Sheet:
     """Read the only sheet with a matching header, or else the only non-empty sheet."""
     sheets: dict[str, Sheet] = {}
     for name, rows in read_workbook(path).items():
         cells = {line: texts for line, row in rows.items() if any(texts := [*map(_cell_text, row)])}
         if cells:
-            sheets[name] = as_sheet(path, [*cells.values()], [*cells], needed)
+            sheets[name] = sheet_from_rows(path, [*cells.values()], [*cells], needed)
     sheets = {name: sheet for name, sheet in sheets.items() if sheet.head} or sheets
     if len(sheets) != 1:
         listed = " and ".join(map(repr, [*sheets][:2])) or "none"
@@ -301,13 +305,13 @@ def _strip_padding(row: Sequence[str]) -> Sequence[str]:
     return row[: max(index + 1 for index, cell in enumerate(row) if cell)]
 
 
-def _detect_separator(text: str, needed: Sequence[Column]) -> str:
+def _detect_separator(text: str, needed: Sequence[ColumnKind]) -> str:
     """Detect the separator: the one that gives the widest header or, without a header, splits the most rows."""
-    sample = "\n".join(text.split("\n", LOOKED_AT)[:LOOKED_AT])
+    sample = "\n".join(text.split("\n", SNIFF_ROWS)[:SNIFF_ROWS])
     tried = {separator: _split(sample, separator)[0] for separator in SEPARATORS}
     heads = {each: rows[index] for each, rows in tried.items() if (index := _find_header(rows, needed)) is not None}
     # Names may contain spaces, so spaces count as separators only if every cell names a different kind of column.
-    kinds = {next((kind for kind in KINDS if kind.fits(cell)), None) for cell in heads.get(" ", ())}
+    kinds = {next((kind for kind in COLUMN_KINDS if kind.fits(cell)), None) for cell in heads.get(" ", ())}
     if None in kinds or len(kinds) < len(heads.get(" ", ())):
         del heads[" "]
     if heads:
@@ -315,15 +319,19 @@ def _detect_separator(text: str, needed: Sequence[Column]) -> str:
     return max(";\t|,", key=lambda separator: sum(len(row) > 1 for row in tried[separator]))
 
 
-def _find_header(rows: Sequence[Sequence[str]], needed: Sequence[Column]) -> int | None:
+def _find_header(rows: Sequence[Sequence[str]], needed: Sequence[ColumnKind]) -> int | None:
     """Find the row with a column of each needed kind. Only comments and narrower title rows may precede it."""
     widest, header_index = 0, None
-    for index, row in enumerate(rows[:LOOKED_AT]):
+    for index, row in enumerate(rows[:SNIFF_ROWS]):
         cells = sum(map(bool, row))
         if cells <= widest:
             continue
         names = {*row}  # a very wide row is mostly empty cells, or numbers
-        if needed and not any(map(FIGURE.fullmatch, names)) and all(any(map(kind.fits, names)) for kind in needed):
+        if (
+            needed
+            and not any(map(NUMERIC_CELL.fullmatch, names))
+            and all(any(map(kind.fits, names)) for kind in needed)
+        ):
             header_index = index
         if not row[0].startswith("#"):
             widest = cells
@@ -342,8 +350,8 @@ def _normalize_name(name: str) -> str:
 
 def _parse_number(cell: str) -> float:
     """Parse a cell as a number. Raises ValueError if it is not one."""
-    if (word := cell.lower()) in WORDS:
-        return WORDS[word]
+    if (word := cell.lower()) in NUMERIC_WORDS:
+        return NUMERIC_WORDS[word]
     if "_" in cell:  # Python would parse 01_0014 as 10014
         raise ValueError(cell)
     return float(cell[:-1]) / 100 if cell[-1] == "%" else float(cell)

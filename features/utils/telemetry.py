@@ -1,4 +1,4 @@
-"""Opt-out of the usage reporting that dependencies enable by default. See docs/install.md."""
+"""Opt-out of the usage reporting that dependencies enable by default. See docs/guides/install.md."""
 
 import os
 

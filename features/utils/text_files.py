@@ -10,8 +10,8 @@ from typing import Any, NoReturn
 
 
 def read_text(path: Path) -> str:
-    """Read a text file in any encoding that `decoded` detects."""
-    return decoded(path.read_bytes())
+    """Read a text file in any encoding that `decode_text` detects."""
+    return decode_text(path.read_bytes())
 
 
 def read_json(path: Path, nan: bool = False) -> Any:
@@ -19,7 +19,7 @@ def read_json(path: Path, nan: bool = False) -> Any:
     return parse_json(read_text(path), nan)
 
 
-def decoded(data: bytes) -> str:
+def decode_text(data: bytes) -> str:
     """Decode text as editors, spreadsheets and shells save it, and normalise line endings to line feeds.
 
     Detects UTF-8 (with or without a BOM) and UTF-16, and falls back to Windows code page 1252. Raises ValueError for

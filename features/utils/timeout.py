@@ -5,7 +5,7 @@ import time
 from features.utils.system import scheduler_statistics
 
 
-class Patience:
+class ProcessTimeout:
     """A timeout of `seconds` that excludes the time in which the process is runnable but waiting for a CPU."""
 
     def __init__(self, process: int, seconds: float) -> None:

@@ -7,14 +7,14 @@ from pathlib import Path
 
 import numpy as np
 
-from features.utils.atomic import written
-from features.video.decoder import Limits, borrowed
-from features.video.index import Index
+from features.utils.atomic import atomic_write
+from features.video.decoder import DecoderLimits, borrow_decoder
+from features.video.index import VideoIndex
 
 LOGGER = logging.getLogger("features")
 
 
-def frame_checksums(path: Path, index: Index, limits: Limits, cache: Path | None = None) -> np.ndarray:
+def frame_checksums(path: Path, index: VideoIndex, limits: DecoderLimits, cache: Path | None = None) -> np.ndarray:
     """Return the CRC-32 of each RGB frame, uint32 (frames,), from the `cache` folder or by decoding with PyAV.
 
     A wrong cache entry is harmless: decord's frames fail verification and reading falls back to PyAV.
@@ -25,7 +25,7 @@ def frame_checksums(path: Path, index: Index, limits: Limits, cache: Path | None
     with suppress(OSError):
         if file and len(stored := file.read_bytes()) == 4 * index.frames:
             return np.frombuffer(stored, "<u4")
-    with borrowed(limits) as decoder:
+    with borrow_decoder(limits) as decoder:
         checksums = np.array(decoder.checksums(str(path.absolute()), index.frames, not index.problem), "<u4")
     if file:
         _save(file, checksums)
@@ -34,7 +34,7 @@ def frame_checksums(path: Path, index: Index, limits: Limits, cache: Path | None
 
 def _save(file: Path, checksums: np.ndarray) -> None:
     try:
-        with written(file) as temporary:
+        with atomic_write(file) as temporary:
             temporary.write_bytes(checksums.tobytes())
     except OSError as error:
         LOGGER.warning("cannot cache the frame checksums, so they will be recomputed next time: %s", error)

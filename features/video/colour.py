@@ -12,7 +12,7 @@ BT2020_MATRICES = frozenset({10, 14})  # constant luminance, ICtCp
 MATRIX_OF_PRIMARIES = {1: Colorspace.ITU709, 9: Colorspace.BT2020}
 
 
-def rgb24(frame: Any, converter: VideoReformatter) -> np.ndarray:
+def to_rgb24(frame: Any, converter: VideoReformatter) -> np.ndarray:
     """Convert a frame to RGB according to its colour tags: uint8 (height, width, 3)."""
     if frame.colorspace in SUPPORTED_MATRICES or not _is_yuv(frame.format):
         return np.asarray(converter.reformat(frame, format="rgb24", threads=1).to_ndarray())
@@ -21,7 +21,7 @@ def rgb24(frame: Any, converter: VideoReformatter) -> np.ndarray:
     return _convert(frame, converter, "rgb24")
 
 
-def is_deep(pixel_format: Any) -> bool:
+def is_high_bit_depth(pixel_format: Any) -> bool:
     """Return whether a pixel format may hold raw sensor values: gray with over 8 bits, or 16-bit colour.
 
     10-bit and 12-bit colour video is graded for display, so its dark scenes are meant to be dark.
@@ -32,7 +32,7 @@ def is_deep(pixel_format: Any) -> bool:
     return 8 < bits <= 16 and (bits == 16 or _is_gray(pixel_format)) and "f16" not in pixel_format.name
 
 
-def deep_pixels(frame: Any, converter: VideoReformatter) -> np.ndarray:
+def to_uint16(frame: Any, converter: VideoReformatter) -> np.ndarray:
     """Convert a frame to uint16 gray (height, width) or RGB (height, width, 3), on a scale of 0 to 65535."""
     return _convert(frame, converter, "gray16le" if _is_gray(frame.format) else "rgb48le")
 

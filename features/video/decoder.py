@@ -19,20 +19,20 @@ from typing import Any
 import numpy as np
 
 from features.errors import FeaturesError, PackageMissing, SourceError, Transient
-from features.installation import install_pipeline
+from features.installation import pipeline_install_command
 from features.utils.system import anonymous_file, died_of_memory, memory_advice, single_threaded_environment
-from features.utils.timeout import Patience
-from features.video.header import Header
+from features.utils.timeout import ProcessTimeout
+from features.video.header import VideoHeader
 
 GIB = 1 << 30
-START_SECONDS = 120.0  # allows for imports from a slow network file system
-START = (
+START_TIMEOUT = 120.0  # allows for imports from a slow network file system
+START_CODE = (
     "import sys, json; sys.path[:] = json.loads(sys.argv[1]); from {module} import main; main(*map(int, sys.argv[2:]))"
 )
 
 
 @dataclass(frozen=True)
-class Limits:
+class DecoderLimits:
     """Resource limits of a decoder process. Never part of a recipe.
 
     silence  seconds without a frame or heartbeat after which it is killed, not counting time in which it could not run
@@ -48,13 +48,13 @@ class Limits:
 
 
 # Shape of the shared-memory ring buffer that carries frames: (slots, rows, height, width, 3).
-Ring = tuple[int, int, int, int, int]
+RingShape = tuple[int, int, int, int, int]
 
 
 class Decoder:
     """A handle to one decoder process. Not thread-safe: each thread takes its own from the pool."""
 
-    def __init__(self, limits: Limits) -> None:
+    def __init__(self, limits: DecoderLimits) -> None:
         self._limits = limits
         self._shared = anonymous_file()
         self._stderr = tempfile.TemporaryFile()  # noqa: SIM115 - lives as long as the process
@@ -62,7 +62,7 @@ class Decoder:
         self._size = 0
         self.idle = False
         handle = self._shared.fileno()
-        start = START.format(module=limits.worker)
+        start = START_CODE.format(module=limits.worker)
         self._process = subprocess.Popen(
             [sys.executable, "-c", start, json.dumps(sys.path), *map(str, (handle, limits.memory, limits.threads))],
             stdin=subprocess.PIPE,
@@ -73,7 +73,7 @@ class Decoder:
             env=single_threaded_environment(),
         )
         try:
-            self._next_message("start", START_SECONDS)
+            self._next_message("start", START_TIMEOUT)
         except BaseException as error:
             exited_with_error = (self._process.poll() or 0) > 0
             out_of_memory = self._process.poll() is not None and self._died_of_memory()
@@ -81,7 +81,9 @@ class Decoder:
             if isinstance(error, SourceError) and out_of_memory:
                 raise Transient(f"the decoder ran out of memory while starting; {memory_advice()}") from None
             if isinstance(error, SourceError) and exited_with_error:
-                raise FeaturesError(f"cannot start the decoder process ({error}); {install_pipeline()}") from None
+                raise FeaturesError(
+                    f"cannot start the decoder process ({error}); {pipeline_install_command()}"
+                ) from None
             raise
         self.idle = True
 
@@ -106,10 +108,10 @@ class Decoder:
         """
         return self.header(path)[:3]
 
-    def header(self, path: str) -> Header:
+    def header(self, path: str) -> VideoHeader:
         """Read a source's header. Raises the same errors as `index`."""
         self._send_request({"ask": "stated", "path": path})
-        return Header(*self._receive(path)["stated"])
+        return VideoHeader(*self._receive(path)["stated"])
 
     def may_need_display(self, path: str) -> bool:
         """Return whether a source's headers suggest display adjustments. Raises the same errors as `index`."""
@@ -124,7 +126,7 @@ class Decoder:
         self._send_request({"ask": "checksums", "path": path, "frames": frames, "whole": whole})
         return list(self._receive(path)["checksums"])
 
-    def frames(self, path: str, request: dict[str, Any], ring: Ring) -> Iterator[np.ndarray]:
+    def frames(self, path: str, request: dict[str, Any], ring: RingShape) -> Iterator[np.ndarray]:
         """Yield views of the ring buffer, uint8 (rows, height, width, 3). Each is valid until the next is requested.
 
         Raises the same errors as `index`.
@@ -178,13 +180,13 @@ class Decoder:
         if "transient" in message:
             raise Transient(message["transient"])
         if "missing" in message:
-            raise PackageMissing(f"decoding needs the package {message['missing']}; {install_pipeline()}")
+            raise PackageMissing(f"decoding needs the package {message['missing']}; {pipeline_install_command()}")
         return message
 
     def _next_message(self, path: str, silence: float) -> dict[str, Any]:
         """Read the next message. Raises Transient on a timeout or if the process died."""
         assert self._process.stdout
-        timeout = Patience(self._process.pid, silence)
+        timeout = ProcessTimeout(self._process.pid, silence)
         parts = [self._received]
         while b"\n" not in parts[-1]:
             while not _is_readable(self._process.stdout.fileno(), timeout.left):
@@ -225,11 +227,11 @@ _lock = threading.RLock()
 # Decoders in use. This reference keeps one from being collected before the reader that has to stop it.
 _in_use: set[Decoder] = set()
 # Idle decoders by owning process ID and limits: a forked child must not use its parent's.
-_idle: dict[tuple[int, Limits], list[Decoder]] = {}
+_idle: dict[tuple[int, DecoderLimits], list[Decoder]] = {}
 
 
 @contextmanager
-def borrowed(limits: Limits) -> Iterator[Decoder]:
+def borrow_decoder(limits: DecoderLimits) -> Iterator[Decoder]:
     """Take a decoder from the pool for one video, starting a new process if none is idle.
 
     It is returned to the pool afterwards, or killed if it failed or was abandoned in the middle of a video.
@@ -248,7 +250,7 @@ def borrowed(limits: Limits) -> Iterator[Decoder]:
             decoder.end()
 
 
-def _take_idle(owner: tuple[int, Limits]) -> Decoder | None:
+def _take_idle(owner: tuple[int, DecoderLimits]) -> Decoder | None:
     with _lock:
         while _idle.get(owner):
             decoder = _idle[owner].pop()
@@ -259,7 +261,7 @@ def _take_idle(owner: tuple[int, Limits]) -> Decoder | None:
 
 
 @atexit.register
-def end_decoders() -> None:
+def stop_idle_decoders() -> None:
     """Kill all idle decoder processes started by this process."""
     with _lock:
         for owner in [owner for owner in _idle if owner[0] == os.getpid()]:

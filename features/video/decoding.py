@@ -1,7 +1,7 @@
 """Sequential decoding of video files with PyAV. Runs only in the decoder process.
 
 Sequential decoding gave correct frames on every file tested. PyAV is also the only reader that reports where a file is
-damaged and still returns the intact frames around the damage (docs/video.md).
+damaged and still returns the intact frames around the damage (docs/features/frames.md).
 """
 
 from collections.abc import Iterator
@@ -12,101 +12,41 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 import av
-import numpy as np
-from av.sidedata.sidedata import Type
-from av.video.reformatter import VideoReformatter
 
 from features.errors import SourceError, Transient
 from features.utils.system import can_allocate
-from features.video.colour import deep_pixels, is_deep, rgb24
-from features.video.display import Position, pixel_aspect
-from features.video.frame_limit import MAX_FRAME_PIXELS, oversize
-from features.video.levels import to_rgb
+from features.video.colour import is_high_bit_depth
+from features.video.frame_converter import FrameConverter
+from features.video.frame_limit import MAX_FRAME_PIXELS, frame_size_problem
 
-# Display matrices may be rounded. Beyond this relative tolerance, the rotation is not a multiple of 90 degrees.
-ROUNDED = 0.01
-
-
-def position_of(frame: Any) -> Position:
-    """Read the orientation from the display matrix of a PyAV frame.
-
-    Avoid calling this for every frame: a frame whose matrix has been read lingers in memory. An all-zero matrix, which
-    some programs write, means no transform, as it does in video players.
-
-    Raises SourceError if the rotation is not a multiple of 90 degrees.
-    """
-    matrix = frame.side_data.get(Type.DISPLAYMATRIX)
-    if matrix is None:
-        return Position()
-    # A stored point (x, y) is displayed at (a * x + c * y, b * x + d * y).
-    a, b, _, c, d = np.frombuffer(matrix, np.int32)[:5].tolist()
-    diagonal, off_diagonal = abs(a) + abs(d), abs(b) + abs(c)
-    if min(diagonal, off_diagonal) > ROUNDED * max(diagonal, off_diagonal):
-        raise SourceError(
-            f"the video is rotated by {-round(frame.rotation)} degrees, which is not a multiple of 90; re-encode it"
-        )
-    return Position(True, c < 0, b < 0) if off_diagonal > diagonal else Position(False, a < 0, d < 0)
-
-
-class Screen:
-    """A converter from the frames of one stream to upright RGB arrays, as a video player would show them."""
-
-    def __init__(self, first: Any) -> None:
-        """`first` is any PyAV frame of the stream. Raises SourceError for an unsupported rotation."""
-        self.position = position_of(first)
-        # Reusing one converter is three times as fast as creating one per frame.
-        self._converter = VideoReformatter()
-
-    def rgb(self, frame: Any, levels: tuple[int, int] | None = None) -> np.ndarray:
-        """Convert a frame to uint8 (height, width, 3) RGB, applying its colour tags and orientation.
-
-        `levels` are the 16-bit values that map to 0 and 255.
-        """
-        pixels = to_rgb(self.deep(frame), levels) if levels else rgb24(frame, self._converter)
-        return self.position.orient(pixels)
-
-    def deep(self, frame: Any) -> np.ndarray:
-        """Return the 16-bit values of a frame in its stored orientation. See `deep_pixels`."""
-        return deep_pixels(frame, self._converter)
-
-    def aspect(self, stream: Any) -> tuple[int, int]:
-        """Return the pixel aspect ratio (width, height) of the upright frame."""
-        pixel_width, pixel_height = aspect_of(stream)
-        return (pixel_height, pixel_width) if self.position.swapped else (pixel_width, pixel_height)
-
-
-def aspect_of(stream: Any) -> tuple[int, int]:
-    """Return the stored pixel aspect ratio (width, height). The container's tag overrides the codec's."""
-    return pixel_aspect(stream.sample_aspect_ratio, stream.height, stream.width)
-
-
-NO_PICTURES = "not a video, it has no video stream; replace or remove it"
+NO_VIDEO_STREAM = "not a video, it has no video stream; replace or remove it"
 # Each thread holds frames in memory, and more threads gain little.
-MOST_THREADS = 8
+MAX_THREADS = 8
 # Total pixels that all threads may decode at once: eight 4K frames, or two 8K frames.
-THREADED_PIXELS = 8 * 4096 * 2160
+MAX_THREADED_PIXELS = 8 * 4096 * 2160
 # If this much cannot be allocated after an error, the error is attributed to a lack of memory.
 SPARE_BYTES, SPARE_BYTES_PER_PIXEL = 32 << 20, 8
 # With this codec or container, threaded decoding may silently give a damaged frame different pixels.
-ALONE = {"hevc", "mpegts"}
+SINGLE_THREADED_FORMATS = {"hevc", "mpegts"}
 # Without this whitelist, FFmpeg opens text files and images as videos, and follows playlists to other files.
-FORMATS = (
+FORMAT_WHITELIST = (
     "mov,mp4,m4a,3gp,3g2,mj2,matroska,webm,avi,mpeg,mpegts,mpegvideo,m4v,h264,hevc,obu,av1,ivf,vc1,h263,mjpeg,"
     "yuv4mpegpipe,asf,flv,live_flv,ogg,mxf,nut,rm,dv,gif,wtv,dhav"
 )
 
 
 @contextmanager
-def opened(path: Path, threads: int = 1, *, counted: bool = False) -> Iterator[tuple[Any, Any]]:
+def open_video(path: Path, threads: int = 1, *, counted: bool = False) -> Iterator[tuple[Any, Any]]:
     """Open a video file and yield its PyAV container and main video stream.
 
-    Threaded decoding gives the same frames but loses some before a damaged packet; see `Decoding.anew`. If frames are
+    Threaded decoding gives the same frames but loses some before a damaged packet; see `DecodingPass.anew`. If frames
+    are
     only `counted`, the loop filter and IDCT are skipped, which saves a third of the time. 16-bit video is always
     decoded in full, because its range is measured.
 
     Raises SourceError if the file is not a video, and Transient for a system error.
     """
-    options = {"format_whitelist": FORMATS, "protocol_whitelist": "file"}
+    options = {"format_whitelist": FORMAT_WHITELIST, "protocol_whitelist": "file"}
     try:
         container = av.open(f"file:{path.absolute()}", options=options)
     except (av.FFmpegError, ValueError) as error:
@@ -114,20 +54,20 @@ def opened(path: Path, threads: int = 1, *, counted: bool = False) -> Iterator[t
         reason = "unsupported format" if isinstance(error, av.ArgumentError) else _ffmpeg_message(error)
         raise SourceError(f"{path}: not a video that can be read ({reason}); replace or remove it") from None
     with container:
-        stream = pictures_of(container)
+        stream = main_video_stream(container)
         if stream is None:
             unknown_codec = any(each.codec_context is None for each in container.streams.video)
-            problem = "FFmpeg does not support its video codec; convert it" if unknown_codec else NO_PICTURES
+            problem = "FFmpeg does not support its video codec; convert it" if unknown_codec else NO_VIDEO_STREAM
             raise SourceError(f"{path}: {problem}")
-        if problem := oversize(stream.width, stream.height):
+        if problem := frame_size_problem(stream.width, stream.height):
             raise SourceError(f"{path}: {problem}; scale the video down")
         stream.codec_context.thread_count = 1
-        skip_pixels = counted and not is_deep(stream.codec_context.format)
+        skip_pixels = counted and not is_high_bit_depth(stream.codec_context.format)
         options = {"skip_loop_filter": "all", "skip_idct": "all"} if skip_pixels else {}
         # Guards against a stream that outgrows the size in its header. FFmpeg's count includes padding.
         options["max_pixels"] = str(MAX_FRAME_PIXELS * 9 // 8)
-        threads = min(threads, MOST_THREADS, THREADED_PIXELS // max(1, stream.width * stream.height))
-        if threads > 1 and ALONE.isdisjoint((stream.codec_context.name, container.format.name)):
+        threads = min(threads, MAX_THREADS, MAX_THREADED_PIXELS // max(1, stream.width * stream.height))
+        if threads > 1 and SINGLE_THREADED_FORMATS.isdisjoint((stream.codec_context.name, container.format.name)):
             options["err_detect"] = "explode"
             stream.codec_context.thread_type = "FRAME"
             stream.codec_context.thread_count = threads
@@ -135,17 +75,17 @@ def opened(path: Path, threads: int = 1, *, counted: bool = False) -> Iterator[t
         yield container, stream
 
 
-def pictures_of(container: Any) -> Any:
+def main_video_stream(container: Any) -> Any:
     """Select the stream that a player would show: the largest default stream, or else the largest of all.
 
     Returns None if there is no video stream.
     """
-    streams = all_pictures(container)
+    streams = video_streams(container)
     defaults = [stream for stream in streams if stream.disposition & av.stream.Disposition.default]
     return max(defaults or streams, key=lambda stream: stream.width * stream.height, default=None)
 
 
-def all_pictures(container: Any) -> list[Any]:
+def video_streams(container: Any) -> list[Any]:
     """Return all decodable video streams, excluding cover art."""
     cover = av.stream.Disposition.attached_pic
     return [stream for stream in container.streams.video if stream.codec_context and not stream.disposition & cover]
@@ -173,7 +113,7 @@ class Packet(NamedTuple):
     key: bool
 
 
-class Decoding:
+class DecodingPass:
     """One sequential decoding pass over a video stream.
 
     packets  all packets so far. In single-threaded decoding, a frame's `opaque` is its packet
@@ -188,7 +128,7 @@ class Decoding:
     def __init__(self, path: Path, container: Any, stream: Any) -> None:
         self.packets: list[Packet] = []
         self.lost: list[int] = []
-        self.screen: Screen
+        self.screen: FrameConverter
         self.sound: int | None = None
         self.problem = ""
         self.anew = False
@@ -214,7 +154,7 @@ class Decoding:
                 self.anew = True
                 return
             if first is None:
-                first, self.screen = (frame.width, frame.height, frame.rotation), Screen(frame)
+                first, self.screen = (frame.width, frame.height, frame.rotation), FrameConverter(frame)
             # H.264 may signal the orientation on the first frame only.
             if (frame.width, frame.height, frame.rotation or first[2]) != first:
                 self.problem = f"frame {self._count} differs in size or orientation from the previous frames"

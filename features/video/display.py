@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from features.video.frame_limit import oversize
+from features.video.frame_limit import frame_size_problem
 
 SQUARE = (1, 1)
 # Scalers write ratios such as 1280:1281 to offset a rounded size. The closest real one, PAL's 16:15, is 6.7 % off.
@@ -16,7 +16,7 @@ ASPECT_TOLERANCE = Fraction(103, 100)
 MAX_ASPECT = 4
 
 
-class Position(NamedTuple):
+class Orientation(NamedTuple):
     """One of the eight orientations of a frame: an optional transpose, followed by optional flips.
 
     swapped      transpose rows and columns
@@ -54,20 +54,20 @@ class Position(NamedTuple):
 
 
 # Keyed by the value of the EXIF Orientation tag.
-EXIF_POSITIONS = {
-    1: Position(),
-    2: Position(left_right=True),
-    3: Position(left_right=True, up_down=True),
-    4: Position(up_down=True),
-    5: Position(swapped=True),
-    6: Position(swapped=True, left_right=True),
-    7: Position(swapped=True, left_right=True, up_down=True),
-    8: Position(swapped=True, up_down=True),
+EXIF_ORIENTATIONS = {
+    1: Orientation(),
+    2: Orientation(left_right=True),
+    3: Orientation(left_right=True, up_down=True),
+    4: Orientation(up_down=True),
+    5: Orientation(swapped=True),
+    6: Orientation(swapped=True, left_right=True),
+    7: Orientation(swapped=True, left_right=True, up_down=True),
+    8: Orientation(swapped=True, up_down=True),
 }
 
 
 @dataclass(frozen=True)
-class Display:
+class DisplayAdjustments:
     """The display adjustments that a source needs. Falsy if there are none, as for most sources.
 
     orientations  distinct EXIF orientations of a folder's images; empty if all are upright
@@ -91,17 +91,17 @@ class Display:
         return "EXIF orientation was ignored" if self.orientations else "its pixels were assumed to be square"
 
     @property
-    def position(self) -> Position | None:
+    def position(self) -> Orientation | None:
         """The EXIF orientation shared by all images, or None if they differ."""
         first, *others = self.orientations or (1,)
-        return None if others else EXIF_POSITIONS[first]
+        return None if others else EXIF_ORIENTATIONS[first]
 
     def to_json(self) -> dict[str, Any]:
         """Return the fields as JSON."""
         return {name: None if value is None else list(value) for name, value in asdict(self).items()}
 
     @classmethod
-    def from_json(cls, value: Mapping[str, Any]) -> "Display":
+    def from_json(cls, value: Mapping[str, Any]) -> "DisplayAdjustments":
         """Invert `to_json`. Unknown fields are ignored, and missing ones take their defaults."""
         fields: dict[str, Any] = {name: tuple(value[name]) for name in asdict(cls()) if value.get(name)}
         return cls(**fields)
@@ -112,7 +112,7 @@ def pixel_aspect(tag: Fraction | None, height: int, width: int) -> tuple[int, in
     if not tag or tag < 0 or not ASPECT_TOLERANCE < max(tag, 1 / tag) <= MAX_ASPECT:
         return SQUARE
     aspect = (tag.numerator, tag.denominator)
-    return SQUARE if oversize(*stretched_size(height, width, aspect)[::-1]) else aspect
+    return SQUARE if frame_size_problem(*stretched_size(height, width, aspect)[::-1]) else aspect
 
 
 def stretched_size(height: int, width: int, aspect: tuple[int, int]) -> tuple[int, int]:
@@ -123,7 +123,7 @@ def stretched_size(height: int, width: int, aspect: tuple[int, int]) -> tuple[in
     return round(Fraction(height * pixel_height, pixel_width)), width
 
 
-def stretch(frame: np.ndarray, aspect: tuple[int, int]) -> np.ndarray:
+def to_square_pixels(frame: np.ndarray, aspect: tuple[int, int]) -> np.ndarray:
     """Resample a frame (height, width, ...) to square pixels with bilinear interpolation."""
     if aspect == SQUARE:
         return frame

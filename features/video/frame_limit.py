@@ -5,6 +5,6 @@ MAX_FRAME_PIXELS = 1 << 27
 FRAME_LIMIT = f"the limit of {MAX_FRAME_PIXELS // 10**6} megapixels per frame"
 
 
-def oversize(width: int, height: int) -> str:
+def frame_size_problem(width: int, height: int) -> str:
     """Return an error message if frames of this size exceed the limit, and "" otherwise."""
     return f"frames of {width}x{height} pixels exceed {FRAME_LIMIT}" if width * height > MAX_FRAME_PIXELS else ""

@@ -9,38 +9,38 @@ from itertools import count, pairwise, takewhile
 from typing import NamedTuple
 
 # Names of derived images stored next to a video. `mask`, `label` and `gt` can also occur in a real video's name.
-CALLED_MASKS = r"gt|masks?|labels?"
-MADE_OF_VIDEOS = (
-    rf"{CALLED_MASKS}|ground[ _-]?truths?|anno(?:t|tations?)?|seg(?:m|mentations?)?|silhouettes?|matt?es?"
+MASK_WORDS = r"gt|masks?|labels?"
+DERIVED_WORDS = (
+    rf"{MASK_WORDS}|ground[ _-]?truths?|anno(?:t|tations?)?|seg(?:m|mentations?)?|silhouettes?|matt?es?"
     r"|(?:opt(?:ical)?[ _-]?)?flows?|depth|disparity|heat[ _-]?maps?|saliency|thumb(?:nail)?s?|previews?|posters?"
 )
-WORD = re.compile(rf"(?<![a-z])(?:{MADE_OF_VIDEOS})(?![a-z])", re.IGNORECASE)
+DERIVED_PATTERN = re.compile(rf"(?<![a-z])(?:{DERIVED_WORDS})(?![a-z])", re.IGNORECASE)
 # Names of per-frame outputs. A series with such a name counts as the video only if there is no better candidate.
-RESULTS = re.compile(
+OUTPUT_PATTERN = re.compile(
     r"(?<![a-z])(?:results?|out(?:puts?)?|render(?:ed|ings?)?|vi[sz](?:uali[sz](?:ed|ations?))?|debug|demo|fg|bg|diff"
     r"|pred(?:s|icted|ictions?)?|det(?:s|ect(?:ed|ions?)?)?|track(?:s|ed|ing)?|b?box(?:es)?|ann|annotated|overlays?"
     r"|(?:fore|back)grounds?|poses?|skeletons?|keypoints?|crop(?:s|ped)?|small|resized|edges?|blend(?:ed)?)(?![a-z])",
     re.IGNORECASE,
 )
-FRAME = r"frames?|im(?:g|age)s?|rgb"
-CALLED_FRAMES = re.compile(rf"(?<![a-z])(?:{FRAME}|raw|orig(?:inals?)?|inputs?|colou?r)(?![a-z])", re.IGNORECASE)
+FRAME_WORDS = r"frames?|im(?:g|age)s?|rgb"
+FRAME_PATTERN = re.compile(rf"(?<![a-z])(?:{FRAME_WORDS}|raw|orig(?:inals?)?|inputs?|colou?r)(?![a-z])", re.IGNORECASE)
 NUMBER = re.compile(r"([0-9]+)")
 # A number that identifies a series rather than a frame: `001_cam2`, `view1_001` and `001_cam_2`, but not `001_burst2`
 # or `min1_sec2`.
-COUNTED = rf"{FRAME}|pics?|photos?|bursts?|no|nr|t|time|min|sec|ms"
-CAMERA = re.compile(
-    rf"(?<![a-z0-9])(?!(?:{COUNTED})[ _-]?[0-9])[a-z]+(?:[0-9]{{1,2}}(?![0-9])|[ _-][0-9]{{1,2}}(?=\.\w+$))",
+COUNTER_WORDS = rf"{FRAME_WORDS}|pics?|photos?|bursts?|no|nr|t|time|min|sec|ms"
+CAMERA_PATTERN = re.compile(
+    rf"(?<![a-z0-9])(?!(?:{COUNTER_WORDS})[ _-]?[0-9])[a-z]+(?:[0-9]{{1,2}}(?![0-9])|[ _-][0-9]{{1,2}}(?=\.\w+$))",
     re.IGNORECASE,
 )
-NO_DIGITS = str.maketrans("0123456789", "⁰¹²³⁴⁵⁶⁷⁸⁹")
-ZEROS = str.maketrans("123456789", "000000000")
+TO_SUPERSCRIPTS = str.maketrans("0123456789", "⁰¹²³⁴⁵⁶⁷⁸⁹")
+TO_ZEROS = str.maketrans("123456789", "000000000")
 # If a frame exists in several formats, the first in this list is taken as the original, since later ones lose more.
-ORIGINALS = ("tif", "tiff", "bmp", "png", "jpg", "jpeg", "ppm", "pgm", "webp")
+FORMAT_PREFERENCE = ("tif", "tiff", "bmp", "png", "jpg", "jpeg", "ppm", "pgm", "webp")
 # Numbers that span more than this many steps per image are not frame numbers, but Unix times or photo counters.
-MOST_MISSING = 100
+MAX_STEPS_PER_IMAGE = 100
 # Timestamp formats in file names, by number of digits.
-START = datetime(1900, 1, 1)
-CLOCKS = {
+TIME_ORIGIN = datetime(1900, 1, 1)
+TIME_FORMATS = {
     **dict.fromkeys((16, 17, 20), ("%Y%m%d%H%M%S%f",)),
     14: ("%Y%m%d%H%M%S",),
     12: ("%Y%m%d%H%M", "%y%m%d%H%M%S"),
@@ -49,11 +49,11 @@ CLOCKS = {
     6: ("%H%M%S",),
 }
 # A series is the images of one name pattern and format, keyed by their numbers or else by their stem.
-Place = tuple[int, ...] | tuple[str]
-Series = Mapping[Place, str]
+SeriesKey = tuple[int, ...] | tuple[str]
+ImageSeries = Mapping[SeriesKey, str]
 
 
-class Frames(NamedTuple):
+class FrameListing(NamedTuple):
     """The frames among the images of a folder.
 
     names    frame file names in natural order: `9.jpg` before `10.jpg`
@@ -66,7 +66,7 @@ class Frames(NamedTuple):
     names: Sequence[str]
     missing: Sequence[int] = ()
     others: Sequence[str] = ()
-    series: Sequence[Series] = ()
+    series: Sequence[ImageSeries] = ()
     moved: bool = False
 
     def numbered(self) -> dict[int, str]:
@@ -85,14 +85,14 @@ class _ImageName(NamedTuple):
     numbers: tuple[int, ...]
 
 
-def frames_among(names: Sequence[str]) -> Frames:
+def select_frames(names: Sequence[str]) -> FrameListing:
     """Select and order the frames among these image names, and detect missing frames."""
     if not names:
-        return Frames([])
-    if pattern := pattern_of(names):
+        return FrameListing([])
+    if pattern := single_counter_pattern(names):
         order = sorted((int(pattern.sub(r"\1", name)), name) for name in names)
         return _with_missing([name for _, name in order], [number for number, _ in order])
-    images = [_parse_name(name) for name in sorted(names, key=natural_id)]
+    images = [_parse_name(name) for name in sorted(names, key=natural_sort_key)]
     if numbered := _single_sequence(images):
         counted_names = list(numbered.values())
         frames = _with_missing(counted_names, list(numbered))
@@ -117,12 +117,12 @@ def _single_sequence(images: Sequence[_ImageName]) -> dict[int, str]:
     return numbered if len(numbered) == len(images) == max(numbered) - min(numbered) + 1 else {}
 
 
-def videos_among(names: Sequence[str]) -> list[str]:
+def find_video_prefixes(names: Sequence[str]) -> list[str]:
     """Return the name prefixes that have their own frame counter and so may be separate videos.
 
     For example, `Abuse001_x264_` and `Abuse002_x264_`.
     """
-    if pattern_of(names):
+    if single_counter_pattern(names):
         return []
     counts: dict[str, set[str]] = defaultdict(set)
     for name in names:
@@ -134,7 +134,7 @@ def videos_among(names: Sequence[str]) -> list[str]:
     ]
 
 
-def pattern_of(names: Sequence[str]) -> re.Pattern[str] | None:
+def single_counter_pattern(names: Sequence[str]) -> re.Pattern[str] | None:
     """Return a pattern that matches all names if they differ only in one number, in which case all are frames.
 
     This is the fast path for most folders. It runs on every video lookup.
@@ -158,42 +158,42 @@ def _parse_name(name: str) -> _ImageName:
     return _ImageName(name, "#".join(parts[::2]).lower(), kind, tuple(map(int, parts[1::2])))
 
 
-def natural_id(name: str) -> tuple[list[str | int], str]:
+def natural_sort_key(name: str) -> tuple[list[str | int], str]:
     """Return a natural sort key: digits compare as numbers, and ties (`1`, `01`) by the full name."""
     parts: list[str | int] = NUMBER.split(name)
     parts[1::2] = map(int, parts[1::2])
     return parts, name
 
 
-def in_natural_order(names: Iterable[str]) -> list[str]:
+def natural_sorted(names: Iterable[str]) -> list[str]:
     """Sort names in natural order: `clip 9` before `clip 10`."""
     # A plain string sort is fast, and is sufficient if the names differ only in numbers of equal width.
     ordered = sorted(names)
-    return ordered if len(without_numbers(ordered)) < 2 else sorted(ordered, key=natural_id)
+    return ordered if len(name_templates(ordered)) < 2 else sorted(ordered, key=natural_sort_key)
 
 
-def without_numbers(names: Iterable[str]) -> set[str]:
+def name_templates(names: Iterable[str]) -> set[str]:
     """Return the distinct names with every digit replaced by 0. Thousands of names usually reduce to a few."""
-    return set("\0".join(names).translate(ZEROS).split("\0"))
+    return set("\0".join(names).translate(TO_ZEROS).split("\0"))
 
 
 def _drop_derived(images: Sequence[_ImageName]) -> Sequence[_ImageName]:
     """Drop the images named like masks or other derived data, unless they are the majority."""
-    others = [image for image in images if not WORD.search(image.text)]
+    others = [image for image in images if not DERIVED_PATTERN.search(image.text)]
     return others if 2 * len(others) >= len(images) else images
 
 
 def _parse_with_camera(image: _ImageName) -> _ImageName:
     """Reparse a name so that a camera number (`cam2`) is part of its text, provided another number remains."""
-    named = CAMERA.sub(lambda camera: camera[0].translate(NO_DIGITS), image.name)
+    named = CAMERA_PATTERN.sub(lambda camera: camera[0].translate(TO_SUPERSCRIPTS), image.name)
     return parsed if (parsed := _parse_name(named)).numbers else image
 
 
-def _find_series(images: Sequence[_ImageName]) -> list[tuple[Series, bool]]:
+def _find_series(images: Sequence[_ImageName]) -> list[tuple[ImageSeries, bool]]:
     """Return the longest series and those that number the same frames, each with whether it covers half or more."""
     parts = [_parse_with_camera(image) for image in images]
     counts = Counter((parsed.text, parsed.kind) for parsed in parts)
-    groups: dict[tuple[str, str], dict[Place, str]] = defaultdict(dict)
+    groups: dict[tuple[str, str], dict[SeriesKey, str]] = defaultdict(dict)
     for image, parsed in zip(images, parts, strict=True):
         kind = image.kind.lower()
         if not parsed.numbers or counts[parsed.text, parsed.kind] == 1:  # a unique name, such as `lobby` or `f3a9`
@@ -215,12 +215,12 @@ def _find_series(images: Sequence[_ImageName]) -> list[tuple[Series, bool]]:
 def _prefer_frame_names(images: Sequence[_ImageName]) -> Sequence[_ImageName]:
     """Drop the series whose names look less like frames than those of another series."""
 
-    def rank(series: Series) -> tuple[int, int]:
+    def rank(series: ImageSeries) -> tuple[int, int]:
         numbers, name = next(iter(series.items()))
         text = _parse_name(name).text
-        if WORD.search(text) or RESULTS.search(text):
+        if DERIVED_PATTERN.search(text) or OUTPUT_PATTERN.search(text):
             return 0, 0
-        return 2 if CALLED_FRAMES.search(text) or not re.search(r"[^\W_]", text) else 1, -len(numbers)
+        return 2 if FRAME_PATTERN.search(text) or not re.search(r"[^\W_]", text) else 1, -len(numbers)
 
     candidates = _find_series(images)
     best = max((rank(series) for series, whole in candidates if whole), default=(0, 0))
@@ -256,7 +256,7 @@ def _drop_outliers(images: Sequence[_ImageName]) -> Sequence[_ImageName]:
 def _deduplicate(images: Sequence[_ImageName]) -> Sequence[_ImageName]:
     """Keep one image per frame, preferring the most common format, then the original, and `001` over `1`."""
     counts = Counter(image.kind for image in images)
-    types = sorted(counts, key=lambda kind: (-counts[kind], ORIGINALS.index(kind.lower()), kind))
+    types = sorted(counts, key=lambda kind: (-counts[kind], FORMAT_PREFERENCE.index(kind.lower()), kind))
     taken: dict[tuple[int, ...] | str, str] = {}
     chosen: dict[tuple[str, tuple[int, ...] | str], str] = {}
     for image in sorted(images, key=lambda image: (types.index(image.kind), -len(image.name))):
@@ -267,21 +267,23 @@ def _deduplicate(images: Sequence[_ImageName]) -> Sequence[_ImageName]:
     return [image for image in images if image.name in kept]
 
 
-def _with_missing(names: Sequence[str], numbers: Sequence[int]) -> Frames:
+def _with_missing(names: Sequence[str], numbers: Sequence[int]) -> FrameListing:
     """Find the frames missing between numbers, allowing for timestamps: 12:00:59 to 12:01:00 is not a gap."""
     missing = _find_missing(numbers)
     if not missing:
-        return Frames(names)
+        return FrameListing(names)
     runs = [NUMBER.findall(name.rpartition(".")[0]) for name in names]
     for texts in (["".join(digits[-2:]) for digits in runs], [digits[-1] for digits in runs]):
-        for time_format in CLOCKS.get(len(texts[0]), ()):
+        for time_format in TIME_FORMATS.get(len(texts[0]), ()):
             with suppress(ValueError):
-                times = [(datetime.strptime(text, time_format) - START) // timedelta(microseconds=1) for text in texts]
+                times = [
+                    (datetime.strptime(text, time_format) - TIME_ORIGIN) // timedelta(microseconds=1) for text in texts
+                ]
                 lost = _find_missing(times) if all(one < other for one, other in pairwise(times)) else missing
                 # Without a date, the digits may be a plain frame counter.
                 if "%d" in time_format or not lost:
-                    return Frames(names, lost)
-    return Frames(names, missing)
+                    return FrameListing(names, lost)
+    return FrameListing(names, missing)
 
 
 def _find_missing(numbers: Sequence[int]) -> Sequence[int]:
@@ -291,6 +293,6 @@ def _find_missing(numbers: Sequence[int]) -> Sequence[int]:
         return ()
     frame_step = min(steps, key=lambda step: (-steps[step], step))
     positions = [(number - numbers[0]) // frame_step for number in numbers]
-    if any(step % frame_step for step in steps) or positions[-1] > MOST_MISSING * len(positions):
+    if any(step % frame_step for step in steps) or positions[-1] > MAX_STEPS_PER_IMAGE * len(positions):
         return ()
     return [number for one, other in pairwise(positions) for number in range(one + 1, other)]

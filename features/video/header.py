@@ -2,10 +2,10 @@
 
 from typing import NamedTuple
 
-IMAGES = "images"  # codec name used for a folder of images
+IMAGE_FOLDER_CODEC = "images"  # codec name used for a folder of images
 
 
-class Header(NamedTuple):
+class VideoHeader(NamedTuple):
     """The frame count (0 if not stated), frame size, frame rate and FFmpeg codec name of a video."""
 
     frames: int

@@ -9,32 +9,32 @@ import cv2
 import numpy as np
 
 from features.errors import ConfigError
-from features.utils.paths import typed_path
+from features.utils.paths import expand_path
 from features.utils.safe_read import reading
 
-FORM = "expected 'x,y x,y x,y' in pixels, '0%,0% 50%,0% 50%,30%', or a mask image"
-STILL = 127  # gray level that models see in ignored regions
-LINE = 200  # gray level of the outline in previews
-DARK, BRIGHT = 64, 191  # mask pixels up to the first value are black, and from the second white
-EDGES = 0.02  # fraction of mask pixels that may be neither, since image editors anti-alias edges
-OTHER_SHAPE = 0.01  # relative error in a mask's aspect ratio, since sizes are rounded
+FORMAT_HINT = "expected 'x,y x,y x,y' in pixels, '0%,0% 50%,0% 50%,30%', or a mask image"
+FILL_GRAY = 127  # gray level that models see in ignored regions
+OUTLINE_GRAY = 200  # gray level of the outline in previews
+MAX_BLACK, MIN_WHITE = 64, 191  # mask pixels up to the first value are black, and from the second white
+MAX_GRAY_FRACTION = 0.02  # fraction of mask pixels that may be neither, since image editors anti-alias edges
+MASK_ASPECT_TOLERANCE = 0.01  # relative error in a mask's aspect ratio, since sizes are rounded
 _NUMBERS = re.compile(r"[-+\d.,;%\s]+")
 _POINT = re.compile(r"(-?\d+(?:\.\d+)?)(%?),(-?\d+(?:\.\d+)?)(%?)")
 
 
 # Maps the frame's height and width to a bool (height, width) mask of the ignored pixels. Raises ConfigError if the
 # region does not fit the frame.
-Region = Callable[[int, int], np.ndarray]
+IgnoreRegion = Callable[[int, int], np.ndarray]
 
 
-def region(text: str) -> Region:
+def parse_region(text: str) -> IgnoreRegion:
     """Parse polygon vertices or the path of a mask image. Raises ConfigError if the text is neither."""
     if not _NUMBERS.fullmatch(text):
-        path = Path(typed_path(text))
+        path = Path(expand_path(text))
         return partial(_fit_mask, path, _read_mask(path))
     points = [_POINT.fullmatch(word) for word in text.split()]
     if len(points) < 3 or None in points:
-        raise ConfigError(f"--ignore {text!r}: {FORM}")
+        raise ConfigError(f"--ignore {text!r}: {FORMAT_HINT}")
     groups = [point.groups() for point in points if point]
     corners = np.array([(float(x), float(y)) for x, _, y, _ in groups])
     return partial(
@@ -57,12 +57,12 @@ def _polygon(text: str, corners: np.ndarray, is_percent: np.ndarray, height: int
 def _fit_mask(path: Path, mask: np.ndarray, height: int, width: int) -> np.ndarray:
     """Resize a mask to the frame. Its aspect ratio must match."""
     mask_height, mask_width = mask.shape
-    if abs(mask_width * height / (mask_height * width) - 1) > OTHER_SHAPE:
+    if abs(mask_width * height / (mask_height * width) - 1) > MASK_ASPECT_TOLERANCE:
         raise ConfigError(
             f"--ignore {path}: the mask is {mask_width} x {mask_height} pixels, but the frame is {width} x {height}; "
             "draw the mask on an image from this camera"
         )
-    return fitted(mask, height, width)
+    return resize_mask(mask, height, width)
 
 
 def _read_mask(path: Path) -> np.ndarray:
@@ -70,11 +70,11 @@ def _read_mask(path: Path) -> np.ndarray:
     from PIL import Image
 
     if not path.exists():
-        raise ConfigError(f"--ignore {path}: no such file; {FORM}")
+        raise ConfigError(f"--ignore {path}: no such file; {FORMAT_HINT}")
     with reading(path, "image", ConfigError, "--ignore takes a mask, preferably a PNG"), Image.open(path) as image:
         pixels = np.asarray(image.convert("RGBA"))
     opaque, lowest, highest = pixels[..., 3] > 127, pixels[..., :3].min(axis=2), pixels[..., :3].max(axis=2)
-    if (opaque & (highest > DARK) & (lowest < BRIGHT)).mean() > EDGES:
+    if (opaque & (highest > MAX_BLACK) & (lowest < MIN_WHITE)).mean() > MAX_GRAY_FRACTION:
         raise ConfigError(f"--ignore {path}: the mask has colours other than black (ignored) and white (monitored)")
     mask = ~opaque | (highest < 128)
     if mask.all() or not mask.any():
@@ -83,7 +83,7 @@ def _read_mask(path: Path) -> np.ndarray:
     return np.asarray(mask)
 
 
-def ignored_pixels(regions: Sequence[Region], height: int, width: int) -> np.ndarray | None:
+def ignored_pixels(regions: Sequence[IgnoreRegion], height: int, width: int) -> np.ndarray | None:
     """Return the union of the regions as a bool (height, width) mask, or None if there are no regions.
 
     Raises ConfigError if a region does not fit the frame or if the whole frame is ignored.
@@ -96,29 +96,29 @@ def ignored_pixels(regions: Sequence[Region], height: int, width: int) -> np.nda
     return np.asarray(mask)
 
 
-def fitted(mask: np.ndarray, height: int, width: int) -> np.ndarray:
+def resize_mask(mask: np.ndarray, height: int, width: int) -> np.ndarray:
     """Resize a mask. A partly ignored pixel counts as ignored."""
     if mask.shape == (height, width):
         return mask
     return np.asarray(cv2.resize(mask.astype(np.uint8) * 255, (width, height), interpolation=cv2.INTER_AREA) > 0)
 
 
-def painted(pictures: np.ndarray, mask: np.ndarray | None) -> np.ndarray:
+def fill_ignored(pictures: np.ndarray, mask: np.ndarray | None) -> np.ndarray:
     """Fill the masked region of frames uint8 (n, h, w, 3) with constant gray, for model input."""
     if mask is None:
         return pictures
     result = pictures.copy()
-    result[:, fitted(mask, *pictures.shape[1:3])] = STILL
+    result[:, resize_mask(mask, *pictures.shape[1:3])] = FILL_GRAY
     return result
 
 
-def marked(pictures: np.ndarray, mask: np.ndarray | None) -> np.ndarray:
+def outline_ignored(pictures: np.ndarray, mask: np.ndarray | None) -> np.ndarray:
     """Fade and outline the masked region of frames uint8 (n, h, w, 3), for display."""
     if mask is None:
         return pictures
-    inside = fitted(mask, *pictures.shape[1:3])
+    inside = resize_mask(mask, *pictures.shape[1:3])
     edge = inside & (cv2.erode(inside.astype(np.uint8), np.ones((3, 3), np.uint8)) == 0)
     result = pictures.copy()
-    result[:, inside] = pictures[:, inside] // 4 * 3 + STILL // 4
-    result[:, edge] = LINE
+    result[:, inside] = pictures[:, inside] // 4 * 3 + FILL_GRAY // 4
+    result[:, edge] = OUTLINE_GRAY
     return result

@@ -8,22 +8,22 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar
 import numpy as np
 
 from features.utils.safe_read import error_text, is_transient
-from features.video.display import EXIF_POSITIONS, Display
-from features.video.frame_limit import FRAME_LIMIT, oversize
-from features.video.levels import to_rgb
+from features.video.display import EXIF_ORIENTATIONS, DisplayAdjustments
+from features.video.frame_limit import FRAME_LIMIT, frame_size_problem
+from features.video.levels import apply_levels
 
 if TYPE_CHECKING:
     from PIL import Image
 
-Some = TypeVar("Some")
+ItemT = TypeVar("ItemT")
 # Pillow's names for one 16-bit channel. Pillow itself reduces 16-bit colour to its high byte.
-SIXTEEN_BITS = ("I;16", "I;16B", "I;16L", "I;16N")
+GRAY16_MODES = ("I;16", "I;16B", "I;16L", "I;16N")
 # Number of images sampled per series, and the gray levels by which compression may shift black and white.
-PICTURES, NEAR = 3, 12
+SAMPLE_SIZE, LEVEL_TOLERANCE = 3, 12
 # Duplicates are compared at this width or less. JPEG copies (quality 30 to 95) and half-size copies differ by under 3
 # gray levels on average, and nowhere by more than 10 times the average plus 11. A thin drawn box makes that 20.
-COMPARED, AVERAGE, DRAWN = 480, 5, 16
-EIGHT_BITS = ("1", "L", "LA", "P", "PA", "RGB", "RGBA", "RGBX", "CMYK", "YCbCr", "LAB", "HSV")
+COMPARE_WIDTH, MAX_MEAN_DIFFERENCE, PEAK_DIFFERENCE_MARGIN = 480, 5, 16
+EIGHT_BIT_MODES = ("1", "L", "LA", "P", "PA", "RGB", "RGBA", "RGBX", "CMYK", "YCbCr", "LAB", "HSV")
 EXIF_ORIENTATION = 0x0112
 
 
@@ -49,16 +49,16 @@ def read_image(path: Path) -> np.ndarray:
         return _rgb(image)
 
 
-def read_frame(path: Path, display: Display) -> np.ndarray:
+def read_frame(path: Path, display: DisplayAdjustments) -> np.ndarray:
     """Like `read_image`, but apply the orientation and 16-bit range in `display`."""
     with _open_image(path) as image:
         orientation = _orientation(image) if display.orientations else 1
         levels = display.levels if _is_deep(image) else None
-        pixels = to_rgb(_deep_pixels(path, image), levels) if levels else _rgb(image)
-    return EXIF_POSITIONS[orientation].orient(pixels)
+        pixels = apply_levels(_deep_pixels(path, image), levels) if levels else _rgb(image)
+    return EXIF_ORIENTATIONS[orientation].orient(pixels)
 
 
-def read_samples(path: Path) -> tuple[ImageHeader, np.ndarray]:
+def read_stored_pixels(path: Path) -> tuple[ImageHeader, np.ndarray]:
     """Return an image's header and stored pixels: uint16 gray or RGB for 16-bit images, otherwise uint8 RGB.
 
     Raises the same errors as `read_image`.
@@ -80,7 +80,7 @@ def _open_image(path: Path) -> Iterator["Image.Image"]:
 
     try:
         with Image.open(path) as image:
-            if problem := oversize(*image.size):
+            if problem := frame_size_problem(*image.size):
                 raise ValueError(problem)
             yield image
     except Image.DecompressionBombError:
@@ -104,7 +104,7 @@ def _orientation(image: "Image.Image") -> int:
     try:
         # The base method reads only the header. The PNG override decodes the image to look for a trailing chunk.
         orientation = Image.Image.getexif(image).get(EXIF_ORIENTATION)
-        return int(orientation) if orientation is not None and orientation in EXIF_POSITIONS else 1
+        return int(orientation) if orientation is not None and orientation in EXIF_ORIENTATIONS else 1
     except Exception as error:  # damaged metadata may raise anything; viewers then show the image as stored
         if is_transient(error):
             raise
@@ -112,7 +112,7 @@ def _orientation(image: "Image.Image") -> int:
 
 
 def _is_deep_gray(image: "Image.Image") -> bool:
-    return image.mode in SIXTEEN_BITS or (image.format, image.mode) == ("PPM", "I")
+    return image.mode in GRAY16_MODES or (image.format, image.mode) == ("PPM", "I")
 
 
 def _is_deep(image: "Image.Image") -> bool:
@@ -145,24 +145,24 @@ def _rgb(image: "Image.Image") -> np.ndarray:
     if _is_deep_gray(image):
         gray = (np.asarray(image).astype(np.uint16) >> 8).astype(np.uint8)
         return np.repeat(gray[..., None], 3, axis=2)
-    if image.mode not in EIGHT_BITS:
+    if image.mode not in EIGHT_BIT_MODES:
         raise ValueError(f"unsupported pixel mode {image.mode}; expected 8 or 16 bits per channel")
     return np.asarray(image.convert("RGB"))
 
 
-def some(found: Sequence[Some]) -> Sequence[Some]:
+def sample_evenly(found: Sequence[ItemT]) -> Sequence[ItemT]:
     """Pick a few evenly spaced items."""
-    return found[:: max(1, len(found) // PICTURES)]
+    return found[:: max(1, len(found) // SAMPLE_SIZE)]
 
 
-def show_masks(images: Sequence[Path], high_byte: bool = False) -> bool:
+def are_masks(images: Sequence[Path], high_byte: bool = False) -> bool:
     """Return whether a sample of the images are all masks, skipping unreadable files.
 
     The high byte of a thermal image has as few levels as a mask, so all 16 bits are checked unless `high_byte` is set.
     """
     return all(
         pixels is None or (is_mask(pixels) and (high_byte or not _has_fine_detail(image)))
-        for image in some(images)
+        for image in sample_evenly(images)
         for pixels in [_try_read(image)]
     )
 
@@ -172,7 +172,7 @@ def _has_fine_detail(path: Path) -> bool:
     try:
         if not read_image_header(path).deep:
             return False
-        pixels = read_samples(path)[1]
+        pixels = read_stored_pixels(path)[1]
     except (ValueError, OSError):
         return False
     return bool((pixels[:, 1:] != pixels[:, :-1]).mean() > 0.5)
@@ -182,8 +182,8 @@ def is_mask(picture: np.ndarray) -> bool:
     """Return whether an image is almost all black and white, or has few levels in large areas (an instance mask)."""
     gray = picture.max(axis=2)
     levels = np.bincount(gray.ravel(), minlength=256) / gray.size
-    binary = levels[:NEAR].sum() + levels[-NEAR:].sum() > 0.98
-    flat_regions = 1 < (levels > 0).sum() < 2 * NEAR and (gray[:, 1:] == gray[:, :-1]).mean() > 0.9
+    binary = levels[:LEVEL_TOLERANCE].sum() + levels[-LEVEL_TOLERANCE:].sum() > 0.98
+    flat_regions = 1 < (levels > 0).sum() < 2 * LEVEL_TOLERANCE and (gray[:, 1:] == gray[:, :-1]).mean() > 0.9
     return bool(binary or flat_regions)
 
 
@@ -194,14 +194,16 @@ def are_copies(one: Path, other: Path) -> bool:
     images = [image for image in map(_try_read, (one, other)) if image is not None]
     if len(images) < 2:
         return True
-    width = min(COMPARED, *(-(-image.shape[1] // 2) for image in images))
+    width = min(COMPARE_WIDTH, *(-(-image.shape[1] // 2) for image in images))
     height = max(1, min(width * image.shape[0] // image.shape[1] for image in images))
     # Compare in gray, because most formats subsample chroma.
     gray = [cv2.cvtColor(image, cv2.COLOR_RGB2GRAY) for image in images]
     small = [cv2.resize(image, (width, height), interpolation=cv2.INTER_AREA) for image in gray]
     difference = cv2.absdiff(*small)
     # Compression changes every pixel slightly, whereas an overlay changes a few pixels a lot.
-    return bool(difference.mean() < AVERAGE and difference.max() < DRAWN + 10 * difference.mean())
+    return bool(
+        difference.mean() < MAX_MEAN_DIFFERENCE and difference.max() < PEAK_DIFFERENCE_MARGIN + 10 * difference.mean()
+    )
 
 
 def _try_read(image: Path) -> np.ndarray | None:

@@ -7,17 +7,17 @@ from typing import Any, Literal, NamedTuple
 import numpy as np
 
 from features.store.digest import digest
-from features.utils.formatting import clock, count, duration
-from features.utils.run_lengths import runs, unrolled
+from features.utils.formatting import format_count, format_duration, format_timestamp
+from features.utils.run_lengths import decode_runs, encode_runs
 from features.utils.safe_read import from_record
-from features.video.display import SQUARE, Display
-from features.video.rate import gaps_of, steady_rate, without_gaps
+from features.video.display import SQUARE, DisplayAdjustments
+from features.video.rate import close_gaps, constant_frame_rate, find_gaps
 
-Clock = Literal["timestamps", "frame rate", "none"]
-MOST_NAMED = 3
+TimestampSource = Literal["timestamps", "frame rate", "none"]
+MAX_LISTED_TIMES = 3
 
 
-class StoredReading(NamedTuple):
+class UnadjustedSource(NamedTuple):
     """The digest and frame size of a source before its display adjustments."""
 
     digest: str
@@ -26,10 +26,10 @@ class StoredReading(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Index:
+class VideoIndex:
     """The properties of a source, measured by decoding it, and the reader that decodes it correctly.
 
-    digest      SHA-256 (64 hex digits) of the source; see `features.video.source.source_digest` and `corrected`
+    digest      SHA-256 (64 hex digits) of the source; see `features.video.source.source_digest` and `corrected_digest`
     reader      `pyav` or `images`; earlier versions also wrote `decord`
     frames      number of decodable frames (the count in a file's header can be wrong)
     height, width   frame size in pixels, after rotation and `display`
@@ -57,37 +57,37 @@ class Index:
     seconds: tuple[float, ...]
     key_frames: tuple[int, ...]
     problem: str = ""
-    clock: Clock = "timestamps"
+    clock: TimestampSource = "timestamps"
     time_base: tuple[int, int] = (1, 1_000_000)
     damaged: tuple[int, ...] = ()
     mirrored: bool = False
     missing: tuple[int, ...] = ()
     correction: str = ""
-    display: Display = Display()  # noqa: RUF009 - it is frozen
-    stored: StoredReading | None = None
+    display: DisplayAdjustments = DisplayAdjustments()  # noqa: RUF009 - it is frozen
+    stored: UnadjustedSource | None = None
 
-    def with_display(self, display: Display, height: int, width: int) -> "Index":
+    def with_display(self, display: DisplayAdjustments, height: int, width: int) -> "VideoIndex":
         """Return the index of the adjusted frames, which have the given size and their own digest."""
         if not display:
             return self
         return replace(
             self,
-            digest=displayed(self.digest),
+            digest=display_digest(self.digest),
             height=height,
             width=width,
             correction=self.correction or display.correction,
             display=display,
-            stored=StoredReading(self.digest, self.height, self.width),
+            stored=UnadjustedSource(self.digest, self.height, self.width),
         )
 
-    def as_stored(self) -> "Index":
+    def as_stored(self) -> "VideoIndex":
         """Return the index of the frames without `display`, as reference implementations read them."""
         if self.stored is None:
             return self
         correction = "" if self.correction == self.display.correction else self.correction
-        return replace(self, **self.stored._asdict(), correction=correction, display=Display(), stored=None)
+        return replace(self, **self.stored._asdict(), correction=correction, display=DisplayAdjustments(), stored=None)
 
-    def unstretched(self) -> "Index":
+    def unstretched(self) -> "VideoIndex":
         """Return the same index, but for frames with their stored pixel aspect ratio."""
         height, width = self.unstretched_size
         return replace(self, height=height, width=width, display=replace(self.display, aspect=SQUARE))
@@ -105,12 +105,12 @@ class Index:
 
         Gaps are relative to the median frame interval, so a time lapse has none.
         """
-        return list(map(int, gaps_of(np.asarray(self.seconds))))
+        return list(map(int, find_gaps(np.asarray(self.seconds))))
 
     @cached_property
     def length(self) -> float:
         """The seconds from the first frame to the last, excluding gaps."""
-        seconds = without_gaps(np.asarray(self.seconds)) if self.gaps else self.seconds
+        seconds = close_gaps(np.asarray(self.seconds)) if self.gaps else self.seconds
         return float(seconds[-1] - seconds[0]) if len(seconds) else 0.0
 
     @property
@@ -120,9 +120,9 @@ class Index:
 
     @cached_property
     def rate(self) -> float:
-        """The constant frame rate, encoded as in `steady_rate`."""
+        """The constant frame rate, encoded as in `constant_frame_rate`."""
         numerator, denominator = self.time_base
-        return steady_rate(np.rint(np.asarray(self.seconds) * denominator / numerator), self.time_base)
+        return constant_frame_rate(np.rint(np.asarray(self.seconds) * denominator / numerator), self.time_base)
 
     @cached_property
     def whole(self) -> np.ndarray:
@@ -144,12 +144,12 @@ class Index:
         """Serialise the index. Timestamps and keyframes are run-length encoded by step, which is usually compact."""
         numerator, denominator = self.time_base
         ticks = [round(second * denominator / numerator) for second in self.seconds]
-        exact = [seconds_of(tick, self.time_base) for tick in ticks] == list(self.seconds)
+        exact = [ticks_to_seconds(tick, self.time_base) for tick in ticks] == list(self.seconds)
         # Written only if set: earlier versions that share the store reject these fields, but never look up such
         # sources.
         optional: dict[str, Any] = {
             "mirrored": self.mirrored,
-            "missing": runs(self.missing),
+            "missing": encode_runs(self.missing),
             "correction": self.correction,
         }
         # These two never enter the scan cache; see `features.video.scan_lines`.
@@ -157,29 +157,29 @@ class Index:
         return {
             **{name: value for name, value in asdict(self).items() if name not in optional},
             **{name: value for name, value in optional.items() if value},
-            "seconds": {"runs": runs(ticks)} if exact else {"values": list(self.seconds)},
-            "key_frames": runs(self.key_frames),
+            "seconds": {"runs": encode_runs(ticks)} if exact else {"values": list(self.seconds)},
+            "key_frames": encode_runs(self.key_frames),
             "time_base": list(self.time_base),
             "damaged": list(self.damaged),
         }
 
     @classmethod
-    def from_json(cls, value: dict[str, Any]) -> "Index":
+    def from_json(cls, value: dict[str, Any]) -> "VideoIndex":
         """Invert `to_json` exactly."""
         base = (int(value["time_base"][0]), int(value["time_base"][1]))
         stored = value["seconds"]
-        ticks = unrolled(stored["runs"]) if "runs" in stored else []
-        seconds = tuple(seconds_of(tick, base) for tick in ticks) if "runs" in stored else tuple(stored["values"])
-        frames = {"key_frames": tuple(unrolled(value["key_frames"])), "damaged": tuple(value["damaged"])}
-        frames["missing"] = tuple(unrolled(value.get("missing", [])))
+        ticks = decode_runs(stored["runs"]) if "runs" in stored else []
+        seconds = tuple(ticks_to_seconds(tick, base) for tick in ticks) if "runs" in stored else tuple(stored["values"])
+        frames = {"key_frames": tuple(decode_runs(value["key_frames"])), "damaged": tuple(value["damaged"])}
+        frames["missing"] = tuple(decode_runs(value.get("missing", [])))
         display = {
-            "display": Display.from_json(value.get("display", {})),
-            "stored": StoredReading(*value["stored"]) if "stored" in value else None,
+            "display": DisplayAdjustments.from_json(value.get("display", {})),
+            "stored": UnadjustedSource(*value["stored"]) if "stored" in value else None,
         }
         return from_record(cls, {**value, **frames, **display, "seconds": seconds, "time_base": base})
 
 
-def corrected(content: str) -> str:
+def corrected_digest(content: str) -> str:
     """Derive a new digest for a source whose frames, pixels or timestamps earlier versions read wrongly.
 
     `content` is the digest of its bytes. Its features thereby get new keys, while all other sources keep theirs.
@@ -187,39 +187,40 @@ def corrected(content: str) -> str:
     return digest("corrected reading", content)
 
 
-def displayed(stored: str) -> str:
+def display_digest(stored: str) -> str:
     """Derive the digest of a source with display adjustments from its digest without them."""
     return digest("displayed reading", stored)
 
 
-def seconds_of(tick: int, time_base: tuple[int, int]) -> float:
+def ticks_to_seconds(tick: int, time_base: tuple[int, int]) -> float:
     """Convert ticks to seconds with a single rounding."""
     return tick * time_base[0] / time_base[1]
 
 
-def shortfall(index: Index) -> str:
+def describe_defects(index: VideoIndex) -> str:
     """Describe the defects of a partly usable source, or return "" if it has none."""
     parts = []
     if index.problem:
         parts.append(f"only partly usable, {index.frames} good frames: {index.problem}")
     if index.missing:
         preceding = np.searchsorted(index.whole, index.missing) - 1
-        times = dict.fromkeys(clock(index.seconds[max(number, 0)]) for number in preceding.tolist())
-        parts.append(f"{count(len(index.missing), 'frame')} missing, {_format_times('after', list(times))}")
+        times = dict.fromkeys(format_timestamp(index.seconds[max(number, 0)]) for number in preceding.tolist())
+        parts.append(f"{format_count(len(index.missing), 'frame')} missing, {_format_times('after', list(times))}")
     if index.damaged:
         parts.append(f"{len(index.damaged)} frames are damaged and were partly recovered by the decoder")
     return "; ".join(parts)
 
 
-def interruptions(index: Index) -> str:
+def describe_gaps(index: VideoIndex) -> str:
     """Describe a source's recording gaps and clock jumps, or return "" if it has none."""
     gaps = [
-        f"{clock(index.seconds[number])} ({duration(index.seconds[number + 1] - index.seconds[number])})"
+        f"{format_timestamp(index.seconds[number])} "
+        f"({format_duration(index.seconds[number + 1] - index.seconds[number])})"
         for number in index.gaps
     ]
-    return f"{count(len(gaps), 'gap')}, {_format_times('after', gaps)}" if gaps else ""
+    return f"{format_count(len(gaps), 'gap')}, {_format_times('after', gaps)}" if gaps else ""
 
 
 def _format_times(preposition: str, times: list[str]) -> str:
-    more = f" and {len(times) - MOST_NAMED} more places" if len(times) > MOST_NAMED else ""
-    return f"{preposition} {', '.join(times[:MOST_NAMED])}{more}"
+    more = f" and {len(times) - MAX_LISTED_TIMES} more places" if len(times) > MAX_LISTED_TIMES else ""
+    return f"{preposition} {', '.join(times[:MAX_LISTED_TIMES])}{more}"

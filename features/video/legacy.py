@@ -12,15 +12,17 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Any, BinaryIO
 
-from features.video.index import Index, seconds_of
-from features.video.source import frames_in
+from features.video.index import VideoIndex, ticks_to_seconds
+from features.video.source import list_frames
 
-HEAD = 4096
+HEADER_BYTES = 4096
 # The bytes that mark a video track in Matroska (matroska.org, element TrackType).
-MATROSKA_PICTURES = b"\x83\x81\x01"
+MATROSKA_VIDEO_TRACK = b"\x83\x81\x01"
 
 
-def correction(index: Index, stamps: Sequence[int | None], sound: int | None, stream: Any, first: Any) -> str:
+def describe_misreading(
+    index: VideoIndex, stamps: Sequence[int | None], sound: int | None, stream: Any, first: Any
+) -> str:
     """Describe what earlier versions read wrongly in a video, or return "". The text goes into the scan cache.
 
     stamps  presentation timestamps of the frames, the only times that earlier versions used
@@ -43,11 +45,11 @@ def _legacy_seconds(stamps: Sequence[int | None], stream: Any) -> tuple[float, .
     base, rate = stream.time_base, stream.average_rate or Fraction(25)
     known = [stamp for stamp in stamps if stamp is not None]
     if base and len(known) == len(stamps) and all(one <= other for one, other in pairwise(known)):
-        return tuple(seconds_of(stamp - known[0], (base.numerator, base.denominator)) for stamp in known)
-    return tuple(seconds_of(number, (rate.denominator, rate.numerator)) for number in range(len(stamps)))
+        return tuple(ticks_to_seconds(stamp - known[0], (base.numerator, base.denominator)) for stamp in known)
+    return tuple(ticks_to_seconds(number, (rate.denominator, rate.numerator)) for number in range(len(stamps)))
 
 
-def doubtful(path: Path, line: Mapping[str, Any]) -> bool:
+def may_be_misread(path: Path, line: Mapping[str, Any]) -> bool:
     """Return whether an earlier version may have misread a source, given its `line` in the scan cache.
 
     This is a cheap, conservative test that reads only the file's header, so it has false positives.
@@ -58,17 +60,17 @@ def doubtful(path: Path, line: Mapping[str, Any]) -> bool:
     if index["problem"] or index["clock"] == "frame rate":
         return True
     if path.is_dir():
-        listing = frames_in(path)
+        listing = list_frames(path)
         # Earlier versions read every image, including masks, and merged separate series.
         return bool(listing.missing or listing.moved) or index["frames"] > min(
             map(len, (listing.names, *listing.series))
         )
     constant_rate = len(index["seconds"].get("runs", ())) == 1
     with suppress(OSError, struct.error), path.open("rb") as file:
-        header = file.read(HEAD)
+        header = file.read(HEADER_BYTES)
         return (
-            (not constant_rate and (header.startswith(b"RIFF") or bool(Index.from_json(index).gaps)))
-            or header.count(MATROSKA_PICTURES) > 1
+            (not constant_rate and (header.startswith(b"RIFF") or bool(VideoIndex.from_json(index).gaps)))
+            or header.count(MATROSKA_VIDEO_TRACK) > 1
             or (header[4:8] == b"ftyp" and _has_unusual_tracks(file))
         )
     return False

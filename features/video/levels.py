@@ -4,30 +4,32 @@ from functools import lru_cache
 
 import numpy as np
 
-SCALE = 1 << 16
+UINT16_LEVELS = 1 << 16
 # A video whose values span this range keeps at least 64 levels in its high byte and is not adjusted.
-WIDE_SPAN = SCALE // 4
+WIDE_SPAN = UINT16_LEVELS // 4
 # Fraction of pixels at each end of the histogram that is excluded from the bulk of the values.
-TAIL = 0.0005
+TAIL_FRACTION = 0.0005
 # Thermal cameras write telemetry into the first or last rows of a frame.
-BORDER = 2
+TELEMETRY_ROWS = 2
 
 
 class LevelMeter:
     """A streaming, histogram-based estimator of the value range of a 16-bit video, in constant memory."""
 
     def __init__(self) -> None:
-        self._all = np.zeros(SCALE, np.int64)
-        self._smoothed = np.zeros(SCALE, np.int64)
+        self._all = np.zeros(UINT16_LEVELS, np.int64)
+        self._smoothed = np.zeros(UINT16_LEVELS, np.int64)
 
     def add(self, frame: np.ndarray) -> None:
         """Add a frame, uint16 (height, width) or (height, width, 3), to the histograms."""
         import cv2  # imported lazily: most videos are 8-bit
 
-        inner = np.ascontiguousarray(frame[BORDER:-BORDER] if len(frame) > 8 * BORDER else frame)
-        self._all += np.bincount(frame.ravel(), minlength=SCALE)
+        inner = np.ascontiguousarray(
+            frame[TELEMETRY_ROWS:-TELEMETRY_ROWS] if len(frame) > 8 * TELEMETRY_ROWS else frame
+        )
+        self._all += np.bincount(frame.ravel(), minlength=UINT16_LEVELS)
         # A median filter removes dead and stuck pixels, even on small sensors.
-        self._smoothed += np.bincount(cv2.medianBlur(inner, 3)[::2, ::2].ravel(), minlength=SCALE)
+        self._smoothed += np.bincount(cv2.medianBlur(inner, 3)[::2, ::2].ravel(), minlength=UINT16_LEVELS)
 
     def levels(self) -> tuple[int, int] | None:
         """Return the values that map to 0 and 255, or None if the video needs no adjustment.
@@ -38,8 +40,8 @@ class LevelMeter:
         total = np.cumsum(self._smoothed)
         if not total[-1]:
             return None
-        first = int(np.searchsorted(total, TAIL * total[-1], side="right"))
-        last = int(np.searchsorted(total, (1 - TAIL) * total[-1]))
+        first = int(np.searchsorted(total, TAIL_FRACTION * total[-1], side="right"))
+        last = int(np.searchsorted(total, (1 - TAIL_FRACTION) * total[-1]))
         reach = max(last - first, 256)
         values = np.flatnonzero(self._all)
         near = values[(values >= first - reach) & (values <= last + reach)]
@@ -49,7 +51,7 @@ class LevelMeter:
         return (low, high) if 0 < high - low < WIDE_SPAN else None
 
 
-def to_rgb(frame: np.ndarray, levels: tuple[int, int]) -> np.ndarray:
+def apply_levels(frame: np.ndarray, levels: tuple[int, int]) -> np.ndarray:
     """Map a uint16 gray or RGB frame to uint8 (height, width, 3), clipping values outside `levels`."""
     mapped: np.ndarray = _lookup_table(*levels)[frame]
     return mapped if mapped.ndim == 3 else np.repeat(mapped[..., None], 3, axis=2)
@@ -57,4 +59,4 @@ def to_rgb(frame: np.ndarray, levels: tuple[int, int]) -> np.ndarray:
 
 @lru_cache(maxsize=4)
 def _lookup_table(low: int, high: int) -> np.ndarray:
-    return np.asarray(np.rint(np.clip((np.arange(SCALE) - low) * 255 / (high - low), 0, 255)), np.uint8)
+    return np.asarray(np.rint(np.clip((np.arange(UINT16_LEVELS) - low) * 255 / (high - low), 0, 255)), np.uint8)

@@ -3,18 +3,18 @@
 import numpy as np
 
 # Standard camera frame rates. The NTSC rates are 24, 30 and 60 frames per 1.001 s.
-USUAL = (24, 25, 30, 50, 60, 24 / 1.001, 30 / 1.001, 60 / 1.001)
+STANDARD_RATES = (24, 25, 30, 50, 60, 24 / 1.001, 30 / 1.001, 60 / 1.001)
 # Relative error in the median frame interval that millisecond timestamps can cause.
-ROUNDED = 0.02
+RATE_TOLERANCE = 0.02
 # With fewer ticks per frame, a constant rate cannot be told from a variable one.
-LEAST_TICKS = 4
+MIN_TICKS_PER_FRAME = 4
 # A frame interval is a gap if it exceeds both this many seconds and this many median intervals.
 GAP_SECONDS, GAP_STEPS = 10.0, 10
 # Frame rate assumed for sources without timestamps: image folders and single frames.
-STEADY = 25.0
+DEFAULT_FPS = 25.0
 
 
-def steady_rate(ticks: np.ndarray, base: tuple[int, int]) -> float:
+def constant_frame_rate(ticks: np.ndarray, base: tuple[int, int]) -> float:
     """Return the frame rate if it is constant, and 0 otherwise.
 
     The rate is negated if it is constant only up to timestamp rounding, as in Matroska, which counts milliseconds.
@@ -24,7 +24,7 @@ def steady_rate(ticks: np.ndarray, base: tuple[int, int]) -> float:
     """
     steps = np.diff(ticks)
     if not len(steps):
-        return STEADY
+        return DEFAULT_FPS
     ticks_per_second = base[1] / base[0]
     if steps[0] > 0 and (steps == steps[0]).all():
         return float(ticks_per_second / steps[0])
@@ -34,13 +34,13 @@ def steady_rate(ticks: np.ndarray, base: tuple[int, int]) -> float:
         (numbers / (ticks[1:] + 1)).max() * ticks_per_second,
         (numbers / np.maximum(ticks[1:] - 1, 0.5)).min() * ticks_per_second,
     )
-    if low > high or ticks[-1] < LEAST_TICKS * len(steps):
+    if low > high or ticks[-1] < MIN_TICKS_PER_FRAME * len(steps):
         return 0.0
     middle = (low + high) / 2
-    return -float(next((rate for rate in (*USUAL, round(middle)) if low <= rate <= high), middle))
+    return -float(next((rate for rate in (*STANDARD_RATES, round(middle)) if low <= rate <= high), middle))
 
 
-def at_constant_rate(seconds: np.ndarray) -> np.ndarray:
+def constant_rate_numbers(seconds: np.ndarray) -> np.ndarray:
     """Return each frame's number in FFmpeg's default constant-rate output: int64 (frames,).
 
     FFmpeg writes frames at the video's typical rate and duplicates frames where the video skips some.
@@ -49,11 +49,11 @@ def at_constant_rate(seconds: np.ndarray) -> np.ndarray:
     median_step = float(np.median(steps)) if len(steps) else 0.0
     if not median_step:
         return np.arange(len(seconds))
-    rate = next((rate for rate in USUAL if abs(rate * median_step - 1) < ROUNDED), 1 / median_step)
+    rate = next((rate for rate in STANDARD_RATES if abs(rate * median_step - 1) < RATE_TOLERANCE), 1 / median_step)
     return np.rint(seconds * rate).astype(np.int64)
 
 
-def gaps_of(seconds: np.ndarray) -> np.ndarray:
+def find_gaps(seconds: np.ndarray) -> np.ndarray:
     """Return the numbers of the frames that precede a gap, int64 (gaps,), given the frame times (frames,)."""
     steps = np.diff(seconds)
     if not len(steps) or steps.max() <= GAP_SECONDS:
@@ -61,9 +61,9 @@ def gaps_of(seconds: np.ndarray) -> np.ndarray:
     return np.flatnonzero(steps > max(GAP_SECONDS, GAP_STEPS * float(np.median(steps))))
 
 
-def without_gaps(seconds: np.ndarray) -> np.ndarray:
+def close_gaps(seconds: np.ndarray) -> np.ndarray:
     """Return the frame times, float64 (frames,), with each gap shortened to the median frame interval."""
-    gaps = gaps_of(seconds)
+    gaps = find_gaps(seconds)
     if not len(gaps):
         return seconds
     steps = np.diff(seconds)
@@ -71,10 +71,10 @@ def without_gaps(seconds: np.ndarray) -> np.ndarray:
     return np.append(seconds[0], seconds[0] + np.cumsum(steps))
 
 
-def equal_steps(rate: float, fps: float | None) -> bool:
+def is_evenly_sampled(rate: float, fps: float | None) -> bool:
     """Return whether sampling at `fps` from a video with this constant rate gives evenly spaced frames.
 
-    >>> equal_steps(25, None), equal_steps(30, 10), equal_steps(25, 10), equal_steps(0, None)
+    >>> is_evenly_sampled(25, None), is_evenly_sampled(30, 10), is_evenly_sampled(25, 10), is_evenly_sampled(0, None)
     (True, True, False, False)
     """
     return rate != 0 and (fps is None or (abs(rate) / fps).is_integer())

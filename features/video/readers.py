@@ -8,14 +8,14 @@ from pathlib import Path
 import numpy as np
 
 from features.errors import SourceError
-from features.video.decoding import Decoding, opened
-from features.video.display import Display
+from features.video.decoding import DecodingPass, open_video
+from features.video.display import DisplayAdjustments
 from features.video.images import read_frame
-from features.video.source import frames_in
+from features.video.source import list_frames
 
-Beat = Callable[[], None]
-Reader = Callable[[Path, Sequence[int], int, bool, Beat, int, Display], Iterator[np.ndarray]]
-AS_STORED = Display()
+Heartbeat = Callable[[], None]
+FrameReader = Callable[[Path, Sequence[int], int, bool, Heartbeat, int, DisplayAdjustments], Iterator[np.ndarray]]
+NO_ADJUSTMENTS = DisplayAdjustments()
 
 
 def read_pyav(
@@ -23,9 +23,9 @@ def read_pyav(
     numbers: Sequence[int],
     expected: int,
     whole: bool,
-    beat: Beat,
+    beat: Heartbeat,
     threads: int = 1,
-    display: Display = AS_STORED,
+    display: DisplayAdjustments = NO_ADJUSTMENTS,
 ) -> Iterator[np.ndarray]:
     """Yield the RGB frames with the given non-decreasing numbers. A repeated number repeats its frame.
 
@@ -36,8 +36,8 @@ def read_pyav(
     """
     repeats = Counter(numbers)
     count = 0
-    with opened(path, threads) as (container, stream):
-        decoding = Decoding(path, container, stream)
+    with open_video(path, threads) as (container, stream):
+        decoding = DecodingPass(path, container, stream)
         for frame in decoding.frames():
             beat()
             if count in repeats:
@@ -57,12 +57,12 @@ def read_images(
     numbers: Sequence[int],
     expected: int,
     whole: bool,
-    beat: Beat,
+    beat: Heartbeat,
     threads: int = 1,
-    display: Display = AS_STORED,
+    display: DisplayAdjustments = NO_ADJUSTMENTS,
 ) -> Iterator[np.ndarray]:
     """Like `read_pyav`, for a folder of images. Numbers are original frame numbers, counting missing frames."""
-    images = frames_in(path).numbered()
+    images = list_frames(path).numbered()
     count = max(images) + 1
     _check_count(path, count if whole else min(count, expected), expected)
     for number, same in groupby(numbers):
@@ -71,7 +71,7 @@ def read_images(
 
 
 # Keyed by `Index.reader`. Old indexes may name decord, which is only used on request; see `decord_reader`.
-READERS: dict[str, Reader] = {"pyav": read_pyav, "decord": read_pyav, "images": read_images}
+READERS: dict[str, FrameReader] = {"pyav": read_pyav, "decord": read_pyav, "images": read_images}
 
 
 def _check_count(path: Path, actual: int, expected: int) -> None:
@@ -80,7 +80,7 @@ def _check_count(path: Path, actual: int, expected: int) -> None:
         raise SourceError(f"{path}: read {actual} {more}frames, but the index has {expected}; has the file changed?")
 
 
-def scaled(picture: np.ndarray, height: int, width: int, quick: bool = False) -> np.ndarray:
+def resize_frame(picture: np.ndarray, height: int, width: int, quick: bool = False) -> np.ndarray:
     """Resize a frame by area averaging (OpenCV's INTER_AREA on RGB).
 
     With `quick`, approximate this by an integer-factor box filter followed by bilinear interpolation.

@@ -10,18 +10,18 @@ import numpy as np
 
 from features.errors import PackageMissing, SourceError
 from features.video.checksums import frame_checksums
-from features.video.decoder import Decoder, Limits, Ring, borrowed
-from features.video.header import Header
-from features.video.index import Index
+from features.video.decoder import Decoder, DecoderLimits, RingShape, borrow_decoder
+from features.video.header import VideoHeader
+from features.video.index import VideoIndex
 from features.video.sampling import Sampling, frame_size, sampled_frames
 
 # Maximum size in bytes of the ring buffer between decoder and caller, and of one slot.
 RING_BYTES = 256 << 20
 SLOT_BYTES = 4 << 20
-CHOSEN_ROWS = 16
+SELECTED_BLOCK_ROWS = 16
 
-Reader = Literal["decord", "pyav", "images"]
-LIMITS = Limits()
+ReaderName = Literal["decord", "pyav", "images"]
+DEFAULT_LIMITS = DecoderLimits()
 LOGGER = logging.getLogger("features")
 INSTALL_DECORD = "pip install decord (wheels exist for Linux on x86-64 only)"
 
@@ -32,7 +32,7 @@ def require_reader(reader: str) -> None:
         raise PackageMissing(f"reader: decord needs the package decord; {INSTALL_DECORD}, or set reader: pyav")
 
 
-def make_index(path: Path, limits: Limits = LIMITS) -> Index:
+def make_index(path: Path, limits: DecoderLimits = DEFAULT_LIMITS) -> VideoIndex:
     """Index a video file or image folder by decoding it once.
 
     Args:
@@ -46,33 +46,33 @@ def make_index(path: Path, limits: Limits = LIMITS) -> Index:
         SourceError: The source is not a video or has no frames.
         Transient: The source cannot be read, or the decoder crashes, hangs or runs out of memory.
     """
-    with borrowed(limits) as decoder:
-        return Index.from_json(decoder.index(str(path.absolute())))
+    with borrow_decoder(limits) as decoder:
+        return VideoIndex.from_json(decoder.index(str(path.absolute())))
 
 
-def stated(path: Path, limits: Limits = LIMITS) -> tuple[int, int, int]:
+def read_stated_shape(path: Path, limits: DecoderLimits = DEFAULT_LIMITS) -> tuple[int, int, int]:
     """Return (frames, height, width) from a source's header, without decoding. The values may be wrong.
 
     Raises the same errors as `make_index`.
     """
-    with borrowed(limits) as decoder:
+    with borrow_decoder(limits) as decoder:
         return decoder.stated(str(path.absolute()))
 
 
-def read_header(path: Path, limits: Limits = LIMITS) -> Header:
+def read_header(path: Path, limits: DecoderLimits = DEFAULT_LIMITS) -> VideoHeader:
     """Read a source's header in the decoder process. Raises the same errors as `make_index`."""
-    with borrowed(limits) as decoder:
+    with borrow_decoder(limits) as decoder:
         return decoder.header(str(path.absolute()))
 
 
 def read_blocks(
     path: Path,
-    index: Index,
+    index: VideoIndex,
     sampling: Sampling,
     rows: int,
     *,
-    reader: Reader | None = None,
-    limits: Limits = LIMITS,
+    reader: ReaderName | None = None,
+    limits: DecoderLimits = DEFAULT_LIMITS,
     checksum_cache: Path | None = None,
 ) -> Iterator[np.ndarray]:
     """Decode the sampled frames of a source in order, in blocks.
@@ -111,16 +111,16 @@ def read_blocks(
     request = {**_request(index, numbers, index.frames, rows), "whole": not index.problem}
     if reader and index.reader != "images":
         request["reader"] = reader
-    with borrowed(limits) as decoder:
+    with borrow_decoder(limits) as decoder:
         yield from _blocks(decoder, path, request, len(numbers), (height, width))
 
 
 def _decord_blocks(
-    path: Path, request: dict[str, Any], size: tuple[int, int], limits: Limits
+    path: Path, request: dict[str, Any], size: tuple[int, int], limits: DecoderLimits
 ) -> Generator[np.ndarray, None, int]:
     """Yield blocks until decord fails, crashes, hangs or returns a wrong frame. Return the number of frames yielded."""
     done, count = 0, len(request["checksums"])
-    with borrowed(limits) as decoder:
+    with borrow_decoder(limits) as decoder:
         try:
             for block in _blocks(decoder, path, request, count, size):
                 done += len(block)
@@ -134,8 +134,14 @@ def _decord_blocks(
     return done
 
 
-def read_chosen(
-    path: Path, index: Index, numbers: np.ndarray, size: tuple[int, int], *, quick: bool, limits: Limits = LIMITS
+def read_frames_at(
+    path: Path,
+    index: VideoIndex,
+    numbers: np.ndarray,
+    size: tuple[int, int],
+    *,
+    quick: bool,
+    limits: DecoderLimits = DEFAULT_LIMITS,
 ) -> Iterator[np.ndarray]:
     """Yield the frames with the given increasing numbers as uint8 (height, width, 3) RGB, resized to `size`.
 
@@ -143,13 +149,13 @@ def read_chosen(
 
     Decoding runs from the start of the file to the last requested frame, because seeking is inexact in some files.
     """
-    request = {**_request(index, numbers, int(numbers[-1]) + 1, CHOSEN_ROWS), "whole": False, "quick": quick}
-    with borrowed(limits) as decoder:
-        for part in decoder.frames(str(path.absolute()), request, ring_for(CHOSEN_ROWS, *size)):
+    request = {**_request(index, numbers, int(numbers[-1]) + 1, SELECTED_BLOCK_ROWS), "whole": False, "quick": quick}
+    with borrow_decoder(limits) as decoder:
+        for part in decoder.frames(str(path.absolute()), request, ring_shape(SELECTED_BLOCK_ROWS, *size)):
             yield from part.copy()
 
 
-def _request(index: Index, numbers: np.ndarray, end: int, rows: int) -> dict[str, Any]:
+def _request(index: VideoIndex, numbers: np.ndarray, end: int, rows: int) -> dict[str, Any]:
     """Build the decoder request that returns the given frames and verifies the frame count up to `end`."""
 
     def original(frames: Any) -> Any:  # images are addressed by their original frame numbers
@@ -170,7 +176,7 @@ def _blocks(
     """Copy the `count` requested frames out of the ring buffer, and yield them in blocks."""
     rows = request["block"]
     filled = done = 0
-    for part in decoder.frames(str(path.absolute()), request, ring_for(min(rows, count), *size)):
+    for part in decoder.frames(str(path.absolute()), request, ring_shape(min(rows, count), *size)):
         if not filled:
             block = np.empty((min(rows, count - done), *size, 3), np.uint8)
         block[filled : filled + len(part)] = part
@@ -180,7 +186,7 @@ def _blocks(
             done, filled = done + filled, 0
 
 
-def ring_for(rows: int, height: int, width: int) -> Ring:
+def ring_shape(rows: int, height: int, width: int) -> RingShape:
     """Return the shape of a ring buffer for two blocks of `rows` frames, or fewer if the size limits require."""
     frame = height * width * 3
     per_slot = max(1, min(rows, SLOT_BYTES // frame))

@@ -7,7 +7,7 @@ from typing import Literal
 
 import numpy as np
 
-from features.video.index import Index
+from features.video.index import VideoIndex
 
 # Containers round timestamps (Matroska to 1 ms). A frame that is late by this many seconds is still on time.
 TICK_TOLERANCE = 1e-6
@@ -40,7 +40,7 @@ class Sampling:
             raise ValueError(f"cannot scale frames to at most {self.max_side} pixels; expected 16 or more")
 
 
-def sampled_frames(index: Index, sampling: Sampling) -> np.ndarray:
+def sampled_frames(index: VideoIndex, sampling: Sampling) -> np.ndarray:
     """Return the non-decreasing numbers of the sampled frames: int64 (n,).
 
     With the policy `fps`, sample k is the last frame shown at or before time k / fps, up to the end of the video.
@@ -67,14 +67,14 @@ def _segments(seconds: np.ndarray, gaps: Sequence[int], step: float) -> Iterator
         yield float(seconds[first]), float(last_shown)
 
 
-def exact_seconds(index: Index) -> np.ndarray:
+def exact_seconds(index: VideoIndex) -> np.ndarray:
     """Return the frame times without the container's rounding: float64 (frames,)."""
     if index.rate < 0:
         return np.arange(index.frames) / -index.rate
     return np.asarray(index.seconds, dtype=np.float64)
 
 
-def frame_size(index: Index, sampling: Sampling) -> tuple[int, int, float]:
+def frame_size(index: VideoIndex, sampling: Sampling) -> tuple[int, int, float]:
     """Return (height, width, scale) of the sampled frames. Multiply by `scale` to get source coordinates.
 
     The longer side becomes exactly `max_side`. The other is rounded to whole pixels, so coordinates along it are off by

@@ -22,30 +22,30 @@ import numpy as np
 from features.errors import SourceError, StoreError, Transient
 from features.store.remote import RemoteStore
 from features.store.store import Store
-from features.video.decoder import Limits
-from features.video.index import Index, corrected
-from features.video.legacy import doubtful
-from features.video.reading import LIMITS, make_index
-from features.video.scan_lines import index_fields, index_in, is_outdated, need_no_display
-from features.video.scan_log import ROW, ScanLog, ScanTable
-from features.video.source import (
-    EARLIER,
-    FORMER,
+from features.video.decoder import DecoderLimits
+from features.video.index import VideoIndex, corrected_digest
+from features.video.legacy import may_be_misread
+from features.video.reading import DEFAULT_LIMITS, make_index
+from features.video.scan_lines import index_fields, index_from_line, is_outdated, need_no_display
+from features.video.scan_log import ROW_DTYPE, ScanLog, ScanTable
+from features.video.signature import (
+    LEGACY_FORMATS,
+    MISREADING_FORMATS,
     Signature,
-    earlier_signatures_of,
-    halves,
-    require_same,
+    legacy_signatures_of,
+    require_same_signature,
     signature_of,
     signatures_of,
-    source_digest,
+    unpack_signatures,
 )
+from features.video.source import source_digest
 
 # Number of headers read between saves, so that an interrupted run loses little work.
-REVIEWED_AT_ONCE = 4096
+REVIEW_BATCH_SIZE = 4096
 
 
 @dataclass(frozen=True)
-class Scan:
+class ScanResult:
     """The result of a scan cache lookup, with one row per path.
 
     known           bool (n,): whether the path has been scanned and is unchanged
@@ -53,7 +53,7 @@ class Scan:
     problems        why the source is unusable; "" if usable or unknown
     frames          int64 (n,): number of frames; 0 if unknown or unusable
     heights, widths  int32 (n,): frame size after rotation; 0 if unknown or unusable
-    rates           float64 (n,): see `features.video.rate.steady_rate`; 0 if unknown or unusable
+    rates           float64 (n,): see `features.video.rate.constant_frame_rate`; 0 if unknown or unusable
     """
 
     known: np.ndarray
@@ -69,7 +69,7 @@ class ScanCache:
     """The scan cache in a folder. `lookup` and `unusable` pick up entries added by other processes.
 
     The caches in the folders `others` are read but never written. With `as_stored`, digests, sizes and indexes exclude
-    display adjustments, as in `Index.as_stored`.
+    display adjustments, as in `VideoIndex.as_stored`.
     """
 
     def __init__(self, folder: Path, others: Sequence[Path] = (), as_stored: bool = False) -> None:
@@ -77,7 +77,9 @@ class ScanCache:
         self._log = ScanLog(folder, others)
         self._added: dict[bytes, dict[str, Any]] = {}
 
-    def lookup(self, paths: Sequence[Path], recheck: float = 0.0, as_stored: Sequence[bool] | bool = False) -> Scan:
+    def lookup(
+        self, paths: Sequence[Path], recheck: float = 0.0, as_stored: Sequence[bool] | bool = False
+    ) -> ScanResult:
         """Look up many paths, normally without reading the files. A million paths take about ten seconds.
 
         `recheck` (0 to 1) is the fraction of known files, chosen at random, to hash anyway. A file whose content has
@@ -97,7 +99,7 @@ class ScanCache:
         known = rows >= 0
 
         def column(name: str) -> np.ndarray:
-            values = np.zeros(len(rows), ROW[name])
+            values = np.zeros(len(rows), ROW_DTYPE[name])
             values[known] = self._table.rows[name][rows[known]]
             if name in ("digest", "height", "width"):
                 adjusted = known & ~stored
@@ -109,18 +111,18 @@ class ScanCache:
             digests[position] = ""
         for position in np.flatnonzero(column("failed")):
             problems[position] = str(self._log.line(self._table, int(rows[position])).get("problem", ""))
-        return Scan(known, digests, problems, *map(column, ("frames", "height", "width", "rate")))
+        return ScanResult(known, digests, problems, *map(column, ("frames", "height", "width", "rate")))
 
-    def index(self, path: Path) -> Index | None:
+    def index(self, path: Path) -> VideoIndex | None:
         """Return a source's index, or None if its content has never been decoded or is unusable."""
         line = self._line(path) or self._line_by_content(path)
         if not line.get("index"):
             return None
         if self._as_stored:
-            return Index.from_json(line["index"])
+            return VideoIndex.from_json(line["index"])
         if is_outdated(line) and (signature := signature_of(path)):
-            return index_in(line) if self._confirm([path], [signature.value], [line])[0] else None
-        return index_in(line)
+            return index_from_line(line) if self._confirm([path], [signature.value], [line])[0] else None
+        return index_from_line(line)
 
     def problem(self, path: Path) -> str:
         """Return why a source is unusable, or "" if it is usable or unknown."""
@@ -137,7 +139,7 @@ class ScanCache:
             self._line_by_signature(signature_of(path)) or self._line_by_signature(signature_of(path, "spelled"))
         ):
             return True
-        return any(self._line_by_signature(signature_of(path, edition)) for edition in FORMER)
+        return any(self._line_by_signature(signature_of(path, edition)) for edition in MISREADING_FORMATS)
 
     def unusable(self) -> set[str]:
         """Return the digests of all unusable sources."""
@@ -145,12 +147,12 @@ class ScanCache:
         digests, failed = self._table.rows["digest"], self._table.rows["failed"]
         return set(_hex(digests[failed])) - set(_hex(digests[~failed]))
 
-    def index_by_digest(self, digest: str) -> Index | None:
+    def index_by_digest(self, digest: str) -> VideoIndex | None:
         """Return the index of the source with this digest, whatever its path, or None if it was never decoded."""
         if line := self._line_with("digest", digest):
-            return Index.from_json(line["index"])
+            return VideoIndex.from_json(line["index"])
         line = self._line_with("display_digest", digest)
-        return index_in(line) if line else None
+        return index_from_line(line) if line else None
 
     def _line_with(self, column: str, digest: str) -> dict[str, Any]:
         """Return the line of a usable source with this digest, preferring an up-to-date one. Empty if none."""
@@ -159,7 +161,7 @@ class ScanCache:
         current = same[~rows["outdated"][same]]
         return self._log.line(self._table, int((current if len(current) else same)[-1])) if len(same) else {}
 
-    def make_index(self, path: Path, limits: Limits = LIMITS) -> Index:
+    def make_index(self, path: Path, limits: DecoderLimits = DEFAULT_LIMITS) -> VideoIndex:
         """Decode a source and cache its index, or the reason why it is unusable.
 
         Raises SourceError if it is unusable. Raises Transient, which is not cached, if the file changes during the read
@@ -171,7 +173,7 @@ class ScanCache:
             index = make_index(path, limits)
         except SourceError as error:
             problem = error
-        require_same(path, before)
+        require_same_signature(path, before)
         if problem is None:
             self.add(path, index, started)
             return index.as_stored() if self._as_stored else index
@@ -186,11 +188,11 @@ class ScanCache:
         """
         before, started = signature_of(path), time.time_ns()
         digest = source_digest(path)
-        require_same(path, before)
+        require_same_signature(path, before)
         self._record(before, digest, started)
         return digest
 
-    def add(self, path: Path, index: Index, moment: int | None = None) -> None:
+    def add(self, path: Path, index: VideoIndex, moment: int | None = None) -> None:
         """Cache an index that was built at time `moment` (nanoseconds; default: now)."""
         self._record(signature_of(path), index.as_stored().digest, moment, **index_fields(index))
 
@@ -216,8 +218,8 @@ class ScanCache:
             content = source_digest(path)
         except SourceError:
             return {}
-        line = self._line_with("digest", corrected(content)) or self._line_with("digest", content)
-        if not line or before is None or signature_of(path) != before or doubtful(path, line):
+        line = self._line_with("digest", corrected_digest(content)) or self._line_with("digest", content)
+        if not line or before is None or signature_of(path) != before or may_be_misread(path, line):
             return {}
         with suppress(StoreError):  # a read-only store only means repeating this next time
             self._record(before, line["digest"], started, **_content_fields(line))
@@ -232,8 +234,8 @@ class ScanCache:
         failed = self._table.rows["failed"][rows[outdated]]
         rows[outdated[failed]] = -1
         usable = outdated[~failed & ~stored[outdated]]
-        for start in range(0, len(usable), REVIEWED_AT_ONCE):
-            batch = usable[start : start + REVIEWED_AT_ONCE]
+        for start in range(0, len(usable), REVIEW_BATCH_SIZE):
+            batch = usable[start : start + REVIEW_BATCH_SIZE]
             lines = [self._log.line(self._table, int(row)) for row in rows[batch]]
             values = [signature.astype(">u8").tobytes() for signature in signatures[batch]]
             confirmed = self._confirm([paths[position] for position in batch], values, lines)
@@ -279,14 +281,14 @@ class ScanCache:
 
     def _line_by_signature(self, signature: Signature | None) -> dict[str, Any]:
         """Return the line of a signature. Empty if there is none."""
-        row = -1 if signature is None else int(self._table.find(halves(signature.value))[0])
+        row = -1 if signature is None else int(self._table.find(unpack_signatures(signature.value))[0])
         return self._log.line(self._table, row) if row >= 0 else {}
 
     def _legacy_line(self, path: Path) -> dict[str, Any]:
         """Return the line that an earlier version wrote for a path. Empty if there is none or it may be wrong."""
-        lines = (self._line_by_signature(signature_of(path, edition)) for edition in FORMER)
+        lines = (self._line_by_signature(signature_of(path, edition)) for edition in MISREADING_FORMATS)
         line = next(filter(None, lines), {})
-        return {} if not line or doubtful(path, line) else line
+        return {} if not line or may_be_misread(path, line) else line
 
     def _migrate_legacy(
         self, paths: Sequence[Path], signatures: np.ndarray, rows: np.ndarray, unknown: np.ndarray
@@ -297,12 +299,12 @@ class ScanCache:
         """
         if not len(self._table.rows):
             return
-        migrated, earlier = [], earlier_signatures_of([paths[row] for row in unknown])
-        for number, edition in enumerate(EARLIER):
+        migrated, earlier = [], legacy_signatures_of([paths[row] for row in unknown])
+        for number, edition in enumerate(LEGACY_FORMATS):
             matches = np.where(rows[unknown] < 0, self._table.find(earlier[:, number]), -1)
             for position, row in zip(unknown[matches >= 0].tolist(), matches[matches >= 0].tolist(), strict=True):
                 line = self._log.line(self._table, row)
-                if not line or (edition in FORMER and doubtful(paths[position], line)):
+                if not line or (edition in MISREADING_FORMATS and may_be_misread(paths[position], line)):
                     continue
                 rows[position] = row
                 if line.get("settled"):
@@ -319,7 +321,7 @@ class ScanCache:
         signature, started = signature_of(path), time.time_ns()
         try:
             content = source_digest(path)
-            same = line["digest"] in (content, corrected(content)) and signature_of(path) == signature
+            same = line["digest"] in (content, corrected_digest(content)) and signature_of(path) == signature
         except SourceError:
             return False
         if same and not line["settled"] and signature is not None and signature.settled(started):
@@ -343,7 +345,7 @@ def _content_fields(line: dict[str, Any]) -> dict[str, Any]:
     return {name: line[name] for name in ("index", "problem", "rate", "display") if name in line}
 
 
-def scan_cache(store: Store | RemoteStore, as_stored: bool = False) -> ScanCache:
+def open_scan_cache(store: Store | RemoteStore, as_stored: bool = False) -> ScanCache:
     """Open a store's scan cache, which is in its `sources` folder."""
     return ScanCache(Path(store.path) / "sources", [other.path / "sources" for other in store.others], as_stored)
 

@@ -12,24 +12,28 @@ from typing import Any
 
 from features.errors import FeaturesError, SourceError, Transient
 from features.utils.system import usable_cores
-from features.video.decoder import Limits, borrowed
-from features.video.display import Display
-from features.video.index import Index
+from features.video.decoder import DecoderLimits, borrow_decoder
+from features.video.display import DisplayAdjustments
+from features.video.index import VideoIndex
 
 # Reading a header takes a few milliseconds. Starting a decoder process costs as much as a hundred headers.
 PATHS_PER_PROCESS, MAX_PROCESSES = 200, 8
 
 
-def index_fields(index: Index) -> dict[str, Any]:
+def index_fields(index: VideoIndex) -> dict[str, Any]:
     """Return the fields of a line for a usable source, except `digest`."""
     display = {**index.display.to_json(), "height": index.height, "width": index.width} if index.display else {}
     return {"index": index.as_stored().to_json(), "rate": index.rate, "display": display}
 
 
-def index_in(line: Mapping[str, Any]) -> Index:
+def index_from_line(line: Mapping[str, Any]) -> VideoIndex:
     """Rebuild the index from the line of a usable source."""
-    index, display = Index.from_json(line["index"]), line.get("display")
-    return index.with_display(Display.from_json(display), display["height"], display["width"]) if display else index
+    index, display = VideoIndex.from_json(line["index"]), line.get("display")
+    return (
+        index.with_display(DisplayAdjustments.from_json(display), display["height"], display["width"])
+        if display
+        else index
+    )
 
 
 def is_outdated(line: Mapping[str, Any]) -> bool:
@@ -48,7 +52,7 @@ def need_no_display(paths: Sequence[Path]) -> list[bool]:
 
 def _needs_no_display(path: Path) -> bool:
     try:
-        with borrowed(Limits()) as decoder:
+        with borrow_decoder(DecoderLimits()) as decoder:
             return not decoder.may_need_display(str(path.absolute()))
     except FeaturesError as error:
         # A file without a readable header has no tags. For any other error, reindexing will report the cause.

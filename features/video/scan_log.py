@@ -24,10 +24,10 @@ import numpy as np
 
 from features.errors import StoreError
 from features.store.commit import Disk, replacing_file
-from features.utils.safe_read import readable
-from features.video.index import Index, displayed
+from features.utils.safe_read import read_each
+from features.video.index import VideoIndex, display_digest
 from features.video.scan_lines import is_outdated
-from features.video.source import halves
+from features.video.signature import unpack_signatures
 
 # The snapshot is rebuilt once it lags by more than this many bytes, which is about 10,000 lines.
 COMPACT_BYTES = 4 << 20
@@ -58,7 +58,7 @@ DISPLAY_COLUMNS = np.dtype(
         ("display_width", np.int32),
     ]
 )
-ROW = np.dtype([*SHARED_COLUMNS.descr, *DISPLAY_COLUMNS.descr])
+ROW_DTYPE = np.dtype([*SHARED_COLUMNS.descr, *DISPLAY_COLUMNS.descr])
 
 
 @dataclass(frozen=True)
@@ -87,7 +87,7 @@ class ScanTable:
         return np.where((self.signatures[candidates] == signatures).all(axis=1), candidates, -1)
 
 
-EMPTY = ScanTable({}, np.empty((0, 2), np.uint64), np.empty(0, ROW))
+EMPTY_TABLE = ScanTable({}, np.empty((0, 2), np.uint64), np.empty(0, ROW_DTYPE))
 
 
 class ScanLog:
@@ -147,7 +147,7 @@ class ScanLog:
         for name in sizes:
             offset = table.segments.get(name, 0)
             read = partial(_bytes_between, start=offset, stop=sizes[name])
-            data = next(readable([self.folder / name], read), b"")
+            data = next(read_each([self.folder / name], read), b"")
             lines = []
             for line in data[: data.rfind(b"\n") + 1].splitlines(keepends=True):
                 lines.append((offset, line))
@@ -161,12 +161,12 @@ class ScanLog:
                 segments = dict(zip(map(str, snapshot["names"]), map(int, snapshot["covered"]), strict=True))
                 shared, display = snapshot["rows"], snapshot["display"]
         except (OSError, ValueError, KeyError, EOFError, zipfile.BadZipFile):
-            return EMPTY
+            return EMPTY_TABLE
         if (shared.dtype, display.dtype, shared.shape) != (SHARED_COLUMNS, DISPLAY_COLUMNS, display.shape):
-            return EMPTY
+            return EMPTY_TABLE
         if any(sizes.get(name, -1) < covered for name, covered in segments.items()):
-            return EMPTY
-        rows = np.empty(len(shared), ROW)
+            return EMPTY_TABLE
+        rows = np.empty(len(shared), ROW_DTYPE)
         for part in (shared, display):
             rows[list(part.dtype.names)] = part
         return ScanTable(segments, np.ascontiguousarray(rows["signature"]), rows)
@@ -200,7 +200,7 @@ def _merge_lines(
     for name, lines in new:
         covered[name] = lines[-1][0] + len(lines[-1][1]) if lines else covered.get(name, 0)
         added += [row for offset, line in lines if (row := _as_row(line, segment_numbers[name], offset))]
-    rows = np.concatenate([table.rows, np.array(added, ROW)])
+    rows = np.concatenate([table.rows, np.array(added, ROW_DTYPE)])
     signatures = np.ascontiguousarray(rows["signature"])
     order = np.lexsort((rows["time"], signatures[:, 1], signatures[:, 0]))
     last = np.append((signatures[order[1:]] != signatures[order[:-1]]).any(axis=1), True)[: len(order)]
@@ -215,10 +215,10 @@ def _as_row(line: bytes, segment: int, offset: int) -> tuple[Any, ...] | None:
         index = value.get("index") or {"frames": 0, "height": 0, "width": 0}
         rate = value.get("rate")
         if rate is None:  # written by an earlier version
-            rate = Index.from_json(index).rate if "seconds" in index else 0.0
+            rate = VideoIndex.from_json(index).rate if "seconds" in index else 0.0
         display = value.get("display")
         return (
-            halves(bytes.fromhex(value["signature"]))[0],
+            unpack_signatures(bytes.fromhex(value["signature"]))[0],
             bytes.fromhex(value["digest"]),
             index["frames"],
             index["height"],
@@ -231,7 +231,7 @@ def _as_row(line: bytes, segment: int, offset: int) -> tuple[Any, ...] | None:
             offset,
             len(line),
             is_outdated(value),
-            bytes.fromhex(displayed(value["digest"]) if display else value["digest"]),
+            bytes.fromhex(display_digest(value["digest"]) if display else value["digest"]),
             (display or index)["height"],
             (display or index)["width"],
         )

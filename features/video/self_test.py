@@ -8,7 +8,7 @@ import numpy as np
 
 from features.errors import SourceError
 from features.utils.system import usable_cores
-from features.video.decoder import Limits
+from features.video.decoder import DecoderLimits
 from features.video.reading import make_index, read_blocks
 from features.video.sampling import Sampling
 
@@ -20,7 +20,7 @@ def decode_test_video() -> None:
 
     Raises FeaturesError if this fails or the pixels are wrong.
     """
-    limits = Limits(threads=usable_cores())
+    limits = DecoderLimits(threads=usable_cores())
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder, "test.mp4")
         with av.open(str(path), "w") as container:

@@ -15,26 +15,27 @@ import numpy as np
 
 from features.errors import SourceError, Transient
 from features.utils.credentials import expand_camera_url
-from features.utils.formatting import clock, duration
+from features.utils.formatting import format_duration, format_timestamp
 from features.utils.urls import redact
-from features.video.colour import is_deep
-from features.video.decoding import Screen, pictures_of
-from features.video.display import stretch
-from features.video.frame_limit import oversize
+from features.video.colour import is_high_bit_depth
+from features.video.decoding import main_video_stream
+from features.video.display import to_square_pixels
+from features.video.frame_converter import FrameConverter
+from features.video.frame_limit import frame_size_problem
 from features.video.levels import LevelMeter
 from features.video.probe import measure_levels
 from features.video.rate import GAP_SECONDS, GAP_STEPS
-from features.video.readers import scaled
+from features.video.readers import resize_frame
 from features.video.sampling import TICK_TOLERANCE, Sampling
 
 LOGGER = logging.getLogger("features")
-PROTOCOLS = "file,rtsp,rtp,rtmp,http,https,tls,tcp,udp,hls,crypto"
-CAMERAS = "/dev/video"
-PLAYLISTS = ("hls", "dash")  # for these, the size of the URL is that of the playlist, not the video
+PROTOCOL_WHITELIST = "file,rtsp,rtp,rtmp,http,https,tls,tcp,udp,hls,crypto"
+CAMERA_DEVICE_PREFIX = "/dev/video"
+PLAYLIST_FORMATS = ("hls", "dash")  # for these, the size of the URL is that of the playlist, not the video
 WAIT_SECONDS = 10.0  # without a new frame for this long, the source has ended or disconnected
 
 
-class Shot(NamedTuple):
+class LiveFrame(NamedTuple):
     """A frame from a live source.
 
     seconds  presentation time since the first frame
@@ -47,7 +48,7 @@ class Shot(NamedTuple):
     size: tuple[int, int]
 
 
-def live_frames(source: str, sampling: Sampling, paced: bool = False) -> Iterator[Shot]:
+def live_frames(source: str, sampling: Sampling, paced: bool = False) -> Iterator[LiveFrame]:
     """Yield the sampled frames of a source until it ends.
 
     source  a file, a URL such as `rtsp://...`, or a camera such as `/dev/video0`. A URL may refer to environment
@@ -60,21 +61,21 @@ def live_frames(source: str, sampling: Sampling, paced: bool = False) -> Iterato
     geometry: tuple[int, ...] = ()
     start = time.monotonic()
     with _open_source(source) as (container, stream):
-        for seconds, frame in kept(_timed_frames(container, stream), sampling, _nominal_interval(stream)):
+        for seconds, frame in sample_stream(_timed_frames(container, stream), sampling, _nominal_interval(stream)):
             if paced:
                 play_time += seconds - previous_time if seconds - previous_time <= GAP_SECONDS else 0.0
                 time.sleep(max(0.0, start + play_time - time.monotonic()))
             if frame is not last:
                 if geometry != (geometry := (frame.width, frame.height, frame.rotation)):
-                    converter = Screen(frame)
+                    converter = FrameConverter(frame)
                     aspect, levels = converter.aspect(stream), None
-                    unmeasured = is_deep(frame.format)
+                    unmeasured = is_high_bit_depth(frame.format)
                 if unmeasured:
                     levels, unmeasured = _levels(source, converter.deep(frame))
-                full_size, last = stretch(converter.rgb(frame, levels), aspect), frame
+                full_size, last = to_square_pixels(converter.rgb(frame, levels), aspect), frame
                 resized, size = _downscale(full_size, sampling), (full_size.shape[0], full_size.shape[1])
             previous_time = seconds
-            yield Shot(seconds, resized, size)
+            yield LiveFrame(seconds, resized, size)
         if not _is_finite(expand_camera_url(source), container):
             raise Transient(f"{source}: no video is being received; check the camera and the network")
 
@@ -94,17 +95,17 @@ def _levels(source: str, frame: np.ndarray) -> tuple[tuple[int, int] | None, boo
 
 def _is_finite(source: str, container: Any) -> bool:
     """Return whether a source is finite: a file, or a URL with a known length. Cameras are not."""
-    is_file = "://" not in source and not source.startswith(CAMERAS)
-    has_size = container.size > 0 and container.format.name not in PLAYLISTS
+    is_file = "://" not in source and not source.startswith(CAMERA_DEVICE_PREFIX)
+    has_size = container.size > 0 and container.format.name not in PLAYLIST_FORMATS
     return is_file or source.startswith("file:") or has_size or (container.duration or 0) > 0
 
 
 @contextmanager
 def _open_source(source: str) -> Iterator[tuple[Any, Any]]:
-    camera = source.startswith(CAMERAS)
+    camera = source.startswith(CAMERA_DEVICE_PREFIX)
     # Follow a growing file at its end. Other protocols do not have this option.
     follow = {"follow": "1"} if Path(source).is_file() else {}
-    options = {} if camera else {"protocol_whitelist": PROTOCOLS, **follow}
+    options = {} if camera else {"protocol_whitelist": PROTOCOL_WHITELIST, **follow}
     url = expand_camera_url(source)
     try:
         container = av.open(url, format="v4l2" if camera else None, options=options, timeout=WAIT_SECONDS)
@@ -115,10 +116,10 @@ def _open_source(source: str) -> Iterator[tuple[Any, Any]]:
         redacted = source if "://" in source or ":" not in source else redact(f"://{source}").removeprefix("://")
         raise SourceError(f"{redacted}: cannot be opened as a video ({reason}); check the path or URL") from None
     with container:
-        stream = pictures_of(container)
+        stream = main_video_stream(container)
         if stream is None:
             raise SourceError(f"{source}: it has no video stream; specify a video source")
-        if problem := oversize(stream.width, stream.height):
+        if problem := frame_size_problem(stream.width, stream.height):
             raise SourceError(f"{source}: {problem}; use the camera's lower-resolution stream")
         yield container, stream
 
@@ -138,7 +139,7 @@ def _timed_frames(container: Any, stream: Any) -> Iterator[tuple[float, Any]]:
                 has_pts, step = has_pts and frame.dts is None, _step(last.dts, frame.dts, stream)
             step = interval if step is None or step < 0 else step
             if step > max(GAP_SECONDS, GAP_STEPS * interval):
-                LOGGER.warning("a gap of %s after %s", duration(step), clock(seconds))
+                LOGGER.warning("a gap of %s after %s", format_duration(step), format_timestamp(seconds))
             else:
                 interval = step or interval
             seconds += step
@@ -170,7 +171,9 @@ def _decode_stream(container: Any, stream: Any) -> Iterator[Any]:
         yield from stream.decode(None)
 
 
-def kept(frames: Iterable[tuple[float, Any]], sampling: Sampling, usual: float = inf) -> Iterator[tuple[float, Any]]:
+def sample_stream(
+    frames: Iterable[tuple[float, Any]], sampling: Sampling, usual: float = inf
+) -> Iterator[tuple[float, Any]]:
     """Apply a sampling to a stream of (time, frame) pairs. This is the online equivalent of `sampled_frames`.
 
     `usual` is the expected interval after the first frame, in seconds.
@@ -199,15 +202,15 @@ def _downscale(picture: np.ndarray, sampling: Sampling) -> np.ndarray:
     if sampling.max_side is None or longer <= sampling.max_side:
         return picture
     scale = longer / sampling.max_side
-    return scaled(picture, max(1, int(height / scale + 0.5)), max(1, int(width / scale + 0.5)))
+    return resize_frame(picture, max(1, int(height / scale + 0.5)), max(1, int(width / scale + 0.5)))
 
 
-FIRST_PAUSE, LONGEST_PAUSE = 1.0, 60.0  # reconnection backoff in seconds; doubles with each attempt
-APART_SECONDS = 0.001  # minimum time between the frames before and after a disconnection
+INITIAL_BACKOFF, MAX_BACKOFF = 1.0, 60.0  # reconnection backoff in seconds; doubles with each attempt
+MIN_OUTAGE_SECONDS = 0.001  # minimum time between the frames before and after a disconnection
 
 
 @dataclass(frozen=True)
-class Break:
+class ConnectionEvent:
     """An event that marks the disconnection or reconnection of a source.
 
     seconds  length of the outage on reconnection; None on disconnection
@@ -218,12 +221,12 @@ class Break:
     at: datetime = field(default_factory=datetime.now, compare=False)
 
 
-def lasting_frames(source: str, sampling: Sampling, paced: bool = False) -> Iterator[Shot | Break]:
+def reconnecting_frames(source: str, sampling: Sampling, paced: bool = False) -> Iterator[LiveFrame | ConnectionEvent]:
     """Like `live_frames`, but reconnect with exponential backoff. Outages advance the time by wall-clock time.
 
     Raises SourceError if the source fails before its first frame.
     """
-    start, last, delay = None, 0.0, FIRST_PAUSE
+    start, last, delay = None, 0.0, INITIAL_BACKOFF
     while True:
         offset, uptime = None, 0.0  # time offset of this connection's first frame, and its uptime
         try:
@@ -231,11 +234,11 @@ def lasting_frames(source: str, sampling: Sampling, paced: bool = False) -> Iter
                 now = time.monotonic()
                 if offset is None:
                     first = now
-                    offset = 0.0 if start is None else max(now - start, last + APART_SECONDS)
+                    offset = 0.0 if start is None else max(now - start, last + MIN_OUTAGE_SECONDS)
                     if start is None:
                         start = now
                     else:
-                        yield Break(offset - last)
+                        yield ConnectionEvent(offset - last)
                 last, uptime = offset + frame.seconds, now - first
                 yield frame._replace(seconds=last)
             return
@@ -243,8 +246,8 @@ def lasting_frames(source: str, sampling: Sampling, paced: bool = False) -> Iter
             if start is None:
                 raise
         if offset is not None:
-            yield Break()
+            yield ConnectionEvent()
             if uptime > delay:  # keep backing off if the source disconnects again immediately
-                delay = FIRST_PAUSE
+                delay = INITIAL_BACKOFF
         time.sleep(delay)
-        delay = min(2 * delay, LONGEST_PAUSE)
+        delay = min(2 * delay, MAX_BACKOFF)

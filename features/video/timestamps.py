@@ -8,18 +8,18 @@ from itertools import accumulate, islice, pairwise, takewhile
 from statistics import median
 from typing import Any, NamedTuple
 
-from features.video.decoding import Decoding, Packet
-from features.video.index import Clock
+from features.video.decoding import DecodingPass, Packet
+from features.video.index import TimestampSource
 
 # Timestamps that jump back on fewer than this fraction of frames still give usable intervals.
-SELDOM = 0.1
+MAX_BACKWARD_FRACTION = 0.1
 # Indexed by whether the frames have non-decreasing presentation timestamps.
-CLOCKS: tuple[Clock, Clock] = ("frame rate", "timestamps")
+TIMESTAMP_SOURCES: tuple[TimestampSource, TimestampSource] = ("frame rate", "timestamps")
 # Maximum number of frames that a decoder may buffer for reordering.
-MOST_HELD = 16
+MAX_REORDER_FRAMES = 16
 
 
-class Shown(NamedTuple):
+class FrameTimestamps(NamedTuple):
     """The timestamps of one decoded frame.
 
     stamp    presentation timestamp (PTS), in ticks
@@ -33,7 +33,7 @@ class Shown(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Times:
+class FrameTimes:
     """The presentation times of a video's frames.
 
     ticks    time of each frame, starting at 0
@@ -44,18 +44,18 @@ class Times:
 
     ticks: list[int]
     base: tuple[int, int]
-    clock: Clock
+    clock: TimestampSource
     missing: tuple[int, ...] = ()
 
 
-def times_of(frames: Sequence[Shown], decoding: Decoding, stream: Any) -> Times:
+def recover_frame_times(frames: Sequence[FrameTimestamps], decoding: DecodingPass, stream: Any) -> FrameTimes:
     """Determine the presentation times of a decoded stream's frames.
 
     AVI has only decoding timestamps, and the presentation timestamps that FFmpeg infers are wrong for H.264. An AVI
     frame is therefore timed by the packet that makes the decoder output it.
     """
     pts, dts = _monotonic([frame.stamp for frame in frames]), _output_times([frame.decoded for frame in frames])
-    lost, clock = _lost_packets(frames, decoding), CLOCKS[bool(pts)]
+    lost, clock = _lost_packets(frames, decoding), TIMESTAMP_SOURCES[bool(pts)]
     if dts and (stream.container.format.name == "avi" or not pts):
         return _build_times(
             dts, _infer_missing_times([packet.decoded for packet in lost], dts), stream.time_base, clock
@@ -63,7 +63,9 @@ def times_of(frames: Sequence[Shown], decoding: Decoding, stream: Any) -> Times:
     if pts:
         return _build_times(pts, [packet.shown for packet in lost], stream.time_base, clock)
     known = [frame.stamp for frame in frames if frame.stamp is not None]
-    if len(known) == len(frames) and sum(one > other for one, other in pairwise(known)) < SELDOM * len(known):
+    if len(known) == len(frames) and sum(one > other for one, other in pairwise(known)) < MAX_BACKWARD_FRACTION * len(
+        known
+    ):
         return _build_times(_remove_backward_jumps(known), [], stream.time_base, clock)
     positions = [frame.packet.number for frame in frames if frame.packet] if lost else range(len(frames))
     base = 1 / (stream.average_rate or Fraction(25))
@@ -92,7 +94,9 @@ def _output_times(decoded: Sequence[int | None]) -> Sequence[int]:
     """
     known = list(takewhile(lambda time: time is not None, decoded))
     rising = _monotonic(known)
-    if len(rising) < max(2, len(decoded) - MOST_HELD) or any(time is not None for time in decoded[len(known) :]):
+    if len(rising) < max(2, len(decoded) - MAX_REORDER_FRAMES) or any(
+        time is not None for time in decoded[len(known) :]
+    ):
         return ()
     interval = _median_interval(rising)
     return [*rising, *(rising[-1] + interval * late for late in range(1, len(decoded) - len(rising) + 1))]
@@ -109,7 +113,7 @@ def _remove_backward_jumps(stamps: Sequence[int]) -> Sequence[int]:
     return list(accumulate((step if step >= 0 else interval for step in steps), initial=0))
 
 
-def _lost_packets(frames: Sequence[Shown], decoding: Decoding) -> list[Packet]:
+def _lost_packets(frames: Sequence[FrameTimestamps], decoding: DecodingPass) -> list[Packet]:
     """Return the packets that gave no frame from each damaged packet to the next keyframe. They depend on it."""
     packets = {frame.packet for frame in frames if frame.packet}
     if len(packets) < len(frames):  # this decoder does not link frames to packets
@@ -129,13 +133,16 @@ def _infer_missing_times(lost: Sequence[int | None], shown: Sequence[int]) -> Se
     return [
         time
         for one, other in pairwise(shown)
-        if other - one > interval and any(one - MOST_HELD * interval < lost_time < other for lost_time in lost_times)
+        if other - one > interval
+        and any(one - MAX_REORDER_FRAMES * interval < lost_time < other for lost_time in lost_times)
         for time in range(one + interval, other, interval)
     ]
 
 
-def _build_times(shown: Sequence[int], lost: Sequence[int | None], base: Fraction, clock: Clock) -> Times:
+def _build_times(
+    shown: Sequence[int], lost: Sequence[int | None], base: Fraction, clock: TimestampSource
+) -> FrameTimes:
     """Build the frame times, and number the `lost` frames that fall before or between the `shown` ones."""
     between = sorted({stamp for stamp in lost if stamp is not None and stamp < shown[-1]}.difference(shown))
     missing = tuple(bisect(shown, stamp) + before for before, stamp in enumerate(between))
-    return Times([stamp - shown[0] for stamp in shown], (base.numerator, base.denominator), clock, missing)
+    return FrameTimes([stamp - shown[0] for stamp in shown], (base.numerator, base.denominator), clock, missing)

@@ -26,16 +26,16 @@ from features.utils.system import (
     memory_advice,
     reports_out_of_memory,
 )
-from features.video.decoding import MOST_THREADS, SPARE_BYTES
+from features.video.decoding import MAX_THREADS, SPARE_BYTES
 from features.video.decord_reader import frame_checksum, read_decord
-from features.video.display import Display, stretch
-from features.video.probe import header_of, may_need_display, probe
-from features.video.readers import READERS, read_pyav, scaled
+from features.video.display import DisplayAdjustments, to_square_pixels
+from features.video.probe import may_need_display, probe_header, probe_source
+from features.video.readers import READERS, read_pyav, resize_frame
 
-BEAT_SECONDS = 1.0
+HEARTBEAT_SECONDS = 1.0
 
 
-class Connection:
+class ParentConnection:
     """The message channel to the parent process."""
 
     def __init__(self, requests: BinaryIO, messages: BinaryIO) -> None:
@@ -51,7 +51,7 @@ class Connection:
 
     def beat(self) -> None:
         """Send a heartbeat, unless a message was sent within the last second."""
-        if time.monotonic() - self._last > BEAT_SECONDS:
+        if time.monotonic() - self._last > HEARTBEAT_SECONDS:
             self.send(alive=True)
 
     def receive(self) -> bytes:
@@ -68,25 +68,25 @@ def main(shared: int, memory: int, threads: int) -> None:
     `shared` is the file descriptor of the ring buffer, and `memory` the memory limit in bytes.
     """
     signal.signal(signal.SIGINT, signal.SIG_IGN)
-    threads = min(threads, MOST_THREADS)
+    threads = min(threads, MAX_THREADS)
     limit_memory(memory, threads=2 * threads)  # FFmpeg and OpenCV each have a pool
     os.environ["OPENCV_FOR_THREADS_NUM"] = str(threads)  # read when OpenCV is first imported
-    connection = Connection(sys.stdin.buffer, os.fdopen(os.dup(1), "wb"))
+    connection = ParentConnection(sys.stdin.buffer, os.fdopen(os.dup(1), "wb"))
     os.dup2(2, 1)  # keep library output off the message channel
     connection.send(ready=True)
     while True:
         if request := connection.receive().strip():  # an empty line releases a slot after the last frame
-            answer({**json.loads(request), "threads": threads}, shared, connection)
+            handle_request({**json.loads(request), "threads": threads}, shared, connection)
 
 
-def answer(request: dict[str, Any], shared: int, connection: Connection) -> None:
+def handle_request(request: dict[str, Any], shared: int, connection: ParentConnection) -> None:
     """Handle one request. Errors, which mostly indicate a damaged video, are sent to the parent."""
     path = Path(request["path"])
     try:
         if request["ask"] == "index":
-            connection.send(index=probe(path, connection.beat).to_json())
+            connection.send(index=probe_source(path, connection.beat).to_json())
         elif request["ask"] == "stated":
-            connection.send(stated=header_of(path))
+            connection.send(stated=probe_header(path))
         elif request["ask"] == "display":
             connection.send(display=may_need_display(path, connection.beat))
         elif request["ask"] == "checksums":
@@ -94,7 +94,7 @@ def answer(request: dict[str, Any], shared: int, connection: Connection) -> None
             frames = read_pyav(path, range(count), count, request["whole"], connection.beat, request["threads"])
             connection.send(checksums=[frame_checksum(frame) for frame in frames])
         else:
-            fill(_read_frames(path, request, connection), request, shared, connection)
+            fill_ring(_read_frames(path, request, connection), request, shared, connection)
             connection.send(end=True)
     except Exception as error:  # a damaged file may raise anything
         connection.send(**_error_message(path, error))
@@ -116,26 +116,26 @@ def _error_message(path: Path, error: Exception) -> dict[str, str]:
     return {"refused": f"{path}: cannot be decoded ({type(error).__name__}: {text})"}
 
 
-def _read_frames(path: Path, request: dict[str, Any], connection: Connection) -> Iterator[np.ndarray]:
+def _read_frames(path: Path, request: dict[str, Any], connection: ParentConnection) -> Iterator[np.ndarray]:
     """Yield the requested frames, resized. Raises SourceError if their size differs from the index."""
     frames, height, width = request["source"]
     rows, columns = request["ring"][2:4]
     numbers: Sequence[int] = request["numbers"] if "numbers" in request else range(*request["range"])
-    display = Display.from_json(request.get("display", {}))
+    display = DisplayAdjustments.from_json(request.get("display", {}))
     if "checksums" in request:
         decoded_frames = read_decord(path, numbers, request["checksums"], connection.beat, request["threads"])
     else:
         read = READERS[request["reader"]]
         decoded_frames = read(path, numbers, frames, request["whole"], connection.beat, request["threads"], display)
     for number, decoded in zip(numbers, decoded_frames, strict=True):
-        frame = stretch(decoded, display.aspect)
+        frame = to_square_pixels(decoded, display.aspect)
         if frame.shape != (height, width, 3):
             size = f"{frame.shape[1]}x{frame.shape[0]}"
             raise SourceError(f"{path}: frame {number} is {size} pixels, but the index has {width}x{height}")
-        yield scaled(frame, rows, columns, request.get("quick", False))
+        yield resize_frame(frame, rows, columns, request.get("quick", False))
 
 
-def fill(frames: Iterator[np.ndarray], request: dict[str, Any], shared: int, connection: Connection) -> None:
+def fill_ring(frames: Iterator[np.ndarray], request: dict[str, Any], shared: int, connection: ParentConnection) -> None:
     """Write frames into the ring buffer, waiting whenever no slot is free."""
     slots, rows = request["ring"][:2]
     with mmap.mmap(shared, prod(request["ring"])) as memory:

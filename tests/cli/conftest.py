@@ -7,7 +7,7 @@ import pytest
 
 from features.recipe import Recipe
 from features.store.arrays import ArraySpec
-from features.store.manifest import Root
+from features.store.manifest import Manifest
 from features.store.store import Store
 from tests.support.commands import Run, commands
 
@@ -41,7 +41,9 @@ def store(tmp_path: Path) -> Store:
     sources = [letter * 64 for letter in "abcd"]
     videos = dict(zip(("Test/a", "Test/b", "Test/c", "Test/d"), sources, strict=True))
     flow = dict(zip(sources, (FIRST, SECOND, MISSING, FAILED), strict=True))
-    root = Root("mine", "user", "/p", 0.0, {"ped2": videos}, {"ped2": {"flow": flow}}, {"model": {"ped2/x": MISSING}})
+    root = Manifest(
+        "mine", "user", "/p", 0.0, {"ped2": videos}, {"ped2": {"flow": flow}}, {"model": {"ped2/x": MISSING}}
+    )
     store.write_root("mine", root)
     return store
 

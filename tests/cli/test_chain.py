@@ -10,14 +10,14 @@ import pytest
 import yaml
 
 import features as package
-from features.config import defaults as own_videos
+from features.config import defaults
 from features.config.schema import load_config
 from features.errors import FeaturesError, WeightsUnavailable
-from features.extract.pretrained.catalog import known_weights
-from features.pipeline import launcher as running
+from features.extract.pretrained.catalog import load_catalog
+from features.pipeline import launcher
 from features.pipeline.checks import weights_prompt
 from features.pipeline.job import Job
-from features.pipeline.plan import new_folder
+from features.pipeline.plan import new_plan_folder
 from features.pipeline.planner import draft_plan, make_plan
 from features.pipeline.receipts import write_receipt
 from features.pipeline.steps.prepare import survey
@@ -30,7 +30,7 @@ from tests.support.lab import do, write_video
 def features(tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> Run:
     """Commands in a folder with one video in `vids`."""
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(running, "run_workflow", in_this_process)
+    monkeypatch.setattr(launcher, "run_workflow", in_this_process)
     write_video(tmp_path / "vids" / "a.mp4", frames=30)
     return commands(capsys)
 
@@ -70,7 +70,7 @@ def test_weights_are_downloaded_after_one_prompt_or_with_the_flag(features: Run,
 
 def test_a_second_project_needs_no_weights_for_what_it_reuses(features: Run, shared: Path, monkeypatch) -> None:
     file = shared / "weights" / "onnx" / "rtmdet_nano.onnx"
-    assert known_weights()[file.name].sha256 == hashlib.sha256(file.read_bytes()).hexdigest()
+    assert load_catalog()[file.name].sha256 == hashlib.sha256(file.read_bytes()).hexdigest()
     Path("boxes.yaml").write_text(f"features: {{boxes: {file.name}}}")
     assert features("run", "vids", "--config-file", "boxes.yaml", "--weights", file.parent)[0] == 0
     shutil.copytree("vids", "second/copies")
@@ -135,7 +135,7 @@ def test_a_project_keeps_its_model_when_the_defaults_change(features: Run, monke
 
     with monkeypatch.context() as earlier:
         earlier.setattr(
-            own_videos, "own_features", lambda _: {"flow": "dis", "boxes": "motion", "objects": {"look": "off"}}
+            defaults, "default_features", lambda _: {"flow": "dis", "boxes": "motion", "objects": {"look": "off"}}
         )
         assert features("run", "vids", "--cores", 1)[0] == 0
     before = choices()
@@ -149,15 +149,15 @@ def test_a_project_keeps_its_model_when_the_defaults_change(features: Run, monke
 def test_networks_that_were_downloaded_since_are_added_to_a_project() -> None:
     former = {"features": {"motion": "dis"}, "models": [{"name": "unusual", "normal": [1]}]}
     new = {"features": {"motion": "dis", "boxes": "yolo"}, "models": ["unusual"]}
-    assert own_videos.project_choices(new, former, features_given=False) == {}
+    assert defaults.choices_to_keep(new, former, features_given=False) == {}
 
 
 def test_a_users_features_py_does_not_hide_the_package_and_load_errors_are_shown(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.chdir(tmp_path)
     Path("features.py").write_text("raise SystemExit('the wrong module')")
     Path("config.yaml").write_text("{}")
-    shutil.copytree(running.SNAKEFILE.parent / "profiles", "flow/profiles")
+    shutil.copytree(launcher.SNAKEFILE.parent / "profiles", "flow/profiles")
     Path("flow/Snakefile").write_text("import features.errors\nraise ValueError(f'from {features.errors.__name__}')\n")
-    monkeypatch.setattr(running, "SNAKEFILE", tmp_path / "flow" / "Snakefile")
+    monkeypatch.setattr(launcher, "SNAKEFILE", tmp_path / "flow" / "Snakefile")
     with pytest.raises(FeaturesError, match=r"ValueError in file .*Snakefile.* from features\.errors"):
-        list(running.run_workflow(Path("config.yaml"), new_folder(tmp_path / "work"), 1))
+        list(launcher.run_workflow(Path("config.yaml"), new_plan_folder(tmp_path / "work"), 1))

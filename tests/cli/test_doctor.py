@@ -10,16 +10,16 @@ import torch
 
 from features.cli import doctor
 from features.errors import ConfigError
-from features.extract.adapters.openmmlab import INSTALL
+from features.extract.adapters.openmmlab import INSTALL_COMMAND
 from features.extract.runtime import devices, gpu_check
-from features.video.decoder import Limits
+from features.video.decoder import DecoderLimits
 from tests.support.commands import Run
 
 
 @pytest.fixture(autouse=True)
 def _without_torch(monkeypatch: pytest.MonkeyPatch) -> None:
     """Looking at devices imports torch, which takes seconds."""
-    monkeypatch.setattr(doctor, "guarded", lambda name, look: doctor.Check(name, "ok", "not looked at"))
+    monkeypatch.setattr(doctor, "run_guarded", lambda name, look: doctor.DoctorCheck(name, "ok", "not looked at"))
 
 
 def test_the_disk_is_looked_at_and_left_as_it_was(features: Run, tmp_path: Path) -> None:
@@ -31,26 +31,28 @@ def test_the_disk_is_looked_at_and_left_as_it_was(features: Run, tmp_path: Path)
 
 
 def test_a_missing_package_is_broken_and_an_optional_one_a_note() -> None:
-    assert doctor.package("no-such-package").state == "broken"
-    assert "pip install no-such-package" in doctor.package("no-such-package").says
-    assert doctor.package("no-such-package", "makes coffee").state == "note"
+    assert doctor.check_package("no-such-package").state == "broken"
+    assert "pip install no-such-package" in doctor.check_package("no-such-package").says
+    assert doctor.check_package("no-such-package", "makes coffee").state == "note"
 
 
 def test_every_package_that_is_asked_for_is_looked_at(project: Path) -> None:
     asked = tomllib.loads((project / "pyproject.toml").read_text(encoding="utf-8"))["project"]
     extras = [name for extra in asked["optional-dependencies"].values() for name in extra]
     names = {re.split(r"[^A-Za-z0-9-]", text)[0].lower() for text in [*asked["dependencies"], *extras]}
-    assert names == {name.lower() for name in (*doctor.READING, *doctor.PIPELINE, *doctor.OPTIONAL)}
+    assert names == {
+        name.lower() for name in (*doctor.READER_PACKAGES, *doctor.PIPELINE_PACKAGES, *doctor.OPTIONAL_PACKAGES)
+    }
 
 
 def test_broken_findings_make_exit_code_1(features: Run, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(doctor, "READING", ("no-such-package",))
+    monkeypatch.setattr(doctor, "READER_PACKAGES", ("no-such-package",))
     assert features("doctor")[0] == 1
 
 
 def test_a_store_of_another_layout_is_broken(tmp_path: Path) -> None:
     (tmp_path / "format").write_text("other 7")
-    assert doctor.layout(tmp_path).state == "broken"
+    assert doctor.check_store_layout(tmp_path).state == "broken"
 
 
 @pytest.mark.parametrize("name", ["folder/notes.txt", "file"])
@@ -81,16 +83,19 @@ def test_it_says_what_a_cluster_grants_and_what_becomes_of_preempted_jobs(
 
 
 def test_a_real_frame_is_decoded(monkeypatch: pytest.MonkeyPatch) -> None:
-    assert doctor.decoding().state == "ok"
-    monkeypatch.setattr("features.video.self_test.Limits", lambda threads: Limits(worker="absent"))
-    check = doctor.decoding()
+    assert doctor.check_decoding().state == "ok"
+    monkeypatch.setattr("features.video.self_test.DecoderLimits", lambda threads: DecoderLimits(worker="absent"))
+    check = doctor.check_decoding()
     assert check.state == "broken" and "cannot start the decoder process" in check.says
 
 
 def test_openmmlab_is_found_or_its_installation_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
-    assert [(check.what, check.state) for check in doctor.openmmlab()] == [("mmdet", "ok"), ("mmpose", "ok")]
+    assert [(check.what, check.state) for check in doctor.check_openmmlab()] == [("mmdet", "ok"), ("mmpose", "ok")]
     monkeypatch.setattr(doctor.importlib.util, "find_spec", lambda name: None)
-    assert [check.says.endswith(INSTALL) for check in doctor.openmmlab() if check.state == "note"] == [True, True]
+    assert [check.says.endswith(INSTALL_COMMAND) for check in doctor.check_openmmlab() if check.state == "note"] == [
+        True,
+        True,
+    ]
 
 
 def test_each_gpu_has_to_compute(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -101,7 +106,7 @@ def test_each_gpu_has_to_compute(monkeypatch: pytest.MonkeyPatch) -> None:
     for name, answer in {"is_available": True, "device_count": 2, "get_device_name": "A100"}.items():
         monkeypatch.setattr(torch.cuda, name, lambda *_, answer=answer: answer)
     monkeypatch.setattr(gpu_check, "check_device", check_device)
-    check = doctor.devices()
+    check = doctor.check_devices()
     assert check.state == "broken" and check.says.endswith("cuda:0 (A100) works; cuda:1 is too old; install CUDA 12")
 
 
@@ -109,13 +114,13 @@ def test_an_old_driver_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(torch.cuda, "is_available", lambda: False)
     monkeypatch.setattr(torch.version, "cuda", "13.0")
     monkeypatch.setattr(gpu_check, "cuda_problem", lambda: "the driver is too old")
-    assert doctor.devices() == doctor.Check("devices", "broken", "the driver is too old")
+    assert doctor.check_devices() == doctor.DoctorCheck("devices", "broken", "the driver is too old")
 
 
 def test_onnxruntime_without_cuda_is_broken_only_beside_a_gpu(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("onnxruntime.get_available_providers", lambda: ["CPUExecutionProvider"])
     monkeypatch.setattr(devices, "gpu_count", lambda: 0)
-    assert doctor.onnx_network().says == "a test model ran on cpu"
+    assert doctor.check_onnxruntime().says == "a test model ran on cpu"
     monkeypatch.setattr(devices, "gpu_count", lambda: 1)
-    check = doctor.onnx_network()
+    check = doctor.check_onnxruntime()
     assert check.state == "broken" and "install onnxruntime-gpu" in check.says

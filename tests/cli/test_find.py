@@ -8,11 +8,11 @@ import pytest
 
 import features as package
 from features import installation
-from features.config import defaults as own_videos
-from features.config.stages import learned_stages
+from features.config import defaults
+from features.config.trained import load_trained_stages
 from features.errors import MissingWeights
 from features.exchange.search import search
-from features.pipeline import launcher as running
+from features.pipeline import launcher
 from tests.cli.test_run import in_this_process
 from tests.support.commands import Run, commands
 from tests.support.hub_folders import saved
@@ -23,8 +23,8 @@ from tests.support.lab import write_video
 def features(tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> Run:
     """Commands in a folder with two videos, of three and two seconds."""
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(installation, "WEIGHTS", Path("nowhere"))
-    monkeypatch.setattr(running, "run_workflow", in_this_process)
+    monkeypatch.setattr(installation, "SHARED_WEIGHTS_DIR", Path("nowhere"))
+    monkeypatch.setattr(launcher, "run_workflow", in_this_process)
     write_video(tmp_path / "lobby" / "a.mp4", frames=75)
     write_video(tmp_path / "lobby" / "b.mp4", frames=50, seed=1)
     return commands(capsys)
@@ -47,7 +47,7 @@ def test_before_there_is_anything_to_search_it_says_what_to_do(features: Run) ->
 
 
 def test_a_search_ranks_moments_and_shows_them(features: Run, tmp_path: Path) -> None:
-    for small, name in zip(("yolos", "siglip"), own_videos.SEARCHING, strict=True):
+    for small, name in zip(("yolos", "siglip"), defaults.SEARCH_MODELS, strict=True):
         (tmp_path / "weights" / name).parent.mkdir(parents=True)
         saved(tmp_path, small).rename(tmp_path / "weights" / name)
     status, _, errors = features("run", "lobby", "--search", "--cores", 1)
@@ -64,7 +64,7 @@ def test_a_search_ranks_moments_and_shows_them(features: Run, tmp_path: Path) ->
     assert found["moments"][0]["source_frame"] == round(25 * found["moments"][0]["seconds"])
 
     library = package.open(tmp_path / "store")
-    assert "things" not in learned_stages(library, "lobby").features  # a new video is scored without it
+    assert "things" not in load_trained_stages(library, "lobby").features  # a new video is scored without it
     (tmp_path / "weights").rename(tmp_path / "elsewhere")
     with pytest.raises(MissingWeights, match="run features weights get hf-hub:google/siglip-base-patch16-224"):
         search(library, "a red car")

@@ -10,8 +10,8 @@ import pytest
 
 from features.config.schema import load_config
 from features.datasets.formats import pose_format
-from features.datasets.people import People, people
-from features.exchange import importing
+from features.datasets.people import People, make_people
+from features.exchange import importer
 from features.pipeline.planner import make_plan
 from features.pipeline.run_loader import open_run
 from tests.datasets.formats.box_files import frame_boxes, save_boxes
@@ -94,7 +94,7 @@ class TestImport:
 
     def test_a_file_that_counts_from_one(self, project: Path, features: Run) -> None:
         found = walkers(1)
-        late = people(found.frames + 1, found.ids, found.keypoints, found.scores)
+        late = make_people(found.frames + 1, found.ids, found.keypoints, found.scores)
         pose_format("tracked-person").write(late, project / "published" / "1.json")
         code, out, _ = features("import", "poses", "published")
         assert code == 1
@@ -154,7 +154,7 @@ class TestNames:
 
         before = self.roots()
         with monkeypatch.context() as patch:
-            patch.setattr(importing, "extract_batch", interrupted)
+            patch.setattr(importer, "extract_batch", interrupted)
             assert features("import", "poses", "published", "--provenance", "njust")[0] == 130
         assert self.roots() == before
 
@@ -211,7 +211,7 @@ class TestExportPoses:
 
     def test_poses_without_tracks_are_not_written_where_ids_are_needed(self, project: Path, features: Run) -> None:
         found = walkers(2)
-        nameless = people(found.frames, np.full(len(found), -1), found.keypoints, found.scores)
+        nameless = make_people(found.frames, np.full(len(found), -1), found.keypoints, found.scores)
         pose_format("alphapose").write(nameless, project / "published" / "2.json")
         features("import", "poses", "published", "--tracks", "off")
         code, out, _ = features("export", "poses", "videos/test/2", "--out", "out")

@@ -9,8 +9,8 @@ import pytest
 
 from features import cli
 from features.cli import COMMANDS
-from features.cli.common import table
-from features.installation import install_pipeline
+from features.cli.shared.output import format_table
+from features.installation import pipeline_install_command
 from features.store.store import Store
 from tests.support.commands import Run
 
@@ -42,7 +42,7 @@ def test_every_command_explains_itself_with_an_example(
 
 
 def test_every_file_of_the_folder_is_in_the_table() -> None:
-    files = {path.stem for path in Path(cli.__file__).parent.glob("*.py")} - {"__init__", "common"}
+    files = {path.stem for path in Path(cli.__file__).parent.glob("*.py")} - {"__init__"}
     assert {name.rstrip("_") for name in files} == COMMANDS.keys()
 
 
@@ -146,8 +146,8 @@ def test_without_the_pipeline_s_packages_a_command_works_or_says_what_to_install
     assert "Traceback" not in done.stderr
     if words[0] in ("plan", "view", "import"):
         assert done.returncode == 2
-        assert done.stderr.endswith(f"is not installed; {install_pipeline()}\n")
+        assert done.stderr.endswith(f"is not installed; {pipeline_install_command()}\n")
 
 
 def test_a_name_can_neither_break_a_line_nor_colour_the_terminal() -> None:
-    assert table(("video",), [("two\nlines",), ("\x1b[31mred",)]) == "video\ntwo\\nlines\n\\x1b[31mred"
+    assert format_table(("video",), [("two\nlines",), ("\x1b[31mred",)]) == "video\ntwo\\nlines\n\\x1b[31mred"

@@ -2,7 +2,7 @@
 
 from features.recipe import Recipe
 from features.store.digest import artifact_key
-from features.store.manifest import Root
+from features.store.manifest import Manifest
 from features.store.store import Store
 from tests.cli.conftest import Dis, put
 from tests.support.commands import Run
@@ -21,7 +21,7 @@ def test_a_set_that_states_its_own_recipe_is_right(features: Run, store: Store) 
     put(store, key_of(Dis()), Dis(), "a")
     source = "a" * 64
     store.write_root(
-        "mine", Root("mine", "ann", "/p", 1.0, {"x": {"v": source}}, {"x": {"flow": {source: key_of(Dis())}}})
+        "mine", Manifest("mine", "ann", "/p", 1.0, {"x": {"v": source}}, {"x": {"flow": {source: key_of(Dis())}}})
     )
     code, out, _ = features("match", store.path)
     assert code == 0 and "x/flow, 1 video: dis, version 1: iterations 12" in out and "1 artifact: keys" in out

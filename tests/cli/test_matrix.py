@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 import yaml
 
-from features.pipeline import launcher as running
+from features.pipeline import launcher
 from tests.cli.test_run import in_this_process
 from tests.support.commands import Run, commands
 from tests.support.lab import write_video
@@ -31,7 +31,7 @@ def config(name: str, labelled: bool = True, **changes: Any) -> str:
 @pytest.fixture
 def features(capsys: pytest.CaptureFixture[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Run:
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(running, "run_workflow", in_this_process)
+    monkeypatch.setattr(launcher, "run_workflow", in_this_process)
     return commands(capsys)
 
 

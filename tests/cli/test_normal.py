@@ -10,10 +10,9 @@ import numpy as np
 import pytest
 
 from features.cli import main
-from features.cli.normal import video_and_time
-from features.config.defaults import marks_in, with_marks
-from features.pipeline import feedback as telling
-from features.pipeline import launcher as running
+from features.cli.normal import parse_video_and_time
+from features.config.defaults import read_marks, with_marks
+from features.pipeline import feedback, launcher
 from tests.cli.test_run import in_this_process
 from tests.support.commands import Run, commands
 
@@ -44,7 +43,7 @@ def learned(tmp_path_factory: pytest.TempPathFactory) -> Path:
     film(folder / "street" / "car.mp4", 9, 80)
     with pytest.MonkeyPatch.context() as patch:
         patch.chdir(folder)
-        patch.setattr(running, "run_workflow", in_this_process)
+        patch.setattr(launcher, "run_workflow", in_this_process)
         assert main(list(LEARN)) == 0
     return folder
 
@@ -52,7 +51,7 @@ def learned(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.fixture
 def features(learned: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Iterator[Run]:
     monkeypatch.chdir(learned)
-    monkeypatch.setattr(running, "run_workflow", in_this_process)
+    monkeypatch.setattr(launcher, "run_workflow", in_this_process)
     yield commands(capsys)
     while main(["normal", "--undo"]) == 0:
         pass
@@ -89,7 +88,7 @@ def test_an_alarm_of_a_camera_is_named_by_its_picture(features: Run, tmp_path: P
 
 
 def test_a_model_that_nobody_can_tell_what_is_normal(features: Run, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(telling, "MODEL", "another")
+    monkeypatch.setattr(feedback, "DEFAULT_MODEL", "another")
     _, _, errors = features("normal", "bike", "0:04")
     assert "the model unusual of lobby does not accept feedback, only the model another" in errors
     assert "nothing is marked as normal yet" in features("normal")[1]
@@ -128,7 +127,7 @@ def test_mistakes_are_one_line(features: Run, moment: tuple[str, ...], expected:
 @pytest.mark.parametrize("models", ["unusual", ["unusual"], [{"name": "unusual", "normal": ["old"]}]])
 def test_marks_are_written_in_any_form_of_a_config(models: object) -> None:
     assert with_marks(models, ["new"]) == [{"name": "unusual", "normal": ["new"]}]
-    assert with_marks(models, []) == ["unusual"] and marks_in({"models": with_marks(models, ["new"])}) == ["new"]
+    assert with_marks(models, []) == ["unusual"] and read_marks({"models": with_marks(models, ["new"])}) == ["new"]
 
 
 @pytest.mark.parametrize(
@@ -142,4 +141,4 @@ def test_marks_are_written_in_any_form_of_a_config(models: object) -> None:
     ],
 )
 def test_a_moment_may_be_copied_as_it_was_shown(words: list[str], moment: tuple[str, float]) -> None:
-    assert video_and_time(words) == moment
+    assert parse_video_and_time(words) == moment

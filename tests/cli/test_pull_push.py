@@ -6,8 +6,8 @@ from typing import BinaryIO
 
 import pytest
 
-from features.store.copying import add_root, meant
-from features.store.manifest import Root, new_root
+from features.store.copying import add_manifest, select_artifacts
+from features.store.manifest import Manifest, new_manifest
 from features.store.remote import RemoteStore
 from features.store.store import Store
 from tests.cli.conftest import FIRST, MISSING, SECOND
@@ -97,7 +97,7 @@ def test_names_of_another_project_are_not_lost_from_sight(
     features: Run, store: Store, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     mine = Store(tmp_path / "mine", create=True)
-    root = new_root(tmp_path, {"own": {}}, {"own": {}}, {}, "config.yaml")
+    root = new_manifest(tmp_path, {"own": {}}, {"own": {}}, {}, "config.yaml")
     mine.write_root(root.name, root)
     monkeypatch.chdir(tmp_path)
     assert "see them with --project /p" in features("pull", store.path, "ped2", "--store", mine.path)[1]
@@ -123,7 +123,7 @@ def test_a_wrong_store_or_name_is_one_line_and_makes_nothing(
 
 
 SOURCE = "aa" * 32
-ROOT = Root(
+ROOT = Manifest(
     "mine", "ann", "/p", 1.0,
     {"plaza": {"test/1": SOURCE, "test/10": "bb" * 32}, "plaza2": {"test/1": SOURCE}},
     {"plaza": {"flow": {SOURCE: "01" * 32, "bb" * 32: "02" * 32}, "boxes": {SOURCE: "03" * 32}},
@@ -148,14 +148,16 @@ ROOT = Root(
     ],
 )
 def test_a_name_means_what_ls_shows_below_it(name: str, numbers: set[int]) -> None:
-    assert {int(key[:2], 16) for _, key in meant(ROOT, name)} == numbers
+    assert {int(key[:2], 16) for _, key in select_artifacts(ROOT, name)} == numbers
 
 
 @pytest.mark.parametrize("age", [0.0, 9.0])
 def test_the_newer_root_of_a_config_keeps_the_names_and_the_other_one_protects(store: Store, age: float) -> None:
-    now = Root("p", "ann", "/p", 5.0, {"a": {}}, {"a": {}}, {}, "config.yaml", recipes="now")
-    copied = Root("p", "ann", "/p", age, {"a": {}}, {"a": {}}, {"model": {"a/x": MISSING}}, "config.yaml", recipes="x")
+    now = Manifest("p", "ann", "/p", 5.0, {"a": {}}, {"a": {}}, {}, "config.yaml", recipes="now")
+    copied = Manifest(
+        "p", "ann", "/p", age, {"a": {}}, {"a": {}}, {"model": {"a/x": MISSING}}, "config.yaml", recipes="x"
+    )
     store.write_root(now.name, now)
-    add_root(store, copied)
+    add_manifest(store, copied)
     newer, older = (copied, now) if age > 5 else (now, copied)
     assert (store.root(now.name), store.root(older.earlier_name)) == (newer, older)

@@ -7,9 +7,9 @@ import pytest
 import yaml
 
 from features import installation
-from features.config.defaults import how_to_see_more, not_looked_for, own_features, own_model
+from features.config.defaults import default_features, default_model, missing_optional_weights, person_detection_advice
 from features.config.schema import load_config
-from features.pipeline import launcher as running
+from features.pipeline import launcher
 from features.pipeline.planner import make_plan
 from features.pipeline.receipts import Receipt, write_receipt
 from features.store.naming import config_name
@@ -32,11 +32,11 @@ def features(capsys: pytest.CaptureFixture[str]) -> Run:
     return commands(capsys)
 
 
-def in_this_process(file: Path, folder: Path, cores: int) -> Iterator[list[running.Stand]]:
+def in_this_process(file: Path, folder: Path, cores: int) -> Iterator[list[launcher.RuleProgress]]:
     """What `run_workflow` does, without Snakemake's start and that of each job."""
     plan = make_plan(load_config(file), cores, config_name([file], {}), folder)
     do_all(plan)
-    yield running.stands(plan)
+    yield launcher.rule_progress(plan)
 
 
 def test_from_a_folder_to_the_page_and_then_one_new_file(
@@ -53,7 +53,7 @@ def test_from_a_folder_to_the_page_and_then_one_new_file(
     written = yaml.safe_load((lab.folder / "work" / "lobby" / "config.yaml").read_text(encoding="utf-8"))
     assert written["dataset"] == {"name": "folder", "as": "lobby", "normal": str(lab.folder / "normal")}
 
-    monkeypatch.setattr(running, "run_workflow", in_this_process)
+    monkeypatch.setattr(launcher, "run_workflow", in_this_process)
     write_video(lab.folder / "other" / "lobby" / "a.mp4")
     for words in (("run", "other/lobby"), ("score", "lobby", "--model", "lobby")):
         status, _, errors = features(*words)
@@ -70,7 +70,7 @@ def test_from_a_folder_to_the_page_and_then_one_new_file(
 def test_in_a_folder_without_a_config_the_keys_alone_are_the_config(
     lab: Lab, features: Run, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(running, "run_workflow", in_this_process)
+    monkeypatch.setattr(launcher, "run_workflow", in_this_process)
     assert features("run", "--config", "dataset=folder", "root=lobby", "features={flow: dis}", "--cores", 1)[0] == 0
     written = yaml.safe_load((lab.folder / "work" / "config.yaml").read_text(encoding="utf-8"))
     assert written == {"dataset": "folder", "root": "lobby", "features": {"flow": "dis"}}
@@ -79,12 +79,12 @@ def test_in_a_folder_without_a_config_the_keys_alone_are_the_config(
 def test_two_runs_of_one_name_at_the_same_moment_do_not_mix_up(
     lab: Lab, features: Run, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def beside_another(file: Path, folder: Path, cores: int) -> Iterator[list[running.Stand]]:
+    def beside_another(file: Path, folder: Path, cores: int) -> Iterator[list[launcher.RuleProgress]]:
         yield from in_this_process(file, folder, cores)
         other = make_plan(load_config(file), cores)
         write_receipt(other, Receipt("flow", "other", failed={"a": "only there"}))
 
-    monkeypatch.setattr(running, "run_workflow", beside_another)
+    monkeypatch.setattr(launcher, "run_workflow", beside_another)
     assert features("run", "lobby", "--cores", 1)[0] == 0
 
 
@@ -99,7 +99,7 @@ def test_a_run_that_fails_says_why(lab: Lab, features: Run) -> None:
 def test_a_run_without_one_of_its_videos_is_not_all_right(
     lab: Lab, features: Run, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(running, "run_workflow", in_this_process)
+    monkeypatch.setattr(launcher, "run_workflow", in_this_process)
     (lab.folder / "normal" / "broken.mp4").write_bytes(b"no video")
     (lab.folder / "normal" / "deeper").mkdir()
     monkeypatch.chdir(lab.folder / "normal" / "deeper")
@@ -125,31 +125,31 @@ def test_mistakes(lab: Lab, features: Run, words: tuple[str, ...], reason: str) 
 def test_what_is_not_looked_for_is_said_with_the_command_that_changes_it(
     lab: Lab, features: Run, shared: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(installation, "WEIGHTS", Path("nowhere"))
-    monkeypatch.setattr(running, "run_workflow", in_this_process)
+    monkeypatch.setattr(installation, "SHARED_WEIGHTS_DIR", Path("nowhere"))
+    monkeypatch.setattr(launcher, "run_workflow", in_this_process)
     status, said, _ = features("run", "lobby", "--cores", 1)
     assert status == 0 and said.splitlines()[-1] == (
         "To also check how persons move and stand, run: features weights get --everywhere yolox_nano.onnx "
         "ultralight_simplepose_256x192.onnx"
     )
-    assert not_looked_for([shared / "weights"]) == {}
+    assert missing_optional_weights([shared / "weights"]) == {}
 
 
 def test_where_nothing_moved_the_page_says_how_to_find_people(shared: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(installation, "WEIGHTS", Path("nowhere"))
-    assert how_to_see_more([Path("nowhere")]) == (
+    monkeypatch.setattr(installation, "SHARED_WEIGHTS_DIR", Path("nowhere"))
+    assert person_detection_advice([Path("nowhere")]) == (
         "to detect people who stand or lie still, download pretrained weights (3.7 MB and 2.4 MB) and rerun: "
         "features weights get --everywhere yolox_nano.onnx ultralight_simplepose_256x192.onnx"
     )
-    assert how_to_see_more([shared / "weights"]) == ""
+    assert person_detection_advice([shared / "weights"]) == ""
 
 
 def test_it_takes_the_networks_that_are_there(shared: Path) -> None:
-    assert set(own_features([Path("nowhere")])) == {"frames", "motion"}
-    found = own_features([shared / "weights"])
+    assert set(default_features([Path("nowhere")])) == {"frames", "motion"}
+    found = default_features([shared / "weights"])
     assert found["boxes"]["weights"] == "onnx/yolox_nano.onnx" and {"motion", "poses", "tracks"} <= set(found)
 
 
 def test_features_of_earlier_versions_have_the_model_that_they_were_made_for() -> None:
-    assert own_model({"motion": "dis"}) == "unusual"
-    assert own_model({"flow": "dis", "boxes": "motion", "objects": "corrected"}) == "attributes"
+    assert default_model({"motion": "dis"}) == "unusual"
+    assert default_model({"flow": "dis", "boxes": "motion", "objects": "corrected"}) == "attributes"

@@ -12,15 +12,16 @@ import numpy as np
 import pytest
 
 from features.evaluate.curves import write_curves
-from features.evaluate.evaluation import Evaluation, Row, System, evaluate
-from features.evaluate.metrics import Figure
-from features.evaluate.protocols import EvaluationRecipe, find_protocols
-from features.report.compare import Comparison
-from features.report.results import Family
-from features.report.runs import Run as StoredRun
-from features.report.runs_page import headline
+from features.evaluate.evaluation import Evaluation, ResultRow, System, evaluate
+from features.evaluate.metrics import MetricValue
+from features.evaluate.protocols import find_protocols
+from features.evaluate.recipe import EvaluationRecipe
+from features.report.compare import RunComparison
+from features.report.results import SeedFamily
+from features.report.runs import StoredRun as StoredRun
+from features.report.runs_page import format_change
 from features.store.digest import digest
-from features.store.manifest import Root
+from features.store.manifest import Manifest
 from features.store.store import Store
 from tests.support.commands import Run, commands
 
@@ -54,7 +55,7 @@ def add(
     flow: str = "medium",
     dataset: str = "ped2",
     day: int = 0,
-) -> Root:
+) -> Manifest:
     """Store a run: its evaluation, and its root."""
     listed = systems({**scored, "width": BASELINE})
     result = evaluate(listed, LABELS, find_protocols(["raw", "per-video-minmax"]))
@@ -70,7 +71,7 @@ def add(
         "evaluation": {dataset: key},
         "scores": {f"{dataset}/{name}": digest("scores", [key, name]) for name in made},
     }
-    root = Root("mine", "user", "/p", NEVER + 86400 * day, {dataset: {}}, {}, named, config, recipes=key)
+    root = Manifest("mine", "user", "/p", NEVER + 86400 * day, {dataset: {}}, {}, named, config, recipes=key)
     root = replace(root, frozen={"features": features, "models": dict(made)})
     store.write_root(root.name, root)
     return root
@@ -160,10 +161,10 @@ def test_a_run_is_compared_with_what_its_config_gave_before(runs: Run) -> None:
 
 
 def test_runs_without_figures_are_compared_by_their_recipes() -> None:
-    row = Row("net", "model", "raw", {"micro_auc": Figure(None, "only normal frames")})
-    run = StoredRun("", "ped2", "", Evaluation(), {"raw": Family((row,))}, Root("p", "u", "/p", 0.0))
-    (step,) = Comparison(run, run).figures("raw")
-    assert headline("raw", step) == "Micro AUC is undefined in one of the runs under the protocol “raw”."
+    row = ResultRow("net", "model", "raw", {"micro_auc": MetricValue(None, "only normal frames")})
+    run = StoredRun("", "ped2", "", Evaluation(), {"raw": SeedFamily((row,))}, Manifest("p", "u", "/p", 0.0))
+    (step,) = RunComparison(run, run).figures("raw")
+    assert format_change("raw", step) == "Micro AUC is undefined in one of the runs under the protocol “raw”."
 
 
 @pytest.mark.parametrize(

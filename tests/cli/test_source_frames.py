@@ -7,9 +7,9 @@ import cv2
 import numpy as np
 import pytest
 
-from features.pipeline import launcher as running
-from features.report.data import Video
-from features.report.framecharts import ticks
+from features.pipeline import launcher
+from features.report.data import ReportVideo
+from features.report.framecharts import time_ticks
 from tests.cli.test_run import in_this_process
 from tests.support.commands import commands
 
@@ -32,7 +32,7 @@ def test_a_sampled_folder_of_images(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(running, "run_workflow", in_this_process)
+    monkeypatch.setattr(launcher, "run_workflow", in_this_process)
     features = commands(capsys)
     write_frames(tmp_path / "videos" / VIDEO)
     Path("config.yaml").write_text("root: videos\nfeatures: {frames: {fps: 10}, motion: dis}\nmodels: unusual\n")
@@ -51,5 +51,5 @@ def test_a_sampled_folder_of_images(
 
 
 def test_the_axis_of_a_chart_counts_source_frames() -> None:
-    video = Video("hall", 50, numbers=np.arange(50) * 4)
-    assert ticks(video) == [(0, "0"), (25, "50"), (50, "100"), (75, "150")]
+    video = ReportVideo("hall", 50, numbers=np.arange(50) * 4)
+    assert time_ticks(video) == [(0, "0"), (25, "50"), (50, "100"), (75, "150")]

@@ -12,18 +12,18 @@ import pytest
 from PIL import Image
 
 import features as package
-from features.cli.watch import source_began
-from features.config.stages import learned_stages
+from features.cli.watch import source_start_time
+from features.config.trained import load_trained_stages
 from features.evaluate.scores import Scores
-from features.extract.runtime.devices import machine_for
-from features.live.chunks import Piece, cut, pieces
-from features.live.scorer import Watcher
+from features.extract.runtime.devices import configure_machine
+from features.live.chunks import Chunk, read_chunks, split_into_chunks
+from features.live.scorer import LiveScorer
 from features.models.attributes.recipe import AttributesRecipe
 from features.models.stgnf.recipe import StgnfRecipe
 from features.store.library import Library
 from features.store.store import Store
-from features.video import stream as live
-from features.video.stream import Shot
+from features.video import stream
+from features.video.stream import LiveFrame
 from tests.extract.poses.nets import rtmo_net
 from tests.support.commands import Run, commands
 from tests.support.lab import Lab, write_video
@@ -61,16 +61,16 @@ def lobby(tmp_path_factory: pytest.TempPathFactory) -> Lab:
 
 @pytest.fixture
 def features(lobby: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Run:
-    monkeypatch.setattr(live, "WAIT_SECONDS", 1.0)
+    monkeypatch.setattr(stream, "WAIT_SECONDS", 1.0)
     monkeypatch.chdir(tmp_path)
     return commands(capsys)
 
 
 @pytest.mark.parametrize("seconds", [0.7, 10])
 def test_the_scores_are_those_of_the_finished_video(lobby: Lab, features: Run, seconds: float) -> None:
-    stages = learned_stages(Library(lobby.folder / "store"), "lobby")
-    watcher = Watcher(stages, Store(lobby.folder / "store"), machine_for("cpu", 1))
-    parts = pieces(str(lobby.folder / "run.mp4"), stages.sampling, seconds, live=False, paced=False)
+    stages = load_trained_stages(Library(lobby.folder / "store"), "lobby")
+    watcher = LiveScorer(stages, Store(lobby.folder / "store"), configure_machine("cpu", 1))
+    parts = read_chunks(str(lobby.folder / "run.mp4"), stages.sampling, seconds, live=False, paced=False)
     found = np.concatenate([watcher.judge(piece).frames for piece in parts])
     with package.open(lobby.folder / "store").read_named("new/attributes", "scores") as artifact:
         scores = Scores(artifact)
@@ -80,17 +80,17 @@ def test_the_scores_are_those_of_the_finished_video(lobby: Lab, features: Run, s
 
 
 def test_a_piece_is_long_enough_for_the_windows_of_the_model(lobby: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
-    stages = learned_stages(Library(lobby.folder / "store"), "lobby")
-    store, machine = Store(lobby.folder / "store"), machine_for("cpu", 1)
-    assert Watcher(stages, store, machine).shortest == 0.2
+    stages = load_trained_stages(Library(lobby.folder / "store"), "lobby")
+    store, machine = Store(lobby.folder / "store"), configure_machine("cpu", 1)
+    assert LiveScorer(stages, store, machine).shortest == 0.2
     monkeypatch.setattr(AttributesRecipe, "window", StgnfRecipe().window)
-    assert Watcher(stages, store, machine).shortest == 4.8
+    assert LiveScorer(stages, store, machine).shortest == 4.8
 
 
 def test_pieces_overlap_by_two_frames_and_a_new_size_begins_a_new_one() -> None:
     small, large = np.zeros((4, 6, 3), np.uint8), np.zeros((8, 12, 3), np.uint8)
-    frames = [Shot(number / 20, small if number < 50 else large, (8, 12)) for number in range(90)]
-    found = list(cut(iter(frames), None, seconds=1.0))
+    frames = [LiveFrame(number / 20, small if number < 50 else large, (8, 12)) for number in range(90)]
+    found = list(split_into_chunks(iter(frames), None, seconds=1.0))
     assert [(piece.first, len(piece.pictures), piece.pictures.shape[1]) for piece in found] == [
         (1, 21, 4),
         (20, 22, 4),
@@ -133,9 +133,9 @@ def test_a_camera_is_watched_over_a_break_until_somebody_stops_it(
         if seconds > 0.05:  # the camera is gone for good
             raise KeyboardInterrupt
 
-    monkeypatch.setattr("features.live.chunks.WAITING", 9)  # this camera sends faster than others
-    monkeypatch.setattr(live, "FIRST_PAUSE", 0.01)
-    monkeypatch.setattr(live, "time", SimpleNamespace(monotonic=time.monotonic, sleep=sleep))
+    monkeypatch.setattr("features.live.chunks.MAX_QUEUED_CHUNKS", 9)  # this camera sends faster than others
+    monkeypatch.setattr(stream, "INITIAL_BACKOFF", 0.01)
+    monkeypatch.setattr(stream, "time", SimpleNamespace(monotonic=time.monotonic, sleep=sleep))
     write_video(Path("run.ts"), frames=100, speed=9, seed=3)
     address, store = serve(Path("run.ts").read_bytes(), 2), lobby.folder / "store"
     status, said, progress = features("watch", address, "--store", store, "--threshold", 0.05)
@@ -172,11 +172,11 @@ def test_mistakes(lobby: Lab, features: Run) -> None:
 
 
 def test_a_camera_has_begun_when_its_first_frame_was_shown(tmp_path: Path) -> None:
-    piece = Piece(1, 0.0, 10.0, np.empty((0, 1, 1, 3), np.uint8), np.array([3600.0, 3602.0]), (1, 1))
-    began = datetime.fromisoformat(source_began("rtsp://camera.local/stream", piece))
+    piece = Chunk(1, 0.0, 10.0, np.empty((0, 1, 1, 3), np.uint8), np.array([3600.0, 3602.0]), (1, 1))
+    began = datetime.fromisoformat(source_start_time("rtsp://camera.local/stream", piece))
     assert abs((datetime.now() - began).total_seconds() - 3602) < 60
     (tmp_path / "20261224_085300.mp4").write_bytes(b"")
-    assert source_began(str(tmp_path / "20261224_085300.mp4"), piece) == "2026-12-24T08:53:00"
+    assert source_start_time(str(tmp_path / "20261224_085300.mp4"), piece) == "2026-12-24T08:53:00"
 
 
 def test_the_password_is_in_no_alarm_file_or_hook(lobby: Lab, features: Run, monkeypatch: pytest.MonkeyPatch) -> None:

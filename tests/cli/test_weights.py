@@ -9,7 +9,7 @@ import pytest
 from features.cli import main
 from features.errors import MissingWeights
 from features.extract.pretrained import downloads
-from features.extract.pretrained.catalog import KnownWeights
+from features.extract.pretrained.catalog import CatalogEntry
 from features.extract.pretrained.weights import find_weights
 
 
@@ -17,12 +17,12 @@ from features.extract.pretrained.weights import find_weights
 def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """An empty working folder. Downloading writes the file's name into the file."""
 
-    def get(name: str, folder: Path, progress: downloads.Progress) -> Path:
+    def get(name: str, folder: Path, progress: downloads.DownloadProgress) -> Path:
         folder.mkdir(parents=True, exist_ok=True)
         (folder / name).write_text(name)
         return folder / name
 
-    monkeypatch.setattr(downloads, "get", get)
+    monkeypatch.setattr(downloads, "download_catalog_file", get)
     monkeypatch.chdir(tmp_path)
     return tmp_path
 
@@ -64,8 +64,8 @@ def test_a_changed_file_is_found(
     for name in ("right.pt", "wrong.pt"):
         (here / "weights" / name).write_text("numbers")
     digest = "8c2ea0b7e4e2d6d2a8e1ac9b5f2e8c9c"
-    known = {"wrong.pt": KnownWeights(url="https://x", sha256=digest)}
-    monkeypatch.setattr(downloads, "known_weights", lambda: known)
+    known = {"wrong.pt": CatalogEntry(url="https://x", sha256=digest)}
+    monkeypatch.setattr(downloads, "load_catalog", lambda: known)
     assert main(["weights", "check"]) == 1
     lines = capsys.readouterr().out.splitlines()
     assert lines[1].split() == ["right.pt", "unknown", "no", "digest", "is", "known"]

@@ -12,8 +12,8 @@ from snakemake.cli import parse_args
 from snakemake.settings.types import ResourceSettings
 
 from features.cluster import resources
-from features.cluster.options import Sending, with_gpus
-from features.cluster.partitions import Partition, granted, named_partitions, partitions
+from features.cluster.options import SubmissionOptions, add_gpu_limits
+from features.cluster.partitions import Partition, common_limits, list_partitions, named_partitions
 from features.cluster.resources import Resources, resources_of_job, resources_of_rules, resources_of_run
 from features.config.resolve import resolve
 from features.config.schema import read_config
@@ -53,20 +53,20 @@ def profile(folder: Path, text: str) -> ResourceSettings:
 
 
 def test_the_default_partition_or_those_that_are_named(cluster: Path) -> None:
-    known = partitions()
-    assert granted(known) == Partition("cpu", 1440, 64, 500_000, 0, default=True)
-    assert granted(known, ["gpu"]) == Partition("gpu", 720, 128, 1_000_000, 8)
-    assert granted(known, ["long"]) == Partition("long", math.inf, 16, 64_000, 0)
-    assert granted(known, ["gpu", "long"]) == Partition("gpu,long", 720, 16, 64_000, 8), "a job fits in each"
+    known = list_partitions()
+    assert common_limits(known) == Partition("cpu", 1440, 64, 500_000, 0, default=True)
+    assert common_limits(known, ["gpu"]) == Partition("gpu", 720, 128, 1_000_000, 8)
+    assert common_limits(known, ["long"]) == Partition("long", math.inf, 16, 64_000, 0)
+    assert common_limits(known, ["gpu", "long"]) == Partition("gpu,long", 720, 16, 64_000, 8), "a job fits in each"
     with pytest.raises(ConfigError, match=r"no partition 'gpus'.*did you mean 'gpu'.*available: cpu, gpu, long"):
-        granted(known, ["cpu", "gpus"])
+        common_limits(known, ["cpu", "gpus"])
 
 
 def test_a_partition_may_grant_less_than_its_nodes_have(cluster: Path) -> None:
     says = "PartitionName=cpu MaxCPUsPerNode=16 MaxMemPerNode=9000 PreemptMode=CANCEL\\n"
     says += "PartitionName=gpu MaxCPUsPerNode=UNLIMITED MaxMemPerNode=UNLIMITED PreemptMode=GANG,SUSPEND\\n"
     program(cluster / "scontrol", says.encode().decode("unicode_escape"))
-    cpu, gpu, _ = partitions()
+    cpu, gpu, _ = list_partitions()
     assert (cpu.cores, cpu.memory, cpu.preempted) == (16, 9000, "CANCEL")
     assert (gpu.cores, gpu.memory, gpu.preempted) == (128, 1_000_000, "GANG,SUSPEND")
 
@@ -82,8 +82,8 @@ def test_what_slurm_does_not_know_of_its_nodes_limits_nothing(
 
 def test_without_slurm_there_is_no_partition(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", "")
-    assert partitions() == []
-    assert granted([]) is granted([], ["gpu"]) is None
+    assert list_partitions() == []
+    assert common_limits([]) is common_limits([], ["gpu"]) is None
 
 
 @pytest.mark.parametrize(
@@ -115,7 +115,7 @@ def test_a_name_that_means_something_in_python_needs_quotes(tmp_path: Path) -> N
 
 
 def test_a_step_may_have_a_partition_of_its_own(cluster: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(resources, "torch_uses_gpus", lambda: True)
+    monkeypatch.setattr(resources, "torch_has_cuda", lambda: True)
     lines = "set-resources: {flow_batch: {slurm_partition: gpu}, train_model: {mem_mb: 9000}}"
     settings = profile(tmp_path, lines)
     found = resources_of_rules("auto", settings)
@@ -133,14 +133,14 @@ def test_a_dry_run_for_a_cluster_is_planned_for_its_nodes(cluster: Path) -> None
 
 def test_a_dry_run_for_another_scheduler_is_planned_for_its_nodes(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", "")
-    sent = Sending("cluster-generic")
+    sent = SubmissionOptions("cluster-generic")
     assert resources_of_run("cpu", ResourceSettings(nodes=9, cores=1), sent) == resources_of_run(
         "cpu", ON_CLUSTER, sent
     )
 
 
 def test_a_login_node_may_do_the_work_itself(cluster: Path) -> None:
-    assert resources_of_run("cpu", ResourceSettings(nodes=2, cores=2), Sending("local")).cores == 2
+    assert resources_of_run("cpu", ResourceSettings(nodes=2, cores=2), SubmissionOptions("local")).cores == 2
 
 
 @pytest.mark.parametrize(
@@ -158,7 +158,7 @@ def test_a_gpu_that_no_node_has_is_refused_before_the_first_job(
 ) -> None:
     settings = ResourceSettings(nodes=100, default_resources={"slurm_partition": partition})
     plan = plan_in(tmp_path, gpus={"flow": 2}, batches={"flow": [batch("new")]})
-    ask: Any = Workflow(plan, resources_of_run(device, settings, Sending(executor)))
+    ask: Any = Workflow(plan, resources_of_run(device, settings, SubmissionOptions(executor)))
     assert ask.refusal().endswith(refused) and bool(ask.refusal()) == bool(refused)
     dis: Any = Workflow(plan_in(tmp_path, batches={"flow": [batch("new")]}), ask.resources)
     assert dis.refusal() == "", "nothing in this plan needs a GPU"
@@ -168,26 +168,26 @@ def test_a_job_may_have_its_own_way_to_ask_for_a_gpu(cluster: Path, tmp_path: Pa
     settings = profile(tmp_path, "set-resources: {flow_batch: {gpu: 0, gres: 'cuda:1'}}")
     plan = plan_in(tmp_path, gpus={"flow": 2}, batches={"flow": [batch("new")]})
     run = SimpleNamespace(resource_settings=settings)
-    assert Workflow(plan, resources_of_run("cuda", settings, Sending("slurm")), run).refusal() == ""
+    assert Workflow(plan, resources_of_run("cuda", settings, SubmissionOptions("slurm")), run).refusal() == ""
 
 
 def test_a_cluster_without_gpus_says_so(cluster: Path) -> None:
     program(cluster / "sinfo", "main*|infinite|64|500000|(null)\n")
     for executor in ("slurm", "cluster-generic"):
-        found = resources_of_run("cuda", ON_CLUSTER, Sending(executor))
+        found = resources_of_run("cuda", ON_CLUSTER, SubmissionOptions(executor))
         assert found.refusal == "device: cuda, but no node of this cluster has a GPU; pass --config device=cpu"
 
 
 def test_partitions_may_be_chosen_from_a_file(cluster: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(resources, "torch_uses_gpus", lambda: True)
+    monkeypatch.setattr(resources, "torch_has_cuda", lambda: True)
     file = tmp_path / "partitions.yaml"
     file.write_text("partitions: {cpu: {max_threads: 64}, gpu: {max_threads: 80, max_runtime: 1-00:00:00}}")
-    sent = Sending("slurm", file)
+    sent = SubmissionOptions("slurm", file)
     found = {device: resources_of_run(device, ON_CLUSTER, sent) for device in ("auto", "cpu")}
     assert [(each.device, each.gpus, each.minutes, each.most) for each in found.values()] == [
         ("cuda", 8, 720, 10), ("cpu", 0, 1440, 64)
     ]  # fmt: skip
-    written = yaml.safe_load(with_gpus(file.read_text(), partitions()))["partitions"]
+    written = yaml.safe_load(add_gpu_limits(file.read_text(), list_partitions()))["partitions"]
     assert {name: limits["max_gpu"] for name, limits in written.items()} == {"cpu": 0, "gpu": 8}
 
 
@@ -204,13 +204,13 @@ def test_partitions_may_be_chosen_from_a_file(cluster: Path, tmp_path: Path, mon
 def test_jobs_get_gpus_where_the_partition_has_them(
     device: str, name: str, expected: tuple[str, int], cluster: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(resources, "torch_uses_gpus", lambda: True)
+    monkeypatch.setattr(resources, "torch_has_cuda", lambda: True)
     found = resources_of_run(device, ResourceSettings(nodes=100, default_resources={"slurm_partition": name}))
     assert (found.device, found.gpus) == expected
 
 
 def test_gpus_that_torch_cannot_use_are_left_to_others(cluster: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(resources, "torch_uses_gpus", lambda: False)
+    monkeypatch.setattr(resources, "torch_has_cuda", lambda: False)
     found = resources_of_run("auto", ResourceSettings(nodes=100, default_resources={"slurm_partition": "gpu"}))
     assert (found.device, found.gpus) == ("cpu", 0)
     assert "partition gpu has GPUs" in found.note and "TORCH=cuda" in found.note

@@ -8,9 +8,10 @@ import pytest
 
 from features.config.resolve import resolve
 from features.config.schema import read_config
-from features.config.stages import Stages, with_weights
+from features.config.stages import Stages
+from features.config.trained import relocate_weights
 from features.errors import ConfigError, MissingWeights
-from features.pipeline.evaluation_key import evaluation_recipe
+from features.pipeline.evaluation_key import resolve_evaluation
 from features.recipe import Recipe
 from features.store.digest import artifact_key
 
@@ -126,14 +127,14 @@ def test_no_model_bears_the_name_of_a_baseline_that_stands_beside_it() -> None:
     with pytest.raises(
         ConfigError, match="model 'widest box' has the same name as a baseline; give it another 'label'"
     ):
-        evaluation_recipe(read_config({}), found, ())
+        resolve_evaluation(read_config({}), found, ())
 
 
 def test_weights_files_may_lie_elsewhere_when_a_model_is_used_again(tmp_path: Path) -> None:
     (tmp_path / "net.pt").write_bytes(b"weights")
     sha256 = hashlib.sha256(b"weights").hexdigest()
     frozen = {"models": {"mine": [{"name": "net.pt", "sha256": sha256, "path": "/gone/net.pt"}]}, "features": []}
-    (found,) = with_weights(frozen, [tmp_path])["models"]["mine"]
+    (found,) = relocate_weights(frozen, [tmp_path])["models"]["mine"]
     assert found == {"name": "net.pt", "sha256": sha256, "path": tmp_path / "net.pt"}
     with pytest.raises(MissingWeights, match=r"'net.pt' not found in"):
-        with_weights(frozen, [tmp_path / "empty"])
+        relocate_weights(frozen, [tmp_path / "empty"])

@@ -10,15 +10,23 @@ from typing import Any
 import pytest
 
 from features.cli import main
-from features.cli.common import changed_keys, config_values, store_paths
-from features.config import yaml_loader as yaml_text
-from features.config.defaults import write_config
+from features.cli.shared.configs import config_values, parse_overrides
+from features.cli.shared.stores import store_paths
+from features.config import yaml_loader
 from features.config.resolve import resolve
 from features.config.schema import load_config, read_config
+from features.config.writer import write_config
 from features.errors import ConfigError
 from features.pipeline.run_loader import open_dataset
-from features.pipeline.workflow import LARGE_PAGES, PINS_ALONE, PLAN_VARIABLE, as_typed, default_file, workflow_of
-from features.utils.paths import typed_option, typed_path
+from features.pipeline.snakemake_config import reparse_config
+from features.pipeline.workflow import (
+    HUGE_PAGES_ENV,
+    PIP_NO_DEPS_ENV,
+    PLAN_VARIABLE,
+    default_config_file,
+    load_workflow,
+)
+from features.utils.paths import expand_option, expand_path
 from tests.support.commands import commands
 from tests.support.lab import write_video
 from tests.support.paths import GOLDEN_DIR
@@ -58,25 +66,25 @@ def test_what_was_meant_is_read(name: str, expected: tuple[object, ...]) -> None
     ],
 )
 def test_what_would_be_misread_is_told_with_its_line(name: str, message: str) -> None:
-    for read in (load_config, config_values, lambda file: as_typed({}, [file], None)):
+    for read in (load_config, config_values, lambda file: reparse_config({}, [file], None)):
         with pytest.raises(ConfigError, match=rf"config_{name}\.yaml.*{message}"):
             read(FILES / f"config_{name}.yaml")
 
 
 def test_snakemake_ends_with_the_same_line(monkeypatch: pytest.MonkeyPatch) -> None:
     """Of a named file it has dropped the first block by then; `config.yaml` is looked at before."""
-    for variable in (PLAN_VARIABLE, LARGE_PAGES[0], PINS_ALONE[0]):
+    for variable in (PLAN_VARIABLE, HUGE_PAGES_ENV[0], PIP_NO_DEPS_ENV[0]):
         monkeypatch.setenv(variable, "")  # so that the test leaves them as they were
     monkeypatch.delenv(PLAN_VARIABLE)
     named = FILES / "config_block_twice.yaml"
     settings, modifier = SimpleNamespace(config_args=None), SimpleNamespace(skip_configfile=False)
     run = SimpleNamespace(configfiles=[named], config_settings=settings, modifier=modifier)
     with pytest.raises(SystemExit, match=r"^features: .*'features' appears twice, in lines 3 and 6"):
-        workflow_of({"dataset": "folder", "features": {"objects": "corrected"}}, main=True, run=run)
+        load_workflow({"dataset": "folder", "features": {"objects": "corrected"}}, main=True, run=run)
     for name, message in {"tab": "line 5 begins with a tab", "utf16": "which Snakemake requires; save it"}.items():
         shutil.copy(FILES / f"config_{name}.yaml", "config.yaml")
         with pytest.raises(SystemExit, match=f"^features: config.yaml .*{message}"):
-            default_file()
+            default_config_file()
 
 
 def test_the_home_folder_is_no_folder_called_so() -> None:
@@ -106,14 +114,14 @@ class TestPaths:
         ],
     )
     def test_shells_and_we_mean_the_same(self, text: str, path: str) -> None:
-        assert typed_path(text) == path
+        assert expand_path(text) == path
 
     def test_a_variable_without_a_value_is_refused_but_a_file_may_be_called_so(self) -> None:
         for text in ("$NOWHERE/store", "${NOWHERE}", "/data/${NOWHERE:-x}/y"):
             with pytest.raises(ConfigError, match=r"the variable \$.?NOWHERE.* is not set"):
-                typed_path(text)
+                expand_path(text)
         Path("a$NOWHERE").mkdir()
-        assert typed_path("a$NOWHERE/new") == "a$NOWHERE/new"
+        assert expand_path("a$NOWHERE/new") == "a$NOWHERE/new"
 
     def test_every_path_of_a_config_is_meant(self) -> None:
         values: dict[str, Any] = {
@@ -144,7 +152,7 @@ class TestPaths:
             config = load_config(Path("config.yaml"))
             assert (config.root, config.store) == (Path(path), (Path(path, "new"),))
             Path(path).mkdir()
-            assert typed_path(path) == path and typed_option("videos", Path(name)) == Path(name)
+            assert expand_path(path) == path and expand_option("videos", Path(name)) == Path(name)
 
     @pytest.mark.parametrize(
         ("words", "root", "work"),
@@ -173,9 +181,9 @@ class TestPaths:
         self, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], tmp_path: Path
     ) -> None:
         default = Path("config.yaml")
-        assert typed_option("config_file", default) is default, "commands ask whether it is this very one"
-        assert typed_option("weights", [Path("~/w"), "~"]) == [Path("/home/ann/w"), "~"]
-        assert [typed_option("store", text) for text in ("~/x", "s3://~/x")] == ["/home/ann/x", "s3://~/x"]
+        assert expand_option("config_file", default) is default, "commands ask whether it is this very one"
+        assert expand_option("weights", [Path("~/w"), "~"]) == [Path("/home/ann/w"), "~"]
+        assert [expand_option("store", text) for text in ("~/x", "s3://~/x")] == ["/home/ann/x", "s3://~/x"]
         monkeypatch.setenv("HOME", str(tmp_path / "home"))
         write_video(tmp_path / "home/videos/test/a.mp4")
         (tmp_path / "home/c.yaml").write_text("{root: ~/videos, store: ~/store, features: {flow: dis}}")
@@ -193,13 +201,16 @@ class TestPaths:
 def test_null_on_snakemake_s_command_line_is_null() -> None:
     loaded = {"features": {"frames": {"max_side": "null", "codec": "null"}}, "store": "~"}
     words = ["features={frames: {max_side: null, codec: 'null'}}", "store=~"]
-    assert as_typed(loaded, [], words) == {"features": {"frames": {"max_side": None, "codec": "null"}}, "store": "~"}
+    assert reparse_config(loaded, [], words) == {
+        "features": {"frames": {"max_side": None, "codec": "null"}},
+        "store": "~",
+    }
 
 
 def test_a_root_alone_replaces_the_demo_dataset() -> None:
     loaded = {"dataset": "plaza", "root": "videos"}
-    assert as_typed(loaded, [default_file()], ["root=videos"])["dataset"] == "folder"
-    assert as_typed(loaded, [default_file()], ["root=videos", "dataset=plaza"])["dataset"] == "plaza"
+    assert reparse_config(loaded, [default_config_file()], ["root=videos"])["dataset"] == "folder"
+    assert reparse_config(loaded, [default_config_file()], ["root=videos", "dataset=plaza"])["dataset"] == "plaza"
 
 
 class TestNumbersThatAreNames:
@@ -210,25 +221,25 @@ class TestNumbersThatAreNames:
         )
         config = load_config(Path("config.yaml"))
         assert (config.root, config.weights) == (Path(typed), (Path(typed),))
-        assert changed_keys([f"root={typed}"]) == {"root": typed}
+        assert parse_overrides([f"root={typed}"]) == {"root": typed}
 
     @pytest.mark.parametrize(("read", "typed"), [(4108, "01_0014"), (date(2024, 5, 1), "2024-05-01"), (False, "no")])
     def test_snakemake_s_numbers_become_names_again(self, read: object, typed: str) -> None:
         Path("config.yaml").write_text(f"root: {typed}\nbatch: 3\n")
         config: Mapping[str, Any] = {"root": read, "batch": 3, "features": {"flow": "dis"}}
-        assert as_typed(config, ["config.yaml"], None) == {**config, "root": typed}
-        assert as_typed(config, [], [f"root={typed}", "device=a: b: c"]) == {**config, "root": typed}
+        assert reparse_config(config, ["config.yaml"], None) == {**config, "root": typed}
+        assert reparse_config(config, [], [f"root={typed}", "device=a: b: c"]) == {**config, "root": typed}
 
     def test_what_yaml_takes_for_a_comment_may_belong_to_a_name(self) -> None:
         Path("vids #1").mkdir()
         Path("config.yaml").write_text("root: vids #1  # ours\nweights: [vids #1\n]\nwork: work  # new\n")
         config = load_config(Path("config.yaml"))
         assert (config.root, config.weights, config.work) == (Path("vids #1"), (Path("vids #1"),), Path("work"))
-        assert changed_keys(["root=vids #1", "store=new #2"]) == {"root": "vids #1", "store": "new #2"}
+        assert parse_overrides(["root=vids #1", "store=new #2"]) == {"root": "vids #1", "store": "new #2"}
         read: Mapping[str, Any] = {"root": "vids", "weights": ["vids"], "work": "of another Snakefile"}
         typed = {**read, "root": "vids #1", "weights": ["vids #1"]}
-        assert as_typed(read, ["config.yaml"], None) == typed
-        assert as_typed(read, [], ["root=vids #1", "weights=[vids]"]) == {**read, "root": "vids #1"}
+        assert reparse_config(read, ["config.yaml"], None) == typed
+        assert reparse_config(read, [], ["root=vids #1", "weights=[vids]"]) == {**read, "root": "vids #1"}
 
     def test_elsewhere_the_message_says_what_to_write(self) -> None:
         with pytest.raises(ConfigError, match=r"expected a path; found 4108; if this is a name, put it in quotes"):
@@ -287,9 +298,11 @@ def test_yes_is_no_number_and_no_label_is_the_usual_one() -> None:
 
 
 def test_a_long_config_without_references_is_none_that_fills_the_memory(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(yaml_text, "MOST", 5)
+    monkeypatch.setattr(yaml_loader, "MAX_ENTRIES", 5)
     Path("samples.yaml").write_text("".join(f"s{number}: {{}}\n" for number in range(9)))
-    assert as_typed({"root": 5}, ["samples.yaml"], None) == {"root": 5}, "another project's config, with us as a module"
+    assert reparse_config({"root": 5}, ["samples.yaml"], None) == {"root": 5}, (
+        "another project's config, with us as a module"
+    )
 
 
 def test_json_with_tabs_is_a_config_as_it_is_to_snakemake() -> None:

@@ -7,7 +7,7 @@ import pytest
 from pydantic import BaseModel, ConfigDict, Field, ValidationError, model_validator
 
 from features.errors import ConfigError
-from features.validation import Refusal, only_known, refusal
+from features.validation import ValidationProblem, describe_first_error, require_known
 
 
 class Size(BaseModel):
@@ -32,10 +32,10 @@ class Parameters(BaseModel):
     flip: bool = False
 
 
-def said(values: dict[str, Any]) -> Refusal:
+def said(values: dict[str, Any]) -> ValidationProblem:
     with pytest.raises(ValidationError) as raised:
         Parameters.model_validate(values)
-    return refusal(raised.value, Parameters)
+    return describe_first_error(raised.value, Parameters)
 
 
 @pytest.mark.parametrize(
@@ -88,12 +88,12 @@ def test_a_value_that_may_be_of_several_types_is_told_of_those_that_it_can_have_
 @pytest.mark.parametrize("name", [["vec"], {"vec": 1}, 3, None])
 def test_what_is_no_name_at_all_is_not_known(name: Any) -> None:
     with pytest.raises(ConfigError, match=f"^boxes has no preset {re.escape(repr(name))}"):
-        only_known("boxes", [name], ["vec"], "preset")
+        require_known("boxes", [name], ["vec"], "preset")
 
 
 def test_names_are_checked_before_values() -> None:
-    only_known("flow backend 'dis'", ["quality"], ["quality"])
+    require_known("flow backend 'dis'", ["quality"], ["quality"])
     with pytest.raises(
         ConfigError, match=r"^dataset 'ped2' has no option 'prat' \(did you mean 'part'\?\); available: part$"
     ):
-        only_known("dataset 'ped2'", ["prat"], ["part"], "option")
+        require_known("dataset 'ped2'", ["prat"], ["part"], "option")

@@ -9,10 +9,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from features.datasets.annotations.folder_labels import LabelFile
 from features.datasets.annotations.object_masks import AbnormalObject, read_tracks
-from features.datasets.folder import Folder, LabelFile, read_intervals, read_split
+from features.datasets.folder import Folder, read_intervals, read_split
 from features.errors import ConfigError, DatasetError
-from features.video.frame_names import in_natural_order, natural_id
+from features.video.frame_names import natural_sort_key, natural_sorted
 from tests.datasets import layouts
 
 
@@ -357,14 +358,14 @@ def test_wrong_options_are_refused_by_name(tmp_path: Path, options: dict[str, st
 @given(st.lists(st.integers(0, 10**6), unique=True))
 def test_natural_order_is_the_order_of_numbers(numbers: list[int]) -> None:
     ids = [f"cam {number}/x" for number in numbers]
-    assert sorted(ids, key=natural_id) == [f"cam {number}/x" for number in sorted(numbers)]
+    assert sorted(ids, key=natural_sort_key) == [f"cam {number}/x" for number in sorted(numbers)]
 
 
 @given(st.lists(st.from_regex(r"(a|b|a )[0-9]{1,2}(/[0-9]{1,2})?", fullmatch=True), unique=True))
 def test_names_are_sorted_naturally_whether_their_numbers_are_of_one_length_or_not(names: list[str]) -> None:
-    assert in_natural_order(names) == sorted(names, key=natural_id)
+    assert natural_sorted(names) == sorted(names, key=natural_sort_key)
     alike = [name for name in names if len(name) == 2]
-    assert in_natural_order(alike) == sorted(alike, key=natural_id)
+    assert natural_sorted(alike) == sorted(alike, key=natural_sort_key)
 
 
 def test_masks_that_change_while_every_frame_label_stays_make_other_labels(tmp_path: Path) -> None:

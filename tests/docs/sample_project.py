@@ -14,7 +14,7 @@ from PIL import Image
 import features
 from features.cli import main
 from features.config.schema import load_config
-from features.extract.pretrained.catalog import known_weights
+from features.extract.pretrained.catalog import load_catalog
 from features.pipeline.planner import make_plan
 from tests.datasets import layouts, posed_layouts, weak_layouts
 from tests.datasets.benchmarks import (
@@ -129,7 +129,7 @@ def make_ucsd(data: Path) -> None:
 def make_weights(data: Path) -> None:
     """Files with the names of networks: a plan needs no more of them."""
     for folder in ("", "onnx", "stgnf"):
-        for name in (*known_weights(), *OWN_WEIGHTS):
+        for name in (*load_catalog(), *OWN_WEIGHTS):
             (data / "weights" / folder).mkdir(parents=True, exist_ok=True)
             (data / "weights" / folder / name).write_text(name)
     for name in TIMM:

@@ -24,8 +24,8 @@ from features.cli import main
 from features.config.schema import read_config
 from features.errors import FeaturesError
 from features.evaluate.scores import Scores
-from features.extract.pretrained.catalog import known_weights
-from features.pipeline import launcher as running
+from features.extract.pretrained.catalog import load_catalog
+from features.pipeline import launcher
 from features.pipeline.run_loader import open_run
 from tests.cli.test_run import in_this_process
 from tests.docs.documented import PROJECT, Example, commands, fenced
@@ -224,7 +224,7 @@ def project(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     with pytest.MonkeyPatch.context() as patch, a_narrow_network():
         patch.chdir(folder)
         patch.delenv("FEATURES_PLAN", raising=False)
-        patch.setattr(running, "run_workflow", in_this_process)
+        patch.setattr(launcher, "run_workflow", in_this_process)
         make_project(folder)
         yield folder
 
@@ -270,7 +270,7 @@ def test_weights_that_pages_download_are_known() -> None:
     asked = [each.words[3:] for each in commands() if each.text.startswith("features weights get ")]
     configs = {words[1] for words in asked if words[0] == "--for"} - {"CONFIG"}
     files = {word for words in asked if words[0] != "--for" for word in words if not word.startswith(("--", "hf-hub:"))}
-    assert files and files <= known_weights().keys()
+    assert files and files <= load_catalog().keys()
     assert all((PROJECT / "config" / f"{config}.yaml").is_file() for config in configs)
 
 

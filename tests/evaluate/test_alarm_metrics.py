@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from features.evaluate.alarms import AlarmTest
+from features.evaluate.alarm_metrics import AlarmEvaluator
 
 FPS = 10
 MINUTE = 60 * FPS
@@ -17,12 +17,12 @@ def row(*highs: tuple[int, int, float], seconds: int = 60) -> np.ndarray:
     return scores
 
 
-def judge(scores: dict[str, np.ndarray], anomalies: dict[str, tuple[int, int]]) -> AlarmTest:
+def judge(scores: dict[str, np.ndarray], anomalies: dict[str, tuple[int, int]]) -> AlarmEvaluator:
     """A test of scores, with an anomaly from one second to another in some videos."""
     labels = {video: np.zeros(len(values), np.int8) for video, values in scores.items()}
     for video, (start, stop) in anomalies.items():
         labels[video][start * FPS : stop * FPS] = 1
-    return AlarmTest(scores, labels, dict.fromkeys(scores, FPS))
+    return AlarmEvaluator(scores, labels, dict.fromkeys(scores, FPS))
 
 
 @pytest.mark.parametrize(

@@ -5,15 +5,15 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from features.evaluate.alarms import Alarms
-from features.models.events import Moment
+from features.evaluate.alarms import AlarmDetector
+from features.models.events import AnomalyEvent
 
 FPS = 10.0
 
 
-def found(scores: np.ndarray, sizes: list[int]) -> list[tuple[Moment, bool]]:
+def found(scores: np.ndarray, sizes: list[int]) -> list[tuple[AnomalyEvent, bool]]:
     """The events of scores that come in pieces of these sizes, and then the rest."""
-    alarms, events = Alarms(1.0, FPS), []
+    alarms, events = AlarmDetector(1.0, FPS), []
     for part in np.split(scores, np.minimum(np.cumsum(sizes), len(scores))):
         events += alarms.add(part)
     return events + list(alarms.add(np.empty(0), last=True))
@@ -22,23 +22,25 @@ def found(scores: np.ndarray, sizes: list[int]) -> list[tuple[Moment, bool]]:
 def test_an_alarm_comes_at_once_and_again_when_it_is_over() -> None:
     scores = np.zeros(100)
     scores[30:50] = 2
-    alarms = Alarms(1.0, FPS)
-    assert list(alarms.add(scores[:33])) == [(Moment(30, 30, 30, 2.0), False)]
+    alarms = AlarmDetector(1.0, FPS)
+    assert list(alarms.add(scores[:33])) == [(AnomalyEvent(30, 30, 30, 2.0), False)]
     assert list(alarms.add(scores[33:55])) == []
-    assert list(alarms.add(scores[55:])) == [(Moment(30, 49, 30, 2.0), True)]
+    assert list(alarms.add(scores[55:])) == [(AnomalyEvent(30, 49, 30, 2.0), True)]
 
 
 def test_the_end_of_the_source_ends_an_alarm() -> None:
-    assert found(np.full(20, 2.0), [5]) == [(Moment(0, 0, 0, 2.0), False), (Moment(0, 19, 0, 2.0), True)]
+    assert found(np.full(20, 2.0), [5]) == [(AnomalyEvent(0, 0, 0, 2.0), False), (AnomalyEvent(0, 19, 0, 2.0), True)]
 
 
 def test_what_comes_after_a_break_is_another_scene() -> None:
-    alarms = Alarms(1.0, FPS)
+    alarms = AlarmDetector(1.0, FPS)
     assert [over for _, over in alarms.add(np.full(20, 2.0), last=True)] == [False, True]
     assert alarms.current is None
     # The high scores before the break would make the first calm ones high.
-    assert list(alarms.add(np.concatenate([np.zeros(20), np.full(20, 3.0)]))) == [(Moment(40, 40, 40, 3.0), False)]
-    assert alarms.current == Moment(40, 57, 40, 3.0)
+    assert list(alarms.add(np.concatenate([np.zeros(20), np.full(20, 3.0)]))) == [
+        (AnomalyEvent(40, 40, 40, 3.0), False)
+    ]
+    assert alarms.current == AnomalyEvent(40, 57, 40, 3.0)
 
 
 @given(st.lists(st.integers(0, 30), max_size=12), st.integers(0, 99))

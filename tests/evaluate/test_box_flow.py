@@ -4,7 +4,7 @@ import numpy as np
 
 from features.evaluate.baselines import BASELINES
 from features.extract.boxes.backend import COLUMNS
-from features.extract.objects.recipe import as_rows
+from features.extract.objects.recipe import to_box_rows
 from features.store.table import Table
 
 FLOW = BASELINES["largest mean flow in a box"]
@@ -21,7 +21,7 @@ def test_the_box_that_moves_most() -> None:
     flow = np.zeros((2, 2, 10, 20), np.float32)
     flow[0, :, :, 10:] = [[[3]], [[4]]]
     flow[1, 0, :, :10] = np.nan
-    boxes = as_rows(np.array([[0, 0, 10, 10], [5, 0, 15, 10], [30, 0, 40, 10], [0, 0, 10, 10]]))
+    boxes = to_box_rows(np.array([[0, 0, 10, 10], [5, 0, 15, 10], [30, 0, 40, 10], [0, 0, 10, 10]]))
     stored = {"flow": {"flow": flow}, "boxes": Stored(boxes=boxes, frame_offsets=np.array([0, 3, 4, 4]))}
     assert FLOW.compute(stored, 3).tolist() == [2.5, 0, 0]
     assert FLOW.objects is not None

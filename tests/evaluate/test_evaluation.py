@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from features.errors import DatasetError
-from features.evaluate.baselines import BASELINES, available, baseline_scores
+from features.evaluate.baselines import BASELINES, available_baselines, baseline_scores
 from features.evaluate.evaluation import Evaluation, System, evaluate
 from features.evaluate.protocols import find_protocols
 from features.store.table import Table
@@ -160,12 +160,18 @@ def test_an_artifact_of_another_length_is_named() -> None:
 
 
 def test_baselines_stand_wherever_what_they_read_is_there() -> None:
-    assert [baseline.name for baseline in available([])] == ["everything abnormal", "frame number", "video length"]
-    assert len(available(["boxes", "flow"])) == 7
+    assert [baseline.name for baseline in available_baselines([])] == [
+        "everything abnormal",
+        "frame number",
+        "video length",
+    ]
+    assert len(available_baselines(["boxes", "flow"])) == 7
 
 
 def test_baselines_of_annotated_videos_stand_only_beside_them() -> None:
-    more = [baseline.name for baseline in available([], annotated=True) if baseline not in available([])]
+    more = [
+        baseline.name for baseline in available_baselines([], annotated=True) if baseline not in available_baselines([])
+    ]
     assert more == ["minus video length", "middle of the video"]
 
 

@@ -3,10 +3,10 @@
 import numpy as np
 import pytest
 
-from features.evaluate.moments import Unusual, described
-from features.models.events import Moment
+from features.evaluate.events import DescribedEvent, describe_event
+from features.models.events import AnomalyEvent
 
-MOMENT = Moment(10, 20, 15, 2.0)
+MOMENT = AnomalyEvent(10, 20, 15, 2.0)
 NAMES = ("too fast", "unusual posture", "unfamiliar thing")
 OBJECTS = np.array([[14, 0, 0, 9, 9, 0.2], [15, 1, 1, 8, 8, 2.0], [15, 2, 2, 7, 7, 0.5], [40, 3, 3, 6, 6, 9.0]])
 
@@ -19,13 +19,13 @@ OBJECTS = np.array([[14, 0, 0, 9, 9, 0.2], [15, 1, 1, 8, 8, 2.0], [15, 2, 2, 7, 
     ],
 )
 def test_the_reason_is_what_adds_most_around_the_peak(reasons: list[list[float]], expected: str) -> None:
-    found = described(MOMENT, OBJECTS, np.array(reasons), NAMES, fps=10)
-    assert found == Unusual(MOMENT, expected, (1, 1, 8, 8), 15)
+    found = describe_event(MOMENT, OBJECTS, np.array(reasons), NAMES, fps=10)
+    assert found == DescribedEvent(MOMENT, expected, (1, 1, 8, 8), 15)
 
 
 def test_a_model_without_reasons_still_shows_where() -> None:
-    assert described(MOMENT, OBJECTS, OBJECTS[:, 5:], (), fps=10) == Unusual(MOMENT, "", (1, 1, 8, 8), 15)
+    assert describe_event(MOMENT, OBJECTS, OBJECTS[:, 5:], (), fps=10) == DescribedEvent(MOMENT, "", (1, 1, 8, 8), 15)
 
 
 def test_without_objects_there_is_only_the_moment() -> None:
-    assert described(MOMENT, np.zeros((0, 6)), np.zeros((0, 1)), (), fps=10) == Unusual(MOMENT)
+    assert describe_event(MOMENT, np.zeros((0, 6)), np.zeros((0, 1)), (), fps=10) == DescribedEvent(MOMENT)

@@ -4,8 +4,9 @@ import numpy as np
 import pytest
 
 from features.errors import DatasetError
-from features.evaluate.metrics import Frames, auc, check_scores
+from features.evaluate.metrics import LabelledFrames, auc
 from features.evaluate.protocols import PROTOCOLS, find_protocols
+from features.evaluate.validation import check_scores
 from tests.evaluate.truths import judged
 
 RAW = find_protocols(["raw"])
@@ -90,4 +91,4 @@ def test_every_protocol_keeps_every_frame_of_videos_of_any_length(protocol: obje
 
 def test_frames_of_unknown_label_are_smoothed_but_not_judged() -> None:
     labels = np.array([0, -1, 1])
-    assert auc(Frames.known(labels, np.array([1.0, 9, 2]))).value == 1.0
+    assert auc(LabelledFrames.known(labels, np.array([1.0, 9, 2]))).value == 1.0

@@ -3,8 +3,8 @@
 import numpy as np
 import pytest
 
-from features.datasets.people import SIGMAS
-from features.forensics.compare.tables import oks, pck
+from features.datasets.keypoints import OKS_SIGMAS
+from features.forensics.compare.poses import oks, pck
 
 TRUTH = np.random.default_rng(0).uniform(0, 100, (3, 17, 2))
 ALL = np.ones((3, 17), bool)
@@ -16,7 +16,7 @@ def test_the_truth_itself_is_similar_by_one():
 
 
 def test_at_two_sigmas_of_the_persons_size_a_joint_counts_exp_of_minus_a_half():
-    off = TRUTH + np.sqrt(AREAS)[:, None, None] * 2 * SIGMAS[:, None] * np.array([0.6, 0.8])
+    off = TRUTH + np.sqrt(AREAS)[:, None, None] * 2 * OKS_SIGMAS[:, None] * np.array([0.6, 0.8])
     np.testing.assert_allclose(oks(off, TRUTH, ALL, AREAS), np.exp(-0.5))
 
 

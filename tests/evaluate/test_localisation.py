@@ -6,20 +6,20 @@ import numpy as np
 import pytest
 
 from features.evaluate.localisation import (
-    Regions,
-    iou,
+    RegionBoxes,
+    inclusive_iou,
     pixel_level_score,
     rbdc_tbdc,
     score_map,
 )
-from features.evaluate.metrics import Frames, auc
+from features.evaluate.metrics import LabelledFrames, auc
 
 GOLDEN = np.load(Path(__file__).parents[1] / "golden/lbrspr/rbdc_tbdc.npz")
 
 
-def regions(rows: np.ndarray, boxes_from: int) -> Regions:
+def regions(rows: np.ndarray, boxes_from: int) -> RegionBoxes:
     frame = rows[:, boxes_from - 1].astype(np.int64)
-    return Regions(rows[:, 0].astype(np.int64), frame, rows[:, boxes_from : boxes_from + 4])
+    return RegionBoxes(rows[:, 0].astype(np.int64), frame, rows[:, boxes_from : boxes_from + 4])
 
 
 @pytest.mark.parametrize(("alpha", "beta"), [(0.1, 0.1), (0.5, 0.5)])
@@ -32,8 +32,8 @@ def test_equal_to_the_published_script(alpha: float, beta: float, frames: int) -
     assert found == pytest.approx(GOLDEN[f"a{alpha}_b{beta}_n{frames}"], abs=1e-12)
 
 
-def one(video: int, frame: int, *box: float) -> Regions:
-    return Regions(np.array([video]), np.array([frame]), np.array([box], float))
+def one(video: int, frame: int, *box: float) -> RegionBoxes:
+    return RegionBoxes(np.array([video]), np.array([frame]), np.array([box], float))
 
 
 @pytest.mark.parametrize(
@@ -45,24 +45,26 @@ def one(video: int, frame: int, *box: float) -> Regions:
         pytest.param(one(0, 3, 50, 50, 59, 59), (0, 0), id="another place"),
     ],
 )
-def test_one_region_and_one_detection(detection: Regions, expected: tuple[float, float]) -> None:
+def test_one_region_and_one_detection(detection: RegionBoxes, expected: tuple[float, float]) -> None:
     found = rbdc_tbdc(one(0, 3, 0, 0, 9, 9), np.array([0]), detection, np.array([1.0]), frames=5)
     assert found == pytest.approx(expected)
 
 
 def test_without_detections_nothing_is_found() -> None:
-    nothing = Regions(np.zeros(0, int), np.zeros(0, int), np.zeros((0, 4)))
+    nothing = RegionBoxes(np.zeros(0, int), np.zeros(0, int), np.zeros((0, 4)))
     assert rbdc_tbdc(one(0, 0, 0, 0, 9, 9), np.array([0]), nothing, np.zeros(0), frames=5) == (0, 0)
 
 
 def test_without_regions_it_is_undefined() -> None:
-    nothing = Regions(np.zeros(0, int), np.zeros(0, int), np.zeros((0, 4)))
+    nothing = RegionBoxes(np.zeros(0, int), np.zeros(0, int), np.zeros((0, 4)))
     with pytest.raises(ValueError, match="undefined"):
         rbdc_tbdc(nothing, np.zeros(0, int), one(0, 0, 0, 0, 9, 9), np.array([1.0]), frames=5)
 
 
 def test_boxes_hold_the_pixels_at_both_ends() -> None:
-    assert iou(np.array([0, 0, 9, 9.0]), np.array([[0, 0, 4, 9], [9, 9, 9, 9], [10, 0, 12, 9.0]])).tolist() == [
+    assert inclusive_iou(
+        np.array([0, 0, 9, 9.0]), np.array([[0, 0, 4, 9], [9, 9, 9, 9], [10, 0, 12, 9.0]])
+    ).tolist() == [
         0.5,
         0.01,
         0.0,
@@ -86,7 +88,7 @@ def test_pixel_level_roc_asks_where_not_only_when() -> None:
     empty = np.zeros((20, 20), bool)
     for drawn, expected in ((right, 1.0), (wrong, 0.0)):
         scores = np.array([pixel_level_score(drawn, mask), pixel_level_score(normal, empty)])
-        assert auc(Frames(np.array([1, 0]), scores)).value == expected
+        assert auc(LabelledFrames(np.array([1, 0]), scores)).value == expected
 
 
 def test_a_score_map_holds_the_highest_score_and_rounds_corners_up() -> None:

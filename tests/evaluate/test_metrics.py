@@ -8,15 +8,15 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from features.evaluate.metrics import (
-    Figure,
-    Frames,
+    LabelledFrames,
+    MetricValue,
     all_metrics,
     auc,
     average_precision,
     best_f1,
     class_aucs,
+    cross_validated_f1,
     equal_error_rate,
-    f1_elsewhere,
     false_alarm_rate,
     macro_auc,
     nearest_error_rates,
@@ -26,8 +26,8 @@ from features.evaluate.metrics import (
 )
 
 
-def frames(labels: list[int], scores: list[float]) -> Frames:
-    return Frames.known(np.array(labels, np.int8), np.array(scores, float))
+def frames(labels: list[int], scores: list[float]) -> LabelledFrames:
+    return LabelledFrames.known(np.array(labels, np.int8), np.array(scores, float))
 
 
 @pytest.mark.parametrize(
@@ -43,7 +43,7 @@ def frames(labels: list[int], scores: list[float]) -> Frames:
     ],
 )
 def test_auc(labels: list[int], scores: list[float], value: float | None, reason: str) -> None:
-    assert auc(frames(labels, scores)) == Figure(value, reason)
+    assert auc(frames(labels, scores)) == MetricValue(value, reason)
 
 
 # Descending scores meet labels 1 0 1 0 0: the curve runs (0,0) (0,1/2) (1/3,1/2) (1/3,1) (2/3,1) (1,1).
@@ -83,16 +83,16 @@ def test_trapezoids_flatter_ties() -> None:
 @pytest.mark.parametrize(
     ("labels", "scores", "figure"),
     [
-        pytest.param([0, 0, 0, 1], [0.5, 0.4, 0.9, 0.1], Figure(2 / 3), id="one half itself is an alarm"),
+        pytest.param([0, 0, 0, 1], [0.5, 0.4, 0.9, 0.1], MetricValue(2 / 3), id="one half itself is an alarm"),
         pytest.param(
-            [0, 1], [0.2, 1.5], Figure(None, "scores range over 0.2..1.5, outside 0..1"), id="no probabilities"
+            [0, 1], [0.2, 1.5], MetricValue(None, "scores range over 0.2..1.5, outside 0..1"), id="no probabilities"
         ),
-        pytest.param([0, 1], [-0.1, 0.5], Figure(None, "scores range over -0.1..0.5, outside 0..1"), id="below 0"),
-        pytest.param([1, 1], [0.1, 0.2], Figure(None, "no normal frame"), id="nothing normal"),
-        pytest.param([-1], [0.1], Figure(None, "no normal frame"), id="nothing known"),
+        pytest.param([0, 1], [-0.1, 0.5], MetricValue(None, "scores range over -0.1..0.5, outside 0..1"), id="below 0"),
+        pytest.param([1, 1], [0.1, 0.2], MetricValue(None, "no normal frame"), id="nothing normal"),
+        pytest.param([-1], [0.1], MetricValue(None, "no normal frame"), id="nothing known"),
     ],
 )
-def test_false_alarm_rate(labels: list[int], scores: list[float], figure: Figure) -> None:
+def test_false_alarm_rate(labels: list[int], scores: list[float], figure: MetricValue) -> None:
     assert false_alarm_rate(frames(labels, scores)) == figure
 
 
@@ -115,7 +115,7 @@ def test_figures_of_abnormal_videos_leave_normal_ones_out() -> None:
 
 def test_scores_that_leave_0_to_1_in_any_video_have_no_false_alarm_rate() -> None:
     found = video_metrics({**VIDEOS, "fire": frames([1, 0], [9, 0.95])}, {"fight 1", "fight 2", "fire"})
-    assert found["far_normal"] == found["far"] == Figure(None, "scores range over 0..9, outside 0..1")
+    assert found["far_normal"] == found["far"] == MetricValue(None, "scores range over 0..9, outside 0..1")
 
 
 def test_classes_are_judged_alone_and_with_all_normal_videos() -> None:
@@ -137,12 +137,12 @@ def test_best_f1_says_that_its_threshold_was_chosen_on_the_labels() -> None:
 
 
 def test_macro_auc_leaves_out_videos_of_one_class_and_says_so() -> None:
-    figure = macro_auc({"a": Figure(0.5), "b": Figure(1.0), "c": Figure(None, "only normal frames")})
+    figure = macro_auc({"a": MetricValue(0.5), "b": MetricValue(1.0), "c": MetricValue(None, "only normal frames")})
     assert figure.value == 0.75 and "1 of 3 videos" in figure.note
 
 
 def test_macro_auc_of_no_usable_video_is_undefined() -> None:
-    assert macro_auc({"c": Figure(None, "only normal frames")}).value is None
+    assert macro_auc({"c": MetricValue(None, "only normal frames")}).value is None
 
 
 def test_no_metric_is_ever_nan() -> None:
@@ -187,11 +187,11 @@ def test_roc_points_are_few_and_keep_the_ends() -> None:
 
 def test_each_video_gets_the_threshold_that_is_best_on_the_others() -> None:
     """Alone, each video could be split without a mistake; with the threshold of the other one it is not."""
-    low = Frames(np.array([0, 0, 1, 1]), np.array([0.0, 0.1, 0.3, 0.4]))
-    high = Frames(np.array([0, 0, 1, 1]), np.array([0.3, 0.4, 0.8, 0.9]))
+    low = LabelledFrames(np.array([0, 0, 1, 1]), np.array([0.0, 0.1, 0.3, 0.4]))
+    high = LabelledFrames(np.array([0, 0, 1, 1]), np.array([0.3, 0.4, 0.8, 0.9]))
     # Of `high` the best threshold is 0.8, which finds nothing in `low`. Of `low` it is 0.3: all of `high` are alarms.
-    assert f1_elsewhere({"low": low, "high": high}).value == pytest.approx(2 * 2 / (4 + 4))
-    assert f1_elsewhere({"low": low, "same": low}).value == 1
-    few = Frames((np.arange(9000) == 8999).astype(int), np.arange(9000.0))
-    assert f1_elsewhere({"few": few, "same": few}).value == 1
-    assert "needs at least two videos" in f1_elsewhere({"low": low}).reason
+    assert cross_validated_f1({"low": low, "high": high}).value == pytest.approx(2 * 2 / (4 + 4))
+    assert cross_validated_f1({"low": low, "same": low}).value == 1
+    few = LabelledFrames((np.arange(9000) == 8999).astype(int), np.arange(9000.0))
+    assert cross_validated_f1({"few": few, "same": few}).value == 1
+    assert "needs at least two videos" in cross_validated_f1({"low": low}).reason

@@ -2,38 +2,38 @@
 
 import pytest
 
-from features.evaluate.moments import Unusual
-from features.evaluate.naming import Thing, name_of, rides
-from features.models.events import Moment
+from features.evaluate.events import DescribedEvent
+from features.evaluate.object_names import NamedDetection, is_riding, name_object
+from features.models.events import AnomalyEvent
 
-BICYCLE = Thing("bicycle", (100, 60, 160, 100))
-RIDER = Thing("person", (115, 20, 145, 90))
-WALKER = Thing("person", (115, 20, 145, 115))
+BICYCLE = NamedDetection("bicycle", (100, 60, 160, 100))
+RIDER = NamedDetection("person", (115, 20, 145, 90))
+WALKER = NamedDetection("person", (115, 20, 145, 115))
 
 
 @pytest.mark.parametrize("box", [BICYCLE.box, RIDER.box, (100, 20, 160, 100)])
 def test_who_rides_is_a_part_of_the_vehicle(box):
-    assert name_of(box, [RIDER, BICYCLE]) == name_of(box, [BICYCLE, RIDER]) == "a bicycle"
+    assert name_object(box, [RIDER, BICYCLE]) == name_object(box, [BICYCLE, RIDER]) == "a bicycle"
 
 
 def test_who_walks_before_a_parked_bicycle_is_a_person():
-    assert rides(RIDER, BICYCLE) and not rides(WALKER, BICYCLE)
-    assert name_of(WALKER.box, [WALKER, BICYCLE]) == "a person"
+    assert is_riding(RIDER, BICYCLE) and not is_riding(WALKER, BICYCLE)
+    assert name_object(WALKER.box, [WALKER, BICYCLE]) == "a person"
 
 
 def test_nobody_rides_a_car():
-    assert not rides(RIDER, Thing("car", BICYCLE.box))
+    assert not is_riding(RIDER, NamedDetection("car", BICYCLE.box))
 
 
 def test_the_best_fit_names_the_moment():
-    truck, person = Thing("truck", (0, 0, 100, 60)), Thing("person", (10, 10, 30, 60))
-    assert name_of((5, 0, 100, 62), [person, truck]) == "a truck"
-    assert name_of((8, 8, 33, 63), [person, truck]) == "a person"
+    truck, person = NamedDetection("truck", (0, 0, 100, 60)), NamedDetection("person", (10, 10, 30, 60))
+    assert name_object((5, 0, 100, 62), [person, truck]) == "a truck"
+    assert name_object((8, 8, 33, 63), [person, truck]) == "a person"
 
 
 def test_what_lies_beside_the_moment_names_nothing():
-    assert name_of((0, 0, 50, 50), [Thing("person", (40, 0, 60, 50))]) == ""
-    assert name_of((0, 0, 50, 50), []) == ""
+    assert name_object((0, 0, 50, 50), [NamedDetection("person", (40, 0, 60, 50))]) == ""
+    assert name_object((0, 0, 50, 50), []) == ""
 
 
 @pytest.mark.parametrize(
@@ -46,10 +46,10 @@ def test_what_lies_beside_the_moment_names_nothing():
     ],
 )
 def test_a_name_stands_before_the_words_of_a_moment(amount, reason, told):
-    named = Unusual(Moment(0, 9, 5, 1.0), reason, (0, 0, 9, 9), amount=amount).called("a truck")
+    named = DescribedEvent(AnomalyEvent(0, 9, 5, 1.0), reason, (0, 0, 9, 9), amount=amount).called("a truck")
     assert (named.amount, named.reason) == told
 
 
 def test_without_a_name_a_moment_keeps_its_words():
-    found = Unusual(Moment(0, 9, 5, 1.0), "too fast", amount="too fast: 3.1 times")
+    found = DescribedEvent(AnomalyEvent(0, 9, 5, 1.0), "too fast", amount="too fast: 3.1 times")
     assert found.called("") == found

@@ -8,20 +8,20 @@ import numpy as np
 import pytest
 
 from features.errors import DatasetError
-from features.evaluate.cells import Maps
-from features.evaluate.evaluation import Evaluation, Place, System, alarms
+from features.evaluate.cells import ScoreMaps
+from features.evaluate.evaluation import Evaluation, LocalisationResult, System, evaluate_threshold
 from features.evaluate.localisation import (
     MaskedVideo,
-    drawable,
-    judge_places,
-    linked,
-    locate,
-    regions_of,
-    sampled,
+    evaluate_localisation,
+    finite_objects,
+    link_regions,
+    localisation_metrics,
+    mask_regions,
+    select_masks,
 )
-from features.evaluate.metrics import Figure, Frames, rates_above
+from features.evaluate.metrics import LabelledFrames, MetricValue, rates_above
 from features.evaluate.protocols import find_protocols
-from features.evaluate.scores import Threshold
+from features.evaluate.scores import AlarmThreshold
 from tests.evaluate.truths import judged
 
 EMPTY, CORNER = np.zeros((24, 32), bool), np.zeros((24, 32), bool)
@@ -36,18 +36,18 @@ def objects(*rows: tuple[float, ...]) -> np.ndarray:
     return np.array(rows, float).reshape(-1, 6)
 
 
-def figures(videos: dict[str, MaskedVideo], *found: np.ndarray) -> list[Mapping[str, Figure]]:
+def figures(videos: dict[str, MaskedVideo], *found: np.ndarray) -> list[Mapping[str, MetricValue]]:
     """The figures of systems that find these objects in every video."""
     systems = [System(str(n), "model", {}, objects=lambda name, rows=rows: rows) for n, rows in enumerate(found)]
-    return [place.metrics for place in locate(videos, systems)]
+    return [place.metrics for place in localisation_metrics(videos, systems)]
 
 
 def test_regions_are_the_connected_parts_of_a_mask() -> None:
     mask = CORNER.copy()
     mask[8, 9] = True  # touches the corner of the square
     mask[20:, 30:] = True
-    assert regions_of(mask).tolist() == [[3, 2, 9, 8], [30, 20, 31, 23]]
-    assert regions_of(EMPTY).shape == (0, 4)
+    assert mask_regions(mask).tolist() == [[3, 2, 9, 8], [30, 20, 31, 23]]
+    assert mask_regions(EMPTY).shape == (0, 4)
 
 
 HIT, MISS, ALARM = (1, 3, 2, 8, 7, 5.0), (1, 20, 12, 26, 18, 5.0), (0, 20, 12, 26, 18, 9.0)
@@ -89,32 +89,32 @@ def test_baselines_are_judged_by_place_beside_models_alone() -> None:
     width = System("width", "baseline", {}, objects=lambda name: objects(MISS))
     blind = System("frames", "model", {})
     videos = {"v": video(EMPTY, CORNER)}
-    assert [(place.system, place.role) for place in judge_places(videos, [blind, net, width])] == [
+    assert [(place.system, place.role) for place in evaluate_localisation(videos, [blind, net, width])] == [
         ("net", "model"),
         ("width", "baseline"),
     ]
-    assert judge_places(videos, [blind, width]) == () and judge_places({}, [net]) == ()
+    assert evaluate_localisation(videos, [blind, width]) == () and evaluate_localisation({}, [net]) == ()
 
 
 def test_without_any_region_the_figures_say_why() -> None:
     (found,) = figures({"v": video(EMPTY)}, objects(HIT))
-    assert found["rbdc"] == Figure(None, "no abnormal region")
+    assert found["rbdc"] == MetricValue(None, "no abnormal region")
     assert found["pixel_auc"].reason == "only normal frames"
 
 
 def test_objects_without_a_box_or_a_score_say_nothing() -> None:
     rows = objects((2, 0, 0, 1, 1, 1.0), (0, np.nan, 0, 1, 1, 2.0), (1, 0, 0, 1, 1, np.nan), (0, 0, 0, 1, 1, 3.0))
-    assert drawable(rows)[:, 5].tolist() == [3, 1]
+    assert finite_objects(rows)[:, 5].tolist() == [3, 1]
 
 
 def test_masks_of_the_frames_that_are_handed_out() -> None:
     masks = (np.full((1, 1), number) for number in range(9))
-    assert [int(mask[0, 0]) for mask in sampled(masks, np.array([0, 3, 3, 8]), "v")] == [0, 3, 3, 8]
+    assert [int(mask[0, 0]) for mask in select_masks(masks, np.array([0, 3, 3, 8]), "v")] == [0, 3, 3, 8]
 
 
 def test_masks_that_end_too_early_are_named() -> None:
     with pytest.raises(DatasetError, match="video 'v' has no mask for frame 2"):
-        list(sampled(iter([EMPTY, EMPTY]), np.arange(4), "v"))
+        list(select_masks(iter([EMPTY, EMPTY]), np.arange(4), "v"))
 
 
 @pytest.mark.parametrize(
@@ -122,19 +122,21 @@ def test_masks_that_end_too_early_are_named() -> None:
 )
 def test_alarms_are_the_frames_above_a_threshold(threshold: float, false_alarms: float, detections: float) -> None:
     labels, scores = {"v": np.array([0, 0, 1, 1, -1])}, {"v": np.array([0.0, 0.4, 0.4, 0.8, 9.0])}
-    found = alarms("model", Threshold(0.99, threshold), scores, labels)
+    found = evaluate_threshold("model", AlarmThreshold(0.99, threshold), scores, labels)
     assert (found.false_alarms.value, found.detections.value) == (false_alarms, detections)
 
 
 def test_rates_of_a_class_that_is_not_there_say_so() -> None:
-    assert rates_above(Frames(np.array([1]), np.array([1.0])), 0.0)[0].reason == "no normal frame"
-    assert rates_above(Frames(np.array([0]), np.array([1.0])), 0.0)[1].reason == "no abnormal frame"
+    assert rates_above(LabelledFrames(np.array([1]), np.array([1.0])), 0.0)[0].reason == "no normal frame"
+    assert rates_above(LabelledFrames(np.array([0]), np.array([1.0])), 0.0)[1].reason == "no abnormal frame"
 
 
 def test_alarms_and_places_survive_json() -> None:
     labels, scores = {"v": np.array([0, 1])}, {"v": np.array([0.1, 0.9])}
-    result = judged(scores, labels, find_protocols(["raw"]), threshold=Threshold(0.99, 0.5))
-    place = Place("model", "model", {"rbdc": Figure(0.5), "pixel_eer": Figure(None, "only normal frames")})
+    result = judged(scores, labels, find_protocols(["raw"]), threshold=AlarmThreshold(0.99, 0.5))
+    place = LocalisationResult(
+        "model", "model", {"rbdc": MetricValue(0.5), "pixel_eer": MetricValue(None, "only normal frames")}
+    )
     whole = replace(result, places=(place,), places_note="how")
     assert whole.alarms and Evaluation.from_json(json.loads(json.dumps(whole.to_json(), allow_nan=False))) == whole
 
@@ -143,7 +145,7 @@ def test_a_region_continues_the_track_that_it_overlaps_most() -> None:
     boxes = [[0, 0, 9, 9], [20, 0, 29, 9]], [[2, 0, 11, 9], [18, 0, 27, 9], [50, 50, 59, 59]], [], [[2, 0, 11, 9]]
     rows = [[0, frame, *box] for frame, listed in enumerate(boxes) for box in listed]
     rows.append([1, 0, 2, 0, 11, 9])  # another video
-    tracks = linked(np.array(rows, float))
+    tracks = link_regions(np.array(rows, float))
     assert tracks.tolist()[:5] == [0, 1, 0, 1, 4]
     assert len(set(tracks.tolist())) == 5  # after a frame without it, an anomaly is a new one
 
@@ -153,11 +155,11 @@ def test_cells_are_compared_where_a_model_scores_them() -> None:
     square = np.zeros((24, 32), bool)
     square[4:16, 8:24] = True
     scores = np.stack([np.zeros((6, 8)), square[::4, ::4]]).astype(np.float32)
-    maps = Maps(scores, np.stack([np.full((6, 8), 1 / 48), scores[1] / scores[1].sum()]))
+    maps = ScoreMaps(scores, np.stack([np.full((6, 8), 1 / 48), scores[1] / scores[1].sum()]))
     net = System("net", "model", {}, maps=lambda name: maps)
     box = System("box", "baseline", {}, objects=lambda name: objects((1, 8, 4, 24, 16, 2.0)))
     videos = {name: video(EMPTY, square) for name in "ab"}
-    found = {place.system: place.metrics for place in locate(videos, [net, box])}
+    found = {place.system: place.metrics for place in localisation_metrics(videos, [net, box])}
     assert {name: found["net"][name].value for name in ("pixel_auc", "cell_ap", "cell_f1", "attention")} == {
         "pixel_auc": 1,
         "cell_ap": 1,

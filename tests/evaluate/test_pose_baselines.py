@@ -8,11 +8,11 @@ from typing import Any, ClassVar
 import numpy as np
 import pytest
 
-from features.datasets.people import People, people
+from features.datasets.people import People, make_people
 from features.errors import DatasetError
-from features.evaluate.baselines import BASELINES, available, baseline_scores
+from features.evaluate.baselines import BASELINES, available_baselines, baseline_scores
 from features.evaluate.protocols import find_protocols
-from features.extract.poses.table import COLUMNS, rows_of
+from features.extract.poses.table import COLUMNS, people_to_rows
 from features.store.table import Table
 from tests.evaluate.truths import judged
 
@@ -38,7 +38,7 @@ class Stored(dict[str, np.ndarray]):
 def artifacts(found: People, frames: int) -> dict[str, Any]:
     offsets = np.searchsorted(found.frames, np.arange(frames + 1))
     return {
-        "poses": Stored(poses=rows_of(found), frame_offsets=offsets),
+        "poses": Stored(poses=people_to_rows(found), frame_offsets=offsets),
         "tracks": Stored(ids=found.ids, frame_offsets=offsets),
     }
 
@@ -51,7 +51,7 @@ def person(*joints: tuple[float, float]) -> np.ndarray:
 
 def walk(*seen: tuple[int, int, np.ndarray]) -> People:
     frames, ids, bodies = zip(*seen, strict=True)
-    return people(np.array(frames), np.array(ids), np.stack(bodies))
+    return make_people(np.array(frames), np.array(ids), np.stack(bodies))
 
 
 HERE, THERE, FAR = person((0, 0), (2, 0)), person((4, 4)), person((100, 0))
@@ -98,7 +98,7 @@ def test_without_anybody_all_frames_score_zero(baseline: Any) -> None:
     ],
 )
 def test_they_stand_wherever_all_that_they_read_is_there(kinds: list[str], there: list[Any]) -> None:
-    assert [baseline for baseline in available(kinds) if baseline.reads] == there
+    assert [baseline for baseline in available_baselines(kinds) if baseline.reads] == there
 
 
 @pytest.mark.parametrize("short", ["poses", "tracks"])
@@ -137,6 +137,6 @@ def skeletons(folder: Path) -> tuple[Mapping[str, dict[str, Any]], dict[str, np.
             rows = (arrays["video"] == clip) & there.any(axis=1)
             name = f"{camera}_{clip:04d}"
             labels[name] = np.load(folder / "test_frame_mask" / f"{name}.npy")
-            found = people(arrays["frame"][rows], arrays["person"][rows], bodies[rows])
+            found = make_people(arrays["frame"][rows], arrays["person"][rows], bodies[rows])
             stored[name] = artifacts(found, len(labels[name]))
     return stored, labels

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from features.errors import ConfigError
-from features.evaluate.protocols import PROTOCOLS, find_protocols, hf2vad_median, minmax, moving_mean
+from features.evaluate.protocols import PROTOCOLS, find_protocols, hf2vad_median, minmax_normalise, moving_mean
 from tests.evaluate.truths import judged
 
 GOLDEN = Path(__file__).parents[1] / "golden/lbrspr/boxes.npz"
@@ -32,7 +32,7 @@ def test_the_mean_at_a_videos_ends_has_fewer_frames_and_no_zeros() -> None:
 
 
 def test_minmax_of_equal_scores_is_zero() -> None:
-    assert minmax(np.full(3, 5.0)).tolist() == [0, 0, 0]
+    assert minmax_normalise(np.full(3, 5.0)).tolist() == [0, 0, 0]
 
 
 def test_hf2vad_takes_out_a_single_spike_and_does_not_judge_four_frames() -> None:

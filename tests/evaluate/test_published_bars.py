@@ -5,8 +5,9 @@ from collections.abc import Callable
 import numpy as np
 import pytest
 
-from features.evaluate.baselines import BASELINES, ORACLES
-from features.evaluate.metrics import Frames, auc, average_precision, pooled
+from features.evaluate.baselines import BASELINES
+from features.evaluate.metrics import LabelledFrames, auc, average_precision, pool_frames
+from features.evaluate.oracles import ORACLES
 from features.evaluate.protocols import find_protocols
 from tests.evaluate.truths import (
     judged,
@@ -22,11 +23,11 @@ Labels = dict[str, np.ndarray]
 LABEL, MIDDLE_LABEL = "perfect video label", "perfect video label x middle"
 
 
-def scored(name: str, labels: Labels) -> dict[str, Frames]:
+def scored(name: str, labels: Labels) -> dict[str, LabelledFrames]:
     """Frames of each video with the scores of a baseline or an oracle."""
     if name in ORACLES:
-        return {video: Frames(row, ORACLES[name].compute(row)) for video, row in labels.items()}
-    return {video: Frames(row, BASELINES[name].compute({}, len(row))) for video, row in labels.items()}
+        return {video: LabelledFrames(row, ORACLES[name].compute(row)) for video, row in labels.items()}
+    return {video: LabelledFrames(row, BASELINES[name].compute({}, len(row))) for video, row in labels.items()}
 
 
 @pytest.mark.parametrize(
@@ -49,7 +50,7 @@ def scored(name: str, labels: Labels) -> dict[str, Frames]:
     ],
 )
 def test_all_videos(truth: Callable[[], Labels], name: str, micro_auc: float, ap: float | None) -> None:
-    frames = pooled(scored(name, truth()))
+    frames = pool_frames(scored(name, truth()))
     assert auc(frames).value == pytest.approx(micro_auc, abs=5.1e-5)
     assert ap is None or average_precision(frames).value == pytest.approx(ap, abs=5.1e-5)
 
@@ -66,22 +67,22 @@ def test_all_videos(truth: Callable[[], Labels], name: str, micro_auc: float, ap
 )
 def test_abnormal_videos_only(truth: Callable[[], Labels], name: str, value: float) -> None:
     videos = {video: frames for video, frames in scored(name, truth()).items() if frames.labels.any()}
-    assert auc(pooled(videos)).value == pytest.approx(value, abs=5.1e-5)
+    assert auc(pool_frames(videos)).value == pytest.approx(value, abs=5.1e-5)
 
 
 def test_a_perfect_video_label_with_short_videos_first() -> None:
     labels = ucf_crime()
-    found = {video: Frames(row, np.full(len(row), row.any() / len(row))) for video, row in labels.items()}
-    assert auc(pooled(found)).value == pytest.approx(0.8425, abs=5.1e-5)
+    found = {video: LabelledFrames(row, np.full(len(row), row.any() / len(row))) for video, row in labels.items()}
+    assert auc(pool_frames(found)).value == pytest.approx(0.8425, abs=5.1e-5)
 
 
 def test_minus_the_whole_length_on_the_frames_of_whole_clips() -> None:
     whole, clips = shanghaitech(), shanghaitech_whole_clips()
-    found = {video: Frames(row, np.full(len(row), -float(len(whole[video])))) for video, row in clips.items()}
+    found = {video: LabelledFrames(row, np.full(len(row), -float(len(whole[video])))) for video, row in clips.items()}
     abnormal = {video: frames for video, frames in found.items() if frames.labels.any()}
-    assert auc(pooled(found)).value == pytest.approx(0.9223, abs=5.1e-5)
-    assert average_precision(pooled(found)).value == pytest.approx(0.3675, abs=5.1e-5)
-    assert auc(pooled(abnormal)).value == pytest.approx(0.618, abs=5.1e-4)
+    assert auc(pool_frames(found)).value == pytest.approx(0.9223, abs=5.1e-5)
+    assert average_precision(pool_frames(found)).value == pytest.approx(0.3675, abs=5.1e-5)
+    assert auc(pool_frames(abnormal)).value == pytest.approx(0.618, abs=5.1e-4)
 
 
 def test_totals_of_the_ground_truth() -> None:

@@ -5,10 +5,10 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from features.datasets.people import people
+from features.datasets.people import make_people
 from features.errors import NotStored
-from features.evaluate.protocols import evaluation_recipe
-from features.evaluate.scores import Scores, Threshold, person_scores
+from features.evaluate.recipe import evaluation_recipe
+from features.evaluate.scores import AlarmThreshold, Scores, person_scores
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.tracks.recipe import TracksRecipe
@@ -85,7 +85,7 @@ def test_objects_that_are_persons_say_who_they_are(tmp_path: Path) -> None:
         assert found.identified and found.objects_in_all == 2
         assert found.ids("walkers").tolist() == [7, 9] and found.ids("nobody").shape == (0,)
         assert found.object_scores().tolist() == [1, 2]
-        assert found.threshold == Threshold(0.99, 1.5)
+        assert found.threshold == AlarmThreshold(0.99, 1.5)
 
 
 def test_what_is_measured_is_compared_with_the_normal_videos_of_the_same_camera(tmp_path: Path) -> None:
@@ -137,7 +137,7 @@ def test_only_a_table_of_annotated_videos_holds_oracles() -> None:
 
 
 def test_persons_take_their_scores_by_frame_and_id() -> None:
-    found = people(np.array([0, 0, 1, 2]), np.array([7, 9, 7, -1]), np.zeros((4, 17, 3)))
+    found = make_people(np.array([0, 0, 1, 2]), np.array([7, 9, 7, -1]), np.zeros((4, 17, 3)))
     objects = np.array([[1, 0, 0, 1, 1, 5.0], [0, 0, 0, 1, 1, 3.0], [0, 0, 0, 1, 1, 4.0], [9, 0, 0, 1, 1, 8.0]])
     scored = person_scores(found, objects, np.array([7, 7, 7, 7]))
     np.testing.assert_array_equal(scored, [4.0, np.nan, 5.0, np.nan])

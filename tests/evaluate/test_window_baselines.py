@@ -5,7 +5,7 @@ import pytest
 
 from features.errors import DatasetError
 from features.evaluate import baselines
-from features.evaluate.baselines import BASELINES, available, baseline_scores
+from features.evaluate.baselines import BASELINES, available_baselines, baseline_scores
 
 SPEED, BY_PLACE = BASELINES["mean flow in a window"], BASELINES["mean flow in a window, by place"]
 NEAR, FAR = 26, 4  # rows of the picture
@@ -59,12 +59,12 @@ class Long:
 def test_a_long_video_is_read_in_stretches(baseline: baselines.Baseline) -> None:
     motion = Long()
     assert len(baseline.compute({"motion": {"motion": motion}}, 5000)) == 5000
-    assert motion.longest == baselines.MOTION_ROWS
+    assert motion.longest == baselines.MOTION_CHUNK_FRAMES
 
 
 def test_they_stand_where_there_is_motion_and_nowhere_else() -> None:
-    assert [baseline for baseline in available(["motion"]) if baseline.reads] == [SPEED, BY_PLACE]
-    assert {SPEED, BY_PLACE}.isdisjoint(available(["flow", "boxes", "poses", "tracks"], annotated=True))
+    assert [baseline for baseline in available_baselines(["motion"]) if baseline.reads] == [SPEED, BY_PLACE]
+    assert {SPEED, BY_PLACE}.isdisjoint(available_baselines(["flow", "boxes", "poses", "tracks"], annotated=True))
 
 
 def test_motion_of_another_length_is_named() -> None:

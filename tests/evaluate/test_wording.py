@@ -6,9 +6,10 @@ import inspect
 import numpy as np
 import pytest
 
-from features.evaluate.moments import described, rarity
-from features.evaluate.scores import Measures, Threshold
-from features.models.events import Moment
+from features.evaluate.descriptions import describe_frequency
+from features.evaluate.events import describe_event
+from features.evaluate.scores import AlarmThreshold, SpeedMeasures
+from features.models.events import AnomalyEvent
 
 FPS = 10
 REASONS = ("too fast", "unusual posture")
@@ -18,11 +19,13 @@ TIMES = np.where(OBJECTS[:, 0] == 15, 5.0, 3.0)
 
 def told(score: float, reasons: tuple[float, float], times: np.ndarray, normal: float) -> str:
     given = np.tile(reasons, (len(OBJECTS), 1))
-    return described(Moment(10, 20, 15, score), OBJECTS, given, REASONS, FPS, Measures(times, normal)).told
+    return describe_event(
+        AnomalyEvent(10, 20, 15, score), OBJECTS, given, REASONS, FPS, SpeedMeasures(times, normal)
+    ).told
 
 
 def test_examples_in_docstrings() -> None:
-    assert doctest.testmod(inspect.getmodule(rarity)).failed == 0
+    assert doctest.testmod(inspect.getmodule(describe_frequency)).failed == 0
 
 
 @pytest.mark.parametrize(
@@ -43,5 +46,5 @@ def test_what_is_not_measured_has_its_reason_alone() -> None:
 
 
 def test_a_threshold_that_is_estimated_says_from_how_much() -> None:
-    rule = Threshold(0.999, 8.2, per_hour=1.0, hours=1 / 15, estimated=True).rule
+    rule = AlarmThreshold(0.999, 8.2, per_hour=1.0, hours=1 / 15, estimated=True).rule
     assert rule == "reached about once every 60 minutes, estimated from 4 minutes of normal footage"

@@ -10,7 +10,7 @@ from typing import Any
 
 import numpy as np
 
-from features.datasets.annotations.clip_labels import expanded, runs_from
+from features.datasets.annotations.clip_labels import align_to_clips, to_half_open
 from features.datasets.base import Annotation
 from features.evaluate.evaluation import Evaluation, Role, System, evaluate
 from features.evaluate.protocols import Protocol
@@ -46,7 +46,7 @@ def shanghaitech() -> dict[str, np.ndarray]:
 def shanghaitech_clips() -> dict[str, np.ndarray]:
     """The same as RTFM's features hold it: 143,888 frames."""
     return {
-        video: expanded(labels, clip_count(len(labels), 16, 16, "repeat-extra"))
+        video: align_to_clips(labels, clip_count(len(labels), 16, 16, "repeat-extra"))
         for video, labels in shanghaitech().items()
     }
 
@@ -60,7 +60,7 @@ def ucf_crime() -> dict[str, np.ndarray]:
     """290 videos, 1,111,808 frames, intervals as the official evaluation reads them."""
     listed = json.loads((GOLDEN / "ucf_crime_test.json").read_text())
     return {
-        video["name"]: Annotation(video["class"], runs_from(video["intervals"], "official")).labels(video["frames"])
+        video["name"]: Annotation(video["class"], to_half_open(video["intervals"], "official")).labels(video["frames"])
         for video in listed
     }
 

@@ -11,8 +11,8 @@ import cv2
 import numpy as np
 import pytest
 
-from features.extract.flow.backend import PairBackend, working
-from features.video.index import Index
+from features.extract.flow.backend import PairBackend, flow_geometry
+from features.video.index import VideoIndex
 
 
 @dataclass
@@ -26,7 +26,7 @@ class ArrayVideo:
     def __post_init__(self):
         self.frames, self.height, self.width = self.pixels.shape[:3]
         seconds = tuple(np.arange(self.frames) / 25)
-        self.index = Index("0" * 64, "pyav", self.frames, self.height, self.width, 0, seconds, (0,))
+        self.index = VideoIndex("0" * 64, "pyav", self.frames, self.height, self.width, 0, seconds, (0,))
         self.digest = self.index.digest
 
     def blocks(self, rows: int) -> Iterator[np.ndarray]:
@@ -60,7 +60,7 @@ class FlowConformance:
         raise NotImplementedError
 
     def flow(self, backend: PairBackend, first: np.ndarray, second: np.ndarray) -> np.ndarray:
-        size = working(*first.shape[1:3], None, backend.min_side, backend.multiple)
+        size = flow_geometry(*first.shape[1:3], None, backend.min_side, backend.multiple)
         return size.vectors(backend.pairs(size.frames(first), size.frames(second)))
 
     @pytest.mark.parametrize("size", [(128, 160), (131, 165), (40, 200), (9, 7), (1, 1)])

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from features.errors import WeightsError
-from features.extract.pretrained.downloads import get_from_hub
+from features.extract.pretrained.downloads import download_from_hub
 
 FOLDER = "FEATURES_HUB_MODELS"
 
@@ -22,7 +22,7 @@ def real(model: str) -> Path:
     if (Path(place) / model / "model.safetensors").is_file():
         return Path(place)
     try:
-        get_from_hub(model, Path(place))
+        download_from_hub(model, Path(place))
     except WeightsError as error:
         pytest.skip(f"{model} is not tried with its real weights: {error}")
     return Path(place)

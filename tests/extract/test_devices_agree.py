@@ -17,7 +17,7 @@ from torch.nn.modules.module import register_module_forward_hook
 from torch.utils._pytree import tree_leaves
 
 from features.extract.feature import Machine
-from features.extract.runtime.devices import machine_for
+from features.extract.runtime.devices import configure_machine
 from features.recipe import Context
 from features.registry import find
 from features.store.store import Store
@@ -112,7 +112,7 @@ def test_the_device_agrees_with_the_cpu(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     entry = {"backend": name, **USUAL.get(kind, {}), **ENTRIES.get((kind, name), {})}
-    recipe, machine = find("feature", kind).resolve(entry, context), machine_for(DEVICE, usable_cores())
+    recipe, machine = find("feature", kind).resolve(entry, context), configure_machine(DEVICE, usable_cores())
     expected = results_on(Machine("cpu", machine.batch), recipe, tmp_path / "cpu")
     error = relative_error(expected, results_on(machine, recipe, tmp_path / "device"))
     speed = frames_per_second(machine, recipe, tmp_path)

@@ -13,7 +13,7 @@ import pytest
 import torch
 
 from features.errors import ConfigError, WeightsError
-from features.extract.adapters import huggingface as hub_models
+from features.extract.adapters import huggingface
 from features.extract.adapters.openmmlab import find_config
 from features.extract.feature import Machine
 from features.extract.flow.dis import DisRecipe
@@ -221,7 +221,7 @@ def test_the_weights_next_to_a_hub_config_are_those_in_the_key(tmp_path):
     saved(tmp_path / "second", "vit")
     (tmp_path / "first/tiny/vit").mkdir(parents=True)
     torch.save({}, tmp_path / "first/tiny/vit/model.safetensors")
-    found = hub_models.described("clips", {"model": "tiny/vit"}, [tmp_path / "first", tmp_path / "second"])
+    found = huggingface.resolve_hub_model("clips", {"model": "tiny/vit"}, [tmp_path / "first", tmp_path / "second"])
     assert found["weights"].sha256 == file_digest(tmp_path / "second/tiny/vit/model.safetensors")
 
 
@@ -231,14 +231,16 @@ def test_a_hub_checkpoint_with_more_layers_than_its_config_is_rejected(tmp_path,
     config = tmp_path / "tiny/vit/config.json"
     config.write_text(json.dumps(json.loads(config.read_text()) | {"num_hidden_layers": 1}))
     with pytest.raises(WeightsError, match=r"more layers than its config\.json"):
-        hub_models.built("AutoModel", **hub_models.described("clips", {"model": "tiny/vit"}, [tmp_path]), seed=0)
+        huggingface.build_hub_model(
+            "AutoModel", **huggingface.resolve_hub_model("clips", {"model": "tiny/vit"}, [tmp_path]), seed=0
+        )
 
 
 def test_each_file_that_a_tokenizer_opens_is_in_its_digest(tmp_path):
     saved(tmp_path, "siglip")
-    model = hub_models.described("clips", {"model": "tiny/siglip"}, [tmp_path])["model"]
+    model = huggingface.resolve_hub_model("clips", {"model": "tiny/siglip"}, [tmp_path])["model"]
     with opened_below(tmp_path) as opened:
-        hub_models.package().AutoTokenizer.from_pretrained(model.path)
-    text_files = {file for file in opened if file.name not in (hub_models.CONFIG, hub_models.WEIGHTS)}
+        huggingface.import_transformers().AutoTokenizer.from_pretrained(model.path)
+    text_files = {file for file in opened if file.name not in (huggingface.CONFIG, huggingface.WEIGHTS)}
     assert text_files
-    assert_each_file_counts(text_files, lambda: hub_models.tokenizer_digest(model))
+    assert_each_file_counts(text_files, lambda: huggingface.tokenizer_digest(model))

@@ -11,13 +11,13 @@ from features.config.resolve import resolve
 from features.config.schema import Config
 from features.errors import ConfigError
 from features.extract.boxes.detectors import DETECTORS
-from features.extract.poses.presets import PRESETS as POSE_PRESETS
-from features.extract.pretrained.catalog import known_weights
+from features.extract.poses.presets import PRESETS
+from features.extract.pretrained.catalog import load_catalog
 from features.extract.pretrained.missing import can_download, missing_weights
 from features.extract.pretrained.weights import allow_missing_weights, is_placeholder
 
 RTMPOSE = "rtmpose-s_simcc-body7_pt-body7_420e-256x192-acd4a1ef_20230504.onnx"
-OPENMMLAB = {name: entry for name, entry in (DETECTORS | POSE_PRESETS).items() if "config" in entry}
+OPENMMLAB = {name: entry for name, entry in (DETECTORS | PRESETS).items() if "config" in entry}
 
 
 def recipe(kind: str, choice: Any, dataset: str = "folder") -> Any:
@@ -98,7 +98,7 @@ def test_config_and_checkpoint_are_paired_as_in_the_package(name: str) -> None:
     if find_spec(preset["backend"]) is None:
         pytest.skip(f"{preset['backend']} is not installed")
     found = recipe("boxes" if name in DETECTORS else "poses", name).backends[0]
-    url = known_weights()[found.weights.name].url
+    url = load_catalog()[found.weights.name].url
     texts = [path.read_text(encoding="utf-8") for path in found.config.path.parent.glob("*.yml")]
     models = [model for text in texts if url in text for model in yaml.safe_load(text)["Models"]]
     assert {Path(model["Config"]).stem for model in models if model["Weights"] == url} == {preset["config"]}

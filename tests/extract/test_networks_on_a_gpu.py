@@ -13,7 +13,7 @@ from torch import Tensor
 from features.extract.feature import BackendRecipe, FeatureRecipe, Machine
 from features.extract.flow.dis import DisRecipe
 from features.extract.flow.raft_network import Raft
-from features.pipeline.steps.extract import Workers
+from features.pipeline.steps.worker_pool import WorkerPool
 from features.recipe import Context
 from features.registry import find, names
 from features.store.store import Store
@@ -129,7 +129,7 @@ def test_several_videos_at_once_get_the_same_numbers(
     backwards.path = video.path
     videos = [video, backwards]
 
-    def digests(store: Store, workers: Workers) -> list[str]:
+    def digests(store: Store, workers: WorkerPool) -> list[str]:
         def compute(row: int) -> bool:
             with store.create(kind, f"{row:064}", recipe=recipe, inputs={}) as out:
                 extractor.extract(videos[row], out, lambda frames: None)
@@ -138,8 +138,8 @@ def test_several_videos_at_once_get_the_same_numbers(
         assert all(workers.each(compute, range(len(videos))))
         return [store.open(kind, f"{row:064}").meta["digest"] for row in range(len(videos))]
 
-    one_by_one = digests(Store(tmp_path / "one", create=True), Workers())
-    assert digests(Store(tmp_path / "both", create=True), Workers(2)) == one_by_one
+    one_by_one = digests(Store(tmp_path / "one", create=True), WorkerPool())
+    assert digests(Store(tmp_path / "both", create=True), WorkerPool(2)) == one_by_one
 
 
 def test_objects_are_looked_at_on_the_gpu(context: Context, video: ArrayVideo, tmp_path: Path) -> None:

@@ -6,7 +6,7 @@ from typing import Any
 
 import numpy as np
 
-from features.extract.rows import files_of, opened, rows_of
+from features.extract.rows import artifact_locations, open_cached, read_frame_range
 from features.recipe import Recipe
 from features.store.arrays import ArraySpec
 from features.store.store import Store
@@ -31,7 +31,9 @@ def test_labels_of_persons_belong_to_the_frames_of_their_poses(tmp_path: Path) -
         out.add(ArraySpec("abnormal_joints", "int16", (), 65536))
         out.append("abnormal_joints", np.arange(6, dtype=np.int16))
     library: Any = SimpleNamespace(store=store)
-    labels, poses = (opened(file, None) for file in files_of(library, store.open("person_labels", LABELS)))
-    rows = rows_of(labels, poses, 1, 4, 4)
+    labels, poses = (
+        open_cached(file, None) for file in artifact_locations(library, store.open("person_labels", LABELS))
+    )
+    rows = read_frame_range(labels, poses, 1, 4, 4)
     assert isinstance(rows, dict)
     assert rows["abnormal_joints"].tolist() == [2, 3, 4, 5] and rows["frame"].tolist() == [1, 2, 2, 2]

@@ -10,24 +10,24 @@ from PIL import Image
 
 from features.errors import WeightsError
 from features.extract.clips import presets
-from features.extract.clips.network import ROLES, Embed, NetworkRecipe
-from features.extract.clips.presets import Preset
-from features.extract.pretrained.weights import load_torch
+from features.extract.clips.network import WEIGHTS_FIELDS, Embed, NetworkRecipe
+from features.extract.clips.presets import ClipPreset
+from features.extract.pretrained.weights import load_state_dict
 from features.recipe import Weights
 from tests.forensics.synthetic import CHANNELS, Network, Way, film
 
 PLANES = {"rgb": 3, "flow": 2}
 VIEW = {"length": 16, "stride": 16, "tail": "drop", "resize": {"rule": "none"}, "crops": "torchvision", "side": 20}
 PRESETS = {
-    "ours": Preset("small", "here", "", VIEW | {"mean": (114.75,) * 3, "std": (57.375,) * 3}),
-    "theirs": Preset("small", "there", "", VIEW | {"crops": "gowtham", "tail": "repeat"}),
-    "one-view": Preset("small", "there", "", VIEW | {"crops": "centre"}),
-    "wide": Preset("wide", "there", "", VIEW),
-    "lost": Preset("small", "nowhere", "", missing="needs a network that nobody has"),
+    "ours": ClipPreset("small", "here", "", VIEW | {"mean": (114.75,) * 3, "std": (57.375,) * 3}),
+    "theirs": ClipPreset("small", "there", "", VIEW | {"crops": "gowtham", "tail": "repeat"}),
+    "one-view": ClipPreset("small", "there", "", VIEW | {"crops": "centre"}),
+    "wide": ClipPreset("wide", "there", "", VIEW),
+    "lost": ClipPreset("small", "nowhere", "", missing="needs a network that nobody has"),
 }
 
 
-MOVING = Preset(
+MOVING = ClipPreset(
     "moving",
     "there",
     "",
@@ -43,13 +43,13 @@ class SmallRecipe(NetworkRecipe):
     width: ClassVar[int] = CHANNELS
 
     def networks(self, device: str) -> Mapping[str, Embed]:
-        return {stream: embed_of(stream, getattr(self, ROLES[stream])) for stream in self.view.streams}
+        return {stream: embed_of(stream, getattr(self, WEIGHTS_FIELDS[stream])) for stream in self.view.streams}
 
 
 def embed_of(stream: str, weights: Weights) -> Embed:
     network = Network(Way(), PLANES[stream])
     try:
-        network.load_state_dict(load_torch(weights))
+        network.load_state_dict(load_state_dict(weights))
     except RuntimeError:
         raise WeightsError(f"{weights.name} is of the other stream") from None
 
@@ -74,7 +74,7 @@ class WideRecipe(SmallRecipe):
     width: ClassVar[int] = 300
 
 
-def known_presets() -> dict[str, Preset]:
+def known_presets() -> dict[str, ClipPreset]:
     """What stands in the place of the published presets."""
     assert presets.PRESETS.keys().isdisjoint(PRESETS)
     return PRESETS

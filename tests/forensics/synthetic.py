@@ -6,10 +6,10 @@ import numpy as np
 import torch
 from torch import nn
 
-from features.extract.clips.pictures import crops_of
+from features.extract.clips.transforms import make_crops
 from features.extract.clips.view import CropOrder
 from features.forensics.compare.clips import ClipSet
-from features.video.windows import Tail, windows
+from features.video.windows import TailPolicy, clip_windows
 
 CHANNELS = 256
 FRAMES = 16 * 20 + 5
@@ -34,7 +34,7 @@ class Way:
     crops: CropOrder = "whole"
     mirrored: bool = False
     frames: tuple[int, ...] = tuple(range(FRAMES))
-    tail: Tail = "drop"
+    tail: TailPolicy = "drop"
 
 
 def film(seed: int = 0, frames: int = FRAMES) -> np.ndarray:
@@ -85,8 +85,8 @@ def features(pixels: np.ndarray, way: Way | None = None, **changes: object) -> n
     seen = ((pixels[list(way.frames)].astype(np.float32) - way.mean) / way.std).transpose(0, 3, 1, 2)
     seen = seen[..., ::-1] if way.mirrored else seen
     network = Network(way, pixels.shape[3])
-    cut = windows(len(seen), 16, 16, way.tail)
-    parts = crops_of(way.crops, *seen.shape[2:], None if way.crops == "whole" else 20)
+    cut = clip_windows(len(seen), 16, 16, way.tail)
+    parts = make_crops(way.crops, *seen.shape[2:], None if way.crops == "whole" else 20)
     made = []
     for clip in range(len(cut)):
         shown = np.stack([part.of(seen[cut.frames(clip)]) for part in parts]).swapaxes(1, 2)

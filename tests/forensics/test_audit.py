@@ -10,13 +10,13 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from features.errors import DatasetError
-from features.evaluate.alarms import AlarmFigures
-from features.evaluate.baselines import perfect_video_label
-from features.evaluate.protocols import PROTOCOLS, gaussian, minmax
-from features.forensics.audit import PUBLISHED, Audit, Terms, audit
-from features.forensics.audit_checks import borders, look_at_borders
-from features.forensics.audit_fit import FITS, Fit, fit_row, fit_videos
-from features.forensics.audit_page import alarm_columns, published
+from features.evaluate.alarm_metrics import AlarmMetrics
+from features.evaluate.oracles import perfect_video_label
+from features.evaluate.protocols import PROTOCOLS, gaussian_smooth, minmax_normalise
+from features.forensics.audit import PUBLISHED_RESULTS, AlarmOptions, Audit, audit
+from features.forensics.audit_checks import check_boundaries, measure_boundaries
+from features.forensics.audit_page import alarm_columns, published_rows
+from features.forensics.score_layout import SCORE_LAYOUTS, ScoreLayout, infer_layout, infer_row_layout
 from tests.evaluate.truths import shanghaitech
 
 Scores = dict[str, np.ndarray]
@@ -78,7 +78,9 @@ def test_scores_that_are_the_videos_length_fail(labels: Scores) -> None:
     "smooth",
     [
         pytest.param(PROTOCOLS["lbrspr-published"].apply, id="mean of 10 frames"),
-        pytest.param(lambda scores: in_one_row(scores, lambda row: gaussian(row, 12)), id="Gaussian of 12 frames"),
+        pytest.param(
+            lambda scores: in_one_row(scores, lambda row: gaussian_smooth(row, 12)), id="Gaussian of 12 frames"
+        ),
         pytest.param(
             lambda scores: in_one_row(scores, lambda row: np.convolve(row, np.ones(48) / 48, "same")), id="three clips"
         ),
@@ -92,7 +94,7 @@ def test_smoothing_across_borders_is_seen(labels: Scores, sound: Scores, smooth:
     "change",
     [
         pytest.param(lambda row: row, id="as they are"),
-        pytest.param(lambda row: gaussian(row, 12), id="Gaussian inside each video"),
+        pytest.param(lambda row: gaussian_smooth(row, 12), id="Gaussian inside each video"),
         pytest.param(lambda row: np.convolve(row, np.ones(48) / 48, "same"), id="zeros beyond each video's ends"),
         pytest.param(lambda row: row - row[0], id="each video begins at 0"),
         pytest.param(lambda row: np.random.default_rng(len(row)).random(len(row)), id="noise"),
@@ -101,14 +103,17 @@ def test_smoothing_across_borders_is_seen(labels: Scores, sound: Scores, smooth:
 def test_smoothing_inside_videos_is_not_taken_for_it(
     labels: Scores, sound: Scores, change: Callable[[np.ndarray], np.ndarray]
 ) -> None:
-    assert borders({video: change(row) for video, row in sound.items()}, list(sound), list(labels)).state == "pass"
+    assert (
+        check_boundaries({video: change(row) for video, row in sound.items()}, list(sound), list(labels)).state
+        == "pass"
+    )
 
 
 def test_alike_neighbours_are_not_taken_for_smoothing() -> None:
     """Videos of one camera stand together and score alike: an order that says something, and borders that are sharp."""
     random = np.random.default_rng(0)
     cameras = [camera + random.normal(0, 0.05) for camera in range(8) for _ in range(12)]
-    seen = look_at_borders([camera + np.cumsum(random.normal(0, 0.001, 200)) for camera in cameras])
+    seen = measure_boundaries([camera + np.cumsum(random.normal(0, 0.001, 200)) for camera in cameras])
     assert seen is not None and seen.chance <= 0.01 and not seen.crossed
 
 
@@ -123,7 +128,7 @@ def in_one_row(scores: Scores, change: Callable[[np.ndarray], np.ndarray]) -> Sc
 
 
 def test_videos_that_are_stretched_to_0_to_1_are_told(labels: Scores, sound: Scores) -> None:
-    found = audit({video: minmax(row) for video, row in sound.items()}, labels)
+    found = audit({video: minmax_normalise(row) for video, row in sound.items()}, labels)
     assert state(found, "range of videos") == "note" and "normalised to 0..1" in says(found, "range of videos")
 
 
@@ -188,21 +193,21 @@ def test_an_audit_is_plain_json(labels: Scores, sound: Scores) -> None:
 @settings(max_examples=60)
 @given(st.dictionaries(st.text("abcdef", min_size=1), st.integers(40, 5000), min_size=1, max_size=8))
 def test_every_rule_finds_itself_or_one_that_gives_as_many(frames: dict[str, int]) -> None:
-    for fit in FITS:
+    for fit in SCORE_LAYOUTS:
         counts = {video: fit.count(video, count) for video, count in frames.items()}
-        found, off = fit_videos(counts, frames)
+        found, off = infer_layout(counts, frames)
         assert not off and {video: found.count(video, count) for video, count in frames.items()} == counts
         total = sum(counts.values())
-        assert sum(fit_row(total, frames).count(video, count) for video, count in frames.items()) == total
+        assert sum(infer_row_layout(total, frames).count(video, count) for video, count in frames.items()) == total
 
 
 def test_the_videos_that_deepmil_cuts_otherwise_are_known() -> None:
     frames = {"test/Arson022_x264": 160, "test/Arson018_x264": 160, "Abuse028_x264": 165}
     for each in (16, 1):
         counts = dict(zip(frames, (10 * each, 9 * each, 10 * each), strict=True))
-        fit, off = fit_videos(counts, frames)
+        fit, off = infer_layout(counts, frames)
         assert not off and "'drop-last' ('drop' in 11 videos, as in DeepMIL)" in fit.text
-        assert fit_row(29 * each, frames) == fit
+        assert infer_row_layout(29 * each, frames) == fit
 
 
 @pytest.mark.parametrize("label", [0, 1])
@@ -216,7 +221,7 @@ def test_what_could_not_be_measured_is_not_passed(label: int) -> None:
 
 def test_a_video_without_scores_is_not_called_stretched(labels: Scores, sound: Scores) -> None:
     first, second = list(sound)[:2]
-    found = audit({first: minmax(sound[first]), second: np.zeros(0)}, labels)
+    found = audit({first: minmax_normalise(sound[first]), second: np.zeros(0)}, labels)
     assert state(found, "range of videos") == "pass"
 
 
@@ -225,11 +230,11 @@ def test_a_row_that_fits_no_rule_is_refused_with_all_numbers(labels: Scores) -> 
     with pytest.raises(
         DatasetError, match=r"142,912 values .* 141,870 frames; .* 'drop' 140,704, .*'repeat-extra' 143,888"
     ):
-        fit_row(142_912, frames)
+        infer_row_layout(142_912, frames)
 
 
 def test_labels_of_clips_go_on_beyond_the_video_as_the_last_one_does() -> None:
-    scores, labels = Fit("repeat", 1).meet(np.array([0.1, 0.9]), np.array([0] * 16 + [1]))
+    scores, labels = ScoreLayout("repeat", 1).meet(np.array([0.1, 0.9]), np.array([0] * 16 + [1]))
     assert labels.tolist() == [0] * 16 + [1] * 16 and scores.tolist() == [0.1] * 16 + [0.9] * 16
 
 
@@ -240,7 +245,7 @@ def test_the_docs_name_every_check(project: Path, labels: Scores, sound: Scores)
     ]
 
 
-def alarmed(terms: Terms) -> tuple[Audit, AlarmFigures]:
+def alarmed(terms: AlarmOptions) -> tuple[Audit, AlarmMetrics]:
     """Scores with an alarm 2 s after an anomaly has begun, and a false one in an hour of normal video, at 1 fps."""
     labels = {"a": np.repeat([0, 1, 0], [20, 10, 20]), "calm": np.zeros(3600, int)}
     scores = {video: np.linspace(0, 0.1, len(row)) for video, row in labels.items()}
@@ -252,14 +257,16 @@ def alarmed(terms: Terms) -> tuple[Audit, AlarmFigures]:
 @pytest.mark.parametrize(
     ("terms", "false_alarms", "delay", "columns"),
     [
-        (Terms(fps=1), 1, 2, ("false alarms per hour", "delay in seconds")),
-        (Terms(fps=1, threshold=0.7), 0, 2, ("false alarms per hour", "delay in seconds")),
-        (Terms(fps=1, threshold=0.9), 0, 10, ("false alarms per hour", "delay in seconds")),
-        (Terms(threshold=0.5), 1 / 3.6, 2, ("false alarms per 1,000 frames", "delay in frames")),
+        (AlarmOptions(fps=1), 1, 2, ("false alarms per hour", "delay in seconds")),
+        (AlarmOptions(fps=1, threshold=0.7), 0, 2, ("false alarms per hour", "delay in seconds")),
+        (AlarmOptions(fps=1, threshold=0.9), 0, 10, ("false alarms per hour", "delay in seconds")),
+        (AlarmOptions(threshold=0.5), 1 / 3.6, 2, ("false alarms per 1,000 frames", "delay in frames")),
     ],
     ids=["one an hour", "own threshold", "nothing found", "no clock"],
 )
-def test_alarms_are_judged_by_time(terms: Terms, false_alarms: float, delay: float, columns: tuple[str, str]) -> None:
+def test_alarms_are_judged_by_time(
+    terms: AlarmOptions, false_alarms: float, delay: float, columns: tuple[str, str]
+) -> None:
     found, figures = alarmed(terms)
     assert alarm_columns(found)[1::2] == columns
     assert (figures.false_alarms.value, figures.delay.value) == (pytest.approx(false_alarms), pytest.approx(delay))
@@ -269,32 +276,32 @@ def test_alarms_are_judged_by_time(terms: Terms, false_alarms: float, delay: flo
     ("terms", "says"),
     [
         (
-            Terms(fps=1),
+            AlarmOptions(fps=1),
             "the lowest with 1 false alarm in 1 h 00 min of normal test videos (at most 1 per hour). It is chosen",
         ),
         (
-            Terms(fps=1, threshold=0.5),
+            AlarmOptions(fps=1, threshold=0.5),
             "the system's own. The other scorers are allowed as many false alarms in 1 h 00 min of normal",
         ),
-        (Terms(), "the lowest with 0 false alarms in 2 min 24 s of normal test videos"),
+        (AlarmOptions(), "the lowest with 0 false alarms in 2 min 24 s of normal test videos"),
     ],
 )
-def test_the_audit_says_how_thresholds_were_chosen(terms: Terms, says: str) -> None:
+def test_the_audit_says_how_thresholds_were_chosen(terms: AlarmOptions, says: str) -> None:
     found, _ = alarmed(terms)
     assert found.alarms.rule.startswith(says)
     assert ("25 fps is assumed" in found.alarms.rule) == (terms.fps is None)
 
 
 def test_baselines_may_give_as_many_false_alarms_as_the_audited_system() -> None:
-    found, figures = alarmed(Terms(fps=1, threshold=0.5))
+    found, figures = alarmed(AlarmOptions(fps=1, threshold=0.5))
     rates = [row.figures.false_alarms.value for row in found.alarms.rows]
     assert figures.false_alarms.value == 1 and all(rate is not None and rate <= 1 for rate in rates)
 
 
 def test_published_figures_stand_beside_the_best_baseline(labels: Scores, sound: Scores) -> None:
-    found = audit(sound, labels, published=PUBLISHED["shanghaitech-weak"])
+    found = audit(sound, labels, published=PUBLISHED_RESULTS["shanghaitech-weak"])
     best = max(each.figures["micro_auc"].value or 0 for each in found.scorers[1:] if not each.bound)
-    (whose, metric, reported, baseline, _), _ = published(found)
+    (whose, metric, reported, baseline, _), _ = published_rows(found)
     assert (whose, metric, reported) == ("AR-Net, ICME 2020", "Micro AUC", "91.24")
     assert baseline.startswith(f"{100 * best:.2f} ")
 

@@ -8,7 +8,15 @@ import numpy as np
 import pytest
 
 from features.errors import ConfigError, DatasetError
-from features.forensics.audit_files import ListedVideo, by_video, plain, read_list, read_values, renamed, truth_in_file
+from features.forensics.audit_files import (
+    ListedVideo,
+    base_video_name,
+    ground_truth_from_file,
+    match_video_names,
+    read_listed_videos,
+    read_values,
+    split_row,
+)
 
 VALUES = {"a/1": [0.0, 0.5], "b": [1.0]}
 
@@ -137,7 +145,7 @@ def test_an_empty_folder_is_refused(tmp_path: Path) -> None:
 )
 def test_lines_of_lists(tmp_path: Path, line: str, name: str, frames: int | None) -> None:
     (tmp_path / "list").write_text(f"{line}\n\n", encoding="utf-8")
-    assert read_list(tmp_path / "list") == [ListedVideo(name, frames)]
+    assert read_listed_videos(tmp_path / "list") == [ListedVideo(name, frames)]
 
 
 @pytest.mark.parametrize(
@@ -157,13 +165,13 @@ def test_lines_of_lists(tmp_path: Path, line: str, name: str, frames: int | None
 )  # fmt: skip
 def test_lists_of_other_projects(tmp_path: Path, text: str, listed: list[tuple[str, int | None]]) -> None:
     (tmp_path / "list").write_text(text, encoding="utf-8")
-    assert read_list(tmp_path / "list") == [ListedVideo(*video) for video in listed]
+    assert read_listed_videos(tmp_path / "list") == [ListedVideo(*video) for video in listed]
 
 
 def test_a_list_that_names_a_video_twice_is_refused(tmp_path: Path) -> None:
     (tmp_path / "list").write_text("a 3\nb 4\na 3\n", encoding="utf-8")
     with pytest.raises(DatasetError, match="lists a twice"):
-        read_list(tmp_path / "list")
+        read_listed_videos(tmp_path / "list")
 
 
 @pytest.mark.parametrize(
@@ -179,35 +187,35 @@ def test_a_list_that_names_a_video_twice_is_refused(tmp_path: Path) -> None:
     ],
 )
 def test_names_without_what_lists_put_around_them(name: str, expected: str) -> None:
-    assert plain(name) == expected
+    assert base_video_name(name) == expected
 
 
 def test_names_meet_where_they_mean_one_video() -> None:
     row = np.zeros(1)
-    found = renamed({"01_0015_i3d.npy": row, "test/b": row, "c": row}, ["test/01_0015", "test/b", "test/d"])
+    found = match_video_names({"01_0015_i3d.npy": row, "test/b": row, "c": row}, ["test/01_0015", "test/b", "test/d"])
     assert list(found) == ["test/01_0015", "test/b", "c"]
 
 
 def test_names_that_could_be_two_videos_are_left_alone_and_two_names_of_one_refused() -> None:
     row = np.zeros(1)
-    assert list(renamed({"1": row}, ["train/1", "test/1"])) == ["1"]
+    assert list(match_video_names({"1": row}, ["train/1", "test/1"])) == ["1"]
     with pytest.raises(DatasetError, match="both refer to video 'test/1'"):
-        renamed({"1": row, "test/1": row}, ["test/1"])
+        match_video_names({"1": row, "test/1": row}, ["test/1"])
 
 
 def test_names_in_folders_of_other_splits_are_other_videos() -> None:
     row = np.zeros(1)
-    assert list(renamed({"test/01": row, "train/01": row}, ["test/01"])) == ["test/01", "train/01"]
-    assert list(renamed({"/data/training/01.npy": row}, ["test/01"])) == ["/data/training/01.npy"]
-    assert list(renamed({"/data/testing/01.npy": row}, ["test/01"])) == ["test/01"]
+    assert list(match_video_names({"test/01": row, "train/01": row}, ["test/01"])) == ["test/01", "train/01"]
+    assert list(match_video_names({"/data/training/01.npy": row}, ["test/01"])) == ["/data/training/01.npy"]
+    assert list(match_video_names({"/data/testing/01.npy": row}, ["test/01"])) == ["test/01"]
 
 
 def test_a_list_without_frames_cannot_cut_a_row(tmp_path: Path) -> None:
     np.save(tmp_path / "truth.npy", np.zeros(9))
     with pytest.raises(ConfigError, match="--list has no frame count for 'b'; write a name and frame count"):
-        truth_in_file(tmp_path / "truth.npy", np.zeros(9), [ListedVideo("a", 4), ListedVideo("b")])
+        ground_truth_from_file(tmp_path / "truth.npy", np.zeros(9), [ListedVideo("a", 4), ListedVideo("b")])
 
 
 def test_one_row_is_cut_by_the_rule_that_fits() -> None:
-    found = by_video(np.arange(5.0), {"a": 33, "b": 20})
+    found = split_row(np.arange(5.0), {"a": 33, "b": 20})
     assert {video: row.tolist() for video, row in found.items()} == {"a": [0, 1, 2], "b": [3, 4]}

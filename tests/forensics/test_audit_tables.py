@@ -13,7 +13,13 @@ from features.datasets.files import write_array
 from features.datasets.folder import Folder
 from features.errors import DatasetError
 from features.forensics.audit import Audit, audit
-from features.forensics.audit_files import read_list, read_values, scores_by_video, truth_in_file, truth_of_dataset
+from features.forensics.audit_files import (
+    ground_truth_from_dataset,
+    ground_truth_from_file,
+    read_listed_videos,
+    read_values,
+    scores_by_video,
+)
 from tests.datasets import layouts
 
 FILES = Path(__file__).parent.parent / "golden/cases/files"
@@ -23,9 +29,9 @@ Rows = Mapping[str, np.ndarray]
 
 
 def judged(scores: Path, truth: Path, listed: Path | None = None, first: int | None = None, column: str = "") -> Audit:
-    videos = read_list(listed) if listed else []
+    videos = read_listed_videos(listed) if listed else []
     values = read_values(scores, column=column)
-    known = truth_in_file(truth, values, videos)
+    known = ground_truth_from_file(truth, values, videos)
     return audit(scores_by_video(values, known, videos, first, scores.stem), known.labels)
 
 
@@ -348,7 +354,7 @@ def test_two_sources_of_labels_for_one_video_are_refused(tmp_path: Path) -> None
     (tmp_path / "Intervals.json").write_text(json.dumps(said))
     (tmp_path / "c.txt").write_text("0\n1\n")
     with pytest.raises(DatasetError, match="has two files with values for c; keep one"):
-        truth_in_file(tmp_path, perfect(), [])
+        ground_truth_from_file(tmp_path, perfect(), [])
 
 
 def test_labels_in_every_form_of_the_folder(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
@@ -368,12 +374,12 @@ def test_labels_in_every_form_of_the_folder(tmp_path: Path, caplog: pytest.LogCa
     found = judged(tmp_path / "s.npz", tmp_path / "labels")
     assert (found.videos, found.frames, found.abnormal_frames) == (5, 172, 8 + 17 + 2 + 2)
     assert "e is not evaluated: " in caplog.text and "'abnormal?'" in caplog.text
-    assert list(truth_in_file(tmp_path / "labels/intervals.json", perfect(), []).labels) == ["c"]
+    assert list(ground_truth_from_file(tmp_path / "labels/intervals.json", perfect(), []).labels) == ["c"]
 
 
 def test_a_data_set_names_videos_whose_labels_cannot_be_read(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     layouts.files(tmp_path, "a.mp4", "b.mp4", "labels/a.txt", "labels/b.txt")
     (tmp_path / "labels/a.txt").write_text("0\n1\n")
     (tmp_path / "labels/b.txt").write_text("0\nx\n")
-    assert list(truth_of_dataset(Folder(tmp_path, tmp_path), "mine", []).labels) == ["a"]
+    assert list(ground_truth_from_dataset(Folder(tmp_path, tmp_path), "mine", []).labels) == ["a"]
     assert "b is not evaluated: " in caplog.text and "'x'" in caplog.text

@@ -5,9 +5,9 @@ from collections.abc import Callable
 import numpy as np
 import pytest
 
-from features.extract.clips.segments import SEGMENT_RULES, segment_means, unit_length
-from features.forensics.compare.clips import CLIPS, compare_clips
-from features.forensics.compare.finding import Difference
+from features.extract.clips.segments import SEGMENT_RULES, l2_normalise, segment_means
+from features.forensics.compare.clips import MAX_COMPARED_CLIPS, compare_clips
+from features.forensics.compare.finding import DiffResult
 from tests.forensics.synthetic import FRAMES, both, features, film
 
 Array = np.ndarray
@@ -33,7 +33,7 @@ def ten(pixels: Array) -> Array:
     return features(pixels, crops="torchvision")
 
 
-def said(found: Difference, topic: str) -> str:
+def said(found: DiffResult, topic: str) -> str:
     """What is said of a topic."""
     return "; ".join(finding.said for finding in found.findings if finding.topic == topic)
 
@@ -121,7 +121,7 @@ def test_a_shift_by_a_part_of_a_clip_is_told_in_frames(frames: int, pixels: Arra
 @pytest.mark.parametrize("divided", [True, False])
 def test_segments_of_unit_length_are_traced_to_their_clips(rule: str, divided: bool, plain: Array) -> None:
     means = segment_means(plain, SEGMENT_RULES[rule](len(plain), 32))
-    found = compare_clips(*both(plain, unit_length(means) if divided else means))
+    found = compare_clips(*both(plain, l2_normalise(means) if divided else means))
     assert f"by the rule {rule} (1 by feature values" in said(found, "time")
     assert ("b was divided by the L2 norm of each feature" in said(found, "norm")) is divided
     assert found.verdict == (
@@ -178,7 +178,7 @@ def test_few_clips_tell_nothing_of_their_times(plain: Array) -> None:
 
 
 def test_only_the_first_clips_of_long_videos_are_looked_at_but_equality_is_of_all() -> None:
-    long = np.random.default_rng(0).random((CLIPS + 50, 1, 8), np.float32)
+    long = np.random.default_rng(0).random((MAX_COMPARED_CLIPS + 50, 1, 8), np.float32)
     other = long.copy()
     other[-1] += 1
     assert compare_clips(*both(long, long.copy())).equal
@@ -203,7 +203,7 @@ class Counting:
 
 @pytest.mark.parametrize("change", [lambda values: values, lambda values: values + 1])
 def test_never_more_than_the_first_clips_are_in_memory(change: Callable[[Array], Array]) -> None:
-    values = np.random.default_rng(0).random((3 * CLIPS, 1, 8), np.float32)
+    values = np.random.default_rng(0).random((3 * MAX_COMPARED_CLIPS, 1, 8), np.float32)
     one, other = (Counting(entry) for entry in (values, change(values)))
     compare_clips(*both(one, other))  # type: ignore[arg-type]
-    assert max(one.most, other.most) <= CLIPS
+    assert max(one.most, other.most) <= MAX_COMPARED_CLIPS

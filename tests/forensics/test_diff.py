@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from features.extract.clips.table import ClipRows, ClipsWriter
-from features.store.manifest import Root
+from features.store.manifest import Manifest
 from features.store.store import Store
 from tests.cli.conftest import Dis
 from tests.support.commands import Run
@@ -32,7 +32,7 @@ def store(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Store:
         put(store, key(number), values, [f"train/{name}"])
     sources = {f"train/{name}": key(number + 100) for number, name in enumerate(CLIPS, 1)}
     clips = {key(number + 100): key(number) for number in range(1, 4)}
-    store.write_root("mine", Root("mine", "user", "/p", 0.0, {"sht": sources}, {"sht": {"clips": clips}}, {}))
+    store.write_root("mine", Manifest("mine", "user", "/p", 0.0, {"sht": sources}, {"sht": {"clips": clips}}, {}))
     return store
 
 
@@ -105,7 +105,7 @@ def test_a_folder_of_a_data_set_is_compared_and_two_videos_of_one_name_refused(
     sources = {f"{split}/01_001": key(101 + number) for number, split in enumerate(("train", "test"))}
     store.write_root(
         "twice",
-        Root(
+        Manifest(
             "twice", "user", "/p", 0.0, {"two": sources}, {"two": {"clips": {key(101): key(1), key(102): key(2)}}}, {}
         ),
     )
@@ -116,7 +116,7 @@ def test_a_folder_of_a_data_set_is_compared_and_two_videos_of_one_name_refused(
 
 
 def test_a_data_set_of_one_video_may_end_like_it(store: Store, files: Path, features: Run) -> None:
-    root = Root(
+    root = Manifest(
         "one", "user", "/p", 0.0, {"set01_001": {"01_001": key(101)}}, {"set01_001": {"clips": {key(101): key(1)}}}, {}
     )
     store.write_root("one", root)
@@ -127,7 +127,7 @@ def test_a_data_set_of_one_video_may_end_like_it(store: Store, files: Path, feat
 def test_a_video_without_clips_is_told_and_others_go_on(store: Store, files: Path, features: Run) -> None:
     sources = {f"train/{name}": key(number + 100) for number, name in enumerate(CLIPS, 1)}
     clips = {key(101): key(1), key(103): key(3)}
-    store.write_root("mine", Root("mine", "user", "/p", 0.0, {"sht": sources}, {"sht": {"clips": clips}}, {}))
+    store.write_root("mine", Manifest("mine", "user", "/p", 0.0, {"sht": sources}, {"sht": {"clips": clips}}, {}))
     code, out, _ = features("diff", "sht/clips", files)
     assert (
         code == 1

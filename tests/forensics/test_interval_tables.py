@@ -9,7 +9,7 @@ import pytest
 from features.datasets.annotations.folder_labels import LabelFile, read_intervals
 from features.datasets.folder import Folder
 from features.errors import DatasetError
-from features.forensics.audit_files import read_values, renamed
+from features.forensics.audit_files import match_video_names, read_values
 from tests.forensics.test_audit_tables import auc
 
 ROWS = [("a", 0, 199, 0.1, 0), ("a", 200, 259, 0.9, 1), ("a", 260, 269, 0.95, 0)]
@@ -76,7 +76,7 @@ def test_null_is_a_missing_score(tmp_path: Path) -> None:
 
 def test_a_no_break_space_is_a_space(tmp_path: Path) -> None:
     path = table(tmp_path, "video,score | a\u00a0b,0.3 | a b,0.1 | a\u00a0b,0.2")
-    assert renamed(read_values(path), ["a b"])["a b"].tolist() == [0.3, 0.1, 0.2]
+    assert match_video_names(read_values(path), ["a b"])["a b"].tolist() == [0.3, 0.1, 0.2]
     for name in ("a b.mp4", "5\u202fPM.mp4"):
         (tmp_path / name).touch()
     table(tmp_path, "video,split | a\u00a0b,train | 5 PM,test", "split.csv")

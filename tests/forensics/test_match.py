@@ -9,24 +9,24 @@ from typing import Any
 import numpy as np
 import pytest
 
-from features.extract.clips.network import ROLES
+from features.extract.clips.network import WEIGHTS_FIELDS
 from features.extract.clips.presets import PRESETS
-from features.extract.clips.segments import linspace_bounds, segment_means, unit_length
+from features.extract.clips.segments import l2_normalise, linspace_bounds, segment_means
 from features.extract.feature import Machine
 from features.forensics.clip_files import IndexedVideo
-from features.forensics.match import Loader, first_clips
-from features.forensics.match_flow import flows
+from features.forensics.match import BackendLoader, compute_first_clips
+from features.forensics.match_flow import temporary_flow_cache
 from features.forensics.match_recipes import (
-    CHANGES,
+    COMMON_CHANGES,
+    CROP_CHANGES,
     FLOW_CHANGES,
-    GELU,
-    JPEG,
-    PICTURE_CHANGES,
-    PICTURES,
-    Attempt,
-    changes,
+    FRAME_CHANGES,
+    GELU_CHANGE,
+    JPEG_CHANGE,
+    RGB_CHANGES,
+    CandidateRecipe,
+    recipe_variations,
 )
-from features.forensics.match_recipes import FRAMES as FRAMES_SEEN
 from features.video.reading import make_index
 from tests.forensics.conftest import FRAMES
 from tests.forensics.small import write_film, write_weights
@@ -42,8 +42,10 @@ def computed(videos: Path, weights: Path, changes: str) -> dict[str, Array]:
     """The features of all videos by a preset, changed as said (JSON)."""
     choice = {"preset": "ours", "stream": "rgb", "weights": weights.name, **json.loads(changes)}
     sources = {name: IndexedVideo(videos / name, make_index(videos / name)) for name in FRAMES}
-    with flows(Machine()) as kept:
-        return first_clips(Attempt("", choice, weights.parent), sources, Loader(Machine()), None, kept)
+    with temporary_flow_cache(Machine()) as kept:
+        return compute_first_clips(
+            CandidateRecipe("", choice, weights.parent), sources, BackendLoader(Machine()), None, kept
+        )
 
 
 @pytest.fixture
@@ -123,10 +125,20 @@ def test_every_change_is_one_of_some_preset(tmp_path: Path, monkeypatch: pytest.
     told = set()
     for name, preset in ((name, preset) for name, preset in PRESETS.items() if not preset.missing):
         for stream in ("rgb", "flow") if "flow" in preset.view else ("rgb",):
-            choice = {"preset": name, "stream": stream, ROLES[stream]: file.name}
+            choice = {"preset": name, "stream": stream, WEIGHTS_FIELDS[stream]: file.name}
             choice |= preset.network if preset.backend == "clip" else {}
-            told |= {each.name.partition(", ")[2] for each in changes(Attempt(name, choice, tmp_path), 1)}
-    assert told == {*PICTURE_CHANGES, *FLOW_CHANGES, *CHANGES, *FRAMES_SEEN, *PICTURES, GELU, JPEG}
+            told |= {
+                each.name.partition(", ")[2] for each in recipe_variations(CandidateRecipe(name, choice, tmp_path), 1)
+            }
+    assert told == {
+        *RGB_CHANGES,
+        *FLOW_CHANGES,
+        *COMMON_CHANGES,
+        *FRAME_CHANGES,
+        *CROP_CHANGES,
+        GELU_CHANGE,
+        JPEG_CHANGE,
+    }
 
 
 def test_the_checkpoint_is_found_among_several(
@@ -141,7 +153,7 @@ def test_the_checkpoint_is_found_among_several(
 def test_a_wrong_checkpoint_is_told_from_another_input(
     publish: Publish, videos: Path, features: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("features.forensics.match.ROUNDS", 0)
+    monkeypatch.setattr("features.forensics.match.SEARCH_ROUNDS", 0)
     other = write_weights(tmp_path / "other.pt", checkpoint=1)
     found = matched(features, publish(), "--videos", videos, "--weights", other, "-n", "1")
     assert found["ranking"][0]["cosine"] < 0.9
@@ -150,7 +162,7 @@ def test_a_wrong_checkpoint_is_told_from_another_input(
 
 def test_segments_are_traced_to_recipe_and_rule(publish: Publish, videos: Path, weights: Path, features: Run) -> None:
     def averaged(found: Array) -> Array:
-        return unit_length(segment_means(found, linspace_bounds(len(found), 32)))
+        return l2_normalise(segment_means(found, linspace_bounds(len(found), 32)))
 
     found = matched(features, publish(averaged), "--videos", videos, "--weights", weights)
     assert found["ranking"][0]["recipe"] == "ours, segments by linspace"
@@ -220,10 +232,10 @@ def test_a_video_that_is_too_short_for_a_recipe_is_left_out_with_a_warning(
     videos: Path, weights: Path, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     write_film(tmp_path / "short", 0, 5)
-    attempt = Attempt("", {"preset": "ours", "stream": "rgb", "weights": weights.name}, weights.parent)
+    attempt = CandidateRecipe("", {"preset": "ours", "stream": "rgb", "weights": weights.name}, weights.parent)
     sources = {path.name: IndexedVideo(path, make_index(path)) for path in (tmp_path / "short", videos / "a")}
-    with flows(Machine()) as kept:
-        assert list(first_clips(attempt, sources, Loader(Machine()), 1, kept)) == ["a"]
+    with temporary_flow_cache(Machine()) as kept:
+        assert list(compute_first_clips(attempt, sources, BackendLoader(Machine()), 1, kept)) == ["a"]
     assert "skipping short" in caplog.text
 
 

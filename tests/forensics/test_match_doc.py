@@ -4,12 +4,18 @@ import re
 
 import pytest
 
-from features.forensics.compare.clips import CLIPS, TOLERANCE
-from features.forensics.compare.crops import ORDERS
-from features.forensics.compare.timing import SAME_MOVED, SAME_NUMBERS, SAME_VIDEO
-from features.forensics.diff import BY_KIND
-from features.forensics.match import FOUND, FOUND_APART, FOUND_CENTRED, ROUNDS, TRIED_CLIPS
-from features.forensics.match_recipes import CHANGES
+from features.forensics.compare.clips import MAX_COMPARED_CLIPS, TOLERANCE
+from features.forensics.compare.crops import CROP_ORDERS
+from features.forensics.compare.timing import MIN_ALIGNED_COSINE, MIN_SAME_VIDEO_CORRELATION, MIN_SHIFTED_COSINE
+from features.forensics.diff import COMPARERS_BY_KIND
+from features.forensics.match import (
+    MAX_MATCH_ERROR,
+    MIN_MATCH_CENTRED_COSINE,
+    MIN_MATCH_COSINE,
+    SEARCH_CLIPS,
+    SEARCH_ROUNDS,
+)
+from features.forensics.match_recipes import COMMON_CHANGES
 
 
 @pytest.fixture
@@ -18,14 +24,15 @@ def text(project) -> str:
 
 
 def test_every_kind_and_order_is_there(text: str) -> None:
-    assert all(f"| `{kind}` | " in text for kind in BY_KIND if kind != "clips")
-    assert all(f"`{order}`" in text for order in ORDERS)
+    assert all(f"| `{kind}` | " in text for kind in COMPARERS_BY_KIND if kind != "clips")
+    assert all(f"`{order}`" in text for order in CROP_ORDERS)
 
 
 def test_every_change_that_is_tried_is_there(text: str) -> None:
     table = text.split("| change | |")[1].split("\n\n")[0]
     said = [
-        words.removeprefix("crops in ").removesuffix("'s order").removesuffix(" frames per second") for words in CHANGES
+        words.removeprefix("crops in ").removesuffix("'s order").removesuffix(" frames per second")
+        for words in COMMON_CHANGES
     ]
     assert [words for words in said if re.split(r"[ ,]", words)[-1] not in table] == []
 
@@ -33,13 +40,13 @@ def test_every_change_that_is_tried_is_there(text: str) -> None:
 def test_the_figures_are_those_of_the_code(text: str) -> None:
     flat = " ".join(text.split())
     assert f"by more than {TOLERANCE:.0e} of the largest".replace("e-04", "e-4") in flat
-    assert f"centred cosine of {SAME_MOVED}; {SAME_NUMBERS} for no change" in flat
-    assert f"1 in 100 reaches {SAME_VIDEO}" in flat
-    assert f"more than {CLIPS} clips" in flat
-    assert f"at a cosine of {FOUND}, and of {FOUND_CENTRED} without" in flat
-    assert f"at most {FOUND_APART} apart" in flat
-    assert {3: "up to three changes"}[ROUNDS + 1] in flat
-    assert {4: "four"}[TRIED_CLIPS] + " clips of one video" in flat
+    assert f"centred cosine of {MIN_SHIFTED_COSINE}; {MIN_ALIGNED_COSINE} for no change" in flat
+    assert f"1 in 100 reaches {MIN_SAME_VIDEO_CORRELATION}" in flat
+    assert f"more than {MAX_COMPARED_CLIPS} clips" in flat
+    assert f"at a cosine of {MIN_MATCH_COSINE}, and of {MIN_MATCH_CENTRED_COSINE} without" in flat
+    assert f"at most {MAX_MATCH_ERROR} apart" in flat
+    assert {3: "up to three changes"}[SEARCH_ROUNDS + 1] in flat
+    assert {4: "four"}[SEARCH_CLIPS] + " clips of one video" in flat
 
 
 def test_the_example_runs(text: str) -> None:

@@ -11,11 +11,11 @@ import torch
 from PIL import Image
 
 from features.extract.clips import recipe
-from features.extract.clips.batches import levels
+from features.extract.clips.streams import quantise_flow
 from features.extract.clips.view import FlowView
 from features.extract.feature import Machine
-from features.extract.flow.backend import working
-from features.extract.flow.dis import Dis, DisRecipe
+from features.extract.flow.backend import flow_geometry
+from features.extract.flow.dis import DisBackend, DisRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.forensics import match_files, match_recipes
 from tests.extract.conformance import texture
@@ -68,10 +68,10 @@ def shown(seed: int, frames: int, stream: str, **flow: Any) -> np.ndarray:
     if stream == "rgb":
         seen = pictures[:-1].transpose(0, 3, 1, 2)
     else:
-        size = working(28, 36, None, Dis.min_side, Dis.multiple)
-        padded, dis = size.frames(pictures), Dis(DisRecipe(frames=FramesRecipe()), Machine())
+        size = flow_geometry(28, 36, None, DisBackend.min_side, DisBackend.multiple)
+        padded, dis = size.frames(pictures), DisBackend(DisRecipe(frames=FramesRecipe()), Machine())
         vectors = np.rint(size.vectors(dis.pairs(padded[:-1], padded[1:])) * 64) / 64
-        seen = levels(vectors, FlowView(bound=4))
+        seen = quantise_flow(vectors, FlowView(bound=4))
         seen = seen[:, [0, 0]] if flow.get("components") == "xx" else seen
     clips = len(seen) // 16
     cropped = seen[: clips * 16, :, 4:24, 8:28].reshape(clips, 16, -1, 20, 20).transpose(0, 2, 1, 3, 4)

@@ -11,9 +11,9 @@ from features.extract.clips import image_text
 from features.extract.feature import Machine
 from features.forensics.clip_files import IndexedVideo
 from features.forensics.compare.clips import ClipSet
-from features.forensics.match import Loader, Match, apart, first_clips, match
-from features.forensics.match_flow import flows
-from features.forensics.match_recipes import Attempt
+from features.forensics.match import BackendLoader, MatchResult, compute_first_clips, match_recipe, relative_error
+from features.forensics.match_flow import temporary_flow_cache
+from features.forensics.match_recipes import CandidateRecipe
 from features.video.reading import make_index
 from tests.forensics.small import write_film
 
@@ -26,9 +26,11 @@ def small(monkeypatch: pytest.MonkeyPatch) -> None:
 
     def network(_: str) -> Any:
         vision = {"layers": 1, "width": 32, "patch_size": 32, "image_size": 224, "head_width": 16}
-        return image_text.open_clip().CLIP(512, vision, {"width": 16, "heads": 2, "layers": 1, "context_length": 8})
+        return image_text.import_open_clip().CLIP(
+            512, vision, {"width": 16, "heads": 2, "layers": 1, "context_length": 8}
+        )
 
-    monkeypatch.setattr(image_text, "clip_network", network)
+    monkeypatch.setattr(image_text, "build_clip", network)
 
 
 @pytest.fixture
@@ -40,20 +42,22 @@ def video(tmp_path: Path) -> IndexedVideo:
 @pytest.fixture
 def weights(tmp_path: Path) -> Path:
     torch.manual_seed(0)
-    torch.save(image_text.clip_network("").state_dict(), tmp_path / "clip.pt")
+    torch.save(image_text.build_clip("").state_dict(), tmp_path / "clip.pt")
     return tmp_path / "clip.pt"
 
 
 def published(video: IndexedVideo, weights: Path, preset: str, **changes: Any) -> np.ndarray:
     """All features (clips, crops, 512) by a preset, changed as said, in half precision as VadCLIP's are."""
-    attempt = Attempt("", {"preset": preset, "stream": "rgb", "weights": weights.name, **changes}, weights.parent)
-    with flows(Machine()) as kept:
-        found = first_clips(attempt, {"v": video}, Loader(Machine()), None, kept)["v"]
+    attempt = CandidateRecipe(
+        "", {"preset": preset, "stream": "rgb", "weights": weights.name, **changes}, weights.parent
+    )
+    with temporary_flow_cache(Machine()) as kept:
+        found = compute_first_clips(attempt, {"v": video}, BackendLoader(Machine()), None, kept)["v"]
     return found.astype(np.float16).astype(np.float32)
 
 
-def matched(video: IndexedVideo, weights: Path, features: np.ndarray) -> Match:
-    return match({"v": ClipSet("v", features)}, {"v": video}, [weights], Machine(), 4)
+def matched(video: IndexedVideo, weights: Path, features: np.ndarray) -> MatchResult:
+    return match_recipe({"v": ClipSet("v", features)}, {"v": video}, [weights], Machine(), 4)
 
 
 def test_the_number_of_rows_leaves_presets_out_and_the_recipe_is_found(video: IndexedVideo, weights: Path) -> None:
@@ -69,7 +73,7 @@ def test_the_number_of_rows_leaves_presets_out_and_the_recipe_is_found(video: In
 def test_changes_are_found_one_after_the_other(
     video: IndexedVideo, weights: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("features.forensics.match.TRIED_CLIPS", 2)
+    monkeypatch.setattr("features.forensics.match.SEARCH_CLIPS", 2)
     resize = {"rule": "exact", "size": (256, 340), "filter": "cv2-bilinear"}
     found = matched(video, weights, published(video, weights, "vadclip", shown=(7,), resize=resize))
     assert not found.ranking[0].found
@@ -86,5 +90,5 @@ def test_rows_that_no_preset_gives_settle_how_clips_are_cut(video: IndexedVideo,
 def test_distances_forgive_lost_norms_and_one_factor() -> None:
     features = np.random.default_rng(0).normal(size=(5, 1, 8))
     unit = features / np.linalg.norm(features, axis=-1, keepdims=True)
-    assert apart(features, unit) < 1e-9 and apart(features, 100 * features) < 1e-9
-    assert apart(features, 1.1 * features) == pytest.approx(1 - 1 / 1.1)
+    assert relative_error(features, unit) < 1e-9 and relative_error(features, 100 * features) < 1e-9
+    assert relative_error(features, 1.1 * features) == pytest.approx(1 - 1 / 1.1)

@@ -5,13 +5,14 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from features.datasets.people import MIRRORED
+from features.datasets.keypoints import FLIP_INDICES
 from features.errors import ConfigError
 from features.extract.poses.table import COLUMNS, JOINTS
-from features.forensics.compare.finding import Difference
+from features.forensics.compare.finding import DiffResult
 from features.forensics.compare.flow import compare_flow
-from features.forensics.compare.tables import compare_boxes, compare_poses, joints
-from features.forensics.diff import compare
+from features.forensics.compare.poses import compare_poses, table_keypoints
+from features.forensics.compare.tables import compare_boxes
+from features.forensics.diff import compare_artifacts
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact
 from features.store.store import Store
@@ -22,7 +23,7 @@ Array = np.ndarray
 FRAMES = 30
 
 
-def said(found: Difference, topic: str) -> str:
+def said(found: DiffResult, topic: str) -> str:
     return "; ".join(finding.said for finding in found.findings if finding.topic == topic)
 
 
@@ -142,7 +143,7 @@ class TestPoses:
 
     def test_left_and_right_swapped(self, people: Table) -> None:
         other = people.values.copy()
-        other[:, JOINTS] = joints(people)[:, list(MIRRORED)].reshape(len(people), -1)
+        other[:, JOINTS] = table_keypoints(people)[:, list(FLIP_INDICES)].reshape(len(people), -1)
         assert "left and right are swapped in b" in said(compare_poses(people, changed(people, other)), "joints")
 
     def test_joints_that_lie_elsewhere_are_measured_by_the_person(self, people: Table) -> None:
@@ -181,19 +182,19 @@ class TestArtifacts:
     def test_a_kind_that_is_not_known_is_compared_array_by_array(self, store: Store) -> None:
         values = np.arange(12, dtype=np.float32).reshape(6, 2)
         with self.put(store, "cubes", values) as one, self.put(store, "cubes", values + 0.5) as other:
-            found = compare(one, other)
+            found = compare_artifacts(one, other)
             assert said(found, "arrays") == "masks (6, 2): max difference 0.5"
-            assert compare(one, one).equal
+            assert compare_artifacts(one, one).equal
 
     def test_arrays_of_one_only_and_other_shapes_are_named(self, store: Store) -> None:
         values = np.zeros((6, 2), np.float32)
         with self.put(store, "cubes", values) as one, self.put(store, "cubes", values[:5]) as other:
-            assert said(compare(one, other), "arrays") == "masks: shapes (6, 2) and (5, 2)"
+            assert said(compare_artifacts(one, other), "arrays") == "masks: shapes (6, 2) and (5, 2)"
         with self.put(store, "cubes", values) as one, self.put(store, "cubes", values, "edges") as other:
-            assert "only one has edges, masks" in said(compare(one, other), "arrays")
+            assert "only one has edges, masks" in said(compare_artifacts(one, other), "arrays")
 
     def test_two_kinds_are_refused(self, store: Store, flow: Array) -> None:
         with self.put(store, "flow", flow, "flow") as one, self.put(store, "cubes", flow) as other:
             with pytest.raises(ConfigError, match="flow cannot be compared with cubes"):
-                compare(one, other)
-            assert compare(one, one).verdict.startswith("equal")
+                compare_artifacts(one, other)
+            assert compare_artifacts(one, one).verdict.startswith("equal")

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from features.forensics.compare.clips import ClipSet, compare_clips
-from features.forensics.match_files import describe
+from features.forensics.match_files import describe_features
 
 pytestmark = pytest.mark.shared
 Array = np.ndarray
@@ -45,7 +45,7 @@ def topics(found) -> dict[str, str]:
 def test_of_rtfm_files_scale_crop_order_and_clip_rule_are_told(shared: Path, rtfm: dict[str, Array]) -> None:
     split = json.loads((shared / "data/shanghaitech_i3d/weak_split.json").read_text())
     frames = {video["name"]: video.get("frames") for part in split.values() for video in part}
-    found = describe([ClipSet(name, values, frames=frames[name]) for name, values in rtfm.items()])
+    found = describe_features([ClipSet(name, values, frames=frames[name]) for name, values in rtfm.items()])
     said = topics(found)
     assert said["shape"] == "7 videos of 31 to 49 rows, 10 crops of 2,048 channels"
     assert said["scale"].startswith("norms and zeros of 7 of 7 videos resemble RTFM's")
@@ -57,7 +57,7 @@ def test_of_rtfm_files_scale_crop_order_and_clip_rule_are_told(shared: Path, rtf
 
 
 def test_of_the_fork_the_division_by_batches_is_told(fork: Array) -> None:
-    said = topics(describe([ClipSet("01_002", fork, frames=481)]))
+    said = topics(describe_features([ClipSet("01_002", fork, frames=481)]))
     assert "batches begin at clip 0, 15" in said["norm"]
     assert said["crops"].startswith("ten crops in torchvision's order")
     assert "scale" not in said
@@ -66,7 +66,7 @@ def test_of_the_fork_the_division_by_batches_is_told(fork: Array) -> None:
 
 def test_of_the_segments_their_layout_and_norm_are_told_and_no_rule(segments: dict[str, Array]) -> None:
     few = [ClipSet(name, values, frames=500) for name, values in list(segments.items())[:30]]
-    said = topics(describe(few))
+    said = topics(describe_features(few))
     assert said["rows"].startswith("32 in each video: segments (means of clips) rather than clips")
     assert said["norm"] == "each feature was divided by its L2 norm: the scale of the network's output is lost"
     assert "clips" not in said and "scale" not in said

@@ -20,21 +20,21 @@ import yaml
 from features.config.schema import load_config
 from features.datasets.clip_formats import clip_format
 from features.datasets.clip_formats import detect as detect_clips
-from features.datasets.discovery.start_time import began
+from features.datasets.discovery.start_time import read_start_time
 from features.datasets.formats import detect, pose_format
-from features.datasets.precomputed.boxes import read_frames as read_boxes
-from features.extract.adapters.huggingface import classes
-from features.extract.boxes.imported import read_clips
+from features.datasets.precomputed.boxes import read_box_file
+from features.extract.adapters.huggingface import read_class_names
+from features.extract.boxes.imported import read_clip_boxes
 from features.extract.boxes.onnx_graph import was_misread
-from features.extract.clips.resnet3d import read_parameters
+from features.extract.clips.resnet3d_weights import read_parameters
 from features.extract.feature import Machine
-from features.extract.flow.imported import Imported, ImportRecipe
+from features.extract.flow.imported import ImportedFlowBackend, ImportedFlowRecipe
 from features.extract.frames.recipe import FramesRecipe
-from features.extract.pretrained.weights import find_weights, load_torch, weights_path
-from features.extract.runtime.onnx_session import header_of, open_session
-from features.forensics.audit_files import read_list, read_values
-from features.forensics.clip_files import read_frames
-from features.models.stgnf.network import read_checkpoint
+from features.extract.pretrained.weights import find_weights, load_state_dict, weights_path
+from features.extract.runtime.onnx_session import open_session, read_custom_header
+from features.forensics.audit_files import read_listed_videos, read_values
+from features.forensics.clip_files import read_frame_counts
+from features.models.stgnf.weights import read_checkpoint
 from features.recipe import Context, Weights
 from features.registry import find, names
 from features.video.reading import make_index
@@ -306,8 +306,8 @@ def _flow(root: Path) -> None:
 
 
 def _read_flow(root: Path) -> None:
-    recipe = ImportRecipe(frames=FramesRecipe())
-    _exhaust(Imported(recipe, Machine()).rows(flow.video(2, root)))
+    recipe = ImportedFlowRecipe(frames=FramesRecipe())
+    _exhaust(ImportedFlowBackend(recipe, Machine()).rows(flow.video(2, root)))
 
 
 def _caffe2(path: Path) -> None:
@@ -362,7 +362,7 @@ def _hub(root: Path) -> None:
 def _read_hub(root: Path) -> None:
     """What planning reads of a model of Hugging Face's hub."""
     recipe = find("clips", "transformers").configured({"model": str(root)}, Context("plaza", (), RECIPES))
-    classes(recipe.model)
+    read_class_names(recipe.model)
 
 
 RECIPES = {"frames": FramesRecipe()}
@@ -377,21 +377,23 @@ OTHERS: dict[str, Reader] = {
     ),
     "audit/german": _values("s.csv", lambda path: path.write_text("Title;;\nvideo;n;score\na;0;0,5\na;1;0,25\n")),
     "audit/text": _values("s.txt", lambda path: path.write_text("0.5\n1\n0\n")),
-    "audit/list": _file("l.txt", lambda path: path.write_text("a/1.npy 30\nb.npy 20\n"), read_list),
-    "began": _file("c.mp4", lambda path: mp4(path, SINCE_1904, 600), began),
-    "frames/json": _file("n.json", lambda path: path.write_text('{"a": 30, "b": 20}'), read_frames),
-    "frames/text": _file("n.txt", lambda path: path.write_text("a 30\nb 20\n"), read_frames),
+    "audit/list": _file("l.txt", lambda path: path.write_text("a/1.npy 30\nb.npy 20\n"), read_listed_videos),
+    "began": _file("c.mp4", lambda path: mp4(path, SINCE_1904, 600), read_start_time),
+    "frames/json": _file("n.json", lambda path: path.write_text('{"a": 30, "b": 20}'), read_frame_counts),
+    "frames/text": _file("n.txt", lambda path: path.write_text("a 30\nb 20\n"), read_frame_counts),
     "config": _file("config.yaml", _config, load_config),
-    "boxes": _file("boxes.npz", _boxes, read_clips),
-    "boxes/rows": _file("b.npy", lambda path: save_boxes(path, [frame_boxes(n) for n in (1, 3, 0, 2)]), read_boxes),
+    "boxes": _file("boxes.npz", _boxes, read_clip_boxes),
+    "boxes/rows": _file("b.npy", lambda path: save_boxes(path, [frame_boxes(n) for n in (1, 3, 0, 2)]), read_box_file),
     "flow": Reader(_flow, _read_flow),
     "weights/torch": _file(
-        "n.pth", lambda path: torch.save({"a": torch.ones(3)}, path), lambda path: load_torch(_weights(path))
+        "n.pth", lambda path: torch.save({"a": torch.ones(3)}, path), lambda path: load_state_dict(_weights(path))
     ),
-    "weights/torchscript": _file("n.pt", write_program, lambda path: load_torch(_weights(path))),
+    "weights/torchscript": _file("n.pt", write_program, lambda path: load_state_dict(_weights(path))),
     "weights/caffe2": _file("n.pkl", _caffe2, lambda path: read_parameters(_weights(path))),
     "weights/onnx": _network("n.onnx", heatmap_net, lambda path: open_session(str(path), path.name, Machine())),
-    "weights/onnx header": _network("n.onnx", heatmap_net, lambda path: was_misread(header_of(_weights(path)))),
+    "weights/onnx header": _network(
+        "n.onnx", heatmap_net, lambda path: was_misread(read_custom_header(_weights(path)))
+    ),
     "weights/stgnf.tar": _network("n.tar", _checkpoint, read_checkpoint),
     "weights/stgnf.npz": _network("n.npz", _checkpoint, read_checkpoint),
     "weights/hub": Reader(_hub, _read_hub),

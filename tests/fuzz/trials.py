@@ -20,7 +20,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
 
-from features.utils.timeout import Patience
+from features.utils.timeout import ProcessTimeout
 
 SILENCE, START = 60.0, 300.0
 MOST_SECONDS, MOST_MEMORY = 10, 2 << 30
@@ -71,7 +71,7 @@ def trials(first: int, after: int) -> Iterator[Trial]:
 
 def _line(process: "subprocess.Popen[bytes]", seconds: float) -> bytes:
     assert process.stdout
-    patience = Patience(process.pid, seconds)
+    patience = ProcessTimeout(process.pid, seconds)
     while not select.select([process.stdout], [], [], patience.left)[0]:
         if not patience.left:
             return b""

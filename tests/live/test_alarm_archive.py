@@ -6,20 +6,23 @@ import av
 import numpy as np
 import pytest
 
-from features.live.alarm_archive import AlarmFolder, Recorder
-from features.models.events import Moment
+from features.live.alarm_archive import AlarmFolder
+from features.live.recorder import ClipRecorder
+from features.models.events import AnomalyEvent
 
 FPS = 10.0
 
 
-def recorded(alarm: Moment, frames: int) -> tuple[Recorder, int]:
+def recorded(alarm: AnomalyEvent, frames: int) -> tuple[ClipRecorder, int]:
     """A recorder that has seen so many frames, each as bright as its number says, and the most that it ever kept."""
-    recorder, most = Recorder(FPS), 0
+    recorder, most = ClipRecorder(FPS), 0
     for first in range(0, frames, 20):
         levels = np.arange(first, first + 20).reshape(-1, 1, 1, 1) % 250
         recorder.add(first, np.broadcast_to(levels, (20, 16, 24, 3)).astype(np.uint8))
         now = first + 20
-        current = Moment(alarm.first, min(alarm.last, now), min(alarm.peak, now), 1.0) if alarm.first < now else None
+        current = (
+            AnomalyEvent(alarm.first, min(alarm.last, now), min(alarm.peak, now), 1.0) if alarm.first < now else None
+        )
         recorder.forget(current)
         most = max(most, len(recorder._files))
     return recorder, most
@@ -28,13 +31,13 @@ def recorded(alarm: Moment, frames: int) -> tuple[Recorder, int]:
 @pytest.mark.parametrize(
     ("alarm", "first", "last"),
     [
-        (Moment(100, 130, 120, 1.0), 80, 150),  # two seconds before and after
-        (Moment(5, 30, 10, 1.0), 0, 50),
-        (Moment(50, 1900, 60, 1.0), 30, 329),  # a long alarm: half a minute with the peak
-        (Moment(50, 1900, 1500, 1.0), 1350, 1649),
+        (AnomalyEvent(100, 130, 120, 1.0), 80, 150),  # two seconds before and after
+        (AnomalyEvent(5, 30, 10, 1.0), 0, 50),
+        (AnomalyEvent(50, 1900, 60, 1.0), 30, 329),  # a long alarm: half a minute with the peak
+        (AnomalyEvent(50, 1900, 1500, 1.0), 1350, 1649),
     ],
 )
-def test_a_clip_shows_the_peak_and_memory_is_bounded(alarm: Moment, first: int, last: int) -> None:
+def test_a_clip_shows_the_peak_and_memory_is_bounded(alarm: AnomalyEvent, first: int, last: int) -> None:
     recorder, most = recorded(alarm, min(alarm.last + 40, 1940))
     shown = [int(picture.mean().round()) for picture in recorder.clip(alarm)]
     assert shown == [number % 250 for number in range(first, last + 1)]
@@ -42,9 +45,9 @@ def test_a_clip_shows_the_peak_and_memory_is_bounded(alarm: Moment, first: int, 
 
 
 def test_large_pictures_are_kept_small() -> None:
-    recorder = Recorder(FPS)
+    recorder = ClipRecorder(FPS)
     recorder.add(0, np.zeros((1, 1080, 1920, 3), np.uint8))
-    assert [picture.shape for picture in recorder.clip(Moment(0, 0, 0, 1.0))] == [(360, 640, 3)]
+    assert [picture.shape for picture in recorder.clip(AnomalyEvent(0, 0, 0, 1.0))] == [(360, 640, 3)]
 
 
 def test_a_clip_is_a_film_that_browsers_play(tmp_path: Path) -> None:

@@ -14,7 +14,7 @@ import pytest
 from features.errors import SourceError, Transient
 from features.extract.pretrained import torch_check
 from features.utils.subprocess_reader import read_in_subprocess
-from features.video.decoder import Limits, end_decoders
+from features.video.decoder import DecoderLimits, stop_idle_decoders
 from features.video.reading import make_index, read_blocks
 from features.video.sampling import Sampling
 from tests.video.numbered import write_video
@@ -31,7 +31,7 @@ def test_a_memory_limit_gives_the_right_frames_or_names_memory(tmp_path: Path, s
     video, outcomes = tmp_path / "4k.mp4", set()
     index = make_index(video)
     for megabytes in [*range(70, 260, step), 1000]:
-        limits = Limits(memory=megabytes << 20)
+        limits = DecoderLimits(memory=megabytes << 20)
         try:
             assert make_index(video, limits) == index
             assert sum(map(len, read_blocks(video, index, Sampling(max_side=64), 4, limits=limits))) == 4
@@ -39,7 +39,7 @@ def test_a_memory_limit_gives_the_right_frames_or_names_memory(tmp_path: Path, s
         except Transient as error:
             assert "memory" in str(error).removeprefix(str(video)), megabytes
             outcomes.add("memory")
-        end_decoders()
+        stop_idle_decoders()
     assert outcomes == {"read", "memory"}
 
 

@@ -15,8 +15,8 @@ import pytest
 
 from features.config.resolve import resolve
 from features.config.schema import read_config
-from features.extract.runtime.onnx_session import threads
-from features.pipeline.steps import extract_video as extraction
+from features.extract.runtime.onnx_session import session_threads
+from features.pipeline.steps import extract_video
 from features.utils import system
 from features.video.decoder import _is_readable
 from tests.video.numbered import write_video
@@ -26,8 +26,8 @@ READ = """
 import subprocess, sys
 from pathlib import Path
 from features.extract.pretrained.torch_check import check_torch_file
-from features.utils.system import killed_with_parent
-from features.video.decoder import Limits
+from features.utils.system import wrap_kill_with_parent
+from features.video.decoder import DecoderLimits as Limits
 from features.video.reading import make_index, read_blocks
 from features.video.sampling import Sampling
 from features.utils.subprocess_reader import read_in_subprocess
@@ -35,7 +35,7 @@ from features.utils.subprocess_reader import read_in_subprocess
 video, limits = Path(sys.argv[1]), Limits(threads=256)
 print(next(read_blocks(video, make_index(video, limits), Sampling(max_side=160), 8, limits=limits)).shape)
 print(read_in_subprocess(check_torch_file, Path(sys.argv[2])), flush=True)
-subprocess.run(killed_with_parent(["echo", "started"]), check=True)
+subprocess.run(wrap_kill_with_parent(["echo", "started"]), check=True)
 """
 linux_only = pytest.mark.skipif(sys.platform != "linux", reason="the mock needs Linux")
 
@@ -107,7 +107,7 @@ def test_usable_cores_follow_affinity_and_quota(
 @pytest.mark.parametrize(("value", "expected"), [("3", 3), ("4,2", 4), ("0", None), ("all", None)])
 def test_onnx_threads_accept_any_omp_setting(value: str, expected: int | None, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("OMP_NUM_THREADS", value)
-    assert threads() == (expected or system.usable_cores())
+    assert session_threads() == (expected or system.usable_cores())
 
 
 def test_a_decoder_may_have_a_descriptor_above_1023() -> None:
@@ -145,7 +145,7 @@ def test_one_video_does_not_get_a_thread_for_every_core(
 ) -> None:
     """Each thread of DIS holds blocks of frames, so 256 of them would take tens of gigabytes."""
     asked = []
-    monkeypatch.setattr(extraction, "machine_for", lambda device, threads: asked.append(threads))
+    monkeypatch.setattr(extract_video, "configure_machine", lambda device, threads: asked.append(threads))
     config = read_config({"store": str(tmp_path / "store"), "features": {"flow": "dis"}})
-    extraction.Extraction(config, resolve(config, "plaza"), "flow", cores)
+    extract_video.Extraction(config, resolve(config, "plaza"), "flow", cores)
     assert asked == [used]

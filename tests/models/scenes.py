@@ -4,8 +4,8 @@ from hashlib import sha256
 
 import numpy as np
 
-from features.extract.cells.recipe import COLUMNS, STEPS
-from features.models.base import Features, Truth
+from features.extract.cells.recipe import COLUMNS, STEPS_PER_UNIT
+from features.models.base import Features, FrameTruth
 from features.recipe import Recipe
 from features.store.arrays import ArraySpec
 from features.store.store import Store
@@ -42,7 +42,7 @@ def scene(store: Store, name: str, odd: range = range(0), split: str = "test") -
             masks[frame, row * SIDE : (row + 1) * SIDE, column * SIDE : (column + 2) * SIDE] |= bool(what)
     if not store.has("maps", source):
         _write(store, source, maps, cells)
-    truth = Truth(masks.any(axis=(1, 2)).astype(np.int8), lambda: iter(masks))
+    truth = FrameTruth(masks.any(axis=(1, 2)).astype(np.int8), lambda: iter(masks))
     size = masks.shape[1:]
     return Features(source, FRAMES, *size, split, lambda kind: store.open(kind, source), truth=truth, id=name)
 
@@ -55,7 +55,7 @@ def _write(store: Store, source: str, maps: np.ndarray, cells: np.ndarray) -> No
         out.append("maps", np.rint(maps * 127 / peaks[:, None, None, None]).astype(np.int8))
         out.append("peaks", peaks)
     with store.create("cells", source, recipe=MadeCells(), inputs={}) as out:
-        out.add(ArraySpec("cells", "int16", cells.shape[1:], 8, scale_factor=1 / STEPS))
+        out.add(ArraySpec("cells", "int16", cells.shape[1:], 8, scale_factor=1 / STEPS_PER_UNIT))
         out.append("cells", cells)
 
 

@@ -8,12 +8,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from features.errors import SourceError
-from features.models.scores import spread
+from features.models.clip_scoring import clip_to_frame_scores
 
 
 def spread_of(*clips: tuple[float, int, int], frames: int) -> list[float]:
     scores, start, stop = (np.array(column) for column in zip(*clips, strict=True))
-    return spread(scores, start, stop, frames).tolist()
+    return clip_to_frame_scores(scores, start, stop, frames).tolist()
 
 
 @pytest.mark.parametrize(
@@ -66,4 +66,4 @@ def test_clips_beyond_the_video_are_refused() -> None:
 
 def test_a_video_without_clips_is_refused() -> None:
     with pytest.raises(SourceError, match="no clips to score"):
-        spread(np.empty(0), np.empty(0, int), np.empty(0, int), 3)
+        clip_to_frame_scores(np.empty(0), np.empty(0, int), np.empty(0, int), 3)

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from features.models.events import Moment, alarm_threshold, moments, steady
+from features.models.events import AnomalyEvent, alarm_threshold, find_events, median_smooth
 
 FPS = 10.0
 
@@ -17,33 +17,33 @@ def curve(length: int = 600, **bumps: tuple[int, int, float]) -> np.ndarray:
 
 
 def test_moments_come_highest_first_and_end_where_the_score_falls() -> None:
-    found = list(moments(curve(a=(100, 30, 1.0), b=(300, 20, 2.0)), FPS))
-    assert found == [Moment(300, 319, 300, 2.0), Moment(100, 129, 100, 1.0)]
+    found = list(find_events(curve(a=(100, 30, 1.0), b=(300, 20, 2.0)), FPS))
+    assert found == [AnomalyEvent(300, 319, 300, 2.0), AnomalyEvent(100, 129, 100, 1.0)]
 
 
 def test_a_short_pause_does_not_cut_a_moment_in_two() -> None:
-    (found,) = moments(curve(a=(100, 10, 1.0), b=(115, 10, 0.9)), FPS)
+    (found,) = find_events(curve(a=(100, 10, 1.0), b=(115, 10, 0.9)), FPS)
     assert (found.first, found.last) == (100, 124)
 
 
 def test_a_peak_within_a_longer_event_does_not_hide_the_rest_of_it() -> None:
-    found = list(moments(curve(a=(100, 100, 1.0), b=(120, 10, 9.0)), FPS))
+    found = list(find_events(curve(a=(100, 100, 1.0), b=(120, 10, 9.0)), FPS))
     assert [(moment.first, moment.last) for moment in found] == [(120, 129), (100, 109), (140, 199)]
 
 
 def test_a_flicker_is_no_moment() -> None:
-    assert list(moments(steady(curve(a=(100, 2, 9.0)), FPS), FPS)) == []
+    assert list(find_events(median_smooth(curve(a=(100, 2, 9.0)), FPS), FPS)) == []
 
 
 @pytest.mark.parametrize("scores", [np.zeros(0), np.ones(50), np.full(50, np.nan)])
 def test_without_ups_and_downs_there_is_no_moment(scores: np.ndarray) -> None:
-    assert list(moments(steady(scores, FPS), FPS)) == []
+    assert list(find_events(median_smooth(scores, FPS), FPS)) == []
 
 
 def test_unknown_scores_are_low() -> None:
     scores = curve(a=(100, 30, 1.0))
     scores[200:300] = np.nan
-    assert [moment.peak for moment in moments(steady(scores, FPS), FPS)] == [100]
+    assert [moment.peak for moment in find_events(median_smooth(scores, FPS), FPS)] == [100]
 
 
 def test_the_threshold_allows_as_many_false_alarms_as_asked_for() -> None:

@@ -13,8 +13,8 @@ from features.config.schema import Config
 from features.errors import ConfigError, DatasetError
 from features.evaluate.scores import Scores
 from features.extract.feature import Machine
-from features.models.base import Features, Model, ModelRecipe, Say, Taught
-from features.models.folds import FoldsRecipe, folds_of
+from features.models.base import Features, Model, ModelRecipe, ProgressCallback, Supervision
+from features.models.folds import FoldsRecipe, split_into_folds
 from features.models.scores import ScoresWriter
 from features.models.stgnf.recipe import StgnfRecipe
 from features.registry import find
@@ -28,7 +28,7 @@ from tests.models.training import score, train
 class Remembers(ModelRecipe):
     backend: ClassVar[str] = "remembers"
     reads: ClassVar[tuple[str, ...]] = ()
-    taught: ClassVar[Taught] = "videos"
+    taught: ClassVar[Supervision] = "videos"
 
     seed: int = 0
 
@@ -39,12 +39,14 @@ class Remembers(ModelRecipe):
 class Memory(Model[Remembers]):
     """Scores 1 for a video that it has learned from, and 0 for others."""
 
-    def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: Say) -> None:
+    def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: ProgressCallback) -> None:
         out.add(ArraySpec("lengths", "int64", ()))
         out.append("lengths", np.array([video.frames for video in videos]))
         out.note(seen=[video.source for video in videos])
 
-    def score(self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: Say) -> None:
+    def score(
+        self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: ProgressCallback
+    ) -> None:
         seen = model.meta["statistics"]["seen"]
         assert model.names == ("lengths",) and len(model["lengths"][:]) == len(seen)
         writer = ScoresWriter(out)
@@ -81,11 +83,11 @@ def test_a_video_is_scored_by_a_model_that_has_not_seen_it(
 
 def test_folds_are_the_same_in_any_order_and_differ_by_one_video_at_most() -> None:
     names = [f"{number:064x}" for number in range(10)]
-    folds = folds_of(names, 4)
-    assert folds == folds_of(names[::-1], 4)
+    folds = split_into_folds(names, 4)
+    assert folds == split_into_folds(names[::-1], 4)
     assert sorted(name for fold in folds for name in fold) == names and {len(fold) for fold in folds} == {2, 3}
     with pytest.raises(DatasetError, match="3 labelled test videos are too few for 4 folds"):
-        folds_of(names[:3], 4)
+        split_into_folds(names[:3], 4)
 
 
 @pytest.mark.parametrize("folds", [1, "three", 0.5, None])

@@ -8,7 +8,7 @@ import pytest
 
 from features.config.resolve import resolve
 from features.config.schema import Config
-from features.models import training as steps
+from features.models import training
 from features.models.base import Features, ModelRecipe
 from features.registry import find, names
 from features.store.store import Store
@@ -63,8 +63,8 @@ def test_a_model_trains_and_scores_on_the_gpu_even_after_a_stop(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(steps, "SAVE_SECONDS", 0)
-    monkeypatch.setattr(steps, "REPORT_STEPS", 1)
+    monkeypatch.setattr(training, "SAVE_SECONDS", 0)
+    monkeypatch.setattr(training, "REPORT_STEPS", 1)
     recipe = short(name)
     known = videos(recipe.reads[0])
     with gpu() as found:

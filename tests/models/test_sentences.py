@@ -8,14 +8,14 @@ import numpy as np
 import pytest
 import torch
 
-from features.config.stages import unfrozen
+from features.config.stages import unfreeze_recipe
 from features.errors import ConfigError, MissingWeights, SourceError
 from features.extract.clips import image_text
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.pretrained.weights import find_weights
 from features.models.base import Features
-from features.models.sentences import DIRECTIONS, SentencesRecipe, directions, smoothed
+from features.models.sentences import DIRECTIONS, SentencesRecipe, mean_text_embeddings, moving_average
 from features.recipe import Context
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact
@@ -53,7 +53,7 @@ def test_real_vectors_of_anomalies_score_above_that_of_normal_scenes(shared: Pat
     folder = shared / "data" / "clip_lists"
     known = np.load(folder / "plovad_ucf_text_vitb16.npy")
     seen = np.load(folder / "pel4vad_ucf_text.npy")
-    model = model_of(store, directions(known[1:], known[:1]))
+    model = model_of(store, mean_text_embeddings(known[1:], known[:1]))
     scores = score(store, "b", model, RECIPE, [video_of(store, seen[:, None])])["scores"][:].reshape(14, 16)
     assert (scores == scores[:, :1]).all()
     assert scores[0, 0] < 0.1 and scores[1:].min() > 0.8
@@ -69,14 +69,18 @@ def test_scores_follow_the_formula(store: Store) -> None:
     a, b = (unit(np.mean([unit(vector) for vector in group], axis=0)) for group in (abnormal, normal))
     expected = [np.mean([1 / (1 + np.exp(-100 * (unit(v) @ a - unit(v) @ b))) for v in clip]) for clip in clips]
     found = score(
-        store, "b", model_of(store, directions(abnormal, normal)), RECIPE, [video_of(store, clips.astype(np.float32))]
+        store,
+        "b",
+        model_of(store, mean_text_embeddings(abnormal, normal)),
+        RECIPE,
+        [video_of(store, clips.astype(np.float32))],
     )
     np.testing.assert_allclose(found["scores"][::16], expected, atol=1e-4)
 
 
 def test_smoothing_takes_neighbours_that_are_there() -> None:
-    assert smoothed(np.array([0.0, 0, 6, 0, 0, 0]), 3).tolist() == [0, 2, 2, 2, 0, 0]
-    assert smoothed(np.array([4.0, 0]), 5).tolist() == [2, 2]
+    assert moving_average(np.array([0.0, 0, 6, 0, 0, 0]), 3).tolist() == [0, 2, 2, 2, 0, 0]
+    assert moving_average(np.array([4.0, 0]), 5).tolist() == [2, 2]
 
 
 def test_clips_of_another_width_are_refused(store: Store) -> None:
@@ -90,21 +94,21 @@ def test_sentences_are_read_with_the_weights_of_the_whole_network(
 ) -> None:
     def small(_: str) -> Any:
         vision = {"layers": 1, "width": 16, "patch_size": 16, "image_size": 32, "head_width": 8}
-        return image_text.open_clip().CLIP(8, vision, {"width": 16, "heads": 2, "layers": 1})
+        return image_text.import_open_clip().CLIP(8, vision, {"width": 16, "heads": 2, "layers": 1})
 
     torch.manual_seed(1)
     network = small("").eval()
     # OpenAI's files are in half precision, and hold settings and a mask beside the parameters.
-    settings = dict.fromkeys(image_text.SETTINGS, torch.tensor(1))
+    settings = dict.fromkeys(image_text.NON_PARAMETER_KEYS, torch.tensor(1))
     torch.save({**{name: value.half() for name, value in network.state_dict().items()}, **settings}, tmp_path / "w.pt")
-    monkeypatch.setattr(image_text, "clip_network", small)
+    monkeypatch.setattr(image_text, "build_clip", small)
     weights = find_weights("w.pt", [tmp_path])
     recipe = RECIPE.model_copy(update={"weights": weights, "abnormal": ("a fight",), "normal": ("a street", "a room")})
 
     model = train(store, "c", recipe, [], tmp_path / "resume")
-    tokens = image_text.open_clip().get_tokenizer(recipe.network)(["a fight", "a street", "a room"])
+    tokens = image_text.import_open_clip().get_tokenizer(recipe.network)(["a fight", "a street", "a room"])
     vectors = network.encode_text(tokens).detach().numpy()
-    np.testing.assert_allclose(model[DIRECTIONS][:], directions(vectors[:1], vectors[1:]), atol=2e-3)
+    np.testing.assert_allclose(model[DIRECTIONS][:], mean_text_embeddings(vectors[:1], vectors[1:]), atol=2e-3)
 
 
 class TestWhichClips:
@@ -123,11 +127,11 @@ class TestWhichClips:
         saved(tmp_path, "dinov2")
         choice = {"backend": "transformers", "model": "tiny/siglip"}
         found = SentencesRecipe.resolve({"abnormal": ["a red car"], "normal": ["a dog"]}, context(choice, tmp_path))
-        assert unfrozen(found.frozen()) == found and not found.untrained
+        assert unfreeze_recipe(found.frozen()) == found and not found.untrained
         model = train(store, "c", found, [], tmp_path / "resume")
         assert found.source is not None
         vectors = found.source.sentence_vectors(["a red car", "a dog"], "cpu")
-        np.testing.assert_allclose(model[DIRECTIONS][:], directions(vectors[:1], vectors[1:]), atol=1e-6)
+        np.testing.assert_allclose(model[DIRECTIONS][:], mean_text_embeddings(vectors[:1], vectors[1:]), atol=1e-6)
         with pytest.raises(ConfigError, match="needs a network with a text encoder, but the clips use 'transformers'"):
             SentencesRecipe.resolve({}, context({**choice, "model": "tiny/dinov2"}, tmp_path))
 

@@ -9,11 +9,11 @@ import torch
 from torch import Tensor, nn
 
 from features.errors import ConfigError, FeaturesError
-from features.models.training import Schedule, State, repeatable, seeded, train_steps
+from features.models.training import CheckpointPaths, TrainingSchedule, build_seeded, deterministic_mode, train_steps
 
 
-def schedule(steps: int, snapshots: int = 0) -> Schedule:
-    return Schedule(steps, learning_rate=0.1, weight_decay=0.0, seed=0, snapshots=snapshots)
+def schedule(steps: int, snapshots: int = 0) -> TrainingSchedule:
+    return TrainingSchedule(steps, learning_rate=0.1, weight_decay=0.0, seed=0, snapshots=snapshots)
 
 
 def noisy(network: nn.Module, step: int) -> Tensor:
@@ -23,12 +23,14 @@ def noisy(network: nn.Module, step: int) -> Tensor:
 
 
 def line() -> nn.Linear:
-    return seeded(0, lambda: nn.Linear(3, 1))
+    return build_seeded(0, lambda: nn.Linear(3, 1))
 
 
 def test_losses_are_means_over_a_hundred_steps_with_their_parts(tmp_path: Path) -> None:
     network, said = line(), []
-    trained = train_steps(network, lambda step: noisy(network, step), schedule(250), State(tmp_path, "x"), said.append)
+    trained = train_steps(
+        network, lambda step: noisy(network, step), schedule(250), CheckpointPaths(tmp_path, "x"), said.append
+    )
     assert [text.split(":")[0] for text in said] == ["step 100 of 250", "step 200 of 250", "step 250 of 250"]
     totals, doubled = np.array(trained.losses).T
     np.testing.assert_allclose(doubled, 2 * totals)
@@ -40,7 +42,11 @@ def test_chance_is_seeded_by_the_step_and_left_alone_outside(tmp_path: Path) -> 
     for _ in range(2):
         network = line()
         losses = train_steps(
-            network, lambda step, net=network: noisy(net, step), schedule(5), State(tmp_path, "x"), lambda text: None
+            network,
+            lambda step, net=network: noisy(net, step),
+            schedule(5),
+            CheckpointPaths(tmp_path, "x"),
+            lambda text: None,
         ).losses
         drawn.append([*losses[0], torch.rand(1).item()])
     assert drawn[0][:2] == drawn[1][:2] and drawn[0][2] != drawn[1][2]
@@ -62,12 +68,16 @@ def test_a_loss_that_is_no_number_ends_the_training(tmp_path: Path) -> None:
     network = line()
     with pytest.raises(FeaturesError, match="the loss before step 5 is not finite; lower learning_rate"):
         train_steps(
-            network, lambda step: noisy(network, step) * np.nan, schedule(5), State(tmp_path, "x"), lambda text: None
+            network,
+            lambda step: noisy(network, step) * np.nan,
+            schedule(5),
+            CheckpointPaths(tmp_path, "x"),
+            lambda text: None,
         )
 
 
 def test_a_damaged_state_is_refused(tmp_path: Path) -> None:
-    state, network = State(tmp_path, "x"), line()
+    state, network = CheckpointPaths(tmp_path, "x"), line()
     state.file.write_bytes(b"no tensors")
     with pytest.raises(FeaturesError, match="damaged"):
         train_steps(network, lambda step: noisy(network, step), schedule(5), state, lambda text: None)
@@ -79,7 +89,7 @@ def test_a_training_on_a_gpu_takes_algorithms_that_always_give_the_same_bits(
 ) -> None:
     monkeypatch.setenv("CUBLAS_WORKSPACE_CONFIG", ":16:8")
     monkeypatch.delenv("CUBLAS_WORKSPACE_CONFIG")
-    with repeatable(torch.device(device)):
+    with deterministic_mode(torch.device(device)):
         assert torch.get_deterministic_debug_mode() == mode
         assert os.environ.get("CUBLAS_WORKSPACE_CONFIG") == (":4096:8" if mode else None)
         assert torch.backends.cudnn.deterministic and not torch.backends.cudnn.allow_tf32

@@ -12,10 +12,10 @@ from PIL import Image
 from features.errors import FeaturesError, SourceError, StoreError, Transient
 from features.extract import feature
 from features.extract.feature import VideoInput
-from features.extract.flow.dis import Dis
+from features.extract.flow.dis import DisBackend
 from features.pipeline.receipts import Receipt, write_receipt
 from features.pipeline.steps import evaluate
-from features.store.verify import check
+from features.store.verify import verify_artifact
 from features.video import scan
 from tests.support.lab import Lab, computed, do, order, write_video
 
@@ -80,7 +80,7 @@ def test_what_index_found_reaches_later_jobs_without_the_scan_cache(lab: Lab) ->
 
 
 def test_a_video_whose_artifact_is_lost_stops_the_step_and_is_named(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("features.pipeline.artifact_wait.LATE_SECONDS", 0)
+    monkeypatch.setattr("features.pipeline.artifact_wait.MAX_LATENCY_SECONDS", 0)
     with pytest.raises(StoreError, match=r"(walk|läufer|fußgänger).* has no cubes.*run snakemake again"):
         receipts_of(lab, {"train": lambda: [path.unlink() for path in kept(lab, "cubes")]})
 
@@ -136,18 +136,18 @@ def test_frames_that_change_while_flow_is_computed_are_filed_under_no_key(
 ) -> None:
     clip = lab.videos / "test" / "clip"
     image_folder(clip, seed=1)
-    whole = Dis.extract
+    whole = DisBackend.extract
 
-    def disturbed(extractor: Dis, video: VideoInput, *words: object) -> None:
+    def disturbed(extractor: DisBackend, video: VideoInput, *words: object) -> None:
         if video.path == clip:
             image_folder(clip, seed=2)
         whole(extractor, video, *words)  # type: ignore[arg-type]
 
-    monkeypatch.setattr(Dis, "extract", disturbed)
+    monkeypatch.setattr(DisBackend, "extract", disturbed)
     done = receipts_of(lab, {}, **FLOW)
     assert "changed while it was being read" in all_failed(done["flow"])["test/clip"]
     assert len(kept(lab, "flow")) == 4 and not list((lab.folder / "store" / "failed").glob("*/*"))
-    monkeypatch.setattr(Dis, "extract", whole)
+    monkeypatch.setattr(DisBackend, "extract", whole)
     assert computed(lab.run(**FLOW)) == {"index": ["test/clip"], "flow": ["test/clip"], "evaluate": ["folder"]}
 
 
@@ -195,14 +195,14 @@ def test_a_video_that_kills_its_decoder_is_read_again_in_the_next_run(
 def test_a_defect_at_one_video_leaves_the_others_done_and_the_job_failed(
     lab: Lab, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    whole = Dis.extract
+    whole = DisBackend.extract
 
-    def defective(extractor: Dis, video: VideoInput, *words: object) -> None:
+    def defective(extractor: DisBackend, video: VideoInput, *words: object) -> None:
         if video.names == ("test/läufer",):
             raise ZeroDivisionError("a defect")
         whole(extractor, video, *words)  # type: ignore[arg-type]
 
-    monkeypatch.setattr(Dis, "extract", defective)
+    monkeypatch.setattr(DisBackend, "extract", defective)
     with pytest.raises(FeaturesError, match="test/läufer: failed, see the error above"):
         receipts_of(lab, {}, **FLOW, batch=10)
     assert len(kept(lab, "flow")) == 3
@@ -222,7 +222,7 @@ def test_a_damaged_artifact_is_computed_anew_and_mentioned(lab: Lab, kind: str, 
     done = receipts_of(lab, {found_by: lambda: damage(kept(lab, kind)[0])})
     repaired = [name for receipts in done.values() for receipt in receipts for name in receipt.repaired]
     assert len(repaired) == 1 and repaired[0].startswith(f"{kind} of t")
-    assert [finding for path in kept(lab, kind) for finding in check(path)] == []
+    assert [finding for path in kept(lab, kind) for finding in verify_artifact(path)] == []
     assert len(list((lab.folder / "store" / "trash").rglob("*.zip"))) == 1
     assert all_failed([receipt for receipts in done.values() for receipt in receipts]) == {}
 

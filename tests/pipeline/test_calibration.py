@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from features.pipeline.estimates.calibration import IMAGES, first_seconds, measure
+from features.pipeline.estimates.calibration import CLIP_IMAGES, copy_first_seconds, measure_speeds
 from features.pipeline.estimates.measurements import measured_rates
 from features.pipeline.run_loader import open_run
 from tests.support.lab import Lab, write_video
@@ -19,11 +19,11 @@ def test_a_speed_that_no_run_has_measured_is_measured_once(lab: Lab) -> None:
     recipes = before.stages.features.values()
     assert not any(measured_rates(config.work).measured(recipe.kind, recipe.digest) for recipe in recipes)
 
-    assert measure(before)
+    assert measure_speeds(before)
 
     after = open_run(config)
     assert all(measured_rates(config.work).measured(recipe.kind, recipe.digest) for recipe in recipes)
-    assert not measure(after)
+    assert not measure_speeds(after)
     assert all(missing.all() for missing in after.wanted().values()), "the user's store has nothing of it"
 
 
@@ -31,29 +31,31 @@ def test_a_damaged_video_is_left_to_the_run_itself(lab: Lab) -> None:
     for video in lab.videos.rglob("*.mp4"):
         video.write_bytes(b"no video")
 
-    assert not measure(open_run(lab.config(models=[])))
+    assert not measure_speeds(open_run(lab.config(models=[])))
 
 
 def test_three_seconds_of_a_file_are_taken(tmp_path: Path) -> None:
     write_video(tmp_path / "long.mp4", frames=120)
 
-    with av.open(str(first_seconds(tmp_path / "long.mp4", tmp_path))) as clip:
+    with av.open(str(copy_first_seconds(tmp_path / "long.mp4", tmp_path))) as clip:
         assert 70 <= sum(1 for _ in clip.decode(video=0)) <= 80
 
 
-@pytest.mark.parametrize(("there", "taken"), [(10, 10), (90, IMAGES)])
+@pytest.mark.parametrize(("there", "taken"), [(10, 10), (90, CLIP_IMAGES)])
 def test_the_first_images_of_a_folder_are_taken(there: int, taken: int, tmp_path: Path) -> None:
     folder = tmp_path / "images"
     folder.mkdir()
     for number in range(there):
         Image.fromarray(np.full((8, 8, 3), number, np.uint8)).save(folder / f"{number:03}.png")
 
-    clip = first_seconds(folder, tmp_path)
+    clip = copy_first_seconds(folder, tmp_path)
 
     assert sorted(image.name for image in clip.iterdir()) == [f"{number:03}.png" for number in range(taken)]
 
 
 def test_the_waiting_process_takes_no_device(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     """A GPU stays locked until its process ends, so the jobs would find none free."""
-    monkeypatch.setattr("features.pipeline.steps.extract_video.machine_for", lambda *_: pytest.fail("took a device"))
-    assert measure(open_run(lab.config(features={"flow": "dis"}, models=[])))
+    monkeypatch.setattr(
+        "features.pipeline.steps.extract_video.configure_machine", lambda *_: pytest.fail("took a device")
+    )
+    assert measure_speeds(open_run(lab.config(features={"flow": "dis"}, models=[])))

@@ -11,8 +11,8 @@ import features
 from features.errors import ConfigError, SourceError, WeightsUnavailable
 from features.pipeline.run_loader import open_run
 from features.pipeline.steps.extract_video import Extraction
+from features.store.gc import find_unused
 from features.store.store import Store
-from features.store.usage import find_unused
 from tests.support.lab import Lab, planned, write_video
 
 FEATURES: dict[str, Any] = {"frames": {"every": 2}, "flow": "dis", "boxes": "motion", "cubes": "lbrspr"}

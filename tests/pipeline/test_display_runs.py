@@ -14,10 +14,10 @@ from features.datasets.base import Video
 from features.datasets.folder import Folder
 from features.exchange.export.poses import _people
 from features.extract.clips.presets import ALL_PRESETS
-from features.extract.clips.reference_pixels import input_for
+from features.extract.clips.reference_pixels import input_for_view
 from features.extract.clips.view import View
 from features.extract.feature import VideoInput
-from features.pipeline.ground_truth import masks_of
+from features.pipeline.ground_truth import frame_masks
 from features.video.reading import make_index
 from features.video.sampling import Sampling
 from features.video.source import source_digest
@@ -91,7 +91,7 @@ def test_masks_of_the_stored_images_are_rotated(tmp_path: Path) -> None:
         run: Any = SimpleNamespace(
             videos=videos, dataset=dataset, index=lambda _: index, frame_numbers=lambda _: index.whole
         )
-        masks = masks_of(run, 0)
+        masks = frame_masks(run, 0)
         assert masks is not None
         np.testing.assert_array_equal(list(masks()), [upright])
 
@@ -119,7 +119,7 @@ def test_reference_presets_see_stored_pixels(tmp_path: Path, preset: str, stored
     path = anamorphic(tmp_path / "clip.mp4")
     index = make_index(path)
     view = View.model_validate({**ALL_PRESETS[preset].view, "flow": None})
-    video = input_for(view, VideoInput(Video("clip", path, "test"), index, Sampling(), {}, None))
+    video = input_for_view(view, VideoInput(Video("clip", path, "test"), index, Sampling(), {}, None))
     np.testing.assert_array_equal(next(video.blocks(4)), frames_of(path, index.as_stored() if stored else index))
 
 

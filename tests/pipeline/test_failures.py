@@ -9,7 +9,7 @@ from features.cli import main
 from features.errors import DatasetError, NoSpace
 from features.pipeline.plan import Plan
 from features.pipeline.planner import make_plan
-from features.pipeline.receipts import receipts
+from features.pipeline.receipts import read_receipts
 from features.pipeline.run_loader import open_run
 from tests.support.lab import Lab, a_narrow_network, computed, planned, write_video
 
@@ -39,7 +39,7 @@ def ran(run_with_a_broken_video: tuple[Lab, Plan], monkeypatch: pytest.MonkeyPat
 def test_an_undecodable_video_is_recorded_and_the_others_go_on(run_with_a_broken_video: tuple[Lab, Plan]) -> None:
     plan = run_with_a_broken_video[1]
     assert computed(plan)["cubes"] == ["test/fußgänger", "test/läufer", "train/walk 0", "train/walk 1"]
-    index = [receipt for receipt in receipts(plan.folder) if receipt.rule == "index"]
+    index = [receipt for receipt in read_receipts(plan.folder) if receipt.rule == "index"]
     assert [name for receipt in index for name in receipt.failed] == ["test/broken"]
 
 

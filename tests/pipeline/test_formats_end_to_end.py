@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from features.pipeline.run_loader import open_run
-from features.store.verify import check
+from features.store.verify import verify_artifact
 from tests.support.lab import Lab, computed, planned, write_video
 
 HEAVY = ("torch", "snakemake", "cv2", "pydantic", "rfc8785", "av", "matplotlib", "sklearn")
@@ -35,7 +35,9 @@ def test_an_hdf5_store_serves_a_whole_run_and_a_second_one_computes_nothing(lab:
     assert suffixes(lab) == {"h5"}
     assert (lab.folder / "work" / "report.html").exists()
     assert planned(lab.plan(format="hdf5")) == {}
-    assert [finding for stored in open_run(lab.config()).store.artifacts() for finding in check(stored.path)] == []
+    assert [
+        finding for stored in open_run(lab.config()).store.artifacts() for finding in verify_artifact(stored.path)
+    ] == []
 
 
 def test_the_content_of_an_artifact_is_the_same_in_both_formats(finished: Lab) -> None:

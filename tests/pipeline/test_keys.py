@@ -16,13 +16,13 @@ import pytest
 
 from features.config.resolve import resolve
 from features.config.schema import Config, read_config
-from features.extract.clips.presets import PRESETS as CLIPS
+from features.extract.clips.presets import PRESETS
 from features.pipeline.evaluation_key import evaluation_key
-from features.pipeline.run_loader import asked, list_videos, open_dataset, open_run
-from features.pipeline.sources import NO_FILE
-from features.pipeline.videos import Videos
+from features.pipeline.run_loader import build_run, list_videos, open_dataset, open_run
+from features.pipeline.sources import NO_FILE_DIGEST
+from features.pipeline.videos import RunVideos
 from features.store.store import Store
-from features.video.rate import STEADY
+from features.video.rate import DEFAULT_FPS
 from tests.support.lab import Lab
 
 GOLDEN = Path(__file__).parent.parent / "golden" / "keys"
@@ -47,7 +47,7 @@ ASKED: dict[str, tuple[dict[str, Any], list[dict[str, Any]]]] = {
     "tracks ocsort": ({"poses": "import", "tracks": "ocsort"}, []),
     **{
         f"clips {name}": ({"flow": "tvl1", "clips": {"preset": name, "weights": "random"}}, [])
-        for name, preset in CLIPS.items()
+        for name, preset in PRESETS.items()
         if not preset.missing
     },
     "clips": (
@@ -65,9 +65,9 @@ def keys(config: Config) -> dict[str, Any]:
     count = len(videos)
     digests = [f"{row + 1:064x}" for row in range(count)]
     size = np.full(count, 64)
-    files = {role: [NO_FILE] * count for role in stages.roles}
-    known = Videos(videos, digests, [""] * count, size, size, size, np.full(count, STEADY), files)
-    run = asked(config, "", dataset, stages, Store(config.store[0], create=True), known)
+    files = {role: [NO_FILE_DIGEST] * count for role in stages.roles}
+    known = RunVideos(videos, digests, [""] * count, size, size, size, np.full(count, DEFAULT_FPS), files)
+    run = build_run(config, "", dataset, stages, Store(config.store[0], create=True), known)
     found: dict[str, Any] = {kind: listed[0] for kind, listed in run.keys.items()}
     found |= {f"model {stage.label}": run.model_key(stage) for stage in stages.models}
     found |= {f"scores {stage.label}": run.scores_key(stage) for stage in stages.models}

@@ -13,7 +13,7 @@ import numpy as np
 import psutil
 import pytest
 
-from features.pipeline.workflow import LARGE_PAGES
+from features.pipeline.workflow import HUGE_PAGES_ENV
 
 MB = 10**6
 HEIGHT, WIDTH = 120, 160
@@ -68,7 +68,7 @@ def peak_memory(project: Path, folder: Path, frames: int, block_bytes: int = 0) 
 def watched(project: Path, program: str, *arguments: str) -> tuple[Peak, str]:
     """The peak of a Python program that is started as jobs are, and what it printed."""
     command = [sys.executable, "-c", program, *arguments]
-    environment = {**os.environ, **dict([LARGE_PAGES])}
+    environment = {**os.environ, **dict([HUGE_PAGES_ENV])}
     pipe = subprocess.PIPE
     with subprocess.Popen(command, cwd=project, env=environment, stdout=pipe, stderr=pipe, text=True) as jobs:
         peak = Peak()

@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from features.pipeline.job import Progress
+from features.pipeline.progress import BatchProgress
 from tests.support.lab import Lab
 
 
@@ -57,7 +57,7 @@ def test_where_every_figure_is_undefined_the_page_says_why(finished: Lab) -> Non
 def test_progress_ends_where_the_frames_do(
     lab: Lab, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture, frames: object
 ) -> None:
-    monkeypatch.setattr(Progress.__init__, "__defaults__", (0.0, None))  # says every step
+    monkeypatch.setattr(BatchProgress.__init__, "__defaults__", (0.0, None))  # says every step
     with caplog.at_level(logging.INFO, "features"):
         lab.run(features={"frames": frames, "flow": "dis"}, models=[], batch=4)
     said = [match for match in (re.match(r"(\d+) of (\d+) frames", text) for text in caplog.messages) if match]

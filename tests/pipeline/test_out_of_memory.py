@@ -7,14 +7,15 @@ import torch
 
 from features.extract.flow.backend import FlowBackend
 from features.pipeline.job import Job
-from features.pipeline.steps.extract import Batch, work_through
+from features.pipeline.steps.extract import ExtractionJob
+from features.pipeline.steps.worker_pool import process_videos
 from tests.support.lab import Lab, do, order, write_receipt
 
 GPU = torch.OutOfMemoryError("CUDA out of memory. Tried to allocate 2.00 GiB")
 HOST = RuntimeError("DefaultCPUAllocator: can't allocate memory: you tried to allocate 67184640000 bytes")
 
 
-def run_flow(lab: Lab, monkeypatch: pytest.MonkeyPatch, error: Exception, fits: int) -> Batch:
+def run_flow(lab: Lab, monkeypatch: pytest.MonkeyPatch, error: Exception, fits: int) -> ExtractionJob:
     """One job of flow, with a backend that raises `error` for batches of more than `fits` frames."""
     extract = FlowBackend.extract
 
@@ -28,9 +29,9 @@ def run_flow(lab: Lab, monkeypatch: pytest.MonkeyPatch, error: Exception, fits: 
     for rule in order(plan)[:3]:
         for batch in plan.batches.get(rule, ()):
             write_receipt(plan, do(plan, rule, batch.id))
-    batch = Batch(Job(plan, "flow", plan.batches["flow"][0].id, 1), "flow")
+    batch = ExtractionJob(Job(plan, "flow", plan.batches["flow"][0].id, 1), "flow")
     batch.work.machine = replace(batch.work.machine, batch=16)
-    work_through([video.id for video in batch.run.videos], batch.work_on, batch.refuse)
+    process_videos([video.id for video in batch.run.videos], batch.work_on, batch.refuse)
     return batch
 
 

@@ -10,12 +10,12 @@ import yaml
 
 from features.cli import main
 from features.errors import NotStored
-from features.pipeline.recompute import Difference, recompute
+from features.pipeline.recompute import RecomputeDifference, recompute
 from features.pipeline.run import Run
 from features.pipeline.run_loader import open_run
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact
-from features.store.lazy import largest_difference
+from features.store.lazy import max_abs_difference
 from tests.support.lab import Lab
 
 Array = np.ndarray
@@ -97,7 +97,7 @@ def test_the_command_says_kind_video_array_and_difference(finished: Lab, capsys:
     (finished.folder / "config.yaml").write_text(yaml.safe_dump(values, allow_unicode=True), encoding="utf-8")
     put_other_numbers(finished, "test/läufer", lambda flow: flow + np.int16(64))
     assert main(["verify", "--recompute", "100%", "--json"]) == 0
-    found = [Difference(**each) for each in json.loads(capsys.readouterr().out)]
+    found = [RecomputeDifference(**each) for each in json.loads(capsys.readouterr().out)]
     assert {each.video for each in found if each.largest.get("flow")} == {"test/läufer"}
     assert main(["verify", "--recompute", "100%"]) == 0
     lines = [line.split() for line in capsys.readouterr().out.splitlines()]
@@ -122,4 +122,4 @@ def test_where_there_is_nothing_to_compare_that_is_an_error(lab: Lab) -> None:
 def test_an_artifact_is_at_no_distance_from_itself(finished: Lab) -> None:
     asked = open_run(finished.config())
     with asked.store.open("cubes", asked.keys["cubes"][0]) as cubes:
-        assert {largest_difference(cubes[name], cubes[name]) for name in cubes.names} == {0.0}
+        assert {max_abs_difference(cubes[name], cubes[name]) for name in cubes.names} == {0.0}

@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 import yaml
 
-from features.pipeline.plan import load
+from features.pipeline.plan import load_plan
 from tests.support.lab import Lab
 
 NOTHING: Mapping[str, Any] = MappingProxyType({})
@@ -166,7 +166,7 @@ def test_a_config_file_that_is_named_stands_alone(lab: Lab) -> None:
     assert answer.returncode == 0, answer.stderr
     assert "flow_batch" not in answer.stdout + answer.stderr
     (plan,) = (lab.folder / "work" / "plans").iterdir()
-    assert load(plan).named == "other.yaml protocols=[raw]"
+    assert load_plan(plan).named == "other.yaml protocols=[raw]"
 
 
 def test_a_mistake_in_the_config_is_one_line(lab: Lab) -> None:

@@ -88,7 +88,7 @@ def test_unpacked_windows_are_the_same(store: str, tmp_path: Path, monkeypatch: 
     plain = Windows(store, "videos", KINDS, length=4, unpacked=tmp_path)
     for window, same in zip(packed, DataLoader(plain, None, num_workers=2), strict=True):
         torch.testing.assert_close(numbers(same), numbers(window), rtol=0, atol=0, equal_nan=True)
-    monkeypatch.setattr(unpacked, "unpack", None)  # all is there
+    monkeypatch.setattr(unpacked, "unpack_array", None)  # all is there
     plain[0]["flow"] += 1  # a window belongs to whoever asked for it
     torch.testing.assert_close(numbers(plain[0]), numbers(packed[0]), rtol=0, atol=0, equal_nan=True)
 

@@ -13,7 +13,7 @@ import pytest
 
 from features.pipeline.run_loader import open_run
 from features.pipeline.steps.extract_video import Extraction
-from features.store.verify import check
+from features.store.verify import verify_artifact
 from tests.support.lab import Lab, computed, do, planned, write_video
 
 # One run of all jobs, with a work folder of its own; it begins when a file is there, so that two begin together.
@@ -43,7 +43,7 @@ def kind_of(path: Path) -> str:
 
 
 def assert_sound(lab: Lab) -> None:
-    assert [finding for path in objects(lab) for finding in check(path)] == []
+    assert [finding for path in objects(lab) for finding in verify_artifact(path)] == []
 
 
 def begin(lab: Lab, project: Path, work: str) -> subprocess.Popen[str]:

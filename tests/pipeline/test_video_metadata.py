@@ -9,11 +9,11 @@ import numpy as np
 import pytest
 
 from features import registry
-from features.config.stages import learned_stages
+from features.config.trained import load_trained_stages
 from features.evaluate.scores import Scores
 from features.extract.feature import Machine
-from features.live.scorer import Piece, Watcher
-from features.models.base import Features, Model, ModelRecipe, Say
+from features.live.scorer import Chunk, LiveScorer
+from features.models.base import Features, Model, ModelRecipe, ProgressCallback
 from features.models.scores import ScoresWriter
 from features.store.artifact import Artifact, ArtifactWriter
 from features.store.library import Library
@@ -40,10 +40,12 @@ class PoseListenerRecipe(FlowListenerRecipe):
 class Listener(Model[FlowListenerRecipe]):
     """A frame's score is the time at which it is shown. The model keeps the cameras that it was told."""
 
-    def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: Say) -> None:
+    def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: ProgressCallback) -> None:
         out.note(cameras=[video.camera for video in videos], length=sum(len(video.seconds) for video in videos))
 
-    def score(self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: Say) -> None:
+    def score(
+        self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: ProgressCallback
+    ) -> None:
         out.note(cameras=[video.camera for video in videos], began=[video.began for video in videos])
         scores = ScoresWriter(out)
         for video in videos:
@@ -80,8 +82,8 @@ def test_when_frames_are_shown_is_told_of_videos_and_of_pieces_of_a_stream(tmp_p
     assert (learned["cameras"], learned["length"]) == ([""], 5)
 
     library, times = Library(lab.folder / "store"), np.array([7.0, 7.1, 7.3, 7.6])
-    watcher = Watcher(learned_stages(library, "lobby"), library.store, Machine())
-    piece = Piece(1, 7.1, 10.0, np.zeros((4, 72, 96, 3), np.uint8), times, (72, 96))
+    watcher = LiveScorer(load_trained_stages(library, "lobby"), library.store, Machine())
+    piece = Chunk(1, 7.1, 10.0, np.zeros((4, 72, 96, 3), np.uint8), times, (72, 96))
     np.testing.assert_allclose(watcher.judge(piece).frames, times[1:-1], atol=1e-6)
 
 

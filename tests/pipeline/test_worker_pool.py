@@ -9,8 +9,8 @@ from threading import Barrier
 import pytest
 
 from features.errors import NoSpace, SourceError, Transient
-from features.pipeline.job import _handle_sigterm, look_up, sleep
-from features.pipeline.steps.extract import Workers, work_through
+from features.pipeline.job import _handle_sigterm, raise_if_cancelled, sleep
+from features.pipeline.steps.worker_pool import WorkerPool, process_videos
 
 VIDEOS = [f"video {number}" for number in range(8)]
 
@@ -32,7 +32,7 @@ class Desk:
         try:
             self.begun_all.wait()
             for _ in range(12_000):
-                look_up()
+                raise_if_cancelled()
                 time.sleep(0.005)
             self.finished.append(row)
         finally:
@@ -50,7 +50,7 @@ def three_and_a_signal(monkeypatch: pytest.MonkeyPatch) -> Iterator[Barrier]:
         os.kill(os.getpid(), signal.SIGTERM)
         time.sleep(60)
 
-    monkeypatch.setattr(f"{Workers.__module__}.wait", wait)
+    monkeypatch.setattr(f"{WorkerPool.__module__}.wait", wait)
     before = signal.signal(signal.SIGTERM, _handle_sigterm)
     yield here
     signal.signal(signal.SIGTERM, before)
@@ -59,7 +59,7 @@ def three_and_a_signal(monkeypatch: pytest.MonkeyPatch) -> Iterator[Barrier]:
 def test_a_signal_ends_all_threads_and_each_leaves_its_video_in_order(three_and_a_signal: Barrier) -> None:
     desk = Desk(three_and_a_signal)
     with pytest.raises(KeyboardInterrupt, match="cancelled"):
-        work_through(VIDEOS, desk.work, lambda row, error: None, Workers(3))
+        process_videos(VIDEOS, desk.work, lambda row, error: None, WorkerPool(3))
     assert sorted(desk.left) == sorted(desk.begun) == [0, 1, 2]
     assert desk.finished == []
 
@@ -74,7 +74,7 @@ def test_threads_that_wait_for_other_jobs_end_at_a_signal(three_and_a_signal: Ba
         return True
 
     with pytest.raises(KeyboardInterrupt, match="cancelled"):
-        work_through(VIDEOS, work, lambda row, error: None, Workers(3))
+        process_videos(VIDEOS, work, lambda row, error: None, WorkerPool(3))
     assert waited == []
 
 
@@ -88,7 +88,7 @@ def test_a_full_disk_stops_the_other_threads() -> None:
         return desk.work(row, last)
 
     with pytest.raises(NoSpace):
-        work_through(VIDEOS[:2], work, lambda row, error: None, Workers(2))
+        process_videos(VIDEOS[:2], work, lambda row, error: None, WorkerPool(2))
     assert desk.left == desk.begun == [0]
     assert desk.finished == []
 
@@ -106,6 +106,6 @@ def test_one_video_does_not_stop_the_others(at_once: int) -> None:
             raise Transient("the decoder died")
         return row != 6 or last  # another job computes video 6
 
-    work_through(VIDEOS, work, lambda row, error: refused.update({row: str(error)}), Workers(at_once))
+    process_videos(VIDEOS, work, lambda row, error: refused.update({row: str(error)}), WorkerPool(at_once))
     assert refused == {2: "no video", 5: "the decoder died"}
     assert sorted(attempts) == [0, 1, 2, 3, 4, 5, 5, 6, 6, 7]

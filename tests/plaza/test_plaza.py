@@ -11,7 +11,7 @@ import cv2
 import numpy as np
 import pytest
 
-from features.datasets.people import COCO17
+from features.datasets.keypoints import COCO17
 from features.errors import ConfigError
 from features.plaza import Plaza, Truth
 from features.plaza.dataset import write_video

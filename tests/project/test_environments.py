@@ -12,7 +12,7 @@ import pytest
 import yaml
 from packaging.requirements import Requirement
 
-from features.pipeline.workflow import PLAN_VARIABLE, workflow_of
+from features.pipeline.workflow import PLAN_VARIABLE, load_workflow
 from tests.support.paths import PROJECT
 
 
@@ -42,7 +42,7 @@ def test_pip_adds_nothing_to_the_packages_that_conda_is_told(tmp_path: Path, mon
     monkeypatch.delenv("PIP_NO_DEPS", raising=False)
     monkeypatch.setenv(PLAN_VARIABLE, str(tmp_path / "gone"))
     with pytest.raises(SystemExit):
-        workflow_of({}, main=False)
+        load_workflow({}, main=False)
     assert os.environ.pop("PIP_NO_DEPS") == "1"
 
 

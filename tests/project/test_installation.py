@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from features import installation
-from features.installation import config_file, default_config, install_pipeline
+from features.installation import default_config, find_config_file, pipeline_install_command
 from tests.support.commands import commands
 from tests.support.lab import write_video
 
@@ -95,10 +95,10 @@ def test_a_config_that_comes_along_is_found_by_its_name(
     name: str, project: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    assert config_file(name) == project / "config" / "ucsdped2.yaml"
+    assert find_config_file(name) == project / "config" / "ucsdped2.yaml"
     Path(name).parent.mkdir(exist_ok=True)
     Path(name).write_text("dataset: folder")
-    assert config_file(name) == Path(name), "the user's own file comes first"
+    assert find_config_file(name) == Path(name), "the user's own file comes first"
 
 
 def test_a_folder_without_a_config_has_the_demo_s(
@@ -140,7 +140,7 @@ def test_pip_gets_the_rest_from_where_the_package_came(
             return origin if name == "direct_url.json" else ""
 
     monkeypatch.setattr(installation, "distribution", lambda name: Distribution())
-    assert install_pipeline() == command
+    assert pipeline_install_command() == command
 
 
 def test_nobody_is_told_to_install_it_by_its_name_alone(project: Path) -> None:

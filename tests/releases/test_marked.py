@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 
 import features as package
-from features.pipeline import launcher as running
+from features.pipeline import launcher
 from features.store.store import Store
-from features.store.verify import check
+from features.store.verify import verify_artifact
 from tests.cli.test_run import in_this_process
 from tests.releases.conftest import kept, put
 from tests.releases.test_own_videos import computed
@@ -17,11 +17,11 @@ from tests.support.commands import Run
 @pytest.fixture(params=kept("marked"), autouse=True)
 def _project(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(put(request.param, tmp_path))
-    monkeypatch.setattr(running, "run_workflow", in_this_process)
+    monkeypatch.setattr(launcher, "run_workflow", in_this_process)
 
 
 def test_the_store_opens() -> None:
-    assert [problem for artifact in Store("store").artifacts() for problem in check(artifact.path)] == []
+    assert [problem for artifact in Store("store").artifacts() for problem in verify_artifact(artifact.path)] == []
     library = package.open("store")
     with library.read("yard", "run", "motion") as motion, library.read_named("yard/unusual", "scores") as scores:
         assert motion.names and len(scores["scores"][:]) == 30

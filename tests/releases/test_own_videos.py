@@ -7,11 +7,11 @@ import pytest
 import yaml
 
 import features as package
-from features.config import defaults as own_videos
+from features.config import defaults
 from features.models.attributes.recipe import AttributesRecipe
-from features.pipeline import launcher as running
-from features.pipeline.receipts import receipts
-from features.video import stream as live
+from features.pipeline import launcher
+from features.pipeline.receipts import read_receipts
+from features.video import stream
 from tests.cli.test_run import in_this_process
 from tests.releases.conftest import kept, put
 from tests.releases.keep import LOBBY_ASKED
@@ -25,14 +25,14 @@ AGAIN = ("run", "lobby", "--normal", "normal", "--cores", 1)
 def lobby(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """The project. It has learned from two videos, and judged one; another one failed."""
     monkeypatch.chdir(put(request.param, tmp_path))
-    monkeypatch.setattr(running, "run_workflow", in_this_process)
-    monkeypatch.setattr(live, "WAIT_SECONDS", 1.0)
+    monkeypatch.setattr(launcher, "run_workflow", in_this_process)
+    monkeypatch.setattr(stream, "WAIT_SECONDS", 1.0)
     return tmp_path
 
 
 def computed(work: str) -> set[str]:
     """The rules whose jobs computed something in the last run."""
-    return {receipt.rule for receipt in receipts(max(Path("work", work, "plans").iterdir())) if receipt.computed}
+    return {receipt.rule for receipt in read_receipts(max(Path("work", work, "plans").iterdir())) if receipt.computed}
 
 
 def test_a_second_run_computes_only_what_was_wrong(lobby: Path, features: Run, request: pytest.FixtureRequest) -> None:
@@ -67,7 +67,7 @@ def test_another_default_learns_anew_and_leaves_the_names(
     lobby: Path, features: Run, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     features_now = {**yaml.safe_load(LOBBY_ASKED), "frames": {"fps": 5}}
-    monkeypatch.setattr(own_videos, "own_features", lambda weights: features_now)
+    monkeypatch.setattr(defaults, "default_features", lambda weights: features_now)
     status, _, _ = features(*AGAIN, "--config", "models=[{name: attributes, label: later}]")
     assert status == 1
     assert {"flow", "train", "score"} <= computed("lobby")

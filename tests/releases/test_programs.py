@@ -19,11 +19,11 @@ import pytest
 import features as package
 from features import registry
 from features.cli import main
-from features.config.defaults import SEARCHING
+from features.config.defaults import SEARCH_MODELS
 from features.config.resolve import resolve
 from features.config.schema import load_config
 from features.datasets.benchmarks.shanghaitech_weak import ShanghaiTechWeak
-from features.datasets.benchmarks.trajectories import Trajectories
+from features.datasets.benchmarks.trajectories import TrajectoryDataset
 from features.errors import MissingWeights, NotStored
 from features.pipeline.receipts import write_receipt
 from tests.datasets.benchmarks.test_shanghaitech_weak import TEST, TRAIN
@@ -70,7 +70,7 @@ def world(tmp_path_factory: pytest.TempPathFactory, project: Path) -> Iterator[P
         shutil.copy(next((RELEASES / "3f63f9d" / "videos").rglob(f"*.{suffix}")), folder / f"<key>.{suffix}")
     (folder / "tests").symlink_to(project / "tests")
     write_video(folder / "ucf" / "test" / "Arrest001_x264.mp4", seed=3)
-    for small, name in zip(("yolos", "siglip"), SEARCHING, strict=True):
+    for small, name in zip(("yolos", "siglip"), SEARCH_MODELS, strict=True):
         (folder / "weights" / name).parent.mkdir(parents=True)
         saved(folder, small).rename(folder / "weights" / name)
     with chdir(folder):
@@ -141,7 +141,7 @@ def test_programs_that_write_data_sets_run(
     columns = {name: np.repeat([1, 2], 3) for name in ("video", "person")}
     np.savez(tmp_path / "training_01.npz", frame=np.tile(np.arange(3), 2), xy=np.ones((34, 6), np.float32), **columns)
     run(examples / "trajectories_from_npz.py", monkeypatch, str(tmp_path), str(tmp_path / "people"))
-    assert [video.id for video in Trajectories(tmp_path / "people", tmp_path).videos()] == [
+    assert [video.id for video in TrajectoryDataset(tmp_path / "people", tmp_path).videos()] == [
         "training/01_001",
         "training/01_002",
     ]

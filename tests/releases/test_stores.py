@@ -9,11 +9,11 @@ import numpy as np
 import pytest
 
 import features as package
-from features.evaluate.protocols import EvaluationRecipe
+from features.evaluate.recipe import EvaluationRecipe
 from features.evaluate.scores import Scores
 from features.extract.poses.table import read_people
 from features.store.store import Store
-from features.store.verify import check
+from features.store.verify import verify_artifact
 from tests.releases.conftest import RELEASES, kept, put
 from tests.releases.keep import VIDEOS_ASKED
 from tests.support.commands import Run
@@ -38,7 +38,7 @@ def people(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.M
 def test_every_artifact_is_sound(lab: Lab) -> None:
     artifacts = list(Store("store").artifacts())
     assert {artifact.format for artifact in artifacts} == {"zarr", "hdf5"}
-    assert [problem for artifact in artifacts for problem in check(artifact.path)] == []
+    assert [problem for artifact in artifacts for problem in verify_artifact(artifact.path)] == []
 
 
 def test_names_and_numbers_are_read(lab: Lab) -> None:
@@ -95,7 +95,7 @@ def test_a_command_reads_it(lab: Lab, features: Run, command: str, said: str, wo
 
 def test_people_and_the_scores_of_a_model_are_read(people: Path) -> None:
     library = package.open("store")
-    assert [problem for artifact in Store("store").artifacts() for problem in check(artifact.path)] == []
+    assert [problem for artifact in Store("store").artifacts() for problem in verify_artifact(artifact.path)] == []
     with library.read("plaza", "test/1", "poses") as poses, library.read("plaza", "test/1", "tracks") as tracks:
         found = read_people(poses, tracks)
     assert len(found.keypoints) == len(found.ids) > 40

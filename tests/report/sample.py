@@ -13,13 +13,22 @@ import cv2
 import numpy as np
 from sklearn.metrics import average_precision_score, roc_auc_score, roc_curve
 
-from features.datasets.people import People, people
-from features.evaluate.evaluation import Alarms, Evaluation, Place, ProtocolInfo, Row
-from features.evaluate.metrics import Figure
-from features.evaluate.moments import Unusual
-from features.evaluate.scores import Threshold
-from features.models.events import moments, steady
-from features.report.data import Failure, Film, ModelInfo, Provenance, ReportData, Timeline, Video, Work
+from features.datasets.people import People, make_people
+from features.evaluate.evaluation import Evaluation, LocalisationResult, ProtocolInfo, ResultRow, ThresholdResult
+from features.evaluate.events import DescribedEvent
+from features.evaluate.metrics import MetricValue
+from features.evaluate.scores import AlarmThreshold
+from features.models.events import find_events, median_smooth
+from features.report.data import (
+    ModelInfo,
+    PersonTimeline,
+    Preview,
+    ProvenanceEntry,
+    ReportData,
+    ReportVideo,
+    VideoFailure,
+    WorkStats,
+)
 from features.report.view import write_clip
 
 HOSTILE = "Test/<script>alert(1)</script>"
@@ -60,10 +69,10 @@ def sample(model_beats: bool = True) -> ReportData:
         videos=videos,
         evaluation=Evaluation(tuple(rows), PROTOCOLS),
         scorers=["lbrspr"],
-        thresholds={"lbrspr": Threshold(0.999, 2.6, per_hour=1.0, hours=0.2)},
+        thresholds={"lbrspr": AlarmThreshold(0.999, 2.6, per_hour=1.0, hours=0.2)},
         files=files(),
         work=WORK,
-        failures=[Failure("Test/broken clip.mp4", "frames", "no frame could be decoded: moov atom not found")],
+        failures=[VideoFailure("Test/broken clip.mp4", "frames", "no frame could be decoded: moov atom not found")],
         provenance=PROVENANCE,
         software={"python": "3.11.2", "numpy": "2.4.1", "torch": "2.13.0", "zarr": "3.1.6", "vad-features": "0.1.0"},
         machine={"device": "cpu", "cores": "2", "memory": "8.2 GB", "seed": "0"},
@@ -80,10 +89,10 @@ def with_persons() -> ReportData:
         videos=videos,
         evaluation=replace(
             data.evaluation,
-            alarms=(Alarms("lbrspr", Threshold(0.99, 0.9), Figure(0.031), Figure(0.742)),),
+            alarms=(ThresholdResult("lbrspr", AlarmThreshold(0.99, 0.9), MetricValue(0.031), MetricValue(0.742)),),
             places=(
-                Place("lbrspr", "model", figures(rbdc=0.41, pixel_auc=0.72, pixel_eer=0.31)),
-                Place("widest box", "baseline", figures(rbdc=0.22, pixel_auc=0.75, pixel_eer=None)),
+                LocalisationResult("lbrspr", "model", figures(rbdc=0.41, pixel_auc=0.72, pixel_eer=0.31)),
+                LocalisationResult("widest box", "baseline", figures(rbdc=0.22, pixel_auc=0.75, pixel_eer=None)),
             ),
             places_note="regions are the connected parts of the masks",
         ),
@@ -95,18 +104,21 @@ def with_persons() -> ReportData:
     )
 
 
-def figures(**values: float | str | None) -> dict[str, Figure]:
+def figures(**values: float | str | None) -> dict[str, MetricValue]:
     """Figures by name: a value, or the reason why there is none."""
-    return {name: Figure(None, value) if isinstance(value, str) else Figure(value) for name, value in values.items()}
+    return {
+        name: MetricValue(None, value) if isinstance(value, str) else MetricValue(value)
+        for name, value in values.items()
+    }
 
 
-def _persons(rng: np.random.Generator, video: Video, count: int) -> list[Timeline]:
+def _persons(rng: np.random.Generator, video: ReportVideo, count: int) -> list[PersonTimeline]:
     timelines = []
     for person in range(count):
         start = int(rng.integers(0, video.frames - 60))
         frames = np.arange(start, start + int(rng.integers(20, 60)))
         quiet = rng.random(len(frames)) * 1.2
-        timelines.append(Timeline(person, frames, quiet + 1.8 * (video.labels[frames] == 1) * (person % 3 == 0)))
+        timelines.append(PersonTimeline(person, frames, quiet + 1.8 * (video.labels[frames] == 1) * (person % 3 == 0)))
     return timelines
 
 
@@ -121,7 +133,7 @@ def files() -> dict[str, bytes]:
         return {"films/a.mp4": path.read_bytes(), "films/a.jpg": picture}
 
 
-FILM = Film("films/a.mp4", "films/a.jpg", 180, 320, seconds=5.0, start=1.0)
+FILM = Preview("films/a.mp4", "films/a.jpg", 180, 320, seconds=5.0, start=1.0)
 
 
 def walkers(count: int, step: int = 0) -> People:
@@ -132,23 +144,25 @@ def walkers(count: int, step: int = 0) -> People:
     places = np.array([(50 + 90 * person + 3 * step, 100) for person in range(count)], float)
     joints = places.reshape(-1, 1, 2) + body
     keypoints = np.concatenate([joints, np.ones((count, 17, 1))], axis=2)
-    return people(np.zeros(count), np.arange(count), keypoints)
+    return make_people(np.zeros(count), np.arange(count), keypoints)
 
 
 WORK = (
-    Work("frames", 4, 2, 1, 12.4, 48_300_000),
-    Work("flow", 4, 2, 0, 95.1, 61_200_000),
-    Work("boxes", 6, 0, 0, 31.0, 184_000),
-    Work("cubes", 6, 0, 0, 8.3, 22_900_000),
-    Work("model", 1, 0, 0, 140.2, 4_100_000),
-    Work("scores", 1, 0, 0, 4.4, 96_000),
-    Work("evaluation", 2, 0, 0, 0.6, 61_000),
+    WorkStats("frames", 4, 2, 1, 12.4, 48_300_000),
+    WorkStats("flow", 4, 2, 0, 95.1, 61_200_000),
+    WorkStats("boxes", 6, 0, 0, 31.0, 184_000),
+    WorkStats("cubes", 6, 0, 0, 8.3, 22_900_000),
+    WorkStats("model", 1, 0, 0, 140.2, 4_100_000),
+    WorkStats("scores", 1, 0, 0, 4.4, 96_000),
+    WorkStats("evaluation", 2, 0, 0, 0.6, 61_000),
 )
 
 _FLOW = {"kind": "flow", "backend": "dis", "version": 1, "parameters": {"preset": "medium", "size": [384, 512]}}
 PROVENANCE = (
-    Provenance("flow", _FLOW, "5f" * 32, {name: f"{index:064x}" for index, name in enumerate(IDS)}, {"device": "cpu"}),
-    Provenance(
+    ProvenanceEntry(
+        "flow", _FLOW, "5f" * 32, {name: f"{index:064x}" for index, name in enumerate(IDS)}, {"device": "cpu"}
+    ),
+    ProvenanceEntry(
         "model lbrspr",
         {"kind": "model", "backend": "lbrspr", "version": 1, "parameters": {"mode": "test", "epochs": 5}},
         "a3" * 32,
@@ -173,19 +187,23 @@ def _scores(rng: np.random.Generator, labels: np.ndarray, strength: float) -> np
     return (noise + strength * np.convolve(labels == 1, kernel, "same")).astype(np.float32)
 
 
-def _video(rng: np.random.Generator, index: int, labels: np.ndarray, scores: dict[str, list[np.ndarray]]) -> Video:
+def _video(
+    rng: np.random.Generator, index: int, labels: np.ndarray, scores: dict[str, list[np.ndarray]]
+) -> ReportVideo:
     values = scores["lbrspr"][index]
     known = labels >= 0
     both = len(np.unique(labels[known])) == 2
-    found = [Unusual(moment, "too fast") for moment in islice(moments(steady(values, 25), 25), 3)]
-    return Video(
+    found = [DescribedEvent(moment, "too fast") for moment in islice(find_events(median_smooth(values, 25), 25), 3)]
+    return ReportVideo(
         id=IDS[index],
         frames=len(labels),
         split="test",
         seconds=len(labels) / 25,
         labels=labels,
         curves={"lbrspr": values, "widest box": scores["widest box"][index]},
-        auc=Figure(float(roc_auc_score(labels[known], values[known]))) if both else Figure(None, "only normal frames"),
+        auc=MetricValue(float(roc_auc_score(labels[known], values[known])))
+        if both
+        else MetricValue(None, "only normal frames"),
         times=np.arange(len(labels)) / 25,
         moments={"lbrspr": found},
         film=FILM,
@@ -209,7 +227,7 @@ def _scene(rng: np.random.Generator) -> np.ndarray:
     return image.clip(0, 255).astype(np.uint8)
 
 
-def _row(name: str, protocol: str, labels: np.ndarray, scores: np.ndarray) -> Row:
+def _row(name: str, protocol: str, labels: np.ndarray, scores: np.ndarray) -> ResultRow:
     known = labels >= 0
     if protocol != "frames":
         scores = np.convolve(scores, np.ones(21) / 21, "same")
@@ -223,4 +241,4 @@ def _row(name: str, protocol: str, labels: np.ndarray, scores: np.ndarray) -> Ro
     )
     notes = () if name != "lbrspr" else ("Trained for 5 epochs on the test videos themselves (mode test).",)
     role = "baseline" if name in BASELINES else "model"
-    return Row(name, role, protocol, metrics, fpr=fpr.tolist(), tpr=tpr.tolist(), notes=notes)
+    return ResultRow(name, role, protocol, metrics, fpr=fpr.tolist(), tpr=tpr.tolist(), notes=notes)

@@ -11,7 +11,7 @@ from features.models.scores import ScoresWriter
 from features.recipe import Context
 from features.report.view import write_clip
 from features.store.arrays import ArraySpec
-from features.store.manifest import new_root
+from features.store.manifest import new_manifest
 from features.store.store import Store
 from features.store.table import TableWriter
 from features.video.reading import make_index
@@ -47,7 +47,7 @@ def make_scored(folder: Path) -> Path:
             out.note(threshold={"quantile": 1.0, "value": 1.0})
     features = {"boxes": {source: "b" * 64}, "flow": {source: "f" * 64}}
     models = {"square/early": "1" * 64, "square/late": "2" * 64}
-    root = new_root(folder, {"square": {"walk": source}}, {"square": features}, {"scores": models})
+    root = new_manifest(folder, {"square": {"walk": source}}, {"square": features}, {"scores": models})
     store.write_root(root.project, root)
     return folder
 

@@ -5,7 +5,7 @@ import numpy as np
 import pytest
 
 from features.cli import main
-from features.report.overlays import HIGHEST
+from features.report.overlays import HIGHLIGHT_COLOUR
 from tests.report.scored import HEIGHT, WIDTH, make_scored
 
 
@@ -24,9 +24,9 @@ def test_the_first_model_that_scored_the_video_is_shown(place, tmp_path, frame, 
     assert view(place, "--source", place / "walk.mp4", "--out", out, "--frames", f"{frame}:{frame + 1}") == 0
     picture = cv2.imread(str(out))[..., ::-1]
     assert picture.shape[0] > 5 * HEIGHT and picture.shape[1] == 5 * WIDTH
-    assert (picture[5 * HEIGHT + 2, 2].tolist() == list(HIGHEST)) == alarm
+    assert (picture[5 * HEIGHT + 2, 2].tolist() == list(HIGHLIGHT_COLOUR)) == alarm
     beside = picture[5 * 50, 5 * frame - 4 : 5 * frame + 5]
-    assert (beside == HIGHEST).all(axis=1).any() == alarm
+    assert (beside == HIGHLIGHT_COLOUR).all(axis=1).any() == alarm
 
 
 def test_a_clip_is_named_after_its_video(place, tmp_path, monkeypatch, capsys):

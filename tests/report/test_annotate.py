@@ -3,15 +3,22 @@
 import numpy as np
 import pytest
 
-from features.report.annotate import PANEL, READABLE, annotated, colour_of, columns, label
-from features.report.drawing import Pen
-from features.report.known import Curve, Known, Thing
-from features.report.overlays import HIGHEST, OTHERS
+from features.report.annotate import (
+    PANEL_COLOUR,
+    TARGET_SHORT_SIDE,
+    annotate_frame,
+    detection_colour,
+    detection_label,
+    resample_scores,
+)
+from features.report.frame_info import FrameDetection, FrameInfo, ScoreCurve
+from features.report.overlays import DEFAULT_COLOUR, HIGHLIGHT_COLOUR
+from features.report.text import Pen
 from tests.report.sample import walkers
 
 FRAME = np.full((480, 640, 3), 90, np.uint8)
 SCORES = np.array([0.0, 0.5, 3.0, 0.2])
-CURVE = Curve(SCORES, 1.0)
+CURVE = ScoreCurve(SCORES, 1.0)
 BOX = (100, 100, 200, 300)
 
 
@@ -21,99 +28,104 @@ def has(picture, colour):
 
 
 def test_a_frame_of_which_nothing_is_known_stays_as_it_is():
-    np.testing.assert_array_equal(annotated(FRAME, Known()), FRAME)
+    np.testing.assert_array_equal(annotate_frame(FRAME, FrameInfo()), FRAME)
 
 
 def test_the_frame_itself_is_left_alone():
-    annotated(FRAME, Known([Thing(BOX, walkers(1).keypoints[0])], "0:01.0", "model", CURVE))
+    annotate_frame(FRAME, FrameInfo([FrameDetection(BOX, walkers(1).keypoints[0])], "0:01.0", "model", CURVE))
     assert (FRAME == 90).all()
 
 
 @pytest.mark.parametrize("size", [(240, 360), (96, 128), (480, 856), (1080, 1920), (854, 480)])
 def test_letters_are_readable_on_frames_of_any_size(size):
-    picture = annotated(np.zeros((*size, 3), np.uint8), Known())
-    assert min(picture.shape[:2]) >= 0.75 * READABLE and Pen.of(picture).height >= 9
+    picture = annotate_frame(np.zeros((*size, 3), np.uint8), FrameInfo())
+    assert min(picture.shape[:2]) >= 0.75 * TARGET_SHORT_SIDE and Pen.of(picture).height >= 9
     assert picture.shape[0] * size[1] == picture.shape[1] * size[0]
 
 
 @pytest.mark.parametrize("size", [(1, 1), (1, 20_000), (20_000, 10), (5, 3)])
 def test_a_frame_of_any_shape_is_annotated(size):
-    picture = annotated(np.zeros((*size, 3), np.uint8), Known([Thing(BOX)], "0:01.0", "model", CURVE, now=2))
-    assert max(picture.shape[:2]) <= max(*size, 4 * READABLE) * 1.2 and picture.shape[0] > size[0]
+    picture = annotate_frame(
+        np.zeros((*size, 3), np.uint8), FrameInfo([FrameDetection(BOX)], "0:01.0", "model", CURVE, now=2)
+    )
+    assert max(picture.shape[:2]) <= max(*size, 4 * TARGET_SHORT_SIDE) * 1.2 and picture.shape[0] > size[0]
 
 
 def test_boxes_are_enlarged_with_the_frame():
-    picture = annotated(np.zeros((240, 360, 3), np.uint8), Known([Thing((50, 60, 90, 200))]))
-    assert picture[300, 100].tolist() == picture[300, 180].tolist() == list(OTHERS)
+    picture = annotate_frame(np.zeros((240, 360, 3), np.uint8), FrameInfo([FrameDetection((50, 60, 90, 200))]))
+    assert picture[300, 100].tolist() == picture[300, 180].tolist() == list(DEFAULT_COLOUR)
 
 
 @pytest.mark.parametrize(("now", "filled"), enumerate([False, False, True, False]))
 def test_the_alarm_bar_is_filled_while_the_score_is_above_the_threshold(now, filled):
-    bar = annotated(FRAME, Known(clock="0:01.0", curve=CURVE, now=now))[480:490]
-    assert has(bar, HIGHEST) == filled and has(bar, PANEL) != filled
+    bar = annotate_frame(FRAME, FrameInfo(clock="0:01.0", curve=CURVE, now=now))[480:490]
+    assert has(bar, HIGHLIGHT_COLOUR) == filled and has(bar, PANEL_COLOUR) != filled
 
 
 def test_a_model_without_a_threshold_gives_no_alarm():
-    known = Known(curve=Curve(SCORES), now=2)
-    assert not known.alarm and not has(annotated(FRAME, known), HIGHEST)
+    known = FrameInfo(curve=ScoreCurve(SCORES), now=2)
+    assert not known.alarm and not has(annotate_frame(FRAME, known), HIGHLIGHT_COLOUR)
 
 
 def test_the_curve_shows_alarms_that_are_yet_to_come():
-    curve = annotated(FRAME, Known(curve=CURVE, now=0))[-60:]
+    curve = annotate_frame(FRAME, FrameInfo(curve=CURVE, now=0))[-60:]
     strong = (curve[..., 0] > 1.5 * curve[..., 2]) & (curve[..., 0] > 90)
     assert np.flatnonzero(strong.any(axis=0)).min() > 0 and strong.any()
 
 
 @pytest.mark.parametrize("scores", [[0, 1, 1e6], [0, 0, 0.1], [5, 6, 7], [np.nan, 0, 2], [-np.inf] * 3])
 def test_any_scores_make_a_curve(scores):
-    picture = annotated(FRAME, Known(curve=Curve(np.array(scores, np.float64), 1.0), now=1))
+    picture = annotate_frame(FRAME, FrameInfo(curve=ScoreCurve(np.array(scores, np.float64), 1.0), now=1))
     assert picture.shape[0] > 540
 
 
 def test_the_threshold_is_seen_however_high_the_scores_are():
-    low, high = Curve(np.array([0.0, 1e6]), 1.0).scale
+    low, high = ScoreCurve(np.array([0.0, 1e6]), 1.0).scale
     assert 0.2 <= (1 - low) / (high - low) <= 0.7
 
 
 @pytest.mark.parametrize(("threshold", "top"), [(0.5, 1.0), (1.5, 2.25), (2.5, 1.0), (-1.0, 1.0)])
 def test_the_curve_is_seen_however_high_the_threshold_is(threshold, top):
-    assert Curve(np.array([0.0, 1.0]), threshold).scale == (0, top)
+    assert ScoreCurve(np.array([0.0, 1.0]), threshold).scale == (0, top)
 
 
 def test_what_is_unusual_stands_out():
-    things = [Thing(BOX, score=0.2), Thing((300, 100, 400, 300), score=3.0, reason="too fast", unusual=True)]
-    picture = annotated(FRAME, Known(things))
-    assert picture[200, 300].tolist() == list(HIGHEST) and picture[200, 100].tolist() == list(OTHERS)
+    things = [
+        FrameDetection(BOX, score=0.2),
+        FrameDetection((300, 100, 400, 300), score=3.0, reason="too fast", unusual=True),
+    ]
+    picture = annotate_frame(FRAME, FrameInfo(things))
+    assert picture[200, 300].tolist() == list(HIGHLIGHT_COLOUR) and picture[200, 100].tolist() == list(DEFAULT_COLOUR)
 
 
 @pytest.mark.parametrize("unusual", [False, True])
 def test_a_person_is_a_skeleton_and_only_the_unusual_one_has_a_box(unusual):
-    person = Thing(BOX, walkers(1).keypoints[0], track=3, unusual=unusual)
-    picture = annotated(FRAME, Known([person]))
-    assert (picture[290, 100].tolist() == list(HIGHEST)) == unusual
+    person = FrameDetection(BOX, walkers(1).keypoints[0], track=3, unusual=unusual)
+    picture = annotate_frame(FRAME, FrameInfo([person]))
+    assert (picture[290, 100].tolist() == list(HIGHLIGHT_COLOUR)) == unusual
     assert (picture != FRAME).any()
 
 
 def test_no_track_has_the_colour_of_what_is_unusual():
-    assert HIGHEST not in {colour_of(Thing(track=track)) for track in range(20)}
+    assert HIGHLIGHT_COLOUR not in {detection_colour(FrameDetection(track=track)) for track in range(20)}
 
 
 @pytest.mark.parametrize(
     ("thing", "text"),
     [
-        (Thing(name="car"), "car"),
-        (Thing(track=3, score=0.5), "3 · 0.5"),
-        (Thing(name="person", track=3, score=2.0, reason="too fast", unusual=True), "person 3 · too fast · 2"),
-        (Thing(name="person", reason="too fast"), "person"),
-        (Thing(), ""),
+        (FrameDetection(name="car"), "car"),
+        (FrameDetection(track=3, score=0.5), "3 · 0.5"),
+        (FrameDetection(name="person", track=3, score=2.0, reason="too fast", unusual=True), "person 3 · too fast · 2"),
+        (FrameDetection(name="person", reason="too fast"), "person"),
+        (FrameDetection(), ""),
     ],
 )
 def test_things_are_called_by_what_is_known(thing, text):
-    assert label(thing, 0, 1) == text
+    assert detection_label(thing, 0, 1) == text
 
 
 @pytest.mark.parametrize("count", [5, 1000])
 def test_no_peak_is_lost_in_the_curve(count):
     scores = np.zeros(count)
     scores[count // 2] = 1
-    assert columns(scores, 101).shape == (101,) and columns(scores, 101).max() == 1
+    assert resample_scores(scores, 101).shape == (101,) and resample_scores(scores, 101).max() == 1

@@ -4,7 +4,8 @@ import cv2
 import numpy as np
 import pytest
 
-from features.cli import common, main
+from features.cli import main
+from features.cli.shared import stores
 from features.datasets.base import Recording, Video
 from features.errors import ConfigError
 from features.exchange.view.overlays import frame_range
@@ -13,14 +14,14 @@ from features.extract.cubes.recipe import CubesRecipe
 from features.extract.flow.dis import DisRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.poses.recipe import PosesRecipe
-from features.extract.poses.table import PosesWriter, rows_of
-from features.pipeline.sources import recorded_index
+from features.extract.poses.table import PosesWriter, people_to_rows
+from features.pipeline.sources import recording_index
 from features.recipe import Context
-from features.report.colours import IDS, score_scale
-from features.report.previews import PLAIN
-from features.report.view import box_label, clip_limit, cubes_picture, flow_layer, overlays, write_clip
+from features.report.colours import ID_COLOURS, score_range
+from features.report.footage import BLANK_COLOUR
+from features.report.view import apply_layers, box_label, clip_flow_limit, draw_cubes, flow_layer, write_clip
 from features.store.arrays import ArraySpec
-from features.store.manifest import new_root
+from features.store.manifest import new_manifest
 from features.store.store import Store
 from features.store.table import TableWriter
 from features.video.reading import make_index
@@ -49,7 +50,7 @@ def place(tmp_path_factory):
         with store.create(kind, key, recipe=recipes[kind], inputs={"source": index.digest}) as out:
             fill[kind](out)
     features = {kind: {index.digest: key} for kind, key in KEYS.items()}
-    root = new_root(folder, {"square": {"test/walk": index.digest}}, {"square": features}, {})
+    root = new_manifest(folder, {"square": {"test/walk": index.digest}}, {"square": features}, {})
     store.write_root(root.project, root)
     return folder
 
@@ -138,23 +139,23 @@ def test_a_recording_is_drawn_on_a_plain_ground_of_its_size(tmp_path, monkeypatc
     published = tmp_path / "walk.json"
     published.write_text("{}", encoding="utf-8")
     recording = Recording(FRAMES, 120, 200, 25.0)
-    source = recorded_index(source_digest(published), recording).digest
+    source = recording_index(source_digest(published), recording).digest
     store = Store(tmp_path / "store", create=True)
     poses = PosesRecipe.resolve("import", Context("square", (), {"frames": FramesRecipe()}))
     with store.create("poses", "a" * 64, recipe=poses, inputs={"source": source}) as out:
         writer = PosesWriter(out, identified=True)
         for _ in range(FRAMES):
-            writer.frame(rows_of(walkers(2)), np.array([3, 4]))
+            writer.frame(people_to_rows(walkers(2)), np.array([3, 4]))
         writer.close()
-    root = new_root(tmp_path, {"square": {"walk": source}}, {"square": {"poses": {source: "a" * 64}}}, {})
+    root = new_manifest(tmp_path, {"square": {"walk": source}}, {"square": {"poses": {source: "a" * 64}}}, {})
     store.write_root(root.project, root)
     video = Video("walk", published, "test", recording=recording)
-    monkeypatch.setattr(common, "video_file", lambda *_: video)
+    monkeypatch.setattr(stores, "find_source_video", lambda *_: video)
     words = ["view", "square/walk", "--store", str(store.path), "--frames", "0:1", "--out", str(tmp_path / "out.png")]
     assert main(words) == 0
     picture = cv2.imread(str(tmp_path / "out.png"))[..., ::-1]
-    assert picture.shape == (120, 200, 3) and picture[0, 199].tolist() == list(PLAIN)
-    assert (picture == IDS[3]).all(axis=2).any() and (picture == IDS[4]).all(axis=2).any()
+    assert picture.shape == (120, 200, 3) and picture[0, 199].tolist() == list(BLANK_COLOUR)
+    assert (picture == ID_COLOURS[3]).all(axis=2).any() and (picture == ID_COLOURS[4]).all(axis=2).any()
 
 
 @pytest.mark.parametrize("name", ["clip.mp4", "clip.gif", "clip.png"])
@@ -177,7 +178,7 @@ def test_whose_scores_are_meant_has_to_be_said(tmp_path, capsys, place, named, m
     with store.create("poses", "d" * 64, recipe=recipe, inputs={"source": "e" * 64}) as out:
         PosesWriter(out).close()
     features = {"square": {"poses": {"e" * 64: "d" * 64}}}
-    root = new_root(tmp_path, {"square": {"walk": "e" * 64}}, features, {"scores": named})
+    root = new_manifest(tmp_path, {"square": {"walk": "e" * 64}}, features, {"scores": named})
     store.write_root(root.project, root)
     assert main(["view", "square/walk", "--store", str(store.path), "--kind", "scores"]) == 2
     assert message in capsys.readouterr().err
@@ -194,7 +195,7 @@ def test_whose_scores_are_meant_has_to_be_said(tmp_path, capsys, place, named, m
     ],
 )
 def test_colours_of_scores_begin_and_end_without_the_outliers(scores, scale):
-    assert score_scale(np.array(scores)) == pytest.approx(scale)
+    assert score_range(np.array(scores)) == pytest.approx(scale)
 
 
 @pytest.mark.parametrize(
@@ -227,8 +228,8 @@ def test_boxes_are_labelled_by_their_class():
 
 def test_all_flow_stands_on_one_scale(place):
     with Store(place / "store").open("flow", KEYS["flow"]) as flow:
-        assert clip_limit(flow) == 8
-        pictures = list(overlays(np.zeros((2, 128, 160, 3), np.uint8), [0, FRAMES - 1], [flow_layer(flow)]))
+        assert clip_flow_limit(flow) == 8
+        pictures = list(apply_layers(np.zeros((2, 128, 160, 3), np.uint8), [0, FRAMES - 1], [flow_layer(flow)]))
     assert all(picture[60, 160 + 20].tolist() == [255, 0, 0] for picture in pictures)
 
 
@@ -241,7 +242,7 @@ def test_a_sheet_of_an_artifact_without_cubes(tmp_path, place):
         table.frame(np.empty((0, 7), np.float32))
         table.close()
     with store.open("cubes", "e" * 64) as cubes:
-        assert (cubes_picture(cubes, 4) == 255).all()
+        assert (draw_cubes(cubes, 4) == 255).all()
 
 
 def test_a_range_counts_source_frames() -> None:

@@ -5,40 +5,53 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from features.evaluate.moments import Unusual
-from features.evaluate.scores import Threshold
-from features.models.events import Moment
-from features.report.cards import CARDS, PERSONS, STRIKING, Videos, most_suspect, pictured, striking
-from features.report.charts import looks
-from features.report.data import ReportData, Timeline, Video
+from features.evaluate.events import DescribedEvent
+from features.evaluate.scores import AlarmThreshold
+from features.models.events import AnomalyEvent
+from features.report.cards import (
+    MAX_CARDS,
+    MAX_PEOPLE_PER_CARD,
+    MAX_TOP_EVENTS,
+    CardBuilder,
+    highlighted_events,
+    top_people,
+    videos_with_cards,
+)
+from features.report.charts import assign_line_styles
+from features.report.data import PersonTimeline, ReportData, ReportVideo
 
 
-def video(name: str, *peaks: float, clock: bool = True) -> Video:
+def video(name: str, *peaks: float, clock: bool = True) -> ReportVideo:
     """A video of ten seconds with a moment of one second for each peak."""
-    moments = [Unusual(Moment(25 * row, 25 * row + 24, 25 * row + 5, peak), "fast") for row, peak in enumerate(peaks)]
+    moments = [
+        DescribedEvent(AnomalyEvent(25 * row, 25 * row + 24, 25 * row + 5, peak), "fast")
+        for row, peak in enumerate(peaks)
+    ]
     curve = np.linspace(0, max(peaks, default=1.0), 250)
     times = np.arange(250) / 25 if clock else None
-    return Video(name, 250, "test", 10.0 if clock else None, times, curves={"net": curve}, moments={"net": moments})
+    return ReportVideo(
+        name, 250, "test", 10.0 if clock else None, times, curves={"net": curve}, moments={"net": moments}
+    )
 
 
-def page_of(videos: list[Video], limit: float | None) -> Videos:
-    thresholds = {} if limit is None else {"net": Threshold(0.99, limit, 1.0, 2.0)}
+def page_of(videos: list[ReportVideo], limit: float | None) -> CardBuilder:
+    thresholds = {} if limit is None else {"net": AlarmThreshold(0.99, limit, 1.0, 2.0)}
     data = ReportData("d", "c", "w", videos=videos, scorers=["net"], thresholds=thresholds)
-    return Videos(data, looks(["net"], []))
+    return CardBuilder(data, assign_line_styles(["net"], []))
 
 
 def test_the_highest_moment_of_each_video_comes_before_all_second_ones():
     videos = [video("a", 5.0, 1.0), video("b", 9.0, 8.0, 7.0), video("c")]
     expected = [("b", 9.0), ("a", 5.0), ("b", 8.0), ("a", 1.0), ("b", 7.0)]
-    assert [(where.id, found.moment.score) for where, found in striking(videos, "net")] == expected
-    assert [where.id for where, _ in striking(videos, "net", of_each=1)] == ["b", "a"]
-    assert len(striking([video(str(row), 1.0) for row in range(99)], "net")) == STRIKING
+    assert [(where.id, found.moment.score) for where, found in highlighted_events(videos, "net")] == expected
+    assert [where.id for where, _ in highlighted_events(videos, "net", of_each=1)] == ["b", "a"]
+    assert len(highlighted_events([video(str(row), 1.0) for row in range(99)], "net")) == MAX_TOP_EVENTS
 
 
 def test_videos_without_moments_have_a_card_too_but_the_last():
     videos = [video("calm"), video("low", 1.0), video("high", 2.0)]
-    assert [each.id for each in pictured(videos, "net")] == ["high", "low", "calm"]
-    assert len(pictured([video(str(row)) for row in range(CARDS + 9)], "net")) == CARDS
+    assert [each.id for each in videos_with_cards(videos, "net")] == ["high", "low", "calm"]
+    assert len(videos_with_cards([video(str(row)) for row in range(MAX_CARDS + 9)], "net")) == MAX_CARDS
 
 
 @pytest.mark.parametrize(("limit", "alarms"), [(None, 0), (4.0, 2), (9.0, 0)], ids=["no threshold", "some", "none"])
@@ -61,24 +74,27 @@ def test_other_models_have_moments_of_their_own():
         video("a", 5.0), moments={"net": video("a", 5.0).moments["net"], "other": video("a", 2.0).moments["net"]}
     )
     data = ReportData("d", "c", "w", videos=[both], scorers=["net", "silent", "other"])
-    assert [found.model for found in Videos(data, looks(["net", "other"], [])).scenes()] == ["net", "other"]
+    assert [found.model for found in CardBuilder(data, assign_line_styles(["net", "other"], [])).scenes()] == [
+        "net",
+        "other",
+    ]
 
 
-def person(number: int, start: int, score: float) -> Timeline:
-    return Timeline(number, np.array([start, start + 1]), np.array([0.0, score]))
+def person(number: int, start: int, score: float) -> PersonTimeline:
+    return PersonTimeline(number, np.array([start, start + 1]), np.array([0.0, score]))
 
 
 def test_few_persons_are_all_shown_as_they_appear():
-    shown, words = most_suspect([person(1, 30, 5.0), person(2, 10, 1.0)])
+    shown, words = top_people([person(1, 30, 5.0), person(2, 10, 1.0)])
     assert [timeline.person for timeline in shown] == [2, 1] and words == ""
 
 
 def test_of_many_persons_those_with_the_highest_scores_are_shown():
-    crowd = [person(number, number, float(number)) for number in range(PERSONS + 8)]
-    shown, words = most_suspect(crowd)
-    assert [timeline.person for timeline in shown] == list(range(8, PERSONS + 8))
-    assert words == f"the {PERSONS} highest-scoring of {PERSONS + 8} people"
+    crowd = [person(number, number, float(number)) for number in range(MAX_PEOPLE_PER_CARD + 8)]
+    shown, words = top_people(crowd)
+    assert [timeline.person for timeline in shown] == list(range(8, MAX_PEOPLE_PER_CARD + 8))
+    assert words == f"the {MAX_PEOPLE_PER_CARD} highest-scoring of {MAX_PEOPLE_PER_CARD + 8} people"
 
 
 def test_persons_without_any_score_are_left_out():
-    assert most_suspect([person(1, 0, np.nan), Timeline(2, np.array([1]), np.array([np.nan]))])[0][0].person == 1
+    assert top_people([person(1, 0, np.nan), PersonTimeline(2, np.array([1]), np.array([np.nan]))])[0][0].person == 1

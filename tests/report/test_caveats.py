@@ -11,11 +11,11 @@ from features.pipeline.job import Job
 from features.pipeline.receipts import Receipt, write_receipt
 from features.pipeline.steps import caveats
 from features.pipeline.steps.report import write_report
-from features.pipeline.workflow import page_digest
+from features.pipeline.workflow import read_report_digest
 from features.report.data import ModelInfo
-from features.report.page import render
-from features.report.results import figure_in_words
-from features.report.summary import summary
+from features.report.page import render_page
+from features.report.results import format_auc_summary
+from features.report.summary import format_summary
 from tests.report.sample import WORK, sample
 from tests.support.lab import Lab, do
 
@@ -32,28 +32,28 @@ def test_a_failed_model_is_named_and_its_page_is_written_again(tmp_path, monkeyp
     assert "1 model failed:\n  unusual: out of <memory>\n" in text
     assert "Nothing failed" not in text and "Most unusual events" not in text
     assert "failed:</strong> out of &lt;memory&gt;" in (tmp_path / "work/report.html").read_text(encoding="utf-8")
-    assert not page_digest(tmp_path / "work/report.html")
+    assert not read_report_digest(tmp_path / "work/report.html")
 
 
 def test_a_skipped_model_is_not_a_failure():
     skipped = {"arnet": "no training video is labelled abnormal"}
-    text = summary("t", WORK, [], skipped_models=skipped)
+    text = format_summary("t", WORK, [], skipped_models=skipped)
     assert "\n\n1 model skipped:\n  arnet: no training video is labelled abnormal\nNothing failed.\n\n" in text
-    assert "was skipped:</strong> no training video" in render(replace(sample(), skipped_models=skipped))
+    assert "was skipped:</strong> no training video" in render_page(replace(sample(), skipped_models=skipped))
 
 
 def test_a_baseline_on_untrained_features_is_marked():
     data = sample()
     names = {row.system for row in data.evaluation.rows if row.role == "baseline"}
     data = replace(data, baselines=[ModelInfo(name, untrained=("flow",)) for name in names])
-    assert " on untrained flow, " in figure_in_words(data)
-    assert '<span class="tag warn">untrained flow</span>' in render(data)
+    assert " on untrained flow, " in format_auc_summary(data)
+    assert '<span class="tag warn">untrained flow</span>' in render_page(data)
 
 
 def test_what_is_computed_from_untrained_features_is_untrained():
     features = {"flow": {"backend": "flownet2", "weights": "random"}, "boxes": "motion", "cubes": "lbrspr"}
     stages = resolve(read_config({"features": features, "models": ["lbrspr"]}), "plaza")
-    assert caveats.caveats(SimpleNamespace(stages=stages, dataset=None)) == [
+    assert caveats.collect_caveats(SimpleNamespace(stages=stages, dataset=None)) == [
         "Untrained: the values of flow, cubes come from random weights and are meaningless. "
         "So are the results of lbrspr."
     ]
@@ -63,5 +63,5 @@ def test_what_is_computed_from_untrained_features_is_untrained():
 def test_many_poses_without_a_track_are_mentioned(monkeypatch, untracked, mentioned):
     stages = resolve(read_config({"features": {"poses": "import", "tracks": "bytetrack"}}), "plaza")
     monkeypatch.setattr(caveats, "_count_untracked", lambda *_: (untracked, 151))
-    found = caveats.caveats(SimpleNamespace(stages=stages, dataset=None, present={"tracks": [True]}))
+    found = caveats.collect_caveats(SimpleNamespace(stages=stages, dataset=None, present={"tracks": [True]}))
     assert [line.partition(" have ")[0] for line in found] == ["Poses without a track: 53 of 151 (35%)"] * mentioned

@@ -4,37 +4,37 @@ import re
 
 import pytest
 
-from features.report.data import CameraDay, ReportData, Visit
-from features.report.day import camera_day, day_charts
-from features.report.page import render
+from features.report.data import CameraDay, OffHoursActivity, ReportData
+from features.report.day import day_charts, parse_camera_day
+from features.report.page import render_page
 
 USUAL = [0.0 if hour < 7 else None if hour == 12 else 0.5 for hour in range(24)]
 TODAY = {"2026-12-22": [None] * 3 + [0.1] + [None] * 20}
 BEGAN = "2026-12-22T03:10:00"
 
 
-def camera(*visits: Visit) -> CameraDay:
+def camera(*visits: OffHoursActivity) -> CameraDay:
     return CameraDay("night", USUAL, TODAY, visits)
 
 
 def page(*days: CameraDay) -> str:
-    return render(ReportData("lobby", "c", "w", days=days))
+    return render_page(ReportData("lobby", "c", "w", days=days))
 
 
 def test_who_came_at_an_unusual_hour_is_marked_and_linked() -> None:
-    shown = camera(Visit("night", BEGAN, 65.0, 9.0))
+    shown = camera(OffHoursActivity("night", BEGAN, 65.0, 9.0))
     (day,) = day_charts([shown])
     assert "3:11" in day.chart and day.dates == "22 December 2026" and day.video == ""
     assert re.search('data-video="night" data-at="65.00">Tuesday 22 December, 3:11<', page(shown))
 
 
 def test_the_time_goes_on_after_midnight() -> None:
-    (day,) = day_charts([camera(Visit("night", "2026-12-31T23:59:30", 65.0, 9.0))])
+    (day,) = day_charts([camera(OffHoursActivity("night", "2026-12-31T23:59:30", 65.0, 9.0))])
     assert day.departures[0].when == "Friday 1 January, 0:00"
 
 
 def test_of_many_visits_the_longest_are_listed() -> None:
-    (day,) = day_charts([camera(*(Visit("night", BEGAN, 100.0 * number, number) for number in range(20)))])
+    (day,) = day_charts([camera(*(OffHoursActivity("night", BEGAN, 100.0 * number, number) for number in range(20)))])
     assert [each.at for each in day.departures] == [100.0 * number for number in range(8, 20)]
     assert day.more == 8
 
@@ -52,4 +52,6 @@ def test_without_a_known_day_the_page_has_no_such_section() -> None:
 def test_videos_that_have_left_the_data_set_are_not_named() -> None:
     visits = {source: {"began": BEGAN, "at": [[5.0, 9.0]]} for source in ("ab", "cd")}
     noted = {"usual": USUAL, "dates": TODAY, "visits": visits, "example": "cd"}
-    assert camera_day(noted, {"ab": "night"}) == CameraDay("", USUAL, TODAY, [Visit("night", BEGAN, 5.0, 9.0)])
+    assert parse_camera_day(noted, {"ab": "night"}) == CameraDay(
+        "", USUAL, TODAY, [OffHoursActivity("night", BEGAN, 5.0, 9.0)]
+    )

@@ -13,16 +13,16 @@ from features.cli import main
 from features.config.resolve import resolve
 from features.config.schema import read_config
 from features.errors import SourceError
-from features.exchange.view.videos import scorers
-from features.extract.flow.dis import Dis
+from features.exchange.view.videos import scoring_models
+from features.extract.flow.dis import DisBackend
 from features.pipeline.job import Job
 from features.pipeline.run_loader import open_run
 from features.pipeline.steps import feature_section, feature_tiles
 from features.pipeline.steps.feature_tiles import representative_frame
 from features.pipeline.steps.report import write_report
 from features.report import feature_graph, feature_images
-from features.report.feature_data import Node
-from features.report.previews import Footage
+from features.report.feature_data import FeatureNode
+from features.report.footage import Footage
 from features.store.library import Library
 from tests.report.test_report_page import Page
 from tests.support.lab import Lab, write_video
@@ -130,14 +130,14 @@ def test_variants_failures_odd_names_and_no_detections_in_hdf5(lab, monkeypatch)
     write_video(lab.videos / "test/single.mp4", frames=1, seed=2)
     write_video(lab.videos / "test/dark.mp4", seed=3)
     (lab.videos / "test/broken.mp4").write_bytes(b"not a video")
-    extract = Dis.extract
+    extract = DisBackend.extract
 
     def fail_in_the_dark(extractor, video, *arguments):
         if video.names == ("test/dark",):
             raise SourceError("too dark")
         extract(extractor, video, *arguments)
 
-    monkeypatch.setattr(Dis, "extract", fail_in_the_dark)
+    monkeypatch.setattr(DisBackend, "extract", fail_in_the_dark)
     features = {
         "frames": "lossless",
         "flow": ["dis", {"backend": "dis", "quality": "fast"}],
@@ -192,16 +192,18 @@ def test_the_instant_is_busy_but_not_an_outlier(amounts, frame):
 
 def test_no_edge_passes_through_a_node():
     inputs = {"frames": "", "flow": "frames", "motion": "frames", "boxes": "frames flow", "poses": "frames boxes"}
-    nodes = [Node(name, "", "weight-free", inputs=tuple(reads.split())) for name, reads in inputs.items()]
-    nodes += [Node("net", "", "model", inputs=("motion", "poses"), is_model=True)]
-    nodes += [Node("arnet", "", "skipped", is_model=True)]
+    nodes = [FeatureNode(name, "", "weight-free", inputs=tuple(reads.split())) for name, reads in inputs.items()]
+    nodes += [FeatureNode("net", "", "model", inputs=("motion", "poses"), is_model=True)]
+    nodes += [FeatureNode("arnet", "", "skipped", is_model=True)]
     assert feature_graph.direct_inputs(nodes) == [[], [0], [0], [1], [3], [2, 4], []]
-    graph = feature_graph.layout(nodes)
+    graph = feature_graph.layout_graph(nodes)
     assert len(graph.edges) == 6
     lanes = [(int(x), int(y)) for edge in graph.edges for y, x in re.findall(r" (\d+)H(\d+)", edge)[1:]]
     assert len(lanes) == 2
     for _, left, top in graph.nodes:
-        assert not any(x == left + feature_graph.WIDTH and top <= y <= top + feature_graph.HEIGHT for x, y in lanes)
+        assert not any(
+            x == left + feature_graph.NODE_WIDTH and top <= y <= top + feature_graph.NODE_HEIGHT for x, y in lanes
+        )
     assert len({(left, top) for _, left, top in graph.nodes}) == len(nodes)
 
 
@@ -215,4 +217,4 @@ def test_a_skeleton_is_drawn_where_the_person_is():
 
 def test_view_shows_the_first_model_of_the_config(lab):
     lab.run(features={"motion": "dis"}, models=[{"name": "unusual", "label": label} for label in ("z", "a")])
-    assert scorers(Library("store"), "videos", "test/moving") == ["videos/z", "videos/a"]
+    assert scoring_models(Library("store"), "videos", "test/moving") == ["videos/z", "videos/a"]

@@ -8,12 +8,12 @@ import numpy as np
 import pytest
 
 from features import installation, registry
-from features.config.event_labeler import NAMER, namer, names_as_in, own_names
+from features.config.event_labeler import DEFAULT_LABELER, default_labeler_keys, inherit_labeler_keys, resolve_labeler
 from features.config.schema import read_config
 from features.errors import ConfigError, MissingWeights, SourceError, WeightsError
 from features.extract.boxes.backend import DETECTOR, BoxBackendRecipe
 from features.extract.feature import Machine
-from features.report.previews import Footage
+from features.report.footage import Footage
 from tests.support.lab import Lab, write_video
 
 PERSON, BICYCLE = 0, 1  # in COCO's classes
@@ -63,7 +63,7 @@ class RedRecipe(BoxBackendRecipe):
 def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
     """A run of one's own videos. Its detector has seen nothing yet."""
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(installation, "WEIGHTS", Path("nowhere"))
+    monkeypatch.setattr(installation, "SHARED_WEIGHTS_DIR", Path("nowhere"))
     monkeypatch.setitem(registry.BUILTIN["boxes"], "red", "tests.report.test_names:RedRecipe")
     monkeypatch.setattr(Red, "looked", [])
     lab = Lab(tmp_path)
@@ -137,41 +137,41 @@ def test_who_has_chosen_nothing_reads_how_to_have_names(lab):
 
 
 def test_the_config_says_which_detector(tmp_path, monkeypatch):
-    monkeypatch.setattr(installation, "WEIGHTS", Path("nowhere"))
-    config = {"weights": tmp_path, "names": NAMER}
+    monkeypatch.setattr(installation, "SHARED_WEIGHTS_DIR", Path("nowhere"))
+    config = {"weights": tmp_path, "names": DEFAULT_LABELER}
     with pytest.raises(MissingWeights, match="features weights get hf-hub:facebook/detr-resnet-50"):
-        namer(read_config(config))
+        resolve_labeler(read_config(config))
     with pytest.raises(MissingWeights, match=r"yolox_nano\.onnx"):
-        namer(read_config({**config, "names": "yolox_nano.onnx"}))
+        resolve_labeler(read_config({**config, "names": "yolox_nano.onnx"}))
     with pytest.raises(ConfigError, match="gradient is not an object detector"):
-        namer(read_config({**config, "names": {"backend": "gradient"}}))
+        resolve_labeler(read_config({**config, "names": {"backend": "gradient"}}))
     with pytest.raises(ConfigError, match="names"):
         read_config({**config, "names": True})
-    assert namer(read_config({**config, "names": False})) is None
+    assert resolve_labeler(read_config({**config, "names": False})) is None
 
 
 def test_own_videos_use_the_network_that_is_there(tmp_path, monkeypatch):
-    monkeypatch.setattr(installation, "WEIGHTS", Path("nowhere"))
-    assert own_names([tmp_path]) == {}
-    folder = tmp_path / NAMER
+    monkeypatch.setattr(installation, "SHARED_WEIGHTS_DIR", Path("nowhere"))
+    assert default_labeler_keys([tmp_path]) == {}
+    folder = tmp_path / DEFAULT_LABELER
     folder.mkdir(parents=True)
     (folder / "config.json").write_text('{"id2label": {"1": "person"}}')
-    assert own_names([tmp_path]) == {}  # its download was interrupted
+    assert default_labeler_keys([tmp_path]) == {}  # its download was interrupted
     (folder / "model.safetensors").write_bytes(b"weights")
-    assert own_names([tmp_path]) == {"names": NAMER}
-    recipe = namer(read_config({"weights": tmp_path, "names": NAMER}))
+    assert default_labeler_keys([tmp_path]) == {"names": DEFAULT_LABELER}
+    recipe = resolve_labeler(read_config({"weights": tmp_path, "names": DEFAULT_LABELER}))
     assert recipe is not None and recipe.content()["parameters"]["side"] == 480
     (folder / "config.json").write_text('{"id2label": {"1": "cat"}}')
     with pytest.raises(ConfigError, match="has none of the classes person"):
-        namer(read_config({"weights": tmp_path, "names": NAMER}))
+        resolve_labeler(read_config({"weights": tmp_path, "names": DEFAULT_LABELER}))
 
 
 def test_new_videos_are_named_as_those_that_were_learned_from(tmp_path, monkeypatch):
-    monkeypatch.setattr(installation, "WEIGHTS", Path("nowhere"))
-    assert names_as_in({}) == {}
-    assert names_as_in({"weights": [str(tmp_path)], "names": NAMER}) == {"weights": [str(tmp_path)]}
-    assert names_as_in({"names": "yolox_nano.onnx"}) == {"names": "yolox_nano.onnx"}
-    assert names_as_in({"names": False}) == {"names": False}
+    monkeypatch.setattr(installation, "SHARED_WEIGHTS_DIR", Path("nowhere"))
+    assert inherit_labeler_keys({}) == {}
+    assert inherit_labeler_keys({"weights": [str(tmp_path)], "names": DEFAULT_LABELER}) == {"weights": [str(tmp_path)]}
+    assert inherit_labeler_keys({"names": "yolox_nano.onnx"}) == {"names": "yolox_nano.onnx"}
+    assert inherit_labeler_keys({"names": False}) == {"names": False}
 
 
 def test_a_vehicle_that_no_normal_video_shows_is_told_so(lab):

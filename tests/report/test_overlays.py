@@ -3,9 +3,16 @@
 import numpy as np
 import pytest
 
-from features.evaluate.moments import Unusual
-from features.models.events import Moment
-from features.report.overlays import GAP, HIGHEST, OTHERS, boxes, followed, unusual
+from features.evaluate.events import DescribedEvent
+from features.models.events import AnomalyEvent
+from features.report.overlays import (
+    DEFAULT_COLOUR,
+    HIGHLIGHT_COLOUR,
+    MAX_GAP_FRAMES,
+    boxes_overlay,
+    event_overlay,
+    track_box,
+)
 
 GREY = np.full((180, 320, 3), 128, np.uint8)
 
@@ -27,40 +34,42 @@ def coloured(picture: np.ndarray, colour: tuple[int, int, int]) -> np.ndarray:
 
 
 def test_the_highest_box_of_a_frame_has_its_own_colour():
-    drawn = boxes(table(walk(range(3), 20, 0, 0.2), walk(range(3), 200, 0, 0.9)))(GREY, 1, 1.0)
-    assert coloured(drawn, OTHERS)[:, :100].any() and coloured(drawn, HIGHEST)[:, 150:].any()
-    assert not coloured(drawn, HIGHEST)[:, :100].any() and (GREY == 128).all()
+    drawn = boxes_overlay(table(walk(range(3), 20, 0, 0.2), walk(range(3), 200, 0, 0.9)))(GREY, 1, 1.0)
+    assert coloured(drawn, DEFAULT_COLOUR)[:, :100].any() and coloured(drawn, HIGHLIGHT_COLOUR)[:, 150:].any()
+    assert not coloured(drawn, HIGHLIGHT_COLOUR)[:, :100].any() and (GREY == 128).all()
 
 
 def test_boxes_are_scaled_with_the_picture():
-    drawn = boxes(table(walk(range(1), 200, 0)))(GREY, 0, 0.5)
-    assert np.nonzero(coloured(drawn, HIGHEST))[1].mean() == pytest.approx(105, abs=2)
+    drawn = boxes_overlay(table(walk(range(1), 200, 0)))(GREY, 0, 0.5)
+    assert np.nonzero(coloured(drawn, HIGHLIGHT_COLOUR))[1].mean() == pytest.approx(105, abs=2)
 
 
 def test_a_frame_without_objects_stays_as_it_is():
-    np.testing.assert_array_equal(boxes(np.zeros((0, 6)))(GREY, 0, 1.0), GREY)
+    np.testing.assert_array_equal(boxes_overlay(np.zeros((0, 6)))(GREY, 0, 1.0), GREY)
 
 
 @pytest.mark.parametrize("box", [[-50, -50, 20, 20], [310, 170, 900, 900], [100, 100, 100, 100], [90, 90, 50, 50]])
 def test_boxes_over_the_edge_do_no_harm(box):
-    boxes(np.array([[0, *box, 1.0]], float))(GREY, 0, 1.0)
+    boxes_overlay(np.array([[0, *box, 1.0]], float))(GREY, 0, 1.0)
 
 
 def test_an_object_is_followed_past_others_and_over_gaps():
     there = [row for row in walk(range(20), 20, 3) if row[0] not in (7, 8)]
-    places = followed(table(there, walk(range(20), 200, 0)), 10, np.array([50, 60, 70, 100]))
+    places = track_box(table(there, walk(range(20), 200, 0)), 10, np.array([50, 60, 70, 100]))
     assert sorted(places) == list(range(20))
     assert places[0][0] == 20 and places[19][0] == 77
 
 
 def test_it_is_lost_where_it_has_no_box_for_long():
-    there = [row for row in walk(range(40), 20, 0) if not 10 <= row[0] <= 10 + GAP]
-    assert max(followed(table(there), 0, np.array([20, 60, 40, 100]))) == 9
+    there = [row for row in walk(range(40), 20, 0) if not 10 <= row[0] <= 10 + MAX_GAP_FRAMES]
+    assert max(track_box(table(there), 0, np.array([20, 60, 40, 100]))) == 9
 
 
 def test_only_the_unusual_object_is_drawn_in_a_moment():
     objects = table(walk(range(9), 20, 0), walk(range(9), 200, 0))
-    draw = unusual(objects, Unusual(Moment(2, 6, 4, 1.0), "too fast", (200, 60, 220, 100), 4))
-    columns = np.nonzero(coloured(draw(GREY, 6, 1.0), HIGHEST))[1]
+    draw = event_overlay(objects, DescribedEvent(AnomalyEvent(2, 6, 4, 1.0), "too fast", (200, 60, 220, 100), 4))
+    columns = np.nonzero(coloured(draw(GREY, 6, 1.0), HIGHLIGHT_COLOUR))[1]
     assert columns.min() > 190
-    np.testing.assert_array_equal(unusual(objects, Unusual(Moment(2, 6, 4, 1.0)))(GREY, 4, 1.0), GREY)
+    np.testing.assert_array_equal(
+        event_overlay(objects, DescribedEvent(AnomalyEvent(2, 6, 4, 1.0)))(GREY, 4, 1.0), GREY
+    )

@@ -3,10 +3,10 @@
 import numpy as np
 import pytest
 
-from features.datasets.people import people
-from features.evaluate.scores import Measures
-from features.report.known import Thing
-from features.report.predictions import Facts, Verdict, joined
+from features.datasets.people import make_people
+from features.evaluate.scores import SpeedMeasures
+from features.report.frame_info import FrameDetection
+from features.report.predictions import VideoInfo, VideoPredictions, merge_detections
 from features.store.table import Table
 
 FRAMES = 100
@@ -20,11 +20,13 @@ REASONS = np.stack([OBJECTS[:, 5] < 1, OBJECTS[:, 5] > 1], axis=1) * OBJECTS[:, 
 
 
 def verdict(threshold=1.0, **changes):
-    return Verdict("model", 10, SCORES, threshold, OBJECTS, reasons=REASONS, words=("dull", "too fast"), **changes)
+    return VideoPredictions(
+        "model", 10, SCORES, threshold, OBJECTS, reasons=REASONS, words=("dull", "too fast"), **changes
+    )
 
 
 def facts(**known):
-    return Facts(np.arange(FRAMES) / 10, **known)
+    return VideoInfo(np.arange(FRAMES) / 10, **known)
 
 
 def test_in_an_alarm_the_picture_points_to_the_highest_object():
@@ -43,52 +45,52 @@ def test_without_alarms_the_highest_moment_is_unusual(threshold):
     said = facts(verdict=verdict(threshold))
     assert [said.at(frame).reason for frame in (20, 50)] == ["", "highest score: too fast"]
     assert not said.at(50).alarm and said.at(50).things[0].unusual
-    assert facts(verdict=Verdict("model", 10, SCORES)).at(50).reason == "highest score"
+    assert facts(verdict=VideoPredictions("model", 10, SCORES)).at(50).reason == "highest score"
 
 
 def test_what_is_told_in_words_needs_no_number():
-    known = facts(verdict=verdict(measures=Measures(np.full(len(OBJECTS), 3.0)))).at(50)
+    known = facts(verdict=verdict(measures=SpeedMeasures(np.full(len(OBJECTS), 3.0)))).at(50)
     assert known.told and known.reason == "3.0 times the usual speed here"
     assert known.things[0].reason == "too fast" and np.isnan(known.things[0].score)
 
 
 def test_a_score_that_is_always_high_is_one_alarm():
-    said = Verdict("model", 10, np.full(FRAMES, 3.0), 1.0, OBJECTS)
+    said = VideoPredictions("model", 10, np.full(FRAMES, 3.0), 1.0, OBJECTS)
     known = facts(verdict=said).at(50)
     assert known.alarm and known.things[0].unusual and known.reason == ""
 
 
 def test_models_that_score_frames_alone_have_a_curve_and_no_things():
-    known = facts(verdict=Verdict("model", 10, SCORES, 1.0)).at(50)
+    known = facts(verdict=VideoPredictions("model", 10, SCORES, 1.0)).at(50)
     assert known.alarm and known.reason == "" and known.things == []
 
 
 def test_what_boxes_poses_and_scores_say_of_a_person_is_put_together():
     row = [*BOX, 0.9, 0, 0]
     boxes = Table(np.tile(np.float32(row), (FRAMES, 1)), (), np.arange(FRAMES + 1))
-    found = people(np.array([50]), np.array([7]), np.ones((1, 17, 3)), boxes=np.array([[*BOX, 0.9]]))
+    found = make_people(np.array([50]), np.array([7]), np.ones((1, 17, 3)), boxes=np.array([[*BOX, 0.9]]))
     first, second = facts(boxes=boxes, people=found, verdict=verdict()).at(50).things
     assert (first.name, first.track, first.score, first.unusual) == ("person", 7, 3.0, True)
     assert first.joints is not None and (second.name, second.joints) == ("", None)
 
 
 def test_persons_are_the_same_by_their_track_if_their_boxes_differ():
-    found = people(np.array([50]), np.array([7]), np.ones((1, 17, 3)))
+    found = make_people(np.array([50]), np.array([7]), np.ones((1, 17, 3)))
     objects = np.array([[50, *OTHER, 2.0]])
-    said = Verdict("model", 10, SCORES, 1.0, objects, tracks=np.array([7]))
+    said = VideoPredictions("model", 10, SCORES, 1.0, objects, tracks=np.array([7]))
     (thing,) = facts(people=found, verdict=said).at(50).things
     assert (thing.box, thing.track, thing.score) == (list(OTHER), 7, 2.0)
 
 
 def test_boxes_have_the_tracks_that_follow_them():
     boxes = Table(np.float32([[*BOX, 0.9, 2, 0], [*OTHER, 0.9, -1, 0]]), (), np.array([0, 2]))
-    things = Facts(np.zeros(1), boxes, np.array([4, -1])).at(0).things
+    things = VideoInfo(np.zeros(1), boxes, np.array([4, -1])).at(0).things
     assert [(thing.name, thing.track) for thing in things] == [("car", 4), ("", -1)]
 
 
 def test_the_first_record_counts():
-    one, other = Thing(name="car", score=1.0), Thing(BOX, name="bus", score=2.0, reason="too fast")
-    assert joined(one, other) == Thing(BOX, name="car", score=1.0, reason="too fast")
+    one, other = FrameDetection(name="car", score=1.0), FrameDetection(BOX, name="bus", score=2.0, reason="too fast")
+    assert merge_detections(one, other) == FrameDetection(BOX, name="car", score=1.0, reason="too fast")
 
 
 @pytest.mark.parametrize("frame", [0, FRAMES - 1])

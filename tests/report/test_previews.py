@@ -10,15 +10,16 @@ import numpy as np
 import pytest
 
 from features.errors import SourceError
-from features.report import previews as films
-from features.report.overlays import boxes
-from features.report.previews import Footage, Take, embedded, remove_others, shoot
-from features.utils.atomic import LEFT_SECONDS
+from features.report import previews
+from features.report.footage import Footage
+from features.report.overlays import boxes_overlay
+from features.report.previews import PreviewSpec, make_previews, read_embedded_files, remove_unused_previews
+from features.utils.atomic import ABANDONED_SECONDS
 from features.video.reading import make_index
 from features.video.sampling import Sampling
 from tests.support.lab import write_video
 
-NOTHING = boxes(np.zeros((0, 6)))
+NOTHING = boxes_overlay(np.zeros((0, 6)))
 
 
 @pytest.fixture(scope="module")
@@ -29,8 +30,8 @@ def footage(tmp_path_factory) -> Footage:
     return Footage(path, make_index(path), Sampling())
 
 
-def take(name: str, numbers: list[int], poster: int) -> Take:
-    return Take(name, numbers, poster, lambda: NOTHING)
+def take(name: str, numbers: list[int], poster: int) -> PreviewSpec:
+    return PreviewSpec(name, numbers, poster, lambda: NOTHING)
 
 
 def square(picture: np.ndarray) -> int:
@@ -40,7 +41,7 @@ def square(picture: np.ndarray) -> int:
 
 def test_a_film_shows_each_frame_at_its_time(footage, tmp_path):
     numbers = [0, 5, 10, 30, 31, 32, 55]
-    (film,) = shoot(footage, [take("a", numbers, 30)], tmp_path / "films")
+    (film,) = make_previews(footage, [take("a", numbers, 30)], tmp_path / "films")
     assert (film.mp4, film.jpeg, film.height, film.width) == ("films/a.mp4", "films/a.jpg", 72, 96)
     assert (film.seconds, film.start) == (pytest.approx(2.24), pytest.approx(1.2))
     with av.open(str(tmp_path / film.mp4)) as file:
@@ -55,27 +56,29 @@ def test_all_films_of_a_video_take_one_pass_and_a_second_report_none(footage, tm
     frames = Footage.frames
     monkeypatch.setattr(Footage, "frames", lambda self, *rest: passes.append(rest[0]) or frames(self, *rest))
     takes = [take("whole", list(range(0, 60, 5)), 0), take("part", list(range(20, 30)), 25)]
-    first = shoot(footage, takes, tmp_path)
-    assert len(passes) == 1 and shoot(footage, takes, tmp_path) == first and len(passes) == 1
-    shoot(footage, [*takes, take("late", [3, 4], 3)], tmp_path)
+    first = make_previews(footage, takes, tmp_path)
+    assert len(passes) == 1 and make_previews(footage, takes, tmp_path) == first and len(passes) == 1
+    make_previews(footage, [*takes, take("late", [3, 4], 3)], tmp_path)
     assert passes[1:] == [[3, 4]]
 
 
 def test_equal_films_have_equal_bytes(footage, tmp_path):
     for folder in ("one", "two"):
-        shoot(footage, [take("a", list(range(40)), 2)], tmp_path / folder)
+        make_previews(footage, [take("a", list(range(40)), 2)], tmp_path / folder)
     assert (tmp_path / "one/a.mp4").read_bytes() == (tmp_path / "two/a.mp4").read_bytes()
 
 
 def test_a_single_frame_is_a_picture(footage, tmp_path):
-    (film,) = shoot(footage, [take("a", [7], 7)], tmp_path)
+    (film,) = make_previews(footage, [take("a", [7], 7)], tmp_path)
     assert film.mp4 == "" and [path.name for path in tmp_path.iterdir()] == ["a.jpg"]
 
 
 def test_a_video_that_cannot_be_read_leaves_nothing_behind(footage, tmp_path):
     (tmp_path / "broken.mp4").write_bytes(footage.path.read_bytes()[:3000])
     with pytest.raises(SourceError):
-        shoot(Footage(tmp_path / "broken.mp4", footage.index, Sampling()), [take("a", [1, 2], 1)], tmp_path / "films")
+        make_previews(
+            Footage(tmp_path / "broken.mp4", footage.index, Sampling()), [take("a", [1, 2], 1)], tmp_path / "films"
+        )
     assert list((tmp_path / "films").iterdir()) == []
 
 
@@ -91,8 +94,8 @@ def test_a_video_of_any_shape_has_a_film(size, frames, tmp_path):
             file.mux(stream.encode(av.VideoFrame.from_ndarray(picture, format="rgb24")))
         file.mux(stream.encode())
     footage = Footage(tmp_path / "odd.mov", make_index(tmp_path / "odd.mov"), Sampling())
-    persons = lambda: boxes(np.array([[0, 0, 0, width, height, 0.5]]))  # noqa: E731
-    (film,) = shoot(footage, [Take("a", list(range(frames)), 0, persons)], tmp_path / "films")
+    persons = lambda: boxes_overlay(np.array([[0, 0, 0, width, height, 0.5]]))  # noqa: E731
+    (film,) = make_previews(footage, [PreviewSpec("a", list(range(frames)), 0, persons)], tmp_path / "films")
     assert cv2.imread(str(tmp_path / film.jpeg)).shape == (film.height, film.width, 3)
     if frames > 1:
         with av.open(str(tmp_path / film.mp4)) as file:
@@ -100,9 +103,9 @@ def test_a_video_of_any_shape_has_a_film(size, frames, tmp_path):
 
 
 def test_a_film_that_cannot_be_encoded_is_an_error_of_its_video(footage, tmp_path):
-    high = Take("a", [1, 2], 1, lambda: lambda picture, *_: np.tile(picture, (300, 1, 1)), panels=300)
+    high = PreviewSpec("a", [1, 2], 1, lambda: lambda picture, *_: np.tile(picture, (300, 1, 1)), panels=300)
     with pytest.raises(SourceError, match=r"square\.mp4: cannot create a preview"):
-        shoot(footage, [high, take("b", [1, 2], 1)], tmp_path)
+        make_previews(footage, [high, take("b", [1, 2], 1)], tmp_path)
     assert list(tmp_path.iterdir()) == []
 
 
@@ -110,9 +113,9 @@ def test_small_films_are_part_of_the_page_and_large_ones_are_not(tmp_path, monke
     for name in ("a.mp4", "a.jpg"):
         (tmp_path / name).write_bytes(b"12345")
     paths = ["films/a.mp4", "films/a.jpg"]
-    assert embedded(tmp_path, paths) == dict.fromkeys(paths, b"12345")
-    monkeypatch.setattr(films, "EMBEDDED_BYTES", 9)
-    assert embedded(tmp_path, paths) == {}
+    assert read_embedded_files(tmp_path, paths) == dict.fromkeys(paths, b"12345")
+    monkeypatch.setattr(previews, "MAX_EMBEDDED_BYTES", 9)
+    assert read_embedded_files(tmp_path, paths) == {}
 
 
 def test_films_that_no_page_shows_are_removed(tmp_path):
@@ -120,8 +123,8 @@ def test_films_that_no_page_shows_are_removed(tmp_path):
     (tmp_path / "mine").mkdir()
     for name in (f"{new}.mp4", f"{new}.jpg", f"{old}.mp4", "holidays.mp4", f"{others}.mp4"):
         (tmp_path / name).touch()
-        os.utime(tmp_path / name, (0, time.time() - LEFT_SECONDS * (name != f"{others}.mp4")))
-    remove_others(tmp_path, [f"films/{new}.mp4", f"films/{new}.jpg"])
+        os.utime(tmp_path / name, (0, time.time() - ABANDONED_SECONDS * (name != f"{others}.mp4")))
+    remove_unused_previews(tmp_path, [f"films/{new}.mp4", f"films/{new}.jpg"])
     stay = [f"{new}.jpg", f"{new}.mp4", f"{others}.mp4", "holidays.mp4", "mine"]
     assert sorted(path.name for path in tmp_path.iterdir()) == stay
-    remove_others(Path(tmp_path / "missing"), [])
+    remove_unused_previews(Path(tmp_path / "missing"), [])

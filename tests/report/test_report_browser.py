@@ -12,16 +12,16 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from features.evaluate.evaluation import Evaluation, Row
-from features.evaluate.metrics import Figure
-from features.evaluate.moments import Unusual
-from features.models.events import Moment
-from features.report.data import ReportData, Video
-from features.report.page import render, write
-from features.report.results import Family
-from features.report.runs import Run, entries
-from features.report.runs_page import table_page
-from features.store.manifest import Root
+from features.evaluate.evaluation import Evaluation, ResultRow
+from features.evaluate.events import DescribedEvent
+from features.evaluate.metrics import MetricValue
+from features.models.events import AnomalyEvent
+from features.report.data import ReportData, ReportVideo
+from features.report.page import render_page, write_page
+from features.report.results import SeedFamily
+from features.report.runs import StoredRun, run_entries
+from features.report.runs_page import render_table
+from features.store.manifest import Manifest
 from tests.report.sample import sample, with_persons
 
 FLAGS = [
@@ -53,7 +53,7 @@ def browse(chromium: str, folder: Path, address: str, *flags: str) -> subprocess
 
 @pytest.mark.parametrize("data", [sample, with_persons], ids=["boxes", "persons"])
 def test_it_opens_from_a_file_without_a_complaint(chromium, tmp_path, data):
-    write(tmp_path / "report.html", data())
+    write_page(tmp_path / "report.html", data())
     seen = browse(chromium, tmp_path, (tmp_path / "report.html").as_uri(), "--dump-dom")
     assert "CONSOLE" not in seen.stderr
     headings = re.findall(r"<h2>([^<]+)</h2>", seen.stdout)
@@ -61,14 +61,14 @@ def test_it_opens_from_a_file_without_a_complaint(chromium, tmp_path, data):
 
 
 def test_a_complaint_would_be_seen(chromium, tmp_path):
-    page = render(sample()).replace("</body>", "<script>1</script></body>")
+    page = render_page(sample()).replace("</body>", "<script>1</script></body>")
     (tmp_path / "report.html").write_text(page, encoding="utf-8")
     assert "CONSOLE" in browse(chromium, tmp_path, (tmp_path / "report.html").as_uri(), "--dump-dom").stderr
 
 
 def test_it_asks_a_server_for_nothing_but_itself(chromium, tmp_path):
     asked = []
-    page = render(sample()).encode()
+    page = render_page(sample()).encode()
 
     class Handler(http.server.BaseHTTPRequestHandler):
         def do_GET(self):
@@ -106,7 +106,7 @@ def test_nothing_sticks_out_sideways(chromium, tmp_path, width, data):
 
 def acting(data: ReportData, script: str) -> str:
     """The report with one more script."""
-    return with_script(render(data), script)
+    return with_script(render_page(data), script)
 
 
 def with_script(page: str, script: str) -> str:
@@ -153,8 +153,8 @@ def test_a_click_shows_that_time_in_the_film(chromium, tmp_path, beside, act):
 
 
 def test_of_many_videos_some_are_shown_and_all_are_found_and_sorted(chromium, tmp_path):
-    found = {"net": [Unusual(Moment(1, 3, 2, 1.0))]}
-    videos = [Video(f"clip {number}", 9, curves={"net": np.arange(9.0)}, moments=found) for number in range(500)]
+    found = {"net": [DescribedEvent(AnomalyEvent(1, 3, 2, 1.0))]}
+    videos = [ReportVideo(f"clip {number}", 9, curves={"net": np.arange(9.0)}, moments=found) for number in range(500)]
     data = ReportData("d", "c", "w", videos=videos, scorers=["net"])
     act = """
         const shown = () => [...document.querySelectorAll('.card:not([hidden]) h3')].map(name => name.textContent);
@@ -175,9 +175,9 @@ def test_of_many_videos_some_are_shown_and_all_are_found_and_sorted(chromium, tm
 def test_rows_of_a_table_are_sorted_and_found(chromium, tmp_path):
     """A column sorts falling numbers first. An undefined figure stays below."""
     figures = {"first 1": 0.5, "second 2": None, "third 3": 0.25, "fourth 4": 0.75}
-    rows = [Row(name, "model", "raw", {"micro_auc": Figure(value)}) for name, value in figures.items()]
-    root = Root("p", "u", "/p", 0.0, config="a.yaml")
-    runs = [Run(row.system, "d", "", Evaluation(), {"raw": Family((row,))}, root) for row in rows]
+    rows = [ResultRow(name, "model", "raw", {"micro_auc": MetricValue(value)}) for name, value in figures.items()]
+    root = Manifest("p", "u", "/p", 0.0, config="a.yaml")
+    runs = [StoredRun(row.system, "d", "", Evaluation(), {"raw": SeedFamily((row,))}, root) for row in rows]
     act = """
         const order = () => [...document.querySelectorAll('tbody tr:not([hidden]) th > bdi')]
           .map(name => name.textContent.slice(-1)).join('');
@@ -188,7 +188,7 @@ def test_rows_of_a_table_are_sorted_and_found(chromium, tmp_path):
         find.value = 'A.YAML ir'; find.dispatchEvent(new Event('input', {bubbles: true})); found.push(order());
         document.title = found;
     """
-    (tmp_path / "runs.html").write_text(with_script(table_page(entries(runs), ""), act), encoding="utf-8")
+    (tmp_path / "runs.html").write_text(with_script(render_table(run_entries(runs), ""), act), encoding="utf-8")
     seen = browse(chromium, tmp_path, (tmp_path / "runs.html").as_uri(), "--dump-dom", "--virtual-time-budget=9000")
     assert "<title>4132,3142,31</title>" in seen.stdout
 
@@ -198,7 +198,7 @@ def _quoted(html: str) -> str:
 
 
 def test_it_is_drawn(chromium, tmp_path):
-    write(tmp_path / "report.html", sample())
+    write_page(tmp_path / "report.html", sample())
     shot = tmp_path / "shot.png"
     browse(chromium, tmp_path, (tmp_path / "report.html").as_uri(), f"--screenshot={shot}", "--window-size=1280,2000")
     assert shot.stat().st_size > 50_000

@@ -13,12 +13,12 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from features.evaluate.evaluation import Evaluation
-from features.evaluate.metrics import Figure
-from features.evaluate.moments import Unusual
-from features.models.events import Moment
-from features.report.cards import CARDS
-from features.report.data import Failure, Film, Provenance, ReportData, Timeline, Video
-from features.report.page import render, write
+from features.evaluate.events import DescribedEvent
+from features.evaluate.metrics import MetricValue
+from features.models.events import AnomalyEvent
+from features.report.cards import MAX_CARDS
+from features.report.data import PersonTimeline, Preview, ProvenanceEntry, ReportData, ReportVideo, VideoFailure
+from features.report.page import render_page, write_page
 from tests.report.sample import HOSTILE, figures, sample, with_persons
 
 VOID = {"meta", "link", "img", "br", "hr", "input"}
@@ -55,7 +55,7 @@ class Page(HTMLParser):
 
 @pytest.fixture(scope="module", params=[sample, with_persons], ids=["boxes", "persons"])
 def html(request) -> str:
-    return render(request.param())
+    return render_page(request.param())
 
 
 @pytest.fixture(scope="module")
@@ -103,7 +103,7 @@ def test_a_policy_forbids_loading_and_other_scripts(html: str, page: Page):
 
 
 def test_large_films_lie_beside_the_page(html: str):
-    page = Page(render(replace(sample(), files={})))
+    page = Page(render_page(replace(sample(), files={})))
     assert {film["src"] for film in page.all("video")} == {"films/a.mp4"}
     assert "The previews are in the folder films next to this page; keep the two together." in page.text
     assert "img-src data: 'self' file:; media-src data: 'self' file:;" in str(page.all("meta"))
@@ -116,7 +116,7 @@ def test_hostile_names_are_text(html: str, page: Page):
 
 
 def test_undecodable_names_can_be_written(tmp_path):
-    write(tmp_path / "report.html", sample())
+    write_page(tmp_path / "report.html", sample())
     assert "Test/caf\\udce9" in (tmp_path / "report.html").read_text(encoding="utf-8")
 
 
@@ -134,29 +134,29 @@ def test_any_text_in_any_place_is_escaped(text: str):
         config=hostile,
         when=hostile,
         videos=[
-            Video(
+            ReportVideo(
                 hostile,
                 3,
                 curves={hostile: np.arange(3.0)},
-                auc=Figure(None, hostile),
-                moments={hostile: [Unusual(Moment(0, 2, 1, 1.0), hostile)]},
-                film=Film("a.mp4", "a.jpg", 9, 16),
+                auc=MetricValue(None, hostile),
+                moments={hostile: [DescribedEvent(AnomalyEvent(0, 2, 1, 1.0), hostile)]},
+                film=Preview("a.mp4", "a.jpg", 9, 16),
                 trouble=hostile,
             )
         ],
         scorers=[hostile],
-        failures=[Failure(hostile, hostile, hostile)],
-        provenance=[Provenance(hostile, {hostile: hostile}, hostile, {hostile: hostile}, {hostile: hostile})],
+        failures=[VideoFailure(hostile, hostile, hostile)],
+        provenance=[ProvenanceEntry(hostile, {hostile: hostile}, hostile, {hostile: hostile}, {hostile: hostile})],
         software={hostile: hostile},
     )
-    page = Page(render(data))
+    page = Page(render_page(data))
     assert page.all("b") == []
     assert all("onload" not in attributes for _, attributes in page.tags)
 
 
 @pytest.mark.parametrize("data", [sample, with_persons], ids=["boxes", "persons"])
 def test_equal_data_give_equal_pages(data):
-    assert render(data()) == render(data())
+    assert render_page(data()) == render_page(data())
 
 
 def test_pictures_and_charts_are_described(page: Page):
@@ -184,7 +184,7 @@ def test_a_model_that_beats_the_baselines_says_by_how_much(page: Page):
 
 
 def test_a_model_below_a_baseline_has_shown_nothing():
-    assert "does not beat widest box" in Page(render(sample(model_beats=False))).text
+    assert "does not beat widest box" in Page(render_page(sample(model_beats=False))).text
 
 
 def test_a_published_protocol_tells_its_defect(page: Page):
@@ -200,10 +200,10 @@ def test_every_undefined_figure_has_a_footnote_that_says_why():
     data = with_persons()
     found = data.evaluation
     rows = [replace(row, metrics={**row.metrics, **figures(ap="only normal frames")}) for row in found.rows]
-    alarms = [replace(found.alarms[0], detections=Figure(None, "no abnormal frame"))]
+    alarms = [replace(found.alarms[0], detections=MetricValue(None, "no abnormal frame"))]
     places = [replace(place, metrics={**place.metrics, **figures(rbdc="no abnormal region")}) for place in found.places]
     undefined = replace(found, rows=tuple(rows), alarms=tuple(alarms), places=tuple(places))
-    page = Page(render(replace(data, evaluation=undefined)))
+    page = Page(render_page(replace(data, evaluation=undefined)))
     for why in ("only normal frames", "no abnormal frame", "no abnormal region"):
         assert f"undefined: {why}" in page.text
     ids = {attributes["id"] for _, attributes in page.tags if "id" in attributes}
@@ -212,9 +212,14 @@ def test_every_undefined_figure_has_a_footnote_that_says_why():
 
 def test_scores_without_labels_are_results():
     curves = {"net": np.sin(np.arange(200) / 20), "other": np.zeros(200)}
-    found = {"net": [Unusual(Moment(150, 170, 157, 1.0), "too fast"), Unusual(Moment(20, 40, 31, 0.9))]}
-    video = Video("clip", 200, "test", 8.0, np.arange(200) / 25, curves=curves, moments=found)
-    html = render(
+    found = {
+        "net": [
+            DescribedEvent(AnomalyEvent(150, 170, 157, 1.0), "too fast"),
+            DescribedEvent(AnomalyEvent(20, 40, 31, 0.9)),
+        ]
+    }
+    video = ReportVideo("clip", 200, "test", 8.0, np.arange(200) / 25, curves=curves, moments=found)
+    html = render_page(
         empty(
             videos=[video],
             scorers=["net", "other"],
@@ -233,35 +238,37 @@ def test_scores_without_labels_are_results():
 
 
 def test_moments_are_told_in_words_where_there_are_any():
-    moment = Unusual(Moment(150, 170, 157, 35.125), "too fast", amount="3.1 times the usual speed here")
+    moment = DescribedEvent(AnomalyEvent(150, 170, 157, 35.125), "too fast", amount="3.1 times the usual speed here")
     curves = {"unusual": np.linspace(0, 35.125, 200)}
-    video = Video("clip", 200, "test", curves=curves, moments={"unusual": [moment]}, remarks=["the camera moves"])
+    video = ReportVideo("clip", 200, "test", curves=curves, moments={"unusual": [moment]}, remarks=["the camera moves"])
     remark = "there are no normal videos"
     notes = Evaluation(notes=(f"unusual: {remark}", "a note"))
     data = empty(videos=[video], scorers=["unusual"], evaluation=notes, labelling="x", remarks={"unusual": [remark]})
-    text = Page(render(data)).text
+    text = Page(render_page(data)).text
     assert text.count("3.1 times the usual speed here") == 2 and "35.1" not in text
     assert text.count(remark) == 1 and "a note" in text and "--normal" in text
     assert text.count("the camera moves") == 1 and "Nothing stands out" not in text
-    assert "Nothing stands out" in Page(render(replace(data, videos=[replace(video, moments={"unusual": []})]))).text
-    assert "Nothing stands out" not in Page(render(replace(data, videos=[replace(video, moments={})]))).text
+    assert (
+        "Nothing stands out" in Page(render_page(replace(data, videos=[replace(video, moments={"unusual": []})]))).text
+    )
+    assert "Nothing stands out" not in Page(render_page(replace(data, videos=[replace(video, moments={})]))).text
 
 
 @pytest.mark.parametrize(("limit", "said"), [(2.6, "5 alarms in 5 of 6 videos."), (99.0, "No alarms.")])
 def test_the_page_says_at_once_whether_there_are_alarms(limit, said):
     data = sample()
-    page = Page(render(replace(data, thresholds={"lbrspr": replace(data.thresholds["lbrspr"], value=limit)})))
+    page = Page(render_page(replace(data, thresholds={"lbrspr": replace(data.thresholds["lbrspr"], value=limit)})))
     assert said in page.text and "no false alarms in 12 min 00 s of held-out normal footage" in page.text
 
 
 def test_a_video_that_nobody_scored_has_its_picture_and_says_why():
-    video = Video("clip", 9, film=Film("films/a.mp4", "films/a.jpg", 9, 16), trouble="no poses were found")
-    page = Page(render(empty(videos=[video])))
+    video = ReportVideo("clip", 9, film=Preview("films/a.mp4", "films/a.jpg", 9, 16), trouble="no poses were found")
+    page = Page(render_page(empty(videos=[video])))
     assert "no poses were found" in page.text and len(page.all("video")) == 1
 
 
 def test_what_a_model_of_persons_gives_is_told():
-    page = Page(render(with_persons()))
+    page = Page(render_page(with_persons()))
     for text in (
         "The threshold is set on normal training data only",
         "99 % of the scores of normal training data are below it",
@@ -276,7 +283,7 @@ def test_what_a_model_of_persons_gives_is_told():
 
 
 def test_without_a_model_of_persons_nothing_is_said_of_them():
-    page = Page(render(sample()))
+    page = Page(render_page(sample()))
     assert not re.search("Alarms at|window rule|per-person score|RBDC", page.text)
 
 
@@ -285,8 +292,8 @@ def test_without_a_model_of_persons_nothing_is_said_of_them():
     [(["test"], "1 test video"), (["test"] * 3, "3 test videos"), (["", ""], "2 videos")],
 )
 def test_the_head_says_which_videos_it_counts(splits, said):
-    videos = [Video(str(number), 1, split=split) for number, split in enumerate(splits)]
-    assert re.search(rf"\s{said} ·", Page(render(empty(videos=videos))).text)
+    videos = [ReportVideo(str(number), 1, split=split) for number, split in enumerate(splits)]
+    assert re.search(rf"\s{said} ·", Page(render_page(empty(videos=videos))).text)
 
 
 def test_failures_are_listed_with_their_reasons(page: Page):
@@ -299,60 +306,62 @@ def test_recipes_keys_and_software_are_there(page: Page):
 
 
 def test_videos_without_labels_are_shown_without_shading():
-    video = Video("clip", 40, curves={"m": np.linspace(0, 1, 40)})
-    html = render(empty(videos=[video]))
+    video = ReportVideo("clip", 40, curves={"m": np.linspace(0, 1, 40)})
+    html = render_page(empty(videos=[video]))
     assert "no ground truth" in html
     assert 'class="shade"' not in html
 
 
 def test_a_run_of_features_only_says_so():
-    page = Page(render(replace(empty(videos=[Video("a", 10)]), work=sample().work)))
+    page = Page(render_page(replace(empty(videos=[ReportVideo("a", 10)]), work=sample().work)))
     assert "Features were extracted from 1 video; nothing was scored." in page.text
 
 
 def test_a_data_set_without_videos_is_a_page_too():
-    page = Page(render(empty()))
+    page = Page(render_page(empty()))
     assert "This dataset has no test videos." in page.text
     assert page.all("svg") == []
 
 
 def test_where_every_video_failed_the_page_does_not_call_the_data_set_empty():
-    page = Page(render(empty(failures=[Failure("clip", "index", "it is a Git LFS pointer")])))
+    page = Page(render_page(empty(failures=[VideoFailure("clip", "index", "it is a Git LFS pointer")])))
     assert "No test video could be used; see the failures below." in page.text
 
 
 def test_a_run_that_reused_everything_says_so():
     work = [replace(row, computed=0, reused=5) for row in sample().work]
-    assert "Nothing was computed: all 35 artifacts came from the store" in Page(render(empty(work=work))).text
+    assert "Nothing was computed: all 35 artifacts came from the store" in Page(render_page(empty(work=work))).text
 
 
 @pytest.mark.parametrize(
     "scores", [[np.nan] * 5, [np.inf, 0, 1, -np.inf, np.nan], [2.0] * 5], ids=["nan", "inf", "flat"]
 )
 def test_odd_scores_still_draw(scores):
-    render(empty(videos=[Video("v", 5, curves={"m": np.array(scores)})]))
+    render_page(empty(videos=[ReportVideo("v", 5, curves={"m": np.array(scores)})]))
 
 
 @pytest.mark.parametrize("frames", [0, 1, 2])
 def test_tiny_videos_still_draw(frames):
     labels = np.ones(frames, np.int8)
-    render(empty(videos=[Video("v", frames, labels=labels, curves={"m": np.zeros(frames)})]))
+    render_page(empty(videos=[ReportVideo("v", frames, labels=labels, curves={"m": np.zeros(frames)})]))
 
 
 def test_a_thousand_videos_stay_below_ten_megabytes():
     rng = np.random.default_rng(0)
     labels = (np.arange(3000) // 100 % 2).astype(np.int8)
-    found = {"a": [Unusual(Moment(10, 90, 50, 1.0), "too fast")] * 3}
-    film = Film("films/a.mp4", "films/a.jpg", 225, 400, 120.0)
+    found = {"a": [DescribedEvent(AnomalyEvent(10, 90, 50, 1.0), "too fast")] * 3}
+    film = Preview("films/a.mp4", "films/a.jpg", 225, 400, 120.0)
     videos = [
-        Video(f"{index:04d}", 3000, labels=labels, auc=Figure(0.5), curves=_walks(rng), moments=found, film=film)
+        ReportVideo(
+            f"{index:04d}", 3000, labels=labels, auc=MetricValue(0.5), curves=_walks(rng), moments=found, film=film
+        )
         for index in range(1000)
     ]
     videos = [replace(video, persons=_restless(rng)) for video in videos[:24]] + videos[24:]
-    failures = [Failure(f"{index}", "flow", "reason " * 10) for index in range(1000)]
-    html = render(empty(videos=videos, failures=failures, scorers=["a"]))
+    failures = [VideoFailure(f"{index}", "flow", "reason " * 10) for index in range(1000)]
+    html = render_page(empty(videos=videos, failures=failures, scorers=["a"]))
     assert len(html.encode()) < 10_000_000
-    assert html.count('<figure class="card"') == CARDS
+    assert html.count('<figure class="card"') == MAX_CARDS
     assert "Showing the 500 highest-scoring of 1,000 videos." in html
     assert "Showing the first 200 of 1,000" in html
 
@@ -361,19 +370,19 @@ def _walks(rng: np.random.Generator) -> dict[str, np.ndarray]:
     return {name: rng.normal(size=3000).astype(np.float32) for name in ("a", "b", "c")}
 
 
-def _restless(rng: np.random.Generator) -> list[Timeline]:
-    return [Timeline(person, np.arange(3000), rng.random(3000)) for person in range(40)]
+def _restless(rng: np.random.Generator) -> list[PersonTimeline]:
+    return [PersonTimeline(person, np.arange(3000), rng.random(3000)) for person in range(40)]
 
 
 def test_labels_and_scores_must_fit_the_frames():
     with pytest.raises(ValueError, match=r"video 'v' has 4 frames but labels of shape \(3,\)"):
-        Video("v", 4, labels=np.zeros(3, np.int8))
+        ReportVideo("v", 4, labels=np.zeros(3, np.int8))
 
 
 def test_writing_replaces_the_old_page_whole(tmp_path):
     path = tmp_path / "deep" / "report.html"
-    write(path, empty())
-    write(path, sample())
+    write_page(path, empty())
+    write_page(path, sample())
     assert [entry.name for entry in path.parent.iterdir()] == ["report.html"]
-    assert path.read_text(encoding="utf-8") == render(sample())
+    assert path.read_text(encoding="utf-8") == render_page(sample())
     assert path.stat().st_mode & 0o400

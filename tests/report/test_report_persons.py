@@ -15,11 +15,11 @@ from features import registry
 from features.cli import main
 from features.evaluate.evaluation import Evaluation
 from features.pipeline.job import Job
-from features.pipeline.run_loader import run_of
+from features.pipeline.run_loader import open_job_run
 from features.pipeline.steps.report import evaluation_key, report_data
 from features.plaza.dataset import Plaza
 from features.report.data import ReportData
-from features.report.page import render
+from features.report.page import render_page
 from tests.support.lab import Lab
 
 PLAZA = {"name": "plaza", "clips": 1, "frames": 40, "size": "160x120"}
@@ -60,7 +60,7 @@ def run_in(folder: Path, wish: dict[str, Any]) -> Run:
         os.chdir(folder)
         lab = Lab(folder)
         lab.run(**wish, root=None)
-        asked = run_of(Job(lab.plan(**wish, root=None), "report", "report", 1))
+        asked = open_job_run(Job(lab.plan(**wish, root=None), "report", "report", 1))
         with asked.store.open("evaluation", evaluation_key(asked)) as evaluation:
             result = Evaluation.from_json(evaluation.meta["statistics"]["result"])
             data = report_data(asked, evaluation, folder / "work" / "films")
@@ -114,7 +114,7 @@ def test_the_film_and_the_clip_show_the_highest_moment(run):
 
 
 def test_the_page_shows_all_of_it(run):
-    html = render(run.data)
+    html = render_page(run.data)
     for text in (
         "Alarms at the model’s own threshold",
         "99 % of the scores of normal training data are below it",
@@ -131,7 +131,7 @@ def test_the_page_shows_all_of_it(run):
 def test_a_video_in_which_nobody_is_scored_has_its_film_and_no_timeline(empty):
     (video,) = empty.data.videos
     assert video.persons == [] and video.moments == {"empty": []}
-    assert video.film is not None and "per-person score" not in render(empty.data)
+    assert video.film is not None and "per-person score" not in render_page(empty.data)
 
 
 def test_tracks_of_boxes_leave_the_baseline_that_follows_bodies_out(empty):

@@ -4,34 +4,34 @@ from dataclasses import replace
 
 import pytest
 
-from features.evaluate.evaluation import Evaluation, Place, ProtocolInfo, Row
-from features.evaluate.metrics import ClassAuc, Figure
-from features.report.columns import METRICS, PLACES, columns
-from features.report.data import ModelInfo, ReportData, Video
+from features.evaluate.evaluation import Evaluation, LocalisationResult, ProtocolInfo, ResultRow
+from features.evaluate.metrics import ClassAuc, MetricValue
+from features.report.columns import LOCALISATION_METRICS, METRICS, metric_columns
+from features.report.data import ModelInfo, ReportData, ReportVideo
 from features.report.results import (
     camera_rows,
     class_rows,
     curves_to_show,
-    figure_in_words,
-    headline,
-    place_table,
-    short_table,
-    tables,
+    format_auc_summary,
+    format_headline,
+    localisation_table,
+    protocol_tables,
+    summary_table,
 )
 from tests.report.sample import figures
 
 
 def model(value, protocol="frames", name="net", **metrics):
-    return Row(name, "model", protocol, figures(micro_auc=value, **metrics))
+    return ResultRow(name, "model", protocol, figures(micro_auc=value, **metrics))
 
 
 def baseline(value, protocol="frames", name="width", **metrics):
-    return Row(name, "baseline", protocol, figures(micro_auc=value, **metrics))
+    return ResultRow(name, "baseline", protocol, figures(micro_auc=value, **metrics))
 
 
 def report(*rows):
     protocols = tuple(ProtocolInfo(name, 1, "") for name in dict.fromkeys(row.protocol for row in rows))
-    return ReportData("d", "c", "w", videos=[Video("v", 1)], evaluation=Evaluation(rows, protocols))
+    return ReportData("d", "c", "w", videos=[ReportVideo("v", 1)], evaluation=Evaluation(rows, protocols))
 
 
 @pytest.mark.parametrize(
@@ -57,20 +57,20 @@ def report(*rows):
     ],
 )
 def test_verdict(results, verdict, beats):
-    table = tables(report(*results))[0]
+    table = protocol_tables(report(*results))[0]
     (row,) = [row for row in table.rows if row.role == "model"]
     assert table.verdict(row) == (beats, verdict)
 
 
 def test_rows_stand_best_first_and_undefined_last():
-    (table,) = tables(report(model(None, name="x"), baseline(0.5), model(0.9), baseline(0.7, name="flow")))
+    (table,) = protocol_tables(report(model(None, name="x"), baseline(0.5), model(0.9), baseline(0.7, name="flow")))
     assert [row.system for row in table.rows] == ["net", "flow", "width", "x"]
 
 
 def test_protocols_stand_in_their_declared_order():
     protocols = tuple(ProtocolInfo(name, 1, "") for name in ("a", "without rows", "b"))
     data = ReportData("d", "c", "w", evaluation=Evaluation((model(0.5, "b"), model(0.5, "a")), protocols))
-    assert [table.protocol.name for table in tables(data)] == ["a", "b"]
+    assert [table.protocol.name for table in protocol_tables(data)] == ["a", "b"]
 
 
 def test_each_column_is_judged_by_its_own_best_baseline():
@@ -79,27 +79,27 @@ def test_each_column_is_judged_by_its_own_best_baseline():
         baseline(0.8, ap=0.4, eer=0.1),
         baseline(0.7, ap=0.6, eer=0.3, name="mean flow"),
     ]
-    (table,) = tables(report(*results))
+    (table,) = protocol_tables(report(*results))
     found = {metric.key: table.short_of(results[0], metric) for metric in METRICS}
     assert {key: name for key, name in found.items() if name} == {"ap": "mean flow", "eer": "width"}
 
 
 def test_some_metrics_have_a_column_only_where_they_are_known():
-    always = [metric.key for metric in columns(Evaluation((model(0.5),)))]
+    always = [metric.key for metric in metric_columns(Evaluation((model(0.5),)))]
     assert always == ["micro_auc", "macro_auc", "ap", "eer"]
-    assert [metric.key for metric in columns(Evaluation((model(0.5, f1=0.4, auc_abnormal=0.6),)))] == [
+    assert [metric.key for metric in metric_columns(Evaluation((model(0.5, f1=0.4, auc_abnormal=0.6),)))] == [
         "micro_auc", "auc_abnormal", "macro_auc", "ap", "eer", "f1",
     ]  # fmt: skip
 
 
 def test_false_alarm_rates_are_not_compared_with_what_never_alarms():
-    (table,) = tables(report(model(0.9, far=0.2, far_normal=0.1), baseline(0.5, far=0.0, far_normal=0.0)))
+    (table,) = protocol_tables(report(model(0.9, far=0.2, far_normal=0.1), baseline(0.5, far=0.0, far_normal=0.0)))
     assert not any(table.short_of(table.rows[0], metric) for metric in METRICS)
 
 
 def test_a_model_is_not_beaten_by_what_uses_the_test_labels_but_its_verdict_says_so():
     bounds = [
-        Row(name, "oracle", "frames", figures(micro_auc=value))
+        ResultRow(name, "oracle", "frames", figures(micro_auc=value))
         for name, value in (("label", 0.85), ("label x middle", 0.95))
     ]
     for value, said in (
@@ -107,13 +107,13 @@ def test_a_model_is_not_beaten_by_what_uses_the_test_labels_but_its_verdict_says
         (0.9, "; does not exceed the oracle label x middle (95.00)"),
         (0.96, ""),
     ):
-        (table,) = tables(report(model(value), baseline(0.6), *bounds))
+        (table,) = protocol_tables(report(model(value), baseline(0.6), *bounds))
         assert table.verdict(model(value)) == (True, f"{100 * (value - 0.6):+.2f} points over width{said}")
         assert not any(table.short_of(model(value), metric) for metric in METRICS)
 
 
 def test_rows_with_classes_stand_models_first_under_the_first_protocol():
-    found = {name: ClassAuc(1, Figure(0.6), Figure(0.8)) for name in ("Arson", "Fighting")}
+    found = {name: ClassAuc(1, MetricValue(0.6), MetricValue(0.8)) for name in ("Arson", "Fighting")}
     rows = [replace(row, classes=found) for row in (baseline(0.8), model(0.7), model(0.7, "other"))]
     assert [(row.system, row.protocol) for row in class_rows(report(*rows).evaluation)] == [
         ("net", "frames"),
@@ -159,7 +159,7 @@ def test_rows_with_classes_stand_models_first_under_the_first_protocol():
     ],
 )
 def test_headline(results, sentence):
-    assert headline(report(*results)) == sentence
+    assert format_headline(report(*results)) == sentence
 
 
 @pytest.mark.parametrize(
@@ -176,24 +176,25 @@ def test_headline(results, sentence):
     ],
 )
 def test_the_figure_of_the_first_model_in_one_line(rows, said):
-    assert figure_in_words(replace(report(*rows), scorers=["net"])) == said
+    assert format_auc_summary(replace(report(*rows), scorers=["net"])) == said
 
 
 def test_the_figure_says_that_features_are_untrained():
     data = replace(report(model(0.9)), scorers=["net"], models=[ModelInfo("net", untrained=("clips",))])
-    assert figure_in_words(data) == "net on untrained clips has an AUC of 90.0 %"
+    assert format_auc_summary(data) == "net on untrained clips has an AUC of 90.0 %"
 
 
 def test_models_stand_before_baselines_where_places_are_judged():
     places = (
-        Place("width", "baseline", figures(rbdc=0.9, pixel_auc=0.4, pixel_eer=0.2)),
-        Place("low", "model", figures(rbdc=0.1, pixel_auc=0.5, pixel_eer=None)),
-        Place("high", "model", figures(rbdc=0.95, pixel_auc=0.3, pixel_eer=0.1)),
+        LocalisationResult("width", "baseline", figures(rbdc=0.9, pixel_auc=0.4, pixel_eer=0.2)),
+        LocalisationResult("low", "model", figures(rbdc=0.1, pixel_auc=0.5, pixel_eer=None)),
+        LocalisationResult("high", "model", figures(rbdc=0.95, pixel_auc=0.3, pixel_eer=0.1)),
     )
-    table = place_table(Evaluation(places=places))
+    table = localisation_table(Evaluation(places=places))
     assert [row.system for row in table.rows] == ["high", "low", "width"]
     assert [
-        [table.short_of(row, metric) for metric in PLACES if metric.key in row.metrics] for row in table.rows[:2]
+        [table.short_of(row, metric) for metric in LOCALISATION_METRICS if metric.key in row.metrics]
+        for row in table.rows[:2]
     ] == [
         ["", "width", ""],
         ["width", "", ""],
@@ -217,6 +218,6 @@ def test_the_first_model_leads_the_curves_then_come_the_best_others(rows, names,
 
 def test_the_short_table_has_all_models_and_the_three_best_baselines():
     others = [baseline(value, name=str(value)) for value in (0.8, 0.2, 0.7, 0.3, 0.6)]
-    found = short_table(report(*others, model(0.1), model(0.9, "later"), model(0.65, name="other")))
+    found = summary_table(report(*others, model(0.1), model(0.9, "later"), model(0.65, name="other")))
     assert [row.system for row in found.rows] == ["0.8", "0.7", "other", "0.6", "net"]
-    assert found.verdict(found.rows[2])[0] is False and short_table(report()) is None
+    assert found.verdict(found.rows[2])[0] is False and summary_table(report()) is None

@@ -10,15 +10,15 @@ import numpy as np
 import pytest
 
 from features.errors import SourceError
-from features.evaluate.moments import Unusual
-from features.evaluate.scores import Threshold
-from features.extract.flow.dis import Dis
-from features.models.events import Moment
+from features.evaluate.events import DescribedEvent
+from features.evaluate.scores import AlarmThreshold
+from features.extract.flow.dis import DisBackend
+from features.models.events import AnomalyEvent
 from features.pipeline.job import Job
-from features.pipeline.steps import previews as films
-from features.pipeline.steps.previews import FPS, MOST, around, overview
+from features.pipeline.steps import previews, scored_events
+from features.pipeline.steps.previews import MAX_OVERVIEW_FRAMES, OVERVIEW_FPS, event_frames, overview_frames
 from features.pipeline.steps.report import write_report
-from features.report.previews import Footage
+from features.report.footage import Footage
 from tests.pipeline.test_accounting import image_folder
 from tests.support.lab import Lab, a_narrow_network
 
@@ -30,7 +30,7 @@ def lab(tmp_path_factory) -> Iterator[Lab]:
     """A run with three test videos: one is a folder of images, and one has no flow."""
     made, before = Lab(tmp_path_factory.mktemp("run")).film(), Path.cwd()
     image_folder(made.videos / "test" / "images", seed=3)
-    whole = Dis.extract
+    whole = DisBackend.extract
 
     def failing(extractor, video, *words):
         if video.names == ("test/läufer",):
@@ -39,7 +39,7 @@ def lab(tmp_path_factory) -> Iterator[Lab]:
 
     os.chdir(made.folder)
     with pytest.MonkeyPatch.context() as patch, a_narrow_network():
-        patch.setattr(Dis, "extract", failing)
+        patch.setattr(DisBackend, "extract", failing)
         made.run()
     yield made
     os.chdir(before)
@@ -71,45 +71,48 @@ def test_a_second_report_decodes_nothing_and_keeps_only_its_films(lab, monkeypat
 
 
 def test_when_enough_is_filmed_the_other_videos_have_their_first_frame(lab, monkeypatch):
-    monkeypatch.setattr(films, "FILMED_SECONDS", 0.1)
+    monkeypatch.setattr(previews, "MAX_PREVIEW_SECONDS", 0.1)
     write_report(Job(lab.plan(), "report", "report", 1))
     assert page(lab).count('alt="Video test/') == 2
 
 
 @pytest.mark.parametrize("error", [SourceError("cannot create a preview"), ZeroDivisionError("our mistake")])
 def test_an_odd_video_loses_its_film_and_not_the_page(lab, error, monkeypatch, caplog):
-    whole = films.shoot
+    whole = previews.make_previews
 
     def failing(footage, *words):
         if footage.path.name == "images":
             raise error
         return whole(footage, *words)
 
-    monkeypatch.setattr(films, "shoot", failing)
+    monkeypatch.setattr(previews, "make_previews", failing)
     write_report(Job(lab.plan(), "report", "report", 1))
     assert page(lab).count('aria-label="Video test/') == 2 and "test/images</bdi>" in page(lab)
     assert "test/images has no preview in the report: " in caplog.text and str(error) in caplog.text
 
 
 def test_where_scores_are_measured_only_what_stands_out_is_shown(monkeypatch):
-    found = [Unusual(Moment(0, 9, 5, score), box=box) for score, box in ((8, BOX), (5, BOX), (3, BOX), (2, None))]
-    monkeypatch.setattr(f"{films.with_moments.__module__}.unusual_moments", lambda *_: found)
+    found = [
+        DescribedEvent(AnomalyEvent(0, 9, 5, score), box=box)
+        for score, box in ((8, BOX), (5, BOX), (3, BOX), (2, None))
+    ]
+    monkeypatch.setattr(f"{scored_events.with_events.__module__}.unusual_moments", lambda *_: found)
     found.insert(1, replace(found[0], common=True))
     for measured, limit, shown in ((True, 9.0, [8, 5]), (False, 9.0, [8, 8, 5]), (True, 1.0, [8, 8, 5, 3, 2])):
-        scores = SimpleNamespace(measured=measured, threshold=Threshold(0.99, limit))
-        assert [each.moment.score for each in films._events_to_show(scores, "source", 10)] == shown
+        scores = SimpleNamespace(measured=measured, threshold=AlarmThreshold(0.99, limit))
+        assert [each.moment.score for each in scored_events._events_to_show(scores, "source", 10)] == shown
 
 
-@pytest.mark.parametrize(("seconds", "fps"), [(20, FPS), (7200, MOST / 7200)])
+@pytest.mark.parametrize(("seconds", "fps"), [(20, OVERVIEW_FPS), (7200, MAX_OVERVIEW_FRAMES / 7200)])
 def test_the_film_of_a_video_has_few_frames_but_many_in_its_moments(seconds, fps):
     times = np.arange(25 * seconds) / 25
-    moment = Moment(200, 300, 251, 1.0)
-    numbers = overview(times, [moment])
+    moment = AnomalyEvent(200, 300, 251, 1.0)
+    numbers = overview_frames(times, [moment])
     inside = (numbers >= moment.first) & (numbers <= moment.last)
-    assert 251 in numbers and inside.sum() == pytest.approx(4 * FPS, abs=2)
+    assert 251 in numbers and inside.sum() == pytest.approx(4 * OVERVIEW_FPS, abs=2)
     assert (~inside).sum() == pytest.approx((seconds - 4) * fps, rel=0.05)
 
 
 def test_the_clip_of_a_long_moment_shows_its_peak():
-    assert around(Moment(50, 60, 55, 1.0), 25, 500) == range(25, 86)
-    assert around(Moment(0, 499, 300, 1.0), 25, 500) == range(200, 401)
+    assert event_frames(AnomalyEvent(50, 60, 55, 1.0), 25, 500) == range(25, 86)
+    assert event_frames(AnomalyEvent(0, 499, 300, 1.0), 25, 500) == range(200, 401)

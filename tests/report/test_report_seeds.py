@@ -2,35 +2,35 @@
 
 import pytest
 
-from features.evaluate.evaluation import Evaluation, ProtocolInfo, Row
+from features.evaluate.evaluation import Evaluation, ProtocolInfo, ResultRow
 from features.report import results
-from features.report.columns import HEADLINE
-from features.report.data import ModelInfo, ReportData, Video
-from features.report.page import render
-from features.report.results import beaten, headline, seed_tables
+from features.report.columns import HEADLINE_METRIC
+from features.report.data import ModelInfo, ReportData, ReportVideo
+from features.report.page import render_page
+from features.report.results import format_headline, no_model_beats_baseline, seed_tables
 from tests.report.sample import figures
 
 
 def model(name, value, family="", **metrics):
-    return Row(name, "model", "raw", figures(micro_auc=value, **metrics)), ModelInfo(name, family)
+    return ResultRow(name, "model", "raw", figures(micro_auc=value, **metrics)), ModelInfo(name, family)
 
 
 def trained(*values, name="AR-Net", family="a"):
     return [model(f"{name} {seed}", value, family) for seed, value in enumerate(values)]
 
 
-WIDTH = Row("width", "baseline", "raw", figures(micro_auc=0.6, ap=0.5)), None
+WIDTH = ResultRow("width", "baseline", "raw", figures(micro_auc=0.6, ap=0.5)), None
 
 
 def report(*systems):
     evaluation = Evaluation(tuple(row for row, _ in systems), (ProtocolInfo("raw", 1, ""),))
     models = [info for _, info in systems if info]
-    return ReportData("d", "c", "w", videos=[Video("v", 1)], evaluation=evaluation, models=models)
+    return ReportData("d", "c", "w", videos=[ReportVideo("v", 1)], evaluation=evaluation, models=models)
 
 
 def families(systems):
     data = report(*systems)
-    return results.families(data.evaluation.rows, data.models)
+    return results.group_by_seed(data.evaluation.rows, data.models)
 
 
 def test_a_family_has_the_means_of_its_members_and_their_spread():
@@ -64,7 +64,9 @@ def test_the_table_over_seeds_has_a_row_for_each_family_of_several_and_judges_it
     (table,) = seed_tables(
         report(WIDTH, *trained(0.58, 0.66), *trained(0.5, 0.52, name="RTFM", family="b"), model("x", 1))
     )
-    found = [(table.families[row.system], table.verdict(row)[0], table.short_of(row, HEADLINE)) for row in table.rows]
+    found = [
+        (table.families[row.system], table.verdict(row)[0], table.short_of(row, HEADLINE_METRIC)) for row in table.rows
+    ]
     assert [(family.name, len(family.members), *judged) for family, *judged in found] == [
         ("AR-Net", 2, True, ""),
         ("RTFM", 2, False, "width"),
@@ -72,7 +74,7 @@ def test_the_table_over_seeds_has_a_row_for_each_family_of_several_and_judges_it
 
 
 def test_the_headline_tells_the_mean_over_seeds_and_not_the_best_of_them():
-    said = headline(report(WIDTH, *trained(0.58, 0.60, 0.68), model("other", 0.61)))
+    said = format_headline(report(WIDTH, *trained(0.58, 0.60, 0.68), model("other", 0.61)))
     assert said.startswith(
         "AR-Net, the best of 2 models, has a micro AUC of 62.00 % (mean of 3 seeds, 58.00 to 68.00) under the protocol"
     )
@@ -80,10 +82,10 @@ def test_the_headline_tells_the_mean_over_seeds_and_not_the_best_of_them():
 
 def test_a_best_seed_above_the_baseline_is_no_win():
     data = report(WIDTH, *trained(0.5, 0.65))
-    assert beaten(data) and "does not beat width" in headline(data)
+    assert no_model_beats_baseline(data) and "does not beat width" in format_headline(data)
 
 
 def test_without_several_seeds_the_page_has_no_such_table():
-    assert "Mean over seeds" not in render(report(WIDTH, model("net", 0.7)))
-    page = render(report(WIDTH, *trained(0.58, 0.66)))
+    assert "Mean over seeds" not in render_page(report(WIDTH, model("net", 0.7)))
+    page = render_page(report(WIDTH, *trained(0.58, 0.66)))
     assert "Mean over seeds" in page and "AR-Net, 2 seeds" in page and '62.00<span class="spread">± 5.66</span>' in page

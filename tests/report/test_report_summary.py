@@ -6,12 +6,12 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from features.evaluate.moments import Unusual
-from features.evaluate.scores import Threshold
-from features.models.events import Moment
+from features.evaluate.events import DescribedEvent
+from features.evaluate.scores import AlarmThreshold
+from features.models.events import AnomalyEvent
 from features.report import summary
-from features.report.data import Failure, ReportData, Video, Work
-from features.utils import formatting as text
+from features.report.data import ReportData, ReportVideo, VideoFailure, WorkStats
+from features.utils import formatting
 from tests.report.sample import WORK
 
 EXPECTED = """\
@@ -29,77 +29,83 @@ total                   8       4       1   1 min 48 s  109.5 MB
 
 
 def test_summary():
-    failures = [Failure("Test/a\n.mp4", "frames", "no frame could be decoded")]
+    failures = [VideoFailure("Test/a\n.mp4", "frames", "no frame could be decoded")]
     work = [replace(WORK[0], used=6, total=7), WORK[1]]
-    lines = summary.summary("plaza: 6 videos", work, failures, ["Test/c is not judged"])
+    lines = summary.format_summary("plaza: 6 videos", work, failures, ["Test/c is not judged"])
     assert [line.split() for line in lines.splitlines()] == [line.split() for line in EXPECTED.splitlines()]
 
 
 def test_columns_line_up():
-    table = summary.summary("t", WORK, []).split("\n\n")[-1].splitlines()
+    table = summary.format_summary("t", WORK, []).split("\n\n")[-1].splitlines()
     assert len({len(line) for line in table}) == 1
 
 
 def test_nothing_failed():
-    assert "\nNothing failed.\n" in summary.summary("t", [], [])
+    assert "\nNothing failed.\n" in summary.format_summary("t", [], [])
 
 
 def test_one_feature_needs_no_total():
-    assert "total" not in summary.summary("t", WORK[:1], [])
+    assert "total" not in summary.format_summary("t", WORK[:1], [])
 
 
 def test_names_cannot_steer_the_terminal():
-    said = summary.summary("\x1b[2J", [Work("f\x07", 1, 0, 0, 1.0, 1)], [Failure("\x1b]0;x", "f", "\r\n")])
+    said = summary.format_summary(
+        "\x1b[2J", [WorkStats("f\x07", 1, 0, 0, 1.0, 1)], [VideoFailure("\x1b]0;x", "f", "\r\n")]
+    )
     assert not set(said) & {"\x1b", "\x07", "\r"}
 
 
 def test_it_can_be_written_whatever_the_names():
-    assert "caf\\udce9" in summary.summary("caf\udce9", WORK, [])
+    assert "caf\\udce9" in summary.format_summary("caf\udce9", WORK, [])
 
 
 def test_it_starts_with_where_to_look():
-    found = Unusual(Moment(73, 85, 75, 2.9), "too fast", (0, 0, 9, 9), 75)
-    video = Video("new", 100, times=np.arange(100) / 10, moments={"attributes": [found]})
-    threshold = Threshold(0.99, 1.8, 1.0, 2.0)
+    found = DescribedEvent(AnomalyEvent(73, 85, 75, 2.9), "too fast", (0, 0, 9, 9), 75)
+    video = ReportVideo("new", 100, times=np.arange(100) / 10, moments={"attributes": [found]})
+    threshold = AlarmThreshold(0.99, 1.8, 1.0, 2.0)
     data = ReportData("lobby", "c", "now", videos=[video], scorers=["attributes"], thresholds={"attributes": threshold})
-    (said,) = summary.moments_in_words(data)
+    (said,) = summary.describe_top_events(data)
     assert said == "new  0:07.3 to 0:08.5  too fast  (attributes 2.9, alarm: above the threshold of 1.8)"
-    assert summary.summary("t", WORK, [], moments=[said]).startswith(f"t\n\nMost unusual events:\n  {said}\n\n")
+    assert summary.format_summary("t", WORK, [], moments=[said]).startswith(f"t\n\nMost unusual events:\n  {said}\n\n")
 
 
 def test_what_is_told_in_words_needs_no_score():
-    found = Unusual(Moment(73, 85, 75, 35.1), "too fast", amount="too fast: 3.1 times", rarity="none has as much")
-    video = Video("new", 100, times=np.arange(100) / 10, moments={"unusual": [found]})
-    threshold = Threshold(0.99, 8.19, 1.0, 0.1, estimated=True)
+    found = DescribedEvent(
+        AnomalyEvent(73, 85, 75, 35.1), "too fast", amount="too fast: 3.1 times", rarity="none has as much"
+    )
+    video = ReportVideo("new", 100, times=np.arange(100) / 10, moments={"unusual": [found]})
+    threshold = AlarmThreshold(0.99, 8.19, 1.0, 0.1, estimated=True)
     data = ReportData("lobby", "c", "now", videos=[video], scorers=["unusual"], thresholds={"unusual": threshold})
     line = "new  0:07.3 to 0:08.5  alarm  too fast: 3.1 times; none has as much"
-    assert summary.moments_in_words(data) == [line]
-    assert summary.moments_in_words(replace(data, thresholds={})) == [line.replace("  alarm", "")]
+    assert summary.describe_top_events(data) == [line]
+    assert summary.describe_top_events(replace(data, thresholds={})) == [line.replace("  alarm", "")]
 
 
 def test_a_remark_on_many_videos_is_one_line():
-    videos = [Video(str(row), 9, remarks=["the camera moves"] if row else ["nothing moved"]) for row in range(9)]
+    videos = [ReportVideo(str(row), 9, remarks=["the camera moves"] if row else ["nothing moved"]) for row in range(9)]
     data = ReportData("d", "c", "w", videos=videos, scorers=["net"], remarks={"net": ["no normal videos"]})
     said = ["no normal videos", "0: nothing moved", "8 videos: the camera moves"]
-    assert summary.remarks_in_words(data) == said
+    assert summary.describe_remarks(data) == said
 
 
 def test_it_names_one_moment_of_each_video():
     def video(name, *scores):
-        found = [Unusual(Moment(5 * row, 5 * row + 4, 5 * row, score), "") for row, score in enumerate(scores)]
-        return Video(name, 100, moments={"net": found})
+        found = [
+            DescribedEvent(AnomalyEvent(5 * row, 5 * row + 4, 5 * row, score), "") for row, score in enumerate(scores)
+        ]
+        return ReportVideo(name, 100, moments={"net": found})
 
     data = ReportData("d", "c", "w", videos=[video("a", 9.0, 8.0), video("b", 7.0, 6.0)], scorers=["net"])
-    assert [line.split("  ")[0] for line in summary.moments_in_words(data)] == ["a", "b"]
+    assert [line.split("  ")[0] for line in summary.describe_top_events(data)] == ["a", "b"]
 
 
 def test_the_metric_follows_the_events():
-    said = summary.summary("t", WORK, [], moments=["a"], figure="net has an AUC of 96.6 %")
+    said = summary.format_summary("t", WORK, [], moments=["a"], figure="net has an AUC of 96.6 %")
     assert said.startswith("t\n\nMost unusual events:\n  a\n\nnet has an AUC of 96.6 %\n\n")
 
 
 def test_caveats_follow_the_metric_and_the_next_step_comes_last():
-    text = summary.summary("t", WORK, [], figure="AUC", closing=["a caveat", "", "try this"])
+    text = summary.format_summary("t", WORK, [], figure="AUC", closing=["a caveat", "", "try this"])
     assert text.startswith("t\n\nAUC\na caveat\n\n") and text.endswith("\n\ntry this\n")
 
 
@@ -115,7 +121,7 @@ def test_caveats_follow_the_metric_and_the_next_step_comes_last():
     ],
 )
 def test_duration(seconds, said):
-    assert text.duration(seconds) == said
+    assert formatting.format_duration(seconds) == said
 
 
 @pytest.mark.parametrize(
@@ -123,8 +129,8 @@ def test_duration(seconds, said):
     [(0, "0 B"), (999, "999 B"), (1000, "1.0 kB"), (999_960, "1.0 MB"), (2.5e9, "2.5 GB"), (3e12, "3.0 TB")],
 )
 def test_size(number, said):
-    assert text.size(number) == said
+    assert formatting.format_size(number) == said
 
 
 def test_examples_in_docstrings():
-    assert doctest.testmod(text).failed == 0
+    assert doctest.testmod(formatting).failed == 0

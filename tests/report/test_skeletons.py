@@ -3,24 +3,20 @@
 import numpy as np
 import pytest
 
-from features.datasets.people import people
-from features.report.colours import GREY, HEAT, IDS, heat, heat_steps
+from features.datasets.people import make_people
+from features.report.colours import GREY, HEAT_COLOURS, ID_COLOURS, score_colour, score_colour_indices
 from features.report.drawing import (
-    INK,
-    LABELLED,
-    PAPER,
-    Pen,
-    beside_head,
+    MAX_LABELS,
+    draw_colour_bar,
     draw_ids,
     draw_people,
     draw_scores,
-    heat_legend,
     id_colour,
-    joints_there,
+    label_position,
     people_at,
-    plate,
-    readable_on,
+    visible_keypoints,
 )
+from features.report.text import BLACK, WHITE, Pen, contrast_colour, draw_label
 from tests.report.sample import walkers
 
 GROUND = np.full((180, 320, 3), 90, np.uint8)
@@ -56,7 +52,7 @@ def test_joints_that_are_missing_or_weak_are_left_out(joint):
     keypoints = large()
     keypoints[0, LEFT_ANKLE] = joint
     picture = reddened(draw_people(LARGE, keypoints, [(255, 0, 0)]))
-    assert joints_there(keypoints).sum() == 16
+    assert visible_keypoints(keypoints).sum() == 16
     assert not picture[600:680, 210:280].any()
     assert not picture[:20, :20].any()
 
@@ -65,7 +61,7 @@ def test_joints_that_are_missing_or_weak_are_left_out(joint):
 def test_the_limit_of_joint_scores_can_be_chosen(limit, shown):
     keypoints = walkers(1).keypoints.copy()
     keypoints[0, :, 2] = np.arange(17) / 16  # the first joint is missing
-    assert joints_there(keypoints, limit).sum() == shown
+    assert visible_keypoints(keypoints, limit).sum() == shown
 
 
 def test_the_frame_itself_is_left_alone():
@@ -78,7 +74,7 @@ def test_nobody_leaves_the_picture_as_it_is():
 
 
 def test_a_person_keeps_the_colour_whoever_else_is_there():
-    assert id_colour(3) == IDS[3] == id_colour(3 + len(IDS))
+    assert id_colour(3) == ID_COLOURS[3] == id_colour(3 + len(ID_COLOURS))
     assert id_colour(-1) == GREY
     both, alone = draw_ids(GROUND, walkers(2)), draw_ids(GROUND, walkers(1))
     np.testing.assert_array_equal(both[:, :80], alone[:, :80])
@@ -91,7 +87,7 @@ def test_tags_stand_beside_the_head_of_those_who_have_an_id():
     written = (named != draw_people(GROUND, found.keypoints, colours)).any(axis=2)
     columns, rows = np.nonzero(written)[::-1]
     assert rows.max() < 45 and set(np.unique(columns // 90)) == {0, 1}
-    nameless = people(found.frames, np.full(2, -1), found.keypoints)
+    nameless = make_people(found.frames, np.full(2, -1), found.keypoints)
     np.testing.assert_array_equal(draw_ids(GROUND, nameless), draw_people(GROUND, found.keypoints, [GREY, GREY]))
 
 
@@ -99,66 +95,74 @@ def test_tags_stand_beside_the_head_of_those_who_have_an_id():
 def test_without_a_head_the_tag_stands_beside_the_highest_joint(hidden, beside):
     (body,) = walkers(1).keypoints
     shown = np.array([joint not in hidden for joint in range(17)])
-    assert beside_head(body, shown) == beside
+    assert label_position(body, shown) == beside
 
 
 def test_colours_of_scores_rise_evenly_in_lightness():
-    linear = (np.array(HEAT) / 255) ** 2.2
+    linear = (np.array(HEAT_COLOURS) / 255) ** 2.2
     lightness = 116 * np.cbrt(linear @ [0.2126, 0.7152, 0.0722]) - 16
     assert (np.diff(lightness) > 4).all()
 
 
 @pytest.mark.parametrize(
     ("score", "colour"),
-    [(0, HEAT[0]), (-9, HEAT[0]), (1.3, HEAT[1]), (7.99, HEAT[-1]), (8, HEAT[-1]), (99, HEAT[-1]), (np.nan, GREY)],
+    [
+        (0, HEAT_COLOURS[0]),
+        (-9, HEAT_COLOURS[0]),
+        (1.3, HEAT_COLOURS[1]),
+        (7.99, HEAT_COLOURS[-1]),
+        (8, HEAT_COLOURS[-1]),
+        (99, HEAT_COLOURS[-1]),
+        (np.nan, GREY),
+    ],
 )
 def test_scores_take_their_place_on_the_scale(score, colour):
-    assert heat(score, 0, 8) == colour
+    assert score_colour(score, 0, 8) == colour
 
 
 def test_on_a_scale_of_one_score_all_are_the_highest():
-    assert heat_steps(np.array([2.0, np.nan]), 2, 2).tolist() == [len(HEAT) - 1, -1]
+    assert score_colour_indices(np.array([2.0, np.nan]), 2, 2).tolist() == [len(HEAT_COLOURS) - 1, -1]
 
 
 def test_the_highest_score_lies_on_top_and_is_written():
     keypoints = np.repeat(walkers(1).keypoints, 2, axis=0)
-    found = people(np.zeros(2), np.arange(2), keypoints)
+    found = make_people(np.zeros(2), np.arange(2), keypoints)
     place = tuple(np.rint(keypoints[0, LEFT_ANKLE, 1::-1]).astype(int))
-    assert draw_scores(GROUND, found, np.array([8.0, 1.0]), 0, 8)[place].tolist() == list(HEAT[-1])
+    assert draw_scores(GROUND, found, np.array([8.0, 1.0]), 0, 8)[place].tolist() == list(HEAT_COLOURS[-1])
 
 
 def test_on_a_narrow_scale_scores_are_written_so_that_persons_are_told_apart(monkeypatch):
     written = []
-    monkeypatch.setattr("features.report.drawing.plate", lambda picture, text, *rest: written.append(text))
+    monkeypatch.setattr("features.report.text.draw_label", lambda picture, text, *rest: written.append(text))
     keypoints = np.repeat(walkers(1).keypoints, 2, axis=0)
-    found = people(np.zeros(2), np.arange(2), keypoints)
+    found = make_people(np.zeros(2), np.arange(2), keypoints)
     draw_scores(GROUND, found, np.array([12.9871, 13.0127]), 12.9, 13.1)
     assert written == ["12.987", "13.013"]
 
 
 def test_in_a_crowd_only_the_highest_scores_are_written():
-    count = LABELLED + 3
+    count = MAX_LABELS + 3
     keypoints = np.repeat(walkers(1).keypoints, count, axis=0)
     keypoints[..., 0] += 35 * np.arange(count)[:, None]
-    found = people(np.zeros(count), np.arange(count), keypoints)
+    found = make_people(np.zeros(count), np.arange(count), keypoints)
     scores = np.arange(count) / 10
-    bare = draw_people(GROUND, keypoints, [heat(score, 0, 1) for score in scores])
+    bare = draw_people(GROUND, keypoints, [score_colour(score, 0, 1) for score in scores])
     written = (draw_scores(GROUND, found, scores, 0, 1) != bare).any(axis=(0, 2))
     assert not written[: 35 * 2].any() and written[35 * 4 :].any()
 
 
 def test_the_scale_stands_in_a_corner_where_there_is_room():
-    picture = heat_legend(GROUND, 0, 8)
+    picture = draw_colour_bar(GROUND, 0, 8)
     changed = np.argwhere((picture != GROUND).any(axis=2))
     assert changed.min(axis=0)[0] > 150 and changed.min(axis=0)[1] > 200
-    for colour in HEAT:
+    for colour in HEAT_COLOURS:
         assert (picture == colour).all(axis=2).any()
     tiny = np.zeros((20, 30, 3), np.uint8)
-    np.testing.assert_array_equal(heat_legend(tiny, 0, 8), tiny)
+    np.testing.assert_array_equal(draw_colour_bar(tiny, 0, 8), tiny)
 
 
 def test_the_people_of_one_frame():
-    found = people(np.array([0, 2, 2]), np.array([5, 6, 7]), np.zeros((3, 17, 3)))
+    found = make_people(np.array([0, 2, 2]), np.array([5, 6, 7]), np.zeros((3, 17, 3)))
     assert [people_at(found, frame).ids.tolist() for frame in range(4)] == [[5], [], [6, 7], []]
 
 
@@ -173,10 +177,10 @@ def test_lines_and_letters_grow_with_the_picture():
 @pytest.mark.parametrize("at", [(-20, -20), (400, 400), (100, 50)])
 def test_a_plate_stays_inside_the_picture(at):
     picture = GROUND.copy()
-    plate(picture, "12", at, (255, 0, 0), Pen.of(picture))
+    draw_label(picture, "12", at, (255, 0, 0), Pen.of(picture))
     assert (picture == (255, 0, 0)).all(axis=2).sum() > 20
 
 
-@pytest.mark.parametrize(("colour", "letters"), [((240, 228, 66), INK), ((106, 0, 168), PAPER), ((0, 0, 0), PAPER)])
+@pytest.mark.parametrize(("colour", "letters"), [((240, 228, 66), BLACK), ((106, 0, 168), WHITE), ((0, 0, 0), WHITE)])
 def test_letters_are_dark_on_light_and_light_on_dark(colour, letters):
-    assert readable_on(colour) == letters
+    assert contrast_colour(colour) == letters

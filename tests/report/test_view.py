@@ -11,13 +11,13 @@ from features.report.view import (
     DETECTOR_BLUE,
     IMPORTED_GREEN,
     MOTION_ORANGE,
+    add_flow_legend,
     contact_sheet,
     draw_boxes,
-    flow_wheel,
-    stills,
+    flow_limit,
+    flow_to_rgb,
+    tile_images,
     wheel_legend,
-    wheel_limit,
-    with_legend,
     write_clip,
 )
 
@@ -54,7 +54,7 @@ def test_labels_stand_beside_their_box_and_inside_the_picture(frame, top):
     ("vector", "hue"), [((4, 0), 0), ((0, 4), 90), ((-4, 0), 180), ((0, -4), 270)], ids=["right", "down", "left", "up"]
 )
 def test_hue_is_direction(vector, hue):
-    red, green, blue = flow_wheel(np.full((2, 2, 2), vector, np.float32), 4.0)[0, 0] / 255
+    red, green, blue = flow_to_rgb(np.full((2, 2, 2), vector, np.float32), 4.0)[0, 0] / 255
     found, saturation, value = colorsys.rgb_to_hsv(red, green, blue)
     assert (found * 360, saturation, value) == (pytest.approx(hue, abs=1), 1, 1)
 
@@ -62,12 +62,12 @@ def test_hue_is_direction(vector, hue):
 def test_rest_is_white_and_missing_flow_is_grey():
     flow = np.zeros((1, 2, 2), np.float32)
     flow[0, 1] = np.nan
-    assert flow_wheel(flow, 1.0).tolist() == [[[255] * 3, [128] * 3]]
+    assert flow_to_rgb(flow, 1.0).tolist() == [[[255] * 3, [128] * 3]]
 
 
 @pytest.mark.parametrize(("value", "limit"), [(3.0, 3.0), (0.01, 0.5), (np.nan, 0.5)])
 def test_the_scale_is_the_99th_percentile_but_never_noise(value, limit):
-    assert wheel_limit(np.array([[[value, 0]]])) == pytest.approx(limit)
+    assert flow_limit(np.array([[[value, 0]]])) == pytest.approx(limit)
 
 
 def test_the_legend_shows_all_directions_and_its_rim():
@@ -78,9 +78,9 @@ def test_the_legend_shows_all_directions_and_its_rim():
 
 
 def test_small_pictures_have_no_room_for_a_legend(frame):
-    assert with_legend(frame, 1.0) is frame
+    assert add_flow_legend(frame, 1.0) is frame
     large = np.zeros((240, 360, 3), np.uint8)
-    assert (with_legend(large, 1.0)[-60:, -48:] != 0).any()
+    assert (add_flow_legend(large, 1.0)[-60:, -48:] != 0).any()
 
 
 def test_a_contact_sheet_shows_every_patch_in_order():
@@ -114,7 +114,7 @@ def test_a_sheet_of_no_cubes_is_white_paper():
 
 @pytest.mark.parametrize(("count", "shape"), [(1, (6, 9)), (3, (6, 27)), (5, (12, 36))])
 def test_stills_fill_rows_of_four(count, shape):
-    assert stills([np.zeros((6, 9, 3), np.uint8)] * count).shape == (*shape, 3)
+    assert tile_images([np.zeros((6, 9, 3), np.uint8)] * count).shape == (*shape, 3)
 
 
 def moving(count=10, height=61, width=81):

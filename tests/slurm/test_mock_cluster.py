@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from features.cluster.slurm_jobs import FAILED, Status, main, statuses
+from features.cluster.slurm_jobs import FAILED_STATES, SlurmStatus, main, query_statuses
 from tests.support.paths import PROJECT
 
 ROOT = PROJECT
@@ -83,7 +83,7 @@ def program(path: Path, script: str) -> None:
     ("state", "word"),
     [
         ("COMPLETED", "success"),
-        *((state, "failed") for state in sorted(FAILED)),
+        *((state, "failed") for state in sorted(FAILED_STATES)),
         *((each, "running") for each in GOES_ON.split()),
     ],
 )
@@ -118,9 +118,9 @@ def test_accounting_is_asked_for_jobs_that_the_controller_has_forgotten(
 def test_only_the_forgotten_ones_of_several_jobs_are_asked_for(programs: Path) -> None:
     program(programs / "squeue", "echo '15|PENDING|Priority'; echo '16_2|RUNNING|None'")
     program(programs / "sacct", """case "$*" in *--jobs=17,18) echo '17|TIMEOUT';; esac""")
-    waits, runs = Status("PENDING", "Priority"), Status("RUNNING", "None")
-    expected = {"15": waits, "16_2": runs, "17": Status("TIMEOUT"), "18": Status("")}
-    assert statuses([*expected]) == expected
+    waits, runs = SlurmStatus("PENDING", "Priority"), SlurmStatus("RUNNING", "None")
+    expected = {"15": waits, "16_2": runs, "17": SlurmStatus("TIMEOUT"), "18": SlurmStatus("")}
+    assert query_statuses([*expected]) == expected
 
 
 def test_a_run_ends_well_whatever_happens_to_its_jobs(programs: Path, tmp_path: Path) -> None:

@@ -18,7 +18,7 @@ import pytest
 import yaml
 from filelock import FileLock
 
-from features.pipeline.receipts import receipts
+from features.pipeline.receipts import read_receipts
 from features.store.store import Store
 from tests.slurm.cluster import PROGRAMS, cluster, said, wait_for
 from tests.support.lab import write_video
@@ -103,7 +103,7 @@ class Run:
         """How often the flow of each video was computed and kept, in all plans."""
         plans = (self.folder / "work" / "plans").iterdir()
         return Counter(
-            video for plan in plans for each in receipts(plan) if each.rule == "flow" for video in each.computed
+            video for plan in plans for each in read_receipts(plan) if each.rule == "flow" for video in each.computed
         )
 
 

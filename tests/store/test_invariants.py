@@ -8,12 +8,12 @@ import pytest
 from features.cli import main
 from features.errors import Transient
 from features.extract.boxes.backend import COLUMNS
-from features.extract.boxes.imported import ImportRecipe
-from features.extract.boxes.onnx import OnnxRecipe
+from features.extract.boxes.imported import BoxImportRecipe
+from features.extract.boxes.onnx import OnnxDetectorRecipe
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.checked_writer import CheckedWriter
 from features.extract.frames.recipe import FramesRecipe
-from features.extract.poses import table as pose_table
+from features.extract.poses import table
 from features.extract.poses.recipe import PosesRecipe
 from features.extract.poses.rtmo import RtmoRecipe
 from features.recipe import Context, Weights
@@ -25,9 +25,12 @@ from features.store.table import TableWriter
 KEY, SIDE = "a" * 64, 100
 WEIGHTS = Weights(name="net.onnx", sha256="0" * 64)
 DETECTED = BoxesRecipe(
-    frames=FramesRecipe(), detector=OnnxRecipe(weights=WEIGHTS, names=("head", "person")), motion=None, keep=None
+    frames=FramesRecipe(),
+    detector=OnnxDetectorRecipe(weights=WEIGHTS, names=("head", "person")),
+    motion=None,
+    keep=None,
 )
-IMPORTED = DETECTED.model_copy(update={"detector": ImportRecipe()})
+IMPORTED = DETECTED.model_copy(update={"detector": BoxImportRecipe()})
 VALID = [[-20, 5, 130, 60, 1, 1, 0], [1, 2, 3, 4, np.nan, -1, 1]]
 IMPLAUSIBLE = {
     "x2 is inf, expected a coordinate in or near the frame": [0, 0, np.inf, 9, 0.9, 0, 0],
@@ -84,7 +87,7 @@ def test_verify_counts_what_it_cannot_check(tmp_path, capsys, monkeypatch):
 
 
 def test_only_estimated_poses_need_box_scores_up_to_one():
-    spec = ArraySpec("poses", "float32", (len(pose_table.COLUMNS),), columns=pose_table.COLUMNS)
+    spec = ArraySpec("poses", "float32", (len(table.COLUMNS),), columns=table.COLUMNS)
     imported = PosesRecipe.resolve("import", Context("d", (), {"frames": FramesRecipe()}))
     estimated = PosesRecipe(frames=FramesRecipe(), estimator=RtmoRecipe(weights=WEIGHTS))
     rows = np.array([[0, 0, 9, 9, 0.9, 1.2, np.nan, np.nan, 0, *[5, 5, 1.3] * 16]], np.float32)

@@ -14,12 +14,12 @@ from urllib.parse import unquote
 import pytest
 import yaml
 
-from features.exchange.publish.card import OF_THE_HUB
+from features.exchange.publish.licences import HUB_LICENCES
 
 # What the hub takes in the header of a card; from its documentation and its messages.
 SIZES = {"n<1K", "1K<n<10K", "10K<n<100K", "100K<n<1M", "1M<n<10M", "10M<n<100M", "100M<n<1B", "n>1T"}
 RULES: dict[str, Callable[[Any], bool]] = {
-    "license": lambda value: value in OF_THE_HUB or value == "other",
+    "license": lambda value: value in HUB_LICENCES or value == "other",
     "license_name": lambda value: bool(re.fullmatch(r"[a-z0-9.-]+", value)),
     "license_link": lambda value: value in ("LICENSE", "LICENSE.md") or value.startswith("https://"),
     "pretty_name": lambda value: isinstance(value, str),

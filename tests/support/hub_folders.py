@@ -9,7 +9,7 @@ from tokenizers import Tokenizer
 from tokenizers.models import WordLevel
 from tokenizers.pre_tokenizers import Whitespace
 
-from features.extract.adapters import huggingface as hub_models
+from features.extract.adapters import huggingface
 
 SMALL = {"hidden_size": 16, "num_hidden_layers": 1, "num_attention_heads": 2, "intermediate_size": 16}
 PARTS = {"layers": 1, "attention_heads": 2, "ffn_dim": 16}
@@ -21,7 +21,7 @@ WORDS = ("<pad>", "<unk>", "a", "person", "runs", "riding", "bicycle", "red", "c
 def saved(folder: Path, name: str, seed: int = 0, **changed: Any) -> Path:
     """The model `tiny/NAME` below a folder, drawn from a seed. `changed` are other settings of its network."""
     place = folder / "tiny" / name
-    library: Any = hub_models.package()
+    library: Any = huggingface.import_transformers()
     with torch.random.fork_rng(devices=[]):
         torch.manual_seed(seed)
         for part in MODELS[name](library, changed):

@@ -16,13 +16,14 @@ from features.models.lbrspr import network
 from features.pipeline.job import Job
 from features.pipeline.plan import Plan
 from features.pipeline.planner import make_plan
-from features.pipeline.receipts import Receipt, receipts, write_receipt
+from features.pipeline.receipts import Receipt, read_receipts, write_receipt
 from features.pipeline.steps.evaluate import evaluate_scores
-from features.pipeline.steps.extract import extract_batch, index_batch
+from features.pipeline.steps.extract import extract_batch
+from features.pipeline.steps.index import index_batch
 from features.pipeline.steps.prepare import prepare, survey
 from features.pipeline.steps.report import write_report
 from features.pipeline.steps.train import score_model, train_model
-from features.pipeline.workflow import page_digest
+from features.pipeline.workflow import read_report_digest
 
 STEPS: dict[str, Callable[[Job], Receipt]] = {
     "prepare": prepare,
@@ -67,7 +68,7 @@ def do_all(plan: Plan) -> None:
     for rule in order(plan):
         for batch in plan.batches.get(rule, ()):
             write_receipt(plan, do(plan, rule, batch.id))
-    if not plan.report or page_digest(plan.config.work / "report.html") != plan.report:
+    if not plan.report or read_report_digest(plan.config.work / "report.html") != plan.report:
         write_receipt(plan, write_report(Job(plan, "report", "report", 1)))
 
 
@@ -118,7 +119,7 @@ def planned(plan: Plan) -> dict[str, int]:
 def computed(plan: Plan) -> dict[str, Sequence[str]]:
     """Rule -> what its jobs computed."""
     found: dict[str, list[str]] = {}
-    for receipt in receipts(plan.folder):
+    for receipt in read_receipts(plan.folder):
         if receipt.computed and receipt.rule != "survey":
             found.setdefault(receipt.rule, []).extend(receipt.computed)
     return {rule: sorted(names) for rule, names in found.items()}
@@ -128,7 +129,7 @@ def computed(plan: Plan) -> dict[str, Sequence[str]]:
 def a_narrow_network() -> Iterator[None]:
     """LBR-SPR with 4 channels in place of 32: a run needs any model, and this one trains in a moment."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(network.auto_encoder, "__defaults__", (4,))
+        patch.setattr(network.build_autoencoder, "__defaults__", (4,))
         yield
 
 

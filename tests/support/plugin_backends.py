@@ -6,13 +6,13 @@ from typing import ClassVar
 
 import numpy as np
 
-from features.extract.boxes.backend import DETECTOR, Block, BoxBackend, BoxBackendRecipe, plain_rows
+from features.extract.boxes.backend import DETECTOR, BoxBackend, BoxBackendRecipe, FrameBlock, unscored_rows
 from features.extract.clips.backend import ClipBackend, ClipBackendRecipe
 from features.extract.clips.table import ClipRows
 from features.extract.feature import Machine, Progress, VideoInput
-from features.extract.poses.backend import FramePoses, PoseBackend, PoseBackendRecipe, estimated_rows
-from features.extract.tracks.backend import Detections, TrackBackend, TrackBackendRecipe, Tracked
-from features.extract.tracks.online import has_area, left_to_right
+from features.extract.poses.backend import FramePoses, PoseBackend, PoseBackendRecipe, pose_rows
+from features.extract.tracks.backend import Detections, TrackBackend, TrackBackendRecipe, TrackingResult
+from features.extract.tracks.online import canonical_order, has_area
 
 BACKENDS = {
     "features.flow": {
@@ -48,8 +48,8 @@ class BrightRecipe(BoxBackendRecipe):
 class Bright(BoxBackend):
     """One box around all that is bright."""
 
-    def boxes(self, block: Block, found: Sequence[np.ndarray]) -> list[np.ndarray]:
-        return [plain_rows(corners(frame.max(axis=2) > 100)) for frame in block.frames]
+    def boxes(self, block: FrameBlock, found: Sequence[np.ndarray]) -> list[np.ndarray]:
+        return [unscored_rows(corners(frame.max(axis=2) > 100)) for frame in block.frames]
 
 
 def corners(bright: np.ndarray) -> np.ndarray:
@@ -73,7 +73,7 @@ class Brightest(PoseBackend):
                 y, x = np.unravel_index(frame.max(axis=2).argmax(), frame.shape[:2])
                 persons = int(frame.max() > 128)
                 box = np.array([[x - 10, y - 20, x + 10, y + 20, 1]])[:persons]
-                yield estimated_rows(box, np.tile([x, y, 1.0], (persons, 17, 1))), None
+                yield pose_rows(box, np.tile([x, y, 1.0], (persons, 17, 1))), None
 
 
 class RankedRecipe(TrackBackendRecipe):
@@ -86,13 +86,13 @@ class RankedRecipe(TrackBackendRecipe):
 class Ranked(TrackBackend):
     """The leftmost is 0 in every frame, the next is 1."""
 
-    def track(self, video: VideoInput, detections: Detections, progress: Progress) -> Tracked:
-        order = left_to_right(detections)
+    def track(self, video: VideoInput, detections: Detections, progress: Progress) -> TrackingResult:
+        order = canonical_order(detections)
         order = order[has_area(detections.boxes)[order]]
         frames = detections.frames[order]
         ids = np.full(len(detections.boxes), -1, np.int64)
         ids[order] = np.arange(len(order)) - np.searchsorted(frames, frames)
-        return Tracked(ids)
+        return TrackingResult(ids)
 
 
 class ColourRecipe(ClipBackendRecipe):

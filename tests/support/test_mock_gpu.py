@@ -8,7 +8,7 @@ import torch
 from torch import Tensor, nn
 from torch.nn import functional
 
-from features.extract.runtime.networks import Running
+from features.extract.runtime.networks import NumpyRunner
 from tests.support.mock_gpu import gpu
 
 
@@ -44,7 +44,7 @@ SOUND: dict[str, Callable[[Tensor], Tensor]] = {
 
 def run(function: Callable[[Tensor], Tensor]) -> np.ndarray:
     with gpu():
-        return Running(function, "meta")(np.ones((2, 3), np.float32))
+        return NumpyRunner(function, "meta")(np.ones((2, 3), np.float32))
 
 
 @pytest.mark.parametrize("mistake", MISTAKES)

@@ -13,9 +13,17 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from features.datasets.files import remembered
+from features.datasets.files import cached_array
 from features.errors import ConfigError, Unwritable
-from features.utils.atomic import abandoned, is_alive, locked, temporary_name, write_text, written, written_folder
+from features.utils.atomic import (
+    atomic_folder,
+    atomic_write,
+    file_lock,
+    find_abandoned,
+    is_alive,
+    temporary_name,
+    write_text,
+)
 
 DEAD = "999999999"  # no process has this number
 # Leases are moved away, downloads go on where they ended, and exports get their places when all are made.
@@ -50,7 +58,7 @@ def left(path: Path, days: float = 2) -> Path:
 
 
 def test_two_writers_of_one_file_do_not_disturb_each_other(tmp_path: Path) -> None:
-    with written(tmp_path / "a") as first, written(tmp_path / "a") as second:
+    with atomic_write(tmp_path / "a") as first, atomic_write(tmp_path / "a") as second:
         first.write_text("first")
         second.write_text("second")
         assert not (tmp_path / "a").exists()
@@ -60,19 +68,19 @@ def test_two_writers_of_one_file_do_not_disturb_each_other(tmp_path: Path) -> No
 
 def test_after_an_error_the_old_file_stays(tmp_path: Path) -> None:
     write_text(tmp_path / "a", "old")
-    with pytest.raises(ZeroDivisionError), written(tmp_path / "a") as partial:
+    with pytest.raises(ZeroDivisionError), atomic_write(tmp_path / "a") as partial:
         partial.write_text("new")
         raise ZeroDivisionError
-    with pytest.raises(ZeroDivisionError), written_folder(tmp_path / "b") as folder:
+    with pytest.raises(ZeroDivisionError), atomic_folder(tmp_path / "b") as folder:
         (folder / "c").touch()
         raise ZeroDivisionError
     assert names(tmp_path) == {"a"} and (tmp_path / "a").read_text() == "old"
 
 
 def test_a_folder_that_is_there_is_not_replaced(tmp_path: Path) -> None:
-    with pytest.raises(ConfigError, match="a already exists; "), written_folder(tmp_path / "a"):
+    with pytest.raises(ConfigError, match="a already exists; "), atomic_folder(tmp_path / "a"):
         write_text(tmp_path / "a" / "theirs", "work of days")
-    with pytest.raises(ConfigError, match="a already exists; "), written_folder(tmp_path / "a"):
+    with pytest.raises(ConfigError, match="a already exists; "), atomic_folder(tmp_path / "a"):
         pass
     assert names(tmp_path) == {"a"} and names(tmp_path / "a") == {"theirs"}
 
@@ -86,13 +94,13 @@ def test_what_cannot_be_written_is_named_in_one_line(tmp_path: Path) -> None:
     (tmp_path / "a").touch()
     with pytest.raises(Unwritable, match=r"^cannot write .*/a/b \(Not a directory\); check the disk and your perm"):
         write_text(tmp_path / "a" / "b", "")
-    with pytest.raises(FileNotFoundError, match="missing"), written(tmp_path / "b"):
+    with pytest.raises(FileNotFoundError, match="missing"), atomic_write(tmp_path / "b"):
         (tmp_path / "missing").read_bytes()
 
 
 def test_files_have_the_rights_that_open_gives(tmp_path: Path, umask: int) -> None:
     write_text(tmp_path / "a", "")
-    remembered(tmp_path / "cache", [], lambda: np.zeros(1))
+    cached_array(tmp_path / "cache", [], lambda: np.zeros(1))
     (cached,) = (tmp_path / "cache").iterdir()
     assert rights(tmp_path / "a") == rights(cached) == 0o666 & ~umask
 
@@ -105,7 +113,7 @@ def test_a_group_can_read_the_files_of_its_folder(tmp_path: Path, umask: int) ->
 
 def test_a_group_can_lock_the_files_of_its_folder(tmp_path: Path, umask: int) -> None:
     tmp_path.chmod(0o2770)
-    with locked(tmp_path / "a"):
+    with file_lock(tmp_path / "a"):
         assert rights(tmp_path / ".a.lock") == 0o660
 
 
@@ -118,7 +126,7 @@ def test_a_disk_without_locks_will_do(tmp_path: Path, number: int, monkeypatch: 
     inside, most = [0], []
 
     def work(_: int) -> None:
-        with locked(tmp_path / "a"):
+        with file_lock(tmp_path / "a"):
             inside[0] += 1
             time.sleep(0.02)
             most.append(inside[0])
@@ -145,7 +153,7 @@ def test_what_a_killed_writer_left_is_removed_by_the_next_one(tmp_path: Path) ->
 @pytest.mark.parametrize("number", ["9" * 20, "9" * 100, "0"])
 def test_a_stray_file_with_an_odd_number_disturbs_nobody(tmp_path: Path, number: str) -> None:
     stray = left(tmp_path / temporary("a", number))
-    assert abandoned(tmp_path) == [stray]
+    assert find_abandoned(tmp_path) == [stray]
 
 
 @pytest.mark.parametrize("number", ["9" * 20, "9" * 5000, "0", "-1", "²", "", "x"])

@@ -13,7 +13,7 @@ import pytest
 import features
 from features.cli import main
 from features.errors import ConfigError, SourceError, StoreError
-from features.store import retry as servers
+from features.store import retry
 from features.utils.credentials import expand_camera_url, expand_login
 from features.video.sampling import Sampling
 from features.video.stream import live_frames
@@ -36,7 +36,7 @@ def web(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Web]:
             handler._send(401, b"", {"WWW-Authenticate": 'Basic realm="camera"'})
 
     monkeypatch.setattr(Handler, "_answer", answer_after_login)
-    monkeypatch.setattr(servers, "PAUSE", 0.001)
+    monkeypatch.setattr(retry, "INITIAL_BACKOFF", 0.001)
     monkeypatch.setenv("PASSWORD", PASSWORD)
     write_video(published(tmp_path / "set") / "video.mp4", frames=4)
     with serving(tmp_path / "set") as web:
@@ -108,7 +108,7 @@ def test_a_long_wait_is_logged_without_the_login(
     monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     monkeypatch.setattr("time.sleep", lambda seconds: None)
-    servers.wait("https://ann:SECRET@store.example/format", 60)
+    retry.wait_before_retry("https://ann:SECRET@store.example/format", 60)
     assert "https://***@store.example/format is busy" in caplog.text
 
 

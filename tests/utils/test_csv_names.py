@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from features.cli import find, main
-from features.exchange.search import Found
+from features.exchange.search import SearchResult
 from features.utils.quoting import csv_table, escape_name, unescape_name
 from features.utils.tables import VIDEO, read_sheet
 from tests.support.lab import Lab, write_video
@@ -51,5 +51,7 @@ def test_a_published_set(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Non
 
 
 def test_find_prints_no_control_characters() -> None:
-    text = find._text(Found(moments=[], pictures=1, usual=0.0, left_out=["a\x1b[2Jb"]), {}, Path("page\x07.html"))
+    text = find._text(
+        SearchResult(moments=[], pictures=1, usual=0.0, left_out=["a\x1b[2Jb"]), {}, Path("page\x07.html")
+    )
     assert "a\\x1b[2Jb" in text and text.replace("\n", "").isprintable()

@@ -13,12 +13,12 @@ import pandas as pd
 import pytest
 import yaml
 
-from features.config.defaults import write_config
+from features.config.writer import write_config
 from features.datasets.base import Annotation
-from features.datasets.clip_formats.lists import ClipVideo, Export, _write_classes
-from features.exchange.export.output import write_table
-from features.exchange.publish.card import Description, Kind, card
-from features.utils.quoting import command, fenced, in_markdown, in_python, in_shell, in_spreadsheet
+from features.datasets.clip_formats.lists import ClipExport, ClipVideo, _write_classes
+from features.exchange.export.tables import write_table
+from features.exchange.publish.card import FeatureSummary, PublicationMetadata, render_card
+from features.utils.quoting import code_block, escape_formula, escape_markdown, quote_python, quote_shell, shell_command
 
 NAMES = [
     "My Videos",
@@ -33,7 +33,7 @@ NAMES = [
 
 
 def test_a_shell_gets_every_name_back(tmp_path: Path) -> None:
-    line = f"printf '%s\\0' {' '.join(map(in_shell, NAMES))}"
+    line = f"printf '%s\\0' {' '.join(map(quote_shell, NAMES))}"
     assert line.isprintable()
     done = subprocess.run(["bash", "-c", line], capture_output=True, check=True, cwd=tmp_path)
     assert done.stdout.decode("utf-8", "surrogateescape").split("\0")[:-1] == NAMES
@@ -42,25 +42,25 @@ def test_a_shell_gets_every_name_back(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("name", NAMES)
 def test_python_gets_every_name_back(name: str) -> None:
-    assert ast.literal_eval(in_python(name)) == name and in_python(name).isprintable()
+    assert ast.literal_eval(quote_python(name)) == name and quote_python(name).isprintable()
 
 
 def test_a_name_is_no_option_of_a_command() -> None:
-    assert command("features pull", "set", "-x", "y") == "features pull set -- -x y"
+    assert shell_command("features pull", "set", "-x", "y") == "features pull set -- -x y"
 
 
 def test_markdown_shows_a_name_as_it_is() -> None:
-    assert in_markdown("a\n# <b>[x](y)") == "a # \\<b\\>\\[x\\](y)"
-    assert fenced("```\nb").splitlines() == ["````", "```", "b", "````"]
+    assert escape_markdown("a\n# <b>[x](y)") == "a # \\<b\\>\\[x\\](y)"
+    assert code_block("```\nb").splitlines() == ["````", "```", "b", "````"]
 
 
 def test_a_card_can_be_copied_whatever_the_names_are() -> None:
     place, dataset, video = "My $(touch ran) set", "My Videos", 'a "b"'
-    about = Description("A: <b>", licence="Custom: ask me", cite="```\n$(touch ran)\n```")
-    text = card(
+    about = PublicationMetadata("A: <b>", licence="Custom: ask me", cite="```\n$(touch ran)\n```")
+    text = render_card(
         place,
         1,
-        {"flow": Kind(1, 1, {}, ["zarr"], "flow")},
+        {"flow": FeatureSummary(1, 1, {}, ["zarr"], "flow")},
         {"dataset": dataset, "video": video, "kind": "flow"},
         "",
         {"c.yaml": "a: 1\n"},
@@ -83,7 +83,7 @@ def test_the_notes_in_a_config_stay_notes(tmp_path: Path) -> None:
 
 def test_a_list_for_a_trainer_holds_paths_with_commas(tmp_path: Path) -> None:
     video = ClipVideo("a, b", "test", Annotation("normal", None), None, 1, True)
-    export = Export(tmp_path, [video], {"a, b": [Path("a, b.npy")]}, "mine")
+    export = ClipExport(tmp_path, [video], {"a, b": [Path("a, b.npy")]}, "mine")
     _write_classes(export, "test", lambda files: files)
     assert pd.read_csv(tmp_path / "mine_test.csv").to_numpy().tolist() == [["a, b.npy", "Normal"]]
 
@@ -94,4 +94,4 @@ def test_a_heading_is_no_formula_and_numbers_stay_numbers(tmp_path: Path) -> Non
     with path.open(encoding="utf-8", newline="") as file:
         assert [*csv.reader(file)] == [["frame", "'=1+1", "say"], ["0", "-1.5", "'@cmd"], ["1", "", "-3"]]
     assert pd.read_csv(path)["'=1+1"].tolist()[0] == -1.5
-    assert [in_spreadsheet(text) for text in ("+1", "+a", "\tb", "", "x1")] == ["+1", "'+a", "'\tb", "", "x1"]
+    assert [escape_formula(text) for text in ("+1", "+a", "\tb", "", "x1")] == ["+1", "'+a", "'\tb", "", "x1"]

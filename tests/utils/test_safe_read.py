@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from features.errors import LONGEST, ConfigError, DatasetError, FeaturesError, SourceError, Transient
-from features.forensics.audit_files import read_list
+from features.forensics.audit_files import read_listed_videos
 from features.utils.safe_read import reading
 
 
@@ -50,5 +50,5 @@ def test_a_pipe_that_the_shell_made_is_read() -> None:
     out, into = os.pipe()
     os.write(into, b"a/1.npy 30\n")
     os.close(into)
-    assert [video.name for video in read_list(Path(f"/dev/fd/{out}"))] == ["a/1.npy"]
+    assert [video.name for video in read_listed_videos(Path(f"/dev/fd/{out}"))] == ["a/1.npy"]
     os.close(out)

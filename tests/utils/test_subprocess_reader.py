@@ -26,7 +26,7 @@ def hang(path: Path) -> None:
 
 
 def eat(path: Path) -> bytes:
-    return bytes(subprocess_reader.MEMORY + 1)
+    return bytes(subprocess_reader.BASE_MEMORY + 1)
 
 
 def sink(path: Path) -> list:
@@ -65,7 +65,7 @@ def test_the_answer_comes_back_from_one_process_for_many_files(file: Path) -> No
 def test_whatever_happens_is_a_reason_and_the_next_file_is_read(
     read: object, reason: str, file: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(subprocess_reader, "SECONDS", 1)
+    monkeypatch.setattr(subprocess_reader, "BASE_CPU_SECONDS", 1)
     with pytest.raises((Transient, MemoryError, ValueError), match=reason):
         read_in_subprocess(read, file)
     assert read_in_subprocess(honest, file, 1) == "ab"
@@ -77,7 +77,7 @@ def test_a_refusal_comes_as_it_was_said(file: Path) -> None:
 
 
 def test_a_process_that_keeps_much_memory_is_ended(file: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(subprocess_reader, "IDLE_MEMORY", 0)
+    monkeypatch.setattr(subprocess_reader, "MAX_IDLE_MEMORY", 0)
     before = len(psutil.Process().children())
     assert read_in_subprocess(honest, file, 1) == "ab"
     assert len(psutil.Process().children()) <= before

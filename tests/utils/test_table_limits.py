@@ -9,11 +9,10 @@ import numpy as np
 import pytest
 
 from features.config.schema import read_config
-from features.config.yaml_loader import MAX_DEPTH, read_words, read_yaml
+from features.config.yaml_loader import MAX_DEPTH, parse_key_values, read_yaml
 from features.errors import ConfigError, DatasetError
 from features.forensics import audit_files
-from features.utils import tables as sheets
-from features.utils import workbooks
+from features.utils import tables, workbooks
 from features.utils.tables import FRAME, LABEL, read_sheet
 
 SCHEMAS = "http://schemas.openxmlformats.org"
@@ -104,8 +103,8 @@ def test_a_wide_header_above_short_rows(tmp_path: Path, columns: int, message: s
     ],
 )
 def test_text_tables(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str, text: str, message: str) -> None:
-    monkeypatch.setattr(sheets, "MAX_CELLS", 100)
-    monkeypatch.setattr(sheets, "MAX_BYTES", 1000)
+    monkeypatch.setattr(tables, "MAX_CELLS", 100)
+    monkeypatch.setattr(tables, "MAX_BYTES", 1000)
     (tmp_path / name).write_text(text)
     with pytest.raises(DatasetError, match=f"{name} has {message}, the limit"):
         audit_files.read_values(tmp_path / name)
@@ -133,8 +132,8 @@ def test_a_deep_config_file(tmp_path: Path, text: str) -> None:
 
 
 def test_deep_values_from_the_command_line_and_from_snakemake() -> None:
-    assert read_words([f"features={nested(MAX_DEPTH)}"]) == {"features": json.loads(nested(MAX_DEPTH))}
+    assert parse_key_values([f"features={nested(MAX_DEPTH)}"]) == {"features": json.loads(nested(MAX_DEPTH))}
     with pytest.raises(ConfigError, match="nested more than 64 levels deep"):
-        read_words([f"features={nested(2000)}"])
+        parse_key_values([f"features={nested(2000)}"])
     with pytest.raises(ConfigError, match="nested more than 64 levels deep"):
         read_config({"dataset": "plaza", "features": json.loads(nested(400))})

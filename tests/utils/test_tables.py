@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from features.errors import DatasetError
-from features.utils.tables import FRAME, FRAMES, LABEL, SCORE, SPLIT, VIDEO, Column, Sheet, read_sheet
+from features.utils.tables import FRAME, FRAMES, LABEL, SCORE, SPLIT, VIDEO, ColumnKind, Sheet, read_sheet
 from tests.support.paths import GOLDEN_DIR
 
 ROWS = [("é 1", 0, 0.25), ("é 1", 1, 0.5), ("b", 0, 1e-05)]
@@ -21,7 +21,7 @@ def saved(folder: Path, text: str, encoding: str = "utf-8", name: str = "s.csv")
     return folder / name
 
 
-def values(sheet: Sheet, *kinds: Column) -> list[tuple[object, ...]]:
+def values(sheet: Sheet, *kinds: ColumnKind) -> list[tuple[object, ...]]:
     """The rows by the columns that were found."""
     places = [sheet.column(kind) for kind in kinds]
     assert None not in places
@@ -107,7 +107,7 @@ def test_without_the_package_a_workbook_is_refused(monkeypatch: pytest.MonkeyPat
         (SPLIT, "split set subset partition"),
     ],
 )
-def test_the_usual_names_of_columns(kind: Column, names: str) -> None:
+def test_the_usual_names_of_columns(kind: ColumnKind, names: str) -> None:
     assert [name for name in names.split() if not kind.fits(name)] == []
 
 

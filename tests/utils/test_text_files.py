@@ -2,7 +2,7 @@
 
 import pytest
 
-from features.utils.text_files import decoded, parse_json
+from features.utils.text_files import decode_text, parse_json
 
 TEXT = "Überfall,1\nclip 2,0\n"
 
@@ -10,12 +10,12 @@ TEXT = "Überfall,1\nclip 2,0\n"
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "cp1252"])
 @pytest.mark.parametrize("end", ["\n", "\r\n", "\r"])
 def test_a_text_is_the_same_in_every_encoding(encoding: str, end: str) -> None:
-    assert decoded(TEXT.replace("\n", end).encode(encoding)) == TEXT
+    assert decode_text(TEXT.replace("\n", end).encode(encoding)) == TEXT
 
 
 def test_bytes_of_an_array_are_no_text() -> None:
     with pytest.raises(ValueError, match="it is not text"):
-        decoded(b"\x93NUMPY\x01\x00v\x00{'descr': '<f4'}")
+        decode_text(b"\x93NUMPY\x01\x00v\x00{'descr': '<f4'}")
 
 
 @pytest.mark.parametrize("text, reason", [('{"a": 1, "a": 2}', "'a' appears twice"), ('{"a": NaN}', "contains NaN")])

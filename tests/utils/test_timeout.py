@@ -8,15 +8,15 @@ from pathlib import Path
 
 import pytest
 
-from features.utils import timeout as patience
-from features.utils.timeout import Patience
+from features.utils import timeout
+from features.utils.timeout import ProcessTimeout
 
 
 def test_time_without_a_processor_does_not_count(monkeypatch: pytest.MonkeyPatch) -> None:
     now = {"time": 100.0, "queued": 3.0}
-    monkeypatch.setattr(patience.time, "monotonic", lambda: now["time"])
-    monkeypatch.setattr(Patience, "_run_queue_seconds", lambda self: now["queued"])
-    wait = Patience(os.getpid(), 10.0)
+    monkeypatch.setattr(timeout.time, "monotonic", lambda: now["time"])
+    monkeypatch.setattr(ProcessTimeout, "_run_queue_seconds", lambda self: now["queued"])
+    wait = ProcessTimeout(os.getpid(), 10.0)
     for time_, queued, left in ((100, 3, 10), (108, 3, 2), (110, 9, 6), (116, 9, 0), (120, 9, 0)):
         now.update(time=time_, queued=queued)
         assert wait.left == left
@@ -29,7 +29,7 @@ def test_the_system_tells_how_long_a_process_gets_none() -> None:
     endless = f"import os; os.sched_setaffinity(0, {{{min(os.sched_getaffinity(0))}}})\nwhile True: pass"
     rivals = [subprocess.Popen([sys.executable, "-c", endless]) for _ in range(2)]
     try:
-        wait, start = Patience(rivals[0].pid, 600.0), time.monotonic()
+        wait, start = ProcessTimeout(rivals[0].pid, 600.0), time.monotonic()
         while 600 - wait.left > time.monotonic() - start - 0.2:
             assert wait.left and all(rival.poll() is None for rival in rivals)
     finally:

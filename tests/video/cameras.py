@@ -10,7 +10,7 @@ import cv2
 import numpy as np
 from PIL import Image
 
-from features.video.index import Index
+from features.video.index import VideoIndex
 from features.video.reading import make_index, read_blocks
 from features.video.sampling import Sampling
 
@@ -89,7 +89,7 @@ def deep_images(folder: Path, frames: Sequence[np.ndarray], suffix: str = "png")
     return folder
 
 
-def frames_of(path: Path, index: Index | None = None, **options: Any) -> np.ndarray:
+def frames_of(path: Path, index: VideoIndex | None = None, **options: Any) -> np.ndarray:
     """Read all frames of a source."""
     return np.concatenate(list(read_blocks(path, index or make_index(path), Sampling(), 8, **options)))
 

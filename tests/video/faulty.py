@@ -9,7 +9,7 @@ from typing import Any
 
 from features.video import worker
 
-honest_probe, honest_decord = worker.probe, worker.read_decord
+honest_probe, honest_decord = worker.probe_source, worker.read_decord
 
 
 def misbehave(path: Path, beat: Any) -> Any:
@@ -39,5 +39,5 @@ def misread(path: Path, *more: Any) -> Iterator[Any]:
 
 def main(shared: int, memory: int, threads: int) -> None:
     """The honest worker with a dishonest decoder."""
-    worker.probe, worker.read_decord = misbehave, misread
+    worker.probe_source, worker.read_decord = misbehave, misread
     worker.main(shared, memory, threads)

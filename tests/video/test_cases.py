@@ -12,11 +12,11 @@ import numpy as np
 import pytest
 
 from features.extract.feature import Machine
-from features.extract.objects.motion import Steps
-from features.extract.objects.recipe import steps_of
-from features.extract.poses.imported import Imported, ImportRecipe
-from features.video.index import Index, corrected, interruptions, shortfall
-from features.video.rate import steady_rate
+from features.extract.objects.motion import FrameSteps
+from features.extract.objects.recipe import frame_steps
+from features.extract.poses.imported import ImportedPoses, PoseImportRecipe
+from features.video.index import VideoIndex, corrected_digest, describe_defects, describe_gaps
+from features.video.rate import constant_frame_rate
 from features.video.reading import make_index, read_blocks
 from features.video.sampling import Sampling, exact_seconds, sampled_frames
 from features.video.source import source_digest
@@ -66,7 +66,7 @@ def test_time_is_the_video_s_own(cases: Path, name: str, frames: int, last: floa
     index = make_index(cases / name)
     assert (index.frames, index.height, index.width) == (frames, 120, 160)
     assert index.seconds[-1] == pytest.approx(last)
-    assert "; ".join(filter(None, (shortfall(index), interruptions(index)))).startswith(remark)
+    assert "; ".join(filter(None, (describe_defects(index), describe_gaps(index)))).startswith(remark)
     assert sum(len(block) for block in read_blocks(cases / name, index, NATIVE, 64)) == frames
     assert len(sampled_frames(index, TEN)) <= 10 * (index.length + 0.2)
 
@@ -88,7 +88,7 @@ def test_the_frames_behind_damage_keep_their_times(cases: Path) -> None:
 @pytest.mark.parametrize("name", ["bframes.avi", "ticks600b.avi", "clock_jump.mkv", "bad_packet.mp4", "mirror.mp4"])
 def test_what_was_read_wrongly_gets_a_digest_of_its_own(cases: Path, name: str) -> None:
     index = make_index(cases / name)
-    assert index.correction and index.digest == corrected(source_digest(cases / name))
+    assert index.correction and index.digest == corrected_digest(source_digest(cases / name))
 
 
 @pytest.mark.parametrize("name", ["plain.mp4", "direct.avi", "rot90.mp4", "joined.ts", "vfr.mkv", "zeros.mp4"])
@@ -125,11 +125,11 @@ def test_a_steady_walk_has_one_speed(cases: Path, name: str) -> None:
     """60 pixels a second are 6 in each step, if ten frames a second are sampled."""
     index = make_index(cases / name)
     numbers = sampled_frames(index, TEN)
-    steps = steps_of(SimpleNamespace(index=index, sampling=TEN, numbers=numbers))  # type: ignore[arg-type]
+    steps = frame_steps(SimpleNamespace(index=index, sampling=TEN, numbers=numbers))  # type: ignore[arg-type]
     np.testing.assert_allclose(moved(steps, 60 * np.array(index.seconds)[numbers]), 6, rtol=1e-6)
 
 
-def moved(steps: Steps | None, places: np.ndarray) -> np.ndarray:
+def moved(steps: FrameSteps | None, places: np.ndarray) -> np.ndarray:
     """By how much something moves in each step whose `places` (frames,) are known."""
     if steps is None:
         return np.diff(places)
@@ -142,7 +142,7 @@ def test_poses_that_count_pictures_lie_on_their_persons(cases: Path, caplog: pyt
 
     def late(counted: str) -> set[float]:
         """How many pixels the persons are ahead of their boxes."""
-        backend = Imported(ImportRecipe(counted=counted), Machine())  # type: ignore[arg-type]
+        backend = ImportedPoses(PoseImportRecipe(counted=counted), Machine())  # type: ignore[arg-type]
         people = backend._read(cases / "clip_alphapose-results.json", video)  # type: ignore[arg-type]
         left = [int(np.flatnonzero(seen[frame][60, :, 0] > 128)[0]) for frame in people.frames]
         return set((left - people.boxes[:, 0]).tolist())
@@ -195,7 +195,7 @@ def test_the_same_video_has_the_same_times_pictures_and_speeds_in_every_containe
             numbers.tolist()
             == [number * rate // fps for number in range(2 * fps) if number * rate // fps < 2 * rate][: len(numbers)]
         )
-        steps = steps_of(SimpleNamespace(index=index, sampling=sampling, numbers=numbers))  # type: ignore[arg-type]
+        steps = frame_steps(SimpleNamespace(index=index, sampling=sampling, numbers=numbers))  # type: ignore[arg-type]
         np.testing.assert_allclose(moved(steps, numbers / rate), 1 / fps, rtol=1e-5)
     shown = [number_of(picture) for block in read_blocks(video, index, NATIVE, 32) for picture in block]
     assert shown == list(range(2 * rate))
@@ -204,12 +204,12 @@ def test_the_same_video_has_the_same_times_pictures_and_speeds_in_every_containe
 @pytest.mark.parametrize("rate", [10, 24, 30000 / 1001, 60])
 def test_a_clock_of_milliseconds_tells_the_rate(rate: float) -> None:
     ticks = np.rint(np.arange(500) * 1000 / rate)
-    assert abs(steady_rate(ticks, (1, 1000))) == pytest.approx(rate, rel=1e-9)
+    assert abs(constant_frame_rate(ticks, (1, 1000))) == pytest.approx(rate, rel=1e-9)
     ticks[300:] += 40
-    assert steady_rate(ticks, (1, 1000)) == 0
+    assert constant_frame_rate(ticks, (1, 1000)) == 0
 
 
 def test_an_index_survives_json_with_all_that_is_new(cases: Path) -> None:
     for name in ("bad_packet.avi", "mirror.mp4", "clock_jump.mkv"):
         index = make_index(cases / name)
-        assert Index.from_json(index.to_json()) == index
+        assert VideoIndex.from_json(index.to_json()) == index

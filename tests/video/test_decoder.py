@@ -13,7 +13,7 @@ import psutil
 import pytest
 
 from features.errors import FeaturesError, SourceError
-from features.video.decoder import GIB, Limits, borrowed, end_decoders
+from features.video.decoder import GIB, DecoderLimits, borrow_decoder, stop_idle_decoders
 from features.video.reading import make_index, read_blocks
 from features.video.sampling import Sampling
 from tests.video.numbered import numbers_of, write_video
@@ -22,9 +22,9 @@ from tests.video.numbered import numbers_of, write_video
 @pytest.fixture(autouse=True)
 def no_decoders_left():
     """Each test starts and ends without decoding processes."""
-    end_decoders()
+    stop_idle_decoders()
     yield
-    end_decoders()
+    stop_idle_decoders()
     assert decoders() == []
 
 
@@ -51,7 +51,7 @@ def command_of(child: psutil.Process) -> str:
 def test_the_video_fails_with_the_reason_and_the_batch_goes_on(
     tmp_path: Path, name: str, silence: float, reason: str
 ) -> None:
-    limits = Limits(silence, GIB, "tests.video.faulty")
+    limits = DecoderLimits(silence, GIB, "tests.video.faulty")
     before, bad, after = (write_video(tmp_path / each, 5) for each in ("before.mp4", name, "after.mp4"))
     assert make_index(before, limits).frames == 5
     with pytest.raises(SourceError, match=rf"{name}: .*{reason}"):
@@ -60,7 +60,7 @@ def test_the_video_fails_with_the_reason_and_the_batch_goes_on(
 
 
 def test_what_a_library_prints_is_no_answer(tmp_path: Path) -> None:
-    assert make_index(write_video(tmp_path / "babble.mp4", 5), Limits(worker="tests.video.faulty")).frames == 5
+    assert make_index(write_video(tmp_path / "babble.mp4", 5), DecoderLimits(worker="tests.video.faulty")).frames == 5
 
 
 def test_one_process_serves_many_videos(tmp_path: Path) -> None:
@@ -78,7 +78,7 @@ def test_a_decoder_lost_in_the_middle_of_a_video_is_replaced(
     tmp_path: Path, signal_: signal.Signals, reason: str
 ) -> None:
     video = write_video(tmp_path / "a.mp4", 300)
-    limits = Limits(silence=2.0)
+    limits = DecoderLimits(silence=2.0)
     index = make_index(video, limits)
     blocks = read_blocks(video, index, Sampling(), 4, limits=limits)
     next(blocks)
@@ -139,7 +139,7 @@ def test_processes_are_not_shared_with_a_fork(tmp_path: Path) -> None:
     (mine,) = decoders()
     if (fork := os.fork()) == 0:
         good = numbers_of(read_blocks(video, index, Sampling(), 8)) == list(range(20))
-        end_decoders()
+        stop_idle_decoders()
         os._exit(0 if good else 1)
     assert os.waitstatus_to_exitcode(os.waitpid(fork, 0)[1]) == 0
     assert numbers_of(read_blocks(video, index, Sampling(), 8)) == list(range(20))
@@ -149,7 +149,7 @@ def test_processes_are_not_shared_with_a_fork(tmp_path: Path) -> None:
 def test_a_worker_that_does_not_start_is_no_fault_of_the_video() -> None:
     with (
         pytest.raises(FeaturesError, match=r"cannot start the decoder process .*No module named 'absent'") as failure,
-        borrowed(Limits(worker="absent")),
+        borrow_decoder(DecoderLimits(worker="absent")),
     ):
         pass
     assert not isinstance(failure.value, SourceError)

@@ -11,7 +11,7 @@ import pytest
 
 from features.errors import PackageMissing
 from features.video import reading
-from features.video.decoder import Decoder, Limits
+from features.video.decoder import Decoder, DecoderLimits
 from features.video.reading import make_index, read_blocks, require_reader
 from features.video.sampling import Sampling
 from tests.video.numbered import copy_stream, cut_bytes, numbered, numbers_of, write_video
@@ -126,7 +126,7 @@ def test_cached_checksums_spare_pyav_and_one_wrong_frame_is_noticed(
     [("segfault.mp4", 60, "SIGSEGV"), pytest.param("stall.mp4", 3, "no frame for 3 s", marks=pytest.mark.slow)],
 )
 def test_pyav_continues_after_a_crash(name: str, silence: float, reason: str, tmp_path: Path, caplog: Log) -> None:
-    video, limits = write_video(tmp_path / name), Limits(silence, worker="tests.video.faulty")
+    video, limits = write_video(tmp_path / name), DecoderLimits(silence, worker="tests.video.faulty")
     blocks = list(read_blocks(video, make_index(video), Sampling(), 8, reader="decord", limits=limits))
     assert numbers_of(blocks) == list(range(30)) and [len(block) for block in blocks] == [8, 8, 8, 6]
     assert reason in caplog.text

@@ -12,12 +12,12 @@ import av
 import numpy as np
 import pytest
 
-from features.datasets.discovery.videos import is_video
+from features.datasets.discovery.file_types import is_video
 from features.errors import SourceError
 from features.video import scan_lines, scan_log
-from features.video.images import show_masks
-from features.video.index import Index
-from features.video.reading import make_index, read_blocks, read_chosen, read_header
+from features.video.images import are_masks
+from features.video.index import VideoIndex
+from features.video.reading import make_index, read_blocks, read_frames_at, read_header
 from features.video.sampling import Sampling
 from features.video.scan import ScanCache
 from features.video.source import source_digest
@@ -64,7 +64,7 @@ def test_a_thermal_video_gets_one_range_for_all_frames(tmp_path: Path, suffix: s
     np.testing.assert_array_equal(frames_of(path, index), np.stack([expected] * 3, axis=-1))
     assert index.as_stored().digest == source_digest(path) != index.digest
     assert error(frames_of(path, index.as_stored())[..., 0], frames >> 8) < 1
-    assert Index.from_json(json.loads(json.dumps(index.to_json()))) == index
+    assert VideoIndex.from_json(json.loads(json.dumps(index.to_json()))) == index
 
 
 @pytest.mark.parametrize("suffix", ["png", "tif", "ppm", "mkv"])
@@ -82,7 +82,7 @@ def test_a_thermal_image_is_not_a_mask_but_sixteen_bit_instances_are(tmp_path: P
     instances[10:20, 10:20] = 300
     noisy = np.random.default_rng(0).integers(7700, 7900, (48, 64), np.uint16)
     folder = deep_images(tmp_path / "clip", [noisy, instances])
-    assert [show_masks([folder / name]) for name in ("0.png", "1.png")] == [False, True]
+    assert [are_masks([folder / name]) for name in ("0.png", "1.png")] == [False, True]
 
 
 @pytest.mark.parametrize(
@@ -129,7 +129,7 @@ def test_previews_watch_and_decord_show_the_same_frames(
         path = anamorphic(tmp_path / "clip.mkv")
     index = make_index(path)
     frames = frames_of(path, index)
-    np.testing.assert_array_equal(list(read_chosen(path, index, np.array([1]), (48, 64), quick=True)), frames[1:2])
+    np.testing.assert_array_equal(list(read_frames_at(path, index, np.array([1]), (48, 64), quick=True)), frames[1:2])
     np.testing.assert_array_equal([shot.picture for shot in live_frames(str(path), Sampling())], frames)
     pytest.importorskip("decord")
     np.testing.assert_array_equal(frames_of(path, index, reader="decord"), frames)
@@ -229,5 +229,5 @@ def test_an_earlier_scan_cache_is_trusted_for_unaffected_sources_only(
     for path in sources[2:]:
         assert cache.make_index(path).correction and cache.former(path)
     assert not cache.problem(refused) and cache.make_index(refused).frames == 1
-    monkeypatch.delattr(scan_lines, "borrowed")  # no header is read twice
+    monkeypatch.delattr(scan_lines, "borrow_decoder")  # no header is read twice
     assert ScanCache(folder).lookup(paths).known.all()

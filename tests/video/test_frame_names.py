@@ -4,7 +4,7 @@ from datetime import datetime, timedelta
 
 import pytest
 
-from features.video.frame_names import frames_among, videos_among
+from features.video.frame_names import find_video_prefixes, select_frames
 
 
 def named(begin: str, end: str, numbers: range = range(1, 11)) -> list[str]:
@@ -23,13 +23,13 @@ FRAMES = named("", ".png")
     ["img_1.jpg", "img_2.jpg"],
 ], ids=lambda names: names[0])  # fmt: skip
 def test_what_is_no_frame_is_left_out(others: list[str]) -> None:
-    found = frames_among([*others, *FRAMES])
+    found = select_frames([*others, *FRAMES])
     assert found.names == FRAMES and sorted(found.others) == sorted(others) and not found.missing
 
 
 def test_one_count_through_several_names_is_one_series() -> None:
     names = [f"{'abnormal' if 4 <= number < 7 else 'normal'}_{number:02d}.jpg" for number in range(12)]
-    found = frames_among(names)
+    found = select_frames(names)
     assert (found.names, found.others, found.moved) == (names, (), True)
 
 
@@ -41,7 +41,7 @@ def test_one_count_through_several_names_is_one_series() -> None:
 ], ids=lambda names: names[0])  # fmt: skip
 def test_results_beside_frames_are_left_out(begin: str, others: list[str]) -> None:
     frames = named(begin, ".jpg")
-    found = frames_among(frames + others)
+    found = select_frames(frames + others)
     assert found.names == frames and sorted(found.others) == sorted(others) and not found.series
 
 
@@ -51,17 +51,17 @@ def test_results_beside_frames_are_left_out(begin: str, others: list[str]) -> No
     [["f3a9.jpg", "b7c.jpg", "lobby.jpg"], ["f3a9.png", "b7c.png", "lobby.png"]],
 ], ids=lambda series: series[0][0])  # fmt: skip
 def test_series_that_names_do_not_tell_apart_are_given(series: list[list[str]]) -> None:
-    found = frames_among([*series[0], *series[1]]).series
+    found = select_frames([*series[0], *series[1]]).series
     assert [sorted(names.values()) for names in found] == list(map(sorted, series))
 
 
 def test_two_pictures_of_flow_are_one_series() -> None:
     names = [f"clip-{number:06d}{component}.jpg" for number in range(9) for component in "xy"]
-    assert frames_among(names) == (names, (), [], (), False)
+    assert select_frames(names) == (names, (), [], (), False)
 
 
 def test_the_original_is_preferred_to_what_was_made_of_it() -> None:
-    assert frames_among(named("", ".jpg") + named("", ".tif")).names == named("", ".tif")
+    assert select_frames(named("", ".jpg") + named("", ".tif")).names == named("", ".tif")
 
 
 @pytest.mark.parametrize("names", [
@@ -82,7 +82,7 @@ def test_the_original_is_preferred_to_what_was_made_of_it() -> None:
     ["1.png"],
 ], ids=lambda names: names[0])  # fmt: skip
 def test_other_names_of_frames_are_taken_whole(names: list[str]) -> None:
-    found = frames_among(names[::-1])
+    found = select_frames(names[::-1])
     assert found.names == names and not found.missing and not found.others
     assert not found.series or names[0] == "a_001.png"
 
@@ -92,7 +92,7 @@ def test_other_names_of_frames_are_taken_whole(names: list[str]) -> None:
     ([1, 2, 4, 5], [2]), ([0, 1, 2, 6, 7], [3, 4, 5]), ([5, 10, 20, 25, 30], [2]), ([98, 99, 101, 102], [2]),
 ])  # fmt: skip
 def test_missing_numbers_are_gaps(numbers: list[int], missing: list[int]) -> None:
-    assert frames_among([f"img{number}.png" for number in numbers]).missing == missing
+    assert select_frames([f"img{number}.png" for number in numbers]).missing == missing
 
 
 @pytest.mark.parametrize("name, step", [
@@ -102,22 +102,22 @@ def test_missing_numbers_are_gaps(numbers: list[int], missing: list[int]) -> Non
 def test_times_in_names_are_read_as_times(name: str, step: float) -> None:
     start = datetime(2024, 1, 5, 22, 58, 50)
     names = [f"{(start + timedelta(seconds=step * number)).strftime(name)}.jpg" for number in range(200)]
-    found = frames_among(names)
+    found = select_frames(names)
     assert found.names == names and not found.missing
     if "%d_%H%M%S" in name:
-        assert frames_among(names[:9] + names[11:]).missing == [9, 10]
+        assert select_frames(names[:9] + names[11:]).missing == [9, 10]
 
 
 def test_a_gap_is_seen_beside_other_images() -> None:
-    found = frames_among([name for name in FRAMES if name != "007.png"] + ["folder.jpg"])
+    found = select_frames([name for name in FRAMES if name != "007.png"] + ["folder.jpg"])
     assert (len(found.names), found.missing, found.others) == (9, [6], ["folder.jpg"])
 
 
 def test_nothing_has_no_frames() -> None:
-    assert frames_among([]).names == []
+    assert select_frames([]).names == []
 
 
 def test_names_that_count_anew_may_be_of_several_videos() -> None:
     names = [f"Abuse{video:03d}_x264_{frame}.png" for video in (1, 2) for frame in range(0, 50, 10)]
-    assert videos_among(names) == ["Abuse001_x264_", "Abuse002_x264_"]
-    assert videos_among(FRAMES) == []
+    assert find_video_prefixes(names) == ["Abuse001_x264_", "Abuse002_x264_"]
+    assert find_video_prefixes(FRAMES) == []

@@ -7,24 +7,31 @@ import pytest
 from PIL import Image
 
 from features.errors import ConfigError
-from features.video.ignore_regions import STILL, fitted, ignored_pixels, marked, painted, region
+from features.video.ignore_regions import (
+    FILL_GRAY,
+    fill_ignored,
+    ignored_pixels,
+    outline_ignored,
+    parse_region,
+    resize_mask,
+)
 
 
 @pytest.mark.parametrize("text", ["0,0 50,0 50,40 0,40", "0%,0% 50%,0 50%,100% 0%,100%", "0,0  50%,0 50.0,40 0,100%"])
 def test_a_polygon_in_pixels_or_per_cent(text: str) -> None:
-    mask = ignored_pixels([region(text)], 40, 100)
+    mask = ignored_pixels([parse_region(text)], 40, 100)
     assert mask is not None and mask[:, :50].all() and not mask[:, 51:].any()
 
 
 def test_models_see_nothing_there_and_people_see_it_paler() -> None:
-    mask = ignored_pixels([region("0,0 20,0 20,80 0,80"), region("80,0 100,0 100,80 80,80")], 80, 100)
+    mask = ignored_pixels([parse_region("0,0 20,0 20,80 0,80"), parse_region("80,0 100,0 100,80 80,80")], 80, 100)
     pictures = np.random.default_rng(0).integers(0, 256, (3, 40, 50, 3), np.uint8)
-    seen, shown = painted(pictures, mask), marked(pictures, mask)
-    assert (seen[:, :, :10] == STILL).all() and (seen[:, :, 40:] == STILL).all()
+    seen, shown = fill_ignored(pictures, mask), outline_ignored(pictures, mask)
+    assert (seen[:, :, :10] == FILL_GRAY).all() and (seen[:, :, 40:] == FILL_GRAY).all()
     np.testing.assert_array_equal(seen[:, :, 12:38], pictures[:, :, 12:38])
     np.testing.assert_array_equal(shown[:, :, 12:38], pictures[:, :, 12:38])
     assert np.corrcoef(shown[:, 1:-1, 1:9].ravel(), pictures[:, 1:-1, 1:9].ravel())[0, 1] > 0.99
-    assert painted(pictures, None) is pictures and marked(pictures, None) is pictures
+    assert fill_ignored(pictures, None) is pictures and outline_ignored(pictures, None) is pictures
 
 
 def paint(path: Path, left: tuple[int, ...], right: tuple[int, ...], size: tuple[int, int] = (100, 40)) -> str:
@@ -40,9 +47,9 @@ BLACK, WHITE, GREEN, CLEAR = (0, 0, 0), (255, 255, 255), (0, 200, 0), (0, 0, 0, 
 
 @pytest.mark.parametrize(("left", "right"), [(BLACK, WHITE), (CLEAR, (*WHITE, 255)), ((*BLACK, 255), (*WHITE, 255))])
 def test_black_or_transparent_is_left_out(tmp_path: Path, left: tuple[int, ...], right: tuple[int, ...]) -> None:
-    mask = ignored_pixels([region(paint(tmp_path / "mask.png", left, right))], 400, 1000)
+    mask = ignored_pixels([parse_region(paint(tmp_path / "mask.png", left, right))], 400, 1000)
     assert mask is not None and mask[:, :500].all() and not mask[:, 505:].any()
-    assert fitted(mask, 40, 100)[:, :50].all()
+    assert resize_mask(mask, 40, 100)[:, :50].all()
 
 
 @pytest.mark.parametrize(
@@ -57,7 +64,7 @@ def test_a_mask_that_can_be_read_in_two_ways_is_refused(
     tmp_path: Path, left: tuple[int, ...], right: tuple[int, ...], said: str
 ) -> None:
     with pytest.raises(ConfigError, match=said):
-        region(paint(tmp_path / "mask.png", left, right))
+        parse_region(paint(tmp_path / "mask.png", left, right))
 
 
 @pytest.mark.parametrize(
@@ -80,4 +87,4 @@ def test_mistakes_are_one_line(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, 
     Path("text.png").write_text("not a valid image")
     paint(Path("square.png"), BLACK, WHITE, (40, 40))
     with pytest.raises(ConfigError, match=said):
-        ignored_pixels([region(text)], 40, 100)
+        ignored_pixels([parse_region(text)], 40, 100)

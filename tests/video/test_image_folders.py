@@ -9,11 +9,12 @@ import pytest
 from PIL import Image
 
 from features.errors import SourceError
-from features.video.index import corrected
+from features.video.index import corrected_digest
 from features.video.reading import make_index, read_blocks
 from features.video.sampling import Sampling
 from features.video.scan import ScanCache
-from features.video.source import list_images, signature_of, source_digest
+from features.video.signature import signature_of
+from features.video.source import list_images, source_digest
 from tests.video.numbered import numbered, numbers_of
 
 
@@ -53,7 +54,7 @@ def test_a_missing_frame_leaves_a_gap(tmp_path: Path) -> None:
     index = make_index(folder)
     assert (index.frames, index.missing) == (6, (3, 6, 7))
     assert index.seconds == tuple(number / 25 for number in (0, 1, 2, 4, 5, 8))
-    assert index.digest == corrected(source_digest(folder))
+    assert index.digest == corrected_digest(source_digest(folder))
     assert numbers_of(read_blocks(folder, index, Sampling(), 4)) == list(range(6))
 
 

@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from features.errors import SourceError
-from features.video.index import Index, runs, unrolled
+from features.video.index import VideoIndex, decode_runs, encode_runs
 from features.video.reading import make_index, read_blocks
 from features.video.sampling import Sampling
 from tests.video.numbered import HEIGHT, WIDTH, copy_stream, cut_bytes, number_of, numbers_of, write_video
@@ -166,23 +166,23 @@ def test_a_video_without_frames_is_refused(tmp_path: Path) -> None:
 def test_an_index_survives_json_to_the_last_bit(tmp_path: Path) -> None:
     index = make_index(write_video(tmp_path / "a.mkv", 40, rate=30))
     text = json.dumps(index.to_json())
-    assert Index.from_json(json.loads(text)) == index
+    assert VideoIndex.from_json(json.loads(text)) == index
     assert len(text) < 500
 
 
 @given(st.lists(st.floats(0, 1e6), min_size=1, max_size=30))
 def test_any_times_survive_json(seconds: list[float]) -> None:
-    index = Index("ab" * 32, "pyav", len(seconds), 4, 4, 0, tuple(seconds), (0,))
-    assert Index.from_json(json.loads(json.dumps(index.to_json()))) == index
+    index = VideoIndex("ab" * 32, "pyav", len(seconds), 4, 4, 0, tuple(seconds), (0,))
+    assert VideoIndex.from_json(json.loads(json.dumps(index.to_json()))) == index
 
 
 @given(st.lists(st.integers(-(2**40), 2**40)))
 def test_runs_say_every_number(values: list[int]) -> None:
-    assert unrolled(runs(values)) == values
+    assert decode_runs(encode_runs(values)) == values
 
 
 def test_equal_steps_make_one_run() -> None:
-    assert runs(range(0, 300 * 512, 512)) == [[0, 512, 300]]
+    assert encode_runs(range(0, 300 * 512, 512)) == [[0, 512, 300]]
 
 
 def test_a_live_recording_that_says_no_duration_is_read(tmp_path: Path) -> None:

@@ -7,7 +7,7 @@ import pytest
 
 from features.errors import SourceError, WeightsError
 from features.extract.pretrained.weights import find_weights
-from features.utils.safe_read import reading, refuse_pointer
+from features.utils.safe_read import reading, reject_lfs_pointer
 from features.video.scan import ScanCache
 from tests.video.test_image_folders import write_images
 
@@ -46,6 +46,6 @@ def test_a_pointer_in_place_of_any_other_file_is_refused_by_its_reader(tmp_path:
 @pytest.mark.parametrize("content", ["", "version 2\n", POINTER + "x" * 1024])
 def test_other_files_are_left_to_their_readers(tmp_path: Path, content: str) -> None:
     (tmp_path / "file").write_text(content)
-    refuse_pointer(tmp_path / "file")
-    refuse_pointer(tmp_path / "missing")
-    refuse_pointer(tmp_path)
+    reject_lfs_pointer(tmp_path / "file")
+    reject_lfs_pointer(tmp_path / "missing")
+    reject_lfs_pointer(tmp_path)

@@ -16,9 +16,9 @@ import pytest
 
 from features.errors import SourceError
 from features.video import reading
-from features.video.decoder import Decoder, Limits, borrowed, end_decoders
-from features.video.index import Index
-from features.video.reading import RING_BYTES, make_index, read_blocks, ring_for
+from features.video.decoder import Decoder, DecoderLimits, borrow_decoder, stop_idle_decoders
+from features.video.index import VideoIndex
+from features.video.reading import RING_BYTES, make_index, read_blocks, ring_shape
 from features.video.sampling import Sampling, frame_size, sampled_frames
 from tests.video.numbered import number_of, numbers_of, write_video
 
@@ -32,13 +32,13 @@ def video(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.fixture(scope="module")
-def index(video: Path) -> Index:
+def index(video: Path) -> VideoIndex:
     """Its index."""
     return make_index(video)
 
 
 @pytest.mark.parametrize("rows", [1, 7, 16, 60, 1000])
-def test_only_the_last_block_is_shorter(video: Path, index: Index, rows: int) -> None:
+def test_only_the_last_block_is_shorter(video: Path, index: VideoIndex, rows: int) -> None:
     blocks = list(read_blocks(video, index, Sampling(), rows))
     assert [len(block) for block in blocks[:-1]] == [min(rows, 60)] * (len(blocks) - 1)
     assert numbers_of(blocks) == list(range(60))
@@ -53,16 +53,18 @@ def test_only_the_last_block_is_shorter(video: Path, index: Index, rows: int) ->
         (Sampling("fps", fps=50), [number // 2 for number in range(119)]),
     ],
 )
-def test_the_sampled_frames_are_handed_out(video: Path, index: Index, sampling: Sampling, numbers: list[int]) -> None:
+def test_the_sampled_frames_are_handed_out(
+    video: Path, index: VideoIndex, sampling: Sampling, numbers: list[int]
+) -> None:
     assert sampled_frames(index, sampling).tolist() == list(numbers)
     assert numbers_of(read_blocks(video, index, sampling, 8)) == list(numbers)
 
 
-def test_an_index_of_an_earlier_version_may_name_another_reader(video: Path, index: Index) -> None:
+def test_an_index_of_an_earlier_version_may_name_another_reader(video: Path, index: VideoIndex) -> None:
     assert numbers_of(read_blocks(video, replace(index, reader="decord"), Sampling(), 16)) == list(range(60))
 
 
-def test_another_decoder_gives_the_same_pixels(video: Path, index: Index) -> None:
+def test_another_decoder_gives_the_same_pixels(video: Path, index: VideoIndex) -> None:
     decord = pytest.importorskip("decord", reason="decord has packages for x86-64 alone")
     other = decord.VideoReader(str(video), num_threads=1)
     ours = np.concatenate(list(read_blocks(video, index, Sampling(), 16)))
@@ -89,7 +91,7 @@ def test_ped2_comes_out_as_its_luma(shared: Path, clip: str) -> None:
     assert hashlib.sha256(np.ascontiguousarray(frames[..., 0])).hexdigest() in manifest
 
 
-def test_scaled_frames_map_back_by_one_scale(video: Path, index: Index) -> None:
+def test_scaled_frames_map_back_by_one_scale(video: Path, index: VideoIndex) -> None:
     sampling = Sampling(max_side=160)
     height, width, scale = frame_size(index, sampling)
     assert (height, width, scale) == (48, 160, 2.0)
@@ -100,28 +102,30 @@ def test_scaled_frames_map_back_by_one_scale(video: Path, index: Index) -> None:
 
 
 @pytest.mark.parametrize("stated", [55, 65])
-def test_another_number_of_frames_than_the_index_says_is_refused(video: Path, index: Index, stated: int) -> None:
+def test_another_number_of_frames_than_the_index_says_is_refused(video: Path, index: VideoIndex, stated: int) -> None:
     wrong = replace(index, frames=stated, seconds=tuple(number / 25 for number in range(stated)))
     with pytest.raises(SourceError, match=rf"frames, but the index has {stated}"):
         list(read_blocks(video, wrong, Sampling(), 16))
 
 
-def test_a_file_of_another_size_than_the_index_says_is_refused(tmp_path: Path, index: Index) -> None:
+def test_a_file_of_another_size_than_the_index_says_is_refused(tmp_path: Path, index: VideoIndex) -> None:
     other = write_video(tmp_path / "b.mp4", 60, size=(352, 96))
     with pytest.raises(SourceError, match="frame 0 is 352x96 pixels, but the index has 320x96"):
         list(read_blocks(other, index, Sampling(), 16))
 
 
-def test_decoding_goes_on_while_a_block_is_used(video: Path, index: Index, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_decoding_goes_on_while_a_block_is_used(
+    video: Path, index: VideoIndex, monkeypatch: pytest.MonkeyPatch
+) -> None:
     used = []
 
     @contextmanager
-    def noted(limits: Limits) -> Iterator[Decoder]:
-        with borrowed(limits) as decoder:
+    def noted(limits: DecoderLimits) -> Iterator[Decoder]:
+        with borrow_decoder(limits) as decoder:
             used.append(decoder)
             yield decoder
 
-    monkeypatch.setattr(reading, "borrowed", noted)
+    monkeypatch.setattr(reading, "borrow_decoder", noted)
     blocks = read_blocks(video, index, Sampling(), 20)
     next(blocks)
     (decoder,) = used
@@ -130,14 +134,14 @@ def test_decoding_goes_on_while_a_block_is_used(video: Path, index: Index, monke
     assert numbers_of(blocks) == list(range(20, 60))
 
 
-def test_two_videos_can_be_read_at_once(video: Path, index: Index) -> None:
+def test_two_videos_can_be_read_at_once(video: Path, index: VideoIndex) -> None:
     one, other = (read_blocks(video, index, Sampling(), 8) for _ in range(2))
     for first, second in zip(one, other, strict=True):
         np.testing.assert_array_equal(first, second)
 
 
 def test_a_relative_path_is_that_of_the_folder_one_is_in_now(
-    tmp_path: Path, video: Path, index: Index, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, video: Path, index: VideoIndex, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # The decoding process was started in another folder, and is kept.
     assert numbers_of(read_blocks(video, index, Sampling(), 60)) == list(range(60))
@@ -149,7 +153,7 @@ def test_a_relative_path_is_that_of_the_folder_one_is_in_now(
 
 @pytest.mark.parametrize("rows, size", [(16, (240, 360)), (64, (1080, 1920)), (4, (2160, 3840)), (1, (4320, 7680))])
 def test_frames_under_way_are_bounded(rows: int, size: tuple[int, int]) -> None:
-    ring = ring_for(rows, *size)
+    ring = ring_shape(rows, *size)
     assert ring[0] >= 2
     assert math.prod(ring) <= max(RING_BYTES, 2 * size[0] * size[1] * 3)
 
@@ -173,7 +177,7 @@ def long_video(path: Path, frames: int) -> Path:
 
 @pytest.mark.parametrize("frames", [3000, pytest.param(100_000, marks=pytest.mark.slow)])
 def test_memory_is_bounded_on_a_video_of_any_length(tmp_path: Path, frames: int) -> None:
-    end_decoders()
+    stop_idle_decoders()
     video = long_video(tmp_path / "long.mp4", frames)
     index = make_index(video)
     assert index.frames == frames

@@ -5,13 +5,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from features.video.index import Index
+from features.video.index import VideoIndex
 from features.video.sampling import Sampling, frame_size, sampled_frames
 
 
-def index_of(seconds: list[float], height: int = 96, width: int = 320) -> Index:
+def index_of(seconds: list[float], height: int = 96, width: int = 320) -> VideoIndex:
     """An index with these times."""
-    return Index("ab" * 32, "pyav", len(seconds), height, width, 0, tuple(seconds), (0,))
+    return VideoIndex("ab" * 32, "pyav", len(seconds), height, width, 0, tuple(seconds), (0,))
 
 
 @pytest.mark.parametrize(

@@ -15,16 +15,18 @@ import pytest
 from PIL import Image
 
 from features.errors import SourceError
-from features.video import scan_log, source
-from features.video.index import Index
+from features.video import scan_log
+from features.video import signature as video_signature
+from features.video.index import VideoIndex
 from features.video.reading import make_index
 from features.video.scan import ScanCache
-from features.video.source import signature_of, source_digest
+from features.video.signature import signature_of
+from features.video.source import source_digest
 from tests.video.numbered import numbered, write_video
 
 LATER = 10_000_000_000
 SECONDS = tuple(number / 25 for number in range(300))
-INDEX = Index("ab" * 32, "pyav", 300, 240, 320, 0, SECONDS, (0, 12), time_base=(1, 25))
+INDEX = VideoIndex("ab" * 32, "pyav", 300, 240, 320, 0, SECONDS, (0, 12), time_base=(1, 25))
 
 
 @pytest.fixture
@@ -41,7 +43,7 @@ def sources(folder: Path, count: int) -> list[Path]:
     return paths
 
 
-def remember(cache: ScanCache, path: Path, **changes: object) -> Index:
+def remember(cache: ScanCache, path: Path, **changes: object) -> VideoIndex:
     """Add an index of a file as if it had been made some seconds later."""
     index = replace(INDEX, digest=source_digest(path), **changes)
     cache.add(path, index, time.time_ns() + LATER)
@@ -252,7 +254,7 @@ def test_a_snapshot_is_derived(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, 
 def test_a_source_that_changes_while_it_is_read_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (path,) = sources(tmp_path, 1)
 
-    def slow(path: Path, limits: object) -> Index:
+    def slow(path: Path, limits: object) -> VideoIndex:
         path.write_bytes(b"still being copied")
         return INDEX
 
@@ -265,9 +267,9 @@ def test_a_source_that_changes_while_it_is_read_is_refused(tmp_path: Path, monke
 
 def test_a_slow_file_server_is_asked_for_many_files_at_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     paths = [*sources(tmp_path, 300), tmp_path / "gone"]
-    signatures, exists = source.signatures_of(paths)
-    monkeypatch.setattr(source, "SLOW_SECONDS", 0.0)
-    again = source.signatures_of(paths)
+    signatures, exists = video_signature.signatures_of(paths)
+    monkeypatch.setattr(video_signature, "SLOW_SECONDS", 0.0)
+    again = video_signature.signatures_of(paths)
     np.testing.assert_array_equal(again[0], signatures)
     assert again[1].tolist() == exists.tolist() == [True] * 300 + [False]
 
@@ -296,7 +298,7 @@ def test_what_an_earlier_version_read_is_not_read_again(tmp_path: Path, monkeypa
     assert cache.index(paths[0]) is not None
     assert cache.lookup(paths).known.tolist() == [True, True, False]
     # From then on it is known by the signature of today, also after the device has got another number.
-    monkeypatch.setattr(source, "_hash", partial(without_device, source._hash))
+    monkeypatch.setattr(video_signature, "_hash", partial(without_device, video_signature._hash))
     assert ScanCache(tmp_path / "sources").lookup(paths).known.tolist() == [True, True, False]
 
 
@@ -371,5 +373,5 @@ def test_one_path_and_many_have_the_same_signatures(tmp_path: Path, monkeypatch:
     paths = [*map(Path, (".", "../b", "../../link", "../../link/../b")), tmp_path / "link"]
     signature = signature_of(tmp_path / "a/b")
     assert signature is not None and {signature_of(path) for path in paths} == {signature}
-    signatures, exists = source.signatures_of([*paths, tmp_path / "loop", tmp_path / "loop/x"])
-    assert (signatures[:-2] == source.halves(signature.value)).all() and not exists[-2:].any()
+    signatures, exists = video_signature.signatures_of([*paths, tmp_path / "loop", tmp_path / "loop/x"])
+    assert (signatures[:-2] == video_signature.unpack_signatures(signature.value)).all() and not exists[-2:].any()

@@ -11,24 +11,24 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from features.errors import SourceError
-from features.video import stream as live
-from features.video.index import Index
+from features.video import stream
+from features.video.index import VideoIndex
 from features.video.sampling import Sampling, sampled_frames
-from features.video.stream import kept, live_frames
+from features.video.stream import live_frames, sample_stream
 from tests.support.lab import write_video
 
 
 @pytest.fixture(autouse=True)
 def a_short_wait(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(live, "WAIT_SECONDS", 1.0)
+    monkeypatch.setattr(stream, "WAIT_SECONDS", 1.0)
 
 
 @given(st.lists(st.floats(0.001, 3.0), max_size=40), st.sampled_from([None, 0.7, 10.0, 25.0]), st.integers(1, 3))
 def test_the_same_frames_are_kept_as_of_a_whole_video(steps: list[float], fps: float | None, every: int) -> None:
     sampling = Sampling("fps", fps=fps) if fps else Sampling("every", every=every)
     seconds = np.concatenate([[0.0], np.cumsum(steps)]).tolist()
-    index = Index("ab" * 32, "pyav", len(seconds), 72, 96, 0, tuple(seconds), (0,))
-    found = [number for _, number in kept(zip(seconds, range(len(seconds)), strict=True), sampling)]
+    index = VideoIndex("ab" * 32, "pyav", len(seconds), 72, 96, 0, tuple(seconds), (0,))
+    found = [number for _, number in sample_stream(zip(seconds, range(len(seconds)), strict=True), sampling)]
     assert found == sampled_frames(index, sampling).tolist()
 
 
@@ -40,7 +40,7 @@ def test_a_file_gives_all_its_frames_in_the_size_of_the_sampling(tmp_path: Path)
 
 
 def test_a_file_is_read_on_while_it_grows(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(live, "WAIT_SECONDS", 2.0)
+    monkeypatch.setattr(stream, "WAIT_SECONDS", 2.0)
     write_video(tmp_path / "whole.ts", frames=100)
     data, growing = (tmp_path / "whole.ts").read_bytes(), tmp_path / "growing.ts"
     growing.write_bytes(data[: len(data) // 2])

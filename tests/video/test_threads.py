@@ -8,9 +8,9 @@ import numpy as np
 import pytest
 
 from features.errors import FeaturesError
-from features.video.decoding import Decoding, opened
-from features.video.probe import probe
-from features.video.readers import read_pyav, scaled
+from features.video.decoding import DecodingPass, open_video
+from features.video.probe import probe_source
+from features.video.readers import read_pyav, resize_frame
 from tests.video.numbered import write_video
 
 FORMS = {
@@ -26,7 +26,7 @@ FORMS = {
 def seen(path: Path, threads: int) -> Any:
     """All that decoding says of a video: its index, and its pixels or why there are none."""
     try:
-        index = probe(path, lambda: None)
+        index = probe_source(path, lambda: None)
         numbers = range(0, index.frames, 2)
         found = read_pyav(path, numbers, index.frames, not index.problem, lambda: None, threads)
         return index, [picture.tobytes() for picture in found]
@@ -60,8 +60,8 @@ def test_threads_change_nothing(tmp_path: Path, name: str, harm: random.Random) 
 def test_threads_need_not_begin_anew_in_a_sound_video(tmp_path: Path, name: str) -> None:
     codec, between = FORMS[name]
     path = write_video(tmp_path / name, 60, codec, bframes=between)
-    with opened(path, 4) as (container, stream):
-        decoding = Decoding(path, container, stream)
+    with open_video(path, 4) as (container, stream):
+        decoding = DecodingPass(path, container, stream)
         assert stream.codec_context.thread_count == 4
         assert sum(1 for _ in decoding.frames()) == 60 and not decoding.anew
 
@@ -70,5 +70,5 @@ def test_threads_need_not_begin_anew_in_a_sound_video(tmp_path: Path, name: str)
 def test_quick_scaling_looks_the_same(size: tuple[int, int]) -> None:
     rows, columns = np.mgrid[: size[0], : size[1]] / max(size)
     picture = np.uint8(127 + 120 * np.sin(9 * np.stack([rows, columns, rows + columns], axis=2)))
-    exact, quick = (scaled(picture, 72, 96, quick).astype(int) for quick in (False, True))
+    exact, quick = (resize_frame(picture, 72, 96, quick).astype(int) for quick in (False, True))
     assert exact.shape == quick.shape and abs(exact - quick).max() < 12

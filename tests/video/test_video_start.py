@@ -6,7 +6,7 @@ import av
 import numpy as np
 import pytest
 
-from features.datasets.discovery.videos import begins_like_a_video, is_beginning
+from features.datasets.discovery.file_types import has_video_signature, is_video_signature
 from tests.video.numbered import numbered
 
 # Each format that docs/features/frames.md names, with a codec that it holds.
@@ -31,12 +31,12 @@ def written(path: Path, form: str, codec: str) -> Path:
 
 @pytest.mark.parametrize("form, codec", FORMATS.items())
 def test_each_format_is_known(tmp_path: Path, form: str, codec: str) -> None:
-    assert begins_like_a_video(written(tmp_path / "camera", form, codec))
+    assert has_video_signature(written(tmp_path / "camera", form, codec))
 
 
 def test_a_stream_that_begins_inside_a_packet_is_known(tmp_path: Path) -> None:
     data = written(tmp_path / "whole", "mpegts", "mpeg2video").read_bytes()
-    assert is_beginning(data[100:4196])
+    assert is_video_signature(data[100:4196])
 
 
 @pytest.mark.parametrize("head", [
@@ -45,8 +45,8 @@ def test_a_stream_that_begins_inside_a_packet_is_known(tmp_path: Path) -> None:
     b"PK\x03\x04", b"\x93NUMPY", b"\x7fELF",
 ], ids=repr)  # fmt: skip
 def test_other_files_are_not(head: bytes) -> None:
-    assert not is_beginning(head)
+    assert not is_video_signature(head)
 
 
 def test_what_cannot_be_read_is_none(tmp_path: Path) -> None:
-    assert not begins_like_a_video(tmp_path / "missing")
+    assert not has_video_signature(tmp_path / "missing")

@@ -11,32 +11,34 @@ import numpy as np
 
 from features.datasets.base import Annotation
 from features.errors import DatasetError
-from features.video.windows import Tail, clip_count
+from features.video.windows import TailPolicy, clip_count
 
 CLIP_FRAMES = 16
 Pad = Literal["last", "zero", "cut"]
 # official   1-based, end inclusive (evaluation of WaqasSultani/AnomalyDetectionCVPR2018 @8aa957c)
 # rtfm       0-based, end inclusive (tianyu0207/RTFM @cf938f4, make_gt_ucf.py)
 # half-open  0-based, end exclusive (fjchange/MIST_VAD @d720cab, Roc-Ng/XDVioDet @f846d8c)
-Counting = Literal["official", "rtfm", "half-open"]
+IntervalConvention = Literal["official", "rtfm", "half-open"]
 # The tail rules that give distinct clip counts.
-RULES = tuple(rule for rule in get_args(Tail) if rule not in ("whole", "one-more", "half", "repeat-long"))
+DISTINCT_TAIL_RULES = tuple(
+    rule for rule in get_args(TailPolicy) if rule not in ("whole", "one-more", "half", "repeat-long")
+)
 
 
-def runs_of(labels: np.ndarray) -> tuple[tuple[int, int], ...]:
+def labels_to_intervals(labels: np.ndarray) -> tuple[tuple[int, int], ...]:
     """Convert labels (frames,) to half-open intervals (start, stop) of abnormal frames."""
     abnormal = np.concatenate([[0], labels == 1, [0]]).astype(np.int8)
     borders = np.flatnonzero(np.diff(abnormal)).tolist()
     return tuple(zip(borders[::2], borders[1::2], strict=True))
 
 
-def runs_from(intervals: Sequence[tuple[int, int]], counting: Counting) -> tuple[tuple[int, int], ...]:
+def to_half_open(intervals: Sequence[tuple[int, int]], counting: IntervalConvention) -> tuple[tuple[int, int], ...]:
     """Convert the intervals of an annotation file to 0-based, half-open intervals."""
     before, beyond = (1, 0) if counting == "official" else (0, 1 if counting == "rtfm" else 0)
     return tuple((max(first - before, 0), last + beyond) for first, last in intervals)
 
 
-def expanded(labels: np.ndarray, clips: int, length: int = CLIP_FRAMES, pad: Pad = "last") -> np.ndarray:
+def align_to_clips(labels: np.ndarray, clips: int, length: int = CLIP_FRAMES, pad: Pad = "last") -> np.ndarray:
     """Trim or pad frame labels to int8 (clips * length,), for consecutive clips from the first frame.
 
     Frames after the last clip are dropped. If the last clip extends beyond the video, `pad` decides: `last` repeats the
@@ -58,8 +60,10 @@ def expanded(labels: np.ndarray, clips: int, length: int = CLIP_FRAMES, pad: Pad
     return np.concatenate([kept, np.full(missing, kept[-1] if missing and pad == "last" else 0, np.int8)])
 
 
-def expanded_by(labels: np.ndarray, clips: int, tail: Tail, length: int = CLIP_FRAMES, pad: Pad = "last") -> np.ndarray:
-    """Align labels like `expanded`, after checking that the rule `tail` gives this number of clips.
+def align_by_tail_rule(
+    labels: np.ndarray, clips: int, tail: TailPolicy, length: int = CLIP_FRAMES, pad: Pad = "last"
+) -> np.ndarray:
+    """Align labels like `align_to_clips`, after checking that the rule `tail` gives this number of clips.
 
     Raises DatasetError with the expected count and the rules that give the actual count.
     """
@@ -69,12 +73,12 @@ def expanded_by(labels: np.ndarray, clips: int, tail: Tail, length: int = CLIP_F
             f"{len(labels)} labels give {expected} clips of {length} frames under {tail!r}, but the features have "
             f"{clips}, as under {_rule_names(len(labels), clips, length)}; expand the labels with the features' rule"
         )
-    return expanded(labels, clips, length, pad)
+    return align_to_clips(labels, clips, length, pad)
 
 
-def rules_for(frames: int, clips: int, length: int = CLIP_FRAMES) -> list[Tail]:
+def matching_tail_rules(frames: int, clips: int, length: int = CLIP_FRAMES) -> list[TailPolicy]:
     """Return the tail rules that give `clips` clips for `frames` frames."""
-    return [rule for rule in RULES if clip_count(frames, length, length, rule) == clips]
+    return [rule for rule in DISTINCT_TAIL_RULES if clip_count(frames, length, length, rule) == clips]
 
 
 def ground_truth(annotation: Annotation, clips: int, length: int = CLIP_FRAMES) -> np.ndarray:
@@ -94,4 +98,4 @@ def clip_labels(labels: np.ndarray, length: int = CLIP_FRAMES) -> np.ndarray:
 
 
 def _rule_names(frames: int, clips: int, length: int) -> str:
-    return " or ".join(f"{rule!r}" for rule in rules_for(frames, clips, length)) or "none of the known rules"
+    return " or ".join(f"{rule!r}" for rule in matching_tail_rules(frames, clips, length)) or "none of the known rules"

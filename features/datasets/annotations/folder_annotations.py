@@ -7,7 +7,7 @@ import numpy as np
 
 from features.datasets.annotations.video_labels import VideoLabel, merge_labels
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, Video
-from features.utils.formatting import count
+from features.utils.formatting import format_count
 
 MAX_LISTED = 5
 
@@ -53,24 +53,31 @@ def label_summary(labels: Mapping[str, VideoLabel]) -> list[str]:
     if not labels:
         return []
     counts = Counter(label.category for label in labels.values())
-    notes = [f"video-level labels: {some([f'{number:,} {category}' for category, number in counts.most_common()])}"]
+    notes = [
+        f"video-level labels: "
+        f"{format_first_few([f'{number:,} {category}' for category, number in counts.most_common()])}"
+    ]
     if inferred := sorted({label.category for label in labels.values() if label.inferred}):
         notes.append(
-            f"folders next to the normal one are read as anomaly categories: {some(inferred)}; if that is wrong, "
+            f"folders next to the normal one are read as anomaly categories: {format_first_few(inferred)}; "
+            f"if that is wrong, "
             "label their videos in split.csv, or set the dataset option labels: none"
         )
     return notes
 
 
-def left_out_note(training: Sequence[Video]) -> list[str]:
+def one_class_note(training: Sequence[Video]) -> list[str]:
     """Return a note that lists the training videos excluded from one-class training."""
     abnormal = [video.id for video in training if video.annotation and video.annotation.abnormal]
     if not abnormal:
         return []
-    return [f"one-class models are trained without {count(len(abnormal), 'abnormal video')}: {some(abnormal)}"]
+    return [
+        f"one-class models are trained without {format_count(len(abnormal), 'abnormal video')}: "
+        f"{format_first_few(abnormal)}"
+    ]
 
 
-def some(names: Sequence[str]) -> str:
+def format_first_few(names: Sequence[str]) -> str:
     """Format the first few names, followed by the number of remaining ones."""
     more = f" and {len(names) - MAX_LISTED:,} more" if len(names) > MAX_LISTED else ""
     return ", ".join(names[:MAX_LISTED]) + more

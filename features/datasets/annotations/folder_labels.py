@@ -10,24 +10,24 @@ from typing import Any
 
 import numpy as np
 
-from features.datasets.annotations.frame_tables import frame_values
+from features.datasets.annotations.frame_tables import read_frame_values
 from features.datasets.annotations.labels import FrameLabels, IntervalLabels, PixelMaskFile, open_mask
-from features.datasets.annotations.video_lists import frame_count
-from features.datasets.discovery.videos import composed
+from features.datasets.annotations.video_lists import check_frame_count
+from features.datasets.discovery.videos import normalize_nfc
 from features.errors import DatasetError
 from features.utils.safe_read import reading
-from features.utils.tables import FRAME, LABEL, SCORE, TABLES, WORKBOOKS, read_sheet
+from features.utils.tables import FRAME, LABEL, SCORE, TABLE_SUFFIXES, WORKBOOK_SUFFIXES, read_sheet
 from features.utils.text_files import read_json
 
-READABLE = (".npy", *TABLES, *WORKBOOKS)
+READABLE_SUFFIXES = (".npy", *TABLE_SUFFIXES, *WORKBOOK_SUFFIXES)
 # Files of these types are always read as labels. Other types may be the user's own notes.
 LABEL_SUFFIXES = (".npy", ".txt", ".csv")
-INTERVALS = "intervals.json"
+INTERVALS_FILE = "intervals.json"
 # In frames per second. Decimal intervals that would also fit the video as seconds at this rate are ambiguous.
-SLOWEST = 5
-IN_SECONDS = 'add "unit": "seconds" and "fps" to the file'
+MIN_FPS = 5
+SECONDS_HINT = 'add "unit": "seconds" and "fps" to the file'
 UNITS = {"frames": False, "frame": False, "seconds": True, "second": True, "sec": True, "s": True}
-EXPECTED = (
+INTERVALS_SCHEMA = (
     '{"first_frame": 0 or 1, "last_included": true or false, "videos": {ID: {"frames": N, "abnormal": [[A, B]]}}}'
 )
 
@@ -44,7 +44,7 @@ class LabelFile(FrameLabels):
 
     @cached_property
     def _values(self) -> np.ndarray:
-        values = without_white(_read_values(self.path))
+        values = map_255_to_1(_read_values(self.path))
         invalid = np.flatnonzero(~np.isin(values, (1, 0, -1)))
         if invalid.size:
             value = "missing" if np.isnan(values[invalid[0]]) else f"{values[invalid[0]]:g}"
@@ -59,18 +59,20 @@ def _read_values(path: Path) -> np.ndarray:
     if path.suffix.lower() == ".npy":
         array = open_mask(path, 1, 2)
         return np.asarray(array[:, 0] if array.shape[1:] == (1,) else open_mask(path, 1))
-    table = frame_values(read_sheet(path, FRAME | LABEL | SCORE), LABEL, alone=True)
+    table = read_frame_values(read_sheet(path, FRAME | LABEL | SCORE), LABEL, alone=True)
     if isinstance(table, dict) and len(table) != 1:
         raise DatasetError(f"{path} has labels of {len(table)} videos; write a file for each")
     return next(iter(table.values())) if isinstance(table, dict) else table
 
 
-def without_white(values: np.ndarray) -> np.ndarray:
+def map_255_to_1(values: np.ndarray) -> np.ndarray:
     """Map labels of 0 and 255 (white in a mask) to 0 and 1; leave other labels unchanged."""
     return (values > 0).astype(values.dtype) if np.isin(values, (0, 255)).all() else values
 
 
-def label_files(place: Path, videos: Container[str] = (), suffixes: Sequence[str] = LABEL_SUFFIXES) -> dict[str, Path]:
+def find_label_files(
+    place: Path, videos: Container[str] = (), suffixes: Sequence[str] = LABEL_SUFFIXES
+) -> dict[str, Path]:
     """Return video ID -> label file. Raises DatasetError if a video has two.
 
     If one of `videos` has no supported file, any file with its name is returned, so that it is reported rather than
@@ -80,9 +82,9 @@ def label_files(place: Path, videos: Container[str] = (), suffixes: Sequence[str
     for path in sorted(place.rglob("*")):
         if path.name.startswith((".", "~$")):  # hidden files and Excel lock files
             continue
-        name = composed(path.relative_to(place).with_suffix("").as_posix())
+        name = normalize_nfc(path.relative_to(place).with_suffix("").as_posix())
         suffix = path.suffix.lower()
-        if suffix not in suffixes and not (suffix in READABLE and name in videos):
+        if suffix not in suffixes and not (suffix in READABLE_SUFFIXES and name in videos):
             others[name] = path
         elif files.setdefault(name, path) != path:
             raise DatasetError(f"{path} and {files[name].name} are labels of the same video; remove one")
@@ -94,7 +96,7 @@ def open_labels(path: Path, memory: Path) -> FrameLabels:
 
     Raises DatasetError if the file cannot be read.
     """
-    if path.suffix.lower() not in READABLE:
+    if path.suffix.lower() not in READABLE_SUFFIXES:
         raise DatasetError(f"{path}: labels are read from .npy, .csv and .txt; save them in one of these formats")
     if path.suffix.lower() == ".npy" and open_mask(path, 1, 2, 3).ndim == 3:
         return PixelMaskFile(memory, path)
@@ -111,21 +113,21 @@ def read_intervals(path: Path) -> dict[str, IntervalLabels]:
     if not path.is_file():
         others = [other for other in path.parent.glob("*.*") if other.name.lower() == path.name and other.is_file()]
         return read_intervals(others[0]) if others else {}
-    with reading(path, "JSON file of intervals", DatasetError, f"expected {EXPECTED}"):
+    with reading(path, "JSON file of intervals", DatasetError, f"expected {INTERVALS_SCHEMA}"):
         content = read_json(path)
         _parse_frame(content["first_frame"], f"{path}: first_frame")
         _parse_bool(content["last_included"], f"{path}: last_included")
         labels = {}
         for name, entry in content["videos"].items():
             where = f"{path}: {name}"
-            frames, runs = frame_count(_as_number(entry["frames"]), where), []
+            frames, runs = check_frame_count(_as_number(entry["frames"]), where), []
             for first, last in entry["abnormal"]:
                 runs.append(_parse_interval(first, last, {**content, **entry, "frames": frames}, where))
                 if not 0 <= runs[-1][0] < runs[-1][1] <= frames:
                     raise DatasetError(
                         f"{where}: [{first}, {last}] is outside its {frames} frames; check the frame numbering"
                     )
-            labels[composed(name)] = IntervalLabels(frames, runs)
+            labels[normalize_nfc(name)] = IntervalLabels(frames, runs)
         return labels
 
 
@@ -142,8 +144,8 @@ def _parse_interval(first: Any, last: Any, settings: Mapping[str, Any], where: s
         begin, end = (math.floor(float(time) * rate + 1e-6) for time in (first, last))
         return begin, frames if end == frames else end + included
     begin, end = (_parse_frame(frame, where) for frame in (first, last))
-    if isinstance(last, float) and last * SLOWEST <= frames:
-        raise DatasetError(f"{where}: [{first}, {last}] may be frames or seconds; use integers, or {IN_SECONDS}")
+    if isinstance(last, float) and last * MIN_FPS <= frames:
+        raise DatasetError(f"{where}: [{first}, {last}] may be frames or seconds; use integers, or {SECONDS_HINT}")
     begin, end = begin - int(settings["first_frame"]), end - int(settings["first_frame"])
     return begin, end + included
 
@@ -152,7 +154,7 @@ def _parse_frame(value: Any, where: str) -> int:
     """Parse a frame number. Raises DatasetError for a fraction, which is probably a time."""
     number = float(value)
     if not number.is_integer():
-        raise DatasetError(f"{where}: {value} is not a frame number; if it is a time, {IN_SECONDS}")
+        raise DatasetError(f"{where}: {value} is not a frame number; if it is a time, {SECONDS_HINT}")
     return int(number)
 
 

@@ -11,39 +11,39 @@ from itertools import pairwise, takewhile
 import numpy as np
 
 from features.errors import DatasetError
-from features.utils.tables import FRAME, FRAMES, KINDS, LABEL, SCORE, SPLIT, VIDEO, Column, Sheet
+from features.utils.tables import COLUMN_KINDS, FRAME, FRAMES, LABEL, SCORE, SPLIT, VIDEO, ColumnKind, Sheet
 from features.video.source import IMAGE_SUFFIXES
 
 # Columns that give the order of rows and are not scores.
-TIME = Column("time", r"\w*frames?|frame\w*|time(stamps?|s|ms|secs?|seconds?)?|seconds?|secs?|ms|pts|fps")
+TIME = ColumnKind("time", r"\w*frames?|frame\w*|time(stamps?|s|ms|secs?|seconds?)?|seconds?|secs?|ms|pts|fps")
 # Columns that are high for normal frames. `normalized` does not imply that.
-NORMAL = Column(
+NORMAL = ColumnKind(
     "normal",
     r"\w*(?<!ab)(?<!a)(?<!un)(?<!no[nt])normal(?!i[sz])\w*|\w*(?<!ir)regular(?!i[sz])\w*|\w*(psnr|ssim)\w*"
     r"|(log)?likelihoods?|logprob\w*|similarity|inliers?\w*",
 )
 # Either a label or a score, depending on the values.
-ABNORMAL = Column("abnormal", r"(?!is|has|true)\w*(abnormal|anormal|anomal)\w*(?<!label)")
+ABNORMAL = ColumnKind("abnormal", r"(?!is|has|true)\w*(abnormal|anormal|anomal)\w*(?<!label)")
 # A frame's image path: its video (or "") and its number. `a/01_0014/img_12.jpg` is frame 12 of `a/01_0014`.
-PICTURE = re.compile(
+FRAME_IMAGE_PATH = re.compile(
     r"(.*?)(?:(?<![a-z])(?:frames?|frm|images?|img|bild(?:er)?)|[-_/\\ ]){0,20}(?<![0-9])([0-9]+)"
     rf"(?:{'|'.join(map(re.escape, IMAGE_SUFFIXES))})",
     re.IGNORECASE | re.DOTALL,
 )
 CLOCK = re.compile(r"[-\d./ T]*?\d+(:\d+)+([.,]\d+)?|\d+([.,]\d+)? ?(ms|s|secs?|min)", re.IGNORECASE)
 DECIMAL = re.compile(r"\d+(?:\.\d+)?")
-VALUE = Column("value", "values?")
+VALUE = ColumnKind("value", "values?")
 # A model's output, numeric or binary.
-PREDICTED = Column("predicted", r"\w*(pred|detect|estimat|thresh|alarm)\w*")
-OF_VIDEO = Column("video label", r"(video|clip)\w*")
-TRUTHS = (1, 0, -1, 255)
+PREDICTED = ColumnKind("predicted", r"\w*(pred|detect|estimat|thresh|alarm)\w*")
+VIDEO_LEVEL = ColumnKind("video label", r"(video|clip)\w*")
+LABEL_VALUES = (1, 0, -1, 255)
 # With at least this many rows in a video, a regular sequence is not a coincidence.
-COUNTED = 4
+MIN_SEQUENCE_ROWS = 4
 # At least this many distinct monotonic scores mean that the table is sorted by score.
-SORTED = 8
+MIN_SORTED_SCORES = 8
 
 
-def value_column(sheet: Sheet, kind: Column, chosen: str = "") -> int:
+def value_column(sheet: Sheet, kind: ColumnKind, chosen: str = "") -> int:
     """Find the score or label column. A score column may be named after the model.
 
     Raises DatasetError if there is none, if it is ambiguous, or if it is high for normal frames.
@@ -81,10 +81,10 @@ def _label_candidates(sheet: Sheet) -> list[int]:
     predicted = sheet.columns(SCORE | PREDICTED)
     named = [column for column in sheet.columns(LABEL | ABNORMAL) if column not in predicted]
     named = [column for column in named if _has_label_values(sheet, column)] or named
-    named = [column for column in named if not OF_VIDEO.fits(sheet.head[column])] or named
+    named = [column for column in named if not VIDEO_LEVEL.fits(sheet.head[column])] or named
     unknown = [
         column
-        for column in _unknown_numeric_columns(sheet, (*KINDS, TIME, PREDICTED))
+        for column in _unknown_numeric_columns(sheet, (*COLUMN_KINDS, TIME, PREDICTED))
         if _has_label_values(sheet, column)
     ]
     others = [column for column in unknown if not NORMAL.fits(sheet.head[column])] or ([] if named else unknown)
@@ -108,10 +108,10 @@ def _score_candidates(sheet: Sheet) -> list[int]:
     if named or graded:
         return sorted([*named, *graded])
     ambiguous = [column for column in abnormal if ABNORMAL.fits(sheet.head[column])]
-    return sorted({*ambiguous, *_unknown_numeric_columns(sheet, (*KINDS, TIME))}) or sheet.columns(SCORE | LABEL)
+    return sorted({*ambiguous, *_unknown_numeric_columns(sheet, (*COLUMN_KINDS, TIME))}) or sheet.columns(SCORE | LABEL)
 
 
-def _unknown_numeric_columns(sheet: Sheet, known: Sequence[Column]) -> list[int]:
+def _unknown_numeric_columns(sheet: Sheet, known: Sequence[ColumnKind]) -> list[int]:
     """Return the numeric columns whose names match none of the `known` kinds."""
     unknown = [index for index, name in enumerate(sheet.head) if name and not any(kind.fits(name) for kind in known)]
     return [column for column in unknown if _numbers(sheet, column) is not None]
@@ -128,7 +128,7 @@ def _numbers(sheet: Sheet, column: int) -> np.ndarray | None:
 
 def _has_label_values(sheet: Sheet, column: int) -> bool:
     values = _numbers(sheet, column)
-    return values is not None and bool(np.isin(values[~np.isnan(values)], TRUTHS).all())
+    return values is not None and bool(np.isin(values[~np.isnan(values)], LABEL_VALUES).all())
 
 
 def video_column(sheet: Sheet) -> int | None:
@@ -155,13 +155,13 @@ def frame_column(sheet: Sheet, videos: Sequence[np.ndarray]) -> int | None:
     return candidates[0] if len(candidates) == 1 else sheet.column(FRAME) if candidates else None
 
 
-def with_frames(sheet: Sheet) -> Sheet:
+def split_image_paths(sheet: Sheet) -> Sheet:
     """Replace a column of image paths, such as `01_0014/123.jpg`, by the columns `frame` and `video`.
 
     Existing columns are kept.
     """
     for column in range(len(sheet.head)):
-        matches = takewhile(bool, (PICTURE.fullmatch(row[column]) for row in sheet.rows))
+        matches = takewhile(bool, (FRAME_IMAGE_PATH.fullmatch(row[column]) for row in sheet.rows))
         images = [match.groups() for match in matches if match]
         if len(images) == len(sheet.rows):
             break
@@ -183,7 +183,7 @@ def _append_column(sheet: Sheet, name: str, cells: Sequence[str]) -> Sheet:
     return replace(sheet, head=[*sheet.head, name], rows=rows)
 
 
-def refuse_rest(
+def reject_ambiguous_columns(
     sheet: Sheet, value: int, video: int | None, frame: int | None, videos: Sequence[np.ndarray], alone: bool = False
 ) -> None:
     """Raise DatasetError if a leftover column could identify the videos or give the order of the rows.
@@ -214,7 +214,7 @@ def refuse_rest(
                 f"{sheet.path}: its rows are not in the order of {_describe(sheet, column)}; if that is the frame "
                 "number, rename it to 'frame', otherwise sort the rows by frame and remove it"
             )
-    if by_value and max(len(np.unique(values[rows])) for rows in videos) >= SORTED:
+    if by_value and max(len(np.unique(values[rows])) for rows in videos) >= MIN_SORTED_SCORES:
         raise DatasetError(
             f"{sheet.path}: its rows are in the order of {_describe(sheet, value)}; add a column 'frame' with the "
             "frame number"
@@ -269,7 +269,7 @@ def _is_out_of_order(sheet: Sheet, column: int, videos: Sequence[np.ndarray], by
     if TIME.fits(sheet.head[column]) or all(map(CLOCK.fullmatch, sheet.texts(column))):
         return True
     whole = _is_whole(numbers)
-    long = [numbers[rows] for rows in videos if len(rows) >= COUNTED]
+    long = [numbers[rows] for rows in videos if len(rows) >= MIN_SEQUENCE_ROWS]
     return (by_value and whole) or (
         bool(long) and all((whole and len(np.unique(row)) == len(row)) or _is_evenly_spaced(row) for row in long)
     )

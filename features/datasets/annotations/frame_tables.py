@@ -11,29 +11,29 @@ import numpy as np
 from features.datasets.annotations.clip_labels import CLIP_FRAMES
 from features.datasets.annotations.frame_columns import (
     frame_column,
-    refuse_rest,
+    reject_ambiguous_columns,
+    split_image_paths,
     value_column,
     video_column,
-    with_frames,
 )
 from features.datasets.annotations.interval_tables import interval_values
-from features.datasets.annotations.video_lists import MOST_FRAMES
+from features.datasets.annotations.video_lists import MAX_FRAMES
 from features.errors import DatasetError
-from features.utils.tables import SCORE, Column, Sheet, normalize_spaces
+from features.utils.tables import SCORE, ColumnKind, Sheet, normalize_spaces
 
 ByVideo = dict[str, np.ndarray]
 
 # An image file name in place of a frame number.
-IMAGE = re.compile(r"(?:.*[/\\])?[^-/\\\d]*(\d+)(?:\.[A-Za-z]+)?")
+IMAGE_NAME = re.compile(r"(?:.*[/\\])?[^-/\\\d]*(\d+)(?:\.[A-Za-z]+)?")
 NUMBER = re.compile(r"[-+]?[\d.]+(e[-+]?\d+)?|nan", re.IGNORECASE)
-WHOLE = re.compile(r"[-+]?\d+")
+INTEGER = re.compile(r"[-+]?\d+")
 
 
-class Numbered(ByVideo):
+class FrameIndexed(ByVideo):
     """Per-video values indexed by the table's frame numbers, which may be 0-based or 1-based."""
 
 
-def frame_values(sheet: Sheet, kind: Column, chosen: str = "", alone: bool = False) -> np.ndarray | ByVideo:
+def read_frame_values(sheet: Sheet, kind: ColumnKind, chosen: str = "", alone: bool = False) -> np.ndarray | ByVideo:
     """Read video name -> float64 (frames,) from a table, with NaN for frames that have no row.
 
     Without a video column, the name is "". Without a frame column either, the result is a flat array, which may span
@@ -52,17 +52,17 @@ def frame_values(sheet: Sheet, kind: Column, chosen: str = "", alone: bool = Fal
         raise DatasetError(f"{sheet.path} is empty; expected one {kind.name} for each frame")
     if not sheet.head:
         return _read_headerless(sheet, kind)
-    sheet = with_frames(sheet)
+    sheet = split_image_paths(sheet)
     names = video_column(sheet)
     videos = _group_rows(sheet, names)
     if names is not None and "" in videos:
         raise DatasetError(f"{sheet.where(0)} has no video name")
     if (expanded := interval_values(sheet, videos, kind, chosen)) is not None:
-        return Numbered(expanded)
+        return FrameIndexed(expanded)
     column = value_column(sheet, kind, chosen)
     values, row_groups = sheet.numbers(column), list(videos.values())
     frame = frame_column(sheet, row_groups)
-    refuse_rest(sheet, column, names, frame, row_groups, alone)
+    reject_ambiguous_columns(sheet, column, names, frame, row_groups, alone)
     if frame is None:
         return values if names is None else {video: values[rows] for video, rows in videos.items()}
     numbers = _to_per_video(_frame_numbers(sheet, frame), row_groups)
@@ -70,7 +70,9 @@ def frame_values(sheet: Sheet, kind: Column, chosen: str = "", alone: bool = Fal
         numbers = _to_clip_indices(numbers, row_groups)
     elif all(numbers[rows].min() == 1 for rows in row_groups):
         numbers = numbers - 1  # every frame has a label, so the numbering is 1-based
-    return Numbered((video, _scatter(sheet.path, video, numbers[rows], values[rows])) for video, rows in videos.items())
+    return FrameIndexed(
+        (video, _scatter(sheet.path, video, numbers[rows], values[rows])) for video, rows in videos.items()
+    )
 
 
 def _group_rows(sheet: Sheet, names: int | None) -> dict[str, np.ndarray]:
@@ -91,7 +93,7 @@ def _frame_numbers(sheet: Sheet, column: int) -> np.ndarray:
     try:
         return sheet.whole(column)
     except DatasetError:
-        names = [IMAGE.fullmatch(cell) for cell in sheet.texts(column)]
+        names = [IMAGE_NAME.fullmatch(cell) for cell in sheet.texts(column)]
         if not all(names):
             raise
         return np.array([int(name[1]) for name in names if name], np.int64)
@@ -121,7 +123,7 @@ def _scatter(path: Path, video: str, numbers: np.ndarray, values: np.ndarray) ->
     where = f"{path}: frame {{}} of {video}" if video else f"{path}: frame {{}}"
     for invalid, reason in (
         (numbers < 0, "is negative; frames count from 0"),
-        (numbers >= MOST_FRAMES, "is too large; give frame numbers, not times"),
+        (numbers >= MAX_FRAMES, "is too large; give frame numbers, not times"),
     ):
         if invalid.any():
             raise DatasetError(f"{where.format(numbers[invalid][0])} {reason}")
@@ -134,14 +136,14 @@ def _scatter(path: Path, video: str, numbers: np.ndarray, values: np.ndarray) ->
     return result
 
 
-def _read_headerless(sheet: Sheet, kind: Column) -> np.ndarray:
+def _read_headerless(sheet: Sheet, kind: ColumnKind) -> np.ndarray:
     """Read a flat array from a table without a header: one number per line, or all on one line.
 
     An additional index column is allowed.
     """
     rows = [" ".join(row).split() for row in sheet.rows]
     first_cells = [row[0] for row in rows if row]
-    numbered = first_cells[:1] == ["0"] and first_cells[1:] and not any(map(WHOLE.fullmatch, first_cells[1:]))
+    numbered = first_cells[:1] == ["0"] and first_cells[1:] and not any(map(INTEGER.fullmatch, first_cells[1:]))
     if numbered or not sheet.rows[0][0]:
         rows = rows[1:]  # pandas writes an empty header, or the column's number
     lines = sheet.lines[len(sheet.lines) - len(rows) :]

@@ -7,9 +7,9 @@ from dataclasses import dataclass, replace
 import numpy as np
 
 from features.datasets.annotations.frame_columns import value_column
-from features.datasets.annotations.video_lists import MOST_FRAMES
+from features.datasets.annotations.video_lists import MAX_FRAMES
 from features.errors import DatasetError
-from features.utils.tables import FRAME, FRAMES, LABEL, SCORE, VIDEO, Column, Sheet
+from features.utils.tables import FRAME, FRAMES, LABEL, SCORE, VIDEO, ColumnKind, Sheet
 
 LOGGER = logging.getLogger("features")
 
@@ -17,10 +17,10 @@ _SUBJECT = "(?:event|anomaly|abnormal|segment|seg|clip|interval|window|range)?"
 _FRAME_UNIT = "(?:frames?|frm|f|images?|img)?(?:idx|index|id|no|nr|num|number)?"
 _TIME_UNIT = "(?:(?:time(?:stamp)?|ts|t)?(?:s|secs?|seconds?|ms)?)"
 _STARTS, _ENDS = "(?:start|begin|from|first|onset)", "(?:end|stop|to|last|until|finish)"
-START = Column("start", f"{_SUBJECT}{_FRAME_UNIT}{_STARTS}{_FRAME_UNIT}")
-END = Column("end", f"{_SUBJECT}{_FRAME_UNIT}{_ENDS}{_FRAME_UNIT}|offset")
-START_TIME = Column("start time", f"{_SUBJECT}{_TIME_UNIT}{_STARTS}{_TIME_UNIT}")
-END_TIME = Column("end time", f"{_SUBJECT}{_TIME_UNIT}{_ENDS}{_TIME_UNIT}")
+START = ColumnKind("start", f"{_SUBJECT}{_FRAME_UNIT}{_STARTS}{_FRAME_UNIT}")
+END = ColumnKind("end", f"{_SUBJECT}{_FRAME_UNIT}{_ENDS}{_FRAME_UNIT}|offset")
+START_TIME = ColumnKind("start time", f"{_SUBJECT}{_TIME_UNIT}{_STARTS}{_TIME_UNIT}")
+END_TIME = ColumnKind("end time", f"{_SUBJECT}{_TIME_UNIT}{_ENDS}{_TIME_UNIT}")
 TIME_TOLERANCE = 0.1  # fraction of a row's duration by which rounded times may be off
 
 
@@ -39,7 +39,7 @@ class _Intervals:
 
 
 def interval_values(
-    sheet: Sheet, videos: Mapping[str, np.ndarray], kind: Column, chosen: str = ""
+    sheet: Sheet, videos: Mapping[str, np.ndarray], kind: ColumnKind, chosen: str = ""
 ) -> dict[str, np.ndarray] | None:
     """Expand intervals to video -> float64 (frames,), NaN in gaps; None if each row is one frame or clip.
 
@@ -116,7 +116,7 @@ def _is_regular(intervals: _Intervals) -> bool:
     return bool(starts_at_zero and even and (intervals.spacings() < step / 2).all())
 
 
-def _values(sheet: Sheet, bounds: Sequence[int], kind: Column, chosen: str) -> np.ndarray:
+def _values(sheet: Sheet, bounds: Sequence[int], kind: ColumnKind, chosen: str) -> np.ndarray:
     """Return each row's score or label. Intervals without a label column are taken as abnormal."""
     rest = replace(sheet, head=["" if column in bounds else name for column, name in enumerate(sheet.head)])
     if kind is LABEL and all((VIDEO | FRAMES | FRAME).fits(name) for name in rest.head if name):
@@ -165,7 +165,7 @@ def _counts_from_one(intervals: _Intervals) -> bool:
     )
 
 
-def _expand(intervals: _Intervals, values: np.ndarray, includes_end: bool, kind: Column) -> dict[str, np.ndarray]:
+def _expand(intervals: _Intervals, values: np.ndarray, includes_end: bool, kind: ColumnKind) -> dict[str, np.ndarray]:
     """Expand intervals to one value per frame of each video."""
     sheet, lengths = intervals.sheet, _lengths(intervals)
     # The audit decides where scores begin: it knows the lengths of the videos.
@@ -174,8 +174,8 @@ def _expand(intervals: _Intervals, values: np.ndarray, includes_end: bool, kind:
     for row in np.flatnonzero((starts < 0) | (stops <= starts))[:1]:
         raise DatasetError(f"{sheet.where(row)}: the interval is empty or negative; expected 0 <= start <= end")
     sizes = {video: lengths.get(video, int(stops[rows].max())) for video, rows in intervals.videos.items()}
-    if sum(map(abs, sizes.values())) > MOST_FRAMES:
-        raise DatasetError(f"{sheet.path}: start and end cover over {MOST_FRAMES:,} frames; give frames, not times")
+    if sum(map(abs, sizes.values())) > MAX_FRAMES:
+        raise DatasetError(f"{sheet.path}: start and end cover over {MAX_FRAMES:,} frames; give frames, not times")
     only_anomalies = kind is LABEL and bool(lengths) and bool((values > 0).all())
     expanded = {}
     for video, rows in intervals.videos.items():

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import numpy as np
 
-from features.datasets.files import remembered
+from features.datasets.files import cached_array
 from features.errors import DatasetError
 from features.utils.safe_read import reading
 
@@ -82,7 +82,7 @@ class IntervalLabels(FrameLabels):
 
 
 @dataclass(frozen=True)
-class WithMasks(FrameLabels):
+class LabelsWithMasks(FrameLabels):
     """Frame labels from one source, combined with masks from another."""
 
     labels: FrameLabels
@@ -159,7 +159,7 @@ class PixelLabels(FrameLabels):
 
     def read(self) -> np.ndarray:
         """Return int8 (frames,): 1 where any pixel is abnormal."""
-        return remembered(
+        return cached_array(
             self.memory, self.mask_files(), lambda: np.array([mask.any() for mask in self.masks()], np.int8)
         )
 
@@ -190,7 +190,7 @@ def open_mask(path: Path, *dimensions: int) -> np.ndarray:
     return array
 
 
-def frame_images(folder: Path, images: Iterable[tuple[int, Path]]) -> list[Path]:
+def sort_mask_images(folder: Path, images: Iterable[tuple[int, Path]]) -> list[Path]:
     """Sort the mask images of a folder, given as (frame number, path), by frame.
 
     Raises DatasetError for a gap in the numbering, or two images of one frame.

@@ -7,8 +7,8 @@ from pathlib import Path
 import numpy as np
 from PIL import Image
 
-from features.datasets.annotations.labels import frame_images
-from features.datasets.annotations.video_lists import whole_numbers
+from features.datasets.annotations.labels import sort_mask_images
+from features.datasets.annotations.video_lists import parse_integers
 from features.errors import DatasetError
 from features.utils.safe_read import reading
 from features.utils.tables import read_sheet
@@ -43,7 +43,7 @@ def read_tracks(path: Path) -> list[AbnormalObject]:
     sheet, objects = read_sheet(path), []
     for number, row in enumerate(sheet.rows):
         try:
-            identity, first, last = whole_numbers(" ".join(row).split(), "")
+            identity, first, last = parse_integers(" ".join(row).split(), "")
         except (ValueError, DatasetError):
             raise DatasetError(
                 f"{sheet.where(number)}: expected object_id,start,end, found {','.join(row)[:80]!r}"
@@ -54,13 +54,13 @@ def read_tracks(path: Path) -> list[AbnormalObject]:
     return objects
 
 
-def instance_masks(folder: Path) -> list[Path]:
+def list_instance_masks(folder: Path) -> list[Path]:
     """List a video's instance mask files in frame order; empty if there are none.
 
     Raises DatasetError for a gap in their numbering.
     """
     matches = [(_MASK_NAME.fullmatch(path.name), path) for path in folder.iterdir()] if folder.is_dir() else []
-    return frame_images(folder, ((int(match[1]), path) for match, path in matches if match))
+    return sort_mask_images(folder, ((int(match[1]), path) for match, path in matches if match))
 
 
 def read_instances(path: Path) -> np.ndarray:
@@ -72,12 +72,12 @@ def read_instances(path: Path) -> np.ndarray:
         return np.asarray(image.convert("L"))
 
 
-def picture_size(path: Path) -> tuple[int, int]:
+def read_mask_size(path: Path) -> tuple[int, int]:
     """Read a mask's (height, width) from its header. Raises DatasetError if the file is not an image."""
     with reading(path, "mask", DatasetError), Image.open(path) as image:
         return image.height, image.width
 
 
-def abnormal_at(objects: list[AbnormalObject], frame: int, last_included: bool = True) -> list[int]:
+def abnormal_object_ids(objects: list[AbnormalObject], frame: int, last_included: bool = True) -> list[int]:
     """Return the IDs of the objects that are abnormal in a frame. STG-NF excludes each object's last frame."""
     return [item.number for item in objects if item.first <= frame < item.last + last_included]

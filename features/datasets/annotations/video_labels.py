@@ -6,12 +6,14 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from features.datasets.base import ABNORMAL, NORMAL, Split
-from features.datasets.discovery.videos import composed
+from features.datasets.discovery.videos import normalize_nfc
 from features.errors import DatasetError
-from features.utils.tables import FIGURE, LABEL, VIDEO, Column, Sheet
+from features.utils.tables import LABEL, NUMERIC_CELL, VIDEO, ColumnKind, Sheet
 
 SPLIT_FOLDERS: dict[str, Split] = {"train": "train", "training": "train", "test": "test", "testing": "test"}
-CATEGORY = Column("category", "(video|anomaly|event)?(categor(y|ies)|class(es)?|classname)|(anomaly|event)type|event")
+CATEGORY = ColumnKind(
+    "category", "(video|anomaly|event)?(categor(y|ies)|class(es)?|classname)|(anomaly|event)type|event"
+)
 
 _ANOMALY = "abnormals?|abnormalit(?:y|ies)|anomal(?:y|ies|ous)"
 # UCF-Crime has `Testing_Normal_Videos_Anomaly`.
@@ -127,11 +129,11 @@ def labels_from_table(sheet: Sheet, notes: list[str]) -> dict[str, VideoLabel]:
     rows = [number for number, row in enumerate(sheet.rows) if not row[0].startswith("#")]
     columns = [sheet.column(LABEL), sheet.column(CATEGORY)] if sheet.head else [2, None]
     stated, classes = (_categories(sheet, rows, column) for column in columns)
-    for row in (row for row, cell in stated.items() if FIGURE.fullmatch(cell)):
+    for row in (row for row, cell in stated.items() if NUMERIC_CELL.fullmatch(cell)):
         raise DatasetError(
             f"{sheet.where(row)}: the label is {stated[row]}; expected 0, 1, normal, abnormal or a category name"
         )
-    if not stated and any(map(FIGURE.fullmatch, classes.values())):
+    if not stated and any(map(NUMERIC_CELL.fullmatch, classes.values())):
         classes = dict.fromkeys(classes, "?")  # class indices do not say which class is normal
     names = stated or classes
     if names and {NORMAL, ABNORMAL}.isdisjoint(names.values()):  # such as `indoor` and `outdoor`
@@ -140,7 +142,7 @@ def labels_from_table(sheet: Sheet, notes: list[str]) -> dict[str, VideoLabel]:
     labels: dict[str, VideoLabel] = {}
     video_column = sheet.column(VIDEO) or 0
     for row in names:
-        video = composed(sheet.rows[row][video_column])
+        video = normalize_nfc(sheet.rows[row][video_column])
         label = VideoLabel(_with_class(names[row], classes.get(row, ""), sheet.where(row)), sheet.where(row))
         labels[video] = merge_labels(video, labels.get(video), label)
     return labels

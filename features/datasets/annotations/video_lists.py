@@ -10,23 +10,23 @@ from typing import Any
 import numpy as np
 
 from features.errors import DatasetError
-from features.utils import text_files as documents
+from features.utils import text_files
 from features.utils.safe_read import error_text, reading
 from features.utils.tables import FRAMES, VIDEO, read_sheet
 
 # A year at 3 frames per second. A larger count is a mistake, and its labels would exhaust memory.
-MOST_FRAMES = 100_000_000
+MAX_FRAMES = 100_000_000
 # The longest file name on any system. Searching longer text with a regex could be extremely slow.
-LONGEST_NAME = 255
+MAX_NAME_LENGTH = 255
 # The first line of VadCLIP's lists (nwpu-zxr/VadCLIP @f643c91, list/*.csv).
-HEAD = "path,label"
+VADCLIP_HEADER = "path,label"
 # A line of UCF-Crime's annotation. MIST appends the frame count; UR-DMU puts it before the class.
-ANNOTATED = re.compile(r"(?P<name>.+?) (?:(?P<before>\d+) )?[A-Za-z]\w*(?: -?\d+){4}(?: (?P<after>\d+))?")
+ANNOTATION_LINE = re.compile(r"(?P<name>.+?) (?:(?P<before>\d+) )?[A-Za-z]\w*(?: -?\d+){4}(?: (?P<after>\d+))?")
 NUMBER = re.compile(r"-?\d+")
 # A number that precedes the frame count is a class index if it is below this limit.
-CLASSES = 20
+MAX_CLASSES = 20
 # Some lists have a line for each crop of a video: `<video>__0.npy`, `<video>__1.npy`, ...
-CROP = re.compile(r"__\d(?=(\.\w+)?$)")
+CROP_SUFFIX = re.compile(r"__\d(?=(\.\w+)?$)")
 
 
 @dataclass(frozen=True)
@@ -53,7 +53,7 @@ def read_names(path: Path, name: str) -> list[str]:
     return list(dict.fromkeys(video for video, _ in read_rows(path, name)))
 
 
-def read_listed(path: Path, expected: str = "list of videos") -> list[ListedVideo]:
+def read_video_list(path: Path, expected: str = "list of videos") -> list[ListedVideo]:
     """Read a video list in any supported layout, in order, with frame counts where it has them.
 
     The crops of a video count once. The list may be a table with a header, lines with a name or path and an optional
@@ -68,9 +68,9 @@ def read_listed(path: Path, expected: str = "list of videos") -> list[ListedVide
         pairs = _parse_headerless([row for row in sheet.rows if not row[0].startswith("# ")])
     videos, crops = list[ListedVideo](), set[str]()
     for name, count in pairs:
-        video = CROP.sub("", name)
+        video = CROP_SUFFIX.sub("", name)
         if video == name or video not in crops:
-            frames = None if math.isnan(count) or count < 1 else frame_count(int(count), f"{path}: {video}")
+            frames = None if math.isnan(count) or count < 1 else check_frame_count(int(count), f"{path}: {video}")
             videos.append(ListedVideo(video, frames))
         if video != name:
             crops.add(video)
@@ -80,17 +80,17 @@ def read_listed(path: Path, expected: str = "list of videos") -> list[ListedVide
 def _parse_headerless(rows: Sequence[Sequence[str]]) -> list[tuple[str, float]]:
     """Parse the lines of a list without a header into (video, frame count or NaN)."""
     lines = [" ".join(" ".join(row).split()) for row in rows]
-    annotated = [match for line in lines if len(line) <= LONGEST_NAME and (match := ANNOTATED.fullmatch(line))]
+    annotated = [match for line in lines if len(line) <= MAX_NAME_LENGTH and (match := ANNOTATION_LINE.fullmatch(line))]
     if len(annotated) == len(lines):
         return [(match["name"], float(match["before"] or match["after"] or "nan")) for match in annotated]
     cells = [row if len(row) > 1 else _split_trailing_numbers(row[0]) for row in rows]
     if len({name for name, *_ in cells}) < len(cells) == len(set(lines)) and all(len(row) == 1 for row in rows):
         return [(line, math.nan) for line in lines]  # names such as `clip 1`
     numbers = [[int(cell) for cell in rest if NUMBER.fullmatch(cell)] for _, *rest in cells]
-    if all(len(each) == 2 and each[0] >= CLASSES and each[1] in (0, 1) for each in numbers):
+    if all(len(each) == 2 and each[0] >= MAX_CLASSES and each[1] in (0, 1) for each in numbers):
         return [(name, float(each[0])) for (name, *_), each in zip(cells, numbers, strict=True)]  # frames, label
     # Several numbers are anomaly bounds, or a class and a frame count. A single 0 or 1 is a label.
-    borders = any(len(each) > 2 or (len(each) == 2 and each[0] >= CLASSES) for each in numbers)
+    borders = any(len(each) > 2 or (len(each) == 2 and each[0] >= MAX_CLASSES) for each in numbers)
     if borders or all(each in ([], [0], [1]) for each in numbers):
         return [(name, math.nan) for name, *_ in cells]
     return [(name, float(rest[-1]) if rest and NUMBER.fullmatch(rest[-1]) else math.nan) for name, *rest in cells]
@@ -107,7 +107,7 @@ def read_lines(path: Path) -> list[str]:
     """Read the lines of a text file in any common encoding. Raises DatasetError if it is not text."""
     with reading(path, "text", DatasetError):
         try:
-            return documents.read_text(path).splitlines()
+            return text_files.read_text(path).splitlines()
         except ValueError as error:
             raise DatasetError(f"{path} is not UTF-8 text ({error_text(error)}); save it as UTF-8") from None
 
@@ -123,7 +123,7 @@ def read_rows(path: Path, name: str) -> list[tuple[str, list[str]]]:
     for number, line in enumerate(read_lines(path), 1):
         first, *cells = re.split(r"\s*[,;|\s]\s*", line.replace('"', "").strip(" \t,;|"))
         last = re.split(r"[/\\]", first)[-1]
-        match = re.search(name, last) if len(last) <= LONGEST_NAME else None
+        match = re.search(name, last) if len(last) <= MAX_NAME_LENGTH else None
         if match:
             rows.append((match[0], cells))
         elif first and (rows or not VIDEO.fits(first)):
@@ -131,28 +131,28 @@ def read_rows(path: Path, name: str) -> list[tuple[str, list[str]]]:
     return rows
 
 
-def whole_numbers(cells: Sequence[str], where: str) -> list[int]:
-    """Parse integers up to `MOST_FRAMES`; `12.0` is accepted. Raises DatasetError for anything else."""
+def parse_integers(cells: Sequence[str], where: str) -> list[int]:
+    """Parse integers up to `MAX_FRAMES`; `12.0` is accepted. Raises DatasetError for anything else."""
     try:
         numbers = [float(cell) for cell in cells]
-        if all(number.is_integer() and abs(number) <= MOST_FRAMES for number in numbers):
+        if all(number.is_integer() and abs(number) <= MAX_FRAMES for number in numbers):
             return [int(number) for number in numbers]
     except ValueError:
         pass
     raise DatasetError(f"{where}: expected whole numbers, found {' '.join(cells)!r}")
 
 
-def frame_count(said: Any, where: str) -> int:
+def check_frame_count(said: Any, where: str) -> int:
     """Validate a frame count from a file before a label array of that size is allocated.
 
-    Raises DatasetError unless it is an integer from 1 to `MOST_FRAMES`.
+    Raises DatasetError unless it is an integer from 1 to `MAX_FRAMES`.
     """
-    if type(said) in (int, float) and 1 <= said <= MOST_FRAMES and said == int(said):
+    if type(said) in (int, float) and 1 <= said <= MAX_FRAMES and said == int(said):
         return int(said)
-    raise DatasetError(f"{where} is listed with {said!r} frames; expected a whole number from 1 to {MOST_FRAMES:,}")
+    raise DatasetError(f"{where} is listed with {said!r} frames; expected a whole number from 1 to {MAX_FRAMES:,}")
 
 
 def read_json(path: Path) -> Any:
     """Read a JSON file. Raises DatasetError if it is invalid."""
     with reading(path, "JSON", DatasetError):
-        return documents.read_json(path)
+        return text_files.read_json(path)

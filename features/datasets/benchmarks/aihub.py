@@ -13,20 +13,20 @@ import numpy as np
 from pydantic import Field
 
 from features.datasets.annotations.labels import FrameLabels, IntervalLabels, MaskFile
-from features.datasets.annotations.video_lists import frame_count
+from features.datasets.annotations.video_lists import check_frame_count
 from features.datasets.base import Split
-from features.datasets.benchmarks.base_pose import TRACKED_PERSON, PosedClip, PosedClips, SizedOptions
-from features.datasets.discovery.videos import composed, named, videos_by_id
+from features.datasets.benchmarks.base_pose import TRACKED_PERSON_SUFFIX, PoseClip, PoseDataset, SizedOptions
+from features.datasets.discovery.videos import find_clip_files, normalize_nfc, videos_by_id
 from features.errors import DatasetError
 from features.utils.safe_read import reading
-from features.video.frame_names import natural_id
+from features.video.frame_names import natural_sort_key
 
 BASES = (".", "AIHub", "data/AIHub")
 SPLITS: tuple[Split, ...] = ("train", "test")
 LABEL_SUFFIXES = (".json", ".xml", ".npy")
 # A top-level split folder with AIHub's usual names: `1.Training`, `2.Validation`, `train`, ...
 SPLIT_FOLDER = re.compile(r"\W*(?:\d+\W*)?(?:(train)(?:ing)?|test(?:ing)?|val(?:idation)?)\b.*", re.IGNORECASE)
-BLOCKS = "expected file[0].videos.block_information with block_detail, start_frame_index, end_frame_index"
+BLOCKS_HINT = "expected file[0].videos.block_information with block_detail, start_frame_index, end_frame_index"
 
 
 class AihubOptions(SizedOptions):
@@ -57,13 +57,13 @@ class BlockLabels(FrameLabels):
 
     def read(self) -> np.ndarray:
         """Return the frame labels, int8 (frames,)."""
-        with reading(self.path, "JSON file of blocks", DatasetError, BLOCKS):
+        with reading(self.path, "JSON file of blocks", DatasetError, BLOCKS_HINT):
             content = json.loads(self.path.read_bytes())
             blocks = [
                 (block["block_detail"], int(block["start_frame_index"]), int(block["end_frame_index"]))
                 for block in content["file"][0]["videos"]["block_information"]
             ]
-            frames = frame_count(blocks[-1][2] + 1, str(self.path))
+            frames = check_frame_count(blocks[-1][2] + 1, str(self.path))
         for detail, first, last in blocks:
             if not 0 <= first <= last < frames:
                 raise DatasetError(f"{self.path}: block {detail} is from frame {first} to {last} of {frames}")
@@ -90,8 +90,8 @@ class EventLabels(FrameLabels):
         needed = "action/frame/start and end" if self.rule == "actions" else "event/starttime and duration"
         advice = f"expected header/frames, header/duration and {needed}"
         with reading(self.path, "XML file of events", DatasetError, advice):
-            frames = frame_count(int(_text(root, "header/frames")), str(self.path))
-            fps = frames / seconds(_text(root, "header/duration"))
+            frames = check_frame_count(int(_text(root, "header/frames")), str(self.path))
+            fps = frames / parse_seconds(_text(root, "header/duration"))
             runs = list(_actions(root) if self.rule == "actions" else _events(root, fps, self.lead))
         for first, end in runs:
             if not first < end <= frames:
@@ -108,7 +108,7 @@ class EventLabels(FrameLabels):
             return ElementTree.fromstring(content)  # noqa: S314  (no entity can be declared without a document type)
 
 
-class Aihub(PosedClips):
+class Aihub(PoseDataset):
     """AIHub's CCTV datasets.
 
     `root` is any folder with videos, the fork's `data/AIHub` with `pose/train` and `pose/test`, or a folder with both.
@@ -121,7 +121,7 @@ class Aihub(PosedClips):
     title = "AIHub's CCTV dataset"
     expected = (
         "videos in any folders with label files of the same name, or "
-        f"pose/test/C021_A20_SY15_P01_S01_01DAS{TRACKED_PERSON},"
+        f"pose/test/C021_A20_SY15_P01_S01_01DAS{TRACKED_PERSON_SUFFIX},"
     )
     open_ended = True
     offers = AihubOptions
@@ -131,19 +131,19 @@ class Aihub(PosedClips):
         super().__init__(root, work, **options)
         self._split_notes: list[str] = []
 
-    def find(self, root: Path) -> Mapping[str, PosedClip]:
+    def find(self, root: Path) -> Mapping[str, PoseClip]:
         """Find the videos, and poses that have no video. Training clips come first, each split in natural order."""
         videos = videos_by_id(root, self._split_notes)
         poses = {name: (split, path) for split in SPLITS for name, path in _poses(root, split).items()}
         clips = {}
         for name, split in self._splits(videos, poses).items():
             _, path = poses.get(_basename(name), (split, None))
-            clips[name] = PosedClip(split, videos[name], path, self._labels_of(name))
+            clips[name] = PoseClip(split, videos[name], path, self._labels_of(name))
         seen = set(map(_basename, videos))
         for name, (split, path) in poses.items():
             if name not in seen:
-                clips[f"{split}/{name}"] = PosedClip(split, None, path, self._labels_of(name))
-        return dict(sorted(clips.items(), key=lambda item: (item[1].split == "test", natural_id(item[0]))))
+                clips[f"{split}/{name}"] = PoseClip(split, None, path, self._labels_of(name))
+        return dict(sorted(clips.items(), key=lambda item: (item[1].split == "test", natural_sort_key(item[0]))))
 
     def _splits(self, videos: Iterable[str], poses: Mapping[str, tuple[Split, Path]]) -> dict[str, Split]:
         """Infer each video's split from its poses, or else its top-level folder. If none is known, all are `test`."""
@@ -165,8 +165,8 @@ class Aihub(PosedClips):
         folder = self.option_folder("label_files") or self.folder
         files: dict[str, dict[str, list[Path]]] = {suffix: {} for suffix in LABEL_SUFFIXES}
         for path in sorted(folder.rglob("*")):
-            if path.suffix in files and not path.name.startswith(".") and not path.name.endswith(TRACKED_PERSON):
-                files[path.suffix].setdefault(composed(path.stem), []).append(path)
+            if path.suffix in files and not path.name.startswith(".") and not path.name.endswith(TRACKED_PERSON_SUFFIX):
+                files[path.suffix].setdefault(normalize_nfc(path.stem), []).append(path)
         return files
 
     def _labels_of(self, video_id: str) -> FrameLabels | None:
@@ -177,7 +177,9 @@ class Aihub(PosedClips):
         name = _basename(video_id)
         for suffix, files in self._label_files.items():
             candidates = files.get(name, [])
-            exact = [path for path in candidates if composed(path.with_suffix("").as_posix()).endswith(f"/{video_id}")]
+            exact = [
+                path for path in candidates if normalize_nfc(path.with_suffix("").as_posix()).endswith(f"/{video_id}")
+            ]
             chosen = exact if len(candidates) > 1 and exact else candidates
             if len(chosen) > 1:
                 raise DatasetError(f"{chosen[0]} and {chosen[1]} may both be labels of {video_id}; keep one")
@@ -197,7 +199,7 @@ class Aihub(PosedClips):
             )
         return BlockLabels(path, fields[1])
 
-    def recorded_frames(self, clip: PosedClip) -> int:
+    def recorded_frames(self, clip: PoseClip) -> int:
         """Return the number of labels, extended to the last frame with a pose if that is later."""
         return max(super().recorded_frames(clip), self.posed_frames(clip))
 
@@ -224,11 +226,14 @@ def _basename(video_id: str) -> str:
 
 
 def _poses(root: Path, split: Split) -> dict[str, Path]:
-    files = next(filter(None, (named([root / base / "pose" / split], ".+", TRACKED_PERSON) for base in BASES)), {})
-    return {composed(name): path for name, path in files.items()}
+    files = next(
+        filter(None, (find_clip_files([root / base / "pose" / split], ".+", TRACKED_PERSON_SUFFIX) for base in BASES)),
+        {},
+    )
+    return {normalize_nfc(name): path for name, path in files.items()}
 
 
-def seconds(text: str) -> float:
+def parse_seconds(text: str) -> float:
     """Convert a time such as `00:02:10.5` to seconds. Raises ValueError if it is invalid."""
     match = re.fullmatch(r"\s*(\d+):(\d+):(\d+(?:\.\d*)?)\s*", text)
     if match is None:
@@ -239,8 +244,8 @@ def seconds(text: str) -> float:
 def _events(root: ElementTree.Element, fps: float, lead: float) -> Iterator[tuple[int, int]]:
     """Yield the half-open frame interval of each event, clipped to the video."""
     for event in root.iter("event"):
-        start = seconds(_text(event, "starttime"))
-        end = start + seconds(_text(event, "duration"))
+        start = parse_seconds(_text(event, "starttime"))
+        end = start + parse_seconds(_text(event, "duration"))
         yield max(0, round((start - lead) * fps)), min(round(end * fps), int(_text(root, "header/frames")))
 
 

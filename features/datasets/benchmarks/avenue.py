@@ -17,9 +17,9 @@ from features.datasets.annotations.benchmark_labels import (
     read_matlab_intervals,
 )
 from features.datasets.annotations.labels import PixelLabels
-from features.datasets.annotations.video_lists import frame_count
+from features.datasets.annotations.video_lists import check_frame_count
 from features.datasets.base import Split
-from features.datasets.benchmarks.base_numbered import Benchmark, BenchmarkTotals, Layout
+from features.datasets.benchmarks.base_numbered import BenchmarkTotals, ClipLayout, NumberedBenchmark
 from features.errors import DatasetError
 from features.utils.safe_read import reading
 
@@ -51,7 +51,7 @@ class SparseMasks(NpzMasks):
 
     def frames(self) -> int:
         """Return the stored length."""
-        return frame_count(self._sibling_array("length").tolist(), f"{self.path}: {self.name}")
+        return check_frame_count(self._sibling_array("length").tolist(), f"{self.path}: {self.name}")
 
     def masks(self) -> Iterator[np.ndarray]:
         """Iterate over the masks, bool (height, width)."""
@@ -66,7 +66,7 @@ class SparseMasks(NpzMasks):
         return self.array(self.name.replace("packed", suffix))
 
 
-class Avenue(Benchmark):
+class Avenue(NumberedBenchmark):
     """CUHK Avenue. IDs: `training/01`, `testing/21`.
 
     `root` is the folder with `training_videos` and `testing_videos`, or its parent. The masks are next to them, in
@@ -76,9 +76,9 @@ class Avenue(Benchmark):
     name = "avenue"
     title = "CUHK Avenue"
     layouts = (
-        Layout("training_videos/01.avi", "training_videos", "testing_videos", r"(\d+)", r"(\d+)", files=True),
-        Layout("training/frames/01/*.jpg", "training/frames", "testing/frames", r"(\d+)", r"(\d+)", files=False),
-        Layout("videos/training_01.avi", "videos", "videos", r"training_(\d+)", r"testing_(\d+)", files=True),
+        ClipLayout("training_videos/01.avi", "training_videos", "testing_videos", r"(\d+)", r"(\d+)", files=True),
+        ClipLayout("training/frames/01/*.jpg", "training/frames", "testing/frames", r"(\d+)", r"(\d+)", files=False),
+        ClipLayout("videos/training_01.avi", "videos", "videos", r"training_(\d+)", r"testing_(\d+)", files=True),
     )
     bases = (".", "Avenue Dataset", "Avenue_Dataset", "Avenue", "avenue")
     # A frame is abnormal if its volLabel is not empty; papers report 3820. The training clips have 15328 frames.

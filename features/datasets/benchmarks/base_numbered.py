@@ -11,9 +11,10 @@ from typing import ClassVar, Literal
 from pydantic import Field
 
 from features.datasets.annotations.benchmark_labels import LabelSet, NpzMasks, array_names
-from features.datasets.annotations.labels import FrameLabels, IntervalLabels, WithMasks
-from features.datasets.base import Dataset, Options, Split, Video
-from features.datasets.discovery.videos import is_image_folder, is_video_name, listing, ranges
+from features.datasets.annotations.labels import FrameLabels, IntervalLabels, LabelsWithMasks
+from features.datasets.base import Dataset, DatasetOptions, Split, Video
+from features.datasets.discovery.file_types import is_video_name
+from features.datasets.discovery.videos import format_listing, format_ranges, is_image_folder
 from features.errors import DatasetError
 
 
@@ -41,7 +42,7 @@ class BenchmarkTotals:
 
 
 @dataclass(frozen=True)
-class Layout:
+class ClipLayout:
     """One folder layout: a folder per split, and the pattern of clip names in it.
 
     Names are regular expressions whose first group is the clip number. They must match the whole name (without the
@@ -61,12 +62,12 @@ class FoundClips:
     """The available clips, as number -> video file or image folder. `base` is the layout's top folder."""
 
     base: Path
-    layout: Layout
+    layout: ClipLayout
     train: Mapping[int, Path]
     test: Mapping[int, Path]
 
 
-class BenchmarkOptions(Options):
+class BenchmarkOptions(DatasetOptions):
     """Options of benchmarks with numbered clips."""
 
     labels: Literal["auto", "masks", "intervals", "none"] = Field(
@@ -76,7 +77,7 @@ class BenchmarkOptions(Options):
     masks: Path | None = Field(None, description="folder or npz file with the masks, if they are not next to the clips")
 
 
-class Benchmark(Dataset):
+class NumberedBenchmark(Dataset):
     """A benchmark of numbered clips with known lengths. A subset is accepted; `notes` reports what is missing.
 
     layouts    the supported layouts
@@ -84,9 +85,9 @@ class Benchmark(Dataset):
     published  the official counts
     """
 
-    offers: ClassVar[type[Options]] = BenchmarkOptions
+    offers: ClassVar[type[DatasetOptions]] = BenchmarkOptions
     options: BenchmarkOptions
-    layouts: ClassVar[Sequence[Layout]]
+    layouts: ClassVar[Sequence[ClipLayout]]
     bases: Sequence[str]
     published: BenchmarkTotals
 
@@ -144,14 +145,14 @@ class Benchmark(Dataset):
             examples = ", or ".join(layout.example for layout in self.layouts)
             raise DatasetError(
                 f"dataset {self.name!r}: expected {expected['training']} training and {expected['test']} test clips "
-                f"under {root}, as {examples}; found {listing(root)}; check root"
+                f"under {root}, as {examples}; found {format_listing(root)}; check root"
             )
         for split, numbers in (("training", clips.train), ("test", clips.test)):
             # Clip numbers beyond the official range indicate another dataset.
             if [number for number in numbers if not 1 <= number <= expected[split]]:
                 raise DatasetError(
                     f"dataset {self.name!r}: expected {split} clips 1-{expected[split]} in {clips.base}, "
-                    f"found {ranges(sorted(numbers))}; is this {self.title}?"
+                    f"found {format_ranges(sorted(numbers))}; is this {self.title}?"
                 )
         return clips
 
@@ -187,7 +188,7 @@ class Benchmark(Dataset):
             missing = sorted(test.difference(*(labels.clips for labels in available))) or sorted(test)
             raise DatasetError(
                 f"dataset {self.name!r}: expected {expected} for {len(test)} test clips under {self.root}, "
-                f"found {' and '.join(coverage) or 'none'} (missing: {ranges(missing)}); "
+                f"found {' and '.join(coverage) or 'none'} (missing: {format_ranges(missing)}); "
                 f"add them, set masks: FOLDER, or set labels: none"
             )
         return complete
@@ -201,7 +202,7 @@ class Benchmark(Dataset):
         if self.label_set is None:
             return None
         labels, masks = self.label_set.clips[number], self._partial_masks
-        return WithMasks(labels, masks.clips[number]) if masks and number in masks.clips else labels
+        return LabelsWithMasks(labels, masks.clips[number]) if masks and number in masks.clips else labels
 
     def notes(self) -> list[str]:
         """Return notes on missing clips, and on which labels are used."""
@@ -211,7 +212,7 @@ class Benchmark(Dataset):
             missing = sorted(set(range(1, expected + 1)) - set(clips))
             if missing:
                 notes.append(
-                    f"{self.title}: only {len(clips)} of {expected} {split} clips (missing: {ranges(missing)}); "
+                    f"{self.title}: only {len(clips)} of {expected} {split} clips (missing: {format_ranges(missing)}); "
                     "results are not comparable with published ones"
                 )
         if self.label_set is not None:
@@ -233,7 +234,7 @@ def _first_label_set(read: Callable[[Path], LabelSet | None], places: Sequence[P
     return next(filter(None, (read(place) for place in dict.fromkeys(places) if place.exists())), None)
 
 
-def find_clips(root: Path, bases: Sequence[str], layouts: Sequence[Layout]) -> FoundClips | None:
+def find_clips(root: Path, bases: Sequence[str], layouts: Sequence[ClipLayout]) -> FoundClips | None:
     """Find the clips of the first layout that matches in one of the folders `bases` under `root`.
 
     Raises DatasetError if two clips have the same number, or a clip is an empty folder.

@@ -10,24 +10,24 @@ from typing import Any, ClassVar, Literal
 from pydantic import Field
 
 from features.datasets.annotations.labels import FrameLabels, IntervalLabels
-from features.datasets.base import Dataset, Options, Recording, Size, Split, Totals, Video
-from features.datasets.discovery.videos import listing
-from features.datasets.files import remembered_count
+from features.datasets.base import Dataset, DatasetOptions, OfficialCounts, Recording, Size, Split, Video
+from features.datasets.discovery.videos import format_listing
+from features.datasets.files import cached_count
 from features.datasets.formats import detect
 from features.datasets.formats.trajectories import csv_files
 from features.errors import ConfigError, DatasetError
 
 # STG-NF loads only files with this suffix (orhir/STG-NF @edb5f32, dataset.py).
-TRACKED_PERSON = "_alphapose_tracked_person.json"
+TRACKED_PERSON_SUFFIX = "_alphapose_tracked_person.json"
 
 
-class PosedOptions(Options):
+class PoseDatasetOptions(DatasetOptions):
     """Options of all pose-based datasets."""
 
     labels: Literal["auto", "none"] = Field("auto", description="`none` ignores all labels")
 
 
-class SizedOptions(PosedOptions):
+class SizedOptions(PoseDatasetOptions):
     """Options of datasets whose frame size varies or is unknown."""
 
     size: Size | None = Field(
@@ -37,7 +37,7 @@ class SizedOptions(PosedOptions):
 
 
 @dataclass(frozen=True)
-class PosedClip:
+class PoseClip:
     """The files of one clip.
 
     pictures  the video file or image folder; None if the frames are not available
@@ -53,7 +53,7 @@ class PosedClip:
     files: Mapping[str, Path] = field(default_factory=dict)
 
 
-class PosedClips(Dataset):
+class PoseDataset(Dataset):
     """A dataset of clips with precomputed poses or frames. A subset is accepted; `notes` reports what is missing.
 
     A clip without frames is a recording. It is as long as its labels, or else ends with its last pose.
@@ -63,9 +63,9 @@ class PosedClips(Dataset):
     size, fps  (height, width) in pixels and frame rate of recordings; `size` is None if unknown
     """
 
-    offers: ClassVar[type[Options]] = PosedOptions
-    options: PosedOptions
-    published: Sequence[Totals] = ()
+    offers: ClassVar[type[DatasetOptions]] = PoseDatasetOptions
+    options: PoseDatasetOptions
+    published: Sequence[OfficialCounts] = ()
     expected: ClassVar[str]
     size: tuple[int, int] | None = None
     fps: float
@@ -78,7 +78,7 @@ class PosedClips(Dataset):
                 self.size = self.options.size[1], self.options.size[0]
 
     @abstractmethod
-    def find(self, root: Path) -> Mapping[str, PosedClip]:
+    def find(self, root: Path) -> Mapping[str, PoseClip]:
         """Return video ID -> clip in the conventional order; empty if `root` has another layout."""
 
     def picture_size(self, video_id: str) -> tuple[int, int]:
@@ -95,7 +95,7 @@ class PosedClips(Dataset):
         return ""
 
     @cached_property
-    def clips(self) -> dict[str, PosedClip]:
+    def clips(self) -> dict[str, PoseClip]:
         """The available clips by video ID.
 
         Raises DatasetError for an unexpected layout, and ConfigError if no root is set.
@@ -104,7 +104,8 @@ class PosedClips(Dataset):
         clips = dict(self.find(root))
         if not clips:
             raise DatasetError(
-                f"dataset {self.name!r}: expected {self.expected} under {root}; found {listing(root)}; check root"
+                f"dataset {self.name!r}: expected {self.expected} under {root}; "
+                f"found {format_listing(root)}; check root"
             )
         sizes: dict[Split, list[int]] = {
             "train": [totals.train for totals in self.published],
@@ -144,13 +145,13 @@ class PosedClips(Dataset):
                 listed[name] = Video(name, clip.poses, clip.split, files, recording, camera=camera)
         return listed
 
-    def recorded_frames(self, clip: PosedClip) -> int:
+    def recorded_frames(self, clip: PoseClip) -> int:
         """Return a recording's length: its number of labels, or else up to the last frame with a pose."""
         if clip.labels is not None and self.options.labels != "none":
             return clip.labels.frames()
         return self.posed_frames(clip)
 
-    def posed_frames(self, clip: PosedClip) -> int:
+    def posed_frames(self, clip: PoseClip) -> int:
         """Return the number of frames up to a clip's last pose; 0 if it has no poses."""
         path = clip.poses
         if path is None:
@@ -162,7 +163,7 @@ class PosedClips(Dataset):
         def count() -> int:
             return int(detect(path).read(path).frames.max(initial=-1)) + 1
 
-        return remembered_count(self.work / "pose_frames", sources(), count)
+        return cached_count(self.work / "pose_frames", sources(), count)
 
     def published_labels(self, video_id: str) -> FrameLabels | None:
         """Return a clip's labels. An unlabelled training clip is normal, or None if its length is unknown."""
@@ -205,21 +206,21 @@ class PosedClips(Dataset):
         return notes
 
 
-def both_splits(
+def join_clips(
     ids: Mapping[Split, str],
     pictures: Mapping[Split, Mapping[str, Path]],
     poses: Mapping[Split, Mapping[str, Path]],
     labels: Mapping[str, FrameLabels],
-) -> dict[str, PosedClip]:
+) -> dict[str, PoseClip]:
     """Join frames, poses and labels by clip name into video ID -> clip, sorted by split and then by name.
 
     `ids` maps each split to its folder in the IDs. `labels` are those of the test clips.
     """
-    clips: dict[str, PosedClip] = {}
+    clips: dict[str, PoseClip] = {}
     for split, folder in ids.items():
         for name in sorted({*pictures[split], *poses[split]}):
             clip_labels = labels.get(name) if split == "test" else None
-            clips[f"{folder}/{name}"] = PosedClip(split, pictures[split].get(name), poses[split].get(name), clip_labels)
+            clips[f"{folder}/{name}"] = PoseClip(split, pictures[split].get(name), poses[split].get(name), clip_labels)
     return clips
 
 

@@ -14,24 +14,33 @@ from typing import Any, ClassVar, Literal
 import numpy as np
 from pydantic import Field
 
-from features.datasets.annotations.video_lists import frame_count
-from features.datasets.base import Annotation, Dataset, Options, Recording, Split, Totals, Video, numbered_files
+from features.datasets.annotations.video_lists import check_frame_count
+from features.datasets.base import (
+    Annotation,
+    Dataset,
+    DatasetOptions,
+    OfficialCounts,
+    Recording,
+    Split,
+    Video,
+    numbered_files,
+)
 from features.datasets.clip_formats import detect
-from features.datasets.discovery.videos import listing, videos_by_name
-from features.datasets.files import remembered_count
-from features.datasets.precomputed.matching import PublishedFiles
+from features.datasets.discovery.videos import format_listing, videos_by_name
+from features.datasets.files import cached_count
+from features.datasets.precomputed.matching import PrecomputedFiles
 from features.errors import DatasetError
 from features.store.digest import digest
 
-CLIPS = "clips"
+CLIPS_ROLE = "clips"
 # Folders under the root to search for features, unless the option `clips` is set.
-FEATURE_FOLDERS = (CLIPS, "features")
+FEATURE_FOLDERS = (CLIPS_ROLE, "features")
 LIST_FOLDERS = (".", "list", "lists", "data", "annotation", "annotations")
 # Frames per clip, used to estimate a video's length from its features.
 CLIP_FRAMES = 16
 
 
-class WeakOptions(Options):
+class WeakOptions(DatasetOptions):
     """Options of all weakly supervised datasets."""
 
     labels: Literal["auto", "none"] = Field("auto", description="`none` ignores the labels of test videos")
@@ -42,7 +51,7 @@ class WeakOptions(Options):
 
 
 @dataclass(frozen=True)
-class ListedVideo:
+class WeakEntry:
     """One video as described by the lists and annotation files.
 
     name        as in the lists; used to find frames and features
@@ -63,15 +72,15 @@ class ListedVideo:
         return f"{self.split}/{self.name}"
 
 
-def known_frames(said: Any, where: str) -> int | None:
+def optional_frame_count(said: Any, where: str) -> int | None:
     """Parse a frame count from a list. None and -1 mean unknown and give None.
 
     Raises DatasetError for any other invalid count.
     """
-    return None if said is None or said == -1 else frame_count(said, where)
+    return None if said is None or said == -1 else check_frame_count(said, where)
 
 
-class WeakVideos(Dataset):
+class WeakDataset(Dataset):
     """A weakly supervised dataset, as frames or features. A subset is accepted; `notes` reports what is missing.
 
     A video without frames is a recording. Its length comes from the lists or labels, or else is 16 frames per clip.
@@ -82,15 +91,15 @@ class WeakVideos(Dataset):
     size, fps  (height, width) in pixels and frame rate of recordings
     """
 
-    offers: ClassVar[type[Options]] = WeakOptions
+    offers: ClassVar[type[DatasetOptions]] = WeakOptions
     expected: ClassVar[str]
-    published: Totals | None = None
+    published: OfficialCounts | None = None
     size: tuple[int, int]
     fps: float
     options: WeakOptions
 
     @abstractmethod
-    def listed(self, places: Sequence[Path]) -> Sequence[ListedVideo]:
+    def listed(self, places: Sequence[Path]) -> Sequence[WeakEntry]:
         """Read all videos from the lists in these folders, in order; empty if there are no lists.
 
         Raises DatasetError for an unreadable list, or for test videos without labels.
@@ -104,7 +113,7 @@ class WeakVideos(Dataset):
         """Return name -> video file or image folder, from anywhere under the root."""
         return videos_by_name(root, {entry.name: self.folder_of(entry) for entry in self.entries.values()})
 
-    def folder_of(self, entry: ListedVideo) -> str:
+    def folder_of(self, entry: WeakEntry) -> str:
         """Return a video's folder according to the official lists, to resolve duplicate names."""
         return ""
 
@@ -117,7 +126,7 @@ class WeakVideos(Dataset):
         return [root / inside for inside in LIST_FOLDERS]
 
     @cached_property
-    def entries(self) -> dict[str, ListedVideo]:
+    def entries(self) -> dict[str, WeakEntry]:
         """All listed videos by ID, whether or not their files exist.
 
         Raises DatasetError if the lists are missing, and ConfigError if no root is set.
@@ -128,14 +137,15 @@ class WeakVideos(Dataset):
         if not by_id:
             where = chosen or root
             raise DatasetError(
-                f"dataset {self.name!r}: expected {self.expected} in {where}; found {listing(where)}; add them, or set "
+                f"dataset {self.name!r}: expected {self.expected} in {where}; "
+                f"found {format_listing(where)}; add them, or set "
                 "lists: FOLDER"
             )
         return by_id
 
-    def _by_id(self, listed: Sequence[ListedVideo]) -> dict[str, ListedVideo]:
+    def _by_id(self, listed: Sequence[WeakEntry]) -> dict[str, WeakEntry]:
         """Index the videos by ID. Raises DatasetError if the lists conflict."""
-        by_id: dict[str, ListedVideo] = {}
+        by_id: dict[str, WeakEntry] = {}
         splits: dict[str, str] = {}
         for entry in listed:
             if by_id.setdefault(entry.id, entry) != entry:
@@ -171,17 +181,17 @@ class WeakVideos(Dataset):
             )
         return available
 
-    def _features(self, root: Path) -> PublishedFiles | None:
+    def _features(self, root: Path) -> PrecomputedFiles | None:
         chosen = self.option_folder("clips")
         folders = [chosen] if chosen else self.feature_folders(root)
         folder = next((folder for folder in folders if folder.is_dir()), None)
-        return None if folder is None else PublishedFiles(CLIPS, folder, list(self.entries))
+        return None if folder is None else PrecomputedFiles(CLIPS_ROLE, folder, list(self.entries))
 
-    def _video(self, entry: ListedVideo, pictures: Mapping[str, Path], features: PublishedFiles | None) -> Video | None:
+    def _video(self, entry: WeakEntry, pictures: Mapping[str, Path], features: PrecomputedFiles | None) -> Video | None:
         """Resolve a list entry to a video; None if it has neither frames nor features."""
         path = pictures.get(entry.name)
         feature_files = features.of(entry.id) if features else []
-        files, camera = numbered_files(CLIPS, feature_files), self.camera(entry.id)
+        files, camera = numbered_files(CLIPS_ROLE, feature_files), self.camera(entry.id)
         if path is not None:
             return Video(entry.id, path, entry.split, files, annotation=entry.annotation, camera=camera)
         if features is None or not feature_files:
@@ -205,7 +215,7 @@ class WeakVideos(Dataset):
 
         # Text files must be read in full, so their counts are cached. For other files the header is enough.
         cache = self.work / "clip_counts" if paths[0].suffix.lower() == ".txt" else None
-        return remembered_count(cache, paths, count)
+        return cached_count(cache, paths, count)
 
     def labels(self, video_id: str) -> np.ndarray | None:
         """Return the frame labels, int8 (frames,), or None if the length is unknown; use `labels_for` then."""
@@ -217,7 +227,7 @@ class WeakVideos(Dataset):
         """Return the frame labels, int8 (frames,), for a video of the given length."""
         return self._labels(self.entry(video_id, self.entries), frames)
 
-    def _labels(self, entry: ListedVideo, frames: int) -> np.ndarray | None:
+    def _labels(self, entry: WeakEntry, frames: int) -> np.ndarray | None:
         """Build frame labels. Raises DatasetError if an anomaly starts more than one clip past the end."""
         if entry.annotation is None:
             return None
@@ -235,7 +245,7 @@ class WeakVideos(Dataset):
         entry = self.entry(video_id, self.entries)
         return entry.frames if entry.exact and entry.annotation else None
 
-    def _known_frames(self, entry: ListedVideo) -> int | None:
+    def _known_frames(self, entry: WeakEntry) -> int | None:
         video = self._videos.get(entry.id)
         return video.recording.frames if video and video.recording else entry.frames
 

@@ -15,14 +15,14 @@ from typing import Any, ClassVar, Literal, TypeVar
 import numpy as np
 from pydantic import Field
 
-from features.datasets.annotations.clip_labels import runs_of
+from features.datasets.annotations.clip_labels import labels_to_intervals
 from features.datasets.annotations.video_lists import first_file, read_lines
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, Split
-from features.datasets.benchmarks.base_weak import ListedVideo, WeakOptions, WeakVideos
+from features.datasets.benchmarks.base_weak import WeakDataset, WeakEntry, WeakOptions
 from features.datasets.benchmarks.shanghaitech import camera_of
 from features.datasets.benchmarks.ucf_crime import CLASSES as UCF_CLASSES
 from features.datasets.benchmarks.ucf_crime import category_of
-from features.datasets.formats.unpickle import read_plain
+from features.datasets.formats.unpickle import read_plain_pickle
 from features.errors import DatasetError
 from features.utils.safe_read import reading
 
@@ -32,9 +32,9 @@ CLASSES = (
     *("Panic", "Thiefing", "Trampled", "Violence"),
 )
 T = TypeVar("T")
-Part = Literal["LAD2000", "shanghaitech", "UCF_Crime", "Avenue", "UCSDPed2", "LV"]
+Lad2000Subset = Literal["LAD2000", "shanghaitech", "UCF_Crime", "Avenue", "UCSDPed2", "LV"]
 # (height, width) and frame rate. LAD2000 and LV have videos of many sizes, which does not matter for features.
-PICTURES: Mapping[Part, tuple[tuple[int, int], float]] = {
+SIZE_AND_FPS: Mapping[Lad2000Subset, tuple[tuple[int, int], float]] = {
     "LAD2000": ((240, 320), 25.0),
     "shanghaitech": ((480, 856), 24.0),
     "UCF_Crime": ((240, 320), 30.0),
@@ -42,7 +42,7 @@ PICTURES: Mapping[Part, tuple[tuple[int, int], float]] = {
     "UCSDPed2": ((240, 360), 10.0),
     "LV": ((240, 320), 25.0),
 }
-SPLITS: Mapping[Split, str] = {"train": "train_split.txt", "test": "test_split.txt"}
+SPLIT_FILES: Mapping[Split, str] = {"train": "train_split.txt", "test": "test_split.txt"}
 FRAME_LABELS = ("frame_label_IET.pickle", "frame_label.pickle")
 VIDEO_LABELS = ("video_label_IET.pickle", "video_label.pickle")
 
@@ -50,13 +50,15 @@ VIDEO_LABELS = ("video_label_IET.pickle", "video_label.pickle")
 class Lad2000Options(WeakOptions):
     """Options of datasets in the LAD2000 layout."""
 
-    part: Part = Field("LAD2000", description="`LAD2000`, `shanghaitech`, `UCF_Crime`, `Avenue`, `UCSDPed2` or `LV`")
+    part: Lad2000Subset = Field(
+        "LAD2000", description="`LAD2000`, `shanghaitech`, `UCF_Crime`, `Avenue`, `UCSDPed2` or `LV`"
+    )
     extractor: str = Field("i3d", description="folder of features: `i3d`, `c3d`, `c3d_ucf`")
     layer: str = Field("pool5", description="subfolder of C3D features: `pool5`, `fc6`, `fc7`")
     modality: Literal["rgb", "flow", "combine"] = Field("combine", description="`combine` concatenates rgb and flow")
 
 
-class Lad2000(WeakVideos):
+class Lad2000(WeakDataset):
     """A dataset in the layout of LAD2000's code, named `lad2000` or e.g. `lad2000-avenue`.
 
     `root` is the folder with the lists, or its parent. IDs: `train/<name>`, `test/<name>`. A video is abnormal if any
@@ -67,16 +69,16 @@ class Lad2000(WeakVideos):
     name = "lad2000"
     offers = Lad2000Options
     options: Lad2000Options
-    expected: ClassVar[str] = f"{SPLITS['train']} and {SPLITS['test']}"
+    expected: ClassVar[str] = f"{SPLIT_FILES['train']} and {SPLIT_FILES['test']}"
 
     def __init__(self, root: Path | None, work: Path, **options: Any) -> None:
         super().__init__(root, work, **options)
         part = self.options.part
         if root is not None and (root / part).is_dir():
             self.root = root / part
-        self.name, self.title = name_of(part), part
+        self.name, self.title = dataset_name(part), part
         self.classes = {"LAD2000": CLASSES, "UCF_Crime": UCF_CLASSES}.get(part, ())
-        self.size, self.fps = PICTURES[part]
+        self.size, self.fps = SIZE_AND_FPS[part]
 
     def feature_folders(self, root: Path) -> Sequence[Path]:
         """Return the feature folder that the options select."""
@@ -84,10 +86,10 @@ class Lad2000(WeakVideos):
         layer = self.options.layer if extractor.startswith("c3d") else ""
         return [root / "features_video" / extractor / layer / modality]
 
-    def listed(self, places: Sequence[Path]) -> Sequence[ListedVideo]:
+    def listed(self, places: Sequence[Path]) -> Sequence[WeakEntry]:
         """List the training videos, then the test videos, with their labels from the pickles."""
         lines = []
-        for split, file in SPLITS.items():
+        for split, file in SPLIT_FILES.items():
             path = first_file(places, [file])
             if path is None:
                 return []
@@ -101,10 +103,10 @@ class Lad2000(WeakVideos):
         path = first_file([self.folder / "GT"], names)
         return {} if path is None else {_path_name(name): read(value, path, name) for name, value in _read(path)}
 
-    def _listed(self, split: Split, name: str, frame_labels: np.ndarray | None, label: float | None) -> ListedVideo:
+    def _listed(self, split: Split, name: str, frame_labels: np.ndarray | None, label: float | None) -> WeakEntry:
         """Build an entry from frame labels, int8 (frames,), and a class index (AR-Net: 1 abnormal, 0 normal)."""
         if split == "test" and self.options.labels == "none":
-            return ListedVideo(name, split, None, None if frame_labels is None else len(frame_labels))
+            return WeakEntry(name, split, None, None if frame_labels is None else len(frame_labels))
         if frame_labels is None and (split == "test" or label is None):
             raise DatasetError(
                 f"dataset {self.name!r}: {name} is a {split} video without labels; add GT/{FRAME_LABELS[0]} or "
@@ -113,11 +115,15 @@ class Lad2000(WeakVideos):
         if frame_labels is None:
             # Normal videos of LAD2000 have `n` as the third field from the end of their name.
             normal = name.split("_")[-3:-2] == ["n"] if self.options.part == "LAD2000" else label == 0
-            return ListedVideo(name, split, Annotation(NORMAL if normal else self._category(name, label)))
+            return WeakEntry(name, split, Annotation(NORMAL if normal else self._category(name, label)))
         if not frame_labels.any():
-            return ListedVideo(name, split, Annotation(NORMAL), len(frame_labels))
-        return ListedVideo(
-            name, split, Annotation(self._category(name, label), runs_of(frame_labels)), len(frame_labels), exact=True
+            return WeakEntry(name, split, Annotation(NORMAL), len(frame_labels))
+        return WeakEntry(
+            name,
+            split,
+            Annotation(self._category(name, label), labels_to_intervals(frame_labels)),
+            len(frame_labels),
+            exact=True,
         )
 
     def camera(self, video_id: str) -> str:
@@ -148,7 +154,7 @@ class Lad2000(WeakVideos):
         return notes
 
 
-def name_of(part: Part) -> str:
+def dataset_name(part: Lad2000Subset) -> str:
     """Return the dataset name of a subset: `lad2000`, or e.g. `lad2000-avenue`."""
     return "lad2000" if part == "LAD2000" else f"lad2000-{part.lower()}"
 
@@ -161,7 +167,7 @@ def _path_name(name: str) -> str:
 def _read(path: Path) -> Sequence[tuple[str, Any]]:
     """Read the items of a label pickle. Raises DatasetError unless it is a dict with string keys."""
     with reading(path, "pickle of labels", DatasetError):
-        content = read_plain(path)
+        content = read_plain_pickle(path)
     if not isinstance(content, dict) or not all(isinstance(name, str) for name in content):
         raise DatasetError(
             f"{path} contains {type(content).__name__}, expected a dict keyed by video name; download it again"

@@ -7,9 +7,9 @@ from typing import Any, ClassVar, Literal
 
 from pydantic import Field
 
-from features.datasets.annotations.video_lists import first_file, read_lines, read_names, whole_numbers
-from features.datasets.base import NORMAL, Annotation, Split, Totals
-from features.datasets.benchmarks.base_weak import ListedVideo, WeakOptions, WeakVideos
+from features.datasets.annotations.video_lists import first_file, parse_integers, read_lines, read_names
+from features.datasets.base import NORMAL, Annotation, OfficialCounts, Split
+from features.datasets.benchmarks.base_weak import WeakDataset, WeakEntry, WeakOptions
 from features.errors import DatasetError
 
 CLASSES = (
@@ -38,7 +38,7 @@ class MsadOptions(WeakOptions):
     )
 
 
-class Msad(WeakVideos):
+class Msad(WeakDataset):
     """MSAD's 480 training and 240 test videos. IDs: `train/Assault_1`, `test/MSAD_normal_testing_1`.
 
     A video's name gives its class, and the annotation file its abnormal frames. Options: `MsadOptions`.
@@ -51,7 +51,7 @@ class Msad(WeakVideos):
     classes = CLASSES
     expected: ClassVar[str] = f"{LISTS['train'][0]}, {LISTS['test'][0]} and {ANNOTATIONS[0]}"
     # Protocol ii. Frames are counted as in the authors' evaluation, 16 per clip (gt-MSAD-WS-new.npy).
-    published: Totals | None = Totals(480, 240, frames=143_920, abnormal=33_160)
+    published: OfficialCounts | None = OfficialCounts(480, 240, frames=143_920, abnormal=33_160)
     size, fps = (720, 1280), 30.0
 
     def __init__(self, root: Path | None, work: Path, **options: Any) -> None:
@@ -60,7 +60,7 @@ class Msad(WeakVideos):
         if self.options.protocol == "normal":
             self.name, self.published = "msad-normal", None
 
-    def listed(self, places: Sequence[Path]) -> Sequence[ListedVideo]:
+    def listed(self, places: Sequence[Path]) -> Sequence[WeakEntry]:
         """Read the videos of both lists, with their abnormal frames if the protocol provides them."""
         files = {split: first_file(places, names) for split, names in LISTS.items()}
         if None in files.values():
@@ -70,21 +70,21 @@ class Msad(WeakVideos):
         names = [(split, name) for split, path in files.items() if path for name in read_names(path, NAME)]
         return [self._listed(split, name, runs) for split, name in names]
 
-    def _listed(self, split: Split, name: str, runs: Mapping[str, tuple[int, int]]) -> ListedVideo:
+    def _listed(self, split: Split, name: str, runs: Mapping[str, tuple[int, int]]) -> WeakEntry:
         category = category_of(name)
         if category == NORMAL:
-            return ListedVideo(name, split, Annotation(NORMAL) if self._labelled(split) else None)
+            return WeakEntry(name, split, Annotation(NORMAL) if self._labelled(split) else None)
         if self.options.protocol == "normal":
             split = "test"
         if not self._labelled(split):
-            return ListedVideo(name, split, None)
+            return WeakEntry(name, split, None)
         needs_frames = split == "test" or self.options.supervised
         if needs_frames and name not in runs:
             raise DatasetError(
                 f"dataset {self.name!r}: the abnormal frames of {name} are not annotated; add {ANNOTATIONS[0]}, or set "
                 "labels: none"
             )
-        return ListedVideo(name, split, Annotation(category, (runs[name],) if needs_frames else None))
+        return WeakEntry(name, split, Annotation(category, (runs[name],) if needs_frames else None))
 
     def _labelled(self, split: Split) -> bool:
         return split == "train" or self.options.labels != "none"
@@ -107,7 +107,7 @@ def read_annotation(path: Path) -> dict[str, tuple[int, int]]:
             if number > 1 and line.strip():
                 raise DatasetError(f"{path} line {number}: expected the name of a video, found {name!r}")
             continue
-        numbers = whole_numbers(cells[1:], f"{path}: {name}")
+        numbers = parse_integers(cells[1:], f"{path}: {name}")
         if numbers[1:] == [-1, -1] and category_of(name) == NORMAL:
             continue
         if len(numbers) != 3 or not 1 <= numbers[1] <= numbers[2]:

@@ -4,16 +4,16 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from features.datasets.annotations.labels import MaskFile
-from features.datasets.base import Split, Totals
-from features.datasets.benchmarks.base_pose import PosedClip, PosedClips, SizedOptions
-from features.datasets.discovery.videos import named, pictures, ranges
+from features.datasets.base import OfficialCounts, Split
+from features.datasets.benchmarks.base_pose import PoseClip, PoseDataset, SizedOptions
+from features.datasets.discovery.videos import find_clip_files, find_clip_videos, format_ranges
 from features.errors import DatasetError
 
 NUMBER = r"\d+"
 SPLITS: tuple[Split, ...] = ("train", "test")
 
 
-class Njust(PosedClips):
+class Njust(PoseDataset):
     """NJUST-Anomaly. IDs: `train/1`, `test/15`, in numeric order.
 
     `root` is the folder with `train` and `test`. Options: `SizedOptions`. The frame size and rate are not documented,
@@ -26,19 +26,19 @@ class Njust(PosedClips):
     options: SizedOptions
     expected = "130 training and 15 test clips, as train/videos/1.mp4 with train/pose/1.json and test/mask/1.npy,"
     # From the dataset's current README and its earlier version.
-    published = (Totals(130, 15), Totals(107, 30))
+    published = (OfficialCounts(130, 15), OfficialCounts(107, 30))
 
-    def find(self, root: Path) -> Mapping[str, PosedClip]:
+    def find(self, root: Path) -> Mapping[str, PoseClip]:
         """Find the clips of both splits. Raises DatasetError if videos, poses and masks cover different clips."""
         clips = {}
         for split in SPLITS:
-            videos = _by_number(pictures([root / split / "videos"], NUMBER))
-            poses = _by_number(named([root / split / "pose"], NUMBER, ".json"))
-            masks = _by_number(named([root / split / "mask"], NUMBER, ".npy")) if split == "test" else {}
+            videos = _by_number(find_clip_videos([root / split / "videos"], NUMBER))
+            poses = _by_number(find_clip_files([root / split / "pose"], NUMBER, ".json"))
+            masks = _by_number(find_clip_files([root / split / "mask"], NUMBER, ".npy")) if split == "test" else {}
             self._cross_check(split, {"videos": videos, "pose": poses, "mask": masks})
             for number in sorted({*videos, *poses}):
                 labels = MaskFile(masks[number]) if number in masks else None
-                clips[f"{split}/{number}"] = PosedClip(split, videos.get(number), poses.get(number), labels)
+                clips[f"{split}/{number}"] = PoseClip(split, videos.get(number), poses.get(number), labels)
         return clips
 
     def _cross_check(self, split: Split, folders: Mapping[str, Mapping[int, Path]]) -> None:
@@ -49,7 +49,7 @@ class Njust(PosedClips):
             if files and missing:
                 raise DatasetError(
                     f"dataset {self.name!r}: {split}/{folder} has {len(files)} of the {len(numbers)} clips of "
-                    f"{split} (missing: {ranges(missing)}); add them, or remove the others"
+                    f"{split} (missing: {format_ranges(missing)}); add them, or remove the others"
                 )
 
 

@@ -8,15 +8,21 @@ from typing import ClassVar
 from pydantic import Field
 
 from features.datasets.annotations.labels import FrameLabels, MaskFile, PixelMaskFile
-from features.datasets.base import Split, Totals
-from features.datasets.benchmarks.base_pose import TRACKED_PERSON, PosedClip, PosedClips, PosedOptions, both_splits
-from features.datasets.discovery.videos import named, pictures
+from features.datasets.base import OfficialCounts, Split
+from features.datasets.benchmarks.base_pose import (
+    TRACKED_PERSON_SUFFIX,
+    PoseClip,
+    PoseDataset,
+    PoseDatasetOptions,
+    join_clips,
+)
+from features.datasets.discovery.videos import find_clip_files, find_clip_videos
 
 HEIGHT, WIDTH, FPS = 480, 856, 24.0
-NAME = r"\d\d_\d{3,4}"
+CLIP_NAME = r"\d\d_\d{3,4}"
 BASES = (".", "shanghaitech", "ShanghaiTech", "data/ShanghaiTech")
 # The official archive, LBR-SPR's frames, and frames for both splits. The first group that has a clip is used.
-PICTURES: Mapping[Split, Sequence[Sequence[str]]] = {
+VIDEO_FOLDERS: Mapping[Split, Sequence[Sequence[str]]] = {
     "train": (("training/videos",), ("training/videosFrame",), ("training/frames",)),
     "test": (
         ("testing/frames",),
@@ -26,7 +32,7 @@ PICTURES: Mapping[Split, Sequence[Sequence[str]]] = {
     ),
 }
 # STG-NF's layout, then that of GEPC and PoseLift.
-POSES: Mapping[Split, Sequence[str]] = {
+POSE_FOLDERS: Mapping[Split, Sequence[str]] = {
     "train": ("pose/train", "pose/training/tracked_person"),
     "test": ("pose/test", "pose/testing/tracked_person"),
 }
@@ -38,17 +44,17 @@ PIXEL_MASKS = ("testing/test_pixel_mask", "Testing/test_pixel_mask", "test_pixel
 # Test clips whose anomalies are not human or not visible (Morais et al., CVPR 2019).
 NOT_HUMAN = frozenset(("01_0130", "01_0135", "01_0136", "06_0144", "06_0145", "12_0152"))
 # Counted in the 107 frame masks, with and without these six clips.
-TOTALS = Totals(330, 107, frames=40791, abnormal=17326)
-HR_TOTALS = Totals(330, 101, frames=38697, abnormal=16122)
+TOTALS = OfficialCounts(330, 107, frames=40791, abnormal=17326)
+HR_TOTALS = OfficialCounts(330, 101, frames=38697, abnormal=16122)
 
 
-class ShanghaiTechOptions(PosedOptions):
+class ShanghaiTechOptions(PoseDatasetOptions):
     """Options of ShanghaiTech."""
 
     masks: Path | None = Field(None, description="folder of the frame masks, if they are not under root")
 
 
-class ShanghaiTech(PosedClips):
+class ShanghaiTech(PoseDataset):
     """ShanghaiTech Campus. IDs: `training/01_001`, `testing/01_0014`.
 
     `root` is the folder with `training` and `testing`, STG-NF's `data/ShanghaiTech`, or a parent. Poses found next to
@@ -62,20 +68,20 @@ class ShanghaiTech(PosedClips):
     title = "ShanghaiTech Campus"
     expected = (
         "330 training and 107 test clips, as training/videos/01_001.avi and testing/frames/01_0014/*.jpg, or poses, "
-        f"as pose/train/01_001{TRACKED_PERSON},"
+        f"as pose/train/01_001{TRACKED_PERSON_SUFFIX},"
     )
     published = (TOTALS,)
     size, fps = (HEIGHT, WIDTH), FPS
     left_out: ClassVar[frozenset[str]] = frozenset()
 
-    def find(self, root: Path) -> Mapping[str, PosedClip]:
+    def find(self, root: Path) -> Mapping[str, PoseClip]:
         """Find the clips in the first base folder that has any."""
         for base in (root / subfolder for subfolder in BASES):
-            frames = {split: first_pictures(base, folders) for split, folders in PICTURES.items()}
-            poses = {split: _first_poses(base, folders) for split, folders in POSES.items()}
+            frames = {split: find_first_videos(base, folders) for split, folders in VIDEO_FOLDERS.items()}
+            poses = {split: _first_poses(base, folders) for split, folders in POSE_FOLDERS.items()}
             if any((*frames.values(), *poses.values())):
                 labels = self._labels_in((base, root))
-                clips = both_splits({"train": "training", "test": "testing"}, frames, poses, labels)
+                clips = join_clips({"train": "training", "test": "testing"}, frames, poses, labels)
                 return {name: clip for name, clip in clips.items() if name.split("/")[1] not in self.left_out}
         return {}
 
@@ -114,16 +120,20 @@ def camera_of(video_id: str) -> str:
     return match[1] if match else ""
 
 
-def first_pictures(base: Path, places: Sequence[Sequence[str]]) -> dict[str, Path]:
+def find_first_videos(base: Path, places: Sequence[Sequence[str]]) -> dict[str, Path]:
     """Return clip name -> video file or image folder, from the first group of folders that has any."""
-    return next(filter(None, (pictures([base / inside for inside in folders], NAME) for folders in places)), {})
+    return next(
+        filter(None, (find_clip_videos([base / inside for inside in folders], CLIP_NAME) for folders in places)), {}
+    )
 
 
 def _first_poses(base: Path, places: Sequence[str]) -> dict[str, Path]:
-    return next(filter(None, (named([base / inside], NAME, TRACKED_PERSON) for inside in places)), {})
+    return next(
+        filter(None, (find_clip_files([base / inside], CLIP_NAME, TRACKED_PERSON_SUFFIX) for inside in places)), {}
+    )
 
 
 def _first_masks(folders: Iterable[Path]) -> dict[str, Path]:
     """Return clip name -> mask file, from the first folder that has any. Per-camera subfolders are searched."""
     cameras = ([folder, *sorted(folder.glob("[0-9][0-9]"))] for folder in folders)
-    return next(filter(None, (named(inside, NAME, ".npy") for inside in cameras)), {})
+    return next(filter(None, (find_clip_files(inside, CLIP_NAME, ".npy") for inside in cameras)), {})

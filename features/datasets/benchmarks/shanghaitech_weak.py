@@ -7,23 +7,23 @@ from typing import ClassVar
 
 from pydantic import Field
 
-from features.datasets.annotations.clip_labels import runs_of
+from features.datasets.annotations.clip_labels import labels_to_intervals
 from features.datasets.annotations.labels import MaskFile
-from features.datasets.annotations.video_lists import first_file, read_json, read_rows, whole_numbers
-from features.datasets.base import ABNORMAL, NORMAL, Annotation, Split, Totals
-from features.datasets.benchmarks.base_weak import ListedVideo, WeakOptions, WeakVideos, known_frames
+from features.datasets.annotations.video_lists import first_file, parse_integers, read_json, read_rows
+from features.datasets.base import ABNORMAL, NORMAL, Annotation, OfficialCounts, Split
+from features.datasets.benchmarks.base_weak import WeakDataset, WeakEntry, WeakOptions, optional_frame_count
 from features.datasets.benchmarks.shanghaitech import (
     BASES,
+    CLIP_NAME,
     FPS,
     FRAME_MASKS,
     HEIGHT,
-    NAME,
-    PICTURES,
+    VIDEO_FOLDERS,
     WIDTH,
     camera_of,
-    first_pictures,
+    find_first_videos,
 )
-from features.datasets.discovery.videos import named
+from features.datasets.discovery.videos import find_clip_files
 from features.errors import DatasetError
 from features.utils.safe_read import reading
 
@@ -45,7 +45,7 @@ class ShanghaiTechWeakOptions(WeakOptions):
     )
 
 
-class ShanghaiTechWeak(WeakVideos):
+class ShanghaiTechWeak(WeakDataset):
     """The weak split of ShanghaiTech: 238 training and 199 test videos. IDs: `train/01_0014`, `test/01_0015`.
 
     Only videos of the original test set have four digits after the camera, and all of them are abnormal. A video's
@@ -59,10 +59,10 @@ class ShanghaiTechWeak(WeakVideos):
     expected: ClassVar[str] = f"{SPLIT_FILE}, or a pair of lists such as {' and '.join(LISTS[s][0] for s in LISTS)},"
     # Videos from the lists of tianyu0207/RTFM @cf938f4 and fjchange/MIST_VAD @d720cab; frames from masks and MIST's
     # list.
-    published = Totals(238, 199, frames=141870, abnormal=7962)
+    published = OfficialCounts(238, 199, frames=141870, abnormal=7962)
     size, fps = (HEIGHT, WIDTH), FPS
 
-    def listed(self, places: Sequence[Path]) -> Sequence[ListedVideo]:
+    def listed(self, places: Sequence[Path]) -> Sequence[WeakEntry]:
         """Read the videos from `weak_split.json`, or else from a pair of lists."""
         masks = self._masks()
         return [self._listed(split, name, frames, masks) for split, name, frames in _read_lists(places)]
@@ -70,13 +70,13 @@ class ShanghaiTechWeak(WeakVideos):
     def _masks(self) -> Mapping[str, Path]:
         root, chosen = self.folder, self.option_folder("masks")
         folders = [chosen] if chosen else [root / base / inside for base in BASES for inside in FRAME_MASKS]
-        return next(filter(None, (named([folder], NAME, ".npy") for folder in folders)), {})
+        return next(filter(None, (find_clip_files([folder], CLIP_NAME, ".npy") for folder in folders)), {})
 
-    def _listed(self, split: Split, name: str, frames: int | None, masks: Mapping[str, Path]) -> ListedVideo:
+    def _listed(self, split: Split, name: str, frames: int | None, masks: Mapping[str, Path]) -> WeakEntry:
         if split == "test" and self.options.labels == "none":
-            return ListedVideo(name, split, None, frames)
+            return WeakEntry(name, split, None, frames)
         if not is_abnormal(name):
-            return ListedVideo(name, split, Annotation(NORMAL), frames)
+            return WeakEntry(name, split, Annotation(NORMAL), frames)
         mask = MaskFile(masks[name]) if name in masks else None
         needs_frames = split == "test" or self.options.supervised
         if mask is None and needs_frames:
@@ -84,18 +84,20 @@ class ShanghaiTechWeak(WeakVideos):
                 f"dataset {self.name!r}: {name} is an abnormal {split} video without a frame mask; add "
                 f"test_frame_mask/{name}.npy, set masks: FOLDER, or set labels: none"
             )
-        runs = runs_of(mask.read()) if mask and needs_frames else None
+        runs = labels_to_intervals(mask.read()) if mask and needs_frames else None
         if mask and runs == ():
             raise DatasetError(
                 f"dataset {self.name!r}: no frame is abnormal in {mask.path}, the mask of an abnormal video"
             )
-        return ListedVideo(name, split, Annotation(ABNORMAL, runs), mask.frames() if mask else frames, mask is not None)
+        return WeakEntry(name, split, Annotation(ABNORMAL, runs), mask.frames() if mask else frames, mask is not None)
 
     def pictures(self, root: Path) -> Mapping[str, Path]:
         """Return name -> video from both splits of the official archive, or else from anywhere under the root."""
         for base in (root / subfolder for subfolder in BASES):
             videos = {
-                name: path for folders in PICTURES.values() for name, path in first_pictures(base, folders).items()
+                name: path
+                for folders in VIDEO_FOLDERS.values()
+                for name, path in find_first_videos(base, folders).items()
             }
             if videos:
                 return videos
@@ -126,10 +128,10 @@ def _read_lists(places: Sequence[Path]) -> list[tuple[Split, str, int | None]]:
         path = first_file(places, names)
         if path is None:
             return []
-        for name, cells in read_rows(path, NAME):
-            _, *frames = whole_numbers(cells, f"{path}: {name}") or [0]
+        for name, cells in read_rows(path, CLIP_NAME):
+            _, *frames = parse_integers(cells, f"{path}: {name}") or [0]
             # For abnormal videos, MIST's list gives no length, or that of the preceding normal video.
-            length = known_frames(frames[0], f"{path}: {name}") if frames and not is_abnormal(name) else None
+            length = optional_frame_count(frames[0], f"{path}: {name}") if frames and not is_abnormal(name) else None
             rows.append((split, name, length))
     return rows
 
@@ -141,6 +143,6 @@ def _read_split(path: Path) -> list[tuple[Split, str, int | None]]:
         lists = read_json(path)
         rows = [(split, str(video["name"]), video.get("frames")) for split in splits for video in lists[split]]
     for _, name, _ in rows:
-        if not re.fullmatch(NAME, name):
+        if not re.fullmatch(CLIP_NAME, name):
             raise DatasetError(f"{path}: {name!r} is not a ShanghaiTech video name such as 01_0014; download it again")
-    return [(split, name, known_frames(frames, f"{path}: {name}")) for split, name, frames in rows]
+    return [(split, name, optional_frame_count(frames, f"{path}: {name}")) for split, name, frames in rows]

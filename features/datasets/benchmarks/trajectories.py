@@ -8,23 +8,23 @@ from pydantic import Field
 
 from features.datasets.annotations.labels import FrameLabels, MaskFile
 from features.datasets.base import Split
-from features.datasets.benchmarks.base_pose import PosedClip, PosedClips, PosedOptions, both_splits
+from features.datasets.benchmarks.base_pose import PoseClip, PoseDataset, PoseDatasetOptions, join_clips
 from features.datasets.benchmarks.shanghaitech import FPS, HEIGHT, HR_TOTALS, WIDTH, camera_of
-from features.datasets.discovery.videos import named
+from features.datasets.discovery.videos import find_clip_files
 
 FOLDERS: Mapping[Split, str] = {"train": "training", "test": "testing"}
 # (height, width), by which the reference code normalises coordinates, and frame rate.
-PICTURES = {"shanghaitech": ((HEIGHT, WIDTH), FPS), "avenue": ((360, 640), 25.0)}
+SIZE_AND_FPS = {"shanghaitech": ((HEIGHT, WIDTH), FPS), "avenue": ((360, 640), 25.0)}
 TITLES = {"shanghaitech": "HR-ShanghaiTech", "avenue": "HR-Avenue"}
 # A pseudo-camera that repeats the training videos of all cameras, for training a single model.
-UNION = "00"
+UNION_FOLDER = "00"
 # The number of cameras with test clips, over which published results are computed.
-CAMERAS = 12
+NUM_TEST_CAMERAS = 12
 NAME = r"\d\d_\d{2,4}"
-MASKS = ("testing/frame_level_masks", "testing/test_frame_mask")
+MASK_FOLDERS = ("testing/frame_level_masks", "testing/test_frame_mask")
 
 
-class TrajectoriesOptions(PosedOptions):
+class TrajectoriesOptions(PoseDatasetOptions):
     """Options of the trajectory datasets."""
 
     part: Literal["shanghaitech", "avenue"] = Field(
@@ -34,7 +34,7 @@ class TrajectoriesOptions(PosedOptions):
     union: bool = Field(False, description="read training videos only from the folder `00`, which combines all cameras")
 
 
-class Trajectories(PosedClips):
+class TrajectoryDataset(PoseDataset):
     """HR-ShanghaiTech or HR-Avenue (option `part`), named `hr-shanghaitech` or `hr-avenue`.
 
     IDs combine camera and video: `training/01_001`, `testing/01_0014`. `root` is the folder with `training` and
@@ -52,10 +52,10 @@ class Trajectories(PosedClips):
         self.name = f"hr-{self.options.part}"
         self.title = TITLES[self.options.part]
         self.published = (HR_TOTALS,) if self.options.part == "shanghaitech" else ()
-        self.size, self.fps = PICTURES[self.options.part]
+        self.size, self.fps = SIZE_AND_FPS[self.options.part]
         self._unmatched_masks: list[str] = []
 
-    def find(self, root: Path) -> Mapping[str, PosedClip]:
+    def find(self, root: Path) -> Mapping[str, PoseClip]:
         """Find the videos in the first base folder that has any."""
         for base in (root, root / self.title):
             folders: dict[Split, dict[str, Path]] = {
@@ -66,27 +66,29 @@ class Trajectories(PosedClips):
                 masks = self._masks(base)
                 self._unmatched_masks = sorted(set(masks) - set(folders["test"]))
                 labels: dict[str, FrameLabels] = {name: MaskFile(path) for name, path in masks.items()}
-                return both_splits(FOLDERS, {"train": {}, "test": {}}, folders, labels)
+                return join_clips(FOLDERS, {"train": {}, "test": {}}, folders, labels)
         return {}
 
     def _masks(self, base: Path) -> dict[str, Path]:
         """Return clip name -> frame mask, from one folder or from per-camera subfolders."""
         chosen = self.option_folder("masks")
-        parents = [chosen] if chosen else [base / subfolder for subfolder in MASKS]
-        return named((folder for parent in parents for folder in (parent, *parent.glob("[0-9][0-9]"))), NAME, ".npy")
+        parents = [chosen] if chosen else [base / subfolder for subfolder in MASK_FOLDERS]
+        return find_clip_files(
+            (folder for parent in parents for folder in (parent, *parent.glob("[0-9][0-9]"))), NAME, ".npy"
+        )
 
     def camera(self, video_id: str) -> str:
         """Return the first number in a video's name."""
         camera = camera_of(video_id)
-        return "" if camera == UNION else camera
+        return "" if camera == UNION_FOLDER else camera
 
     def notes(self) -> list[str]:
         """Add notes on missing cameras, and on masks that have no trajectories."""
         notes = super().notes()
         cameras = sorted({name.split("/")[1][:2] for name, clip in self.clips.items() if clip.split == "test"})
-        if self.options.part == "shanghaitech" and len(cameras) < CAMERAS:
+        if self.options.part == "shanghaitech" and len(cameras) < NUM_TEST_CAMERAS:
             notes.append(
-                f"test clips from cameras {', '.join(cameras)} only; published results cover {CAMERAS} cameras"
+                f"test clips from cameras {', '.join(cameras)} only; published results cover {NUM_TEST_CAMERAS} cameras"
             )
         if self._unmatched_masks:
             notes.append(f"masks without trajectories are skipped: {', '.join(self._unmatched_masks)}")
@@ -96,7 +98,7 @@ class Trajectories(PosedClips):
 def _videos(folder: Path, union: bool = False) -> Iterator[tuple[str, Path]]:
     """Yield (name, trajectory folder): test folder `01/0014` is `01_0014`, training `01/01_001` is `01_001`."""
     for camera in sorted(folder.glob("[0-9][0-9]")):
-        if (camera.name == UNION) == union:
+        if (camera.name == UNION_FOLDER) == union:
             for video in sorted(camera.iterdir()):
                 if video.is_dir() and not video.name.startswith("."):
                     yield video.name if "_" in video.name else f"{camera.name}_{video.name}", video

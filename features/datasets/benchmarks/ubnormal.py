@@ -12,25 +12,25 @@ from pydantic import Field
 from features.datasets.annotations.labels import FrameLabels, IntervalLabels, MaskFile
 from features.datasets.annotations.object_masks import (
     AbnormalObject,
-    abnormal_at,
-    instance_masks,
+    abnormal_object_ids,
     is_frame_array,
-    picture_size,
+    list_instance_masks,
     read_instances,
+    read_mask_size,
     read_tracks,
 )
 from features.datasets.annotations.video_lists import read_lines
-from features.datasets.base import Totals
-from features.datasets.benchmarks.base_pose import TRACKED_PERSON, PosedClip, PosedClips, SizedOptions
-from features.datasets.discovery.videos import named, pictures
+from features.datasets.base import OfficialCounts
+from features.datasets.benchmarks.base_pose import TRACKED_PERSON_SUFFIX, PoseClip, PoseDataset, SizedOptions
+from features.datasets.discovery.videos import find_clip_files, find_clip_videos
 from features.errors import DatasetError
 
 NAME = r"(?:normal|abnormal)_scene_\d+_scenario[0-9]*(?:_(?!annotations|tracks|alphapose)[A-Za-z0-9]+)+"
 BASES = (".", "UBnormal", "data/UBnormal")
-Part = Literal["training", "validation", "test"]
-PARTS: tuple[Part, ...] = ("training", "validation", "test")
+UBnormalSplit = Literal["training", "validation", "test"]
+PARTS: tuple[UBnormalSplit, ...] = ("training", "validation", "test")
 # STG-NF's folders of poses.
-POSE_FOLDERS: Mapping[str, Part] = {
+POSE_FOLDERS: Mapping[str, UBnormalSplit] = {
     "train": "training",
     "abnormal_train": "training",
     "validation": "validation",
@@ -39,9 +39,9 @@ POSE_FOLDERS: Mapping[str, Part] = {
 LIST_FOLDERS = (".", "scripts", "gt")
 SOURCE_ARRAYS = "frame arrays of STG-NF"
 # Counted in the split lists of lilygeorgescu/UBnormal and the ground truth of orhir/STG-NF @edb5f32.
-TOTALS = Totals(186, 211, frames=92640, abnormal=49650)
-SUPERVISED_TOTALS = Totals(268, 211, frames=92640, abnormal=49650)
-BEFORE: Mapping[Part, str] = {"training": "train", "validation": "validation", "test": "test"}
+TOTALS = OfficialCounts(186, 211, frames=92640, abnormal=49650)
+SUPERVISED_TOTALS = OfficialCounts(268, 211, frames=92640, abnormal=49650)
+ID_PREFIXES: Mapping[UBnormalSplit, str] = {"training": "train", "validation": "validation", "test": "test"}
 
 
 class UBnormalOptions(SizedOptions):
@@ -82,7 +82,7 @@ class TrackLabels(FrameLabels):
 
     def read(self) -> np.ndarray:
         """Return int8 (frames,). Raises DatasetError if an object is abnormal after the last frame."""
-        frames, objects = len(instance_masks(self.folder)), self.objects
+        frames, objects = len(list_instance_masks(self.folder)), self.objects
         for listed in objects:
             if listed.last >= frames:
                 raise DatasetError(
@@ -94,22 +94,22 @@ class TrackLabels(FrameLabels):
     def masks(self) -> Iterator[np.ndarray]:
         """Iterate over the masks, bool (height, width): True for the pixels of currently abnormal objects."""
         objects = self.objects
-        for frame, path in enumerate(instance_masks(self.folder)):
-            yield np.isin(read_instances(path), abnormal_at(objects, frame))
+        for frame, path in enumerate(list_instance_masks(self.folder)):
+            yield np.isin(read_instances(path), abnormal_object_ids(objects, frame))
 
     def mask_files(self) -> Sequence[Path]:
         """Return the instance masks and the list of abnormal objects."""
-        return [*instance_masks(self.folder), *([] if self.tracks is None else [self.tracks])]
+        return [*list_instance_masks(self.folder), *([] if self.tracks is None else [self.tracks])]
 
 
 @dataclass(frozen=True)
-class Scenes:
+class SceneFiles:
     """The files under one folder, by clip: video, instance mask folder, poses, split and ground truth."""
 
     videos: Mapping[str, Path] = field(default_factory=dict)
     annotations: Mapping[str, Path] = field(default_factory=dict)
     poses: Mapping[str, Path] = field(default_factory=dict)
-    parts: Mapping[str, Part] = field(default_factory=dict)
+    parts: Mapping[str, UBnormalSplit] = field(default_factory=dict)
     ground_truth: Mapping[str, Path] = field(default_factory=dict)
 
     def tracks(self, name: str) -> Path | None:
@@ -123,7 +123,7 @@ class Scenes:
     def by_tracks(self, name: str) -> FrameLabels | None:
         """Return labels from a clip's object list; None without the list or the masks, which give the length."""
         folder, tracks = self.annotations.get(name), self.tracks(name)
-        if folder is None or (tracks is None and is_abnormal(name)) or not instance_masks(folder):
+        if folder is None or (tracks is None and is_abnormal(name)) or not list_instance_masks(folder):
             return None
         return TrackLabels(tracks if is_abnormal(name) else None, folder)
 
@@ -133,7 +133,7 @@ class Scenes:
         return MaskFile(path, abnormal=0) if path is not None and is_frame_array(path) else None
 
 
-class UBnormal(PosedClips):
+class UBnormal(PoseDataset):
     """UBnormal. IDs: `train/normal_scene_3_scenario_1`, `test/abnormal_scene_1_scenario_1_fog`.
 
     `root` is the folder with `Scene1` to `Scene29`, STG-NF's `data/UBnormal`, or its parent. With the option
@@ -146,7 +146,7 @@ class UBnormal(PosedClips):
     title = "UBnormal"
     expected = (
         "videos, as Scene1/normal_scene_1_scenario_1.mp4 with lists such as normal_training_video_names.txt, or poses, "
-        f"as pose/train/normal_scene_1_scenario_1{TRACKED_PERSON},"
+        f"as pose/train/normal_scene_1_scenario_1{TRACKED_PERSON_SUFFIX},"
     )
 
     def __init__(self, root: Path | None, work: Path, **options: Any) -> None:
@@ -154,20 +154,20 @@ class UBnormal(PosedClips):
         test = self.options.scored == "test"
         self.published = ((SUPERVISED_TOTALS if self.options.supervised else TOTALS),) if test else ()
         self._source, self._unlisted = "", 0
-        self._scenes = Scenes()
+        self._scenes = SceneFiles()
 
-    def find(self, root: Path) -> Mapping[str, PosedClip]:
+    def find(self, root: Path) -> Mapping[str, PoseClip]:
         """Find the clips in the first base folder that has any: training clips, then scored clips, by name."""
         for base in (root / inside for inside in BASES):
-            self._scenes = scenes = scenes_in(base)
+            self._scenes = scenes = find_scene_files(base)
             if scenes.videos or scenes.poses:
                 parts = self._parts(base)
                 train = [name for name in sorted(parts) if parts[name] == "training" and self._wanted(name)]
                 scored = [name for name in sorted(parts) if parts[name] == self.options.scored]
                 labels = self._labels_of(scored)
-                training = {f"{BEFORE['training']}/{name}": self._training_clip(name) for name in train}
+                training = {f"{ID_PREFIXES['training']}/{name}": self._training_clip(name) for name in train}
                 return training | {
-                    f"{BEFORE[self.options.scored]}/{name}": PosedClip(
+                    f"{ID_PREFIXES[self.options.scored]}/{name}": PoseClip(
                         "test", scenes.videos.get(name), scenes.poses.get(name), labels.get(name)
                     )
                     for name in scored
@@ -177,7 +177,7 @@ class UBnormal(PosedClips):
     def _wanted(self, name: str) -> bool:
         return self.options.supervised or not is_abnormal(name)
 
-    def _parts(self, base: Path) -> dict[str, Part]:
+    def _parts(self, base: Path) -> dict[str, UBnormalSplit]:
         """Return clip name -> official split for existing clips, from the lists or else STG-NF's folders.
 
         Raises DatasetError if there is neither.
@@ -208,11 +208,11 @@ class UBnormal(PosedClips):
                 break
         return best
 
-    def _training_clip(self, name: str) -> PosedClip:
+    def _training_clip(self, name: str) -> PoseClip:
         """Build a training clip. Raises DatasetError if an abnormal one lacks its masks or object list."""
         scenes = self._scenes
         if not is_abnormal(name):
-            return PosedClip("train", scenes.videos.get(name), scenes.poses.get(name))
+            return PoseClip("train", scenes.videos.get(name), scenes.poses.get(name))
         masks, tracks = scenes.annotations.get(name), scenes.tracks(name)
         if masks is None or tracks is None:
             missing = f"instance masks {name}_annotations" if masks is None else f"list {name}_tracks.txt"
@@ -221,18 +221,18 @@ class UBnormal(PosedClips):
                 "add it, or remove supervised"
             )
         files = {"masks": masks, "tracks": tracks}
-        return PosedClip("train", scenes.videos.get(name), scenes.poses.get(name), scenes.by_tracks(name), files)
+        return PoseClip("train", scenes.videos.get(name), scenes.poses.get(name), scenes.by_tracks(name), files)
 
-    def recorded_frames(self, clip: PosedClip) -> int:
+    def recorded_frames(self, clip: PoseClip) -> int:
         """Return a recording's length. An abnormal training clip has one frame per instance mask."""
-        return len(instance_masks(clip.files["masks"])) if "masks" in clip.files else super().recorded_frames(clip)
+        return len(list_instance_masks(clip.files["masks"])) if "masks" in clip.files else super().recorded_frames(clip)
 
     def picture_size(self, video_id: str) -> tuple[int, int]:
         """Return the size of the instance masks, or else the option `size`. Raises DatasetError without either."""
         name = video_id.split("/", 1)[1]
-        masks = instance_masks(self._scenes.annotations[name]) if name in self._scenes.annotations else []
+        masks = list_instance_masks(self._scenes.annotations[name]) if name in self._scenes.annotations else []
         if masks:
-            return picture_size(masks[0])
+            return read_mask_size(masks[0])
         if self.size is None:
             raise DatasetError(
                 f"dataset {self.name!r}: {name} has neither a video nor instance masks, so its size is unknown; "
@@ -260,27 +260,27 @@ def is_abnormal(name: str) -> bool:
     return name.startswith("abnormal_")
 
 
-def scenes_in(base: Path) -> Scenes:
+def find_scene_files(base: Path) -> SceneFiles:
     """Index the files under a folder: `Scene1/...` or `videos/Scene1/...`, `pose/...` and `gt/...`."""
     folders = sorted([*base.glob("Scene*"), *base.glob("videos/Scene*")])
     poses, parts = {}, {}
     for folder, part in POSE_FOLDERS.items():
-        files = named([base / "pose" / folder], NAME, TRACKED_PERSON)
+        files = find_clip_files([base / "pose" / folder], NAME, TRACKED_PERSON_SUFFIX)
         poses.update(files)
         parts.update(dict.fromkeys(files, part))
-    return Scenes(
-        pictures(folders, NAME),
-        named(folders, NAME, "_annotations"),
+    return SceneFiles(
+        find_clip_videos(folders, NAME),
+        find_clip_files(folders, NAME, "_annotations"),
         poses,
         parts,
-        named([base / "gt"], NAME, "_tracks.txt"),
+        find_clip_files([base / "gt"], NAME, "_tracks.txt"),
     )
 
 
-def read_lists(folders: Sequence[Path]) -> dict[str, Part]:
+def read_lists(folders: Sequence[Path]) -> dict[str, UBnormalSplit]:
     """Read clip name -> split from lists like `normal_training_video_names.txt`, in the first folder with any."""
     for folder in folders:
-        parts: dict[str, Part] = {}
+        parts: dict[str, UBnormalSplit] = {}
         for part in PARTS:
             for kind in ("normal", "abnormal"):
                 path = folder / f"{kind}_{part}_video_names.txt"

@@ -7,17 +7,17 @@ from typing import Any, ClassVar
 
 from pydantic import Field
 
-from features.datasets.annotations.clip_labels import Counting, runs_from
+from features.datasets.annotations.clip_labels import IntervalConvention, to_half_open
 from features.datasets.annotations.video_lists import (
-    MOST_FRAMES,
+    MAX_FRAMES,
     first_file,
+    parse_integers,
     read_json,
     read_names,
     read_rows,
-    whole_numbers,
 )
-from features.datasets.base import NORMAL, Annotation, Totals
-from features.datasets.benchmarks.base_weak import ListedVideo, WeakOptions, WeakVideos, known_frames
+from features.datasets.base import NORMAL, Annotation, OfficialCounts
+from features.datasets.benchmarks.base_weak import WeakDataset, WeakEntry, WeakOptions, optional_frame_count
 from features.errors import DatasetError
 from features.utils.safe_read import reading
 
@@ -32,7 +32,7 @@ ANNOTATIONS = (
     *("Temporal_Anomaly_Annotation.txt", "Temporal_Anomaly_Annotation_for_Testing_Videos.txt"),
 )
 # Folders that contain the lists in the authors' archives.
-UNPACKED = ("UCF_Crimes-Train-Test-Split", "Anomaly_Detection_splits", "Txt_formate")
+ARCHIVE_LIST_FOLDERS = ("UCF_Crimes-Train-Test-Split", "Anomaly_Detection_splits", "Txt_formate")
 Intervals = tuple[tuple[int, int], ...]
 CLASSES = (
     *("Abuse", "Arrest", "Arson", "Assault", "Burglary", "Explosion", "Fighting", "RoadAccidents", "Robbery"),
@@ -49,13 +49,13 @@ DEEPMIL_WHOLE = frozenset({
 class UcfCrimeOptions(WeakOptions):
     """Options of UCF-Crime."""
 
-    counting: Counting = Field(
+    counting: IntervalConvention = Field(
         "official",
         description="frame numbering of intervals, which differs between papers: `official`, `rtfm` or `half-open`",
     )
 
 
-class UcfCrime(WeakVideos):
+class UcfCrime(WeakDataset):
     """UCF-Crime's 1610 training and 290 test videos. IDs: `train/Abuse001_x264`, `test/Normal_Videos_003_x264`.
 
     A video's class comes from its name, not from its list or folder. Options: `UcfCrimeOptions`.
@@ -68,34 +68,36 @@ class UcfCrime(WeakVideos):
     classes = CLASSES
     expected: ClassVar[str] = f"{TRAIN_LISTS[0]} and {ANNOTATIONS[3]}, or their variants,"
     # Frame count from MIST's list, equal to that of henrryzh1/UR-DMU @40cfdf5. Abnormal frames use `official` counting.
-    published = Totals(1610, 290, frames=1111808, abnormal=84338)
+    published = OfficialCounts(1610, 290, frames=1111808, abnormal=84338)
     size, fps = (240, 320), 30.0
 
     def list_folders(self, root: Path) -> Sequence[Path]:
         """Return the default list folders and those of the authors' archives."""
         depths = ("", "*/", "*/*/")
-        unpacked = [path for name in UNPACKED for prefix in depths for path in sorted(root.glob(f"{prefix}{name}"))]
+        unpacked = [
+            path for name in ARCHIVE_LIST_FOLDERS for prefix in depths for path in sorted(root.glob(f"{prefix}{name}"))
+        ]
         return [*super().list_folders(root), *unpacked]
 
-    def folder_of(self, entry: ListedVideo) -> str:
+    def folder_of(self, entry: WeakEntry) -> str:
         """Return the folder as in `Anomaly_Test.txt`. The event recognition videos reuse test video names."""
         normal = entry.name.startswith(NORMAL_NAME)
         return f"{entry.split}ing_Normal_Videos_Anomaly" if normal else re.split("[0-9]", entry.name)[0]
 
-    def listed(self, places: Sequence[Path]) -> Sequence[ListedVideo]:
+    def listed(self, places: Sequence[Path]) -> Sequence[WeakEntry]:
         """Read the training videos from a list, if there is one, and the test videos from an annotation file."""
         train, test = first_file(places, TRAIN_LISTS), first_file(places, ANNOTATIONS)
         if test is None:
             return []
         training = [] if train is None else read_names(train, NAME)
-        listed = [ListedVideo(name, "train", Annotation(category_of(name, str(train)))) for name in training]
+        listed = [WeakEntry(name, "train", Annotation(category_of(name, str(train)))) for name in training]
         return listed + self._test_videos(test)
 
-    def _test_videos(self, path: Path) -> list[ListedVideo]:
+    def _test_videos(self, path: Path) -> list[WeakEntry]:
         read = read_annotation_json if path.suffix == ".json" else read_annotation
         labelled = self.options.labels != "none"
         return [
-            ListedVideo(name, "test", self._annotation(name, intervals, path) if labelled else None, frames)
+            WeakEntry(name, "test", self._annotation(name, intervals, path) if labelled else None, frames)
             for name, (intervals, frames) in read(path).items()
         ]
 
@@ -105,7 +107,7 @@ class UcfCrime(WeakVideos):
             raise DatasetError(
                 f"{path}: {name} has {len(intervals)} abnormal intervals, which contradicts its name; download it again"
             )
-        return Annotation(category, runs_from(intervals, self.options.counting) or None)
+        return Annotation(category, to_half_open(intervals, self.options.counting) or None)
 
     def notes(self) -> list[str]:
         """Add a note if intervals are not counted in the official way."""
@@ -135,7 +137,7 @@ def read_annotation(path: Path) -> Mapping[str, tuple[Intervals, int | None]]:
     for name, cells in read_rows(path, NAME):
         if cells and cells[0].lstrip("-").isdigit():
             cells = [*cells[1:], cells[0]]
-        numbers = whole_numbers(cells[1:], f"{path}: {name}")
+        numbers = parse_integers(cells[1:], f"{path}: {name}")
         if len(numbers) not in (4, 5):
             raise DatasetError(
                 f"{path}: {name} has the fields {' '.join(cells)!r}, expected a class, two pairs of first and last "
@@ -167,11 +169,11 @@ def _by_name(listed: Sequence[tuple[str, Intervals, Any]], path: Path) -> dict[s
     for name, intervals, frames in listed:
         where = f"{path}: {name}"
         for first, last in intervals:
-            if not first <= last <= MOST_FRAMES:
+            if not first <= last <= MAX_FRAMES:
                 raise DatasetError(
                     f"{where} is abnormal from {first} to {last}, which is reversed or out of range; download it again"
                 )
-        entry = intervals, known_frames(frames, where)
+        entry = intervals, optional_frame_count(frames, where)
         if entries.setdefault(name, entry) != entry:
             raise DatasetError(f"{path} has two conflicting entries for {name}; keep one")
     return entries

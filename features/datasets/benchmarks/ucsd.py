@@ -18,9 +18,9 @@ from features.datasets.annotations.benchmark_labels import (
     interval_labels,
     read_matlab_intervals,
 )
-from features.datasets.annotations.labels import PixelLabels, frame_images
+from features.datasets.annotations.labels import PixelLabels, sort_mask_images
 from features.datasets.base import Split
-from features.datasets.benchmarks.base_numbered import Benchmark, BenchmarkOptions, BenchmarkTotals, Layout
+from features.datasets.benchmarks.base_numbered import BenchmarkOptions, BenchmarkTotals, ClipLayout, NumberedBenchmark
 from features.datasets.discovery.videos import is_image_folder
 from features.errors import DatasetError
 from features.utils.safe_read import reading
@@ -74,7 +74,7 @@ class MaskFolder(PixelLabels):
     def mask_files(self) -> Sequence[Path]:
         """Return the images in frame order."""
         matches = [(re.search(r"\d+$", path.stem), path) for path in self.path.iterdir() if is_image_name(path.name)]
-        return frame_images(self.path, ((int(match[0]), path) for match, path in matches if match))
+        return sort_mask_images(self.path, ((int(match[0]), path) for match, path in matches if match))
 
 
 class PackedMasks(NpzMasks):
@@ -91,7 +91,7 @@ class PackedMasks(NpzMasks):
         return map(self.unpacked, self.packed())
 
 
-class Ucsd(Benchmark):
+class Ucsd(NumberedBenchmark):
     """UCSD Ped1 or Ped2 (option `part`), named `ucsdped1` or `ucsdped2`. IDs: `Train/Train001`, `Test/Test001`.
 
     `root` is the archive's folder, its subfolder `UCSDped2`, or its parent. Options: `UcsdOptions`.
@@ -105,9 +105,9 @@ class Ucsd(Benchmark):
     offers = UcsdOptions
     options: UcsdOptions
     layouts = (
-        Layout("Train/Train001/*.tif", "Train", "Test", r"Train(\d{3})", r"Test(\d{3})", files=False),
-        Layout("training/frames/01/*.jpg", "training/frames", "testing/frames", r"(\d+)", r"(\d+)", files=False),
-        Layout("Train001.mkv", ".", ".", r"Train(\d{3})", r"Test(\d{3})", files=True),
+        ClipLayout("Train/Train001/*.tif", "Train", "Test", r"Train(\d{3})", r"Test(\d{3})", files=False),
+        ClipLayout("training/frames/01/*.jpg", "training/frames", "testing/frames", r"(\d+)", r"(\d+)", files=False),
+        ClipLayout("Train001.mkv", ".", ".", r"Train(\d{3})", r"Test(\d{3})", files=True),
     )
 
     def __init__(self, root: Path | None, work: Path, **options: Any) -> None:

@@ -5,15 +5,15 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import ClassVar
 
-from features.datasets.annotations.video_lists import first_file, read_json, read_names, read_rows, whole_numbers
-from features.datasets.base import NORMAL, Annotation, Split, Totals
-from features.datasets.benchmarks.base_weak import ListedVideo, WeakVideos
+from features.datasets.annotations.video_lists import first_file, parse_integers, read_json, read_names, read_rows
+from features.datasets.base import NORMAL, Annotation, OfficialCounts, Split
+from features.datasets.benchmarks.base_weak import WeakDataset, WeakEntry
 from features.errors import DatasetError
 from features.utils.safe_read import reading
 
 # A name ends in up to three class codes, the main one first. `0` is padding.
 NAME = r".+_label_(?:A|0|G|B\d)(?:-(?:0|G|B\d))*"
-CODES: Mapping[str, str] = {
+CLASS_CODES: Mapping[str, str] = {
     "A": NORMAL,
     "B1": "fighting",
     "B2": "shooting",
@@ -22,7 +22,7 @@ CODES: Mapping[str, str] = {
     "B6": "car accident",
     "G": "explosion",
 }
-BOTH = "video_lists.json"
+JSON_LISTS = "video_lists.json"
 # The authors' lists (one line for each of five crops), UR-DMU's, and VadCLIP's.
 LISTS: Mapping[Split, Sequence[str]] = {
     "train": ("rgb.list", "XD_Train.list", "xd_CLIP_rgb.csv"),
@@ -31,7 +31,7 @@ LISTS: Mapping[Split, Sequence[str]] = {
 ANNOTATIONS = ("annotations.txt", "XD_Annotation.txt")
 
 
-class XdViolence(WeakVideos):
+class XdViolence(WeakDataset):
     """XD-Violence's 3954 training and 800 test videos. IDs: `train/<name>`, `test/<name>`.
 
     A video's name gives its class, and `annotations.txt` its abnormal frames (0-based, half-open). Options:
@@ -40,40 +40,42 @@ class XdViolence(WeakVideos):
 
     name = "xd_violence"
     title = "XD-Violence"
-    classes = tuple(name for name in CODES.values() if name != NORMAL)
-    expected: ClassVar[str] = f"{BOTH} or {LISTS['train'][0]} and {LISTS['test'][0]}, and {ANNOTATIONS[0]},"
+    classes = tuple(name for name in CLASS_CODES.values() if name != NORMAL)
+    expected: ClassVar[str] = f"{JSON_LISTS} or {LISTS['train'][0]} and {LISTS['test'][0]}, and {ANNOTATIONS[0]},"
     # From the lists of Roc-Ng/XDVioDet @f846d8c. Frames are counted as there: 16 per clip of the released features.
-    published = Totals(3954, 800, frames=2330384, abnormal=537805)
+    published = OfficialCounts(3954, 800, frames=2330384, abnormal=537805)
     size, fps = (360, 640), 24.0
 
-    def listed(self, places: Sequence[Path]) -> Sequence[ListedVideo]:
+    def listed(self, places: Sequence[Path]) -> Sequence[WeakEntry]:
         """Read the videos of both lists, with the abnormal intervals of the test videos."""
         names = _read_lists(places)
         if not names["test"]:
             return []
         annotation = first_file(places, ANNOTATIONS)
         runs = {} if annotation is None else read_intervals(annotation)
-        training = [ListedVideo(name, "train", Annotation(category_of(name))) for name in names["train"]]
+        training = [WeakEntry(name, "train", Annotation(category_of(name))) for name in names["train"]]
         return [*training, *(self._test_video(name, runs) for name in names["test"])]
 
-    def _test_video(self, name: str, runs: Mapping[str, tuple[tuple[int, int], ...]]) -> ListedVideo:
+    def _test_video(self, name: str, runs: Mapping[str, tuple[tuple[int, int], ...]]) -> WeakEntry:
         if self.options.labels == "none":
-            return ListedVideo(name, "test", None)
+            return WeakEntry(name, "test", None)
         category = category_of(name)
         if category != NORMAL and name not in runs:
             raise DatasetError(
                 f"dataset {self.name!r}: {name} is an abnormal test video without intervals; add it to "
                 f"{ANNOTATIONS[0]}, or set labels: none"
             )
-        return ListedVideo(name, "test", Annotation(category, runs.get(name)))
+        return WeakEntry(name, "test", Annotation(category, runs.get(name)))
 
 
 def category_of(name: str) -> str:
     """Return a video's class from the first code in its name. Raises DatasetError for an unknown code."""
     code = re.split("-", name.rsplit("_label_", 1)[-1])[0]
-    if code not in CODES:
-        raise DatasetError(f"{name}: {code!r} is not an XD-Violence code ({', '.join(CODES)}); is it another list?")
-    return CODES[code]
+    if code not in CLASS_CODES:
+        raise DatasetError(
+            f"{name}: {code!r} is not an XD-Violence code ({', '.join(CLASS_CODES)}); is it another list?"
+        )
+    return CLASS_CODES[code]
 
 
 def read_intervals(path: Path) -> dict[str, tuple[tuple[int, int], ...]]:
@@ -83,7 +85,7 @@ def read_intervals(path: Path) -> dict[str, tuple[tuple[int, int], ...]]:
     """
     intervals = {}
     for name, cells in read_rows(path, NAME):
-        numbers = whole_numbers(cells, f"{path}: {name}")
+        numbers = parse_integers(cells, f"{path}: {name}")
         pairs = tuple(zip(numbers[::2], numbers[1::2], strict=False))
         if not pairs or len(numbers) % 2 or any(first >= after or first < 0 for first, after in pairs):
             raise DatasetError(f"{path}: {name} has {' '.join(cells)!r}, expected pairs of start and end frame")
@@ -92,7 +94,7 @@ def read_intervals(path: Path) -> dict[str, tuple[tuple[int, int], ...]]:
 
 
 def _read_lists(places: Sequence[Path]) -> dict[Split, list[str]]:
-    path = first_file(places, [BOTH])
+    path = first_file(places, [JSON_LISTS])
     if path is None:
         files = {split: first_file(places, names) for split, names in LISTS.items()}
         return {split: [] if file is None else read_names(file, NAME) for split, file in files.items()}

@@ -8,16 +8,16 @@ from typing import ClassVar, Literal
 
 import numpy as np
 
-from features.datasets.annotations.video_lists import MOST_FRAMES
+from features.datasets.annotations.video_lists import MAX_FRAMES
 from features.errors import ConfigError, SourceError
 from features.store.lazy import LazyArray
 from features.utils.safe_read import reading
 
 CropAxis = Literal["auto", "first", "second"]
 # Appended to a video's name in file names if the features come from a randomly initialised network.
-UNTRAINED = "_untrained"
+UNTRAINED_SUFFIX = "_untrained"
 # Values held in memory at a time: 16 MiB of float32.
-BLOCK = 4_194_304
+BLOCK_VALUES = 4_194_304
 
 
 @dataclass(frozen=True)
@@ -60,7 +60,7 @@ class ClipFile:
 
     def blocks(self) -> Iterator[tuple[int, np.ndarray]]:
         """Yield (first row, float32 (k, crops, channels)) in order, a few megabytes at a time."""
-        step = max(1, BLOCK // (self.crops * self.channels))
+        step = max(1, BLOCK_VALUES // (self.crops * self.channels))
         for first in range(0, self.rows, step):
             yield first, self.read(first, min(first + step, self.rows))
 
@@ -129,7 +129,7 @@ class ClipFormat(ABC):
         """
         with reading(paths[0], f"clip feature file in the format {self.name}"):
             clips = self.parse(paths, video, crop_axis)
-        if clips.rows > MOST_FRAMES:
+        if clips.rows > MAX_FRAMES:
             raise SourceError(
                 f"{clips.name} declares {clips.rows:,} rows, too many for a video; download the file again"
             )

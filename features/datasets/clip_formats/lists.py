@@ -9,18 +9,18 @@ from typing import Any
 
 import numpy as np
 
-from features.datasets.annotations.clip_labels import expanded_by, rules_for
+from features.datasets.annotations.clip_labels import align_by_tail_rule, matching_tail_rules
 from features.datasets.base import Annotation, Split
 from features.datasets.files import write_array
 from features.errors import ConfigError, DatasetError
-from features.utils.atomic import written
-from features.utils.quoting import csv_line, in_shell
-from features.video.windows import Tail
+from features.utils.atomic import atomic_write
+from features.utils.quoting import csv_line, quote_shell
+from features.video.windows import TailPolicy
 
 # Selects which of a video's per-crop files appear in a list.
-Chosen = Callable[[Sequence[Path]], Sequence[Path]]
-LABEL_OF_XD = "_label_"
-NORMAL_OF_XD = f"{LABEL_OF_XD}A"
+CropSelector = Callable[[Sequence[Path]], Sequence[Path]]
+XD_LABEL_MARKER = "_label_"
+XD_NORMAL_MARKER = f"{XD_LABEL_MARKER}A"
 
 
 @dataclass(frozen=True)
@@ -51,7 +51,7 @@ class ClipVideo:
 
 
 @dataclass(frozen=True)
-class Export:
+class ClipExport:
     """Features that were exported for a trainer.
 
     files    video -> its files, in crop order
@@ -79,24 +79,28 @@ class Export:
         return f"{name}: {len(lines)} videos"
 
 
-def every(paths: Sequence[Path]) -> Sequence[Path]:
+def all_crops(paths: Sequence[Path]) -> Sequence[Path]:
     """Select all crops."""
     return paths
 
 
-def first(paths: Sequence[Path]) -> Sequence[Path]:
+def first_crop(paths: Sequence[Path]) -> Sequence[Path]:
     """Select only the first crop."""
     return paths[:1]
 
 
-def sixth(paths: Sequence[Path]) -> Sequence[Path]:
+def vadclip_test_crop(paths: Sequence[Path]) -> Sequence[Path]:
     """Select VadCLIP's test crop (@f643c91): index 5 of ten crops; otherwise, and for XD-Violence, the first."""
-    return paths[5:6] if len(paths) == 10 and LABEL_OF_XD not in paths[0].name else paths[:1]
+    return paths[5:6] if len(paths) == 10 and XD_LABEL_MARKER not in paths[0].name else paths[:1]
 
 
-def by_line_number(
-    train: str, test: str, truth: str, chosen: Chosen = every, use: str = "write {number} into its dataset code"
-) -> Callable[[Export], list[str]]:
+def ordered_list_writer(
+    train: str,
+    test: str,
+    truth: str,
+    chosen: CropSelector = all_crops,
+    use: str = "write {number} into its dataset code",
+) -> Callable[[ClipExport], list[str]]:
     """Return a writer of lists in which the line number implies the label. `{}` is the dataset's name.
 
     `use` instructs the user where to put {number}, the index of the first normal line, in the trainer's code, and how
@@ -104,44 +108,47 @@ def by_line_number(
     cannot start then.
     """
 
-    def finish(export: Export) -> list[str]:
+    def finish(export: ClipExport) -> list[str]:
         names = {"train": train, "test": test, "truth": truth}
         files = {name: file.format(export.dataset) for name, file in names.items()}
         abnormal = [video for video in export.of_split("train") if video.annotation.abnormal]
         number = sum(len(chosen(export.files[video.name])) for video in abnormal)
         lists = [_write_list(export, train, "train", chosen), _write_list(export, test, "test", chosen)]
-        truth_summary = write_truth(export, truth)
+        truth_summary = write_ground_truth(export, truth)
         if not (export.folder / files["truth"]).exists():
             return [*lists, f"{truth_summary}. The trainer cannot start without it"]
-        quoted = {name: in_shell(file) for name, file in files.items()}
+        quoted = {name: quote_shell(file) for name, file in files.items()}
         lists[0] += f"; the trainer takes the label from the line number: {use.format(number=number, **quoted)}"
         return [*lists, truth_summary]
 
     return finish
 
 
-def by_name(export: Export) -> list[str]:
+def write_xd_lists(export: ClipExport) -> list[str]:
     """Write HL-Net's lists, in which the file name gives the label (Roc-Ng/XDVioDet @f846d8c)."""
-    lists = [_write_list(export, "rgb.list", "train", every), _write_list(export, "rgb_test.list", "test", every)]
-    return [*lists, write_truth(export, "gt.npy")]
+    lists = [
+        _write_list(export, "rgb.list", "train", all_crops),
+        _write_list(export, "rgb_test.list", "test", all_crops),
+    ]
+    return [*lists, write_ground_truth(export, "gt.npy")]
 
 
-def labels_in_names(videos: Sequence[ClipVideo]) -> None:
+def check_labels_in_names(videos: Sequence[ClipVideo]) -> None:
     """Raise ConfigError if a name contradicts its annotation: only normal videos may contain `_label_A`."""
     for video in videos:
-        if (NORMAL_OF_XD in video.name) == video.annotation.abnormal:
+        if (XD_NORMAL_MARKER in video.name) == video.annotation.abnormal:
             raise ConfigError(
                 f"{video.name}: HL-Net takes the label from the name, and exactly the normal videos must contain "
-                f"{NORMAL_OF_XD}; export for another trainer"
+                f"{XD_NORMAL_MARKER}; export for another trainer"
             )
 
 
-def by_class(export: Export) -> list[str]:
+def write_vadclip_lists(export: ClipExport) -> list[str]:
     """Write VadCLIP's lists `path,label`, with the class or, for XD-Violence, all codes in the name (`B1-G`)."""
     return [
-        _write_classes(export, "train", every),
-        _write_classes(export, "test", sixth),
-        write_truth(export, "gt_{}.npy"),
+        _write_classes(export, "train", all_crops),
+        _write_classes(export, "test", vadclip_test_crop),
+        write_ground_truth(export, "gt_{}.npy"),
         _write_segments(export),
     ]
 
@@ -155,15 +162,15 @@ def segments_of(video: ClipVideo) -> tuple[list[list[int]], list[str]]:
     if not video.annotation.abnormal:
         return [[0, 16 * video.rows]], ["A"]
     runs = video.annotation.runs
-    codes = [code for code in video.name.rpartition(LABEL_OF_XD)[2].split("-") if code != "0"]
+    codes = [code for code in video.name.rpartition(XD_LABEL_MARKER)[2].split("-") if code != "0"]
     if runs is None or len(codes) > 1:
         unknown = "abnormal frames" if runs is None else "classes of the intervals"
         raise ConfigError(f"the {unknown} of {video.name} are not annotated")
-    name = codes[0] if LABEL_OF_XD in video.name else video.class_name
+    name = codes[0] if XD_LABEL_MARKER in video.name else video.class_name
     return [list(run) for run in runs], [name] * len(runs)
 
 
-def _write_segments(export: Export) -> str:
+def _write_segments(export: ClipExport) -> str:
     """Write the arrays for VadCLIP's per-class evaluation (mAP at IoU 0.1 to 0.5), and return a summary line."""
     try:
         segments = [segments_of(video) for video in export.abnormal_first("test")]
@@ -174,7 +181,7 @@ def _write_segments(export: Export) -> str:
     return f"gt_segment_{export.dataset}.npy, gt_label_{export.dataset}.npy: {len(segments)} videos"
 
 
-def by_span(export: Export) -> list[str]:
+def write_lagovad_list(export: ClipExport) -> list[str]:
     """Write LaGoVAD's test list: each video's class, and its abnormal intervals as fractions of its length."""
     listed = []
     for video in export.abnormal_first("test"):
@@ -190,17 +197,17 @@ def by_span(export: Export) -> list[str]:
     return [f"{name}: {len(listed)} videos"]
 
 
-def write_truth(export: Export, name: str) -> str:
+def write_ground_truth(export: ClipExport, name: str) -> str:
     """Write the test ground truth in list order, and return a summary line or the reason for skipping it."""
     try:
-        truth = flat_truth(export.abnormal_first("test"))
+        truth = concatenate_ground_truth(export.abnormal_first("test"))
     except (ConfigError, DatasetError) as error:
         return f"no ground truth: {error}"
     write_array(export.folder / name.format(export.dataset), truth)
     return f"{name.format(export.dataset)}: {len(truth)} frames, {int(truth.sum())} abnormal"
 
 
-def flat_truth(videos: Sequence[ClipVideo]) -> np.ndarray:
+def concatenate_ground_truth(videos: Sequence[ClipVideo]) -> np.ndarray:
     """Concatenate the videos' labels as float64 (16 x all clips,), padding each with its last label.
 
     Raises ConfigError if labels are unknown or rows are not 16-frame clips, and DatasetError if no tail rule explains a
@@ -215,9 +222,9 @@ def flat_truth(videos: Sequence[ClipVideo]) -> np.ndarray:
                 f"rows of {video.name} are not consecutive clips of 16 frames, which trainers assume; in the "
                 "config, add length: 16, stride: 16, fps: null to clips, and remove every and fps from frames"
             )
-        rules: list[Tail] = [*rules_for(len(video.labels), video.rows), "drop"]
+        rules: list[TailPolicy] = [*matching_tail_rules(len(video.labels), video.rows), "drop"]
         try:
-            parts.append(expanded_by(video.labels, video.rows, rules[0]))
+            parts.append(align_by_tail_rule(video.labels, video.rows, rules[0]))
         except DatasetError as error:
             raise DatasetError(f"{video.name}: {error}") from None
     return np.concatenate(parts).astype(np.float64) if parts else np.empty(0)
@@ -227,23 +234,23 @@ def write_objects(path: Path, entries: Sequence[Any]) -> None:
     """Write an npy object array with one element per entry, which trainers load with `allow_pickle=True`."""
     array = np.empty(len(entries), object)
     array[:] = entries
-    with written(path) as partial, partial.open("wb") as file:
+    with atomic_write(path) as partial, partial.open("wb") as file:
         np.lib.format.write_array_header_1_0(file, {"descr": "|O", "fortran_order": False, "shape": array.shape})
-        file.write(pickled(array))
+        file.write(dumps_for_numpy1(array))
 
 
-def pickled(content: Any) -> bytes:
+def dumps_for_numpy1(content: Any) -> bytes:
     """Pickle with NumPy 1 module names, which every NumPy version reads. The trainers predate NumPy 2."""
     return pickle.dumps(content, protocol=2).replace(b"cnumpy._core.", b"cnumpy.core.")
 
 
 def write_lines(path: Path, lines: Iterable[str]) -> None:
     """Write lines to a text file atomically."""
-    with written(path) as partial:
+    with atomic_write(path) as partial:
         partial.write_bytes("".join(f"{line}\n" for line in lines).encode("utf-8", "surrogateescape"))
 
 
-def _write_list(export: Export, name: str, split: Split, chosen: Chosen) -> str:
+def _write_list(export: ClipExport, name: str, split: Split, chosen: CropSelector) -> str:
     """Write a list of paths, and return a summary line."""
     lines = [(video, path) for video in export.abnormal_first(split) for path in chosen(export.files[video.name])]
     write_lines(export.folder / name.format(export.dataset), [str(path) for _, path in lines])
@@ -251,11 +258,11 @@ def _write_list(export: Export, name: str, split: Split, chosen: Chosen) -> str:
     return f"{name.format(export.dataset)}: {len(lines)} lines, the first {abnormal} abnormal"
 
 
-def _write_classes(export: Export, split: Split, chosen: Chosen) -> str:
+def _write_classes(export: ClipExport, split: Split, chosen: CropSelector) -> str:
     """Write a list of paths and classes, and return a summary line."""
     lines = []
     for video in export.abnormal_first(split):
-        _, label, codes = video.name.rpartition(LABEL_OF_XD)
+        _, label, codes = video.name.rpartition(XD_LABEL_MARKER)
         shown = codes if label else video.class_name
         lines += [csv_line(path, shown) for path in chosen(export.files[video.name])]
     write_lines(export.folder / f"{export.dataset}_{split}.csv", ["path,label", *lines])

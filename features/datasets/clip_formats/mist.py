@@ -8,19 +8,19 @@ import numpy as np
 
 from features.datasets.clip_formats.base import ClipFile, ClipFormat, CropAxis
 from features.errors import SourceError
-from features.store.hdf5 import opened
-from features.utils.atomic import written
+from features.store.hdf5 import open_hdf5
+from features.utils.atomic import atomic_write
 from features.utils.safe_read import reading
 from features.utils.subprocess_reader import read_in_subprocess
 
 if TYPE_CHECKING:
     import h5py
 
-FILE = "features.h5"
+FILE_NAME = "features.h5"
 T = TypeVar("T")
 
 
-class Mist(ClipFormat):
+class MistFormat(ClipFormat):
     """`<video>.npy` in an HDF5 file, (clips, channels) or (clips, crops, channels) (fjchange/MIST_VAD @d720cab)."""
 
     name = "mist"
@@ -57,8 +57,8 @@ class Mist(ClipFormat):
 
     def write(self, folder: Path, videos: Iterable[tuple[str, ClipFile]]) -> dict[str, list[Path]]:
         """Write all videos to `features.h5` atomically."""
-        path, names = folder / FILE, []
-        with written(path) as partial, opened(partial, "w") as file:
+        path, names = folder / FILE_NAME, []
+        with atomic_write(path) as partial, open_hdf5(partial, "w") as file:
             for video, clips in videos:
                 clips.one_view(video, self.name)
                 table = file.create_dataset(f"{video}.npy", (clips.rows, clips.channels), "f4")
@@ -75,19 +75,19 @@ def _read(read: Callable[..., T], path: Path, *more: Any) -> T:
 
 
 def _videos(path: Path) -> list[str]:
-    with opened(path) as file:
+    with open_hdf5(path) as file:
         return [entry.removesuffix(".npy") for entry in file]
 
 
 def _describe(path: Path, video: str) -> tuple[str, tuple[int, ...], str]:
     """Return the name, shape and dtype kind of a video's features."""
-    with opened(path) as file:
+    with open_hdf5(path) as file:
         dataset = _open_dataset(file, path, video)
         return dataset.name.removeprefix("/"), dataset.shape, dataset.dtype.kind
 
 
 def _rows(path: Path, video: str, first: int, after: int) -> np.ndarray:
-    with opened(path) as file:
+    with open_hdf5(path) as file:
         rows: np.ndarray = _open_dataset(file, path, video)[first:after]
         return rows
 

@@ -13,15 +13,15 @@ from features.errors import ConfigError, SourceError
 from features.utils.safe_read import reading
 
 # Crop counts in use: a single view, five-crop (corners and centre), and ten-crop (with horizontal flips).
-CROPS = (1, 5, 10)
-FEATURE = "feature.npy"
-STREAMS = ("_rgb.npy", "_flow.npy")
+CROP_COUNTS = (1, 5, 10)
+FEATURE_FILE = "feature.npy"
+STREAM_SUFFIXES = ("_rgb.npy", "_flow.npy")
 _CROP = re.compile(r".+?__?(?P<number>[0-9])\.npy", re.IGNORECASE)
 # `01_3.npy` may be a video's own name, but a double underscore always marks a crop.
 _UNAMBIGUOUS_CROP = re.compile(r".+__[0-9]\.npy", re.IGNORECASE)
 
 
-class Rtfm(FilesPerVideo):
+class RtfmFormat(FilesPerVideo):
     """One file per video with all its crops: RTFM, MGFN, gowtham's extractor, and UR-DMU before splitting.
 
     `<video>_i3d.npy` or `<video>.npy`; written as float32 (clips, crops, channels), tianyu0207/RTFM @cf938f4.
@@ -33,18 +33,20 @@ class Rtfm(FilesPerVideo):
     def fits(self, paths: Sequence[Path]) -> bool:
         """Return whether there is a single npy file that is neither `feature.npy` nor named like a crop."""
         name = paths[0].name.lower()
-        return len(paths) == 1 and name.endswith(".npy") and name != FEATURE and not _UNAMBIGUOUS_CROP.fullmatch(name)
+        return (
+            len(paths) == 1 and name.endswith(".npy") and name != FEATURE_FILE and not _UNAMBIGUOUS_CROP.fullmatch(name)
+        )
 
     def parse(self, paths: Sequence[Path], video: str, crop_axis: CropAxis) -> ClipFile:
         """Open the file. A 2-D array has one crop; a 3-D array has a crop axis."""
-        return of_array(paths[0].name, by_clip(paths[0], crop_axis))
+        return of_array(paths[0].name, open_clip_array(paths[0], crop_axis))
 
     def write_video(self, folder: Path, video: str, found: ClipFile) -> list[Path]:
         """Write one file with all crops."""
         return [write_npy(folder / f"{video}_i3d.npy", found, flat=False)]
 
 
-class OneView(Rtfm):
+class SingleCropFormat(RtfmFormat):
     """`<video>.npy`, (clips, channels): LaGoVAD, AnomalyCLIP, CLIP-TSA. Read in the same way as `rtfm`.
 
     half  whether to write float16
@@ -58,30 +60,30 @@ class OneView(Rtfm):
         return [write_npy(folder / f"{video}.npy", found.one_view(video, "the trainer"), flat=True, half=self.half)]
 
 
-class ArNet(FilesPerVideo):
+class ArNetFormat(FilesPerVideo):
     """One folder per video: AR-Net, LAD2000.
 
     `<video>/feature.npy`, float32 (clips, channels), wanboyang/Anomaly_AR_Net_ICME_2020 @82e18e1.
     """
 
     name = "arnet"
-    suffixes = (f"_{FEATURE}",)
+    suffixes = (f"_{FEATURE_FILE}",)
     by_video = False
 
     def fits(self, paths: Sequence[Path]) -> bool:
         """Return whether there is a single file named `feature.npy`."""
-        return len(paths) == 1 and paths[0].name.lower() == FEATURE
+        return len(paths) == 1 and paths[0].name.lower() == FEATURE_FILE
 
     def parse(self, paths: Sequence[Path], video: str, crop_axis: CropAxis) -> ClipFile:
         """Open the file."""
-        return of_array(f"{paths[0].parent.name}/{paths[0].name}", by_clip(paths[0], crop_axis))
+        return of_array(f"{paths[0].parent.name}/{paths[0].name}", open_clip_array(paths[0], crop_axis))
 
     def write_video(self, folder: Path, video: str, found: ClipFile) -> list[Path]:
         """Write `feature.npy` in a folder named after the video."""
-        return [write_npy(folder / video / FEATURE, found.one_view(video, self.name), flat=True)]
+        return [write_npy(folder / video / FEATURE_FILE, found.one_view(video, self.name), flat=True)]
 
 
-class CropFiles(FilesPerVideo):
+class CropFilesFormat(FilesPerVideo):
     """One file per crop, (clips, channels): DeepMIL, XD-Violence, VadCLIP `<video>__3.npy`; UR-DMU `<video>_3.npy`.
 
     The first crop may be named `<video>.npy` (Roc-Ng/DeepMIL issue 7).
@@ -111,7 +113,7 @@ class CropFiles(FilesPerVideo):
         missing = set(range(max(numbers) + 1)) - set(numbers)
         if missing:
             raise SourceError(f"{video} has crops {numbers}, but not {min(missing)}; add that file")
-        crops = [by_clip(path) for path in paths]
+        crops = [open_clip_array(path) for path in paths]
         for path, crop in zip(paths, crops, strict=True):
             if crop.shape[1] != 1:
                 raise SourceError(
@@ -136,7 +138,7 @@ class CropFiles(FilesPerVideo):
         ]
 
 
-class Streams(FilesPerVideo):
+class TwoStreamFormat(FilesPerVideo):
     """`<video>_rgb.npy` and `<video>_flow.npy`, each (clips, channels), concatenated: the I3D of video_features.
 
     v-iashin/video_features @a2f61b7, `on_extraction=save_numpy`. A single stream is read as an ordinary npy file.
@@ -157,7 +159,7 @@ class Streams(FilesPerVideo):
         if not self.fits(paths):
             raise SourceError(f"{video} has {paths[0].name}, expected {video}_rgb.npy and {video}_flow.npy")
         both = _streams(paths)
-        rgb, flow = (by_clip(path, crop_axis) for path in both)
+        rgb, flow = (open_clip_array(path, crop_axis) for path in both)
         if rgb.shape[:2] != flow.shape[:2]:
             raise SourceError(
                 f"{both[0].name} has shape {rgb.shape}, {both[1].name} {flow.shape}; both must cover the same clips; "
@@ -180,14 +182,14 @@ class Streams(FilesPerVideo):
         halves = (_channels(found, slice(0, half)), _channels(found, slice(half, None)))
         return [
             write_npy(folder / f"{video}{ending}", stream, flat=True)
-            for ending, stream in zip(STREAMS, halves, strict=True)
+            for ending, stream in zip(STREAM_SUFFIXES, halves, strict=True)
         ]
 
 
 def _streams(paths: Sequence[Path]) -> list[Path]:
     """Return the RGB file and then the flow file, omitting any that is missing."""
-    by_suffix = {ending: path for path in paths for ending in STREAMS if path.name.lower().endswith(ending)}
-    return [by_suffix[ending] for ending in STREAMS if ending in by_suffix]
+    by_suffix = {ending: path for path in paths for ending in STREAM_SUFFIXES if path.name.lower().endswith(ending)}
+    return [by_suffix[ending] for ending in STREAM_SUFFIXES if ending in by_suffix]
 
 
 def _channels(clips: ClipFile, half: slice) -> ClipFile:
@@ -195,7 +197,7 @@ def _channels(clips: ClipFile, half: slice) -> ClipFile:
     return replace(clips, channels=clips.channels // 2, block=lambda first, after: clips.block(first, after)[..., half])
 
 
-def by_clip(path: Path, crop_axis: CropAxis = "auto") -> np.ndarray:
+def open_clip_array(path: Path, crop_axis: CropAxis = "auto") -> np.ndarray:
     """Memory-map an npy file of floats as (clips, crops, channels).
 
     Supported shapes are (clips, channels); (clips, 1, 1, channels) from piergiaj's I3D; (clips, crops, channels) from
@@ -221,9 +223,9 @@ def _crops_first(path: Path, shape: tuple[int, ...], crop_axis: CropAxis) -> boo
     if crop_axis != "auto":
         return crop_axis == "first"
     # A single crop never comes first: such a file would be (clips, channels).
-    first, second = shape[0] in CROPS[1:], shape[1] in CROPS
+    first, second = shape[0] in CROP_COUNTS[1:], shape[1] in CROP_COUNTS
     if first == second:
-        why = "either may be the crops" if first else f"neither axis has {', '.join(map(str, CROPS))} crops"
+        why = "either may be the crops" if first else f"neither axis has {', '.join(map(str, CROP_COUNTS))} crops"
         raise SourceError(f"{path} has shape {shape}, and {why}; set crop_axis: first or crop_axis: second")
     return first
 

@@ -6,11 +6,11 @@ from pathlib import Path
 import numpy as np
 
 from features.datasets.clip_formats.base import ClipFile, CropAxis, FilesPerVideo, of_array
-from features.utils.atomic import written
+from features.utils.atomic import atomic_write
 from features.utils.safe_read import reading
 
 
-class Sultani(FilesPerVideo):
+class SultaniFormat(FilesPerVideo):
     """`<video>_C.txt`, one segment per line, six decimals, a space after each number.
 
     WaqasSultani/AnomalyDetectionCVPR2018 @8aa957c, Save_C3DFeatures_32Segments.m.
@@ -37,7 +37,7 @@ class Sultani(FilesPerVideo):
         """Write one text file."""
         found.one_view(video, self.name)
         path = folder / f"{video}_C.txt"
-        with written(path) as partial, partial.open("w", encoding="ascii") as file:
+        with atomic_write(path) as partial, partial.open("w", encoding="ascii") as file:
             for _, block in found.blocks():
                 np.savetxt(file, block[:, 0], fmt="%f", delimiter=" ", newline=" \n")
         return [path]

@@ -12,18 +12,18 @@ from features.datasets.annotations.clip_labels import CLIP_FRAMES
 from features.datasets.base import Split
 from features.datasets.clip_formats import lists
 from features.datasets.clip_formats.base import ClipFormat
-from features.datasets.clip_formats.lists import ClipVideo, Export, pickled, write_lines
-from features.datasets.clip_formats.mist import Mist
-from features.datasets.clip_formats.npy import ArNet, CropFiles, OneView, Rtfm
-from features.datasets.clip_formats.sultani import Sultani
+from features.datasets.clip_formats.lists import ClipExport, ClipVideo, dumps_for_numpy1, write_lines
+from features.datasets.clip_formats.mist import MistFormat
+from features.datasets.clip_formats.npy import ArNetFormat, CropFilesFormat, RtfmFormat, SingleCropFormat
+from features.datasets.clip_formats.sultani import SultaniFormat
 from features.datasets.files import write_array
 from features.errors import ConfigError
 from features.registry import nearest
-from features.utils.atomic import written
+from features.utils.atomic import atomic_write
 from features.utils.quoting import csv_line
 
 
-def arnet(export: Export) -> list[str]:
+def write_arnet_labels(export: ClipExport) -> list[str]:
     """Write AR-Net's splits and pickled labels: frame labels where known, and video labels for all videos."""
     labelled = [video for video in export.videos if video.known]
     folder = export.folder / "GT"
@@ -32,7 +32,7 @@ def arnet(export: Export) -> list[str]:
     return [*_write_splits(export), f"GT/frame_label.pickle: {len(labelled)} of {len(export.videos)} videos"]
 
 
-def lad2000(export: Export) -> list[str]:
+def write_lad2000_labels(export: ClipExport) -> list[str]:
     """Write LAD2000's splits, frame labels (1, frames) and class indices: official, then others, then normal."""
     classes = [*export.classes, *sorted(_classes(export).difference(export.classes))]
     numbers = {name: number for number, name in enumerate(classes)}
@@ -45,7 +45,7 @@ def lad2000(export: Export) -> list[str]:
     return [*_write_splits(export), f"GT: {len(classes)} classes, {', '.join(classes)}; normal is {len(classes)}"]
 
 
-def mist(export: Export) -> list[str]:
+def write_mist_labels(export: ClipExport) -> list[str]:
     """Write MIST's lists `name,label` (with lengths of normal test videos), masks and annotation file."""
     train, test = export.of_split("train"), export.of_split("test")
     abnormal = [video for video in test if video.annotation.abnormal]
@@ -61,12 +61,12 @@ def mist(export: Export) -> list[str]:
     ]
 
 
-def sultani(export: Export) -> list[str]:
+def write_sultani_labels(export: ClipExport) -> list[str]:
     """Write the official annotation file. The trainer reads videos in name order."""
     return [_write_annotation(export, "Temporal_Anomaly_Annotation.txt", {})]
 
 
-def anomalyclip(export: Export) -> list[str]:
+def write_anomalyclip_labels(export: ClipExport) -> list[str]:
     """Write AnomalyCLIP's lists `path first last class` (1-based), class indices and annotation file."""
     names = sorted({NORMAL_CLASS, *(_capitalize(name) for name in export.classes or _classes(export))})
     kinds = {"Anomaly_Train_Abnormal": ("train", True), "Anomaly_Train_Normal": ("train", False)}
@@ -91,11 +91,11 @@ def _capitalize(name: str) -> str:
     return f"{name[:1].upper()}{name[1:]}".replace(" ", "_")
 
 
-def _classes(export: Export) -> set[str]:
+def _classes(export: ClipExport) -> set[str]:
     return {video.annotation.category for video in export.videos if video.annotation.abnormal}
 
 
-def _write_frames(export: Export, name: str, videos: Sequence[ClipVideo], classes: Sequence[str]) -> str:
+def _write_frames(export: ClipExport, name: str, videos: Sequence[ClipVideo], classes: Sequence[str]) -> str:
     lines = []
     for video in videos:
         path = export.files[video.name][0].with_suffix("")
@@ -104,7 +104,7 @@ def _write_frames(export: Export, name: str, videos: Sequence[ClipVideo], classe
     return export.write(name, lines)
 
 
-def every_frame(videos: Sequence[ClipVideo]) -> None:
+def require_per_frame_features(videos: Sequence[ClipVideo]) -> None:
     """Raise ConfigError unless there is one vector per frame: AnomalyCLIP treats rows as frames."""
     for video in videos:
         if video.labels is not None and len(video.labels) != video.rows:
@@ -126,12 +126,12 @@ def _padded_labels(video: ClipVideo) -> np.ndarray:
     return np.pad(labels, (0, max(0, missing)), "edge")
 
 
-def _write_splits(export: Export) -> list[str]:
+def _write_splits(export: ClipExport) -> list[str]:
     splits: tuple[Split, Split] = ("train", "test")
     return [export.write(f"{split}_split.txt", [video.name for video in export.of_split(split)]) for split in splits]
 
 
-def _write_annotation(export: Export, name: str, frames: Mapping[str, int]) -> str:
+def _write_annotation(export: ClipExport, name: str, frames: Mapping[str, int]) -> str:
     """Write the test annotation in UCF-Crime's format, and return a summary line or the reason for skipping it.
 
     Each line has the name, the class and two 1-based, inclusive intervals; -1 marks a missing one. MIST's lines end
@@ -152,16 +152,16 @@ def _write_annotation(export: Export, name: str, frames: Mapping[str, int]) -> s
 
 def write_pickle(path: Path, content: Mapping[str, Any]) -> None:
     """Write a dict of arrays and numbers as the pickle that AR-Net and LAD2000 load."""
-    with written(path) as partial:
-        partial.write_bytes(pickled(dict(content)))
+    with atomic_write(path) as partial:
+        partial.write_bytes(dumps_for_numpy1(dict(content)))
 
 
-def all_labelled(videos: Sequence[ClipVideo]) -> None:
+def require_all_labels(videos: Sequence[ClipVideo]) -> None:
     """Raise ConfigError if any video lacks frame labels: LAD2000's training is fully supervised."""
     _require_labels("LAD2000's trainer needs the labels of all frames", videos)
 
 
-def test_labelled(videos: Sequence[ClipVideo]) -> None:
+def require_test_labels(videos: Sequence[ClipVideo]) -> None:
     """Raise ConfigError if a test video lacks frame labels: MIST reads masks and lengths."""
     _require_labels("MIST needs the frame labels of test videos", [video for video in videos if video.split == "test"])
 
@@ -191,7 +191,7 @@ def _by_class(video: ClipVideo) -> str:
 
 def _normal_by_name(video: ClipVideo) -> str:
     """Prefix normal videos with `Normal` if needed: UR-DMU takes the label from the file name, also in training."""
-    unambiguous = video.annotation.abnormal or NORMAL_CLASS in video.name or lists.NORMAL_OF_XD in video.name
+    unambiguous = video.annotation.abnormal or NORMAL_CLASS in video.name or lists.XD_NORMAL_MARKER in video.name
     return video.name if unambiguous else f"{NORMAL_CLASS}_{video.name}"
 
 
@@ -205,7 +205,7 @@ def _check_not_named_normal(videos: Sequence[ClipVideo]) -> None:
 
 
 @dataclass(frozen=True)
-class Trainer:
+class TrainerLayout:
     """The export layout for one trainer.
 
     format    the format of the feature files
@@ -217,7 +217,7 @@ class Trainer:
     """
 
     format: ClipFormat
-    finish: Callable[[Export], list[str]]
+    finish: Callable[[ClipExport], list[str]]
     features: str = "features"
     segments: bool = False
     place: Callable[[ClipVideo], str] = attrgetter("name")
@@ -245,36 +245,41 @@ _CLIPTSA = (
 # joos2010kj/CLIP-TSA @a58353c, wanboyang/Anomaly_AR_Net_ICME_2020 @82e18e1,
 # wanboyang/anomaly_detection_LAD2000 @ca51f97, fjchange/MIST_VAD @d720cab,
 # WaqasSultani/AnomalyDetectionCVPR2018 @8aa957c; MGFN reads RTFM's files.
-TRAINERS: Mapping[str, Trainer] = {
-    "rtfm": Trainer(Rtfm(), lists.by_line_number(*_LISTS, use=_BY_OPTIONS.format(63, "dataset.py"))),
-    "mgfn": Trainer(Rtfm(), lists.by_line_number(*_LISTS, use=_BY_OPTIONS.format(810, "datasets/dataset.py"))),
-    "urdmu": Trainer(
-        CropFiles("_"),
-        lists.by_line_number("{}_Train.list", "{}_Test.list", "gt-{}.npy", use=_URDMU),
+TRAINERS: Mapping[str, TrainerLayout] = {
+    "rtfm": TrainerLayout(RtfmFormat(), lists.ordered_list_writer(*_LISTS, use=_BY_OPTIONS.format(63, "dataset.py"))),
+    "mgfn": TrainerLayout(
+        RtfmFormat(), lists.ordered_list_writer(*_LISTS, use=_BY_OPTIONS.format(810, "datasets/dataset.py"))
+    ),
+    "urdmu": TrainerLayout(
+        CropFilesFormat("_"),
+        lists.ordered_list_writer("{}_Train.list", "{}_Test.list", "gt-{}.npy", use=_URDMU),
         place=_normal_by_name,
         check=_check_not_named_normal,
     ),
-    "deepmil": Trainer(
-        CropFiles(),
-        lists.by_line_number(
-            "{}_train.list", "{}_test.list", "gt-{}.npy", lists.first, _BY_OPTIONS.format(810, "dataset.py")
+    "deepmil": TrainerLayout(
+        CropFilesFormat(),
+        lists.ordered_list_writer(
+            "{}_train.list", "{}_test.list", "gt-{}.npy", lists.first_crop, _BY_OPTIONS.format(810, "dataset.py")
         ),
     ),
-    "xd": Trainer(CropFiles(), lists.by_name, "{}", check=lists.labels_in_names),
-    "vadclip": Trainer(CropFiles(half=True), lists.by_class),
-    "lagovad": Trainer(OneView(half=True), lists.by_span),
-    "anomalyclip": Trainer(OneView(), anomalyclip, place=_by_class, check=every_frame),
-    "cliptsa": Trainer(
-        OneView(), lists.by_line_number("{}-vit-train.list", "{}-vit-test.list", "gt-{}.npy", use=_CLIPTSA)
+    "xd": TrainerLayout(CropFilesFormat(), lists.write_xd_lists, "{}", check=lists.check_labels_in_names),
+    "vadclip": TrainerLayout(CropFilesFormat(half=True), lists.write_vadclip_lists),
+    "lagovad": TrainerLayout(SingleCropFormat(half=True), lists.write_lagovad_list),
+    "anomalyclip": TrainerLayout(
+        SingleCropFormat(), write_anomalyclip_labels, place=_by_class, check=require_per_frame_features
     ),
-    "arnet": Trainer(ArNet(), arnet, _ARNET),
-    "lad2000": Trainer(ArNet(), lad2000, _ARNET, check=all_labelled),
-    "mist": Trainer(Mist(), mist, check=test_labelled),
-    "sultani": Trainer(Sultani(), sultani, segments=True, place=_by_set),
+    "cliptsa": TrainerLayout(
+        SingleCropFormat(),
+        lists.ordered_list_writer("{}-vit-train.list", "{}-vit-test.list", "gt-{}.npy", use=_CLIPTSA),
+    ),
+    "arnet": TrainerLayout(ArNetFormat(), write_arnet_labels, _ARNET),
+    "lad2000": TrainerLayout(ArNetFormat(), write_lad2000_labels, _ARNET, check=require_all_labels),
+    "mist": TrainerLayout(MistFormat(), write_mist_labels, check=require_test_labels),
+    "sultani": TrainerLayout(SultaniFormat(), write_sultani_labels, segments=True, place=_by_set),
 }
 
 
-def trainer(name: str) -> Trainer:
+def get_trainer(name: str) -> TrainerLayout:
     """Look up a trainer by name. Raises ConfigError with the closest known name."""
     if name not in TRAINERS:
         raise ConfigError(f"trainer {name!r} is not known{nearest(name, TRAINERS)}; choose from: {', '.join(TRAINERS)}")

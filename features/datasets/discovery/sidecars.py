@@ -10,8 +10,8 @@ from pathlib import Path
 
 from features.errors import FeaturesError
 from features.utils.subprocess_reader import read_in_subprocess
-from features.video.frame_names import CALLED_FRAMES, CALLED_MASKS, RESULTS, WORD, without_numbers
-from features.video.images import PICTURES, is_mask, show_masks
+from features.video.frame_names import DERIVED_PATTERN, FRAME_PATTERN, MASK_WORDS, OUTPUT_PATTERN, name_templates
+from features.video.images import SAMPLE_SIZE, are_masks, is_mask
 from features.video.source import image_files
 
 # Other words that may appear in the name of a mask folder: `testing_label_mask`, `pixel masks 2`.
@@ -21,17 +21,17 @@ FILLERS = re.compile(
     re.IGNORECASE,
 )
 # These words may also describe a video's content: people wear masks, and goods have labels.
-DOUBTFUL = re.compile(r"masks?|labels?", re.IGNORECASE)
+AMBIGUOUS_KEYWORDS = re.compile(r"masks?|labels?", re.IGNORECASE)
 # A few images next to a video file are photos. At least this many are its source frames.
-MANY = 10
+MIN_SOURCE_FRAMES = 10
 
 
-def made_of_others(root: Path, folder: Path, inside: Iterable[str], found: Sequence[tuple[Path, bool]]) -> set[Path]:
+def find_sidecars(root: Path, folder: Path, inside: Iterable[str], found: Sequence[tuple[Path, bool]]) -> set[Path]:
     """Return the candidates under a folder that are sidecars of other videos, based on the names `inside` it.
 
     `found` lists (path, is_folder) for all candidates under the folder, including the folder itself if it is one.
     """
-    if not found or not WORD.search(_snake_case("/".join(without_numbers(inside)))):
+    if not found or not DERIVED_PATTERN.search(_snake_case("/".join(name_templates(inside)))):
         return set()  # fast path for most folders
     prefix_length = len(str(folder / "_")) - 1
     texts = _snake_case("\0".join(str(path)[prefix_length:] for path, _ in found)).split("\0")
@@ -39,28 +39,28 @@ def made_of_others(root: Path, folder: Path, inside: Iterable[str], found: Seque
     above = _snake_case(str(folder)[len(str(root)) :]).split("/")
     names = {way[0] for way in components}
     names |= {*map(_stem, names)}  # frames may be in a folder named `01_001.avi`
-    videos = {way[-1] or above[-1] for way in components if not any(map(is_about_videos, (*above, *way)))}
+    videos = {way[-1] or above[-1] for way in components if not any(map(is_sidecar_name, (*above, *way)))}
     videos |= {*map(_stem, videos)}
     inspected: dict[str, bool] = {}  # entries that share a keyword are alike, so one is inspected
 
     def is_sidecar(path: Path, is_folder: bool, name: str, rest: Sequence[str], word: str) -> bool:
         """Return whether the keyword `word` in the entry `name` marks `path` as a sidecar of a neighbour."""
         if _owners(name) & names:
-            certain = not DOUBTFUL.fullmatch(word)
-        elif not is_about_videos(name) or not videos:
+            certain = not AMBIGUOUS_KEYWORDS.fullmatch(word)
+        elif not is_sidecar_name(name) or not videos:
             return False
         elif rest:
-            certain = not DOUBTFUL.fullmatch(word) and bool({rest[-1], *_owners(rest[-1])} & videos)
+            certain = not AMBIGUOUS_KEYWORDS.fullmatch(word) and bool({rest[-1], *_owners(rest[-1])} & videos)
         else:
-            certain = is_folder and not re.fullmatch(CALLED_MASKS, word)
+            certain = is_folder and not re.fullmatch(MASK_WORDS, word)
         if not certain and word not in inspected:
-            inspected[word] = shows_masks(path)
+            inspected[word] = contains_masks(path)
         return certain or inspected[word]
 
     return {
         path
         for (path, is_folder), (name, *rest) in zip(found, components, strict=True)
-        if (word := WORD.search(name)) and is_sidecar(path, is_folder, name, rest, word[0])
+        if (word := DERIVED_PATTERN.search(name)) and is_sidecar(path, is_folder, name, rest, word[0])
     }
 
 
@@ -69,7 +69,7 @@ def _snake_case(name: str) -> str:
     return re.sub("([a-z])(?=[A-Z])", r"\1_", name).lower()
 
 
-def made_of_frames(folder: Path, images: Sequence[str], found: Sequence[tuple[Path, bool]]) -> bool:
+def are_derived_from_frames(folder: Path, images: Sequence[str], found: Sequence[tuple[Path, bool]]) -> bool:
     """Return whether all candidates under a folder derive from its frames: `clip/results`, `clip/out.avi`.
 
     This is the case if they are named like results, or if all their images are named after the frames.
@@ -78,11 +78,13 @@ def made_of_frames(folder: Path, images: Sequence[str], found: Sequence[tuple[Pa
 
     def is_derived(path: Path, is_folder: bool) -> bool:
         top = path.relative_to(folder).parts[0].lower()
-        if _stem(top) in frames or CALLED_FRAMES.search(top):  # `clip1.jpg` is a poster of `clip1`
+        if _stem(top) in frames or FRAME_PATTERN.search(top):  # `clip1.jpg` is a poster of `clip1`
             return False
         other = top.replace(folder.name.lower(), "")
-        if is_about_videos(other) or (RESULTS.search(other) and FILLERS.fullmatch(RESULTS.sub(" ", _stem(other)))):
-            return is_folder or len(frames) >= MANY
+        if is_sidecar_name(other) or (
+            OUTPUT_PATTERN.search(other) and FILLERS.fullmatch(OUTPUT_PATTERN.sub(" ", _stem(other)))
+        ):
+            return is_folder or len(frames) >= MIN_SOURCE_FRAMES
         return is_folder and all(_is_named_after(_stem(image.name.lower()), frames) for image in image_files(path))
 
     return are_numbered(images) and all(is_derived(path, is_folder) for path, is_folder in found)
@@ -104,22 +106,22 @@ def _stem(name: str) -> str:
     return re.sub(r"\.\w+$", "", name)
 
 
-def is_about_videos(name: str) -> bool:
+def is_sidecar_name(name: str) -> bool:
     """Return whether a name consists only of sidecar keywords and fillers: `gt`, `Labels`, `test_frame_mask`."""
-    return WORD.search(name) is not None and FILLERS.fullmatch(WORD.sub(" ", name)) is not None
+    return DERIVED_PATTERN.search(name) is not None and FILLERS.fullmatch(DERIVED_PATTERN.sub(" ", name)) is not None
 
 
 def _owners(name: str) -> set[str]:
     """Return the video names that a sidecar may belong to: `test001` and others for `test001_gt`."""
     owners = set()
-    for word in WORD.finditer(name):
+    for word in DERIVED_PATTERN.finditer(name):
         before, after = name[: word.start()], name[word.end() :]
         owners |= {before[: end.start()] for end in re.finditer(r"[\W_]+|$", before)}
         owners |= {after[begin.end() :] for begin in re.finditer(r"^|[\W_]+", after)}
     return owners - {""}
 
 
-def shows_masks(path: Path) -> bool:
+def contains_masks(path: Path) -> bool:
     """Return whether a folder of images or a video file contains masks.
 
     An unreadable folder counts as masks; an unreadable file does not.
@@ -129,7 +131,7 @@ def shows_masks(path: Path) -> bool:
             return read_in_subprocess(_file_shows_masks, path)
         except FeaturesError:
             return False
-    return show_masks(sorted(image_files(path)))
+    return are_masks(sorted(image_files(path)))
 
 
 def _file_shows_masks(path: Path) -> bool:
@@ -138,8 +140,8 @@ def _file_shows_masks(path: Path) -> bool:
     video = cv2.VideoCapture(str(path))
     frames = int(video.get(cv2.CAP_PROP_FRAME_COUNT))
     results = []
-    for number in range(PICTURES):
-        video.set(cv2.CAP_PROP_POS_FRAMES, number * frames // PICTURES)
+    for number in range(SAMPLE_SIZE):
+        video.set(cv2.CAP_PROP_POS_FRAMES, number * frames // SAMPLE_SIZE)
         ok, frame = video.read()
         results += [is_mask(frame)] if ok else []
     return bool(results) and all(results)

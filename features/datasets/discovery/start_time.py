@@ -8,8 +8,8 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import BinaryIO
 
+from features.datasets.discovery.file_types import is_video_name
 from features.datasets.discovery.recorder_layouts import folder_date, hour_folder_time, is_counter, unix_time
-from features.datasets.discovery.videos import is_video_name
 
 # 08-53-00, 08.53.00, 085300. Milliseconds may follow if there are no separators. `AM` or `PM` selects 12-hour time.
 TIME = (
@@ -17,24 +17,24 @@ TIME = (
     r"([-_.: h]?)(\d\d)[-_.: m]?(\d\d)(?:(?<=\d{14})\d{3})?(?!\d)"
     r"(?:(?:[.,]\d{1,6})?[-_.\s]?(?P<half>[ap])\.?m(?![a-z]))?"
 )
-BETWEEN = r"(?:[-_. T]{0,3}|[ _]at[ _]|, )"
-YEAR_FIRST = re.compile(rf"(?<!\d)(20\d\d)([-_.]?)(\d\d)\2(\d\d){BETWEEN}{TIME}", re.IGNORECASE)
-YEAR_LAST = re.compile(rf"(?<!\d)(\d\d?)([-_.])(\d\d?)\2(20\d\d){BETWEEN}{TIME}", re.IGNORECASE)
+DATE_TIME_SEPARATOR = r"(?:[-_. T]{0,3}|[ _]at[ _]|, )"
+YEAR_FIRST = re.compile(rf"(?<!\d)(20\d\d)([-_.]?)(\d\d)\2(\d\d){DATE_TIME_SEPARATOR}{TIME}", re.IGNORECASE)
+YEAR_LAST = re.compile(rf"(?<!\d)(\d\d?)([-_.])(\d\d?)\2(20\d\d){DATE_TIME_SEPARATOR}{TIME}", re.IGNORECASE)
 # UniFi Protect always writes the month first: `Front Door - 2-9-2026, 11.21.12pm`.
 _UNIFI = re.compile(r"\d\d?-\d\d?-20\d\d, \d\d?\.\d\d\.\d\d")
 # A time after a camera name, in a folder named by date: `porch_08-53-00`. Six bare digits are too ambiguous.
 _LATER_TIME = re.compile(r"(?<=[a-z\d][-_ ])(?<!\d\d[-_.])\d\d?([-_.:])\d\d\1\d\d(?!\d)", re.IGNORECASE)
 _HEADER_TOLERANCE = timedelta(minutes=1)
-LONGEST = timedelta(days=1)  # between two times in a name that give the start and the end
+MAX_NAMED_DURATION = timedelta(days=1)  # between two times in a name that give the start and the end
 
-EPOCH = datetime(1904, 1, 1, tzinfo=UTC)  # the mp4 epoch
-FIRST_YEAR = 2000  # a camera whose clock was never set reports 1904, 1970 or 1980
-BOXES = 100  # mp4 boxes to inspect per level
+MP4_EPOCH = datetime(1904, 1, 1, tzinfo=UTC)  # the mp4 epoch
+MIN_YEAR = 2000  # a camera whose clock was never set reports 1904, 1970 or 1980
+MAX_MP4_BOXES = 100  # mp4 boxes to inspect per level
 # Many cameras record when the file was closed. Up to this duration in seconds, that is close enough to the start.
-SHORT = 3600.0
+MAX_SHORT_SECONDS = 3600.0
 
 
-def began(path: Path) -> str:
+def read_start_time(path: Path) -> str:
     """Return the local start time of a video, such as `2026-12-24T08:53:00`; "" if unknown or ambiguous.
 
     The name takes priority over the header: recorders put local time in the name, and it survives copying.
@@ -75,7 +75,11 @@ def _time_from_name(name: str) -> datetime | None:
     if not times or any(len(readings) > 1 for readings in times):
         return None
     first, *others = [min(readings) for readings in times]
-    return first if len(others) < 2 and all(timedelta(0) <= other - first <= LONGEST for other in others) else None
+    return (
+        first
+        if len(others) < 2 and all(timedelta(0) <= other - first <= MAX_NAMED_DURATION for other in others)
+        else None
+    )
 
 
 def _interpretations(match: re.Match[str]) -> set[datetime]:
@@ -107,7 +111,7 @@ def _time_from_header(path: Path) -> datetime | None:
 def _mp4_boxes(file: BinaryIO, max_bytes: int | None = None) -> Iterator[tuple[bytes, int]]:
     """Yield the type and payload size of each mp4 box, with the file positioned at the payload."""
     end = None if max_bytes is None else file.tell() + max_bytes
-    for _ in range(BOXES):
+    for _ in range(MAX_MP4_BOXES):
         start = file.tell()
         if end is not None and start >= end:
             return
@@ -125,9 +129,9 @@ def _creation_time(file: BinaryIO) -> datetime | None:
     """Read the start time from an `mvhd` payload; None if the clock was not set or it may be the end time."""
     layout = ">QQIQ" if file.read(4)[:1] == b"\1" else ">IIII"
     created, modified, scale, length = struct.unpack(layout, file.read(struct.calcsize(layout)))
-    seconds = length / scale if scale else SHORT + 1
+    seconds = length / scale if scale else MAX_SHORT_SECONDS + 1
     closed_later = modified - created > seconds / 2
-    if seconds > SHORT and not closed_later:
+    if seconds > MAX_SHORT_SECONDS and not closed_later:
         return None
-    start = datetime.fromtimestamp((EPOCH + timedelta(seconds=created)).timestamp())
-    return start if start.year >= FIRST_YEAR else None
+    start = datetime.fromtimestamp((MP4_EPOCH + timedelta(seconds=created)).timestamp())
+    return start if start.year >= MIN_YEAR else None

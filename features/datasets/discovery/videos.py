@@ -11,81 +11,23 @@ from itertools import compress
 from pathlib import Path
 from typing import Any
 
-from features.datasets.discovery.sidecars import are_numbered, is_about_videos, made_of_frames, made_of_others
+from features.datasets.discovery.file_types import COMMON_VIDEO_SUFFIXES, is_video, is_video_name, without_suffix
+from features.datasets.discovery.sidecars import are_derived_from_frames, are_numbered, find_sidecars, is_sidecar_name
 from features.errors import DatasetError, SourceError
-from features.video.frame_names import videos_among
-from features.video.source import FLOW_PICTURE, frames_in, is_image_name
+from features.video.frame_names import find_video_prefixes
+from features.video.source import FLOW_IMAGE_PATTERN, is_image_name, list_frames
 
-USUAL_SUFFIXES = (
-    *(".mp4", ".avi", ".mkv", ".mov", ".webm", ".m4v", ".mpg", ".mpeg", ".ts", ".mts", ".m2ts"),
-    *(".wmv", ".flv", ".vob", ".3gp", ".ogv", ".mxf"),
-)
-VIDEO_SUFFIXES = (
-    *USUAL_SUFFIXES,
-    *(".asf", ".h264", ".264", ".h265", ".265", ".hevc", ".h263", ".mjpg", ".mjpeg", ".dav"),
-)
-# Non-video files, camera proxies, backups and incomplete downloads. Files of other types are sniffed.
-NO_VIDEO = re.compile(
-    r"\..*|.*\.(?:bmp|csv|docx?|exe|exr|flo|gif|gz|h5|hdf5|html?|ini|jpe?g|json|log|m|m4a|mat|md|mp3|npy|npz|onnx|pdf"
-    r"|pickle|pkl|png|pth?|py|srt|svg|tar|tiff?|toml|tsv|txt|vtt|wav|webp|xlsx?|xml|ya?ml|zip|zst"
-    r"|dng|hei[cf]|jp2|p[bgnp]m|raw|lrv|lrf|thm|bak|old|part|crdownload|tmp)|.*~",
-    re.IGNORECASE | re.DOTALL,
-)
 # Image formats that are not read as frames.
-OTHER_PICTURES = (".gif", ".heic", ".heif", ".avif", ".jp2", ".jxl", ".dng", ".exr", ".pbm")
+UNSUPPORTED_IMAGE_SUFFIXES = (".gif", ".heic", ".heif", ".avif", ".jp2", ".jxl", ".dng", ".exr", ".pbm")
 # A top-level folder with this name (case-insensitive) contains labels, not videos.
-LABELS = "labels"
+LABELS_FOLDER = "labels"
 # A folder that contains this file is skipped. Phones follow the same convention.
 NO_MEDIA = ".nomedia"
 # System folders that contain copies or thumbnails of their neighbours.
-LITTER = re.compile(
+SYSTEM_FOLDERS = re.compile(
     r"[@#~$][\w-]*(?:eadir|recycle(?:\.bin)?|snapshots?|sharebin)|@gmt-.*|__macosx|system volume information",
     re.IGNORECASE | re.DOTALL,
 )
-LOOKED_AT = 4096
-# File signatures of video formats. They identify a video under any name, without decoding it.
-BEGINNING = re.compile(
-    # mp4, except for still images and audio; the first box may be a small one
-    rb"....(?:moov|mdat|ftyp(?!hei|hev|mif|msf|avi|crx|M4A|M4B|M4P))|\0...(?:free|skip|wide|pnot)"
-    rb"|\x1a\x45\xdf\xa3"  # Matroska, WebM
-    rb"|\x30\x26\xb2\x75\x8e\x66\xcf\x11"  # ASF, WMV
-    rb"|\xb7\xd8\x00\x20\x37\x49\xda\x11"  # WTV
-    rb"|\x06\x0e\x2b\x34\x02\x05\x01\x01"  # MXF
-    rb"|DHAV[\xf0\xf1\xfc\xfd]|DAHUA"  # Dahua: an audio, metadata or video frame; a recorder's header
-    rb"|RIFF....AVI|FLV\x01|YUV4MPEG2 |DKIF|nut/multimedia container|\.RMF|\x1f\x07\x00|\x12\x00\x0a"
-    rb"|OggS.*(?:theora|OVP80|BBCD\x00|\x01video)"
-    # MPEG program and elementary streams; parameter sets, delimiters and slices of H.264 and HEVC
-    rb"|\0{2,8}\x01(?:[\xb0\xb3\xba\xbb\xe0-\xef]|[\x06\x07\x09\x21\x25\x27\x41\x45\x47\x61\x65\x67]|[\x40-\x4e]\x01)",
-    re.DOTALL,
-)
-# MPEG transport stream packets start with the sync byte "G" and have one of three lengths. The first may be cut.
-PACKETS = re.compile(rb"G(?=(?:.{187}G){4}|(?:.{191}G){4}|(?:.{203}G){4})", re.DOTALL)
-
-
-def begins_like_a_video(path: Path) -> bool:
-    """Return whether a file starts with the signature of a supported video format; False if unreadable."""
-    try:
-        with path.open("rb", buffering=0) as file:
-            return is_beginning(file.read(LOOKED_AT))
-    except OSError:
-        return False
-
-
-def is_beginning(head: bytes) -> bool:
-    """Return whether these leading bytes match a video signature."""
-    return BEGINNING.match(head) is not None or (b"\0" in head and PACKETS.search(head) is not None)
-
-
-def is_video_name(name: str) -> bool:
-    """Return whether a file name has a video suffix. Hidden files such as `._a.avi` do not count."""
-    return name.lower().endswith(VIDEO_SUFFIXES) and not name.startswith(".")
-
-
-def is_video(path: Path) -> bool:
-    """Return whether a file is a video, by its suffix or, if the suffix is unknown, by its signature."""
-    if is_video_name(path.name) or NO_VIDEO.fullmatch(path.name):
-        return is_video_name(path.name)
-    return os.path.isfile(path) and begins_like_a_video(path)  # noqa: PTH113 - Path.is_file may raise PermissionError
 
 
 def _name_of(path: Path, is_folder: bool) -> str:
@@ -93,14 +35,7 @@ def _name_of(path: Path, is_folder: bool) -> str:
     return path.name if is_folder and not is_video_name(path.name) else without_suffix(path.name)
 
 
-def without_suffix(file: str) -> str:
-    """Strip the suffix from the name or path of a video file. `lobby.2024` has no suffix."""
-    stem, dot, suffix = file.rpartition(".")
-    is_suffix = (suffix.isalnum() and not suffix.isdigit()) or f".{suffix}" in VIDEO_SUFFIXES
-    return stem if dot and is_suffix else file
-
-
-def images_left_out(videos: Iterable[Path]) -> list[str]:
+def skipped_image_notes(videos: Iterable[Path]) -> list[str]:
     """Return notes on images that are not frames, and on image folders that may contain several videos."""
     others: list[Path] = []
     several: list[str] = []
@@ -108,9 +43,9 @@ def images_left_out(videos: Iterable[Path]) -> list[str]:
         # the name is checked first, since stat is slow on a file server
         if not is_video_name(path.name) and path.is_dir():
             with suppress(SourceError):  # a recording may be a folder without images
-                frames = frames_in(path)
+                frames = list_frames(path)
                 others += [path / name for name in frames.others]
-                if len(prefixes := videos_among(frames.names)) > 1:
+                if len(prefixes := find_video_prefixes(frames.names)) > 1:
                     several.append(f"{path} ({prefixes[0]}*, {prefixes[1]}*)")
     notes = (
         [f"images skipped because they look like copies or other non-frames: {min(others)}{_and_more(others)}"]
@@ -134,12 +69,12 @@ def is_image_folder(folder: Path) -> bool:
         return any(is_image_name(entry.name) for entry in entries)
 
 
-def composed(name: str) -> str:
+def normalize_nfc(name: str) -> str:
     """Normalise a name to Unicode NFC, the form used for video IDs."""
     return unicodedata.normalize("NFC", name)
 
 
-def named(folders: Iterable[Path], name: str, ending: str) -> dict[str, Path]:
+def find_clip_files(folders: Iterable[Path], name: str, ending: str) -> dict[str, Path]:
     """Return clip name -> path for entries that match the regex `name` followed by `ending`, sorted by name.
 
     Raises DatasetError for a duplicate clip.
@@ -148,7 +83,7 @@ def named(folders: Iterable[Path], name: str, ending: str) -> dict[str, Path]:
     return _by_clip((entry.name.removesuffix(ending), entry) for entry in entries)
 
 
-def pictures(folders: Iterable[Path], name: str) -> dict[str, Path]:
+def find_clip_videos(folders: Iterable[Path], name: str) -> dict[str, Path]:
     """Return clip name -> video file or image folder for entries that match `name`, with any suffix.
 
     Raises DatasetError for a duplicate clip, or a folder without images.
@@ -237,19 +172,19 @@ def _videos_below(folder: Path, walk: _Walk) -> list[tuple[Path, bool]]:
     for inner in reversed(folders):
         below = _videos_below(inner, walk)
         candidates += below
-        if folder == walk.root and inner.name.lower() == LABELS:
+        if folder == walk.root and inner.name.lower() == LABELS_FOLDER:
             walk.labels += [path for path, _ in below if path != inner]
-        rivals += [] if is_about_videos(inner.name) and folder != walk.root else below
+        rivals += [] if is_sidecar_name(inner.name) and folder != walk.root else below
     if not images:
         walk.unsupported += [folder] if are_numbered(others) and not candidates else []
-    elif rivals and not made_of_frames(folder, images, rivals):
+    elif rivals and not are_derived_from_frames(folder, images, rivals):
         walk.loose += [folder / min(images)] if are_numbered(images) else []
-    elif all(map(FLOW_PICTURE.fullmatch, images)):
+    elif all(map(FLOW_IMAGE_PATTERN.fullmatch, images)):
         walk.sidecars.add(folder)
     else:
         walk.sidecars.update(path for path, _ in rivals)
         candidates = candidates if folder == walk.root else [(folder, True), *candidates]
-    walk.sidecars |= made_of_others(walk.root, folder, (*names, *(path.name for path in folders)), candidates)
+    walk.sidecars |= find_sidecars(walk.root, folder, (*names, *(path.name for path in folders)), candidates)
     return candidates
 
 
@@ -266,19 +201,19 @@ def _classify_entries(folder: Path) -> tuple[set[str], list[Path], list[str], li
                 continue
             # `entry.is_dir` raises for a link to itself, or into a folder that cannot be read.
             if os.path.isdir(entry) if entry.is_symlink() else entry.is_dir():  # noqa: PTH112
-                folders += [] if LITTER.fullmatch(name) else [folder / name]
+                folders += [] if SYSTEM_FOLDERS.fullmatch(name) else [folder / name]
             elif is_image_name(name):
                 images.append(name)
             elif is_video_name(name) or is_video(folder / name):
                 files.add(name)
-            elif name.lower().endswith(OTHER_PICTURES):
+            elif name.lower().endswith(UNSUPPORTED_IMAGE_SUFFIXES):
                 others.append(name)
     return files, folders, images, others
 
 
 def _has_common_suffix(path: Path) -> bool:
     """Return whether a file has a common video suffix. Such a file takes priority over others of its name."""
-    return path.name.lower().endswith(USUAL_SUFFIXES)
+    return path.name.lower().endswith(COMMON_VIDEO_SUFFIXES)
 
 
 def videos_by_name(root: Path, meant: Mapping[str, str] | None = None) -> dict[str, Path]:
@@ -324,7 +259,7 @@ def videos_by_id(root: Path, notes: list[str] | None = None) -> dict[str, Path]:
     Raises DatasetError if two names differ only in their Unicode normalisation.
     """
     if root.is_file():
-        return {composed(without_suffix(root.name)): root} if is_video(root) else {}
+        return {normalize_nfc(without_suffix(root.name)): root} if is_video(root) else {}
     prefix_length = len(str(root / "_")) - 1  # slicing is ten times as fast as `relative_to`
     paths = find_videos(root, notes)
     ids = [_id_of(str(path)[prefix_length:], with_suffix=folder) for path, folder in paths]
@@ -347,17 +282,17 @@ def videos_by_id(root: Path, notes: list[str] | None = None) -> dict[str, Path]:
 def _id_of(path: str, with_suffix: bool) -> str:
     name = path if with_suffix else without_suffix(path)
     # Invalid Unicode is escaped byte by byte, so that an ID can always be printed and stored.
-    return name if name.isascii() else composed(os.fsencode(name).decode("utf-8", "backslashreplace"))
+    return name if name.isascii() else normalize_nfc(os.fsencode(name).decode("utf-8", "backslashreplace"))
 
 
-def listing(folder: Path, most: int = 8) -> str:
+def format_listing(folder: Path, most: int = 8) -> str:
     """Format the first entries of a folder for messages: `Train, Test and 3 more`."""
     names = sorted(entry.name for entry in folder.iterdir() if not entry.name.startswith("."))
     more = f" and {len(names) - most} more" if len(names) > most else ""
     return ", ".join(names[:most]) + more if names else "nothing"
 
 
-def ranges(numbers: Sequence[int]) -> str:
+def format_ranges(numbers: Sequence[int]) -> str:
     """Format sorted numbers as ranges: `1-4, 9`."""
     runs: list[list[int]] = []
     for number in numbers:

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from features.datasets.formats.base import PoseFormat
-from features.datasets.formats.json_files import head
+from features.datasets.formats.json_files import read_head
 from features.errors import SourceError
 from features.registry import find, names
 from features.utils.safe_read import reading
@@ -41,7 +41,7 @@ def detect(path: Path) -> PoseFormat:
         raise SourceError(f"{path}: no such file or folder; check the path")
     formats = [pose_format(name) for name in names("format")]
     with reading(path, "pose file"):
-        if path.is_file() and not head(path).strip():
+        if path.is_file() and not read_head(path).strip():
             raise SourceError(f"{path} is empty; download it again (a video without people is {{}} or [])")
         match = next((candidate for candidate in formats if candidate.fits(path)), None)
     if match is None:

@@ -9,20 +9,21 @@ from typing import Any, ClassVar
 import numpy as np
 
 from features.datasets.formats.skeletons import EXTENDED_SKELETONS
-from features.datasets.people import COCO17, NOBODY, People, box_around, people, spot
+from features.datasets.keypoints import COCO17, bounding_boxes
+from features.datasets.people import NO_TRACK_ID, People, describe_row, make_people
 from features.errors import SourceError
 from features.utils.safe_read import reading
 
-KEYPOINTS = 3 * len(COCO17)
+KEYPOINT_VALUES = 3 * len(COCO17)
 # A larger image or person ID indicates a damaged file.
-LARGEST = 2**31 - 1
+MAX_ID = 2**31 - 1
 # So does a larger frame number: ten million frames are more than four days at 25 frames per second.
-LONGEST = 10_000_000
+MAX_POSE_FRAMES = 10_000_000
 # So does a coordinate or score of larger magnitude. The limit also lets trackers and networks compute squares and areas
 # without overflow.
-FARTHEST = 1e6
+MAX_COORDINATE = 1e6
 # Written for a missing pose score, in formats that require one.
-NO_DOUBT = 1.0
+DEFAULT_SCORE = 1.0
 
 
 @dataclass(frozen=True)
@@ -84,7 +85,7 @@ class PoseFormat(ABC):
         that refer to images.
         """
         remarks: list[str] = []
-        self.put(with_ids(found, remarks) if self.keyed else found, path, names, remarks)
+        self.put(keep_tracked(found, remarks) if self.keyed else found, path, names, remarks)
         return tuple(remarks)
 
     @abstractmethod
@@ -123,29 +124,30 @@ class PersonRows:
 
         Raises SourceError for invalid values, or if the person already appears in the frame.
         """
-        where = f"{self.path}: {spot(person, frame)}"
-        if frame >= LONGEST:
-            raise SourceError(f"{where} is beyond the limit of {LONGEST} frames; download the file again")
-        if person != NOBODY and (person, frame) in self._seen:
+        where = f"{self.path}: {describe_row(person, frame)}"
+        if frame >= MAX_POSE_FRAMES:
+            raise SourceError(f"{where} is beyond the limit of {MAX_POSE_FRAMES} frames; download the file again")
+        if person != NO_TRACK_ID and (person, frame) in self._seen:
             raise SourceError(f"{where} appears twice; keep one of them")
         self._seen.add((person, frame))
         self._frames.append(frame)
         self._ids.append(person)
         self._keypoints.append(self._coco_joints(keypoints, where))
-        self._scores.append(np.nan if score is None else float(numbers([score], 1, where, "score")[0]))
+        self._scores.append(np.nan if score is None else float(parse_numbers([score], 1, where, "score")[0]))
         self._boxes.append(np.full(5, np.nan) if box is None else box)
 
     def _coco_joints(self, keypoints: Any, where: str) -> np.ndarray:
-        if isinstance(keypoints, list) and len(keypoints) != KEYPOINTS and len(keypoints) % 3 == 0 and keypoints:
+        if isinstance(keypoints, list) and len(keypoints) != KEYPOINT_VALUES and len(keypoints) % 3 == 0 and keypoints:
             joints = len(keypoints) // 3
             if joints not in EXTENDED_SKELETONS:
                 raise SourceError(
-                    f"{where}: keypoints has {len(keypoints)} numbers, expected {KEYPOINTS}; a skeleton of {joints} "
+                    f"{where}: keypoints has {len(keypoints)} numbers, expected {KEYPOINT_VALUES}; "
+                    f"a skeleton of {joints} "
                     "joints is unknown, so export COCO's 17, or COCO annotations that name the joints"
                 )
             self._extended.add(joints)
-            keypoints = keypoints[:KEYPOINTS]
-        return numbers(keypoints, KEYPOINTS, where, "keypoints (x, y, score of 17 joints)")
+            keypoints = keypoints[:KEYPOINT_VALUES]
+        return parse_numbers(keypoints, KEYPOINT_VALUES, where, "keypoints (x, y, score of 17 joints)")
 
     @property
     def remarks(self) -> tuple[str, ...]:
@@ -160,50 +162,56 @@ class PersonRows:
         if not self._frames:
             return People.nobody()
         stacked = np.stack(self._keypoints), np.array(self._scores), np.stack(self._boxes)
-        return people(np.array(self._frames), np.array(self._ids), *stacked)
+        return make_people(np.array(self._frames), np.array(self._ids), *stacked)
 
 
-def numbers(value: Any, count: int, where: str, what: str) -> np.ndarray:
+def parse_numbers(value: Any, count: int, where: str, what: str) -> np.ndarray:
     """Validate a list of plain numbers and convert it to float64 (count,).
 
     Raises SourceError for a wrong length, a value that is not a finite number (true, null, text, NaN), or a magnitude
-    above `FARTHEST`.
+    above `MAX_COORDINATE`.
     """
     if not isinstance(value, list | tuple):
-        raise SourceError(f"{where}: {what} is {kind_of(value)}, expected {count} numbers; download the file again")
+        raise SourceError(
+            f"{where}: {what} is {describe_value(value)}, expected {count} numbers; download the file again"
+        )
     if len(value) != count:
         raise SourceError(f"{where}: {what} has {len(value)} numbers, expected {count}; download the file again")
     if invalid := [entry for entry in value if type(entry) not in (int, float)]:
-        raise SourceError(f"{where}: {what} contains {kind_of(invalid[0])}, expected numbers; download the file again")
+        raise SourceError(
+            f"{where}: {what} contains {describe_value(invalid[0])}, expected numbers; download the file again"
+        )
     try:
         array = np.array(value, np.float64)
     except OverflowError:
         array = np.array([np.inf])
     if not np.isfinite(array).all():
         raise SourceError(f"{where}: {what} contains a number that is not finite; download the file again")
-    refuse_far(array, f"{where}: {what}")
+    check_magnitude(array, f"{where}: {what}")
     return array
 
 
-def refuse_far(found: np.ndarray, where: str) -> None:
+def check_magnitude(found: np.ndarray, where: str) -> None:
     """Raise SourceError if any value is too large for a coordinate or a score."""
-    far = found[np.abs(found) > FARTHEST]
+    far = found[np.abs(found) > MAX_COORDINATE]
     if len(far):
-        raise SourceError(f"{where} contains {far[0]:g}, beyond the limit of {FARTHEST:.0f}; download the file again")
+        raise SourceError(
+            f"{where} contains {far[0]:g}, beyond the limit of {MAX_COORDINATE:.0f}; download the file again"
+        )
 
 
-def whole(value: Any, where: str, what: str) -> int:
+def parse_index(value: Any, where: str, what: str) -> int:
     """Parse a frame or person number from 0 to 2^31 - 1; 3.0 is accepted. Raises SourceError otherwise."""
     if type(value) is float and value.is_integer():
         value = int(value)
-    if type(value) is not int or not 0 <= value <= LARGEST:
+    if type(value) is not int or not 0 <= value <= MAX_ID:
         raise SourceError(
-            f"{where}: {what} is {kind_of(value)}, expected a non-negative integer; download the file again"
+            f"{where}: {what} is {describe_value(value)}, expected a non-negative integer; download the file again"
         )
     return value
 
 
-def kind_of(value: Any) -> str:
+def describe_value(value: Any) -> str:
     """Describe a value briefly for messages: `None`, `'abc'`, `a list of 3`, `a huge number`."""
     if isinstance(value, list | tuple):
         return f"a list of {len(value)}"
@@ -219,59 +227,59 @@ def person_scores(found: People, remarks: list[str]) -> list[float]:
     """Return the pose scores for a format that requires them. Missing scores become 1, with a warning."""
     missing = int(np.isnan(found.scores).sum())
     if missing:
-        remarks.append(f"{missing} of {len(found)} poses have no pose score and were given {NO_DOUBT:g}")
-    return [float(score) for score in np.where(np.isnan(found.scores), NO_DOUBT, found.scores)]
+        remarks.append(f"{missing} of {len(found)} poses have no pose score and were given {DEFAULT_SCORE:g}")
+    return [float(score) for score in np.where(np.isnan(found.scores), DEFAULT_SCORE, found.scores)]
 
 
-def with_ids(found: People, remarks: list[str]) -> People:
+def keep_tracked(found: People, remarks: list[str]) -> People:
     """Return the poses that have a track ID, with a warning if any are dropped."""
-    tracked = found.ids != NOBODY
+    tracked = found.ids != NO_TRACK_ID
     if not tracked.all():
         remarks.append(f"{int((~tracked).sum())} of {len(found)} poses belong to no track and were dropped")
     return found.only(tracked)
 
 
-def without_boxes(found: People, remarks: list[str]) -> None:
+def warn_boxes_dropped(found: People, remarks: list[str]) -> None:
     """Warn if there are boxes, for a format that cannot store them."""
     if np.isfinite(found.boxes).any():
         remarks.append("boxes and their scores were dropped because the format has none")
 
 
-def corners(box: Any, where: str) -> np.ndarray | None:
+def xywh_to_xyxy(box: Any, where: str) -> np.ndarray | None:
     """Convert an optional box x, y, width, height to x1, y1, x2, y2, NaN. Raises SourceError if invalid."""
     if box is None:
         return None
-    x, y, width, height = numbers(box, 4, where, "box (x, y, width, height)").tolist()
+    x, y, width, height = parse_numbers(box, 4, where, "box (x, y, width, height)").tolist()
     return np.array([x, y, x + width, y + height, np.nan])
 
 
-def xywh(box: np.ndarray) -> list[float]:
+def xyxy_to_xywh(box: np.ndarray) -> list[float]:
     """Convert a row x1, y1, x2, y2, ... to x, y, width, height."""
     x1, y1, x2, y2 = box[:4].tolist()
     return [x1, y1, x2 - x1, y2 - y1]
 
 
-def around(keypoints: np.ndarray) -> np.ndarray:
+def keypoint_boxes(keypoints: np.ndarray) -> np.ndarray:
     """Return boxes, float64 (n, 4) as x1, y1, x2, y2, around the visible joints (n, 17, 3); zeros if none."""
-    boxes = box_around(keypoints[..., :2], keypoints[..., 2] > 0)
+    boxes = bounding_boxes(keypoints[..., :2], keypoints[..., 2] > 0)
     return np.where(np.isfinite(boxes), boxes, 0.0)
 
 
-def boxed(boxes: np.ndarray) -> np.ndarray:
+def box_present(boxes: np.ndarray) -> np.ndarray:
     """Return bool (n,): which rows of boxes (n, 5) contain a box."""
     present: np.ndarray = np.isfinite(boxes[:, :4]).all(axis=1)
     return present
 
 
-def all_boxed(found: People, remarks: list[str]) -> np.ndarray:
+def fill_missing_boxes(found: People, remarks: list[str]) -> np.ndarray:
     """Return a box for every pose, float64 (n, 4). A missing box is fitted to the joints, with a warning."""
-    has_box = boxed(found.boxes)
+    has_box = box_present(found.boxes)
     if not has_box.all():
         remarks.append(f"{int((~has_box).sum())} of {len(found)} poses have no box and got one around their joints")
-    return np.where(has_box[:, None], found.boxes[:, :4], around(found.keypoints))
+    return np.where(has_box[:, None], found.boxes[:, :4], keypoint_boxes(found.keypoints))
 
 
-def without_box_scores(boxes: np.ndarray, remarks: list[str]) -> None:
+def warn_box_scores_dropped(boxes: np.ndarray, remarks: list[str]) -> None:
     """Warn if there are detector scores, for a format that cannot store them."""
     if np.isfinite(boxes[:, 4]).any():
         remarks.append("the detector's box scores were dropped because the format has none")

@@ -13,28 +13,28 @@ from typing import Any
 import numpy as np
 
 from features.datasets.formats.base import (
-    KEYPOINTS,
+    KEYPOINT_VALUES,
     PersonRows,
     PoseFile,
     PoseFormat,
-    all_boxed,
-    corners,
-    kind_of,
-    xywh,
+    describe_value,
+    fill_missing_boxes,
+    xywh_to_xyxy,
+    xyxy_to_xywh,
 )
-from features.datasets.formats.json_files import by_number
-from features.datasets.formats.unpickle import read_plain
+from features.datasets.formats.json_files import with_integer_keys
+from features.datasets.formats.unpickle import read_plain_pickle
 from features.datasets.people import People
 from features.errors import SourceError
-from features.utils.atomic import written
+from features.utils.atomic import atomic_write
 from features.utils.subprocess_reader import read_in_subprocess
 
 # Supported by all current Python and NumPy versions. The arrays are plain float64.
-PROTOCOL = 4
+PICKLE_PROTOCOL = 4
 # The deepest nesting of keypoint lists: (17, 3) inside a one-element list.
-DEPTH = 3
+MAX_DEPTH = 3
 # More values than any skeleton has. Anything beyond this is not read.
-MOST = 10 * KEYPOINTS
+MAX_VALUES = 10 * KEYPOINT_VALUES
 
 
 class Chad(PoseFormat):
@@ -56,38 +56,42 @@ class Chad(PoseFormat):
 
     def put(self, found: People, path: Path, names: Sequence[str], remarks: list[str]) -> None:
         """Write all tracked poses. A missing box is fitted to the joints, with a warning."""
-        boxes = all_boxed(found, remarks)
+        boxes = fill_missing_boxes(found, remarks)
         if np.isfinite(found.scores).any() or np.isfinite(found.boxes[:, 4]).any():
             remarks.append("pose and box scores were dropped because the format has none")
         content: dict[int, dict[int, list[np.ndarray]]] = {}
         for row, (frame, person) in enumerate(zip(found.frames.tolist(), found.ids.tolist(), strict=True)):
-            content.setdefault(frame, {})[person] = [np.array(xywh(boxes[row])), found.keypoints[row].ravel()]
-        with written(path) as partial:
-            partial.write_bytes(pickle.dumps(content, PROTOCOL))
+            content.setdefault(frame, {})[person] = [np.array(xyxy_to_xywh(boxes[row])), found.keypoints[row].ravel()]
+        with atomic_write(path) as partial:
+            partial.write_bytes(pickle.dumps(content, PICKLE_PROTOCOL))
 
 
 def _people(path: Path) -> People:
     rows = PersonRows(path)
-    for frame, persons in _numbered(read_plain(path), str(path), "frame").items():
+    for frame, persons in _numbered(read_plain_pickle(path), str(path), "frame").items():
         for person, entry in _numbered(persons, f"{path}: frame {frame}", "person").items():
             where = f"{path}: person {person}, frame {frame}"
             if not isinstance(entry, list | tuple) or len(entry) != 2:
-                raise SourceError(f"{where} is {kind_of(entry)}, expected [box, keypoints]; download the file again")
-            rows.add(frame, person, _flat(entry[1]), None, corners(_flat(entry[0]), where))
+                raise SourceError(
+                    f"{where} is {describe_value(entry)}, expected [box, keypoints]; download the file again"
+                )
+            rows.add(frame, person, _flat(entry[1]), None, xywh_to_xyxy(_flat(entry[0]), where))
     return rows.people()
 
 
 def _numbered(mapping: Any, where: str, what: str) -> dict[int, Any]:
     """Convert a dict with integer or decimal string keys to one with sorted integer keys."""
     if not isinstance(mapping, dict):
-        raise SourceError(f"{where} contains {kind_of(mapping)}, expected a dict by {what}; is it another format?")
-    return by_number(mapping, where, what)
+        raise SourceError(
+            f"{where} contains {describe_value(mapping)}, expected a dict by {what}; is it another format?"
+        )
+    return with_integer_keys(mapping, where, what)
 
 
 def _flat(value: Any) -> Any:
-    """Flatten an array or nested lists to at most `MOST` values; return anything else unchanged."""
+    """Flatten an array or nested lists to at most `MAX_VALUES` values; return anything else unchanged."""
     listed = isinstance(value, np.ndarray) or (isinstance(value, list | tuple) and value)
-    return list(islice(_leaves(value, DEPTH), MOST)) if listed else value
+    return list(islice(_leaves(value, MAX_DEPTH), MAX_VALUES)) if listed else value
 
 
 def _leaves(value: Any, depth: int) -> Iterator[Any]:
@@ -97,7 +101,7 @@ def _leaves(value: Any, depth: int) -> Iterator[Any]:
     since a small pickle can reference one list a million times.
     """
     if isinstance(value, np.ndarray) and value.dtype.kind in "iuf" and value.size:
-        yield from value.ravel()[:MOST].astype(np.float64).tolist()
+        yield from value.ravel()[:MAX_VALUES].astype(np.float64).tolist()
     elif depth and isinstance(value, list | tuple) and value:
         for row in value:
             yield from _leaves(row, depth - 1)

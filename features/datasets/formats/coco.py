@@ -7,23 +7,32 @@ from typing import Any
 
 import numpy as np
 
-from features.datasets.formats.base import PersonRows, PoseFile, PoseFormat, around, corners, numbers, whole, xywh
-from features.datasets.formats.coco_categories import PERSON as PERSON
-from features.datasets.formats.coco_categories import PersonCategories, person_categories, result_categories
+from features.datasets.formats.base import (
+    PersonRows,
+    PoseFile,
+    PoseFormat,
+    keypoint_boxes,
+    parse_index,
+    parse_numbers,
+    xywh_to_xyxy,
+    xyxy_to_xywh,
+)
+from features.datasets.formats.coco_categories import PERSON, PersonCategories, person_categories, result_categories
 from features.datasets.formats.json_files import (
-    as_entries,
-    entries,
+    check_entries,
     first_entry,
-    head,
     image_frames,
     image_numbers,
-    places,
+    match_image_names,
+    read_head,
     read_json,
+    to_entries,
     write_json,
 )
-from features.datasets.formats.njust import has_reference
+from features.datasets.formats.njust import has_mpgcn_fields
 from features.datasets.formats.skeletons import JointOrder
-from features.datasets.people import BONES, COCO17, NOBODY, People
+from features.datasets.keypoints import BONES, COCO17
+from features.datasets.people import NO_TRACK_ID, People
 from features.errors import SourceError
 
 _ANNOTATIONS = re.compile(r'\s*\{\s*"(info|images|annotations|categories|licenses)"\s*:')
@@ -47,9 +56,9 @@ class Coco(PoseFormat):
         """Return whether the file starts like annotations, or like results with no field of another format."""
         entry = first_entry(path)
         if entry is None:
-            return _ANNOTATIONS.match(head(path)) is not None
+            return _ANNOTATIONS.match(read_head(path)) is not None
         numbered = isinstance(entry.get("image_id"), int) and "keypoints" in entry
-        return numbered and not {"box", "idx"} & entry.keys() and not has_reference(entry)
+        return numbered and not {"box", "idx"} & entry.keys() and not has_mpgcn_fields(entry)
 
     def parse(self, path: Path, names: Sequence[str]) -> PoseFile:
         """Read all poses. Crowds and other categories are skipped, with a warning.
@@ -59,9 +68,9 @@ class Coco(PoseFormat):
         content = read_json(path)
         if isinstance(content, dict):
             return _parse_annotations(path, content, names)
-        listed = entries(path, content)
+        listed = check_entries(path, content)
         images = [entry.get("image_id") for entry in listed]
-        matched = places(names, images)
+        matched = match_image_names(names, images)
         return _parse_entries(
             path, listed, image_frames(path, images, matched), bool(matched), result_categories(listed)
         )
@@ -71,7 +80,7 @@ class Coco(PoseFormat):
 
         Annotations store the joint scores in place of COCO's visibility flags.
         """
-        persons = as_entries(found, found.frames.tolist(), "bbox", "track_id", remarks)
+        persons = to_entries(found, found.frames.tolist(), "bbox", "track_id", remarks)
         write_json(path, _build_annotations(persons, names) if names else persons)
 
 
@@ -79,14 +88,14 @@ def _parse_annotations(path: Path, content: Mapping[str, Any], names: Sequence[s
     if "annotations" not in content:
         raise SourceError(f"{path} has no 'annotations'; is it another format?")
     images = {}
-    for number, image in enumerate(entries(path, content.get("images", []))):
-        images[whole(image.get("id"), f"{path}: image {number}", "id")] = image.get("file_name")
-    matched = places(names, list(images.values()))
+    for number, image in enumerate(check_entries(path, content.get("images", []))):
+        images[parse_index(image.get("id"), f"{path}: image {number}", "id")] = image.get("file_name")
+    matched = match_image_names(names, list(images.values()))
     by_name = matched or image_numbers(path, [name for name in images.values() if name is not None])
     frames = {image: image if name is None else by_name[name] for image, name in images.items()}
-    listed = entries(path, content["annotations"])
+    listed = check_entries(path, content["annotations"])
     for number, entry in enumerate(listed):
-        if whole(entry.get("image_id"), f"{path}: annotation {number}", "image_id") not in frames:
+        if parse_index(entry.get("image_id"), f"{path}: annotation {number}", "image_id") not in frames:
             raise SourceError(f"{path}: annotation {number} refers to image {entry['image_id']}, which is not listed")
     categories = content.get("categories")
     people = person_categories(categories) if categories else result_categories(listed)
@@ -103,7 +112,7 @@ def _parse_entries(
             skipped += 1
             continue
         keypoints = _in_coco_order(entry.get("keypoints"), people[category], where)
-        rows.add(frame, _track_id(entry, where), keypoints, entry.get("score"), corners(entry.get("bbox"), where))
+        rows.add(frame, _track_id(entry, where), keypoints, entry.get("score"), xywh_to_xyxy(entry.get("bbox"), where))
     remarks = [*rows.remarks, *dict.fromkeys(filter(None, map(_joint_remark, people.values())))]
     if skipped:
         remarks.append(f"{skipped} of {len(listed)} entries are crowds or not people and were skipped")
@@ -113,19 +122,19 @@ def _parse_entries(
 def _track_id(entry: Mapping[str, Any], where: str) -> int:
     """Read an annotation's `track_id`, also from `attributes`, where CVAT writes it."""
     if "track_id" in entry:
-        return whole(entry["track_id"], where, "track_id")
+        return parse_index(entry["track_id"], where, "track_id")
     attributes = entry.get("attributes")
     track = attributes.get("track_id") if isinstance(attributes, dict) else None
-    if track in (None, "", NOBODY, str(NOBODY)):
-        return NOBODY
-    return whole(int(track) if isinstance(track, str) and track.isdecimal() else track, where, "track_id")
+    if track in (None, "", NO_TRACK_ID, str(NO_TRACK_ID)):
+        return NO_TRACK_ID
+    return parse_index(int(track) if isinstance(track, str) and track.isdecimal() else track, where, "track_id")
 
 
 def _in_coco_order(keypoints: Any, order: JointOrder | None, where: str) -> Any:
     if order is None or order == JointOrder():
         return keypoints
     what = f"keypoints (x, y, score of the {order.joints} joints that its category names)"
-    return order.to_coco(numbers(keypoints, 3 * order.joints, where, what).tolist())
+    return order.to_coco(parse_numbers(keypoints, 3 * order.joints, where, what).tolist())
 
 
 def _joint_remark(order: JointOrder | None) -> str:
@@ -140,7 +149,7 @@ def _build_annotations(persons: Sequence[Mapping[str, Any]], names: Sequence[str
     annotations = []
     for number, person in enumerate(persons, 1):
         keypoints = np.reshape(person["keypoints"], (-1, 3))
-        box = person.get("bbox") or xywh(around(keypoints[None])[0])
+        box = person.get("bbox") or xyxy_to_xywh(keypoint_boxes(keypoints[None])[0])
         counted = {"num_keypoints": int((keypoints[:, 2] > 0).sum()), "area": box[2] * box[3], "iscrowd": 0}
         annotations.append({"id": number, **person, "bbox": box, **counted})
     skeleton = [[one + 1, other + 1] for one, other in BONES]

@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from features.datasets.formats.skeletons import JointOrder, coco_name
-from features.datasets.people import COCO17
+from features.datasets.keypoints import COCO17
 
 PERSON = 1  # COCO's own ID
 _PERSON_NAME = re.compile(r"(?<![a-z])(persons?|people|humans?|pedestrians?)(?![a-z])", re.IGNORECASE)

@@ -8,7 +8,7 @@ import re
 from pathlib import Path
 
 from features.datasets.formats.coco_categories import PERSON, person_categories
-from features.datasets.formats.json_files import head
+from features.datasets.formats.json_files import read_head
 from features.datasets.formats.skeletons import EXTENDED_SKELETONS, JointOrder
 
 _COCO_SECTION = re.compile(r'"(?:info|licenses|images|annotations|categories)"\s*:')
@@ -21,7 +21,7 @@ _KEYPOINTS = re.compile(r'"keypoints"\s*:\s*\[\s*([-\d][^\]]*)\]')
 def was_misread(path: Path) -> bool:
     """Return whether a pose file has extra joints, another joint order or person category, or CVAT track IDs."""
     try:
-        start = head(path)
+        start = read_head(path)
         if not start.lstrip().startswith(("{", "[")):
             return False
         if _has_extra_joints(start):

@@ -6,14 +6,22 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from features.datasets.formats.base import LARGEST, boxed, kind_of, person_scores, whole, without_box_scores, xywh
-from features.datasets.people import NOBODY, People
+from features.datasets.formats.base import (
+    MAX_ID,
+    box_present,
+    describe_value,
+    parse_index,
+    person_scores,
+    warn_box_scores_dropped,
+    xyxy_to_xywh,
+)
+from features.datasets.people import NO_TRACK_ID, People
 from features.errors import SourceError
-from features.utils.atomic import written
+from features.utils.atomic import atomic_write
 from features.utils.text_files import parse_json
 
 # Bytes to sniff. The first pose of every known format fits in them.
-HEAD = 65_536
+SNIFF_BYTES = 65_536
 # `image_00012.png` or `0.jpg`: prefix, number, suffix.
 _NUMBERED = re.compile(r"(?P<before>.*?)(?P<number>[0-9]{1,18})(\.[A-Za-z][A-Za-z0-9]*)?", re.DOTALL)
 
@@ -44,21 +52,21 @@ def _short(error: Exception) -> str:
 
 def write_json(path: Path, content: Any) -> None:
     """Write a JSON file atomically. Floats round-trip as float64."""
-    with written(path) as partial:
+    with atomic_write(path) as partial:
         partial.write_text(json.dumps(content, allow_nan=False, separators=(",", ":")), encoding="utf-8")
 
 
-def head(path: Path) -> str:
+def read_head(path: Path) -> str:
     """Read the start of a file as text, replacing invalid UTF-8; "" for a folder."""
     if not path.is_file():
         return ""
     with path.open("rb") as file:
-        return file.read(HEAD).decode("utf-8-sig", "replace")
+        return file.read(SNIFF_BYTES).decode("utf-8-sig", "replace")
 
 
 def first_entry(path: Path) -> dict[str, Any] | None:
     """Parse the first object of a JSON list from the start of a file; None if the file starts differently."""
-    text = head(path).lstrip()
+    text = read_head(path).lstrip()
     if not text.startswith("["):
         return None
     inside = text[1:].lstrip()
@@ -71,34 +79,34 @@ def first_entry(path: Path) -> dict[str, Any] | None:
     return entry if isinstance(entry, dict) else None
 
 
-def entries(path: Path, content: Any) -> list[dict[str, Any]]:
+def check_entries(path: Path, content: Any) -> list[dict[str, Any]]:
     """Return `content`, or raise SourceError if it is not a list of objects."""
     if not isinstance(content, list):
-        raise SourceError(f"{path} contains {kind_of(content)}, expected a list of poses; is it another format?")
+        raise SourceError(f"{path} contains {describe_value(content)}, expected a list of poses; is it another format?")
     for number, entry in enumerate(content):
         if not isinstance(entry, dict):
             raise SourceError(
-                f"{path}: entry {number} is {kind_of(entry)}, expected an object; download the file again"
+                f"{path}: entry {number} is {describe_value(entry)}, expected an object; download the file again"
             )
     return content
 
 
-def as_entries(found: People, images: Sequence[Any], box: str, person: str, remarks: list[str]) -> list[dict[str, Any]]:
+def to_entries(found: People, images: Sequence[Any], box: str, person: str, remarks: list[str]) -> list[dict[str, Any]]:
     """Convert poses to AlphaPose or COCO result entries. `box` and `person` are the keys of the box and track ID.
 
     images  the `image_id` of each row
     """
-    without_box_scores(found.boxes, remarks)
-    has_box, listed = boxed(found.boxes), []
+    warn_box_scores_dropped(found.boxes, remarks)
+    has_box, listed = box_present(found.boxes), []
     for row, score in enumerate(person_scores(found, remarks)):
         entry: dict[str, Any] = {"image_id": images[row], "category_id": 1}
         entry |= {"keypoints": found.keypoints[row].ravel().tolist(), "score": score}
-        entry |= {box: xywh(found.boxes[row])} if has_box[row] else {}
-        listed.append(entry | ({person: int(found.ids[row])} if found.ids[row] != NOBODY else {}))
+        entry |= {box: xyxy_to_xywh(found.boxes[row])} if has_box[row] else {}
+        listed.append(entry | ({person: int(found.ids[row])} if found.ids[row] != NO_TRACK_ID else {}))
     return listed
 
 
-def by_number(mapping: Mapping[Any, Any], where: str, what: str) -> dict[int, Any]:
+def with_integer_keys(mapping: Mapping[Any, Any], where: str, what: str) -> dict[int, Any]:
     """Convert a mapping with decimal keys to one with sorted integer keys.
 
     Raises SourceError for a key that is not a non-negative integer, or for equal keys such as `1` and `01`.
@@ -106,8 +114,8 @@ def by_number(mapping: Mapping[Any, Any], where: str, what: str) -> dict[int, An
     result: dict[int, Any] = {}
     for key, value in mapping.items():
         text = str(key)
-        if not re.fullmatch("[0-9]{1,18}", text) or int(text) > LARGEST:
-            raise SourceError(f"{where}: {what} {kind_of(key)} is not a whole number; rename it")
+        if not re.fullmatch("[0-9]{1,18}", text) or int(text) > MAX_ID:
+            raise SourceError(f"{where}: {what} {describe_value(key)} is not a whole number; rename it")
         if int(text) in result:
             raise SourceError(f"{where}: {what} {int(text)} appears twice; keep one of them")
         result[int(text)] = value
@@ -126,7 +134,9 @@ def image_numbers(path: Path, names: Sequence[Any]) -> dict[str, int]:
     for name in dict.fromkeys(names):
         match = _NUMBERED.fullmatch(name) if isinstance(name, str) else None
         if match is None:
-            raise SourceError(f"{path}: image {kind_of(name)} has no number at its end; name images by frame: 0001.jpg")
+            raise SourceError(
+                f"{path}: image {describe_value(name)} has no number at its end; name images by frame: 0001.jpg"
+            )
         numbers[name] = int(match["number"])
         prefixes.setdefault(match["before"], name)
         if names_by_number.setdefault(numbers[name], name) != name:
@@ -135,11 +145,13 @@ def image_numbers(path: Path, names: Sequence[Any]) -> dict[str, int]:
             )
     if len(prefixes) > 1:
         one, other = list(prefixes.values())[:2]
-        raise SourceError(f"{path} names images of two videos, {kind_of(one)} and {kind_of(other)}; split it")
+        raise SourceError(
+            f"{path} names images of two videos, {describe_value(one)} and {describe_value(other)}; split it"
+        )
     return numbers
 
 
-def places(names: Sequence[str], images: Sequence[Any]) -> dict[str, int]:
+def match_image_names(names: Sequence[str], images: Sequence[Any]) -> dict[str, int]:
     """Map each image name to its index in the video's frame `names`; empty if any image is not among them."""
     indices = {name: index for index, name in enumerate(names)}
     all_present = all(isinstance(image, str) and image in indices for image in images)
@@ -153,6 +165,6 @@ def image_frames(path: Path, images: Sequence[Any], matched: Mapping[str, int]) 
     """
     named = matched or image_numbers(path, [image for image in images if isinstance(image, str)])
     return [
-        named[image] if isinstance(image, str) else whole(image, f"{path}: entry {number}", "image_id")
+        named[image] if isinstance(image, str) else parse_index(image, f"{path}: entry {number}", "image_id")
         for number, image in enumerate(images)
     ]

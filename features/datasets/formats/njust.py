@@ -14,20 +14,20 @@ from features.datasets.formats.base import (
     PersonRows,
     PoseFile,
     PoseFormat,
-    all_boxed,
-    numbers,
+    fill_missing_boxes,
+    parse_index,
+    parse_numbers,
     person_scores,
-    whole,
-    without_box_scores,
+    warn_box_scores_dropped,
 )
-from features.datasets.formats.json_files import entries, first_entry, read_json, write_json
+from features.datasets.formats.json_files import check_entries, first_entry, read_json, write_json
 from features.datasets.people import People
 
 # Extra fields that MP-GCN reads: the point that is subtracted from all joints, and the area for OKS.
-REFERENCE = ("center", "point_x", "s_area")
+MPGCN_FIELDS = ("center", "point_x", "s_area")
 
 
-class Njust(PoseFormat):
+class NjustFormat(PoseFormat):
     """`<n>.json`. The box is given by `center`, `w` and `h`; `point_x`, `point_y` and `s_area` derive from it."""
 
     name = "njust"
@@ -36,7 +36,7 @@ class Njust(PoseFormat):
     def fits(self, path: Path) -> bool:
         """Return whether the first entry has a track ID and a field specific to MP-GCN."""
         entry = first_entry(path)
-        return entry is not None and "track_id" in entry and has_reference(entry)
+        return entry is not None and "track_id" in entry and has_mpgcn_fields(entry)
 
     def parse(self, path: Path, names: Sequence[str]) -> PoseFile:
         """Read all poses, with `image_id` as the frame number.
@@ -44,17 +44,17 @@ class Njust(PoseFormat):
         Raises SourceError for an entry without an integer `image_id` and `track_id`.
         """
         rows = PersonRows(path)
-        for number, entry in enumerate(entries(path, read_json(path))):
+        for number, entry in enumerate(check_entries(path, read_json(path))):
             where = f"{path}: entry {number}"
-            frame = whole(entry.get("image_id"), where, "image_id")
-            person = whole(entry.get("track_id"), where, "track_id")
+            frame = parse_index(entry.get("image_id"), where, "image_id")
+            person = parse_index(entry.get("track_id"), where, "track_id")
             rows.add(frame, person, entry.get("keypoints"), entry.get("score"), _box(entry, where))
         return PoseFile(rows.people(), rows.remarks)
 
     def put(self, found: People, path: Path, names: Sequence[str], remarks: list[str]) -> None:
         """Write all tracked poses. A missing box is fitted to the joints, with a warning."""
-        boxes = all_boxed(found, remarks)
-        without_box_scores(found.boxes, remarks)
+        boxes = fill_missing_boxes(found, remarks)
+        warn_box_scores_dropped(found.boxes, remarks)
         content = []
         for row, score in enumerate(person_scores(found, remarks)):
             entry: dict[str, Any] = {"image_id": int(found.frames[row]), "track_id": int(found.ids[row])}
@@ -63,9 +63,9 @@ class Njust(PoseFormat):
         write_json(path, content)
 
 
-def has_reference(entry: Mapping[str, Any]) -> bool:
+def has_mpgcn_fields(entry: Mapping[str, Any]) -> bool:
     """Return whether an entry has a field specific to MP-GCN."""
-    return any(field in entry for field in REFERENCE)
+    return any(field in entry for field in MPGCN_FIELDS)
 
 
 def _reference(box: np.ndarray) -> dict[str, Any]:
@@ -78,6 +78,6 @@ def _reference(box: np.ndarray) -> dict[str, Any]:
 def _box(entry: Mapping[str, Any], where: str) -> np.ndarray | None:
     if not {"center", "w", "h"} <= entry.keys():
         return None
-    x, y = numbers(entry["center"], 2, where, "center").tolist()
-    width, height = numbers([entry["w"], entry["h"]], 2, where, "w, h").tolist()
+    x, y = parse_numbers(entry["center"], 2, where, "center").tolist()
+    width, height = parse_numbers([entry["w"], entry["h"]], 2, where, "w, h").tolist()
     return np.array([x - width / 2, y - height / 2, x + width / 2, y + height / 2, np.nan])

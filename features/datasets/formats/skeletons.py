@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from features.datasets.people import COCO17
+from features.datasets.keypoints import COCO17
 
 # Number of joints -> the skeleton of that size whose first 17 joints are COCO's.
 EXTENDED_SKELETONS = {23: "COCO with feet", 26: "Halpe", 68: "Halpe without face", 133: "COCO-WholeBody", 136: "Halpe"}

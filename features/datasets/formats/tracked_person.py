@@ -7,15 +7,15 @@ from pathlib import Path
 from typing import Any
 
 from features.datasets.formats.base import (
-    KEYPOINTS,
+    KEYPOINT_VALUES,
     PersonRows,
     PoseFile,
     PoseFormat,
-    kind_of,
+    describe_value,
     person_scores,
-    without_boxes,
+    warn_boxes_dropped,
 )
-from features.datasets.formats.json_files import by_number, head, read_json, write_json
+from features.datasets.formats.json_files import read_head, read_json, with_integer_keys, write_json
 from features.datasets.people import People
 from features.errors import SourceError
 
@@ -37,7 +37,7 @@ class TrackedPerson(PoseFormat):
 
     def fits(self, path: Path) -> bool:
         """Return whether the file starts with an object of people. `{}` is a video without people."""
-        return _PERSONS.match(head(path)) is not None
+        return _PERSONS.match(read_head(path)) is not None
 
     def parse(self, path: Path, names: Sequence[str]) -> PoseFile:
         """Read all poses in time order. `permuted` reports if the reference code would order them differently.
@@ -47,14 +47,14 @@ class TrackedPerson(PoseFormat):
         content = read_json(path)
         if not isinstance(content, dict):
             raise SourceError(
-                f"{path} contains {kind_of(content)}, expected an object of people; is it another format?"
+                f"{path} contains {describe_value(content)}, expected an object of people; is it another format?"
             )
         rows, permuted = PersonRows(path), []
-        for person, track in by_number(content, str(path), "person").items():
+        for person, track in with_integer_keys(content, str(path), "person").items():
             keys = _frames(track, f"{path}: person {person}")
             if sorted(keys) != sorted(keys, key=int):
                 permuted.append(keys)
-            for frame, entry in by_number(keys, f"{path}: person {person}", "frame").items():
+            for frame, entry in with_integer_keys(keys, f"{path}: person {person}", "frame").items():
                 if not isinstance(entry, dict) or "keypoints" not in entry:
                     raise SourceError(
                         f"{path}: person {person}, frame {frame} has no keypoints; download the file again"
@@ -64,10 +64,10 @@ class TrackedPerson(PoseFormat):
 
     def put(self, found: People, path: Path, names: Sequence[str], remarks: list[str]) -> None:
         """Write all tracked poses, with zero-padded frame numbers."""
-        without_boxes(found, remarks)
+        warn_boxes_dropped(found, remarks)
         digits = max(DIGITS, len(str(found.frames.max(initial=0))))
         content: dict[str, dict[str, Any]] = {str(person): {} for person in sorted(set(found.ids.tolist()))}
-        joints = found.keypoints.reshape(len(found), KEYPOINTS).tolist()
+        joints = found.keypoints.reshape(len(found), KEYPOINT_VALUES).tolist()
         rows = zip(found.frames.tolist(), found.ids.tolist(), joints, person_scores(found, remarks), strict=True)
         for frame, person, keypoints, score in rows:
             content[str(person)][f"{frame:0{digits}d}"] = {"keypoints": keypoints, "scores": score}
@@ -78,13 +78,13 @@ def _frames(track: Any, where: str) -> Mapping[str, Any]:
     """Return frame key -> entry of one person, from an object or a list of objects."""
     parts = [track] if isinstance(track, dict) else track
     if not isinstance(parts, list) or not all(isinstance(part, dict) for part in parts):
-        raise SourceError(f"{where} is {kind_of(track)}, expected an object of frames, or a list of them")
+        raise SourceError(f"{where} is {describe_value(track)}, expected an object of frames, or a list of them")
     merged: dict[str, Any] = {}
     for part in parts:
         if duplicates := merged.keys() & part.keys():
             raise SourceError(f"{where}: frame {min(duplicates)} appears twice; keep one of them")
         merged |= part
-    by_number(merged, where, "frame")
+    with_integer_keys(merged, where, "frame")
     return merged
 
 

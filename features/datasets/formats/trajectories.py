@@ -11,17 +11,17 @@ from pathlib import Path
 
 import numpy as np
 
-from features.datasets.formats.base import LONGEST, PoseFile, PoseFormat, refuse_far, without_boxes
-from features.datasets.people import People, people, spot
+from features.datasets.formats.base import MAX_POSE_FRAMES, PoseFile, PoseFormat, check_magnitude, warn_boxes_dropped
+from features.datasets.people import People, describe_row, make_people
 from features.errors import ConfigError, SourceError
-from features.utils.atomic import written
+from features.utils.atomic import atomic_write
 from features.utils.safe_read import reading
 
 COLUMNS = 35
 JOINTS = 17
 
 
-class Trajectories(PoseFormat):
+class TrajectoryFormat(PoseFormat):
     """A folder of `<person>.csv` files. A visible joint gets the score 1; a missing one is 0, 0 with the score 0."""
 
     name = "trajectories"
@@ -46,7 +46,7 @@ class Trajectories(PoseFormat):
             return PoseFile(People.nobody(), (f"{path.name} contains no CSV file, so there are no poses",))
         rows = np.concatenate([track for _, track in read])
         ids = np.repeat([person for person, _ in read], [len(track) for _, track in read])
-        return PoseFile(people(rows[:, 0].astype(np.int64), ids, _keypoints(rows[:, 1:])))
+        return PoseFile(make_people(rows[:, 0].astype(np.int64), ids, _keypoints(rows[:, 1:])))
 
     def put(self, found: People, path: Path, names: Sequence[str], remarks: list[str]) -> None:
         """Write one file per track, rounded to float32 like the original files. Gaps are rows of zeros.
@@ -55,12 +55,12 @@ class Trajectories(PoseFormat):
         """
         if path.is_dir() and csv_files(path):
             raise ConfigError(f"{path} already contains tracks; remove them, or choose another folder")
-        without_boxes(found, remarks)
+        warn_boxes_dropped(found, remarks)
         remarks += _loss_warnings(found)
         path.mkdir(parents=True, exist_ok=True)
         for person in sorted(set(found.ids.tolist())):
             track = found.only(found.ids == person)
-            with written(path / f"{person:04d}.csv") as partial:
+            with atomic_write(path / f"{person:04d}.csv") as partial:
                 np.savetxt(partial, _table(track), fmt="%.18e", delimiter=",")
 
 
@@ -87,12 +87,12 @@ def _read_track(file: Path) -> np.ndarray:
         row = int(np.flatnonzero(~np.isfinite(rows).all(axis=1))[0])
         raise SourceError(f"{file}: row {row + 1} contains a number that is not finite; download it again")
     frames = rows[:, 0]
-    if (frames != np.floor(frames)).any() or frames.min() < 0 or frames.max() >= LONGEST:
+    if (frames != np.floor(frames)).any() or frames.min() < 0 or frames.max() >= MAX_POSE_FRAMES:
         raise SourceError(f"{file}: the first column has values that are not frame numbers; download it again")
     if len(np.unique(frames)) < len(frames):
         raise SourceError(f"{file} has a frame twice; keep one of them")
     for row in rows:
-        refuse_far(row[1:], f"{file}: {spot(_person_id(file), int(row[0]))}")
+        check_magnitude(row[1:], f"{file}: {describe_row(_person_id(file), int(row[0]))}")
     present = rows[:, 1:].any(axis=1)
     return np.asarray(rows[present])
 

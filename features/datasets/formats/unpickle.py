@@ -32,7 +32,7 @@ _FACTORIES = ("dict", "list", "int", "float", "str", "tuple")
 _MEMO_OPCODES = {"PUT", "BINPUT", "LONG_BINPUT"}
 
 
-def read_plain(path: Path, start: int = 0) -> Any:
+def read_plain_pickle(path: Path, start: int = 0) -> Any:
     """Safely load a pickle of plain data: dicts, lists, tuples, sets, numbers, strings and arrays.
 
     Supports protocols 0 to 5, including pickles from Python 2. Ordered and default dicts become dicts, and NumPy

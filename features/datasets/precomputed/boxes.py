@@ -16,18 +16,18 @@ from typing import Any
 import numpy as np
 
 from features.datasets.base import Split, Video
-from features.datasets.formats.base import FARTHEST
+from features.datasets.formats.base import MAX_COORDINATE
 from features.datasets.formats.corrections import was_misread
-from features.datasets.formats.unpickle import read_plain
+from features.datasets.formats.unpickle import read_plain_pickle
 from features.errors import ConfigError, DatasetError, SourceError
 from features.store.digest import digest
 from features.utils.safe_read import reading
 
 # The role and name pattern of box files: `ped2_bboxes_test.npy`, but not `ped2_bboxes_test_classes.npy`.
-ROLE = "boxes"
-NAME = re.compile(r"(?!\.|.*_classes\.).*bboxes.*\.npy", re.IGNORECASE)
+BOXES_ROLE = "boxes"
+BOX_FILE_NAME = re.compile(r"(?!\.|.*_classes\.).*bboxes.*\.npy", re.IGNORECASE)
 # Word in the file name -> splits in the file. `merge` is LBR-SPR's name for training videos followed by test videos.
-SPLITS: dict[str, tuple[Split, ...]] = {"train": ("train",), "test": ("test",), "merge": ("train", "test")}
+SPLITS_BY_WORD: dict[str, tuple[Split, ...]] = {"train": ("train",), "test": ("test",), "merge": ("train", "test")}
 POSES_ROLE = "poses"
 _HEADERS = {(1, 0): np.lib.format.read_array_header_1_0, (2, 0): np.lib.format.read_array_header_2_0}
 
@@ -38,19 +38,22 @@ def files_by_split(named: Path) -> dict[Split, Path]:
     Raises ConfigError if there is no file, one is not an npy file, or two cover the same split.
     """
     if not named.exists():
-        raise ConfigError(f"published: {named}, the file or folder of {ROLE}, does not exist; check the path")
-    paths = [named] if named.is_file() else sorted(path for path in named.glob("*") if NAME.fullmatch(path.name))
+        raise ConfigError(f"published: {named}, the file or folder of {BOXES_ROLE}, does not exist; check the path")
+    paths = (
+        [named] if named.is_file() else sorted(path for path in named.glob("*") if BOX_FILE_NAME.fullmatch(path.name))
+    )
     if not paths:
         raise ConfigError(
-            f"published: {named} has no {ROLE}; give a file, or a folder with files such as bboxes_test.npy"
+            f"published: {named} has no {BOXES_ROLE}; give a file, or a folder with files such as bboxes_test.npy"
         )
     files: dict[Split, Path] = {}
     for path in paths:
-        entries(path)
+        count_entries(path)
         for split in _splits(path):
             if split in files:
                 raise ConfigError(
-                    f"published: the {ROLE} of {split} videos may be {files[split].name} or {path.name} in {named}; "
+                    f"published: the {BOXES_ROLE} of {split} videos may be {files[split].name} or {path.name} "
+                    f"in {named}; "
                     "keep only one"
                 )
             files[split] = path
@@ -59,17 +62,17 @@ def files_by_split(named: Path) -> dict[Split, Path]:
 
 def _splits(path: Path) -> tuple[Split, ...]:
     """Infer the splits in a file from its name. The default is both."""
-    matches = [splits for word, splits in SPLITS.items() if re.search(rf"(?<![a-z]){word}", path.stem.lower())]
-    return matches[0] if matches else SPLITS["merge"]
+    matches = [splits for word, splits in SPLITS_BY_WORD.items() if re.search(rf"(?<![a-z]){word}", path.stem.lower())]
+    return matches[0] if matches else SPLITS_BY_WORD["merge"]
 
 
-def entries(path: Path) -> int:
+def count_entries(path: Path) -> int:
     """Return the number of per-frame entries in an npy file, reading only its header."""
-    shape, *_ = npy_header(path)
+    shape, *_ = read_npy_header(path)
     return shape[0] if shape else 0
 
 
-def npy_header(path: Path) -> tuple[tuple[int, ...], np.dtype[Any], int]:
+def read_npy_header(path: Path) -> tuple[tuple[int, ...], np.dtype[Any], int]:
     """Return the shape, dtype and data offset of an npy file.
 
     Raises SourceError if the file is unreadable or not an npy file.
@@ -81,25 +84,25 @@ def npy_header(path: Path) -> tuple[tuple[int, ...], np.dtype[Any], int]:
 
 def in_shared_file(video: Video) -> bool:
     """Return whether a video's boxes are in a file that it shares with other videos."""
-    return ROLE in video.files
+    return BOXES_ROLE in video.files
 
 
-def own_digests(videos: Sequence[Video], files: Mapping[str, Sequence[str]]) -> dict[str, Sequence[str]]:
+def input_digests(videos: Sequence[Video], files: Mapping[str, Sequence[str]]) -> dict[str, Sequence[str]]:
     """Return role -> input digest of each video, given its file digests; "" where the offset is unknown."""
     return {
-        role: [own_digest(video, role, content) for video, content in zip(videos, digests, strict=True)]
-        if role in (ROLE, POSES_ROLE)
+        role: [input_digest(video, role, content) for video, content in zip(videos, digests, strict=True)]
+        if role in (BOXES_ROLE, POSES_ROLE)
         else digests
         for role, digests in files.items()
     }
 
 
-def own_files(video: Video, files: Mapping[str, str]) -> dict[str, str]:
+def video_input_digests(video: Video, files: Mapping[str, str]) -> dict[str, str]:
     """Return role -> input digest of one video, given its file digests."""
-    return {role: own_digest(video, role, content) for role, content in files.items()}
+    return {role: input_digest(video, role, content) for role, content in files.items()}
 
 
-def own_digest(video: Video, role: str, content: str) -> str:
+def input_digest(video: Video, role: str, content: str) -> str:
     """Return the digest of a video's part of a file, given the digest of the whole file.
 
     A pose file that released versions misread gets a different digest, so that their artifacts are not reused.
@@ -107,12 +110,12 @@ def own_digest(video: Video, role: str, content: str) -> str:
     if content and role == POSES_ROLE:
         path = video.files.get(role, video.path if video.recording else None)
         return digest("corrected poses", content) if path and was_misread(path) else content
-    if not content or role != ROLE or not in_shared_file(video):
+    if not content or role != BOXES_ROLE or not in_shared_file(video):
         return content
     return digest("frames in a row", [content, video.before[role]]) if role in video.before else ""
 
 
-def placed(videos: Sequence[Video], frames: Sequence[int]) -> Sequence[Video]:
+def with_frame_offsets(videos: Sequence[Video], frames: Sequence[int]) -> Sequence[Video]:
     """Return the videos with their offsets in shared files. Offsets stay unset while any length is 0 (unknown).
 
     Raises ConfigError if a file's entry count differs from the total frame count of its videos.
@@ -124,19 +127,20 @@ def placed(videos: Sequence[Video], frames: Sequence[int]) -> Sequence[Video]:
     # The reference code's order: training videos first, then lexicographic.
     for video in sorted(videos, key=lambda video: (video.split == "test", video.id)):
         if in_shared_file(video):
-            members.setdefault(video.files[ROLE], []).append(video)
+            members.setdefault(video.files[BOXES_ROLE], []).append(video)
     before: dict[str, int] = {}
     for path, inside in members.items():
         before |= _frame_offsets(path, inside, lengths)
-    return [replace(video, before={ROLE: before[video.id]} if video.id in before else {}) for video in videos]
+    return [replace(video, before={BOXES_ROLE: before[video.id]} if video.id in before else {}) for video in videos]
 
 
-def require_places(videos: Sequence[Video], frames: Sequence[int], problems: Sequence[str]) -> None:
+def require_frame_offsets(videos: Sequence[Video], frames: Sequence[int], problems: Sequence[str]) -> None:
     """Raise DatasetError if a video in a shared file has no length, which leaves the later offsets unknown."""
     for video, length, problem in zip(videos, frames, problems, strict=True):
-        if in_shared_file(video) and ROLE not in video.before and not length:
+        if in_shared_file(video) and BOXES_ROLE not in video.before and not length:
             raise DatasetError(
-                f"{video.files[ROLE]} concatenates the {ROLE} of many videos and cannot be split without the "
+                f"{video.files[BOXES_ROLE]} concatenates the {BOXES_ROLE} of many videos and cannot be split "
+                f"without the "
                 f"length of {video.id}: {problem or 'it was not read; run snakemake again'}"
             )
 
@@ -146,11 +150,12 @@ def _frame_offsets(path: Path, members: Sequence[Video], frames: Mapping[str, in
     lengths = [frames[video.id] for video in members]
     if not all(lengths):
         return {}
-    if entries(path) != sum(lengths):
+    if count_entries(path) != sum(lengths):
         counts = Counter(video.split for video in members)
         summary = " and ".join(f"{count} {split}" for split, count in counts.items())
         raise ConfigError(
-            f"published: {path} has entries for {entries(path)} frames, but the {summary} videos have {sum(lengths)}; "
+            f"published: {path} has entries for {count_entries(path)} frames, but the {summary} videos have "
+            f"{sum(lengths)}; "
             "it was computed from other videos, or some of them are missing here"
         )
     return dict(zip([video.id for video in members], np.cumsum([0, *lengths[:-1]]).tolist(), strict=True))
@@ -158,7 +163,7 @@ def _frame_offsets(path: Path, members: Sequence[Video], frames: Mapping[str, in
 
 # A pickle may reference an array repeatedly, e.g. for frames between detections. Expansion beyond this factor is
 # treated as a memory bomb.
-REPEATED = 30
+MAX_EXPANSION = 30
 
 
 def check_boxes(videos: Sequence[Video], frames: Sequence[int], problems: Sequence[str]) -> None:
@@ -166,12 +171,12 @@ def check_boxes(videos: Sequence[Video], frames: Sequence[int], problems: Sequen
 
     Raises SourceError for an invalid file, and DatasetError if the offsets of its videos are unknown.
     """
-    require_places(videos, frames, problems)
-    for path in dict.fromkeys(video.files[ROLE] for video in videos if in_shared_file(video)):
-        read_frames(path)
+    require_frame_offsets(videos, frames, problems)
+    for path in dict.fromkeys(video.files[BOXES_ROLE] for video in videos if in_shared_file(video)):
+        read_box_file(path)
 
 
-def read_frames(path: Path) -> tuple[np.ndarray, np.ndarray]:
+def read_box_file(path: Path) -> tuple[np.ndarray, np.ndarray]:
     """Read boxes, float32 (n, 4) as x1, y1, x2, y2 in pixels, and per-frame offsets, int64 (frames + 1,).
 
     The file is the result of `np.save` on a list with one (k, 4) array per frame: a pickled object array, or a numeric
@@ -179,9 +184,9 @@ def read_frames(path: Path) -> tuple[np.ndarray, np.ndarray]:
 
     Raises SourceError if it is damaged or contains anything else.
     """
-    shape, dtype, start = npy_header(path)
+    shape, dtype, start = read_npy_header(path)
     if dtype.hasobject:
-        array = read_plain(path, start)
+        array = read_plain_pickle(path, start)
     elif len(shape) == 3 and dtype.kind in "fiu":
         with reading(path, "npy file"):
             array = np.load(path, mmap_mode="r", allow_pickle=False)
@@ -201,13 +206,13 @@ def _concatenate_boxes(path: Path, frames: Sequence[np.ndarray]) -> tuple[np.nda
             raise SourceError(
                 f"{path}: entry {number} is {boxes.dtype} of shape {boxes.shape}, expected x1, y1, x2, y2 of each box"
             )
-    if sum(boxes.nbytes for boxes in frames) > REPEATED * path.stat().st_size:
-        raise SourceError(f"{path} repeats its arrays more than {REPEATED} times; download it again")
+    if sum(boxes.nbytes for boxes in frames) > MAX_EXPANSION * path.stat().st_size:
+        raise SourceError(f"{path} repeats its arrays more than {MAX_EXPANSION} times; download it again")
     with np.errstate(over="ignore"):
         nonempty = [boxes.astype(np.float32) for boxes in frames if boxes.size]
     table = np.concatenate([np.empty((0, 4), np.float32), *nonempty])
     offsets = np.cumsum([0, *(len(boxes) if boxes.size else 0 for boxes in frames)], dtype=np.int64)
-    valid = (np.abs(table) <= FARTHEST).all(axis=1) & (table[:, :2] <= table[:, 2:]).all(axis=1)
+    valid = (np.abs(table) <= MAX_COORDINATE).all(axis=1) & (table[:, :2] <= table[:, 2:]).all(axis=1)
     if not valid.all():
         row = int(np.argmin(valid))
         entry = int(np.searchsorted(offsets, row, "right")) - 1

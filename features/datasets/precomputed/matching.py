@@ -10,20 +10,19 @@ from itertools import chain
 from pathlib import Path, PurePosixPath
 from typing import Any
 
-from features.datasets.annotations.video_lists import HEAD, read_lines
+from features.datasets.annotations.video_lists import VADCLIP_HEADER, read_lines
 from features.datasets.base import Video, files_of, numbered_files
-from features.datasets.discovery.videos import composed
-from features.datasets.precomputed.boxes import ROLE as SHARED
-from features.datasets.precomputed.boxes import files_by_split
+from features.datasets.discovery.videos import normalize_nfc
+from features.datasets.precomputed.boxes import BOXES_ROLE, files_by_split
 from features.errors import ConfigError
 from features.registry import find, names
 from features.video.source import IMAGE_SUFFIXES
 
 # Role -> registry group of its file formats. Files of other roles may have any suffix.
-FORMATS = {"poses": "format", "clips": "clip-format"}
+FORMAT_GROUPS = {"poses": "format", "clips": "clip-format"}
 # A folder counts as one file if all its files have these suffixes: trajectories, or a role's images.
-MEMBERS = {"flow": IMAGE_SUFFIXES}
-TRAJECTORIES = (".csv",)
+MEMBER_SUFFIXES = {"flow": IMAGE_SUFFIXES}
+TRAJECTORY_SUFFIXES = (".csv",)
 # Per-crop clip feature files: `<video>__0.npy`, `<video>__1.npy`, ..., also with a single `_`.
 _NUMBERED = re.compile("(?P<name>.+?)__?(?P<number>[0-9])")
 # Suffix that video_features (v-iashin/video_features @a2f61b7) appends to a video's name -> file index. Other names can
@@ -31,7 +30,7 @@ _NUMBERED = re.compile("(?P<name>.+?)__?(?P<number>[0-9])")
 _STREAM_SUFFIXES = {"rgb": 0, "flow": 1, "r21d": 0, "s3d": 0, "clip": 0, "resnet": 0}
 
 
-def with_published(videos: Sequence[Video], folders: Mapping[str, Path]) -> list[Video]:
+def attach_precomputed(videos: Sequence[Video], folders: Mapping[str, Path]) -> list[Video]:
     """Attach to each video the precomputed files that are named after it. `folders` maps roles to folders.
 
     A video may have several files of a role, one per crop. A single file may also cover all videos or a whole split
@@ -44,7 +43,7 @@ def with_published(videos: Sequence[Video], folders: Mapping[str, Path]) -> list
     """
     listed = list(videos)
     for role, folder in folders.items():
-        matches = _by_split(folder, listed) if role == SHARED else _by_name(role, folder, listed)
+        matches = _by_split(folder, listed) if role == BOXES_ROLE else _by_name(role, folder, listed)
         for index, (video, paths) in enumerate(zip(listed, matches, strict=True)):
             if paths:
                 previous = files_of(video.files, role)
@@ -53,7 +52,7 @@ def with_published(videos: Sequence[Video], folders: Mapping[str, Path]) -> list
     return listed
 
 
-def require_published(videos: Sequence[Video], kinds: Iterable[str]) -> None:
+def require_precomputed(videos: Sequence[Video], kinds: Iterable[str]) -> None:
     """Check that each feature to import has a precomputed file for at least one video, or a recording.
 
     Raises ConfigError that explains where to configure the files.
@@ -74,7 +73,7 @@ def _by_split(path: Path, videos: Sequence[Video]) -> list[list[Path]]:
 
 def _by_name(role: str, folder: Path, videos: Sequence[Video]) -> list[list[Path]]:
     """Return the files that match each video's name."""
-    published = PublishedFiles(role, folder, [video.id for video in videos])
+    published = PrecomputedFiles(role, folder, [video.id for video in videos])
     matches = [published.of(video.id) for video in videos]
     if videos and not any(matches):
         example = next(iter(published.entries), "nothing")
@@ -92,7 +91,7 @@ def _by_name(role: str, folder: Path, videos: Sequence[Video]) -> list[list[Path
     return matches
 
 
-class PublishedFiles:
+class PrecomputedFiles:
     """An index of one role's files by video name: `01_0014_alphapose_tracked_person.json` is `01_0014`.
 
     A folder of trajectories (one CSV file per person) or of flow images counts as one file. A file with a generic name,
@@ -108,7 +107,7 @@ class PublishedFiles:
         ids = [PurePosixPath(video).parts for video in videos]
         self.known = frozenset(part for parts in ids for part in parts[:-1])
         self._videos = frozenset(parts[-1] for parts in ids)
-        self._collections = collections(role)
+        self._collections = multi_video_formats(role)
         self.entries: dict[str, list[Path]] = defaultdict(list)
         self._numbered: dict[tuple[str, int], list[Path]] = defaultdict(list)
         self._keyed: dict[tuple[str, int], list[Path]] = defaultdict(list)
@@ -122,7 +121,7 @@ class PublishedFiles:
             return [self.folder]
         if not self.folder.is_dir():
             raise ConfigError(f"published: {self.folder}, the folder of {self.role}, does not exist; check the path")
-        return sorted(_files_below(self.folder, MEMBERS.get(self.role, TRAJECTORIES)))
+        return sorted(_files_below(self.folder, MEMBER_SUFFIXES.get(self.role, TRAJECTORY_SUFFIXES)))
 
     def holds_many(self, path: Path) -> bool:
         """Return whether a file contains the data of many videos."""
@@ -131,8 +130,8 @@ class PublishedFiles:
     def _names(self, path: Path, endings: Sequence[str]) -> list[str]:
         for each in self._collections:
             if path.name.lower().endswith(each.suffixes):
-                return [composed(name) for name in each.videos(path)]
-        name = plain_name(path, endings)
+                return [normalize_nfc(name) for name in each.videos(path)]
+        name = video_name_of(path, endings)
         return [] if name is None else [name]
 
     def _add(self, name: str, path: Path) -> None:
@@ -177,33 +176,33 @@ class PublishedFiles:
         listed = set()
         for path in self.folder.glob("*.csv"):
             header, *lines = read_lines(path) or [""]
-            if header.strip() == HEAD:
+            if header.strip() == VADCLIP_HEADER:
                 files = (re.split(r"[/\\]", line.rpartition(",")[0])[-2:] for line in lines)
                 listed |= {_with_folder(*file) for file in files if len(file) == 2}
         return frozenset(listed)
 
     def _folders(self, path: Path) -> frozenset[str]:
         """Return a file's folders that are named like dataset folders, including the root's last two parts."""
-        return self.known & {composed(part) for part in (*self._above, *path.relative_to(self.folder).parts[:-1])}
+        return self.known & {normalize_nfc(part) for part in (*self._above, *path.relative_to(self.folder).parts[:-1])}
 
 
 def _with_folder(folder: str, name: str) -> tuple[str, str]:
     """Return a file's folder and its name without suffix and crop number."""
     stem = name.rpartition(".")[0]
     part = _NUMBERED.fullmatch(stem)
-    return composed(folder), composed(part["name"] if part else stem)
+    return normalize_nfc(folder), normalize_nfc(part["name"] if part else stem)
 
 
-def plain_name(path: Path, endings: Sequence[str]) -> str | None:
+def video_name_of(path: Path, endings: Sequence[str]) -> str | None:
     """Return the name of the video that a precomputed file belongs to; None if no suffix in `endings` matches."""
-    name = composed(path.name)
+    name = normalize_nfc(path.name)
     if path.is_dir():
         return name
     for ending in endings:
         if name.lower().endswith(ending):
             return name[: -len(ending)]
         if name.lower() == ending.lstrip("_"):
-            return composed(path.parent.name)
+            return normalize_nfc(path.parent.name)
     return None if endings else name.rpartition(".")[0] or name
 
 
@@ -213,13 +212,13 @@ def _suffixes(role: str) -> list[str]:
     return sorted(suffixes, key=lambda suffix: (-len(suffix), suffix))
 
 
-def collections(role: str) -> list[Any]:
+def multi_video_formats(role: str) -> list[Any]:
     """Return the formats of a role that store many videos per file."""
     return [each for each in _formats(role) if each.holds_many]
 
 
 def _formats(role: str) -> list[Any]:
-    return [find(FORMATS[role], name) for name in names(FORMATS[role])] if role in FORMATS else []
+    return [find(FORMAT_GROUPS[role], name) for name in names(FORMAT_GROUPS[role])] if role in FORMAT_GROUPS else []
 
 
 def _files_below(folder: Path, members: tuple[str, ...]) -> Iterator[Path]:

@@ -8,16 +8,16 @@ from pathlib import Path
 import numpy as np
 
 from features.config.schema import Config
-from features.datasets.annotations.clip_labels import runs_of
+from features.datasets.annotations.clip_labels import labels_to_intervals
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, Dataset, Video
 from features.datasets.clip_formats import clip_format
-from features.datasets.clip_formats.base import UNTRAINED, ClipFile, ClipFormat, of_array
-from features.datasets.clip_formats.lists import ClipVideo, Export
-from features.datasets.clip_formats.trainers import trainer
+from features.datasets.clip_formats.base import UNTRAINED_SUFFIX, ClipFile, ClipFormat, of_array
+from features.datasets.clip_formats.lists import ClipExport, ClipVideo
+from features.datasets.clip_formats.trainers import get_trainer
 from features.errors import ConfigError, NotStored
-from features.exchange.export.output import file_names, placed, refuse_replaced
-from features.exchange.view.videos import index_of
-from features.extract.clips.segments import sultani_segments, unit_length
+from features.exchange.export.output import check_no_overwrite, file_names, staged_export
+from features.exchange.view.videos import load_index
+from features.extract.clips.segments import l2_normalise, sultani_segments
 from features.extract.clips.table import read_clips
 from features.pipeline.run_loader import open_dataset
 from features.store.artifact import Artifact
@@ -64,8 +64,8 @@ def export_clips(
     if not file_format.by_video:
         _reject_untrained(stored, f"format {file_format.name!r}")
     names = file_names([each.video for each in stored])
-    names |= {each.video: names[each.video] + UNTRAINED for each in stored if each.untrained}
-    with placed(out, replace) as folder:
+    names |= {each.video: names[each.video] + UNTRAINED_SUFFIX for each in stored if each.untrained}
+    with staged_export(out, replace) as folder:
         features = ((names[each.video], clips) for each, clips in _read_clips(library, stored, crop))
         files = _final_paths(file_format.write(folder, features), folder, out)
     return [_summary_line(each, files[names[each.video]]) for each in stored], missing
@@ -101,7 +101,7 @@ def export_for_trainer(
     Raises ConfigError if the trainer cannot use the features, or if an existing file would be overwritten without
     `replace`.
     """
-    chosen, dataset = trainer(layout), open_dataset(config)
+    chosen, dataset = get_trainer(layout), open_dataset(config)
     dataset_name = config.called(dataset.name)
     listed = {video.id: video for video in dataset.videos()}
     stored, missing = _find_clips(library, [(dataset_name, video) for video in listed])
@@ -111,15 +111,15 @@ def export_for_trainer(
     chosen.check(videos)
     features = Path(chosen.features.format(modality))
     stems = {each.video: chosen.place(video) for each, video in zip(stored, videos, strict=True)}
-    with placed(out, replace) as folder:
+    with staged_export(out, replace) as folder:
         # Write the lists first, so that a conflict is reported before hours are spent on the features.
         files = _final_paths(
             _predict_paths(chosen.format, folder, stored, stems, crop), folder, out.absolute() / features
         )
         by_name = {names[each.video]: files[each.video] for each in stored}
-        remarks = chosen.finish(Export(folder, videos, by_name, dataset_name.replace("/", "-"), dataset.classes))
+        remarks = chosen.finish(ClipExport(folder, videos, by_name, dataset_name.replace("/", "-"), dataset.classes))
         if not replace:
-            refuse_replaced(folder, out)
+            check_no_overwrite(folder, out)
         clips = (
             (stems[each.video], _to_segments(clip_file, each) if chosen.segments else clip_file)
             for each, clip_file in _read_clips(library, stored, crop)
@@ -156,10 +156,10 @@ def _clip_video(dataset: Dataset, video: Video, name: str, stored: StoredClips, 
     """
     labels = dataset.labels(video.id)
     if labels is None:
-        labels = dataset.labels_for(video.id, index_of(library, video).frames)
+        labels = dataset.labels_for(video.id, load_index(library, video).frames)
     annotation = video.annotation or _annotation(video, labels)
     if annotation.abnormal and annotation.runs is None and labels is not None and (labels >= 0).all():
-        annotation = dataclasses.replace(annotation, runs=runs_of(labels))
+        annotation = dataclasses.replace(annotation, runs=labels_to_intervals(labels))
     return ClipVideo(name, video.split, annotation, labels, stored.rows, stored.aligned)
 
 
@@ -215,4 +215,4 @@ def _to_segments(clip_file: ClipFile, stored: StoredClips) -> ClipFile:
     if stored.segments:
         return clip_file
     clip_file.one_view(stored.video, "the trainer")
-    return of_array(clip_file.name, unit_length(sultani_segments(clip_file.read(0, clip_file.rows))), segments=True)
+    return of_array(clip_file.name, l2_normalise(sultani_segments(clip_file.read(0, clip_file.rows))), segments=True)

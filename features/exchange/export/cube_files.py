@@ -6,7 +6,7 @@ yuguangnudt/LBR_SPR @256e04a: extract_stc.py. LiUzHiAn/hf2vad @b378d4f: pre_proc
 import io
 import sys
 import tempfile
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from itertools import count
 from pathlib import Path
@@ -17,21 +17,20 @@ import numpy as np
 from scipy.io import savemat
 
 from features.datasets.base import Split
-from features.datasets.clip_formats.lists import pickled, write_objects
+from features.datasets.clip_formats.lists import dumps_for_numpy1, write_objects
 from features.errors import ConfigError
 from features.models.lbrspr.recipe import PRESETS
-from features.registry import nearest
 from features.store.artifact import Artifact
 from features.store.table import OFFSETS
-from features.utils.atomic import written, written_folder
+from features.utils.atomic import atomic_folder, atomic_write
 
-FRAMES = 64  # frames whose cubes are read at a time
-CUBE = (5, 32, 32)  # frames, height, width
-MATLAB = b"MATLAB 5.0 MAT-file".ljust(116)  # the text header of a MAT-file
+FRAMES_PER_BLOCK = 64  # frames whose cubes are read at a time
+CUBE_SHAPE = (5, 32, 32)  # frames, height, width
+MAT_HEADER = b"MATLAB 5.0 MAT-file".ljust(116)  # the text header of a MAT-file
 
 
 @dataclass(frozen=True)
-class Place:
+class DatasetPaths:
     """The paths at which a trainer expects a dataset.
 
     name         the dataset's name on the trainer's command line
@@ -63,13 +62,13 @@ class FrameCubes:
     boxes: np.ndarray
 
 
-def frame_cubes(cubes: Artifact) -> Iterator[FrameCubes]:
+def iter_frame_cubes(cubes: Artifact) -> Iterator[FrameCubes]:
     """Yield the cubes of each frame of a video, including frames that have none."""
     grid = cubes.meta["statistics"]["flow_grid"]
     factors = np.array([grid["x"], grid["y"]], np.float32)
     offsets = cubes[OFFSETS][:]
-    for first in range(0, len(offsets) - 1, FRAMES):
-        ends = offsets[first : first + FRAMES + 1]
+    for first in range(0, len(offsets) - 1, FRAMES_PER_BLOCK):
+        ends = offsets[first : first + FRAMES_PER_BLOCK + 1]
         rows = slice(int(ends[0]), int(ends[-1]))
         images = cubes["cubes"][rows][..., ::-1]
         flow = np.moveaxis(cubes["flow_cubes"][rows], 2, -1) * factors
@@ -77,23 +76,25 @@ def frame_cubes(cubes: Artifact) -> Iterator[FrameCubes]:
         yield from map(FrameCubes, *parts)
 
 
-def lbrspr_cubes(out: Path, place: Place, split: Split, frames: Iterable[FrameCubes], size: tuple[int, int]) -> int:
+def write_lbrspr_cubes(
+    out: Path, place: DatasetPaths, split: Split, frames: Iterable[FrameCubes], size: tuple[int, int]
+) -> int:
     """Write LBR-SPR's files, one per cube for training and one per frame for testing, grouped by spatial block."""
-    from features.models.lbrspr.network import block_of  # imports torch
+    from features.models.lbrspr.samples import assign_blocks  # imports torch
 
     blocks = PRESETS.get(place.name.lower(), {}).get("blocks", (1, 1))
     data, total = out / "data", 0
     boxes: list[list[list[np.ndarray]]] = []
     with (
-        written_folder(data / f"{place.name}_{split}_set_for_training") as training,
-        written_folder(data / f"{place.name}_{split}_set_for_testing") as testing,
+        atomic_folder(data / f"{place.name}_{split}_set_for_training") as training,
+        atomic_folder(data / f"{place.name}_{split}_set_for_testing") as testing,
     ):
         for block in np.ndindex(blocks):
             for part in ("raw", "of"):
                 (training / "block_{}_{}".format(*block) / part).mkdir(parents=True)
                 (testing / part).mkdir(exist_ok=True)
         for number, cubes in enumerate(frames):
-            cells = block_of(cubes.boxes, *size, blocks)
+            cells = assign_blocks(cubes.boxes, *size, blocks)
             for cell, *cube in zip(cells.tolist(), cubes.images, cubes.flow, strict=True):
                 for part, values in zip(("raw", "of"), cube, strict=True):
                     np.save(training / "block_{}_{}".format(*cell) / part / f"{total}.npy", values)
@@ -115,15 +116,17 @@ def _by_block(values: np.ndarray, cells: np.ndarray, blocks: tuple[int, int]) ->
 
 
 # Samples per training file. Test samples all go in one file, because HF2-VAD's evaluation reads only one.
-CHUNKS = {"ped2": 100_000, "avenue": 20_000, "shanghaitech": 100_000}
+HF2VAD_CHUNK_SIZES = {"ped2": 100_000, "avenue": 20_000, "shanghaitech": 100_000}
 
 
-def hf2vad_cubes(out: Path, place: Place, split: Split, frames: Iterable[FrameCubes], size: tuple[int, int]) -> int:
+def write_hf2vad_cubes(
+    out: Path, place: DatasetPaths, split: Split, frames: Iterable[FrameCubes], size: tuple[int, int]
+) -> int:
     """Write HF2-VAD's `chunked_samples_00.pkl`, ... and return the number of cubes."""
     numbered = enumerate(frames)
-    limit = CHUNKS[place.name] if split == "train" else sys.maxsize
+    limit = HF2VAD_CHUNK_SIZES[place.name] if split == "train" else sys.maxsize
     total = 0
-    with written_folder(out / "data" / place.name / place.folder(split) / "chunked_samples") as folder:
+    with atomic_folder(out / "data" / place.name / place.folder(split) / "chunked_samples") as folder:
         for chunk in count():
             added = _write_chunk(folder / f"chunked_samples_{chunk:02d}.pkl", numbered, total, limit)
             total += added
@@ -150,12 +153,12 @@ def _write_chunk(path: Path, frames: Iterator[tuple[int, FrameCubes]], first: in
         if numbers:
             samples = {
                 "sample_id": np.arange(first, first + len(numbers)),
-                "appearance": _memory_map(appearance, np.uint8, (len(numbers), *CUBE, 3)),
-                "motion": _memory_map(motion, np.float32, (len(numbers), *CUBE, 2)),
+                "appearance": _memory_map(appearance, np.uint8, (len(numbers), *CUBE_SHAPE, 3)),
+                "motion": _memory_map(motion, np.float32, (len(numbers), *CUBE_SHAPE, 2)),
                 "bbox": np.concatenate(boxes),
                 "pred_frame": np.array(numbers)[:, None],
             }
-            with Unaligned(path, "w") as file:
+            with UnalignedFile(path, "w") as file:
                 joblib.dump(samples, file, protocol=4)
     return len(numbers)
 
@@ -165,7 +168,7 @@ def _memory_map(file: IO[bytes], dtype: type, shape: tuple[int, ...]) -> np.ndar
     return np.asarray(np.memmap(file, dtype, "r", shape=shape))
 
 
-def lbrspr_labels(out: Path, place: Place, labels: Mapping[str, np.ndarray]) -> Path:
+def write_lbrspr_labels(out: Path, place: DatasetPaths, labels: Mapping[str, np.ndarray]) -> Path:
     """Write Avenue's `1_label.mat`, ... with a 1x1 mask per frame; LBR-SPR only uses each mask's maximum.
 
     Raises ConfigError for other datasets, whose original masks LBR-SPR reads from next to the frames.
@@ -173,120 +176,27 @@ def lbrspr_labels(out: Path, place: Place, labels: Mapping[str, np.ndarray]) -> 
     if place.name != "avenue":
         raise ConfigError(f"lbrspr reads the original masks of {place.name}; copy them next to the frames")
     path = out / "raw_datasets" / place.name / "ground_truth_demo/testing_label_mask"
-    with written_folder(path) as folder:
+    with atomic_folder(path) as folder:
         for number, frame_labels in enumerate(labels.values(), start=1):
             masks = np.empty((1, len(frame_labels)), object)
             masks[0] = list(frame_labels.astype(np.uint8)[:, None, None])
             savemat(content := io.BytesIO(), {"volLabel": masks}, do_compression=True)
             # The header contains a timestamp; replace it to make the file reproducible.
-            (folder / f"{number}_label.mat").write_bytes(MATLAB + content.getvalue()[len(MATLAB) :])
+            (folder / f"{number}_label.mat").write_bytes(MAT_HEADER + content.getvalue()[len(MAT_HEADER) :])
     return path
 
 
-def hf2vad_labels(out: Path, place: Place, labels: Mapping[str, np.ndarray]) -> Path:
+def write_hf2vad_labels(out: Path, place: DatasetPaths, labels: Mapping[str, np.ndarray]) -> Path:
     """Write HF2-VAD's `gt_label.json`, which despite its name is a pickle of video -> labels."""
     path = out / "data" / place.name / "ground_truth_demo/gt_label.json"
-    with written(path) as partial:
-        partial.write_bytes(pickled({name: values.astype(np.uint8) for name, values in labels.items()}))
+    with atomic_write(path) as partial:
+        partial.write_bytes(dumps_for_numpy1({name: values.astype(np.uint8) for name, values in labels.items()}))
     return path
 
 
-class Unaligned(io.FileIO):
+class UnalignedFile(io.FileIO):
     """A file without `tell`, so that joblib omits the alignment padding that versions before 1.2 cannot read."""
 
     def tell(self) -> int:
         """Raise `io.UnsupportedOperation`."""
         raise io.UnsupportedOperation
-
-
-# Writes the test labels (1 is abnormal), given in order by video folder name, and returns the path written.
-WriteLabels = Callable[[Path, Place, Mapping[str, np.ndarray]], Path]
-# Writes the cubes of a split under a folder, given the frame (height, width), and returns their number.
-WriteCubes = Callable[[Path, Place, Split, Iterable[FrameCubes], tuple[int, int]], int]
-
-
-@dataclass(frozen=True)
-class CubeTrainer:
-    """The directory layout of a cube-based trainer. `{name}` and `{folder}` in paths come from the `Place`.
-
-    Both trainers align boxes, cubes and labels by a frame's index within the split, with videos sorted by name.
-    Sources: yuguangnudt/LBR_SPR @256e04a (vad_datasets.py, calc_optical_flow.py, extract_stc.py) and LiUzHiAn/hf2vad
-    @5d1c76b (datasets/dataset.py, pre_process/extract_flows.py).
-
-    places   dataset name -> the trainer's paths; other datasets use Avenue's
-    of_flow  flow file name; `{frame}` is the frame name and `{suffix}` the image suffix
-    boxes    path of the file with a split's boxes
-    folders  exported kind -> the folders that are written as a whole
-    splits   the splits whose boxes and cubes the trainer reads
-    pairing  the flow pairing of the reference code
-    cubes    the cube parameters that it requires
-    lengths  where its code hard-codes the lengths of the test videos; "" if it does not
-    """
-
-    places: Mapping[str, Place]
-    of_flow: str
-    boxes: str
-    folders: Mapping[str, Sequence[str]]
-    splits: tuple[Split, ...]
-    pairing: str
-    cubes: Mapping[str, object]
-    write_cubes: WriteCubes
-    write_labels: WriteLabels
-    lengths: str = ""
-
-    def place(self, dataset: str) -> Place:
-        """Return the paths at which the trainer expects a dataset."""
-        return self.places.get(dataset, self.places["avenue"])
-
-
-_AVENUE = Place("avenue", "training/frames", "testing/frames")
-TRAINERS = {
-    "lbrspr": CubeTrainer(
-        {
-            "ucsdped1": Place("UCSDped1", "Train", "Test", ".tif"),
-            "ucsdped2": Place("UCSDped2", "Train", "Test", ".tif"),
-            "avenue": _AVENUE,
-            "shanghaitech": Place("ShanghaiTech", "training/videosFrame", "Testing/frames_part1"),
-        },
-        of_flow="{frame}.npy",
-        boxes="raw_datasets/{name}/{name}_{split}_bboxes.npy",
-        folders={
-            "frames": ["raw_datasets/{name}/{folder}"],
-            "flow": ["optical_flow/{name}/{folder}"],
-            "cubes": ["data/{name}_{split}_set_for_training", "data/{name}_{split}_set_for_testing"],
-            "labels": ["raw_datasets/{name}/ground_truth_demo/testing_label_mask"],
-        },
-        splits=("test",),
-        pairing="lbrspr",
-        cubes={"context": 2, "border": "hard", "patch": 32},
-        write_cubes=lbrspr_cubes,
-        write_labels=lbrspr_labels,
-    ),
-    "hf2vad": CubeTrainer(
-        {
-            "ucsdped2": Place("ped2", "training", "testing", ".tif"),
-            "avenue": Place("avenue", "training", "testing"),
-            "shanghaitech": Place("shanghaitech", "training", "testing"),
-        },
-        of_flow="{frame}{suffix}.npy",
-        boxes="data/{name}/{name}_bboxes_{split}.npy",
-        folders={
-            "frames": ["data/{name}/{folder}/frames"],
-            "flow": ["data/{name}/{folder}/flows"],
-            "cubes": ["data/{name}/{folder}/chunked_samples"],
-        },
-        splits=("train", "test"),
-        pairing="hf2vad",
-        cubes={"context": 4, "border": "predict", "patch": 32},
-        write_cubes=hf2vad_cubes,
-        write_labels=hf2vad_labels,
-        lengths="METADATA of eval.py and of ml_memAE_sc_eval.py",
-    ),
-}
-
-
-def cube_trainer(name: str) -> CubeTrainer:
-    """Look up a cube trainer. Raises ConfigError for an unknown name, and suggests the closest one."""
-    if name not in TRAINERS:
-        raise ConfigError(f"unknown cube trainer {name!r}{nearest(name, TRAINERS)}; choose from: {', '.join(TRAINERS)}")
-    return TRAINERS[name]

@@ -14,17 +14,18 @@ from features.config.schema import Config
 from features.datasets.base import Split, Video
 from features.datasets.clip_formats.lists import write_objects
 from features.errors import ConfigError, NotStored
-from features.exchange.export.cube_files import CubeTrainer, FrameCubes, Place, cube_trainer, frame_cubes
-from features.exchange.export.output import file_names, placed, refuse_changed
-from features.exchange.view.videos import footage_of
-from features.extract.cubes.cut import hold_pixels
+from features.exchange.export.cube_files import DatasetPaths, FrameCubes, iter_frame_cubes
+from features.exchange.export.cube_layouts import CubeTrainer, cube_trainer
+from features.exchange.export.output import check_folder_unchanged, file_names, staged_export
+from features.exchange.view.videos import open_footage
+from features.extract.cubes.crop import is_nonempty
 from features.extract.flow.backend import frame_flows
 from features.extract.flow.recipe import working_scale
 from features.pipeline.run_loader import open_dataset
 from features.registry import nearest
 from features.store.artifact import Artifact
-from features.store.facts import VideoFacts
 from features.store.library import Library
+from features.store.video_metadata import VideoMetadata
 from features.utils.atomic import make_folder
 from features.video.source import list_images
 
@@ -32,12 +33,12 @@ SPLITS: tuple[Split, Split] = ("train", "test")
 
 
 @dataclass(frozen=True)
-class Clip:
+class ExportVideo:
     """A video to export, with its folder name and frame metadata."""
 
     video: Video
     name: str
-    facts: VideoFacts
+    facts: VideoMetadata
 
     @property
     def frames(self) -> Sequence[str]:
@@ -48,7 +49,7 @@ class Clip:
 
 
 @dataclass(frozen=True)
-class Job:
+class CubeExport:
     """The source and destination of one export.
 
     out      the folder that is written to
@@ -62,19 +63,19 @@ class Job:
     target: Path
     layout: str
     trainer: CubeTrainer
-    place: Place
+    place: DatasetPaths
     dataset: str
 
     def path(self, template: str, split: Split) -> Path:
         """Fill in a path template of the trainer's layout."""
         return self.out / template.format(name=self.place.name, folder=self.place.folder(split), split=split)
 
-    def read(self, clip: Clip, kind: str) -> Artifact:
+    def read(self, clip: ExportVideo, kind: str) -> Artifact:
         """Open an artifact of a video."""
         return self.library.read(self.dataset, clip.video.id, kind)
 
 
-def export_for_cubes(
+def export_for_cube_trainer(
     library: Library, config: Config, kind: str, out: Path, layout: str, replace: bool = False
 ) -> tuple[list[str], list[str]]:
     """Export one kind in `WRITERS` for the config's dataset under `out`, the trainer's code folder.
@@ -87,8 +88,8 @@ def export_for_cubes(
     trainer, dataset = cube_trainer(layout), open_dataset(config)
     if kind not in WRITERS:
         raise ConfigError(f"{layout} does not read {kind}{nearest(kind, WRITERS)}; it reads: {', '.join(WRITERS)}")
-    job = Job(library, out, out, layout, trainer, trainer.place(dataset.name), config.called(dataset.name))
-    parts: list[tuple[Split, list[Clip]]] = []
+    job = CubeExport(library, out, out, layout, trainer, trainer.place(dataset.name), config.called(dataset.name))
+    parts: list[tuple[Split, list[ExportVideo]]] = []
     missing: list[str] = []
     for split in _splits(kind, trainer):
         videos = [video for video in dataset.videos() if video.split == split]
@@ -97,7 +98,7 @@ def export_for_cubes(
         if videos and not lacking:
             parts.append((split, _sorted_videos(job, videos)))
     folders = [job.path(template, split) for split, _ in parts for template in trainer.folders.get(kind, ())]
-    with placed(out, replace, folders) as staging:
+    with staged_export(out, replace, folders) as staging:
         staged_job = dataclasses.replace(job, out=staging)
         written = [line for split, clips in parts for line in WRITERS[kind](staged_job, split, clips)]
     written = [line.replace(str(staging), str(out), 1) for line in written]
@@ -107,7 +108,7 @@ def export_for_cubes(
     return [*written, f"dataset name for the trainer: {job.place.name}"], missing
 
 
-def _missing_artifacts(job: Job, videos: Sequence[Video], kind: str) -> list[str]:
+def _missing_artifacts(job: CubeExport, videos: Sequence[Video], kind: str) -> list[str]:
     """Return one line per video that lacks the artifact. Skipping a video would misalign all later frames."""
     lines = []
     for video in videos:
@@ -124,13 +125,15 @@ def _splits(kind: str, trainer: CubeTrainer) -> Sequence[Split]:
     return ("test",) if kind == "labels" else trainer.splits
 
 
-def _sorted_videos(job: Job, videos: Sequence[Video]) -> list[Clip]:
+def _sorted_videos(job: CubeExport, videos: Sequence[Video]) -> list[ExportVideo]:
     """Return a split's videos in the trainer's order."""
     names, facts = file_names([video.id for video in videos]), job.library.dataset(job.dataset)
-    return sorted((Clip(video, names[video.id], facts[video.id]) for video in videos), key=lambda clip: clip.name)
+    return sorted(
+        (ExportVideo(video, names[video.id], facts[video.id]) for video in videos), key=lambda clip: clip.name
+    )
 
 
-def _export_frames(job: Job, split: Split, clips: Sequence[Clip]) -> list[str]:
+def _export_frames(job: CubeExport, split: Split, clips: Sequence[ExportVideo]) -> list[str]:
     """Export the frames on which the boxes were detected."""
 
     def write(video: Path, frame: str, image: np.ndarray) -> None:
@@ -143,10 +146,10 @@ def _export_frames(job: Job, split: Split, clips: Sequence[Clip]) -> list[str]:
 
 
 def _write_frames(
-    job: Job,
+    job: CubeExport,
     folder: Path,
-    clips: Sequence[Clip],
-    read: Callable[[Clip], Iterator[np.ndarray]],
+    clips: Sequence[ExportVideo],
+    read: Callable[[ExportVideo], Iterator[np.ndarray]],
     write: Callable[[Path, str, np.ndarray], None],
 ) -> None:
     """Create a folder per video, and call `write` with the name and data of each frame from `read`.
@@ -157,16 +160,16 @@ def _write_frames(
         make_folder(video := folder / clip.name)
         for name, values in zip(clip.frames, read(clip), strict=True):
             write(video, name, values)
-        refuse_changed(video, job.target / video.relative_to(job.out))
+        check_folder_unchanged(video, job.target / video.relative_to(job.out))
 
 
-def _read_frames(job: Job, clip: Clip) -> Iterator[np.ndarray]:
+def _read_frames(job: CubeExport, clip: ExportVideo) -> Iterator[np.ndarray]:
     with job.read(clip, "boxes") as boxes:
-        footage = footage_of(job.library, job.dataset, clip.video.id, {"boxes": boxes}, lambda: clip.video)
+        footage = open_footage(job.library, job.dataset, clip.video.id, {"boxes": boxes}, lambda: clip.video)
     return footage.frames(range(footage.count))
 
 
-def _export_flow(job: Job, split: Split, clips: Sequence[Clip]) -> list[str]:
+def _export_flow(job: CubeExport, split: Split, clips: Sequence[ExportVideo]) -> list[str]:
     """Export one flow array (height, width, 2) per frame, in working-size pixels as in the reference code."""
 
     def write(video: Path, frame: str, flow: np.ndarray) -> None:
@@ -177,7 +180,7 @@ def _export_flow(job: Job, split: Split, clips: Sequence[Clip]) -> list[str]:
     return [f"{folder}: flow of {len(clips)} videos"]
 
 
-def _read_flow(job: Job, clip: Clip) -> Iterator[np.ndarray]:
+def _read_flow(job: CubeExport, clip: ExportVideo) -> Iterator[np.ndarray]:
     with job.read(clip, "flow") as artifact:
         recipe = artifact.meta["recipe"]["parameters"]
         _require_parameters(job, clip, "flow", recipe, {"pairing": job.trainer.pairing})
@@ -185,7 +188,7 @@ def _read_flow(job: Job, clip: Clip) -> Iterator[np.ndarray]:
         yield from (flow * scale for flow in frame_flows(artifact["flow"], range(clip.facts.frames)))
 
 
-def _export_boxes(job: Job, split: Split, clips: Sequence[Clip]) -> list[str]:
+def _export_boxes(job: CubeExport, split: Split, clips: Sequence[ExportVideo]) -> list[str]:
     """Export the split's boxes to one file, with a (k, 4) array per frame. Boxes that cover no pixel are dropped."""
     frames: list[np.ndarray] = []
     for clip in clips:
@@ -193,13 +196,13 @@ def _export_boxes(job: Job, split: Split, clips: Sequence[Clip]) -> list[str]:
             table = artifact.table("boxes")
         size = clip.facts.height, clip.facts.width
         for boxes in map(table.frame, range(table.frames)):
-            frames.append(np.maximum(boxes[hold_pixels(boxes, *size), :4], 0))
+            frames.append(np.maximum(boxes[is_nonempty(boxes, *size), :4], 0))
     path = job.path(job.trainer.boxes, split)
     write_objects(path, frames)
     return [f"{path}: {sum(map(len, frames))} boxes in {len(frames)} frames"]
 
 
-def _export_cubes(job: Job, split: Split, clips: Sequence[Clip]) -> list[str]:
+def _export_cubes(job: CubeExport, split: Split, clips: Sequence[ExportVideo]) -> list[str]:
     """Export the cubes of all frames of the split."""
     for clip in clips:
         with job.read(clip, "cubes") as artifact:
@@ -212,14 +215,14 @@ def _export_cubes(job: Job, split: Split, clips: Sequence[Clip]) -> list[str]:
     def frames() -> Iterator[FrameCubes]:
         for clip in clips:
             with job.read(clip, "cubes") as artifact:
-                yield from frame_cubes(artifact)
+                yield from iter_frame_cubes(artifact)
 
     size = clips[0].facts.height, clips[0].facts.width
     count = job.trainer.write_cubes(job.out, job.place, split, frames(), size)
     return [f"{job.out / 'data'}: {count} cubes of {len(clips)} {split} videos"]
 
 
-def _export_labels(job: Job, split: Split, clips: Sequence[Clip]) -> list[str]:
+def _export_labels(job: CubeExport, split: Split, clips: Sequence[ExportVideo]) -> list[str]:
     """Export the frame labels of the test videos. Raises ConfigError if any label is unknown."""
     labels = {clip.name: clip.facts.labels for clip in clips}
     known = {name: values for name, values in labels.items() if values is not None and (values >= 0).all()}
@@ -230,20 +233,20 @@ def _export_labels(job: Job, split: Split, clips: Sequence[Clip]) -> list[str]:
 
 
 def _require_parameters(
-    job: Job, clip: Clip, kind: str, recipe: Mapping[str, Any], wanted: Mapping[str, object]
+    job: CubeExport, clip: ExportVideo, kind: str, recipe: Mapping[str, Any], wanted: Mapping[str, object]
 ) -> None:
     """Raise ConfigError if an artifact's parameters differ from those that the trainer requires."""
     for name, value in wanted.items():
         if recipe.get(name) != value:
             raise ConfigError(
                 f"{kind} of {job.dataset}/{clip.video.id} has {name} {recipe.get(name)!r}, but {job.layout} needs "
-                f"{value!r}; set {ADVICE[kind].format(job.layout)} under features in the config"
+                f"{value!r}; set {CONFIG_HINTS[kind].format(job.layout)} under features in the config"
             )
 
 
 # Config snippets for the error message, by kind.
-ADVICE = {"flow": "flow: {{pairing: {}, ...}}", "cubes": "cubes: {}"}
-WRITERS: Mapping[str, Callable[[Job, Split, Sequence[Clip]], list[str]]] = {
+CONFIG_HINTS = {"flow": "flow: {{pairing: {}, ...}}", "cubes": "cubes: {}"}
+WRITERS: Mapping[str, Callable[[CubeExport, Split, Sequence[ExportVideo]], list[str]]] = {
     "frames": _export_frames,
     "flow": _export_flow,
     "boxes": _export_boxes,

@@ -3,96 +3,31 @@
 import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 import numpy as np
 
 from features.config.schema import Config
-from features.datasets.files import write_array
 from features.datasets.formats import pose_format
 from features.datasets.people import People
 from features.errors import ConfigError, NotStored
-from features.exchange.export.cube_files import TRAINERS
-from features.exchange.export.output import file_names, placed
-from features.exchange.view.videos import known_index, listed_video, stored_index
+from features.exchange.export.labels import LABEL_LAYOUTS, write_labels
+from features.exchange.export.output import file_names, staged_export
+from features.exchange.view.videos import find_listed_video, find_video_index, stored_index
 from features.extract.poses.table import read_people
 from features.pipeline.run_loader import open_dataset
 from features.registry import nearest
 from features.store.library import Library
 from features.utils.atomic import write_text
-from features.utils.formatting import count
+from features.utils.formatting import format_count
 from features.utils.quoting import csv_table
-from features.video.index import Index
+from features.video.index import VideoIndex
 from features.video.sampling import Sampling, frame_size, sampled_frames
 
-
-@dataclass(frozen=True)
-class LabelLayout:
-    """The format in which a trainer stores a video's frame labels.
-
-    dtype     array dtype
-    abnormal  value of an abnormal frame, 1 or 0; normal frames get the other
-    name      file name, with `{}` for the clip name; the content is npy whatever the suffix
-    splits    the splits that have label files
-    """
-
-    dtype: str
-    abnormal: int
-    name: str
-    splits: tuple[str, ...]
-
-
 # orhir/STG-NF @c95d6d3 reads every dataset except UBnormal from this folder.
-STGNF = Path("data/ShanghaiTech")
-MASKS = "gt/test_frame_mask"
-
-LAYOUTS = {
-    # orhir/STG-NF @edb5f32: data/ShanghaiTech/gt/test_frame_mask, and the test files of data/UBnormal/gt.
-    "shanghaitech": LabelLayout("uint8", 1, "{}.npy", ("test",)),
-    "ubnormal": LabelLayout("float64", 0, "{}_tracks.txt", ("test",)),
-    # mininiii/STG-NF-AIHub @38f93f3, gen_gt.py: training and test labels share a folder.
-    "aihub": LabelLayout("float64", 1, "{}.npy", ("train", "test")),
-}
-
-
-def write_labels(folder: Path, clip: str, labels: np.ndarray, layout: LabelLayout) -> Path:
-    """Write one video's labels, int8 (frames,) with 1 for abnormal and 0 for normal, and return the path.
-
-    Raises ConfigError if a label is unknown (-1), which no layout can represent.
-    """
-    if (labels < 0).any():
-        frame = int(np.flatnonzero(labels < 0)[0])
-        raise ConfigError(f"{clip}: the label of frame {frame} is unknown, which the layout cannot represent")
-    path = folder / layout.name.format(clip)
-    write_array(path, np.where(labels == 1, layout.abnormal, 1 - layout.abnormal).astype(layout.dtype))
-    return path
-
-
-def export_labels(config: Config, out: Path, layout: str, replace: bool = False) -> str:
-    """Export the frame labels of each video of the config's dataset, and return a one-line summary.
-
-    Raises ConfigError if there are no labels, if a frame's label is unknown, or if an existing file would be
-    overwritten without `replace`.
-    """
-    if layout not in LAYOUTS:
-        known = (*LAYOUTS, *TRAINERS)
-        raise ConfigError(f"unknown label layout {layout!r}{nearest(layout, known)}; choose from: {', '.join(known)}")
-    label_layout, dataset = LAYOUTS[layout], open_dataset(config)
-    videos = [video.id for video in dataset.videos() if video.split in label_layout.splits]
-    names = file_names(videos)
-    files = frames = abnormal = 0
-    with placed(out, replace) as folder:
-        for video in videos:
-            labels = dataset.labels(video)
-            if labels is not None:
-                write_labels(folder, names[video], labels, label_layout)
-                files, frames, abnormal = files + 1, frames + len(labels), abnormal + int((labels == 1).sum())
-        if not files:
-            raise ConfigError(f"{dataset.name} has no frame labels for {' and '.join(label_layout.splits)} videos")
-    missing = f"; {len(videos) - files} videos have no labels" if files < len(videos) else ""
-    return f"{out}: {files} files, {frames} frames, {abnormal} abnormal{missing}"
+STGNF_DATA_DIR = Path("data/ShanghaiTech")
+STGNF_MASK_DIR = "gt/test_frame_mask"
 
 
 def export_poses(
@@ -114,7 +49,7 @@ def export_poses(
     file_format, names = pose_format(format_name), names or file_names([video for _, video in videos])
     written: list[str] = []
     missing: list[str] = []
-    with placed(out, replace) as folder:
+    with staged_export(out, replace) as folder:
         for dataset, video in videos:
             try:
                 people = _read_source_poses(library, dataset, video, config)
@@ -145,17 +80,19 @@ def export_for_stgnf(
         raise ConfigError(f"unknown pose layout {layout!r}{nearest(layout, ['stgnf'])}; choose from: stgnf")
     dataset = open_dataset(config)
     videos, dataset_name = dataset.videos(), config.called(dataset.name)
-    names = clip_numbers([video.id for video in videos])
+    names = shanghaitech_names([video.id for video in videos])
     remarks: dict[str, None] = {}
     written: list[str] = []
     missing: list[str] = []
-    with placed(out, replace) as folder:
-        data_dir = folder / STGNF
+    with staged_export(out, replace) as folder:
+        data_dir = folder / STGNF_DATA_DIR
         for split in ("train", "test"):
             listed = [(dataset_name, video.id) for video in videos if video.split == split]
             poses = data_dir / "pose" / split
             lines, skipped = export_poses(library, listed, poses, "tracked-person", lambda: config, names=names)
-            written.append(f"{out / STGNF}/pose/{split}: poses of {count(len(listed) - len(skipped), 'video')}")
+            written.append(
+                f"{out / STGNF_DATA_DIR}/pose/{split}: poses of {format_count(len(listed) - len(skipped), 'video')}"
+            )
             remarks |= dict.fromkeys(line for line in lines if line.startswith("  "))
             missing += skipped
         scored = {path.name.split("_alphapose")[0] for path in (data_dir / "pose/test").glob("*")}
@@ -164,18 +101,18 @@ def export_for_stgnf(
             labels = dataset.labels(video)
             if labels is None:
                 raise ConfigError(f"{video} has no labels, and STG-NF needs labels for all test videos")
-            write_labels(data_dir / MASKS, names[video], labels, LAYOUTS["shanghaitech"])
-        _reject_other_files(data_dir, out / STGNF)
+            write_labels(data_dir / STGNF_MASK_DIR, names[video], labels, LABEL_LAYOUTS["shanghaitech"])
+        _reject_other_files(data_dir, out / STGNF_DATA_DIR)
         rows = [(names[video.id], video.id) for video in videos]
         write_text(data_dir / "clips.csv", csv_table(("clip", "video"), rows, names=["video"]))
-    written.append(f"{out / STGNF / MASKS}: labels of {count(len(tested), 'video')}")
-    return [*written, f"{out / STGNF}/clips.csv: maps clip names to videos", *remarks], missing
+    written.append(f"{out / STGNF_DATA_DIR / STGNF_MASK_DIR}: labels of {format_count(len(tested), 'video')}")
+    return [*written, f"{out / STGNF_DATA_DIR}/clips.csv: maps clip names to videos", *remarks], missing
 
 
-def clip_numbers(videos: Sequence[str]) -> dict[str, str]:
+def shanghaitech_names(videos: Sequence[str]) -> dict[str, str]:
     """Return ShanghaiTech-style clip names (two numbers). If any ID has another form, all are numbered in order.
 
-    >>> clip_numbers(["test/01_0014"]), clip_numbers(["train/1", "test/1"])
+    >>> shanghaitech_names(["test/01_0014"]), shanghaitech_names(["train/1", "test/1"])
     ({'test/01_0014': '01_0014'}, {'train/1': '01_0001', 'test/1': '01_0002'})
     """
     names = {video: video.rpartition("/")[2] for video in videos}
@@ -186,7 +123,7 @@ def clip_numbers(videos: Sequence[str]) -> dict[str, str]:
 
 def _reject_other_files(staging: Path, destination: Path) -> None:
     """Raise ConfigError if a destination folder of poses or masks has files that are not part of the export."""
-    for folder in ("pose/train", "pose/test", MASKS):
+    for folder in ("pose/train", "pose/test", STGNF_MASK_DIR):
         exported = {path.name for path in (staging / folder).glob("*")}
         if others := sorted(path.name for path in (destination / folder).glob("*") if path.name not in exported):
             raise ConfigError(
@@ -210,17 +147,17 @@ def _read_source_poses(library: Library, dataset: str, video: str, config: Calla
         stretched = poses.meta.get("statistics", {}).get("stretched")
     if sampled["policy"] == "native" and sampled["max_side"] is None and not stretched:
         return people
-    listed = listed_video(config(), dataset, video)
-    index = (stored_index(library, dataset, listed) or known_index(library, listed)) if listed else None
+    listed = find_listed_video(config(), dataset, video)
+    index = (stored_index(library, dataset, listed) or find_video_index(library, listed)) if listed else None
     if index is None:
         raise ConfigError(
             f"the frames of {dataset}/{video} were sampled or resized, but the config lists no such indexed video; "
             "pass --config-file with the config of that run"
         )
-    return in_source(people, index, sampled)
+    return to_source_coordinates(people, index, sampled)
 
 
-def in_source(found: People, index: Index, sampled: dict[str, Any]) -> People:
+def to_source_coordinates(found: People, index: VideoIndex, sampled: dict[str, Any]) -> People:
     """Map poses from sampled frames to source frames and pixels. A frame sampled twice uses the first sample."""
     sampling = Sampling(**{name: sampled[name] for name in ("policy", "every", "fps", "max_side")})
     numbers, first = np.unique(sampled_frames(index, sampling), return_index=True)

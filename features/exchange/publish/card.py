@@ -7,85 +7,23 @@ from dataclasses import dataclass
 from typing import Any
 
 import yaml
-from packaging.licenses import InvalidLicenseExpression, canonicalize_license_expression
 
-from features.exchange.publish.portable import ZARR, in_order
-from features.extract.pretrained.catalog import HUB_CONFIG, HUB_WEIGHTS, known_weights
-from features.store.recipe_diff import weights
-from features.utils.formatting import count, size
-from features.utils.quoting import command, fenced, in_markdown, in_python
+from features.exchange.publish.licences import hub_licence
+from features.exchange.publish.portable import ZARR, sort_packages
+from features.extract.pretrained.catalog import HUB_CONFIG, HUB_WEIGHTS, load_catalog
+from features.store.provenance import iter_weights
+from features.utils.formatting import format_count, format_size
+from features.utils.quoting import code_block, escape_markdown, quote_python, shell_command
 
 # A Hugging Face Hub model pinned to a commit.
 HUB_MODEL = re.compile(r"([\w.-]+/[\w.-]+)@([0-9a-f]{40})")
 
 
-# The only licence identifiers that the Hub accepts in a card's header
-# (https://huggingface.co/docs/hub/repositories-licenses).
-_HUB_LICENCE_IDS = """
-apache-2.0 mit openrail bigscience-openrail-m creativeml-openrail-m bigscience-bloom-rail-1.0 bigcode-openrail-m
-afl-3.0 artistic-2.0 bsl-1.0 bsd bsd-2-clause bsd-3-clause bsd-3-clause-clear c-uda cc cc0-1.0 cc-by-2.0 cc-by-2.5
-cc-by-3.0 cc-by-4.0 cc-by-sa-3.0 cc-by-sa-4.0 cc-by-nc-2.0 cc-by-nc-3.0 cc-by-nc-4.0 cc-by-nd-4.0 cc-by-nc-nd-3.0
-cc-by-nc-nd-4.0 cc-by-nc-sa-2.0 cc-by-nc-sa-3.0 cc-by-nc-sa-4.0 cdla-sharing-1.0 cdla-permissive-1.0
-cdla-permissive-2.0 wtfpl ecl-2.0 epl-1.0 epl-2.0 etalab-2.0 eupl-1.1 eupl-1.2 agpl-3.0 gfdl gpl gpl-2.0 gpl-3.0 lgpl
-lgpl-2.1 lgpl-3.0 isc h-research intel-research lppl-1.3c ms-pl apple-ascl apple-amlr mpl-2.0 odc-by odbl openmdw-1.0
-openrail++ osl-3.0 postgresql ofl-1.1 ncsa unlicense zlib pddl lgpl-lr deepfloyd-if-license
-fair-noncommercial-research-license llama2 llama3 llama3.1 llama3.2 llama3.3 llama4 grok2-community gemma unknown
-"""
-OF_THE_HUB = frozenset(_HUB_LICENCE_IDS.split())
-# SPDX identifier -> Hub identifier, where they differ.
-RENAMED = {"odbl-1.0": "odbl", "odc-by-1.0": "odc-by", "pddl-1.0": "pddl", "c-uda-1.0": "c-uda", "lgpllr": "lgpl-lr"}
-
-
-def hub_licence(licence: str) -> dict[str, str]:
-    """Return the licence fields of a card's header; {} if no licence is stated.
-
-    >>> hub_licence("CC-BY-4.0")
-    {'license': 'cc-by-4.0'}
-    >>> hub_licence("For research only: https://example.org/terms")
-    {'license': 'other', 'license_name': 'for-research-only', 'license_link': 'https://example.org/terms'}
-    """
-    if not licence.strip():
-        return {}
-    name = _hyphenate(licence).lower().removesuffix("-only")
-    if (identifier := RENAMED.get(name, name)) in OF_THE_HUB:
-        return {"license": identifier}
-    link = licence_page(licence)
-    # The Hub rejects names with other characters.
-    name = re.sub(r"[^a-z0-9.]+", "-", re.sub(r"https?://\S+", "", licence.lower())).strip("-.")
-    return {"license": "other", "license_name": name or "custom", **({"license_link": link} if link else {})}
-
-
-def croissant_licence(licence: str) -> str | Mapping[str, Any]:
-    """Return a licence's URL, or else its text. Croissant requires the field, so a missing licence is spelled out."""
-    text = licence.strip() or "not stated; ask the publisher"
-    return licence_page(licence) or {"@type": "sc:CreativeWork", "name": text}
-
-
-def licence_page(licence: str) -> str:
-    """Return the URL in a licence text, or the SPDX page of an identifier; "" if there is neither.
-
-    >>> licence_page("cc-by-nd-3.0")
-    'https://spdx.org/licenses/CC-BY-ND-3.0.html'
-    """
-    if url := re.search(r"https?://[^\s<>\"']+", licence):
-        return url[0].rstrip(".,;)")
-    try:
-        name = str(canonicalize_license_expression(_hyphenate(licence)))
-    except InvalidLicenseExpression:
-        return ""
-    return "" if name.endswith("+") or name.startswith("LicenseRef-") else f"https://spdx.org/licenses/{name}.html"
-
-
-def _hyphenate(licence: str) -> str:
-    """Convert a name such as `CC BY 4.0` to `CC-BY-4.0`."""
-    return "-".join(licence.split())
-
-
-TABLE = "videos.csv"
+VIDEO_TABLE = "videos.csv"
 
 
 @dataclass(frozen=True)
-class Description:
+class PublicationMetadata:
     """The metadata that the publisher provides. An empty field is not stated.
 
     licence  licence of the features: an SPDX identifier, such as `CC-BY-4.0`, or free text
@@ -102,7 +40,7 @@ class Description:
 
 
 @dataclass(frozen=True)
-class Kind:
+class FeatureSummary:
     """The card's summary of one feature: number of videos, size in bytes and recipe.
 
     packages  the Python packages needed to read its files
@@ -116,14 +54,14 @@ class Kind:
     array: str
 
 
-def card(
+def render_card(
     place: str,
     videos: int,
-    kinds: Mapping[str, Kind],
+    kinds: Mapping[str, FeatureSummary],
     example: Mapping[str, Any],
     plain: str,
     configs: Mapping[str, str],
-    about: Description,
+    about: PublicationMetadata,
 ) -> str:
     """Render the README.
 
@@ -134,46 +72,47 @@ def card(
     """
     recipes = {kind: summary.recipe for kind, summary in kinds.items()}
     table_rows = [
-        f"| `{kind}` | {summary.videos:,} | {size(summary.size)} | {_code_list(in_order(summary.packages))} |"
+        f"| `{kind}` | {summary.videos:,} | {format_size(summary.size)} | "
+        f"{_code_list(sort_packages(summary.packages))} |"
         for kind, summary in kinds.items()
     ]
-    pull = command("features pull", place, example["dataset"])
+    pull = shell_command("features pull", place, example["dataset"])
     reproduce = [
-        AGAIN_TEXT.format(
+        REPRODUCE_TEXT.format(
             file=file,
-            config=fenced(text, "yaml"),
-            commands=fenced(AGAIN_COMMANDS.format(file=file, pull=pull)),
+            config=code_block(text, "yaml"),
+            commands=code_block(REPRODUCE_COMMANDS.format(file=file, pull=pull)),
         )
         for file, text in configs.items()
     ]
     return CARD_TEXT.format(
-        header=yaml.safe_dump(header(videos, about), sort_keys=False, allow_unicode=True),
-        title=in_markdown(about.title),
-        videos=count(videos, "video"),
-        licence=in_markdown(about.licence) or "not stated; ask the publisher",
-        cite=f"\nPlease cite:\n\n{fenced(about.cite)}\n" if about.cite else "",
+        header=yaml.safe_dump(card_header(videos, about), sort_keys=False, allow_unicode=True),
+        title=escape_markdown(about.title),
+        videos=format_count(videos, "video"),
+        licence=escape_markdown(about.licence) or "not stated; ask the publisher",
+        cite=f"\nPlease cite:\n\n{code_block(about.cite)}\n" if about.cite else "",
         features="\n".join(table_rows),
-        again="\n\n".join(reproduce) or UNKNOWN,
-        networks=networks(recipes) or "None.",
-        recipes=fenced(json.dumps(recipes, indent=1, ensure_ascii=False), "json"),
-        read=fenced(
-            READ_CODE.format(place=in_python(place), names=", ".join(map(in_python, example.values()))), "python"
+        again="\n\n".join(reproduce) or UNKNOWN_CONFIG_TEXT,
+        networks=describe_weights(recipes) or "None.",
+        recipes=code_block(json.dumps(recipes, indent=1, ensure_ascii=False), "json"),
+        read=code_block(
+            READ_CODE.format(place=quote_python(place), names=", ".join(map(quote_python, example.values()))), "python"
         ),
-        pull=fenced(pull),
-        plain=fenced(plain, "python"),
-        readers=readers(kinds),
-        table=TABLE,
+        pull=code_block(pull),
+        plain=code_block(plain, "python"),
+        readers=describe_readers(kinds),
+        table=VIDEO_TABLE,
     )
 
 
-def header(videos: int, about: Description) -> dict[str, Any]:
+def card_header(videos: int, about: PublicationMetadata) -> dict[str, Any]:
     """Return the card's YAML header. The Hub rejects a card with values that it does not recognise."""
     return {
         **hub_licence(about.licence),
         "pretty_name": " ".join(about.title.split()),
         "tags": ["video", "anomaly-detection"],
         "size_categories": [size_category(videos)],
-        "configs": [{"config_name": "default", "data_files": TABLE}],
+        "configs": [{"config_name": "default", "data_files": VIDEO_TABLE}],
     }
 
 
@@ -188,7 +127,7 @@ def size_category(rows: int) -> str:
     return f"{bounds[index - 1]}<n<{bounds[index]}" if index else f"n<{bounds[0]}"
 
 
-def readers(kinds: Mapping[str, Kind]) -> str:
+def describe_readers(kinds: Mapping[str, FeatureSummary]) -> str:
     """Describe which third-party readers can open each feature's files."""
     portable = [kind for kind, summary in kinds.items() if {*summary.packages} == ZARR]
     packed = [kind for kind, summary in kinds.items() if "pcodec" in summary.packages]
@@ -211,9 +150,9 @@ def as_yaml(config: Mapping[str, Any]) -> str:
     return text
 
 
-def networks(recipes: Mapping[str, Any]) -> str:
+def describe_weights(recipes: Mapping[str, Any]) -> str:
     """List each weights file with its digest and, where known, its licence and origin."""
-    used = dict.fromkeys(pair for recipe in recipes.values() for pair in weights(recipe))
+    used = dict.fromkeys(pair for recipe in recipes.values() for pair in iter_weights(recipe))
     return "\n".join(f"- `{name}`, sha256 {sha[:12]}: {_licence_and_origin(name)}" for name, sha in used)
 
 
@@ -221,7 +160,7 @@ def _licence_and_origin(name: str) -> str:
     if hub_model := HUB_MODEL.fullmatch(name):
         return f"licence and origin: https://huggingface.co/{hub_model[1]}/tree/{hub_model[2]}"
     folder, _, file = name.rpartition("/")
-    if entry := known_weights().get(file):
+    if entry := load_catalog().get(file):
         return f"licence {entry.licence or 'unknown'}, from {entry.place}"
     if file in (HUB_CONFIG, HUB_WEIGHTS):
         return f"licence and origin: https://huggingface.co/{folder}"
@@ -277,7 +216,7 @@ store = features.open({place}, project="all")
 with store.read({names}) as artifact:
     print(artifact.names)"""
 
-AGAIN_TEXT = """`{file}` is the config that produced the features. Copy it into the project folder, and replace the
+REPRODUCE_TEXT = """`{file}` is the config that produced the features. Copy it into the project folder, and replace the
 upper-case placeholders with your own folders.
 
 {config}
@@ -286,8 +225,10 @@ upper-case placeholders with your own folders.
 
 If your features are identical, the last command copies nothing and reports that all are already present."""
 
-AGAIN_COMMANDS = """features weights get --for {file}
+REPRODUCE_COMMANDS = """features weights get --for {file}
 snakemake --cores 4 --configfile {file}
 {pull}"""
 
-UNKNOWN = "The config is unknown: another version of the package produced them. The parameters below are complete."
+UNKNOWN_CONFIG_TEXT = (
+    "The config is unknown: another version of the package produced them. The parameters below are complete."
+)

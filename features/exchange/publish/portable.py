@@ -18,18 +18,18 @@ from features.store.remote import RemoteStore
 from features.store.store import Store
 from features.store.zarr_zip import ZarrWriter
 from features.store.zipped import ZipReader
-from features.utils.quoting import in_python
+from features.utils.quoting import quote_python
 from features.utils.system import usable_cores
 
 ZARR, HDF5 = frozenset({"zarr"}), frozenset({"h5py"})
 
 
-def packages(address: Path | str) -> frozenset[str]:
+def required_packages(address: Path | str) -> frozenset[str]:
     """Return the Python packages needed to read an artifact: `HDF5`, or `ZARR` plus any extra codec package."""
-    return ZARR | ({"pcodec"} if PCODEC in codecs(address) else set()) if _is_zarr(address) else HDF5
+    return ZARR | ({"pcodec"} if PCODEC in codec_names(address) else set()) if _is_zarr(address) else HDF5
 
 
-def codecs(address: Path | str) -> set[str]:
+def codec_names(address: Path | str) -> set[str]:
     """Return the names of all codecs used in a Zarr artifact."""
     ranges = open_ranges(address)
     try:
@@ -47,13 +47,13 @@ def _is_zarr(address: Path | str) -> bool:
 def reading_code(file: str, array: str, needed: Collection[str]) -> str:
     """Return example code that reads an array from a file without this package."""
     template = ZARR_CODE if _is_zarr(file) else HDF5_CODE
-    return template.format(file=in_python(file), array=in_python(array), packages=" ".join(in_order(needed)))
+    return template.format(file=quote_python(file), array=quote_python(array), packages=" ".join(sort_packages(needed)))
 
 
-def in_order(needed: Collection[str]) -> list[str]:
+def sort_packages(needed: Collection[str]) -> list[str]:
     """Sort package names, with the container format's package first.
 
-    >>> in_order({"pcodec", "zarr"})
+    >>> sort_packages({"pcodec", "zarr"})
     ['zarr', 'pcodec']
     """
     return sorted(needed, key=["zarr", "h5py", "pcodec"].index)
@@ -72,7 +72,7 @@ stored = h5py.File(file, locking=False)[{array}]
 values = stored[:] * stored.attrs.get("scale_factor", 1) + stored.attrs.get("add_offset", 0)"""
 
 
-def require_form(target: Store | RemoteStore, files: Mapping[tuple[str, str], Path], portable: bool) -> None:
+def require_same_format(target: Store | RemoteStore, files: Mapping[tuple[str, str], Path], portable: bool) -> None:
     """Raise StoreError if the target already has one of these (kind, key) artifacts in a different format.
 
     Existing artifacts are never rewritten. `files` are the source files, before any conversion to the portable form.
@@ -85,7 +85,7 @@ def require_form(target: Store | RemoteStore, files: Mapping[tuple[str, str], Pa
     # Each remote check costs a request, so check only one artifact per kind.
     for kind, key in dict(existing).items() if remote else existing:
         with target.open(kind, key) as artifact:
-            if packages(artifact.address) != (ZARR if portable else packages(files[kind, key])):
+            if required_packages(artifact.address) != (ZARR if portable else required_packages(files[kind, key])):
                 advice = "pass --portable only if you did before, or publish to a new location"
                 raise StoreError(f"{target} has {kind} {key[:12]} in another format; {advice}")
 
@@ -104,7 +104,7 @@ class PortableStore(Store):
     def open(self, kind: str, key: str) -> Artifact:
         """Open an artifact in the portable form. Raises the same errors as `Store.open`."""
         artifact = super().open(kind, key)
-        if packages(artifact.address) == ZARR:
+        if required_packages(artifact.address) == ZARR:
             return artifact
         copy = self._folder / object_path(kind, key, SUFFIXES["zarr"])
         with artifact:

@@ -12,19 +12,19 @@ from features.datasets.base import Video
 from features.datasets.people import People
 from features.errors import ConfigError, NotStored
 from features.evaluate.scores import Scores, person_scores
-from features.exchange.view.videos import footage_of, open_video, scorer
-from features.extract.poses.table import read_people, tracks_of
+from features.exchange.view.videos import open_footage, open_video, select_scores
+from features.extract.poses.table import read_people, tracks_match_poses
 from features.report import view
-from features.report.annotate import annotated
-from features.report.colours import score_scale
-from features.report.drawing import JOINT_SCORE
-from features.report.previews import Footage
+from features.report.annotate import annotate_frame
+from features.report.colours import score_range
+from features.report.drawing import MIN_KEYPOINT_CONFIDENCE
+from features.report.footage import Footage
 from features.store.artifact import Artifact
 from features.store.library import Library
 
 ALL, ALARMS = "overlay", "alarms"
 # Overlay type -> the artifacts that it needs. `ALL` draws whatever is available; `ALARMS` adds a model's scores.
-DRAWN = {
+REQUIRED_FEATURES = {
     ALL: ("boxes", "poses", "tracks", "flow"),
     "boxes": ("boxes",),
     "poses": ("poses", "tracks"),
@@ -32,14 +32,14 @@ DRAWN = {
     "flow": ("flow",),
 }
 # Approximate number of evenly spaced frames in a PNG contact sheet.
-STILLS = 12
+CONTACT_SHEET_FRAMES = 12
 
 
 @dataclass(frozen=True)
-class Drawing:
+class OverlayRequest:
     """A request to render overlays on a video.
 
-    what    a key of `DRAWN`, or `ALARMS`
+    what    a key of `REQUIRED_FEATURES`, or `ALARMS`
     frames  `A:B` selects source frames A to B - 1
     joints  minimum keypoint confidence; None uses the default
     model   the model whose scores are shown; None uses the first model that scored the video
@@ -60,43 +60,45 @@ class Drawing:
         """
         with ExitStack() as stack:
             footage, layers = (self._alarms if self.what == ALARMS else self._features)(stack, source)
-            stills = STILLS if out.suffix.lower() == ".png" else None
+            stills = CONTACT_SHEET_FRAMES if out.suffix.lower() == ".png" else None
             numbers = frame_range(self.frames, footage.count, stills, footage.source_numbers)
-            view.write_clip(out, view.overlays(footage.frames(numbers), numbers, layers), footage.fps)
+            view.write_clip(out, view.apply_layers(footage.frames(numbers), numbers, layers), footage.fps)
 
-    def _alarms(self, stack: ExitStack, source: Callable[[], Video]) -> tuple[Footage, list[view.Layer]]:
+    def _alarms(self, stack: ExitStack, source: Callable[[], Video]) -> tuple[Footage, list[view.FrameLayer]]:
         """Return the frames and a single layer with all annotations and scores."""
-        name = scorer(self.library, self.dataset, self.video, self.model)
+        name = select_scores(self.library, self.dataset, self.video, self.model)
         stored = open_video(self.library, self.dataset, self.video, name, source, stack)
-        return stored.footage, [lambda image, number: annotated(image, stored.facts.at(number), self._min_joint_score)]
+        return stored.footage, [
+            lambda image, number: annotate_frame(image, stored.facts.at(number), self._min_joint_score)
+        ]
 
-    def _features(self, stack: ExitStack, source: Callable[[], Video]) -> tuple[Footage, list[view.Layer]]:
+    def _features(self, stack: ExitStack, source: Callable[[], Video]) -> tuple[Footage, list[view.FrameLayer]]:
         """Return the frames and one layer per feature."""
         opened = self._open(stack)
         layers = self._layers(opened)
-        return footage_of(self.library, self.dataset, self.video, opened, source), layers
+        return open_footage(self.library, self.dataset, self.video, opened, source), layers
 
     @property
     def _min_joint_score(self) -> float:
-        return JOINT_SCORE if self.joints is None else self.joints
+        return MIN_KEYPOINT_CONFIDENCE if self.joints is None else self.joints
 
     def _open(self, stack: ExitStack) -> dict[str, Artifact]:
         """Open the required artifacts, by kind. Tracks are optional, and for `ALL` every kind is."""
-        optional = DRAWN[ALL] if self.what == ALL else ("tracks",)
+        optional = REQUIRED_FEATURES[ALL] if self.what == ALL else ("tracks",)
         planned = self.library.kinds(self.dataset)
-        kinds = [kind for kind in DRAWN[self.what] if kind in planned or kind not in optional]
+        kinds = [kind for kind in REQUIRED_FEATURES[self.what] if kind in planned or kind not in optional]
         if not kinds:
             raise NotStored(f"{self.dataset} has no boxes, poses or flow; add them under 'features' in the config")
         return {kind: stack.enter_context(self.library.read(self.dataset, self.video, kind)) for kind in kinds}
 
-    def _layers(self, opened: Mapping[str, Artifact]) -> list[view.Layer]:
+    def _layers(self, opened: Mapping[str, Artifact]) -> list[view.FrameLayer]:
         """Build the layers: boxes, poses on top of them, and flow next to the frame."""
-        layers: list[view.Layer] = []
+        layers: list[view.FrameLayer] = []
         if "boxes" in opened:
             layers.append(view.boxes_layer(opened["boxes"]))
         if "poses" in opened:
             poses, tracks = opened["poses"], opened.get("tracks")
-            people = read_people(poses, tracks if tracks and tracks_of(poses, tracks) else None)
+            people = read_people(poses, tracks if tracks and tracks_match_poses(poses, tracks) else None)
             if self.what == "scores":
                 layers.append(self._scores_layer(people, poses.meta["inputs"]["source"]))
             else:
@@ -105,12 +107,12 @@ class Drawing:
             layers.append(view.flow_layer(opened["flow"]))
         return layers
 
-    def _scores_layer(self, people: People, source: str) -> view.Layer:
-        name = scorer(self.library, self.dataset, self.video, self.model)
+    def _scores_layer(self, people: People, source: str) -> view.FrameLayer:
+        name = select_scores(self.library, self.dataset, self.video, self.model)
         with self.library.read_named(name, "scores") as artifact:
             scores = Scores(artifact)
             values = person_scores(people, scores.objects(source), scores.ids(source))
-            return view.scores_layer(people, values, score_scale(scores.object_scores()), self._min_joint_score)
+            return view.scores_layer(people, values, score_range(scores.object_scores()), self._min_joint_score)
 
 
 def frame_range(wish: str, count: int, stills: int | None, source_numbers: np.ndarray | None = None) -> range:

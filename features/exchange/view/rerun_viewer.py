@@ -12,23 +12,24 @@ import numpy as np
 import rerun as rr
 import rerun.blueprint as rrb
 
-from features.datasets.people import BONES, NOBODY
-from features.exchange.view.videos import KnownVideo
+from features.datasets.keypoints import BONES
+from features.datasets.people import NO_TRACK_ID
+from features.exchange.view.videos import StoredVideo
 from features.extract.frames.stored import encode_jpeg
-from features.report.annotate import colour_of, label
+from features.report.annotate import detection_colour, detection_label
 from features.report.colours import Colour
-from features.report.drawing import joints_there
-from features.report.known import Thing
-from features.report.overlays import HIGHEST, OTHERS
-from features.report.predictions import Verdict
-from features.report.view import clip_limit, flow_picture
+from features.report.drawing import visible_keypoints
+from features.report.frame_info import FrameDetection
+from features.report.overlays import DEFAULT_COLOUR, HIGHLIGHT_COLOUR
+from features.report.predictions import VideoPredictions
+from features.report.view import clip_flow_limit, draw_flow
 
-QUALITY = 80
+JPEG_QUALITY = 80
 TRAIL_SECONDS = 2.0  # length of the trail drawn behind each track
-VIDEO, FLOW, SCORES, MOMENTS = "video", "flow", "scores", "moments"  # entity paths
+VIDEO, FLOW, SCORES, EVENTS = "video", "flow", "scores", "moments"  # entity paths
 
 
-def explore(known: KnownVideo, numbers: range, name: str, save: Path | None) -> None:
+def show_in_rerun(known: StoredVideo, numbers: range, name: str, save: Path | None) -> None:
     """Show the frames `numbers` of a video in the viewer, or save the recording to the file `save`.
 
     Frames are streamed one at a time, so memory use does not grow with the video's length.
@@ -37,17 +38,17 @@ def explore(known: KnownVideo, numbers: range, name: str, save: Path | None) -> 
         recording.set_log_time_enabled(False)
         recording.set_log_tick_enabled(False)
         if save:
-            recording.save(save, default_blueprint=layout(known))
+            recording.save(save, default_blueprint=build_blueprint(known))
         else:
             search_path = [str(Path(sys.executable).parent), os.environ.get("PATH", "")]
             viewer = shutil.which("rerun", path=os.pathsep.join(search_path))
-            rr.spawn(recording=recording, executable_path=viewer, default_blueprint=layout(known))
+            rr.spawn(recording=recording, executable_path=viewer, default_blueprint=build_blueprint(known))
         if known.facts.verdict:
-            send_verdict(recording, known.facts.verdict, known.facts.seconds, numbers)
+            send_predictions(recording, known.facts.verdict, known.facts.seconds, numbers)
         send_frames(recording, known, numbers)
 
 
-def layout(known: KnownVideo) -> rrb.Blueprint:
+def build_blueprint(known: StoredVideo) -> rrb.Blueprint:
     """Build the viewer layout: video and flow side by side, with the scores below. Missing data gets no view."""
     views = [rrb.Spatial2DView(origin=VIDEO, name="video")]
     if FLOW in known.opened:
@@ -56,7 +57,7 @@ def layout(known: KnownVideo) -> rrb.Blueprint:
     if known.facts.verdict:
         curves = rrb.TimeSeriesView(origin=SCORES, name="scores")
         events = rrb.TextLogView(
-            origin=MOMENTS,
+            origin=EVENTS,
             name="unusual events",
             columns=rrb.TextLogColumns(text_log_columns=[rrb.encodings.TextLogColumn("Body")]),
         )
@@ -65,12 +66,14 @@ def layout(known: KnownVideo) -> rrb.Blueprint:
     return rrb.Blueprint(rrb.Vertical(*rows, row_shares=[3, 1][: len(rows)]), time, collapse_panels=True)
 
 
-def send_verdict(recording: rr.RecordingStream, verdict: Verdict, seconds: np.ndarray, numbers: range) -> None:
+def send_predictions(
+    recording: rr.RecordingStream, verdict: VideoPredictions, seconds: np.ndarray, numbers: range
+) -> None:
     """Log the score curve with its threshold, and a text entry for each unusual event."""
     rows = np.asarray(numbers)
-    curves: dict[str, tuple[np.ndarray, Colour]] = {verdict.model: (verdict.curve.scores[rows], OTHERS)}
+    curves: dict[str, tuple[np.ndarray, Colour]] = {verdict.model: (verdict.curve.scores[rows], DEFAULT_COLOUR)}
     if verdict.threshold is not None:
-        curves["threshold"] = (np.full(len(rows), verdict.threshold), HIGHEST)
+        curves["threshold"] = (np.full(len(rows), verdict.threshold), HIGHLIGHT_COLOUR)
     times = [rr.TimeColumn("time", duration=seconds[rows]), rr.TimeColumn("frame", sequence=rows)]
     for name, (values, colour) in curves.items():
         entity = rr.new_entity_path([SCORES, name])
@@ -79,24 +82,24 @@ def send_verdict(recording: rr.RecordingStream, verdict: Verdict, seconds: np.nd
     for peak in (unusual.moment.peak for unusual in verdict.moments):
         if peak in numbers and verdict.unusual(peak):
             _set_time(recording, seconds, peak)
-            recording.log(MOMENTS, rr.TextLog(verdict.reason(peak) or "unusual"))
+            recording.log(EVENTS, rr.TextLog(verdict.reason(peak) or "unusual"))
 
 
-def send_frames(recording: rr.RecordingStream, known: KnownVideo, numbers: range) -> None:
+def send_frames(recording: rr.RecordingStream, known: StoredVideo, numbers: range) -> None:
     """Log the frames with their boxes, skeletons and tracks, and the flow."""
     flow = known.opened.get(FLOW)
-    limit = clip_limit(flow) if flow else 0.0
+    limit = clip_flow_limit(flow) if flow else 0.0
     length = max(2, round(TRAIL_SECONDS * known.footage.fps / numbers.step))
     trails: dict[int, deque[Sequence[float]]] = defaultdict(partial(deque, maxlen=length))
     for number, frame in zip(numbers, known.footage.frames(numbers), strict=True):
         _set_time(recording, known.facts.seconds, number)
         recording.log(VIDEO, _encode_image(frame))
         detections = known.facts.things(number)
-        recording.log(f"{VIDEO}/boxes", boxes(detections))
-        recording.log(f"{VIDEO}/skeletons", skeletons(detections))
-        recording.log(f"{VIDEO}/tracks", tracks(detections, trails))
+        recording.log(f"{VIDEO}/boxes", box_shapes(detections))
+        recording.log(f"{VIDEO}/skeletons", skeleton_lines(detections))
+        recording.log(f"{VIDEO}/tracks", track_trails(detections, trails))
         if flow:
-            recording.log(FLOW, _encode_image(flow_picture(flow, number, limit)))
+            recording.log(FLOW, _encode_image(draw_flow(flow, number, limit)))
 
 
 def _set_time(recording: rr.RecordingStream, seconds: np.ndarray, frame: int) -> None:
@@ -105,38 +108,38 @@ def _set_time(recording: rr.RecordingStream, seconds: np.ndarray, frame: int) ->
 
 
 def _encode_image(image: np.ndarray) -> rr.EncodedImage:
-    return rr.EncodedImage(contents=encode_jpeg(image, QUALITY).tobytes(), media_type="image/jpeg")
+    return rr.EncodedImage(contents=encode_jpeg(image, JPEG_QUALITY).tobytes(), media_type="image/jpeg")
 
 
-def boxes(things: Sequence[Thing]) -> rr.Boxes2D:
+def box_shapes(things: Sequence[FrameDetection]) -> rr.Boxes2D:
     """Convert a frame's boxes, labelled with class, reason and score."""
     boxed = [detection for detection in things if detection.box is not None]
     corners = np.array([detection.box for detection in boxed], np.float32).reshape(-1, 4)
     return rr.Boxes2D(
         array=corners,
         array_format=rr.Box2DFormat.XYXY,
-        colors=[colour_of(detection) for detection in boxed],
-        labels=[label(detection, 0.0, 1.0) for detection in boxed],
+        colors=[detection_colour(detection) for detection in boxed],
+        labels=[detection_label(detection, 0.0, 1.0) for detection in boxed],
     )
 
 
-def skeletons(things: Sequence[Thing]) -> rr.LineStrips2D:
+def skeleton_lines(things: Sequence[FrameDetection]) -> rr.LineStrips2D:
     """Convert the skeletons of the people in a frame to line strips."""
     strips, colours = [], []
     for detection in things:
         if detection.joints is not None:
-            visible = joints_there(detection.joints)
+            visible = visible_keypoints(detection.joints)
             bones = [detection.joints[list(bone), :2] for bone in BONES if visible[list(bone)].all()]
             strips += bones
-            colours += [colour_of(detection)] * len(bones)
+            colours += [detection_colour(detection)] * len(bones)
     return rr.LineStrips2D(strips, colors=colours)
 
 
-def tracks(things: Sequence[Thing], trails: dict[int, deque[Sequence[float]]]) -> rr.LineStrips2D:
+def track_trails(things: Sequence[FrameDetection], trails: dict[int, deque[Sequence[float]]]) -> rr.LineStrips2D:
     """Append each track's position to `trails`, and return the trails of this frame's tracks as line strips."""
-    tracked = [detection for detection in things if detection.track != NOBODY and detection.box is not None]
+    tracked = [detection for detection in things if detection.track != NO_TRACK_ID and detection.box is not None]
     for detection in tracked:
         x1, _, x2, y2 = detection.box or (0.0,) * 4
         trails[detection.track].append(((x1 + x2) / 2, y2))
     strips = [np.array(trails[detection.track]) for detection in tracked]
-    return rr.LineStrips2D(strips, colors=[colour_of(detection) for detection in tracked])
+    return rr.LineStrips2D(strips, colors=[detection_colour(detection) for detection in tracked])

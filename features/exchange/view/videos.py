@@ -13,21 +13,20 @@ from features.errors import ConfigError, NotStored
 from features.evaluate.scores import Scores
 from features.extract.poses.table import IDS, read_people
 from features.pipeline.run_loader import open_dataset
-from features.pipeline.sources import index_of as scanned_index
-from features.pipeline.sources import recorded_index
-from features.report.predictions import Facts, Verdict, classes_in
-from features.report.previews import Footage
+from features.pipeline.sources import cached_index, recording_index
+from features.report.footage import Footage
+from features.report.predictions import VideoInfo, VideoPredictions, custom_classes
 from features.store.artifact import Artifact
 from features.store.layout import kind_of
 from features.store.library import Library
-from features.video.index import Index
+from features.video.index import VideoIndex
 from features.video.reading import make_index
 from features.video.sampling import Sampling, sampled_frames
-from features.video.scan import scan_cache
+from features.video.scan import open_scan_cache
 from features.video.source import source_digest
 
 
-def listed_video(config: Config, dataset: str, video: str) -> Video | None:
+def find_listed_video(config: Config, dataset: str, video: str) -> Video | None:
     """Find a video in the config's dataset. Return None if the dataset name differs or the video is not listed."""
     listing = open_dataset(config)
     # Earlier releases named every folder dataset `folder`.
@@ -36,44 +35,44 @@ def listed_video(config: Config, dataset: str, video: str) -> Video | None:
     return next((entry for entry in listing.videos() if entry.id == video), None)
 
 
-def known_index(library: Library, video: Video) -> Index | None:
+def find_video_index(library: Library, video: Video) -> VideoIndex | None:
     """Return a video's index from the store's scan cache, or None."""
-    return scanned_index(scan_cache(library.store), video)
+    return cached_index(open_scan_cache(library.store), video)
 
 
-def stored_index(library: Library, dataset: str, video: Video) -> Index | None:
+def stored_index(library: Library, dataset: str, video: Video) -> VideoIndex | None:
     """Return the index with which the store's features of a video were computed, if the scan cache has it."""
     source = library.source(dataset, video.id)
-    return scan_cache(library.store).index_by_digest(source) if source and video.recording is None else None
+    return open_scan_cache(library.store).index_by_digest(source) if source and video.recording is None else None
 
 
-def index_of(library: Library, video: Video) -> Index:
+def load_index(library: Library, video: Video) -> VideoIndex:
     """Return a video's index from the scan cache, or else by reading the video.
 
     Raises SourceError if the video cannot be read.
     """
-    if cached := known_index(library, video):
+    if cached := find_video_index(library, video):
         return cached
     if video.recording is not None:
-        return recorded_index(source_digest(video.path), video.recording)
+        return recording_index(source_digest(video.path), video.recording)
     return make_index(video.path)
 
 
 @dataclass(frozen=True)
-class KnownVideo:
+class StoredVideo:
     """A video with its stored features and predictions.
 
     opened  kind -> artifact, for every stored feature
     """
 
     footage: Footage
-    facts: Facts
+    facts: VideoInfo
     opened: Mapping[str, Artifact]
 
 
 def open_video(
     library: Library, dataset: str, video: str, scores: str | None, source: Callable[[], Video], stack: ExitStack
-) -> KnownVideo:
+) -> StoredVideo:
     """Open a video with a model's predictions and the feature variants that the model used.
 
     scores  the name of the model's scores in the store, `DATASET/MODEL`; None for no predictions
@@ -93,12 +92,12 @@ def open_video(
         if key and library.store.has(kind, key)
     }
     model_scores = Scores(stack.enter_context(library.read_named(scores, "scores"))) if scores else None
-    footage = footage_of(library, dataset, video, opened, source)
-    predictions = read_verdict(model_scores, footage.index.digest, model, footage.fps) if model_scores else None
-    return KnownVideo(footage, read_facts(opened, footage, predictions), opened)
+    footage = open_footage(library, dataset, video, opened, source)
+    predictions = read_predictions(model_scores, footage.index.digest, model, footage.fps) if model_scores else None
+    return StoredVideo(footage, read_annotations(opened, footage, predictions), opened)
 
 
-def scorers(library: Library, dataset: str, video: str) -> list[str]:
+def scoring_models(library: Library, dataset: str, video: str) -> list[str]:
     """Return the models that scored a video, as `DATASET/MODEL`."""
     source = library.source(dataset, video)
     keys = {name: library.named_key(name, "scores") for name in _score_names(library, dataset)}
@@ -110,14 +109,14 @@ def scorers(library: Library, dataset: str, video: str) -> list[str]:
     return models
 
 
-def scorer(library: Library, dataset: str, video: str, model: str | None) -> str:
+def select_scores(library: Library, dataset: str, video: str, model: str | None) -> str:
     """Return the name of a model's scores in the store. With `model` None, use the first that scored the video.
 
     Raises ConfigError if there are several models and none has scored it.
     """
     if model:
         return f"{dataset}/{model}"
-    if models := scorers(library, dataset, video):
+    if models := scoring_models(library, dataset, video):
         return models[0]
     names = _score_names(library, dataset)
     if len(names) > 1:
@@ -132,7 +131,7 @@ def _score_names(library: Library, dataset: str) -> list[str]:
     return [name for name in names if name.startswith(f"{dataset}/")]
 
 
-def footage_of(
+def open_footage(
     library: Library, dataset: str, video: str, opened: Mapping[str, Artifact], source: Callable[[], Video]
 ) -> Footage:
     """Return the frames from which a video's `opened` artifacts were computed. `source` locates the video file.
@@ -140,7 +139,7 @@ def footage_of(
     Raises ConfigError if the file differs from the stored video, and NotStored if `opened` has no frame-based feature.
     """
     source_video = source()
-    index = index_of(library, source_video)
+    index = load_index(library, source_video)
     if index.as_stored().digest == library.source(dataset, video):
         index = index.as_stored()
     if index.digest != library.source(dataset, video):
@@ -155,17 +154,19 @@ def footage_of(
     return Footage(source_video.path, index, sampling)
 
 
-def read_facts(opened: Mapping[str, Artifact], footage: Footage, verdict: Verdict | None = None) -> Facts:
+def read_annotations(
+    opened: Mapping[str, Artifact], footage: Footage, verdict: VideoPredictions | None = None
+) -> VideoInfo:
     """Collect a video's boxes, poses, tracks and predictions for drawing."""
     boxes, poses = opened.get("boxes"), opened.get("poses")
     box_tracks, pose_tracks = _matching_tracks(opened, boxes), _matching_tracks(opened, poses)
-    return Facts(
+    return VideoInfo(
         np.asarray(footage.index.seconds)[sampled_frames(footage.index, footage.sampling)],
         boxes.table("boxes") if boxes else None,
         np.asarray(box_tracks[IDS][:]) if box_tracks else None,
         read_people(poses, pose_tracks) if poses else People.nobody(),
         verdict,
-        classes_in(boxes) if boxes else None,
+        custom_classes(boxes) if boxes else None,
         footage.source_numbers if footage.index.clock == "none" else None,
     )
 
@@ -176,12 +177,12 @@ def _matching_tracks(opened: Mapping[str, Artifact], table: Artifact | None) -> 
     return tracks if tracks and table and tracks.meta["inputs"].get(table.kind) == table.key else None
 
 
-def read_verdict(scores: Scores, source: str, model: str, fps: float) -> Verdict:
+def read_predictions(scores: Scores, source: str, model: str, fps: float) -> VideoPredictions:
     """Read a model's predictions for the video with sha256 `source`, scored at `fps` frames per second.
 
     Raises NotStored if the model did not score the video.
     """
-    return Verdict(
+    return VideoPredictions(
         model,
         fps,
         scores.frames(source),

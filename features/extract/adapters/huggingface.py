@@ -18,16 +18,22 @@ from typing import Any, ClassVar, Self, TypedDict
 from features import installation
 from features.errors import ConfigError, MissingWeights, PackageMissing, WeightsError
 from features.extract.feature import BackendRecipe
-from features.extract.pretrained.catalog import HUB, HUB_CONFIG, HUB_WEIGHTS, hub_page
+from features.extract.pretrained.catalog import HUB_CONFIG, HUB_PREFIX, HUB_WEIGHTS, hub_url
 from features.extract.pretrained.checkpoints import surplus_blocks
-from features.extract.pretrained.hub_cache import PREPROCESSORS, SHARD_INDEX, SHARDED, cached_model, commit_of
+from features.extract.pretrained.hub_cache import (
+    PREPROCESSORS,
+    SHARD_INDEX,
+    SHARDED_MESSAGE,
+    find_cached_model,
+    read_commit,
+)
 from features.extract.pretrained.weights import (
-    RANDOM,
-    command_to_get,
+    RANDOM_WEIGHTS,
     find_weights,
     is_placeholder,
     missing_allowed,
-    placeholder,
+    placeholder_weights,
+    weights_get_command,
     weights_path,
 )
 from features.recipe import Context, Weights
@@ -35,11 +41,11 @@ from features.store.digest import digest, file_digest
 from features.utils.safe_read import reading
 
 CONFIG, WEIGHTS = HUB_CONFIG, HUB_WEIGHTS
-READERS = PREPROCESSORS
+PREPROCESSOR_FILES = PREPROCESSORS
 # If `peft` is installed, `transformers` applies any adapter that it finds next to a model.
 ADAPTER_FILES = ("adapter_config.json", "adapter_model.safetensors")
 TOKENIZER_FILES = ("*token*", "*vocab*", "*.model", "merges.txt", "*.codes", "chat_template.*")
-PLACEHOLDER = "LABEL_"  # prefix of the default labels of a model without class names
+DEFAULT_LABEL_PREFIX = "LABEL_"  # prefix of the default labels of a model without class names
 
 
 class HubRecipe(BackendRecipe):
@@ -64,7 +70,7 @@ class HubRecipe(BackendRecipe):
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
         """Build the recipe, resolving the model name. Raises MissingWeights if the model is not found."""
         label = f"{cls.kind} backend {cls.backend!r}"
-        fields = described(label, parameters, context.weights)
+        fields = resolve_hub_model(label, parameters, context.weights)
         require_task(label, fields["model"], (cls.task,))
         return super().configured({**parameters, **fields}, context)
 
@@ -75,17 +81,17 @@ class HubRecipe(BackendRecipe):
 
     def built(self) -> Any:
         """Build the network in evaluation mode on the CPU."""
-        return built(f"AutoModelFor{self.task}", self.model, self.weights, self.seed)
+        return build_hub_model(f"AutoModelFor{self.task}", self.model, self.weights, self.seed)
 
 
-class Described(TypedDict):
+class HubModelFields(TypedDict):
     """The resolved `model` and `weights` fields of a recipe."""
 
     model: Weights
     weights: Weights | None
 
 
-def described(what: str, parameters: Mapping[str, Any], folders: Sequence[Path]) -> Described:
+def resolve_hub_model(what: str, parameters: Mapping[str, Any], folders: Sequence[Path]) -> HubModelFields:
     """Resolve the `model` and `weights` parameters of a recipe. `what` names the backend in messages.
 
     Raises ConfigError if `model` is not set, and MissingWeights if it is not found.
@@ -93,11 +99,11 @@ def described(what: str, parameters: Mapping[str, Any], folders: Sequence[Path])
     name, chosen = parameters.get("model"), parameters.get("weights")
     if not isinstance(name, str) or not name:
         raise ConfigError(f"{what} needs model: a Hugging Face Hub name, e.g. facebook/detr-resnet-50")
-    if chosen not in (None, RANDOM):
-        raise ConfigError(f"{what}: weights is {chosen!r}; remove it to use the model's own, or set {RANDOM}")
-    name = name.removeprefix(HUB)
+    if chosen not in (None, RANDOM_WEIGHTS):
+        raise ConfigError(f"{what}: weights is {chosen!r}; remove it to use the model's own, or set {RANDOM_WEIGHTS}")
+    name = name.removeprefix(HUB_PREFIX)
     if missing_allowed() and _needs_download(name, folders, with_weights=not chosen):
-        absent = placeholder(name if Path(name).is_absolute() else HUB + name)
+        absent = placeholder_weights(name if Path(name).is_absolute() else HUB_PREFIX + name)
         return {"model": absent, "weights": None if chosen else absent}
     try:
         folder = find_model(name, folders)
@@ -118,8 +124,10 @@ def _needs_download(name: str, folders: Sequence[Path], with_weights: bool) -> b
 
 def _model_folders(name: str, folders: Sequence[Path]) -> Iterator[Path]:
     """Yield every folder that has the model's config.json, in search order."""
-    yield from (folder / name for folder in (*folders, installation.WEIGHTS) if (folder / name / CONFIG).is_file())
-    if snapshot := cached_model(name):
+    yield from (
+        folder / name for folder in (*folders, installation.SHARED_WEIGHTS_DIR) if (folder / name / CONFIG).is_file()
+    )
+    if snapshot := find_cached_model(name):
         yield snapshot
 
 
@@ -128,7 +136,7 @@ def require_task(what: str, model: Weights, tasks: Sequence[str]) -> None:
 
     The task of a backbone, such as `Dinov2Model`, is "". If no architecture is listed, `transformers` decides.
     """
-    architecture = next(iter(stated(model)["architectures"]), "")
+    architecture = next(iter(read_model_config(model)["architectures"]), "")
     task = architecture.partition("For")[2]
     if architecture and task not in tasks:
         expected = " or ".join(f"...For{each}" if each else "...Model" for each in tasks[:2])
@@ -141,8 +149,8 @@ def find_model(name: str, folders: Sequence[Path]) -> Path:
         return folder
     searched = ", ".join(map(str, folders)) or "."
     raise MissingWeights(
-        f"{name} (from {hub_page(name)}) not found in {searched}; run {command_to_get(HUB + name, folders)}",
-        HUB + name,
+        f"{name} (from {hub_url(name)}) not found in {searched}; run {weights_get_command(HUB_PREFIX + name, folders)}",
+        HUB_PREFIX + name,
     )
 
 
@@ -153,11 +161,11 @@ def has_model(name: str, folders: Sequence[Path]) -> bool:
     return False
 
 
-def find_again(name: str, folders: Sequence[Path]) -> Weights:
+def find_recorded_weights(name: str, folders: Sequence[Path]) -> Weights:
     """Locate a model or any weights file by the name recorded in a recipe. Raises MissingWeights."""
     model, at, _ = name.partition("@")
     if missing_allowed() and at and _needs_download(model, folders, with_weights=False):
-        return placeholder(HUB + name)
+        return placeholder_weights(HUB_PREFIX + name)
     if at or has_model(model, folders):
         return _identify_model(find_model(model, folders), model)
     if name.endswith(f"/{WEIGHTS}") and not missing_allowed():
@@ -167,7 +175,7 @@ def find_again(name: str, folders: Sequence[Path]) -> Weights:
 
 def _identify_model(folder: Path, name: str) -> Weights:
     """Identify a model by the digest of its config, preprocessor and adapter files. The name gets the commit."""
-    files = [folder / file for file in (CONFIG, *READERS, *ADAPTER_FILES) if (folder / file).is_file()]
+    files = [folder / file for file in (CONFIG, *PREPROCESSOR_FILES, *ADAPTER_FILES) if (folder / file).is_file()]
     commit = revision(folder)
     return Weights(
         name=(folder.name if Path(name).is_absolute() else name) + (f"@{commit}" if commit else ""),
@@ -187,7 +195,7 @@ def tokenizer_digest(model: Weights) -> str:
 def _find_model_weights(folder: Path, name: str, folders: Sequence[Path]) -> Weights:
     if not (folder / WEIGHTS).is_file():
         if (folder / SHARD_INDEX).is_file():
-            raise WeightsError(f"{folder} {SHARDED}")
+            raise WeightsError(f"{folder} {SHARDED_MESSAGE}")
         raise WeightsError(
             f"{folder} has no {WEIGHTS}, and other weight formats can contain code; "
             "download the model again, or choose another one"
@@ -201,10 +209,10 @@ def _find_model_weights(folder: Path, name: str, folders: Sequence[Path]) -> Wei
 
 def revision(folder: Path) -> str:
     """Return the Hub commit of a downloaded model; "" if it is unknown."""
-    return commit_of(folder)
+    return read_commit(folder)
 
 
-def stated(model: Weights) -> dict[str, Any]:
+def read_model_config(model: Weights) -> dict[str, Any]:
     """Read a model's config.json. `architectures` and `id2label` are always present, but may be empty."""
     if is_placeholder(model):
         return {"architectures": [], "id2label": {}}
@@ -215,9 +223,9 @@ def stated(model: Weights) -> dict[str, Any]:
         return {**config, "architectures": list(map(str, config.get("architectures") or ())), "id2label": labels}
 
 
-def picture_rule(model: Weights) -> dict[str, Any]:
+def read_preprocessor_config(model: Weights) -> dict[str, Any]:
     """Read a model's image preprocessing settings from its first preprocessor file; {} if it has none."""
-    for path in (_verified_folder(model) / file for file in READERS):
+    for path in (_verified_folder(model) / file for file in PREPROCESSOR_FILES):
         if path.is_file():
             with reading(path, "preprocessor config", WeightsError):
                 config = json.loads(path.read_text(encoding="utf-8"))
@@ -226,10 +234,10 @@ def picture_rule(model: Weights) -> dict[str, Any]:
     return {}
 
 
-def classes(model: Weights) -> dict[int, str]:
+def read_class_names(model: Weights) -> dict[int, str]:
     """Return a model's class names by index; {} if it has only default labels."""
-    labels: dict[int, str] = stated(model)["id2label"]
-    return {} if all(name == f"{PLACEHOLDER}{number}" for number, name in labels.items()) else labels
+    labels: dict[int, str] = read_model_config(model)["id2label"]
+    return {} if all(name == f"{DEFAULT_LABEL_PREFIX}{number}" for number, name in labels.items()) else labels
 
 
 def _verified_folder(model: Weights) -> Path:
@@ -239,21 +247,21 @@ def _verified_folder(model: Weights) -> Path:
     return model.path
 
 
-def built(task: str, model: Weights, weights: Weights | None, seed: int) -> Any:
+def build_hub_model(task: str, model: Weights, weights: Weights | None, seed: int) -> Any:
     """Build a network with an auto class, such as `AutoModelForObjectDetection`, in evaluation mode on the CPU.
 
     Raises WeightsError if the model is for another task or its weights do not match its config.
     """
-    from features.extract.runtime.networks import drawn
+    from features.extract.runtime.networks import init_random
 
-    auto, folder = getattr(package(), task), _verified_folder(model)
+    auto, folder = getattr(import_transformers(), task), _verified_folder(model)
     options = {"local_files_only": True, "trust_remote_code": False}
     with reading(folder, f"model for {task}", WeightsError, "choose another model"):
         if weights is None:
-            config = package().AutoConfig.from_pretrained(folder, **options)
-            return drawn(lambda: auto.from_config(config), seed)
+            config = import_transformers().AutoConfig.from_pretrained(folder, **options)
+            return init_random(lambda: auto.from_config(config), seed)
         weights_path(weights)
-        if (other := stated(model).get("transformers_weights", WEIGHTS)) != WEIGHTS:
+        if (other := read_model_config(model).get("transformers_weights", WEIGHTS)) != WEIGHTS:
             raise WeightsError(f"{folder / CONFIG} names {other} as its weights; only {WEIGHTS} is read, so rename it")
         options |= {"use_safetensors": True, "use_kernels": False}
         options |= {"output_loading_info": True, "ignore_mismatched_sizes": True}  # mismatches are reported below
@@ -268,23 +276,23 @@ def built(task: str, model: Weights, weights: Weights | None, seed: int) -> Any:
     return network.eval()
 
 
-def picture_reader(model: Weights) -> Any:
+def load_image_processor(model: Weights) -> Any:
     """Load a model's image processor. It always uses the Pillow backend: others differ by one grey level."""
     folder = _verified_folder(model)
     with reading(folder, "model with an image processor", WeightsError, "choose another model"):
-        return package().AutoImageProcessor.from_pretrained(
+        return import_transformers().AutoImageProcessor.from_pretrained(
             folder, backend="pil", local_files_only=True, trust_remote_code=False
         )
 
 
 @cache
-def package() -> Any:
+def import_transformers() -> Any:
     """Import `transformers`, which takes seconds. Raises PackageMissing if it is not installed."""
     if find_spec("transformers") is None:
         raise PackageMissing("transformers is not installed; install it: pip install transformers sentencepiece")
-    from features.extract.runtime.torchvision_shim import torchvision
+    from features.extract.runtime.torchvision_shim import import_torchvision
 
-    torchvision()  # transformers imports torchvision, which needs the shim if its extension does not load
+    import_torchvision()  # transformers imports torchvision, which needs the shim if its extension does not load
     os.environ["USE_HUB_KERNELS"] = "0"  # read at import time; Hub kernels would replace layers with compiled code
     transformers = import_module("transformers")
     transformers.utils.logging.set_verbosity_error()

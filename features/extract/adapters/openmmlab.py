@@ -7,21 +7,21 @@ from typing import Any, ClassVar, Self
 
 from features.errors import ConfigError, WeightsError
 from features.extract.adapters.openmmlab_config import (
-    CONFIGS,
-    INSTALL,
-    files_read,
+    CONFIGS_DIR,
+    INSTALL_COMMAND,
+    assigned_name,
+    config_dependencies,
     inherited_files,
     package_folder,
     syntax_tree,
-    target,
 )
 from features.extract.feature import BackendRecipe
-from features.extract.pretrained.weights import RANDOM, find_weights
+from features.extract.pretrained.weights import RANDOM_WEIGHTS, find_weights
 from features.recipe import Context, Weights
 from features.registry import nearest
 from features.store.digest import digest, file_digest
 
-__all__ = ["CONFIGS", "INSTALL", "OpenMMLabRecipe", "config_path", "find_config", "model_type"]
+__all__ = ["CONFIGS_DIR", "INSTALL_COMMAND", "OpenMMLabRecipe", "config_path", "find_config", "model_type"]
 
 
 class OpenMMLabRecipe(BackendRecipe):
@@ -46,10 +46,12 @@ class OpenMMLabRecipe(BackendRecipe):
         if missing := [name for name in ("config", "weights") if name not in parameters]:
             raise ConfigError(
                 f"{cls.kind} backend {cls.backend!r} needs {missing[0]}: config is the name of one of {cls.backend}'s "
-                f"configs or a .py file, weights its checkpoint; for an untrained network set weights: {RANDOM}"
+                f"configs or a .py file, weights its checkpoint; for an untrained network set weights: {RANDOM_WEIGHTS}"
             )
         config = find_config(parameters["config"], cls.backend, context.weights)
-        weights = None if parameters["weights"] == RANDOM else find_weights(parameters["weights"], context.weights)
+        weights = (
+            None if parameters["weights"] == RANDOM_WEIGHTS else find_weights(parameters["weights"], context.weights)
+        )
         return super().configured({**parameters, "config": config, "weights": weights}, context)
 
     @property
@@ -63,7 +65,7 @@ def find_config(name: Any, package: str, folders: Sequence[Path]) -> Weights:
 
     Raises ConfigError if it is not found, and PackageMissing if the package is not installed.
     """
-    configs_dir = package_folder(package) / CONFIGS
+    configs_dir = package_folder(package) / CONFIGS_DIR
     if isinstance(name, str) and name.endswith(".py"):
         path = next((folder / name for folder in folders or [Path()] if (folder / name).is_file()), None)
         if path is None:
@@ -89,7 +91,7 @@ def model_type(path: Path) -> str:
     """Return the model class, such as `YOLOX`, from a config or the nearest config that it inherits from."""
     for file in inherited_files(path):
         for node in syntax_tree(file).body:
-            if isinstance(node, ast.Assign) and isinstance(node.value, ast.Call) and target(node) == "model":
+            if isinstance(node, ast.Assign) and isinstance(node.value, ast.Call) and assigned_name(node) == "model":
                 for keyword in node.value.keywords:
                     if keyword.arg == "type":
                         return ast.unparse(keyword.value).strip("'").rpartition(".")[2]
@@ -97,4 +99,4 @@ def model_type(path: Path) -> str:
 
 
 def _digest(path: Path) -> str:
-    return digest("config", [file_digest(file) for file in files_read(path)])
+    return digest("config", [file_digest(file) for file in config_dependencies(path)])

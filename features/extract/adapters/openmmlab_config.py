@@ -15,8 +15,8 @@ from features.errors import ConfigError, PackageMissing
 from features.utils.safe_read import reading
 
 # Location of the bundled configs within each package.
-CONFIGS = ".mim/configs"
-INSTALL = 'pip install --no-deps -r "$(features workflow)/requirements/openmmlab.lock"'
+CONFIGS_DIR = ".mim/configs"
+INSTALL_COMMAND = 'pip install --no-deps -r "$(features workflow)/requirements/openmmlab.lock"'
 DATA_SUFFIXES = (".json", ".yaml", ".yml")  # mmengine also inherits from these
 
 
@@ -24,7 +24,7 @@ def package_folder(package: str) -> Path:
     """Return a package's directory. Raises PackageMissing if it is not installed."""
     spec = find_spec(package)
     if spec is None or spec.origin is None:
-        raise PackageMissing(f"{package} is not installed; {INSTALL}")
+        raise PackageMissing(f"{package} is not installed; {INSTALL_COMMAND}")
     return Path(spec.origin).parent
 
 
@@ -37,7 +37,7 @@ def inherited_files(path: Path, children: tuple[Path, ...] = ()) -> Iterator[Pat
         yield from inherited_files(base, (*children, path.resolve()))
 
 
-def files_read(path: Path) -> list[Path]:
+def config_dependencies(path: Path) -> list[Path]:
     """Return every file that loading a config reads: base configs, the user's modules and `from_file` metainfo.
 
     Installed packages count as software rather than inputs, and are excluded.
@@ -54,7 +54,9 @@ def declared_classes(path: Path) -> tuple[str, ...]:
     """Return the `metainfo` class names of a config or its nearest base config; () if there are none."""
     for file in inherited_files(path):
         tree = syntax_tree(file)
-        variables = {name: node.value for node in tree.body if isinstance(node, ast.Assign) and (name := target(node))}
+        variables = {
+            name: node.value for node in tree.body if isinstance(node, ast.Assign) and (name := assigned_name(node))
+        }
         candidates = [variables.get("metainfo"), *_values_of_key(tree, "metainfo")]
         for metainfo in filter(None, candidates):
             for classes in _values_of_key(_resolve_variable(metainfo, variables), "classes"):
@@ -70,7 +72,7 @@ def syntax_tree(path: Path) -> ast.Module:
         return ast.parse("" if path.suffix in DATA_SUFFIXES else path.read_text(encoding="utf-8"))
 
 
-def target(node: ast.Assign) -> str:
+def assigned_name(node: ast.Assign) -> str:
     """Return the name of the assigned variable; "" if the target is not a plain name."""
     return node.targets[0].id if isinstance(node.targets[0], ast.Name) else ""
 
@@ -81,7 +83,7 @@ def _bases(path: Path) -> Iterator[Path]:
         with reading(path, "JSON or YAML config", ConfigError, "choose another config"):
             yield from _base_paths(path, yaml.safe_load(path.read_text(encoding="utf-8")).get("_base_", ()))
     for node in syntax_tree(path).body:
-        if isinstance(node, ast.Assign) and target(node) == "_base_":
+        if isinstance(node, ast.Assign) and assigned_name(node) == "_base_":
             with reading(path, "config with a literal _base_", ConfigError, "list its files as strings"):
                 yield from _base_paths(path, ast.literal_eval(node.value))
         elif isinstance(node, ast.With):
@@ -95,7 +97,7 @@ def _bases(path: Path) -> Iterator[Path]:
 def _base_paths(path: Path, bases: Any) -> Iterator[Path]:
     for base in [bases] if isinstance(bases, str) else bases:
         package, _, name = base.rpartition("::")
-        yield package_folder(package) / CONFIGS / name if package else path.parent / name
+        yield package_folder(package) / CONFIGS_DIR / name if package else path.parent / name
 
 
 def _referenced_files(path: Path) -> Iterator[Path]:

@@ -22,12 +22,12 @@ import torch
 from torch import Tensor, nn
 
 from features.errors import PackageMissing, WeightsError
-from features.extract.adapters.openmmlab import INSTALL, config_path
+from features.extract.adapters.openmmlab import INSTALL_COMMAND, config_path
 from features.extract.pretrained.checkpoints import surplus_parameters
-from features.extract.pretrained.weights import load_torch
+from features.extract.pretrained.weights import load_state_dict
 from features.extract.runtime.devices import inference
-from features.extract.runtime.networks import drawn
-from features.extract.runtime.torchvision_shim import torchvision
+from features.extract.runtime.networks import init_random
+from features.extract.runtime.torchvision_shim import import_torchvision
 from features.recipe import Weights
 from features.utils.safe_read import error_text
 
@@ -46,11 +46,11 @@ class OpenMMLabNetwork:
         self.package, self.name, self.device = package, config.name, device
         path = config_path(config)
         with self.explained("build"):
-            registry = packages(package)
+            registry = import_registry(package)
             self.settings = importlib.import_module("mmengine.config").Config.fromfile(path)
             _remove_init_cfg(self.settings.model)
             with _scope(package):
-                model = drawn(lambda: registry.MODELS.build(self.settings.model), seed)
+                model = init_random(lambda: registry.MODELS.build(self.settings.model), seed)
             model = importlib.import_module("mmengine.model").revert_sync_batchnorm(model)
         if weights is not None:
             _load_checkpoint(model, weights, config.name)
@@ -98,12 +98,12 @@ class OpenMMLabNetwork:
 
 
 @cache
-def packages(package: str) -> ModuleType:
+def import_registry(package: str) -> ModuleType:
     """Import and return `mmdet.registry` or `mmpose.registry`, with all models and transforms registered.
 
     Raises PackageMissing if a package is not installed.
     """
-    torchvision()
+    import_torchvision()
     try:
         _import_mmcv()
         if package == "mmpose":
@@ -112,7 +112,7 @@ def packages(package: str) -> ModuleType:
             importlib.import_module(f"{package}.{part}")
         return importlib.import_module(f"{package}.registry")
     except ImportError as error:
-        raise PackageMissing(f"needs {error.name or error}, which is not installed; {INSTALL}") from error
+        raise PackageMissing(f"needs {error.name or error}, which is not installed; {INSTALL_COMMAND}") from error
 
 
 def _to_array(values: Any) -> np.ndarray:
@@ -120,7 +120,7 @@ def _to_array(values: Any) -> np.ndarray:
     return values.float().cpu().numpy() if isinstance(values, Tensor) else np.asarray(values)
 
 
-def suppress(boxes: Tensor, scores: Tensor, iou_threshold: float, offset: int) -> Tensor:
+def non_max_suppression(boxes: Tensor, scores: Tensor, iou_threshold: float, offset: int) -> Tensor:
     """Apply greedy non-maximum suppression to boxes (n, 4: x1, y1, x2, y2).
 
     Returns the int64 indices of the kept boxes, by descending score. With `offset` 1, box sizes include both border
@@ -137,7 +137,7 @@ def suppress(boxes: Tensor, scores: Tensor, iou_threshold: float, offset: int) -
 class _FallbackOperators(ModuleType):
     """A fallback for `mmcv._ext`. mmcv looks up all of its operators at import time, but calls few of them."""
 
-    nms = staticmethod(suppress)
+    nms = staticmethod(non_max_suppression)
 
     def __getattr__(self, name: str) -> Callable[..., Any]:
         if name.startswith("__"):
@@ -193,7 +193,7 @@ def _load_checkpoint(model: nn.Module, weights: Weights, config: str) -> None:
     Raises WeightsError if parameters are missing, have other shapes, or belong to layers that the network lacks.
     """
     try:
-        missing, unexpected = model.load_state_dict(load_torch(weights), strict=False)
+        missing, unexpected = model.load_state_dict(load_state_dict(weights), strict=False)
     except RuntimeError as error:
         missing, unexpected = [" ".join(str(error).split())[:200]], []
     missing = [name for name in missing if not name.endswith("num_batches_tracked")]

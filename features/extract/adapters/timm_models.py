@@ -18,9 +18,9 @@ from urllib.parse import quote
 
 from features import installation
 from features.errors import ConfigError, MissingWeights, PackageMissing, WeightsError
-from features.extract.pretrained.catalog import HUB, HUB_CONFIG, HUB_WEIGHTS, hub_page
-from features.extract.pretrained.hub_cache import cached_model
-from features.extract.pretrained.weights import command_to_get, missing_allowed
+from features.extract.pretrained.catalog import HUB_CONFIG, HUB_PREFIX, HUB_WEIGHTS, hub_url
+from features.extract.pretrained.hub_cache import find_cached_model
+from features.extract.pretrained.weights import missing_allowed, weights_get_command
 from features.recipe import Context, Weights
 from features.registry import nearest
 from features.utils.atomic import write_text
@@ -29,7 +29,7 @@ from features.utils.safe_read import reading
 CONFIG, WEIGHTS = HUB_CONFIG, HUB_WEIGHTS
 
 # timm's default preprocessing, from timm/data/constants.py and config.py.
-USUAL = {
+DEFAULT_PREPROCESSING = {
     "input_size": (3, 224, 224),
     "interpolation": "bicubic",
     "crop_pct": 0.875,
@@ -39,7 +39,9 @@ USUAL = {
 }
 
 
-def described(what: str, parameters: Mapping[str, Any], context: Context) -> tuple[dict[str, Any], dict[str, Any]]:
+def resolve_timm_model(
+    what: str, parameters: Mapping[str, Any], context: Context
+) -> tuple[dict[str, Any], dict[str, Any]]:
     """Resolve the `model` parameter. Return the recipe fields and the model's preprocessing settings.
 
     The fields are `model`, `arguments`, `release`, `weights`, and `mean` and `std` on a 0 to 255 scale. `what` names
@@ -49,36 +51,40 @@ def described(what: str, parameters: Mapping[str, Any], context: Context) -> tup
     name = parameters.get("model")
     if not isinstance(name, str) or not name:
         raise ConfigError(f"{what} needs model: a timm model name, e.g. resnet50.a1_in1k, or a folder")
-    folder, config = found(name.removeprefix(HUB), parameters.get("weights") is None, context.weights)
-    preprocessing = USUAL | {name: value for name, value in config["pretrained_cfg"].items() if value is not None}
-    fields = {"model": config["architecture"], "arguments": config.get("model_args") or {}, "release": release()}
+    folder, config = find_timm_model(name.removeprefix(HUB_PREFIX), parameters.get("weights") is None, context.weights)
+    preprocessing = DEFAULT_PREPROCESSING | {
+        name: value for name, value in config["pretrained_cfg"].items() if value is not None
+    }
+    fields = {"model": config["architecture"], "arguments": config.get("model_args") or {}, "release": timm_version()}
     # timm gives mean and std on a 0 to 1 scale.
     normalization = {name: tuple(round(255 * value, 6) for value in preprocessing[name]) for name in ("mean", "std")}
     return {"weights": f"{folder}/{WEIGHTS}", **normalization, **parameters, **fields}, preprocessing
 
 
-def built(model: str, arguments: Mapping[str, Any], weights: Weights | None, seed: int, recorded: str) -> Any:
+def build_timm_model(
+    model: str, arguments: Mapping[str, Any], weights: Weights | None, seed: int, recorded: str
+) -> Any:
     """Build the full network, pretrained or, if `weights` is None, randomly initialised from `seed`.
 
     Raises WeightsError if the installed timm is not the `recorded` version, or if the weights do not match.
     """
-    from features.extract.runtime.networks import drawn
+    from features.extract.runtime.networks import init_random
 
-    require_release(recorded)
+    require_timm_version(recorded)
     if weights is None:
-        return drawn(lambda: package().create_model(model, **arguments), seed)
-    return trained(model, arguments, weights)
+        return init_random(lambda: import_timm().create_model(model, **arguments), seed)
+    return load_pretrained(model, arguments, weights)
 
 
-def trained(model: str, arguments: Mapping[str, Any], weights: Weights) -> Any:
+def load_pretrained(model: str, arguments: Mapping[str, Any], weights: Weights) -> Any:
     """Build the full network with pretrained weights, in evaluation mode. timm remaps the names in older files.
 
     Raises WeightsError if the weights do not match the architecture.
     """
-    from features.extract.pretrained.weights import load_torch
+    from features.extract.pretrained.weights import load_state_dict
 
-    timm = package()
-    parameters = load_torch(weights)
+    timm = import_timm()
+    parameters = load_state_dict(weights)
     config = timm.get_pretrained_cfg(model) or timm.models.PretrainedCfg()
     classifier_weight = parameters.get(f"{config.classifier}.weight")
     classes = config.num_classes if classifier_weight is None else len(classifier_weight)
@@ -93,22 +99,22 @@ def trained(model: str, arguments: Mapping[str, Any], weights: Weights) -> Any:
     return network.eval()
 
 
-def found(name: str, weights: bool, folders: Sequence[Path]) -> tuple[str, dict[str, Any]]:
+def find_timm_model(name: str, weights: bool, folders: Sequence[Path]) -> tuple[str, dict[str, Any]]:
     """Return a model's folder, relative to one of `folders`, and its config from config.json or from timm.
 
     Raises ConfigError if timm has no such model, and WeightsError if `weights` are required but missing.
     """
     for repo in (name, f"timm/{name}"):
-        for folder in (*folders, installation.WEIGHTS):
+        for folder in (*folders, installation.SHARED_WEIGHTS_DIR):
             if (folder / repo / CONFIG).is_file() and (not weights or (folder / repo / WEIGHTS).is_file()):
                 return repo, _read_config(folder / repo / CONFIG)
-    if weights and "/" in name and (snapshot := cached_model(name)):
+    if weights and "/" in name and (snapshot := find_cached_model(name)):
         return name, _read_config(snapshot / CONFIG)
     config = _query_config(name)
     repo = config["pretrained_cfg"].get("hf_hub_id") or ""
     if not weights or (repo and any((folder / repo / WEIGHTS).is_file() for folder in folders)):
         return repo, config
-    if repo and (snapshot := cached_model(repo)):
+    if repo and (snapshot := find_cached_model(repo)):
         return repo, _read_config(snapshot / CONFIG)
     if repo and missing_allowed():
         return repo, config
@@ -118,9 +124,9 @@ def found(name: str, weights: bool, folders: Sequence[Path]) -> tuple[str, dict[
         url = config["pretrained_cfg"].get("url") or "an unknown URL"
         raise WeightsError(f"timm: {name} is published at {url} ({details}); download it, and set weights to the file")
     raise MissingWeights(
-        f"timm: {repo} ({details}, from {hub_page(repo)}) not found in {searched}; run "
-        f"{command_to_get(HUB + repo, folders)}; or, for an untrained network, set weights: random",
-        HUB + repo,
+        f"timm: {repo} ({details}, from {hub_url(repo)}) not found in {searched}; run "
+        f"{weights_get_command(HUB_PREFIX + repo, folders)}; or, for an untrained network, set weights: random",
+        HUB_PREFIX + repo,
     )
 
 
@@ -138,7 +144,7 @@ def _query_config(name: str) -> dict[str, Any]:
     Importing timm takes seconds, so the result is cached in the user's cache directory.
     """
     caches = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
-    cache_file = caches / "vad-features" / f"timm-{release()}" / f"{quote(name, safe='')}.json"
+    cache_file = caches / "vad-features" / f"timm-{timm_version()}" / f"{quote(name, safe='')}.json"
     with suppress(OSError, ValueError):
         return dict(json.loads(cache_file.read_text(encoding="utf-8")))
     config = _query_subprocess(name)
@@ -164,7 +170,7 @@ def _print_config(name: str) -> None:
     """Print a model's config as JSON, or all model names if timm does not know it. Runs in the subprocess."""
     import torch
 
-    timm = package()
+    timm = import_timm()
     names = {*timm.list_models(), *timm.list_models(pretrained=True)}
     if name not in names:
         print(json.dumps(sorted(names)))
@@ -176,15 +182,15 @@ def _print_config(name: str) -> None:
     print(json.dumps({"architecture": name.partition(".")[0], "pretrained_cfg": pretrained_cfg, "size": size}))
 
 
-def package() -> Any:
+def import_timm() -> Any:
     """Import `timm`, which takes seconds."""
-    from features.extract.runtime.torchvision_shim import torchvision
+    from features.extract.runtime.torchvision_shim import import_torchvision
 
-    torchvision()  # timm imports torchvision, which needs the shim if its extension does not load
+    import_torchvision()  # timm imports torchvision, which needs the shim if its extension does not load
     return import_module("timm")
 
 
-def release() -> str:
+def timm_version() -> str:
     """Return the installed timm version. Raises PackageMissing if timm is not installed."""
     try:
         return version("timm")
@@ -192,7 +198,7 @@ def release() -> str:
         raise PackageMissing("timm is not installed; install it: pip install timm") from None
 
 
-def require_release(recorded: str) -> None:
+def require_timm_version(recorded: str) -> None:
     """Raise WeightsError unless this timm version is installed: another version may build a different network."""
-    if recorded != release():
-        raise WeightsError(f"the recipe needs timm {recorded}, but {release()} is installed; start the run again")
+    if recorded != timm_version():
+        raise WeightsError(f"the recipe needs timm {recorded}, but {timm_version()} is installed; start the run again")

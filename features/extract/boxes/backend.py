@@ -10,10 +10,10 @@ import numpy as np
 from pydantic import Field
 
 from features.extract.feature import BackendRecipe, VideoInput
-from features.store.invariants import NO_INFINITY, Invariant, probability
+from features.store.invariants import NO_INFINITY, Invariant, probability_invariant
 
 COLUMNS = ("x1", "y1", "x2", "y2", "score", "label", "origin")
-USUAL_BOXES = 12  # per frame, for size estimates
+TYPICAL_BOXES_PER_FRAME = 12  # per frame, for size estimates
 DETECTOR, MOTION, IMPORTED = 0, 1, 2  # values of the `origin` column
 # The 80 COCO object classes, in the label order that most detectors use.
 COCO80 = (
@@ -77,13 +77,13 @@ def box_invariants(table: str, detector: BoxBackendRecipe | None) -> tuple[Invar
     labels = len(detector.names) if isinstance(detector, NamedClassesRecipe) and detector.names else math.inf
     return (
         Invariant(table, COLUMNS[:4], near_frame=detector is None or not detector.untrained),
-        probability(table, "score"),
+        probability_invariant(table, "score"),
         Invariant(table, ("label",), low=-1, high=labels - 1, integer=True),
     )
 
 
 @dataclass(frozen=True)
-class Block:
+class FrameBlock:
     """Consecutive frames of one video, padded with one neighbouring frame at each end.
 
     first   index of the first frame
@@ -110,14 +110,14 @@ class BoxBackend(ABC):
     """Base class of box detectors. Each backend has its own module, together with its recipe."""
 
     @abstractmethod
-    def boxes(self, block: Block, found: Sequence[np.ndarray]) -> list[np.ndarray]:
+    def boxes(self, block: FrameBlock, found: Sequence[np.ndarray]) -> list[np.ndarray]:
         """Return one float32 (k, 6) table per frame: x1, y1, x2, y2 in pixels, score (or NaN), label (or -1).
 
         `found` holds each frame's boxes (k, 4 or more) from earlier backends. Motion backends mask out these regions.
         """
 
 
-def blocks_with_neighbours(video: VideoInput, rows: int) -> Iterator[Block]:
+def blocks_with_neighbours(video: VideoInput, rows: int) -> Iterator[FrameBlock]:
     """Yield padded blocks of `rows` frames; the last may be shorter. Keeps two blocks in memory."""
     blocks = video.blocks(rows)
     frames = next(blocks, None)
@@ -126,11 +126,11 @@ def blocks_with_neighbours(video: VideoInput, rows: int) -> Iterator[Block]:
         following = next(blocks, None)
         before = frames[:1] if before is None else before
         after = frames[-1:] if following is None else following[:1]
-        yield Block(video, first, np.concatenate([before, frames, after]))
+        yield FrameBlock(video, first, np.concatenate([before, frames, after]))
         first, before, frames = first + len(frames), frames[-1:].copy(), following
 
 
-def plain_rows(corners: np.ndarray) -> np.ndarray:
+def unscored_rows(corners: np.ndarray) -> np.ndarray:
     """Convert corners (k, 4) to float32 (k, 6) box rows with no score (NaN) and no label (-1)."""
     rows = np.full((len(corners), 6), -1, np.float32)
     rows[:, :4] = corners

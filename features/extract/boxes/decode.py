@@ -9,12 +9,12 @@ from collections.abc import Sequence
 import cv2
 import numpy as np
 
-GREY = 114
+PAD_VALUE = 114
 STRIDES = (8, 16, 32)
 NANODET_STRIDES = (8, 16, 32, 64)
 # Box regression channels per cell: NanoDet-Plus has 32, NanoDet 32 or 44.
-PLUS_BINS = 32
-BINS = (PLUS_BINS, 44)
+NANODET_PLUS_BINS = 32
+NANODET_BINS = (NANODET_PLUS_BINS, 44)
 
 
 def letterbox(frame: np.ndarray, height: int, width: int) -> tuple[np.ndarray, float]:
@@ -24,12 +24,12 @@ def letterbox(frame: np.ndarray, height: int, width: int) -> tuple[np.ndarray, f
     """
     ratio = min(height / frame.shape[0], width / frame.shape[1])
     h, w = (max(1, int(side * ratio)) for side in frame.shape[:2])
-    canvas = np.full((height, width, 3), GREY, np.uint8)
+    canvas = np.full((height, width, 3), PAD_VALUE, np.uint8)
     canvas[:h, :w] = cv2.resize(frame, (w, h), interpolation=cv2.INTER_LINEAR)
     return canvas, ratio
 
 
-def network_input(canvases: np.ndarray, mean: np.ndarray | None, std: np.ndarray | None) -> np.ndarray:
+def to_bgr_input(canvases: np.ndarray, mean: np.ndarray | None, std: np.ndarray | None) -> np.ndarray:
     """Convert uint8 (b, h, w, 3) RGB to float32 (b, 3, h, w) BGR in 0..255.
 
     If `mean` and `std` (BGR) are given, the result is normalised with them.
@@ -40,7 +40,7 @@ def network_input(canvases: np.ndarray, mean: np.ndarray | None, std: np.ndarray
     return np.ascontiguousarray(bgr.transpose(0, 3, 1, 2))
 
 
-def cells(height: int, width: int) -> tuple[np.ndarray, np.ndarray]:
+def yolox_grid(height: int, width: int) -> tuple[np.ndarray, np.ndarray]:
     """Return the grid of a YOLOX head: float32 (column, row) pairs (n, 2) and strides (n, 1).
 
     Cells are ordered by stride, then row by row.
@@ -53,14 +53,14 @@ def cells(height: int, width: int) -> tuple[np.ndarray, np.ndarray]:
     return np.concatenate(columns_rows), np.concatenate(strides)
 
 
-def decode_raw(output: np.ndarray, height: int, width: int, floor: float) -> np.ndarray:
+def decode_raw_yolox(output: np.ndarray, height: int, width: int, floor: float) -> np.ndarray:
     """Decode a raw YOLOX output (n, 5 + classes) to float32 (k, 6): x1, y1, x2, y2 on the canvas, score, label.
 
     Columns 0 and 1 are the centre's offset from its cell, and 2 and 3 the log size, both in strides. Column 4 is the
     objectness, and the rest are class probabilities. The score is objectness times class probability. Each class that
     scores above `floor` gives one row.
     """
-    grid, strides = cells(height, width)
+    grid, strides = yolox_grid(height, width)
     scores = output[:, 4:5] * output[:, 5:]
     row, label = np.nonzero(scores > floor)
     centre = (output[row, :2] + grid[row]) * strides[row]
@@ -70,28 +70,28 @@ def decode_raw(output: np.ndarray, height: int, width: int, floor: float) -> np.
 
 
 def decode_yolox(output: np.ndarray, floor: float) -> np.ndarray:
-    """Like `decode_raw`, for a YOLOX export that already outputs centres and sizes in pixels."""
+    """Like `decode_raw_yolox`, for a YOLOX export that already outputs centres and sizes in pixels."""
     scores = output[:, 4:5] * output[:, 5:]
     row, label = np.nonzero(scores > floor)
     centre, half = output[row, :2], output[row, 2:4] / 2
     return np.column_stack([centre - half, centre + half, scores[row, label], label]).astype(np.float32)
 
 
-def nanodet_cells(height: int, width: int) -> dict[int, int]:
+def nanodet_cell_counts(height: int, width: int) -> dict[int, int]:
     """Return the number of NanoDet head cells at each stride, including partial cells at the border."""
     return {stride: -(-height // stride) * -(-width // stride) for stride in NANODET_STRIDES}
 
 
 def decode_nanodet(outputs: Sequence[np.ndarray], height: int, width: int, floor: float) -> np.ndarray:
-    """Decode the NanoDet or NanoDet-Plus outputs for one image to float32 (k, 6), like `decode_raw`.
+    """Decode the NanoDet or NanoDet-Plus outputs for one image to float32 (k, 6), like `decode_raw_yolox`.
 
     NanoDet outputs scores (n, classes) and bins (n, 32 or 44) per stride, in any order, and measures from cell centres.
     NanoDet-Plus outputs one array (n, classes + 32) for all strides, and measures from top-left corners.
     """
-    counts = nanodet_cells(height, width)
+    counts = nanodet_cell_counts(height, width)
     if len(outputs) == 1:
         levels = np.split(outputs[0], np.cumsum(list(counts.values()))[:-1])
-        parts = [(level[:, :-PLUS_BINS], level[:, -PLUS_BINS:]) for level in levels]
+        parts = [(level[:, :-NANODET_PLUS_BINS], level[:, -NANODET_PLUS_BINS:]) for level in levels]
         pairs = dict(zip(counts, parts, strict=True))
     else:
         by_stride = {stride: [output for output in outputs if len(output) == count] for stride, count in counts.items()}
@@ -101,7 +101,7 @@ def decode_nanodet(outputs: Sequence[np.ndarray], height: int, width: int, floor
 
 
 def _scores_first(one: np.ndarray, other: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
-    return (other, one) if one.shape[1] in BINS else (one, other)
+    return (other, one) if one.shape[1] in NANODET_BINS else (one, other)
 
 
 def _decode_bins(
@@ -123,7 +123,7 @@ def _decode_bins(
     return np.concatenate(columns, axis=1, dtype=np.float32)
 
 
-def overlaps(boxes: np.ndarray, others: np.ndarray) -> np.ndarray:
+def box_iou(boxes: np.ndarray, others: np.ndarray) -> np.ndarray:
     """Return the pairwise IoU (n, m) of `boxes` (n, 4 or more) and `others` (m, 4 or more)."""
     low = np.maximum(boxes[:, None, :2], others[None, :, :2])
     high = np.minimum(boxes[:, None, 2:4], others[None, :, 2:4])
@@ -132,14 +132,14 @@ def overlaps(boxes: np.ndarray, others: np.ndarray) -> np.ndarray:
     return np.asarray(intersection / np.maximum(area[:, None] + other_area - intersection, np.finfo(np.float32).tiny))
 
 
-def suppressed(boxes: np.ndarray, threshold: float, limit: int, candidates: int = 1000) -> np.ndarray:
+def non_max_suppression(boxes: np.ndarray, threshold: float, limit: int, candidates: int = 1000) -> np.ndarray:
     """Apply greedy per-class non-maximum suppression (NMS) to boxes (k, 6). The result is sorted by descending score.
 
     A box is dropped if its IoU with a higher-scoring box of the same class exceeds `threshold`. Only the top
     `candidates` boxes are compared (`nms_pre` in mmdet's YOLOv3), and at most `limit` are returned.
     """
     boxes = boxes[np.argsort(-boxes[:, 4], kind="stable")[:candidates]]
-    overlapping = (overlaps(boxes, boxes) > threshold) & (boxes[:, None, 5] == boxes[None, :, 5])
+    overlapping = (box_iou(boxes, boxes) > threshold) & (boxes[:, None, 5] == boxes[None, :, 5])
     keep = np.ones(len(boxes), bool)
     for row in range(len(boxes)):
         if keep[row]:

@@ -8,18 +8,18 @@ from typing import Any, ClassVar, Self
 import numpy as np
 from pydantic import Field
 
-from features.datasets.precomputed.boxes import ROLE, read_frames
+from features.datasets.precomputed.boxes import BOXES_ROLE, read_box_file
 from features.errors import ConfigError, SourceError, WeightsError
-from features.extract.boxes.backend import IMPORTED, Block, BoxBackend, BoxBackendRecipe, plain_rows
+from features.extract.boxes.backend import IMPORTED, BoxBackend, BoxBackendRecipe, FrameBlock, unscored_rows
 from features.extract.feature import Machine, VideoInput
-from features.extract.frames.alignment import Coordinates, position_to_apply, upright_boxes
+from features.extract.frames.alignment import Coordinates, transform_for_points, upright_boxes
 from features.extract.pretrained.weights import find_weights, weights_path
 from features.recipe import Context, Weights
 from features.utils.safe_read import reading
-from features.video.display import Position
+from features.video.display import Orientation
 
 
-class ImportRecipe(BoxBackendRecipe):
+class BoxImportRecipe(BoxBackendRecipe):
     """Precomputed boxes, in source pixels. By default they come from the dataset's multi-video box file.
 
     files        npz files to read instead, with `<clip>_boxes` (n, 4) and `<clip>_offsets` (frames + 1) for each clip;
@@ -31,7 +31,7 @@ class ImportRecipe(BoxBackendRecipe):
     backend: ClassVar[str] = "import"
     origin: ClassVar[int] = IMPORTED
     decodes: ClassVar[bool] = False
-    worker: ClassVar[str] = "features.extract.boxes.imported:Imported"
+    worker: ClassVar[str] = "features.extract.boxes.imported:ImportedBoxes"
 
     files: tuple[Weights, ...] = ()
     coordinates: Coordinates = Field("auto", exclude_if=lambda coordinates: coordinates == "auto")
@@ -55,10 +55,10 @@ class ImportRecipe(BoxBackendRecipe):
     @property
     def roles(self) -> tuple[str, ...]:
         """The input role of precomputed boxes, unless the recipe lists its own files."""
-        return () if self.files else (ROLE,)
+        return () if self.files else (BOXES_ROLE,)
 
 
-def read_clips(path: Path) -> dict[str, tuple[np.ndarray, np.ndarray]]:
+def read_clip_boxes(path: Path) -> dict[str, tuple[np.ndarray, np.ndarray]]:
     """Read the boxes (n, 4) and offsets (frames + 1) of each clip in an npz file, keyed by clip name.
 
     Raises WeightsError if the file is corrupt or has no boxes.
@@ -78,18 +78,18 @@ def read_clips(path: Path) -> dict[str, tuple[np.ndarray, np.ndarray]]:
     return by_clip
 
 
-class Imported(BoxBackend):
+class ImportedBoxes(BoxBackend):
     """Backend that returns precomputed boxes without filtering them."""
 
-    def __init__(self, recipe: ImportRecipe, machine: Machine) -> None:
+    def __init__(self, recipe: BoxImportRecipe, machine: Machine) -> None:
         self.files = ", ".join(file.name for file in recipe.files)
-        self.clips = {clip: rows for file in recipe.files for clip, rows in read_clips(weights_path(file)).items()}
+        self.clips = {clip: rows for file in recipe.files for clip, rows in read_clip_boxes(weights_path(file)).items()}
         # Most videos in a batch share one file.
-        self._read_frames = lru_cache(maxsize=1)(read_frames)
+        self._read_frames = lru_cache(maxsize=1)(read_box_file)
         self._coordinates = recipe.coordinates
-        self._oriented: tuple[VideoInput, Position] | None = None
+        self._oriented: tuple[VideoInput, Orientation] | None = None
 
-    def boxes(self, block: Block, found: Sequence[np.ndarray]) -> list[np.ndarray]:
+    def boxes(self, block: FrameBlock, found: Sequence[np.ndarray]) -> list[np.ndarray]:
         """Return one table per frame, without scores."""
         video = block.video
         boxes, offsets = self._from_npz(video) if self.clips else self._from_dataset_file(video)
@@ -98,13 +98,13 @@ class Imported(BoxBackend):
         scale = np.array([video.width / width, video.height / height] * 2, np.float32)
         indices = video.numbers[block.numbers.start : block.numbers.stop]
         per_frame = (boxes[offsets[frame] : offsets[frame + 1]] for frame in indices)
-        return [plain_rows(upright_boxes(rows, position, video.index) * scale) for rows in per_frame]
+        return [unscored_rows(upright_boxes(rows, position, video.index) * scale) for rows in per_frame]
 
-    def _position(self, video: VideoInput, boxes: np.ndarray) -> Position:
+    def _position(self, video: VideoInput, boxes: np.ndarray) -> Orientation:
         """Return the transform that makes a video's boxes upright. It is chosen once per video."""
         if self._oriented is None or self._oriented[0] is not video:
             corners = boxes.reshape(-1, 2)
-            self._oriented = video, position_to_apply(corners, video.index, self._coordinates, video.names[0])
+            self._oriented = video, transform_for_points(corners, video.index, self._coordinates, video.names[0])
         return self._oriented[1]
 
     def _from_npz(self, video: VideoInput) -> tuple[np.ndarray, np.ndarray]:
@@ -126,11 +126,11 @@ class Imported(BoxBackend):
 
     def _from_dataset_file(self, video: VideoInput) -> tuple[np.ndarray, np.ndarray]:
         """Return all boxes of a multi-video file, and the offsets of this video's frames."""
-        if ROLE not in video.files:
+        if BOXES_ROLE not in video.files:
             raise SourceError(
                 f"{video.names[0]} has no precomputed boxes: the config lists only the other split's file; put both "
                 "files in one directory and set that instead"
             )
-        boxes, offsets = self._read_frames(video.files[ROLE])
-        first = video.before[ROLE]
+        boxes, offsets = self._read_frames(video.files[BOXES_ROLE])
+        first = video.before[BOXES_ROLE]
         return boxes, offsets[first : first + video.index.frames + 1]

@@ -8,7 +8,7 @@ from pydantic import Field
 
 from features.extract.adapters.openmmlab import OpenMMLabRecipe, config_path
 from features.extract.adapters.openmmlab_config import declared_classes
-from features.extract.boxes.backend import DETECTOR, Block, BoxBackend, NamedClassesRecipe, differs_from_coco
+from features.extract.boxes.backend import DETECTOR, BoxBackend, FrameBlock, NamedClassesRecipe, differs_from_coco
 from features.extract.feature import Machine
 from features.recipe import Context
 
@@ -21,7 +21,7 @@ class MmdetRecipe(OpenMMLabRecipe, NamedClassesRecipe):
 
     backend: ClassVar[str] = "mmdet"
     origin: ClassVar[int] = DETECTOR
-    worker: ClassVar[str] = "features.extract.boxes.mmdet:Mmdet"
+    worker: ClassVar[str] = "features.extract.boxes.mmdet:MmdetDetector"
 
     floor: float = Field(0.05, ge=0, lt=1)
 
@@ -33,7 +33,7 @@ class MmdetRecipe(OpenMMLabRecipe, NamedClassesRecipe):
         return recipe.model_copy(update={"names": names}) if differs_from_coco(names) else recipe
 
 
-class Mmdet(BoxBackend):
+class MmdetDetector(BoxBackend):
     """Runs an mmdet detector. A warm-up pass checks that it works on this machine."""
 
     def __init__(self, recipe: MmdetRecipe, machine: Machine) -> None:
@@ -44,7 +44,7 @@ class Mmdet(BoxBackend):
         self.prepare = self.network.preparation("mmdet.LoadImageFromNDArray")
         self.detect([np.zeros((64, 64, 3), np.uint8)])
 
-    def boxes(self, block: Block, found: Sequence[np.ndarray]) -> list[np.ndarray]:
+    def boxes(self, block: FrameBlock, found: Sequence[np.ndarray]) -> list[np.ndarray]:
         """Return one table per frame, sorted by descending score."""
         return self.detect(list(block.frames))
 

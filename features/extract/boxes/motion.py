@@ -9,9 +9,9 @@ import numpy as np
 from pydantic import Field
 
 from features.errors import ConfigError
-from features.extract.boxes.backend import MOTION, Block, BoxBackend, BoxBackendRecipe, plain_rows
-from features.extract.boxes.recipe import VEC_GRADIENT, VEC_GRADIENT_OTHER, published_keep
-from features.extract.boxes.select import pixels
+from features.extract.boxes.backend import MOTION, BoxBackend, BoxBackendRecipe, FrameBlock, unscored_rows
+from features.extract.boxes.presets import VEC_GRADIENT, VEC_GRADIENT_DEFAULT, preset_thresholds
+from features.extract.boxes.select import area_in_pixels
 from features.extract.feature import PlainRecipe
 from features.extract.flow.backend import frame_flows
 from features.extract.flow.recipe import FlowRecipe
@@ -45,14 +45,14 @@ class GradientRecipe(PlainRecipe, BoxBackendRecipe, BoxBackend):
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
         """Build the recipe from VEC's settings for the dataset, overridden by `parameters`."""
-        defaults = VEC_GRADIENT.get(context.dataset, VEC_GRADIENT_OTHER)
+        defaults = VEC_GRADIENT.get(context.dataset, VEC_GRADIENT_DEFAULT)
         return super().configured(defaults | dict(parameters), context)
 
-    def boxes(self, block: Block, found: Sequence[np.ndarray]) -> list[np.ndarray]:
+    def boxes(self, block: FrameBlock, found: Sequence[np.ndarray]) -> list[np.ndarray]:
         """Return one table per frame, without scores."""
         gradients = frame_gradients(block.padded, self.blur, self.wrap)
         pairs = zip(gradients, found, strict=True)
-        return [plain_rows(gradient_boxes(gradient, detections, self)) for gradient, detections in pairs]
+        return [unscored_rows(gradient_boxes(gradient, detections, self)) for gradient, detections in pairs]
 
 
 class FlowMotionRecipe(PlainRecipe, BoxBackendRecipe, BoxBackend):
@@ -80,16 +80,16 @@ class FlowMotionRecipe(PlainRecipe, BoxBackendRecipe, BoxBackend):
         """Build the recipe from the config's flow, LBR-SPR's settings for the dataset, and `parameters`."""
         if "flow" not in context.recipes:
             raise ConfigError("boxes backend 'flow' needs flow; add 'flow' under 'features', or set motion: off")
-        min_area = published_keep("lbrspr", context.dataset).min_area
+        min_area = preset_thresholds("lbrspr", context.dataset).min_area
         defaults = {"flow": context.recipes["flow"], "min_area": min_area}
         return super().configured(defaults | dict(parameters), context)
 
-    def boxes(self, block: Block, found: Sequence[np.ndarray]) -> list[np.ndarray]:
+    def boxes(self, block: FrameBlock, found: Sequence[np.ndarray]) -> list[np.ndarray]:
         """Return one table per frame, without scores."""
         scale = self.flow.scale(*block.frames.shape[1:3])
         flows = frame_flows(block.video.upstream["flow"]["flow"], block.numbers)
         return [
-            plain_rows(flow_boxes(flow * scale, detections, self))
+            unscored_rows(flow_boxes(flow * scale, detections, self))
             for flow, detections in zip(flows, found, strict=True)
         ]
 
@@ -106,7 +106,7 @@ def frame_gradients(padded: np.ndarray, blur: int, wrap: bool = True) -> np.ndar
     return np.stack([add(one, other) for one, other in pairwise(differences)])
 
 
-def erased(mask: np.ndarray, boxes: np.ndarray, grow: int) -> np.ndarray:
+def erase_boxes(mask: np.ndarray, boxes: np.ndarray, grow: int) -> np.ndarray:
     """Return a copy of the mask (h, w) with the boxes (k, 4 or more) zeroed, after truncating and growing them."""
     mask = mask.copy()
     for x1, y1, x2, y2 in boxes[:, :4].astype(np.int32):
@@ -139,16 +139,16 @@ def gradient_boxes(gradient: np.ndarray, found: np.ndarray, recipe: GradientReci
     mask = cv2.cvtColor(strong, cv2.COLOR_RGB2GRAY)
     if recipe.join is not None:
         mask = cv2.morphologyEx(mask, cv2.MORPH_CLOSE, cv2.getStructuringElement(cv2.MORPH_RECT, recipe.join))
-    mask = erased(mask, found, recipe.grow)
-    return contour_boxes(mask, pixels(recipe.min_area, height, width), recipe.grow, recipe.max_aspect)
+    mask = erase_boxes(mask, found, recipe.grow)
+    return contour_boxes(mask, area_in_pixels(recipe.min_area, height, width), recipe.grow, recipe.max_aspect)
 
 
 def flow_boxes(flow: np.ndarray, found: np.ndarray, recipe: FlowMotionRecipe) -> np.ndarray:
     """Return float32 (k, 4) motion boxes from flow (h, w, 2) at its working size, ignoring the regions in `found`."""
     height, width = flow.shape[:2]
     moving = (np.sum(flow**2, axis=2) > recipe.threshold).astype(np.uint8)
-    mask = erased(moving, found, recipe.grow)
+    mask = erase_boxes(moving, found, recipe.grow)
     if mask.all():
         # The reference min-max normalisation maps a constant mask to zeros, so it finds nothing if everything moves.
         return np.empty((0, 4), np.float32)
-    return contour_boxes(mask, pixels(recipe.min_area, height, width), recipe.grow, recipe.max_aspect)
+    return contour_boxes(mask, area_in_pixels(recipe.min_area, height, width), recipe.grow, recipe.max_aspect)

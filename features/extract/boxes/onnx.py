@@ -8,28 +8,41 @@ from pydantic import Field
 
 from features.errors import WeightsError
 from features.extract.boxes import ultralytics
-from features.extract.boxes.backend import DETECTOR, Block, BoxBackend, NamedClassesRecipe, differs_from_coco
-from features.extract.boxes.decode import decode_nanodet, decode_raw, decode_yolox, letterbox, network_input, suppressed
+from features.extract.boxes.backend import DETECTOR, BoxBackend, FrameBlock, NamedClassesRecipe, differs_from_coco
+from features.extract.boxes.decode import (
+    decode_nanodet,
+    decode_raw_yolox,
+    decode_yolox,
+    letterbox,
+    non_max_suppression,
+    to_bgr_input,
+)
 from features.extract.boxes.onnx_graph import is_mmdeploy_yolox, was_misread
 from features.extract.boxes.onnx_layouts import CENTRED_RGB, Layout, cell_counts, compatible_layouts, identify_layout
 from features.extract.feature import Machine
-from features.extract.pretrained.catalog import known_weights
+from features.extract.pretrained.catalog import load_catalog
 from features.extract.pretrained.weights import weights_path
-from features.extract.runtime.onnx_session import FLOAT_INPUTS, OnnxFileRecipe, header_of, open_session, run_padded
+from features.extract.runtime.onnx_session import (
+    FLOAT_INPUTS,
+    OnnxFileRecipe,
+    open_session,
+    read_custom_header,
+    run_padded,
+)
 from features.recipe import Context
 
 MAX_EXTENT = 1000  # in input sizes; no real detection extends this far beyond the frame
-CONFIDENT = 0.25
-ANY_SIZE = (320, 320)
+CONFIDENT_SCORE = 0.25
+DEFAULT_INPUT_SIZE = (320, 320)
 RTMDET_MEAN = (103.53, 116.28, 123.675)
 RTMDET_STD = (57.375, 57.12, 58.395)
 # Ultralytics tasks whose outputs start with axis-aligned boxes.
-TASKS = ("detect", "pose", "segment")
+SUPPORTED_TASKS = ("detect", "pose", "segment")
 # Catalogue files that mmdeploy exported from YOLOX. Their keys must be known before they are downloaded.
 MMDEPLOY_YOLOX = ("yolox_tiny_8xb8-300e_humanart-6f3252f9.onnx", "yolox_m_8xb8-300e_humanart-c2c7a14a.onnx")
 
 
-class OnnxRecipe(OnnxFileRecipe, NamedClassesRecipe):
+class OnnxDetectorRecipe(OnnxFileRecipe, NamedClassesRecipe):
     """An ONNX detector. With dynamic shapes, the input is 320 x 320, or for a YOLO export its `imgsz` or 640.
 
     input    input scaling: `plain` (BGR, 0 to 255), `normalised` (BGR, with the mean and std of RTMDet and NanoDet),
@@ -44,7 +57,7 @@ class OnnxRecipe(OnnxFileRecipe, NamedClassesRecipe):
     backend: ClassVar[str] = "onnx"
     origin: ClassVar[int] = DETECTOR
     example: ClassVar[str] = "yolox_nano.onnx"
-    worker: ClassVar[str] = "features.extract.boxes.onnx:Detector"
+    worker: ClassVar[str] = "features.extract.boxes.onnx:OnnxDetector"
 
     input: Literal["auto", "plain", "normalised", "unit"] = "auto"
     floor: float = Field(0.05, ge=0, lt=1)
@@ -57,18 +70,18 @@ class OnnxRecipe(OnnxFileRecipe, NamedClassesRecipe):
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
         """Build the recipe and complete it from the file's header, which raw YOLOX, NanoDet and RTMDet do not need."""
         recipe = super().configured(parameters, context)
-        header = header_of(recipe.weights)
+        header = read_custom_header(recipe.weights)
         update: dict[str, Any] = {"decoder": 2} if was_misread(header) else {}
         names = ultralytics.class_names(header.metadata)
         if not recipe.names and (update or differs_from_coco(names)):
             update["names"] = names
-        catalogued = recipe.weights.sha256 in {known_weights()[name].sha256 for name in MMDEPLOY_YOLOX}
+        catalogued = recipe.weights.sha256 in {load_catalog()[name].sha256 for name in MMDEPLOY_YOLOX}
         if recipe.input == "auto" and (catalogued or is_mmdeploy_yolox(header)):
             update["input"] = "plain"
         return recipe.model_copy(update=update)
 
 
-class Detector(BoxBackend):
+class OnnxDetector(BoxBackend):
     """Runs an ONNX detector. A forward pass on a blank image identifies the output layout.
 
     batch       frames per forward pass
@@ -76,7 +89,7 @@ class Detector(BoxBackend):
     normalised  whether the input is normalised by mean and standard deviation
     """
 
-    def __init__(self, recipe: OnnxRecipe, machine: Machine) -> None:
+    def __init__(self, recipe: OnnxDetectorRecipe, machine: Machine) -> None:
         self.recipe, self.name = recipe, recipe.weights.name
         self.session = open_session(str(weights_path(recipe.weights)), self.name, machine)
         self.metadata: Mapping[str, str] = self.session.get_modelmeta().custom_metadata_map
@@ -84,7 +97,7 @@ class Detector(BoxBackend):
         self.batch = shape[0] if isinstance(shape[0], int) else machine.batch
         export_size = ultralytics.export_size(self.metadata)
         self.height, self.width = recipe.input_size(
-            shape[2:], export_size if "task" in self.metadata else ANY_SIZE, "frames"
+            shape[2:], export_size if "task" in self.metadata else DEFAULT_INPUT_SIZE, "frames"
         )
         blank = np.zeros((1, 3, self.height, self.width), np.float32)
         outputs = run_padded(self.session, self.name, blank)
@@ -103,15 +116,17 @@ class Detector(BoxBackend):
         return shape
 
     def _layout(self, outputs: Sequence[np.ndarray]) -> Layout:
-        if (task := self.metadata.get("task", "detect")) not in TASKS:
-            raise WeightsError(f"{self.name} is a model for the task {task!r}; export one for {', '.join(TASKS)}")
+        if (task := self.metadata.get("task", "detect")) not in SUPPORTED_TASKS:
+            raise WeightsError(
+                f"{self.name} is a model for the task {task!r}; export one for {', '.join(SUPPORTED_TASKS)}"
+            )
         shapes = [output.shape for output in outputs]
         compatible = compatible_layouts(shapes, self.height, self.width)
         problem = f"{self.name} has outputs {shapes} for {self.height} x {self.width} pixels"
         advice = (
             f"if you know its layout, set the detector's option layout: {' or '.join(compatible)}"
             if compatible
-            else "export a detector in one of the layouts of docs/boxes.md"
+            else "export a detector in one of the layouts of docs/features/boxes.md"
         )
         if self.recipe.layout != "auto":
             if self.recipe.layout not in compatible:
@@ -121,7 +136,7 @@ class Detector(BoxBackend):
             return layout
         raise WeightsError(f"{problem}: neither raw YOLOX nor another known layout; {advice}")
 
-    def boxes(self, block: Block, found: Sequence[np.ndarray]) -> list[np.ndarray]:
+    def boxes(self, block: FrameBlock, found: Sequence[np.ndarray]) -> list[np.ndarray]:
         """Return one table per frame, sorted by descending score."""
         return self.detect(list(block.frames))
 
@@ -155,12 +170,12 @@ class Detector(BoxBackend):
         if self.recipe.input == "unit" or (self.recipe.input == "auto" and self.kind in CENTRED_RGB):
             return ultralytics.unit_rgb_input(canvases)
         mean, std = (np.array(RTMDET_MEAN), np.array(RTMDET_STD)) if self.normalised else (None, None)
-        return network_input(canvases, mean, std)
+        return to_bgr_input(canvases, mean, std)
 
     def _boxes(self, outputs: Sequence[np.ndarray]) -> np.ndarray:
         recipe = self.recipe
         if self.kind not in ("boxes", "end-to-end"):
-            return suppressed(self._candidates(outputs), recipe.nms, recipe.limit)
+            return non_max_suppression(self._candidates(outputs), recipe.nms, recipe.limit)
         columns = [outputs[0], outputs[1][:, None]] if self.kind == "boxes" else [outputs[0][:, :6]]
         table = np.concatenate(columns, axis=1, dtype=np.float32)
         # Tables in a batch are zero-padded to the longest one; the score threshold removes the padding.
@@ -171,7 +186,7 @@ class Detector(BoxBackend):
         """Decode the boxes before non-maximum suppression, as float32 (k, 6) in canvas coordinates."""
         output, floor = outputs[0], self.recipe.floor
         if self.kind == "yolox":
-            return decode_raw(output, self.height, self.width, floor)
+            return decode_raw_yolox(output, self.height, self.width, floor)
         if self.kind == "yolox-decoded":
             return decode_yolox(output, floor)
         if self.kind == "nanodet":
@@ -189,7 +204,7 @@ class Detector(BoxBackend):
         """Raise WeightsError if the values show a misread output; other networks can have the same shapes."""
         plausible = np.abs(table[:, :4]) < MAX_EXTENT * max(self.height, self.width)
         # Some exports, such as RT-DETR's, output fractions of the canvas where YOLO outputs pixels.
-        fractions = (table[:, 4] > CONFIDENT).any() and np.abs(table[:, :4]).max() < 2
+        fractions = (table[:, 4] > CONFIDENT_SCORE).any() and np.abs(table[:, :4]).max() < 2
         if not plausible.all() or fractions or (table[:, 4] > 1.001).any() or (table[:, 5] % 1 != 0).any():
             raise WeightsError(
                 f"{self.name} has the output shape of the layout {self.kind!r}, but its values are not boxes with "

@@ -1,6 +1,6 @@
 """Static inspection of an ONNX detector's graph at planning time."""
 
-from features.extract.boxes.decode import cells, nanodet_cells
+from features.extract.boxes.decode import nanodet_cell_counts, yolox_grid
 from features.extract.runtime.onnx_header import OnnxHeader, Shape
 
 FOCUS_CHANNELS = 12  # YOLOX's stem stacks 2 x 2 pixels of three channels
@@ -41,7 +41,7 @@ def _is_grid(rows: int, input_shape: Shape) -> bool:
     height, width = (*input_shape[2:], None, None)[:2]
     if height is None or width is None or max(height, width) > 2**14:
         return False
-    return rows in (len(cells(height, width)[0]), sum(nanodet_cells(height, width).values()))
+    return rows in (len(yolox_grid(height, width)[0]), sum(nanodet_cell_counts(height, width).values()))
 
 
 def _decodes_boxes(header: OnnxHeader) -> bool:

@@ -6,7 +6,7 @@ from typing import Literal
 import numpy as np
 
 from features.extract.boxes import ultralytics
-from features.extract.boxes.decode import NANODET_STRIDES, PLUS_BINS, STRIDES, cells, nanodet_cells
+from features.extract.boxes.decode import NANODET_PLUS_BINS, NANODET_STRIDES, STRIDES, nanodet_cell_counts, yolox_grid
 
 Layout = Literal["yolox", "yolox-decoded", "nanodet", "boxes", "yolov5", "ultralytics", "end-to-end"]
 # These layouts take RGB in 0..1, with the frame centred on the canvas.
@@ -26,7 +26,7 @@ def compatible_layouts(shapes: Sequence[tuple[int, ...]], height: int, width: in
     """Return the layouts that can decode outputs of these shapes, which include the batch axis."""
     if [len(shape) for shape in shapes] == [3, 2]:
         return ["boxes"] if shapes[0][2] == 5 else []
-    levels = nanodet_cells(height, width).values()
+    levels = nanodet_cell_counts(height, width).values()
     if len(shapes) > 2 and all(len(shape) == 3 and shape[1] in levels for shape in shapes):
         return ["nanodet"]
     # Any further outputs of a YOLO export are feature maps or mask prototypes.
@@ -34,8 +34,8 @@ def compatible_layouts(shapes: Sequence[tuple[int, ...]], height: int, width: in
         return []
     rows, columns = shapes[0][1:]
     fits: dict[Layout, bool] = {
-        "nanodet": len(shapes) == 1 and rows == sum(levels) and columns > PLUS_BINS,
-        "yolox": rows == len(cells(height, width)[0]) and columns > 5,
+        "nanodet": len(shapes) == 1 and rows == sum(levels) and columns > NANODET_PLUS_BINS,
+        "yolox": rows == len(yolox_grid(height, width)[0]) and columns > 5,
         "yolox-decoded": columns > 5,
         "yolov5": columns > 5,
         "ultralytics": min(rows, columns) > 4,
@@ -76,11 +76,11 @@ def _identify_by_grid(
         if not with_objectness or (columns == TRANSPOSED_COCO and not classes):
             return None
         return "yolov5" if (output[:, 4] == 1).all() else "yolox-decoded"  # YOLOv6 fills the objectness with ones
-    if rows == sum(nanodet_cells(height, width).values()):
-        return "nanodet" if columns > PLUS_BINS else None
-    if rows == len(cells(height, width)[0]):
+    if rows == sum(nanodet_cell_counts(height, width).values()):
+        return "nanodet" if columns > NANODET_PLUS_BINS else None
+    if rows == len(yolox_grid(height, width)[0]):
         return "yolox" if with_objectness else None
-    return "end-to-end" if columns == 6 + extra and rows < len(cells(height, width)[0]) else None
+    return "end-to-end" if columns == 6 + extra and rows < len(yolox_grid(height, width)[0]) else None
 
 
 def _has_pixel_centres(output: np.ndarray, height: int, width: int) -> bool:

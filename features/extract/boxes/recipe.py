@@ -12,119 +12,37 @@ from features.extract.boxes.backend import (
     DETECTOR,
     IMPORTED,
     MOTION,
-    USUAL_BOXES,
-    Block,
+    TYPICAL_BOXES_PER_FRAME,
     BoxBackendRecipe,
+    FrameBlock,
     blocks_with_neighbours,
     box_invariants,
 )
 from features.extract.boxes.detectors import DETECTORS
-from features.extract.boxes.select import Keep
-from features.extract.feature import Extractor, Machine, Progress, VideoInput, block_rows
-from features.extract.frames.recipe import OnFrames, pixels_of
-from features.extract.parameters import checked, entry_of
+from features.extract.boxes.presets import PRESETS, preset_backends, preset_thresholds
+from features.extract.boxes.select import DetectionFilter
+from features.extract.feature import Extractor, Machine, Progress, VideoInput, frames_per_block
+from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
+from features.extract.parameters import parse_entry, validate_options
 from features.extract.pretrained.export_advice import reject_checkpoint_entry
 from features.recipe import Context
 from features.registry import find, names
 from features.store.artifact import ArtifactWriter
 from features.store.invariants import Invariant
 from features.store.table import TableWriter
-from features.validation import only_known
+from features.validation import require_known
 
-# Sources of the per-dataset settings. LBR-SPR: yuguangnudt/LBR_SPR, fore_det/obj_det_with_motion.py. VEC: the same file
-# in yuguangnudt/VEC_VAD; its Ped1 row is from commit 5f0485d, as later commits omit Ped1. HF2-VAD: LiUzHiAn/hf2vad,
-# which uses VEC's settings with one change for ShanghaiTech. ShanghaiTech-HR is a subset of ShanghaiTech.
-#
-# An area below 1 is a fraction of the frame. Other datasets use the geometric mean of LBR-SPR's four fractions: 0.0026,
-# or 14 x 14 pixels at 320 x 240.
-OTHER_AREA = 0.0026
-
-LBRSPR = {
-    "ucsdped1": Keep(score=0.2, min_area=100),
-    "ucsdped2": Keep(score=0.2, min_area=100),
-    "avenue": Keep(score=0.2, min_area=1600),
-    "shanghaitech": Keep(score=0.2, min_area=900),
-    "shanghaitech-hr": Keep(score=0.2, min_area=900),
-}
-LBRSPR_OTHER = Keep(score=0.2, min_area=OTHER_AREA)
-
-VEC = {
-    "ucsdped1": Keep(score=0.5, min_area=144, clip=False),
-    "ucsdped2": Keep(score=0.5, min_area=100, clip=False),
-    "avenue": Keep(score=0.25, min_area=1600, clip=False),
-    "shanghaitech": Keep(score=0.5, min_area=64, cover=0.65, clip=False),
-    "shanghaitech-hr": Keep(score=0.5, min_area=64, cover=0.65, clip=False),
-}
-VEC_OTHER = Keep(score=0.5, min_area=OTHER_AREA, clip=False)
-
-# Parameters of the `gradient` backend.
-VEC_GRADIENT = {
-    "ucsdped1": {"threshold": 15, "blur": 3, "min_area": 144},
-    "ucsdped2": {"threshold": 18, "blur": 3, "min_area": 100},
-    "avenue": {"threshold": 18, "blur": 5, "min_area": 1600},
-    "shanghaitech": {"threshold": 15, "blur": 5, "min_area": 64},
-    "shanghaitech-hr": {"threshold": 15, "blur": 5, "min_area": 64},
-}
-VEC_GRADIENT_OTHER = {"threshold": 18, "blur": 5, "min_area": OTHER_AREA}
-HF2VAD_GRADIENT_AREA = {"shanghaitech": 1600, "shanghaitech-hr": 1600}
-
-# LBR-SPR's detector: YOLOv3 at 608 x 608. It also replaces the Cascade R-CNN of VEC and HF2-VAD, which needs compiled
-# operators.
-YOLOV3 = {
-    "backend": "mmdet",
-    "config": "yolov3_d53_8xb8-ms-608-273e_coco",
-    "weights": "yolov3_d53_mstrain-608_273e_coco-139f5633.pth",
-}
-# LBR-SPR runs YOLOv3 at 320 x 320 on the datasets with larger frames, listed below.
-YOLOV3_320 = {
-    "backend": "mmdet",
-    "config": "yolov3_d53_8xb8-320-273e_coco",
-    "weights": "yolov3_d53_320_273e_coco-421362b6.pth",
-}
-SEEN_AT_320 = ("avenue", "shanghaitech", "shanghaitech-hr")
-
-PRESETS: dict[str, dict[str, dict[str, Any]]] = {
-    "lbrspr": {"detector": YOLOV3, "motion": {"backend": "flow"}},  # CVPR 2022
-    "vec": {"detector": YOLOV3, "motion": {"backend": "gradient"}},  # ACM MM 2020
-    "hf2vad": {"detector": YOLOV3, "motion": {"backend": "gradient"}},  # ICCV 2021
-    # This project's preset, which needs no weights. A higher threshold than VEC's excludes most shadows. A tall closing
-    # kernel joins the fragments of upright people.
-    "motion": {"motion": {"backend": "gradient", "threshold": 25, "join": (3, 15), "wrap": False}},
-    **{name: {"detector": detector} for name, detector in DETECTORS.items()},
-}
+OFF_VALUES = (None, False, "off", "none")
+ENTRY_KEYS = ("preset", "backend", "detector", "motion", *DetectionFilter.model_fields)
 
 
-def published_backends(preset: Any, dataset: str) -> Mapping[str, Mapping[str, Any]]:
-    """Return a preset's `detector` and `motion` parameters for a dataset; empty if there is no preset."""
-    if preset is None:
-        return {}
-    only_known("boxes", [preset], PRESETS, "preset")
-    backends = PRESETS[preset]
-    if backends.get("detector") == YOLOV3 and dataset in SEEN_AT_320:
-        backends = backends | {"detector": YOLOV3_320}
-    if preset == "hf2vad" and dataset in HF2VAD_GRADIENT_AREA:
-        return backends | {"motion": backends["motion"] | {"min_area": HF2VAD_GRADIENT_AREA[dataset]}}
-    return backends
-
-
-def published_keep(preset: str | None, dataset: str) -> Keep:
-    """Return a preset's detection thresholds for a dataset, defaulting to LBR-SPR's."""
-    if preset in ("vec", "hf2vad"):
-        return VEC.get(dataset, VEC_OTHER)
-    return LBRSPR.get(dataset, LBRSPR_OTHER)
-
-
-OFF = (None, False, "off", "none")
-ENTRY_KEYS = ("preset", "backend", "detector", "motion", *Keep.model_fields)
-
-
-class Boxes(Extractor):
+class BoxExtractor(Extractor):
     """Runs the box backends in order on each frame, passing each the boxes found so far.
 
     `keep` filters the detector's boxes; None keeps all. `classes` holds the detector's classes unless they are COCO's.
     """
 
-    def __init__(self, backends: Sequence[BoxBackendRecipe], keep: Keep | None, machine: Machine) -> None:
+    def __init__(self, backends: Sequence[BoxBackendRecipe], keep: DetectionFilter | None, machine: Machine) -> None:
         self.backends = [(recipe.load(machine), recipe.origin) for recipe in backends]
         self.keep, self.batch = keep, machine.batch
         detector_classes = [recipe.classes for recipe in backends if recipe.origin == DETECTOR]
@@ -134,7 +52,7 @@ class Boxes(Extractor):
         """Write the `boxes` table, keeping only a few frames in memory."""
         table = TableWriter(out, "boxes", COLUMNS)
         counts = np.zeros(3, int)
-        for block in blocks_with_neighbours(video, block_rows(video.height, video.width, self.batch)):
+        for block in blocks_with_neighbours(video, frames_per_block(video.height, video.width, self.batch)):
             for boxes in self.find(block):
                 table.frame(boxes)
                 counts += np.bincount(boxes[:, 6].astype(int), minlength=3)
@@ -144,7 +62,7 @@ class Boxes(Extractor):
         if self.classes is not None:
             out.note(classes=self.classes)
 
-    def find(self, block: Block) -> list[np.ndarray]:
+    def find(self, block: FrameBlock) -> list[np.ndarray]:
         """Return float32 (k, 7) rows of the `boxes` table for each frame of a block."""
         height, width = block.frames.shape[1:3]
         boxes = [np.empty((0, 7), np.float32)] * len(block.numbers)
@@ -159,7 +77,7 @@ class Boxes(Extractor):
         return boxes
 
 
-class BoxesRecipe(OnFrames):
+class BoxesRecipe(FrameBasedRecipe):
     """Per-frame boxes: the detections that pass `keep`, plus motion boxes where nothing was detected.
 
     Imported boxes are not filtered, and `keep` is None for them.
@@ -172,21 +90,21 @@ class BoxesRecipe(OnFrames):
 
     detector: BoxBackendRecipe | None
     motion: BoxBackendRecipe | None
-    keep: Keep | None
+    keep: DetectionFilter | None
 
     @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "BoxesRecipe":
         """Build the recipe from a config entry: `yolo`, `FILE.onnx`, `{preset: lbrspr, detector: FILE.onnx}`, ..."""
         entry = _normalise_entry(choice)
         preset = entry.pop("preset", None)
-        defaults = published_backends(preset, context.dataset)
-        only_known("boxes", entry, ENTRY_KEYS)
+        defaults = preset_backends(preset, context.dataset)
+        require_known("boxes", entry, ENTRY_KEYS)
         detector = _resolve_backend("detector", defaults, entry, context)
         motion = _resolve_backend("motion", defaults, entry, context)
         if detector is None and motion is None:
             raise ConfigError("boxes: neither a detector nor motion is set; choose a preset, e.g. boxes: motion")
-        keep = _resolve_keep(detector, published_keep(preset, context.dataset), entry)
-        return cls(frames=pixels_of(context), detector=detector, motion=motion, keep=keep)
+        keep = _resolve_keep(detector, preset_thresholds(preset, context.dataset), entry)
+        return cls(frames=input_frames_recipe(context), detector=detector, motion=motion, keep=keep)
 
     @property
     def backends(self) -> tuple[BoxBackendRecipe, ...]:
@@ -200,11 +118,11 @@ class BoxesRecipe(OnFrames):
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """Estimate the size as a dozen rows of seven float32 values per frame, plus offsets."""
-        return frames * (USUAL_BOXES * len(COLUMNS) * 4 + 8)
+        return frames * (TYPICAL_BOXES_PER_FRAME * len(COLUMNS) * 4 + 8)
 
-    def load(self, machine: Machine) -> Boxes:
+    def load(self, machine: Machine) -> BoxExtractor:
         """Load the detector and return the extractor."""
-        return Boxes(self.backends, self.keep, machine)
+        return BoxExtractor(self.backends, self.keep, machine)
 
 
 def _normalise_entry(choice: str | Mapping[str, Any]) -> dict[str, Any]:
@@ -212,7 +130,7 @@ def _normalise_entry(choice: str | Mapping[str, Any]) -> dict[str, Any]:
     if isinstance(choice, str) and choice.endswith(".onnx"):
         return {"detector": choice}
     reject_checkpoint_entry("boxes", choice)
-    entry = entry_of("boxes", choice, PRESETS)
+    entry = parse_entry("boxes", choice, PRESETS)
     if "backend" not in entry:
         return _nest_detector_parameters(entry)
     backend: type[BoxBackendRecipe] = find("boxes", str(entry["backend"]))
@@ -224,7 +142,7 @@ def _nest_detector_parameters(entry: dict[str, Any]) -> dict[str, Any]:
     detector = DETECTORS.get(str(entry.get("preset")))
     if detector is None or "detector" in entry:
         return entry
-    only_known("boxes", entry, [*ENTRY_KEYS, *find("boxes", detector["backend"]).model_fields])
+    require_known("boxes", entry, [*ENTRY_KEYS, *find("boxes", detector["backend"]).model_fields])
     parameters = {name: value for name, value in entry.items() if name not in ENTRY_KEYS}
     return {name: value for name, value in entry.items() if name in ENTRY_KEYS} | {"detector": parameters}
 
@@ -249,7 +167,7 @@ def _resolve_backend(
 def _role_parameters(role: str, defaults: Mapping[str, Any] | None, entry: Mapping[str, Any]) -> dict[str, Any] | None:
     """Merge the config entry into the preset's parameters for a role. A different backend replaces them all."""
     setting = entry.get(role, defaults)
-    if setting in OFF:
+    if setting in OFF_VALUES:
         return None
     if isinstance(setting, str):
         setting = {"backend": "onnx", "weights": setting} if setting.endswith(".onnx") else {"backend": setting}
@@ -260,13 +178,15 @@ def _role_parameters(role: str, defaults: Mapping[str, Any] | None, entry: Mappi
     return {**defaults, **setting}
 
 
-def _resolve_keep(detector: BoxBackendRecipe | None, defaults: Keep, entry: Mapping[str, Any]) -> Keep | None:
+def _resolve_keep(
+    detector: BoxBackendRecipe | None, defaults: DetectionFilter, entry: Mapping[str, Any]
+) -> DetectionFilter | None:
     """Return the preset's detection thresholds, overridden by the config entry."""
-    overrides = {field: entry[field] for field in Keep.model_fields if field in entry}
+    overrides = {field: entry[field] for field in DetectionFilter.model_fields if field in entry}
     if detector is None or detector.origin == IMPORTED:
         if overrides:
             raise ConfigError(
                 f"boxes: {', '.join(overrides)} can only filter a detector's boxes, but no detector is set"
             )
         return None
-    return checked(Keep, "boxes", defaults.model_dump() | overrides)
+    return validate_options(DetectionFilter, "boxes", defaults.model_dump() | overrides)

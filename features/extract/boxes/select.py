@@ -3,10 +3,10 @@
 import numpy as np
 from pydantic import Field
 
-from features.extract.parameters import Part
+from features.extract.parameters import RecipePart
 
 
-class Keep(Part):
+class DetectionFilter(RecipePart):
     """Thresholds that decide which detections are kept.
 
     score     a detection must score above this
@@ -22,35 +22,35 @@ class Keep(Part):
 
     def choose(self, boxes: np.ndarray, height: int, width: int) -> np.ndarray:
         """Filter the detections (k, 6) of a frame of this size. The result is sorted by ascending area."""
-        min_area = pixels(self.min_area, height, width)
-        return uncovered(large_and_sure(boxes, self.score, min_area, self.clip), self.cover)
+        min_area = area_in_pixels(self.min_area, height, width)
+        return drop_covered(filter_by_score_and_area(boxes, self.score, min_area, self.clip), self.cover)
 
 
-def pixels(area: float, height: int, width: int) -> float:
+def area_in_pixels(area: float, height: int, width: int) -> float:
     """Convert an area to pixels. Values below 1 are a fraction of the frame."""
     return area * height * width if area < 1 else area
 
 
-def areas(boxes: np.ndarray) -> np.ndarray:
+def box_areas(boxes: np.ndarray) -> np.ndarray:
     """Return the areas (k,) of boxes (k, 4 or more). Both border pixels count, as in the reference code."""
     return np.asarray((boxes[:, 2] - boxes[:, 0] + 1) * (boxes[:, 3] - boxes[:, 1] + 1))
 
 
-def large_and_sure(boxes: np.ndarray, score: float, min_area: float, clip: bool = True) -> np.ndarray:
+def filter_by_score_and_area(boxes: np.ndarray, score: float, min_area: float, clip: bool = True) -> np.ndarray:
     """Keep the boxes (k, 6: x1, y1, x2, y2, score, label) that score above `score` and have at least `min_area`.
 
     `clip` sets negative coordinates to 0, as LBR-SPR does and VEC does not. Boxes are never clipped at the right or
     bottom of the frame.
     """
-    kept = boxes[(boxes[:, 4] > score) & (areas(boxes) >= min_area)]
+    kept = boxes[(boxes[:, 4] > score) & (box_areas(boxes) >= min_area)]
     if clip:
         kept[:, :4] = np.maximum(kept[:, :4], 0)
     return kept
 
 
-def uncovered(boxes: np.ndarray, threshold: float) -> np.ndarray:
+def drop_covered(boxes: np.ndarray, threshold: float) -> np.ndarray:
     """Drop each box (k, 4 or more) of which a larger box covers more than `threshold`. Sort by ascending area."""
-    area = areas(boxes)
+    area = box_areas(boxes)
     order = np.argsort(area)
     boxes, area = boxes[order], area[order]
     low = np.maximum(boxes[:, None, :2], boxes[None, :, :2])

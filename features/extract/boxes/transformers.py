@@ -8,13 +8,13 @@ import numpy as np
 from pydantic import Field
 
 from features.errors import ConfigError
-from features.extract.adapters import huggingface as hub_models
-from features.extract.boxes.backend import DETECTOR, Block, BoxBackend, BoxBackendRecipe
+from features.extract.adapters import huggingface
+from features.extract.boxes.backend import DETECTOR, BoxBackend, BoxBackendRecipe, FrameBlock
 from features.extract.feature import Machine
 from features.extract.pretrained.weights import is_placeholder
 from features.extract.runtime.devices import inference
 from features.recipe import Context
-from features.validation import only_known
+from features.validation import require_known
 
 # The default detector when classes matter. At this size it finds the same vehicles as at its native size, in a third of
 # the time.
@@ -22,7 +22,7 @@ DETR = {"backend": "transformers", "model": "facebook/detr-resnet-50", "side": 4
 MAX_SIDE = 4096
 
 
-class TransformersRecipe(hub_models.HubRecipe, BoxBackendRecipe):
+class TransformersDetectorRecipe(huggingface.HubRecipe, BoxBackendRecipe):
     """A Hugging Face detector. Labels are the model's class indices.
 
     side   length in pixels of the input's shorter side, to trade accuracy for speed; None uses the model's setting
@@ -32,7 +32,7 @@ class TransformersRecipe(hub_models.HubRecipe, BoxBackendRecipe):
 
     task: ClassVar[str] = "ObjectDetection"
     origin: ClassVar[int] = DETECTOR
-    worker: ClassVar[str] = "features.extract.boxes.transformers:Transformers"
+    worker: ClassVar[str] = "features.extract.boxes.transformers:TransformersDetector"
 
     side: int | None = Field(None, ge=32, le=MAX_SIDE)
     floor: float = Field(0.05, ge=0, lt=1)
@@ -43,28 +43,28 @@ class TransformersRecipe(hub_models.HubRecipe, BoxBackendRecipe):
         """Build the recipe and look up the model. Raises ConfigError if `only` names a class that the model lacks."""
         recipe = super().configured(parameters, context)
         if not is_placeholder(recipe.model):
-            only_known(recipe.model.name, recipe.only, sorted({*recipe.classes.values()}), "class")
-            require_valid_side(recipe.model.name, hub_models.stated(recipe.model), recipe.side)
+            require_known(recipe.model.name, recipe.only, sorted({*recipe.classes.values()}), "class")
+            require_valid_side(recipe.model.name, huggingface.read_model_config(recipe.model), recipe.side)
         return recipe
 
     @property
     def classes(self) -> Mapping[int, str]:
         """Class names by label; person is 1 in DETR and 0 elsewhere. A missing model is planned with COCO's classes."""
-        return super().classes if is_placeholder(self.model) else hub_models.classes(self.model)
+        return super().classes if is_placeholder(self.model) else huggingface.read_class_names(self.model)
 
 
-class Transformers(BoxBackend):
+class TransformersDetector(BoxBackend):
     """Runs a Hugging Face detector."""
 
-    def __init__(self, recipe: TransformersRecipe, machine: Machine) -> None:
+    def __init__(self, recipe: TransformersDetectorRecipe, machine: Machine) -> None:
         self.floor, self.batch, self.device = recipe.floor, machine.batch, machine.device
         self.network = recipe.built().to(machine.device)
-        self.reader = hub_models.picture_reader(recipe.model)
-        self.size = seen_size(self.reader.size, recipe.side)
+        self.reader = huggingface.load_image_processor(recipe.model)
+        self.size = processor_size(self.reader.size, recipe.side)
         labels = [label for label, name in recipe.classes.items() if name in recipe.only]
         self.kept = labels if recipe.only else None
 
-    def boxes(self, block: Block, found: Sequence[np.ndarray]) -> list[np.ndarray]:
+    def boxes(self, block: FrameBlock, found: Sequence[np.ndarray]) -> list[np.ndarray]:
         """Return one table per frame, sorted by descending score."""
         return self.detect(list(block.frames))
 
@@ -110,7 +110,7 @@ def require_valid_side(model: str, config: Mapping[str, Any], side: int | None) 
         )
 
 
-def seen_size(stated: Mapping[str, Any], side: int | None) -> dict[str, int]:
+def processor_size(stated: Mapping[str, Any], side: int | None) -> dict[str, int]:
     """Return the image processor's `size` with the shorter side set to `side` and the longer side's limit scaled."""
     size = {name: int(value) for name, value in dict(stated).items() if value is not None}
     if side is None:

@@ -8,7 +8,7 @@ import numpy as np
 from features.extract.boxes.decode import letterbox
 from features.extract.runtime.onnx_header import metadata_value
 
-USUAL_SIZE = (640, 640)
+DEFAULT_SIZE = (640, 640)
 
 
 def centred_letterbox(frame: np.ndarray, height: int, width: int) -> tuple[np.ndarray, float, np.ndarray]:
@@ -55,7 +55,7 @@ def class_names(metadata: Mapping[str, str]) -> tuple[str, ...]:
 
 def export_size(metadata: Mapping[str, str]) -> tuple[int, int]:
     """Return the input height and width for a file with dynamic shapes: its export size, or 640 x 640."""
-    return _positive_pair(metadata, "imgsz") or USUAL_SIZE
+    return _positive_pair(metadata, "imgsz") or DEFAULT_SIZE
 
 
 def keypoint_shape(metadata: Mapping[str, str]) -> tuple[int, int] | None:

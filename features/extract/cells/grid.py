@@ -6,12 +6,12 @@ import numpy as np
 Grid = tuple[int, int]
 
 
-def grid_of(height: int, width: int, side: float) -> Grid:
+def grid_shape(height: int, width: int, side: float) -> Grid:
     """Return the rows and columns of a grid whose cells are about `side` pixels square."""
     return max(1, round(height / side)), max(1, round(width / side))
 
 
-def in_cells(values: np.ndarray, grid: Grid) -> np.ndarray:
+def pool_to_cells(values: np.ndarray, grid: Grid) -> np.ndarray:
     """Average an array (height, width, ...) over each cell, giving float32 (rows, columns, ...).
 
     For a mask, this is the fraction of each cell that it covers.
@@ -23,6 +23,6 @@ def in_cells(values: np.ndarray, grid: Grid) -> np.ndarray:
     return means.reshape(*grid, *values.shape[2:])
 
 
-def in_pixels(cells: np.ndarray, height: int, width: int) -> np.ndarray:
+def upsample_cells(cells: np.ndarray, height: int, width: int) -> np.ndarray:
     """Upsample cell values to float32 (height, width) by nearest neighbour."""
     return np.asarray(cv2.resize(cells.astype(np.float32), (width, height), interpolation=cv2.INTER_NEAREST))

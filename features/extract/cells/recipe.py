@@ -8,24 +8,24 @@ import numpy as np
 from pydantic import Field
 
 from features.errors import ConfigError, PackageMissing
-from features.extract.cells.grid import grid_of, in_cells
-from features.extract.feature import Extractor, PlainRecipe, Progress, VideoInput, block_rows
+from features.extract.cells.grid import grid_shape, pool_to_cells
+from features.extract.feature import Extractor, PlainRecipe, Progress, VideoInput, frames_per_block
 from features.extract.flow.backend import frame_flows
 from features.extract.flow.recipe import FlowRecipe
-from features.extract.frames.recipe import OnFrames, pixels_of
-from features.extract.parameters import checked
+from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
+from features.extract.parameters import validate_options
 from features.recipe import Context
 from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
-from features.validation import only_known
+from features.validation import require_known
 
 DIRECTIONS = 8
 COLUMNS = ("still", *(f"to_{45 * number}" for number in range(DIRECTIONS)), "foreground", "speed")
-STEPS = 200  # quantisation steps per unit; in int16, this limits the speed to 163 pixels per frame
+STEPS_PER_UNIT = 200  # quantisation steps per unit; in int16, this limits the speed to 163 pixels per frame
 CHUNK_ROWS = 32
 
 
-class CellsRecipe(PlainRecipe, OnFrames, Extractor):
+class CellsRecipe(PlainRecipe, FrameBasedRecipe, Extractor):
     """The 10 x 10 pixel block statistics of sudhir5595/Anomaly_Detection, computed from stored flow.
 
     The foreground comes from online mixture-of-Gaussians background subtraction (KaewTraKulPong & Bowden, AVBS 2001).
@@ -45,12 +45,14 @@ class CellsRecipe(PlainRecipe, OnFrames, Extractor):
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "CellsRecipe":
         """Build the recipe from `grid` or a mapping with `size` and `still`."""
         if isinstance(choice, str):
-            only_known("cells", [choice], ["grid"], "preset")
+            require_known("cells", [choice], ["grid"], "preset")
         if "flow" not in context.recipes:
             raise ConfigError("cells needs flow; add it under 'features' in the config")
         entry = {} if isinstance(choice, str) else dict(choice)
-        only_known("cells", entry, ["size", "still"])
-        return checked(cls, "cells", {"frames": pixels_of(context), "flow": context.recipes["flow"], **entry})
+        require_known("cells", entry, ["size", "still"])
+        return validate_options(
+            cls, "cells", {"frames": input_frames_recipe(context), "flow": context.recipes["flow"], **entry}
+        )
 
     @property
     def reads(self) -> tuple[str, ...]:
@@ -59,7 +61,7 @@ class CellsRecipe(PlainRecipe, OnFrames, Extractor):
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """Estimate the size as two bytes per value, of which compression saves four fifths."""
-        return frames * int(np.prod(grid_of(height, width, self.size))) * len(COLUMNS) * 2 // 5
+        return frames * int(np.prod(grid_shape(height, width, self.size))) * len(COLUMNS) * 2 // 5
 
     def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:
         """Write `cells` (frames, rows, columns, 11).
@@ -67,14 +69,14 @@ class CellsRecipe(PlainRecipe, OnFrames, Extractor):
         The values are the fractions of a cell's pixels that are still, that move in each of 8 directions (0 is right,
         90 is down) and that are foreground, followed by the mean flow magnitude in pixels.
         """
-        rows, columns = grid_of(video.height, video.width, self.size)
+        rows, columns = grid_shape(video.height, video.width, self.size)
         dims = ("frame", "row", "column", "number")
         shape = (rows, columns, len(COLUMNS))
-        out.add(ArraySpec("cells", "int16", shape, CHUNK_ROWS, dims, scale_factor=1 / STEPS, columns=COLUMNS))
+        out.add(ArraySpec("cells", "int16", shape, CHUNK_ROWS, dims, scale_factor=1 / STEPS_PER_UNIT, columns=COLUMNS))
         background = _background_subtractor()
         flows = frame_flows(video.upstream["flow"]["flow"], range(video.frames))
         done = 0
-        for block in video.blocks(block_rows(video.height, video.width, CHUNK_ROWS)):
+        for block in video.blocks(frames_per_block(video.height, video.width, CHUNK_ROWS)):
             cells = [self._cells(frame, next(flows), background) for frame in block]
             out.append("cells", np.stack(cells))
             done += len(block)
@@ -83,10 +85,10 @@ class CellsRecipe(PlainRecipe, OnFrames, Extractor):
     def _cells(self, frame: np.ndarray, flow: np.ndarray, background: Any) -> np.ndarray:
         """Update the background model and return the frame's cell statistics, float32 (rows, columns, 11)."""
         foreground = background.apply(cv2.cvtColor(frame, cv2.COLOR_RGB2GRAY)) > 0
-        return measured(np.nan_to_num(flow), foreground, self.size, self.still)
+        return cell_statistics(np.nan_to_num(flow), foreground, self.size, self.still)
 
 
-def measured(flow: np.ndarray, foreground: np.ndarray, size: int, still: float) -> np.ndarray:
+def cell_statistics(flow: np.ndarray, foreground: np.ndarray, size: int, still: float) -> np.ndarray:
     """Compute float32 (rows, columns, 11) cell statistics from flow (h, w, 2) and a bool foreground mask (h, w)."""
     speed = np.hypot(flow[..., 0], flow[..., 1])
     # Each direction is the centre of a 45-degree bin.
@@ -95,7 +97,9 @@ def measured(flow: np.ndarray, foreground: np.ndarray, size: int, still: float) 
     )
     bins = np.where(speed < still, -1, direction)
     histogram = [bins == index for index in range(-1, DIRECTIONS)]
-    return in_cells(np.stack([*histogram, foreground, speed], axis=-1), grid_of(speed.shape[0], speed.shape[1], size))
+    return pool_to_cells(
+        np.stack([*histogram, foreground, speed], axis=-1), grid_shape(speed.shape[0], speed.shape[1], size)
+    )
 
 
 def _background_subtractor() -> Any:

@@ -11,10 +11,10 @@ from typing import Any, NamedTuple
 from features.errors import ConfigError
 from features.extract.clips.view import View
 
-WHAT = "clips backend 'transformers'"
+BACKEND_LABEL = "clips backend 'transformers'"
 # Pillow's resampling codes, as used in the models' config files.
 FILTERS = {1: "pil-lanczos", 2: "pil-bilinear", 3: "pil-bicubic"}
-STEPS = ("do_resize", "do_rescale", "do_normalize")
+REQUIRED_STEPS = ("do_resize", "do_rescale", "do_normalize")
 
 HALF = ((0.5, 0.5, 0.5), (0.5, 0.5, 0.5))
 IMAGENET = ((0.485, 0.456, 0.406), (0.229, 0.224, 0.225))
@@ -28,7 +28,7 @@ def _defaults(size: int | tuple[int, int], resample: int, values: Any, crop: int
 
 
 # The image processors of transformers 5.27 that a view can express, with their defaults.
-READERS = {
+PROCESSOR_DEFAULTS = {
     "Beit": _defaults((224, 224), 3, HALF),
     "Bit": _defaults(224, 3, CLIP, 224),  # also used by DINOv2
     "CLIP": _defaults(224, 3, CLIP, 224),
@@ -41,10 +41,10 @@ READERS = {
     "VideoMAE": _defaults(224, 2, HALF, 224),
 }
 # ConvNext's processor crops only below this size.
-UNCROPPED = 384
+CONVNEXT_UNCROPPED_SIZE = 384
 
 
-def picture_view(stated: Mapping[str, Any], parameters: Mapping[str, Any]) -> dict[str, Any]:
+def image_view_fields(stated: Mapping[str, Any], parameters: Mapping[str, Any]) -> dict[str, Any]:
     """Return the view fields for a model's preprocessing config, except those that `parameters` set.
 
     Setting only `crops: whole` resizes the whole frame to the network's input size, ignoring its aspect ratio.
@@ -55,9 +55,11 @@ def picture_view(stated: Mapping[str, Any], parameters: Mapping[str, Any]) -> di
         (stated[key] for key in stated if re.fullmatch(r"(image|video)_processor_type|feature_ex.*", key)), ""
     )
     kind = re.sub(r"(Image|Video)Processor(Fast|Pil)?$|FeatureExtractor$", "", str(processor)) or "ViT"
-    rule = READERS.get(kind, {}) | {key: value for key, value in stated.items() if value is not None}
+    rule = PROCESSOR_DEFAULTS.get(kind, {}) | {key: value for key, value in stated.items() if value is not None}
     custom_resize = "resize" in parameters
-    if not custom_resize and (not stated or kind not in READERS or not all(rule.get(step, True) for step in STEPS)):
+    if not custom_resize and (
+        not stated or kind not in PROCESSOR_DEFAULTS or not all(rule.get(step, True) for step in REQUIRED_STEPS)
+    ):
         raise _unsupported(str(processor) or "unnamed image processor")
     scale = 1 / rule.get("rescale_factor", 1 / 255)
     defaults = dict(zip(("image_mean", "image_std"), HALF, strict=True))
@@ -67,14 +69,16 @@ def picture_view(stated: Mapping[str, Any], parameters: Mapping[str, Any]) -> di
     }
     if custom_resize:
         return values
-    size = _size_fields(rule, square="height" in READERS[kind]["size"])
+    size = _size_fields(rule, square="height" in PROCESSOR_DEFAULTS[kind]["size"])
     if parameters.get("crops") == "whole" and size["crops"] != "whole":
         size = {"resize": {**size["resize"], "rule": "exact", "size": [size["side"]] * 2}, "side": None}
     return values | size
 
 
 def _unsupported(details: str) -> ConfigError:
-    return ConfigError(f"{WHAT} cannot reproduce this model's preprocessing ({details}); set resize, crops and side")
+    return ConfigError(
+        f"{BACKEND_LABEL} cannot reproduce this model's preprocessing ({details}); set resize, crops and side"
+    )
 
 
 def _size_fields(rule: Mapping[str, Any], square: bool) -> dict[str, Any]:
@@ -83,7 +87,7 @@ def _size_fields(rule: Mapping[str, Any], square: bool) -> dict[str, Any]:
     crop = _parse_size(rule["crop_size"], True) if rule["do_center_crop"] else []
     if crop_pct := rule.get("crop_pct"):
         side = size[0]
-        size, crop = ([int(side / crop_pct)], [side]) if side < UNCROPPED else ([side, side], [])
+        size, crop = ([int(side / crop_pct)], [side]) if side < CONVNEXT_UNCROPPED_SIZE else ([side, side], [])
     if resample is None or not size or (crop and crop[0] != crop[-1]) or (len(size) == 1 and not crop):
         raise _unsupported(f"size {rule['size']}, crop {rule['crop_size']}, filter {rule['resample']}")
     resize = {"rule": "shorter", "size": size[0]} if len(size) == 1 else {"rule": "exact", "size": size}
@@ -100,7 +104,7 @@ def _parse_size(size: Any, square: bool) -> list[int]:
     return [int(size["height"]), int(size["width"])] if {"height", "width"} <= size.keys() else []
 
 
-class Video(NamedTuple):
+class VideoModelFamily(NamedTuple):
     """The input shape of a family of video networks.
 
     frames, side  the config.json key and the default of the input's frame count and side length
@@ -113,14 +117,14 @@ class Video(NamedTuple):
 
 
 # Keyed by `model_type`.
-VIDEO = {
-    "vjepa2": Video(("frames_per_clip", 64), ("crop_size", 256), length=64),
-    "videomae": Video(("num_frames", 16), ("image_size", 224)),
+VIDEO_FAMILIES = {
+    "vjepa2": VideoModelFamily(("frames_per_clip", 64), ("crop_size", 256), length=64),
+    "videomae": VideoModelFamily(("num_frames", 16), ("image_size", 224)),
 }
-PROBED = 16  # frames that V-JEPA 2's authors pass to a model without a classification head
+PROBE_FRAMES = 16  # frames that V-JEPA 2's authors pass to a model without a classification head
 
 
-def clip_view(stated: Mapping[str, Any], parameters: Mapping[str, Any]) -> dict[str, Any]:
+def clip_view_fields(stated: Mapping[str, Any], parameters: Mapping[str, Any]) -> dict[str, Any]:
     """Return the temporal view fields for a model's config.json: its authors' clips, or single frames.
 
     V-JEPA 2   16 of 64 frames, or as many as its classification head was trained with (facebookresearch/vjepa2
@@ -129,37 +133,41 @@ def clip_view(stated: Mapping[str, Any], parameters: Mapping[str, Any]) -> dict[
 
     Raises ConfigError for any other video network.
     """
-    family = VIDEO.get(str(stated.get("model_type")))
+    family = VIDEO_FAMILIES.get(str(stated.get("model_type")))
     if family is None:
         if {"num_frames", "frames_per_clip"} & stated.keys():
             kind = stated.get("model_type")
-            raise ConfigError(f"{WHAT} cannot use the video network {kind}; supported: {', '.join(VIDEO)}")
+            raise ConfigError(
+                f"{BACKEND_LABEL} cannot use the video network {kind}; supported: {', '.join(VIDEO_FAMILIES)}"
+            )
         return {"length": 1, "stride": 1}
     input_frames = stated.get(*family.frames)
     length = parameters.get("length", family.length or input_frames)
     view = {"length": length, "stride": length, "tail": "repeat"}
     if family.length is None or parameters.keys() & {"length", "shown"}:
         return view
-    input_frames = input_frames if classifies(stated) else min(input_frames, PROBED)
+    input_frames = input_frames if has_classifier(stated) else min(input_frames, PROBE_FRAMES)
     return view | (
         {"shown": [index * length // input_frames for index in range(input_frames)]} if input_frames < length else {}
     )
 
 
-def classifies(stated: Mapping[str, Any]) -> bool:
+def has_classifier(stated: Mapping[str, Any]) -> bool:
     """Return whether the config describes a video network with a classification head."""
     return any(name.endswith("ForVideoClassification") for name in stated["architectures"])
 
 
-def require_fitting(view: View, stated: Mapping[str, Any]) -> None:
+def require_compatible_view(view: View, stated: Mapping[str, Any]) -> None:
     """Raise ConfigError unless the view fits a video network's input; V-JEPA 2 would silently give wrong values."""
-    family = VIDEO.get(str(stated.get("model_type")))
+    family = VIDEO_FAMILIES.get(str(stated.get("model_type")))
     if family is None:
         return
     count, frames, side = len(view.shown or ()) or view.length, stated.get(*family.frames), stated.get(*family.side)
     tubelet = stated.get("tubelet_size", 2)
     if count is None or (count % tubelet if family.length else count != frames):
         expected = f"a multiple of {tubelet}" if family.length else frames
-        raise ConfigError(f"{WHAT}: this network takes {expected} frames per clip, not {count}; change length or shown")
+        raise ConfigError(
+            f"{BACKEND_LABEL}: this network takes {expected} frames per clip, not {count}; change length or shown"
+        )
     if (view.side or view.resize.size) not in (side, (side, side)):
-        raise ConfigError(f"{WHAT}: this network takes {side} x {side} pixels; remove resize and side")
+        raise ConfigError(f"{BACKEND_LABEL}: this network takes {side} x {side} pixels; remove resize and side")

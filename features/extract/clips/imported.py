@@ -10,12 +10,12 @@ from features.datasets.clip_formats import clip_format, detect
 from features.datasets.clip_formats.base import ClipFile, CropAxis
 from features.errors import ConfigError, SourceError
 from features.extract.clips.backend import ClipBackend, ClipBackendRecipe
-from features.extract.clips.places import Cut, Places, SegmentRule, among_sampled, clip_places, segment_places
+from features.extract.clips.spans import ClipRule, FrameSpans, SegmentRule, clip_spans, segment_spans, to_sampled_spans
 from features.extract.clips.table import ClipRows
-from features.extract.feature import Machine, Progress, VideoInput, published_files
+from features.extract.feature import Machine, Progress, VideoInput, precomputed_files
 from features.recipe import Context
 from features.registry import nearest, require_name
-from features.video.index import Index
+from features.video.index import VideoIndex
 
 AUTO = "auto"
 
@@ -24,7 +24,7 @@ _TEN_CROPS = "TenCrop(224): corners, centre, then mirrored"
 
 # Parameters of the `import` backend for known feature releases. `provenance` describes how the features were extracted;
 # it is part of the recipe's key, so its text must not change.
-PUBLISHED: Mapping[str, Mapping[str, Any]] = {
+KNOWN_RELEASES: Mapping[str, Mapping[str, Any]] = {
     "rtfm": {
         "provenance": f"ResNet-50 I3D, 2048, {_TEN_CROPS} (tianyu0207/RTFM @cf938f4, ShanghaiTech)",
         "crop_axis": "second",
@@ -98,7 +98,7 @@ PUBLISHED: Mapping[str, Mapping[str, Any]] = {
 }
 
 
-class ImportRecipe(ClipBackendRecipe):
+class ClipImportRecipe(ClipBackendRecipe):
     """Precomputed clip or segment features. The values are unchanged; the recipe maps each row to its frames.
 
     provenance  a description of how the features were extracted, or the name of a known release, which also sets the
@@ -117,7 +117,7 @@ class ImportRecipe(ClipBackendRecipe):
     backend: ClassVar[str] = "import"
     roles: ClassVar[tuple[str, ...]] = ("clips",)
     decodes: ClassVar[bool] = False
-    worker: ClassVar[str] = "features.extract.clips.imported:Imported"
+    worker: ClassVar[str] = "features.extract.clips.imported:ImportedClips"
 
     provenance: str = ""
     format: str = AUTO
@@ -131,10 +131,10 @@ class ImportRecipe(ClipBackendRecipe):
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
-        """Build the recipe, starting from the parameters in `PUBLISHED` if `provenance` names a known release."""
+        """Build the recipe, starting from the parameters in `KNOWN_RELEASES` if `provenance` names a known release."""
         provenance = str(parameters.get("provenance", ""))
-        defaults = PUBLISHED.get(provenance, {})
-        if not defaults and " " not in provenance and (suggestion := nearest(provenance, PUBLISHED)):
+        defaults = KNOWN_RELEASES.get(provenance, {})
+        if not defaults and " " not in provenance and (suggestion := nearest(provenance, KNOWN_RELEASES)):
             raise ConfigError(f"unknown provenance {provenance!r}{suggestion}; for a description, use several words")
         overrides = {name: value for name, value in parameters.items() if name != "provenance" or not defaults}
         recipe = super().configured({**defaults, **overrides}, context)
@@ -143,19 +143,19 @@ class ImportRecipe(ClipBackendRecipe):
         return recipe
 
 
-class Imported(ClipBackend):
+class ImportedClips(ClipBackend):
     """Reads precomputed features from one file per video, one per crop, or one for all videos."""
 
-    def __init__(self, recipe: ImportRecipe, machine: Machine) -> None:
+    def __init__(self, recipe: ClipImportRecipe, machine: Machine) -> None:
         self.recipe = recipe
         self._rule = ""
 
     def clips(self, video: VideoInput, progress: Progress) -> Iterator[ClipRows]:
         """Yield a video's float32 rows in order, a few megabytes at a time."""
-        paths = published_files(video, "clips", ".npy")
+        paths = precomputed_files(video, "clips", ".npy")
         file_format = detect(paths) if self.recipe.format == AUTO else clip_format(self.recipe.format)
         file = file_format.load(paths, video.names[0].rsplit("/", 1)[-1], self.recipe.crop_axis)
-        spans = among_sampled(self._spans(file, video.index), video.numbers)
+        spans = to_sampled_spans(self._spans(file, video.index), video.numbers)
         self._rule = spans.rule
         for first, features in file.blocks():
             rows = slice(first, first + len(features))
@@ -166,15 +166,15 @@ class Imported(ClipBackend):
         """Return the rule that mapped the most recent video's rows to frames."""
         return {"placed_by": self._rule}
 
-    def _spans(self, file: ClipFile, index: Index) -> Places:
+    def _spans(self, file: ClipFile, index: VideoIndex) -> FrameSpans:
         recipe, frames = self.recipe, index.frames
-        cut = Cut(recipe.length, recipe.stride, recipe.tail)
+        cut = ClipRule(recipe.length, recipe.stride, recipe.tail)
         if recipe.layout == "segments":
-            return segment_places(file.name, file.rows, frames, cut, recipe.rule)
+            return segment_spans(file.name, file.rows, frames, cut, recipe.rule)
         if file.segments:
             raise SourceError(f"{file.name} holds segments, not clips; set layout: segments and the matching rule")
         # For a source without frames, the frame count is often clips times stride, as in the published labels. The
         # clips are then contiguous, whatever the tail rule was.
         if index.reader == "none" and frames == file.rows * recipe.stride:
             cut = replace(cut, tail="drop")
-        return clip_places(file.name, file.rows, frames, cut, recipe.counts == "spread")
+        return clip_spans(file.name, file.rows, frames, cut, recipe.counts == "spread")

@@ -1,7 +1,7 @@
 """The Inception I3D network, in the variants of its three PyTorch ports.
 
 Carreira & Zisserman, "Quo Vadis, Action Recognition?" (CVPR 2017). The ports differ in padding and BatchNorm epsilon
-(`Variant`), so the same weights give different features. If the frame count is divisible by 8 and both sides by 32,
+(`I3dVariant`), so the same weights give different features. If the frame count is divisible by 8 and both sides by 32,
 only the epsilon matters.
 """
 
@@ -15,19 +15,19 @@ from torch import Tensor, nn
 from torch.nn import functional
 
 from features.errors import WeightsError
-from features.extract.clips.i3d import CLASSES, FEATURES, I3dRecipe, Pooling, Variant
-from features.extract.pretrained.weights import load_torch
-from features.extract.runtime.accelerate import accelerated
-from features.extract.runtime.networks import Entry, Running, drawn, filled, renamed
+from features.extract.clips.i3d import EMBEDDING_DIM, KINETICS_CLASSES, I3dRecipe, I3dVariant, Pooling
+from features.extract.pretrained.weights import load_state_dict
+from features.extract.runtime.accelerate import optimize_for_inference
+from features.extract.runtime.networks import NumpyRunner, ValueT, init_random, load_parameters, rename_parameter
 from features.recipe import Weights
 
 Size3 = tuple[int, int, int]
 
-WINDOW = (2, 7, 7)
+POOL_WINDOW = (2, 7, 7)
 
 
 @dataclass(frozen=True)
-class Form:
+class PortSettings:
     """The settings in which the ports differ.
 
     eps    BatchNorm epsilon
@@ -42,17 +42,17 @@ class Form:
 
 # In order: piergiaj/pytorch-i3d @05783d1; hassony2/kinetics_i3d_pytorch @786fbae; the latter before its pull request
 # 27, as copied by v-iashin/video_features @a2f61b7 and henrryzh1/UR-DMU @40cfdf5.
-FORMS: dict[Variant, Form] = {
-    "slash": Form(1e-3, (True, True, True), ceil=False),
-    "port_head": Form(1e-3, (True, False, False), ceil=True),
-    "port_old": Form(1e-5, (False, False, False), ceil=True),
+PORT_SETTINGS: dict[I3dVariant, PortSettings] = {
+    "slash": PortSettings(1e-3, (True, True, True), ceil=False),
+    "port_head": PortSettings(1e-3, (True, False, False), ceil=True),
+    "port_old": PortSettings(1e-5, (False, False, False), ceil=True),
 }
 
 
-class Same(nn.Module):
+class SamePadding(nn.Module):
     """TensorFlow's SAME zero padding, as a given port implements it."""
 
-    def __init__(self, form: Form, kernel: Size3, stride: Size3, pool: bool = False) -> None:
+    def __init__(self, form: PortSettings, kernel: Size3, stride: Size3, pool: bool = False) -> None:
         """Set `pool` if a pooling layer follows, which may keep a partial window."""
         super().__init__()
         self.form, self.kernel, self.stride, self.partial = form, kernel, stride, pool and form.ceil
@@ -71,40 +71,42 @@ class Same(nn.Module):
         return functional.pad(maps, sides)
 
 
-def unit(form: Form, inputs: int, outputs: int, kernel: int = 1) -> nn.Sequential:
+def conv_unit(form: PortSettings, inputs: int, outputs: int, kernel: int = 1) -> nn.Sequential:
     """Build a bias-free convolution with BatchNorm and ReLU. At stride 1, SAME padding equals torch's padding."""
     conv = nn.Conv3d(inputs, outputs, kernel, padding=kernel // 2, bias=False)
     return _with_norm_relu(form, conv3d=conv)
 
 
-def stem(form: Form, inputs: int, outputs: int) -> nn.Sequential:
+def conv_stem(form: PortSettings, inputs: int, outputs: int) -> nn.Sequential:
     """Build the stem: a 7x7x7 convolution of stride 2 with BatchNorm and ReLU."""
     conv = nn.Conv3d(inputs, outputs, 7, 2, bias=False)
-    return _with_norm_relu(form, same=Same(form, (7, 7, 7), (2, 2, 2)), conv3d=conv)
+    return _with_norm_relu(form, same=SamePadding(form, (7, 7, 7), (2, 2, 2)), conv3d=conv)
 
 
-def _with_norm_relu(form: Form, **layers: nn.Module) -> nn.Sequential:
+def _with_norm_relu(form: PortSettings, **layers: nn.Module) -> nn.Sequential:
     """Append BatchNorm and ReLU to layers that end in a convolution named `conv3d`."""
     outputs = cast(nn.Conv3d, layers["conv3d"]).out_channels
     norm = nn.BatchNorm3d(outputs, eps=form.eps)
     return nn.Sequential(OrderedDict(**layers, bn=norm, relu=nn.ReLU(inplace=True)))
 
 
-def pool(form: Form, kernel: Size3, stride: Size3) -> nn.Sequential:
+def max_pool(form: PortSettings, kernel: Size3, stride: Size3) -> nn.Sequential:
     """Build a max pool with SAME padding. Zero padding has no effect after a ReLU."""
-    return nn.Sequential(Same(form, kernel, stride, pool=True), nn.MaxPool3d(kernel, stride, ceil_mode=form.ceil))
+    return nn.Sequential(
+        SamePadding(form, kernel, stride, pool=True), nn.MaxPool3d(kernel, stride, ceil_mode=form.ceil)
+    )
 
 
-class Mixed(nn.Module):
+class InceptionBlock(nn.Module):
     """An Inception block with four parallel branches."""
 
-    def __init__(self, form: Form, inputs: int, a: int, b: int, c: int, d: int, e: int, f: int) -> None:
+    def __init__(self, form: PortSettings, inputs: int, a: int, b: int, c: int, d: int, e: int, f: int) -> None:
         """Set the branch channels: `a` (1x1x1); `b`, `c` and `d`, `e` (1x1x1, then 3x3x3); `f` (after the pool)."""
         super().__init__()
-        self.b0 = unit(form, inputs, a)
-        self.b1a, self.b1b = unit(form, inputs, b), unit(form, b, c, 3)
-        self.b2a, self.b2b = unit(form, inputs, d), unit(form, d, e, 3)
-        self.b3a, self.b3b = nn.MaxPool3d(3, 1, padding=1), unit(form, inputs, f)
+        self.b0 = conv_unit(form, inputs, a)
+        self.b1a, self.b1b = conv_unit(form, inputs, b), conv_unit(form, b, c, 3)
+        self.b2a, self.b2b = conv_unit(form, inputs, d), conv_unit(form, d, e, 3)
+        self.b3a, self.b3b = nn.MaxPool3d(3, 1, padding=1), conv_unit(form, inputs, f)
 
     def forward(self, maps: Tensor) -> Tensor:
         """Return the concatenated branches, (n, a + c + e + f, t, h, w)."""
@@ -112,12 +114,12 @@ class Mixed(nn.Module):
         return torch.cat(branches, 1)
 
 
-class Logits(nn.Module):
+class LogitsHead(nn.Module):
     """The classifier: a 1x1x1 convolution with a bias."""
 
     def __init__(self, classes: int) -> None:
         super().__init__()
-        self.conv3d = nn.Conv3d(FEATURES, classes, 1)
+        self.conv3d = nn.Conv3d(EMBEDDING_DIM, classes, 1)
 
     def forward(self, steps: Tensor) -> Tensor:
         """Map embeddings (n, steps, 1024) to logits (n, steps, classes)."""
@@ -125,31 +127,31 @@ class Logits(nn.Module):
         return functional.linear(steps, weight, self.conv3d.bias)
 
 
-class Inception(nn.Module):
+class InceptionI3d(nn.Module):
     """Inception I3D, with the parameter names of the `slash` port."""
 
-    def __init__(self, channels: int, variant: Variant, classes: int = 400) -> None:
+    def __init__(self, channels: int, variant: I3dVariant, classes: int = 400) -> None:
         """Build the network for `channels` input channels: 3 for RGB, 2 for flow."""
         super().__init__()
-        form = FORMS[variant]
+        form = PORT_SETTINGS[variant]
         self.form = form
-        self.Conv3d_1a_7x7 = stem(form, channels, 64)
-        self.MaxPool3d_2a_3x3 = pool(form, (1, 3, 3), (1, 2, 2))
-        self.Conv3d_2b_1x1 = unit(form, 64, 64)
-        self.Conv3d_2c_3x3 = unit(form, 64, 192, 3)
-        self.MaxPool3d_3a_3x3 = pool(form, (1, 3, 3), (1, 2, 2))
-        self.Mixed_3b = Mixed(form, 192, 64, 96, 128, 16, 32, 32)
-        self.Mixed_3c = Mixed(form, 256, 128, 128, 192, 32, 96, 64)
-        self.MaxPool3d_4a_3x3 = pool(form, (3, 3, 3), (2, 2, 2))
-        self.Mixed_4b = Mixed(form, 480, 192, 96, 208, 16, 48, 64)
-        self.Mixed_4c = Mixed(form, 512, 160, 112, 224, 24, 64, 64)
-        self.Mixed_4d = Mixed(form, 512, 128, 128, 256, 24, 64, 64)
-        self.Mixed_4e = Mixed(form, 512, 112, 144, 288, 32, 64, 64)
-        self.Mixed_4f = Mixed(form, 528, 256, 160, 320, 32, 128, 128)
-        self.MaxPool3d_5a_2x2 = pool(form, (2, 2, 2), (2, 2, 2))
-        self.Mixed_5b = Mixed(form, 832, 256, 160, 320, 32, 128, 128)
-        self.Mixed_5c = Mixed(form, 832, 384, 192, 384, 48, 128, 128)
-        self.logits = Logits(classes)
+        self.Conv3d_1a_7x7 = conv_stem(form, channels, 64)
+        self.MaxPool3d_2a_3x3 = max_pool(form, (1, 3, 3), (1, 2, 2))
+        self.Conv3d_2b_1x1 = conv_unit(form, 64, 64)
+        self.Conv3d_2c_3x3 = conv_unit(form, 64, 192, 3)
+        self.MaxPool3d_3a_3x3 = max_pool(form, (1, 3, 3), (1, 2, 2))
+        self.Mixed_3b = InceptionBlock(form, 192, 64, 96, 128, 16, 32, 32)
+        self.Mixed_3c = InceptionBlock(form, 256, 128, 128, 192, 32, 96, 64)
+        self.MaxPool3d_4a_3x3 = max_pool(form, (3, 3, 3), (2, 2, 2))
+        self.Mixed_4b = InceptionBlock(form, 480, 192, 96, 208, 16, 48, 64)
+        self.Mixed_4c = InceptionBlock(form, 512, 160, 112, 224, 24, 64, 64)
+        self.Mixed_4d = InceptionBlock(form, 512, 128, 128, 256, 24, 64, 64)
+        self.Mixed_4e = InceptionBlock(form, 512, 112, 144, 288, 32, 64, 64)
+        self.Mixed_4f = InceptionBlock(form, 528, 256, 160, 320, 32, 128, 128)
+        self.MaxPool3d_5a_2x2 = max_pool(form, (2, 2, 2), (2, 2, 2))
+        self.Mixed_5b = InceptionBlock(form, 832, 256, 160, 320, 32, 128, 128)
+        self.Mixed_5c = InceptionBlock(form, 832, 384, 192, 384, 48, 128, 128)
+        self.logits = LogitsHead(classes)
 
     def layers(self) -> nn.Sequential:
         """Return the layers up to and including Mixed_5c."""
@@ -161,7 +163,7 @@ class Inception(nn.Module):
         return maps
 
 
-def pooled(maps: Tensor, pooling: Pooling) -> Tensor:
+def average_pool(maps: Tensor, pooling: Pooling) -> Tensor:
     """Average-pool Mixed_5c feature maps to embeddings (n, steps, 1024).
 
     mean           one embedding by global average pooling, for any input size
@@ -173,9 +175,9 @@ def pooled(maps: Tensor, pooling: Pooling) -> Tensor:
     if pooling == "mean":
         return maps.mean((2, 3, 4))[:, None]
     steps, height, width = maps.shape[2:]
-    if (height, width) != WINDOW[1:] or steps < WINDOW[0]:
+    if (height, width) != POOL_WINDOW[1:] or steps < POOL_WINDOW[0]:
         raise ValueError(f"give feature maps of {steps} x {height} x {width}, but pooling needs T x 7 x 7 with T >= 2")
-    return functional.avg_pool3d(maps, WINDOW, stride=1).flatten(2).transpose(1, 2)
+    return functional.avg_pool3d(maps, POOL_WINDOW, stride=1).flatten(2).transpose(1, 2)
 
 
 # hassony2/kinetics_i3d_pytorch @786fbae, src/i3dpt.py -> piergiaj/pytorch-i3d @05783d1, pytorch_i3d.py.
@@ -188,38 +190,41 @@ _RENAME_RULES = (
 )
 
 
-def slash_names(parameters: Mapping[str, Entry]) -> dict[str, Entry]:
+def to_slash_names(parameters: Mapping[str, ValueT]) -> dict[str, ValueT]:
     """Rename state dict entries to piergiaj's names. Entries from that port are unchanged."""
-    return {renamed(name, _RENAME_RULES).replace(".batch3d.", ".bn."): entry for name, entry in parameters.items()}
+    return {
+        rename_parameter(name, _RENAME_RULES).replace(".batch3d.", ".bn."): entry for name, entry in parameters.items()
+    }
 
 
-CHANNELS = {"rgb": 3, "flow": 2}
+INPUT_CHANNELS = {"rgb": 3, "flow": 2}
 
 
-def vectors(recipe: I3dRecipe, stream: str, weights: Weights | None, device: str) -> Running:
+def load_embedder(recipe: I3dRecipe, stream: str, weights: Weights | None, device: str) -> NumpyRunner:
     """Load a function that maps clips (n, channels, t, h, w) to float32 (n, width).
 
     With pooling `steps`, the result is (n, steps, width).
     """
-    network = _load_network(recipe, CHANNELS[stream], weights).to(device)
-    maps = accelerated(network.layers())
+    network = _load_network(recipe, INPUT_CHANNELS[stream], weights).to(device)
+    maps = optimize_for_inference(network.layers())
 
     def embed(clips: Tensor) -> Tensor:
-        steps = pooled(maps(clips), recipe.pooling)
+        steps = average_pool(maps(clips), recipe.pooling)
         output: Tensor = network.logits(steps) if recipe.layer == "logits" else steps
         return output if recipe.pooling == "steps" else output.mean(1)
 
-    return Running(embed, device)
+    return NumpyRunner(embed, device)
 
 
-def _load_network(recipe: I3dRecipe, channels: int, weights: Weights | None) -> Inception:
+def _load_network(recipe: I3dRecipe, channels: int, weights: Weights | None) -> InceptionI3d:
     if weights is None:
-        return drawn(lambda: Inception(channels, recipe.variant), recipe.seed)
-    parameters = slash_names(load_torch(weights))
-    classes = len(parameters["logits.conv3d.bias"]) if "logits.conv3d.bias" in parameters else CLASSES
-    if recipe.layer == "logits" and classes != CLASSES:
+        return init_random(lambda: InceptionI3d(channels, recipe.variant), recipe.seed)
+    parameters = to_slash_names(load_state_dict(weights))
+    classes = len(parameters["logits.conv3d.bias"]) if "logits.conv3d.bias" in parameters else KINETICS_CLASSES
+    if recipe.layer == "logits" and classes != KINETICS_CLASSES:
         raise WeightsError(
-            f"{weights.name} has {classes} classes, but logits need the {CLASSES} of Kinetics; use another file"
+            f"{weights.name} has {classes} classes, but logits need the {KINETICS_CLASSES} of Kinetics; "
+            f"use another file"
         )
     label = f"an Inception I3D network for {channels} channels"
-    return filled(Inception(channels, recipe.variant, classes), parameters, weights.name, label)
+    return load_parameters(InceptionI3d(channels, recipe.variant, classes), parameters, weights.name, label)

@@ -9,23 +9,23 @@ import numpy as np
 
 from features.errors import ConfigError, MissingWeights, SourceError
 from features.extract.clips.backend import ClipBackend, ClipBackendRecipe
-from features.extract.clips.batches import ahead, batches
-from features.extract.clips.cuts import Cuts, cuts_of
-from features.extract.clips.reference_pixels import input_for
+from features.extract.clips.batches import clip_batches, prefetch
+from features.extract.clips.clip_indices import ClipIndices, split_into_clips
+from features.extract.clips.reference_pixels import input_for_view
 from features.extract.clips.table import ClipRows
-from features.extract.clips.view import CROPS, View, streams_of, view_of
+from features.extract.clips.view import CROP_COUNTS, View, resolve_view, stream_names
 from features.extract.feature import Machine, Progress, VideoInput
-from features.extract.parameters import checked
-from features.extract.pretrained.weights import RANDOM, find_weights
+from features.extract.parameters import validate_options
+from features.extract.pretrained.weights import RANDOM_WEIGHTS, find_weights
 from features.recipe import Context, Weights
-from features.validation import only_known
+from features.validation import require_known
 from features.video.windows import clip_count
 
 # Maps normalised float32 clips (n, 3 or 2, length, height, width) to float32 embeddings (n, width).
 Embed = Callable[[np.ndarray], np.ndarray]
 
-ROLES = {"rgb": "weights", "flow": "flow_weights"}
-_OR_RANDOM = f"; or, for an untrained network, set weights: {RANDOM} under clips"
+WEIGHTS_FIELDS = {"rgb": "weights", "flow": "flow_weights"}
+_OR_RANDOM = f"; or, for an untrained network, set weights: {RANDOM_WEIGHTS} under clips"
 
 
 class NetworkRecipe(ClipBackendRecipe):
@@ -62,28 +62,30 @@ class NetworkRecipe(ClipBackendRecipe):
         """Build the recipe from a flat mapping of view parameters, network parameters and weights file names."""
         label = f"clips backend {cls.backend!r}"
         fields = [name for name in cls.model_fields if name != "view"]
-        only_known(label, parameters, ["preset", "backend", *fields, *View.model_fields])
+        require_known(label, parameters, ["preset", "backend", *fields, *View.model_fields])
         if unsupported := [
-            stream for stream in streams_of(parameters.get("stream", "rgb")) if stream not in cls.streams
+            stream for stream in stream_names(parameters.get("stream", "rgb")) if stream not in cls.streams
         ]:
             raise ConfigError(
                 f"{label} supports only {', '.join(cls.streams)}, not {unsupported[0]}; set stream: {cls.streams[0]}"
             )
         values = {name: parameters[name] for name in fields if parameters.get(name) is not None}
-        files = {role: values.pop(role) for role in ROLES.values() if role in values}
-        view = view_of({name: parameters[name] for name in View.model_fields if name in parameters}, label, context)
-        recipe = checked(cls, label, values | {"view": view})
+        files = {role: values.pop(role) for role in WEIGHTS_FIELDS.values() if role in values}
+        view = resolve_view(
+            {name: parameters[name] for name in View.model_fields if name in parameters}, label, context
+        )
+        recipe = validate_options(cls, label, values | {"view": view})
         return recipe.model_copy(update=recipe._find_weights(files, label, context))
 
     def _find_weights(self, files: Mapping[str, Any], label: str, context: Context) -> dict[str, Weights]:
         """Locate the weights of each stream in the view, by role. `files` are the names given in the config."""
-        named = [role for role, name in files.items() if name != RANDOM]
+        named = [role for role, name in files.items() if name != RANDOM_WEIGHTS]
         if len(named) < len(files):
             if named:
-                raise ConfigError(f"{label}: weights: {RANDOM} applies to all its networks; remove {named[0]}")
+                raise ConfigError(f"{label}: weights: {RANDOM_WEIGHTS} applies to all its networks; remove {named[0]}")
             return {}
-        used = {ROLES[stream]: stream for stream in self.view.streams}
-        for stream, role in ROLES.items():
+        used = {WEIGHTS_FIELDS[stream]: stream for stream in self.view.streams}
+        for stream, role in WEIGHTS_FIELDS.items():
             if role in files and role not in used:
                 raise ConfigError(
                     f"{label}: {role} is set, but the {stream} stream is not used; set stream: both, or remove it"
@@ -104,7 +106,7 @@ class NetworkRecipe(ClipBackendRecipe):
     @property
     def untrained(self) -> bool:
         """Whether any stream has random weights."""
-        return any(getattr(self, ROLES[stream]) is None for stream in self.view.streams)
+        return any(getattr(self, WEIGHTS_FIELDS[stream]) is None for stream in self.view.streams)
 
     @property
     def reads(self) -> tuple[str, ...]:
@@ -114,7 +116,7 @@ class NetworkRecipe(ClipBackendRecipe):
     @property
     def crops(self) -> int:
         """The number of crops in the view."""
-        return CROPS[self.view.crops]
+        return CROP_COUNTS[self.view.crops]
 
     @property
     def width(self) -> int | None:
@@ -153,7 +155,7 @@ class NetworkRecipe(ClipBackendRecipe):
         raise NotImplementedError(f"{self.backend} has no text encoder")
 
 
-def advised(embed: Embed, advice: str) -> Embed:
+def with_shape_advice(embed: Embed, advice: str) -> Embed:
     """Wrap an embedding function so that a ValueError becomes a SourceError that ends in `advice`."""
 
     def checked_embed(clips: np.ndarray) -> np.ndarray:
@@ -176,12 +178,12 @@ class NetworkBackend(ClipBackend):
     def clips(self, video: VideoInput, progress: Progress) -> Iterator[ClipRows]:
         """Yield a video's clips in order, prefetching the next batch while the network runs."""
         view = self.recipe.view
-        video = input_for(view, video)
-        cuts = cuts_of(view, video)
+        video = input_for_view(view, video)
+        cuts = split_into_clips(view, video)
         size, crops = self.together(cuts.length(0)), self.recipe.crops
         pending: list[np.ndarray] = []
         clip = 0
-        with closing(ahead(batches(view, cuts, video, size))) as prefetched:
+        with closing(prefetch(clip_batches(view, cuts, video, size))) as prefetched:
             for batch in prefetched:
                 embeddings = [self.networks[stream](clips) for stream, clips in batch.inputs.items()]
                 features = np.concatenate(embeddings, axis=-1)  # (rows, channels) or (rows, steps, channels)
@@ -202,7 +204,7 @@ class NetworkBackend(ClipBackend):
         rule = {"length": view.length, "stride": view.stride, "tail": view.tail}
         return {"clip_rule": rule} | ({"untrained": True} if self.recipe.untrained else {})
 
-    def _rows(self, cuts: Cuts, clip: int, features: np.ndarray, several: bool) -> ClipRows:
+    def _rows(self, cuts: ClipIndices, clip: int, features: np.ndarray, several: bool) -> ClipRows:
         """Attach frame ranges to a clip's features (steps, crops, channels): one per step if `several`."""
         step = self.recipe.step
         count = 2 * step if several else None

@@ -15,15 +15,15 @@ KINETICS = {"mean": (110.2008, 100.63983, 95.99475), "std": (58.14765, 56.46975,
 CLIP = {"mean": (122.7709383, 116.7460125, 104.09373615), "std": (68.5005327, 66.6321579, 70.32316305)}
 # torchvision's (.485, .456, .406) and (.229, .224, .225) for 0..1.
 IMAGENET = {"mean": (123.675, 116.28, 103.53), "std": (58.395, 57.12, 57.375)}
-SIXTEEN = {"length": 16, "stride": 16}
+CLIPS_OF_16 = {"length": 16, "stride": 16}
 EACH_FRAME = {"length": 1, "stride": 1, "tail": "drop"}
-WHOLE = {"crops": "whole", "side": None}
+NO_CROP = {"crops": "whole", "side": None}
 # OpenAI's weights need the QuickGELU variant.
 B16 = {"model": "ViT-B-16-quickgelu"}
 SHORTER_256 = {"rule": "shorter", "size": 256, "filter": "pil-bilinear"}
-SQUEEZED = {"rule": "exact", "size": (256, 340), "filter": "pil-lanczos"}
+EXACT_256_340 = {"rule": "exact", "size": (256, 340), "filter": "pil-lanczos"}
 # The transform of openai/CLIP, clip.py.
-CLIP_PICTURE = {
+CLIP_PREPROCESSING = {
     "resize": {"rule": "shorter", "size": 224, "filter": "pil-bicubic"},
     "crops": "centre-rounded",
     **CLIP,
@@ -35,17 +35,17 @@ TVL1 = {"backend": "tvl1"}
 # Settings shared by recipes from the same authors, or by a copy.
 ARNET = {
     "stream": "both",
-    **SIXTEEN,
+    **CLIPS_OF_16,
     "tail": "drop-last",
     "resize": {"rule": "exact", "size": (224, 224), "filter": "cv2-bilinear"},
-    **WHOLE,
+    **NO_CROP,
 }
-GOWTHAM = {**SIXTEEN, "resize": SQUEEZED, "crops": "gowtham", **PLUS_MINUS_ONE}
-ROC_NG = {**SIXTEEN, "tail": "drop-last", "resize": SHORTER_256, **PLUS_MINUS_ONE, "flow": STORED_FLOW}
+GOWTHAM = {**CLIPS_OF_16, "resize": EXACT_256_340, "crops": "gowtham", **PLUS_MINUS_ONE}
+ROC_NG = {**CLIPS_OF_16, "tail": "drop-last", "resize": SHORTER_256, **PLUS_MINUS_ONE, "flow": STORED_FLOW}
 
 
 @dataclass(frozen=True)
-class Preset:
+class ClipPreset:
     """A published clip feature pipeline.
 
     backend  name of the network's backend
@@ -66,8 +66,8 @@ class Preset:
     missing: str = ""
 
 
-PRESETS: dict[str, Preset] = {
-    "deepmind": Preset(
+PRESETS: dict[str, ClipPreset] = {
+    "deepmind": ClipPreset(
         "i3d",
         source="README of google-deepmind/kinetics-i3d",
         remark="400 logits per video; the video must be only a few seconds long",
@@ -83,7 +83,7 @@ PRESETS: dict[str, Preset] = {
         },
         network={"variant": "slash", "layer": "logits"},
     ),
-    "piergiaj": Preset(
+    "piergiaj": ClipPreset(
         "i3d",
         source="piergiaj/pytorch-i3d @05783d1, charades_dataset_full.py, extract_features.py",
         remark="the whole video is one input, with an embedding every 8 frames; the authors used 24 fps",
@@ -98,26 +98,26 @@ PRESETS: dict[str, Preset] = {
         },
         network={"variant": "slash", "pooling": "steps"},
     ),
-    "arnet-released": Preset(
+    "arnet-released": ClipPreset(
         "i3d",
         source="wanboyang/anomly_feature.pytorch @0336965",
         remark="keeps the original's defects (raw 0..255 values, flow x in place of y), but not its JPEG step",
         view={**ARNET, **RAW, "flow": STORED_FLOW | {"components": "xx", "mean": 0.0, "std": 1.0}},
         network={"variant": "port_old"},
     ),
-    "arnet-fixed": Preset(
+    "arnet-fixed": ClipPreset(
         "i3d",
         source="wanboyang/anomly_feature.pytorch @0336965, with its defects fixed",
         remark="values in -1..1 and flow x, y; differs from the released features and was never published",
         view={**ARNET, **PLUS_MINUS_ONE, "flow": STORED_FLOW},
         network={"variant": "port_old"},
     ),
-    "rtfm": Preset(
+    "rtfm": ClipPreset(
         "resnet50-i3d",
         source="tianyu0207/RTFM, threads 21, 33, 53; files measured",
         remark="sources give both shorter-side (used here) and square resizing; rates differ for ten UCF-Crime videos",
         view={
-            **SIXTEEN,
+            **CLIPS_OF_16,
             "tail": "repeat-extra",
             "resize": SHORTER_256,
             "crops": "torchvision",
@@ -125,48 +125,48 @@ PRESETS: dict[str, Preset] = {
             "std": (57.375,) * 3,
         },
     ),
-    "gowtham": Preset(
+    "gowtham": ClipPreset(
         "resnet50-i3d",
         source="GowthamGottimukkala/I3D_Feature_Extraction_resnet @4cd6a1d",
         remark="the weights were not trained on -1..1; the original rejects videos of 16 frames or fewer",
         view={**GOWTHAM, "tail": "drop"},
     ),
-    "urdmu": Preset(
+    "urdmu": ClipPreset(
         "i3d",
         source="henrryzh1/UR-DMU @40cfdf5, feature_extract",
         remark="released crops first, then as one file per crop; the original rejects videos of 16 frames or fewer",
         view={**GOWTHAM, "tail": "repeat", "flow": STORED_FLOW},
         network={"variant": "port_old"},
     ),
-    "deepmil": Preset(
+    "deepmil": ClipPreset(
         "i3d",
         source="Roc-Ng/DeepMIL @f11b964; Roc-Ng/XDVioDet thread 6",
         remark="resizing and scaling are assumed; eleven test videos with a multiple of 16 frames have an extra clip",
         view={**ROC_NG, "crops": "centre-first"},
         network={"variant": "slash"},
     ),
-    "xd": Preset(
+    "xd": ClipPreset(
         "i3d",
         source="Roc-Ng/XDVioDet @f846d8c, make_gt.py; thread 6",
         remark="resizing and scaling are assumed; 24 fps as in the paper",
         view={"fps": 24.0, **ROC_NG, "crops": "centre-corners"},
         network={"variant": "slash"},
     ),
-    "mist": Preset(
+    "mist": ClipPreset(
         "i3d",
         source="fjchange/MIST_VAD, datasets/dataset.py, make_h5.py",
         remark="the whole frame is resized (on ShanghaiTech to 320 x 240); the original's JPEG step is skipped",
         view={
-            **SIXTEEN,
+            **CLIPS_OF_16,
             "tail": "drop",
             "resize": {"rule": "exact", "size": (256, 340), "filter": "cv2-bilinear"},
-            **WHOLE,
+            **NO_CROP,
             "mean": (128.0,) * 3,
             "std": (128.0,) * 3,
         },
         network={"variant": "port_head", "pooling": "mean"},
     ),
-    "video_features": Preset(
+    "video_features": ClipPreset(
         "i3d",
         source="v-iashin/video_features @a2f61b7, models/i3d/extract_i3d.py",
         remark="flow is cropped after padding for RAFT, so its crop may be one pixel off the RGB crop",
@@ -182,18 +182,18 @@ PRESETS: dict[str, Preset] = {
         vectors={"backend": "raft", "weights": "raft-sintel.pth", "iterations": 20, "size": 256},
         network={"variant": "port_old"},
     ),
-    "sultani": Preset(
+    "sultani": ClipPreset(
         "c3d",
         source="WaqasSultani/AnomalyDetectionCVPR2018",
         remark="C3D fc6 features (4096 dimensions) in 32 segments; precomputed files can be imported",
         missing="needs the Caffe network C3D (layer fc6), which is not included; import its files: {backend: import}",
     ),
-    "r2plus1d": Preset(
+    "r2plus1d": ClipPreset(
         "r2plus1d",
         source="v-iashin/video_features @a2f61b7, models/r21d; torchvision's weights",
         remark="the one of its three networks that torchvision provides: 18 layers, 16 frames",
         view={
-            **SIXTEEN,
+            **CLIPS_OF_16,
             "tail": "drop",
             "resize": {"rule": "exact", "size": (128, 171), "filter": "torch-bilinear"},
             "crops": "centre-rounded",
@@ -201,7 +201,7 @@ PRESETS: dict[str, Preset] = {
             **KINETICS,
         },
     ),
-    "s3d": Preset(
+    "s3d": ClipPreset(
         "s3d",
         source="v-iashin/video_features @a2f61b7, models/s3d; torchvision's weights",
         remark="clips as in video_features; size and scaling as in torchvision's training, instead of 0..1 at 224",
@@ -215,18 +215,18 @@ PRESETS: dict[str, Preset] = {
             **KINETICS,
         },
     ),
-    "clip": Preset(
+    "clip": ClipPreset(
         "clip",
         source="openai/CLIP, clip.py; v-iashin/video_features @a2f61b7, models/clip",
         remark="one embedding per frame",
-        view={**EACH_FRAME, **CLIP_PICTURE},
+        view={**EACH_FRAME, **CLIP_PREPROCESSING},
     ),
-    "vadclip": Preset(
+    "vadclip": ClipPreset(
         "clip",
         source="nwpu-zxr/VadCLIP @f643c91, issues 1, 2; measured by ApStatsm/vad-frame-sampling @faeee55",
         remark="the released features of videos over 20,000 frames follow an unknown rule; import those",
         view={
-            **SIXTEEN,
+            **CLIPS_OF_16,
             "tail": "repeat-long",
             "shown": (0,),
             "resize": {"rule": "at-least", "size": 256, "filter": "cv2-bilinear"},
@@ -235,7 +235,7 @@ PRESETS: dict[str, Preset] = {
         },
         network=B16,
     ),
-    "lagovad": Preset(
+    "lagovad": ClipPreset(
         "clip",
         source="Kamino666/LaGoVAD-PreVAD @873de76, tools/extract_feat_clip.py",
         remark="resizes to a square; one user got closer to the paper with a centre crop (resize: shorter 224)",
@@ -245,26 +245,26 @@ PRESETS: dict[str, Preset] = {
             "tail": "half",
             "shown": (4,),
             "resize": {"rule": "exact", "size": (224, 224), "filter": "torch-antialiased"},
-            **WHOLE,
+            **NO_CROP,
             **CLIP,
         },
         network=B16,
     ),
-    "anomalyclip": Preset(
+    "anomalyclip": ClipPreset(
         "clip",
         source="lucazanella/AnomalyCLIP @6e58b6e, issues 8, 12",
         remark="one embedding per frame; the authors used JPEG files written by OpenCV, as frames: jpeg does",
-        view={**EACH_FRAME, **CLIP_PICTURE},
+        view={**EACH_FRAME, **CLIP_PREPROCESSING},
         network=B16,
     ),
-    "cliptsa": Preset(
+    "cliptsa": ClipPreset(
         "clip",
         source="joos2010kj/CLIP-TSA @a58353c, issue 5; zuble/uws4vad @9afe855",
         remark="assumed: ViT-B/16 (B/32 is possible), the middle frame of 16, CLIP's preprocessing, full clips only",
-        view={**SIXTEEN, "tail": "drop", "shown": (8,), **CLIP_PICTURE},
+        view={**CLIPS_OF_16, "tail": "drop", "shown": (8,), **CLIP_PREPROCESSING},
         network=B16,
     ),
-    "mobilenet": Preset(
+    "mobilenet": ClipPreset(
         "mobilenet",
         source="torchvision's transforms of mobilenet_v2",
         remark="small enough to run without a GPU; one embedding per frame",
@@ -273,7 +273,7 @@ PRESETS: dict[str, Preset] = {
 }
 
 
-def _centre_crop_of(name: str, network: str) -> Preset:
+def _centre_crop_of(name: str, network: str) -> ClipPreset:
     preset = PRESETS[name]
     view = {**preset.view, "crops": "centre-rounded"}
     return replace(preset, view=view, source=f"`{name}`", remark=f"{network} on the centre crop, a tenth of the cost")

@@ -16,9 +16,9 @@ class R2Plus1dRecipe(NetworkRecipe):
     def networks(self, device: str) -> Mapping[str, Embed]:
         """Load the network without its classifier."""
         from features.extract.clips.r2plus1d_network import R2Plus1d
-        from features.extract.runtime.accelerate import accelerated
-        from features.extract.runtime.networks import Running, loaded
+        from features.extract.runtime.accelerate import optimize_for_inference
+        from features.extract.runtime.networks import NumpyRunner, build_network
 
-        network = loaded(R2Plus1d, self.weights, self.seed, "torchvision's r2plus1d_18")
-        maps = accelerated(network.layers().to(device))
-        return {"rgb": Running(lambda clips: maps(clips).mean((2, 3, 4)), device)}
+        network = build_network(R2Plus1d, self.weights, self.seed, "torchvision's r2plus1d_18")
+        maps = optimize_for_inference(network.layers().to(device))
+        return {"rgb": NumpyRunner(lambda clips: maps(clips).mean((2, 3, 4)), device)}

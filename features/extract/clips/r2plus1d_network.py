@@ -9,7 +9,7 @@ from collections import OrderedDict
 from torch import Tensor, nn
 from torch.nn import functional
 
-FEATURES = 512
+EMBEDDING_DIM = 512
 
 
 class R2Plus1d(nn.Module):
@@ -19,11 +19,11 @@ class R2Plus1d(nn.Module):
         super().__init__()
         stem = _factored_conv(3, 45, 64, side=7, stride=(1, 2))
         self.stem = nn.Sequential(*stem, nn.BatchNorm3d(64), nn.ReLU(inplace=True))
-        self.layer1 = nn.Sequential(Block(64, 64), Block(64, 64))
-        self.layer2 = nn.Sequential(Block(64, 128), Block(128, 128))
-        self.layer3 = nn.Sequential(Block(128, 256), Block(256, 256))
-        self.layer4 = nn.Sequential(Block(256, FEATURES), Block(FEATURES, FEATURES))
-        self.fc = nn.Linear(FEATURES, classes)
+        self.layer1 = nn.Sequential(R2Plus1dBlock(64, 64), R2Plus1dBlock(64, 64))
+        self.layer2 = nn.Sequential(R2Plus1dBlock(64, 128), R2Plus1dBlock(128, 128))
+        self.layer3 = nn.Sequential(R2Plus1dBlock(128, 256), R2Plus1dBlock(256, 256))
+        self.layer4 = nn.Sequential(R2Plus1dBlock(256, EMBEDDING_DIM), R2Plus1dBlock(EMBEDDING_DIM, EMBEDDING_DIM))
+        self.fc = nn.Linear(EMBEDDING_DIM, classes)
         for module in self.modules():  # same order as torchvision, so a seed gives the same network
             if isinstance(module, nn.Conv3d):
                 nn.init.kaiming_normal_(module.weight, mode="fan_out", nonlinearity="relu")
@@ -40,7 +40,7 @@ class R2Plus1d(nn.Module):
         return maps
 
 
-class Block(nn.Module):
+class R2Plus1dBlock(nn.Module):
     """A residual block of two (2+1)D convolutions. It downsamples by 2 when the channel count changes."""
 
     def __init__(self, inputs: int, outputs: int) -> None:

@@ -11,22 +11,22 @@ from features.extract.clips.backend import ClipBackendRecipe
 from features.extract.clips.presets import NETWORK_PRESETS, PRESETS
 from features.extract.clips.table import FEATURES
 from features.extract.feature import Machine
-from features.extract.frames.recipe import OnFrames, pixels_of
-from features.extract.parameters import entry_of
+from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
+from features.extract.parameters import parse_entry
 from features.recipe import Context
 from features.registry import find
 from features.store.invariants import NO_INFINITY, Invariant
-from features.validation import only_known
+from features.validation import require_known
 from features.video.rate import rounding_matters
 
 LOGGER = logging.getLogger(__name__)
 
-USUAL_CHANNELS = 2048
+TYPICAL_CHANNELS = 2048
 # Nested parameters, which a config entry overrides key by key.
-GROUPED = ("resize", "flow")
+NESTED_PARAMETERS = ("resize", "flow")
 
 
-class ClipsRecipe(OnFrames):
+class ClipsRecipe(FrameBasedRecipe):
     """One embedding per clip, or per crop of each clip. `source` is the backend's recipe."""
 
     kind: ClassVar[str] = "clips"
@@ -42,14 +42,14 @@ class ClipsRecipe(OnFrames):
         Other parameters in the entry override the preset. If the entry selects a different backend, only the preset's
         view is used.
         """
-        entry = entry_of("clips", choice, NETWORK_PRESETS | PRESETS)
+        entry = parse_entry("clips", choice, NETWORK_PRESETS | PRESETS)
         preset = entry.pop("preset", None)
-        parameters = merged(_preset_parameters(preset, entry), entry) if preset is not None else entry
+        parameters = merge_parameters(_preset_parameters(preset, entry), entry) if preset is not None else entry
         if "backend" not in parameters:
             presets = ", ".join(sorted(NETWORK_PRESETS | PRESETS))
             raise ConfigError(f"clips has no preset; choose from: {presets}, or set backend: import")
         backend: type[ClipBackendRecipe] = find("clips", str(parameters.pop("backend")))
-        return cls(frames=pixels_of(context), source=backend.configured(parameters, context))
+        return cls(frames=input_frames_recipe(context), source=backend.configured(parameters, context))
 
     def mistimed(self, rate: float) -> bool:
         """Return whether rounding this frame rate changes the sampled frames or the network's input frames."""
@@ -63,7 +63,7 @@ class ClipsRecipe(OnFrames):
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """Estimate the size as one float32 per clip, crop and channel, plus three int64 values per clip."""
-        values = (self.source.crops or 1) * (self.source.channels or USUAL_CHANNELS)
+        values = (self.source.crops or 1) * (self.source.channels or TYPICAL_CHANNELS)
         return self.source.usual_clips(frames) * (4 * values + 24)
 
     def load(self, machine: Machine) -> Any:
@@ -73,11 +73,11 @@ class ClipsRecipe(OnFrames):
         return self.source.load(machine)
 
 
-def merged(published: Mapping[str, Any], entry: Mapping[str, Any]) -> dict[str, Any]:
+def merge_parameters(published: Mapping[str, Any], entry: Mapping[str, Any]) -> dict[str, Any]:
     """Merge a config entry into a preset's parameters, merging `resize` and `flow` key by key."""
     nested = {
         name: {**published[name], **entry[name]}
-        for name in GROUPED
+        for name in NESTED_PARAMETERS
         if isinstance(entry.get(name), Mapping) and published.get(name) is not None
     }
     return {**published, **entry, **nested}
@@ -85,7 +85,7 @@ def merged(published: Mapping[str, Any], entry: Mapping[str, Any]) -> dict[str, 
 
 def _preset_parameters(name: str, entry: Mapping[str, Any]) -> dict[str, Any]:
     """Return a preset's parameters, omitting its flow or network settings if the entry does not use them."""
-    only_known("clips", [name], sorted(NETWORK_PRESETS | PRESETS), "preset")
+    require_known("clips", [name], sorted(NETWORK_PRESETS | PRESETS), "preset")
     preset = (NETWORK_PRESETS | PRESETS)[name]
     if preset.missing:
         raise ConfigError(f"clips: preset {name!r} {preset.missing}")

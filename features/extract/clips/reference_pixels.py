@@ -9,7 +9,7 @@ from features.extract.feature import VideoInput
 from features.video.display import SQUARE
 
 
-def input_for(view: View, video: VideoInput) -> VideoInput:
+def input_for_view(view: View, video: VideoInput) -> VideoInput:
     """Return the video without aspect ratio correction if the view is a reference preset's, otherwise unchanged.
 
     Stored JPEG frames and flow already have square pixels, so views that read them are not affected.

@@ -13,20 +13,20 @@ import numpy as np
 from features.datasets.base import Video
 from features.errors import ConfigError
 from features.extract.clips.recipe import ClipsRecipe
-from features.extract.clips.table import joined
+from features.extract.clips.table import concatenate_rows
 from features.extract.feature import Machine, VideoInput
 from features.extract.frames.recipe import FramesRecipe
 from features.recipe import Context
 from features.registry import nearest
 from features.video.reading import make_index
 
-VIDEO = "v_GGSY1Qvo990.mp4"
+SAMPLE_VIDEO = "v_GGSY1Qvo990.mp4"
 # Two of the authors' runs agree to 2e-6, or to about 1e-3 with and without TF32. Different resizing exceeds 1e-2.
-SAME, ALIKE = 1e-2, 0.9999
+MAX_DIFFERENCE, MIN_COSINE = 1e-2, 0.9999
 
 
 @dataclass(frozen=True)
-class Reference:
+class ReferenceFeatures:
     """Reference features of the sample video.
 
     weights  name of the weights file that produced them
@@ -41,19 +41,21 @@ class Reference:
 
 
 REFERENCES = {
-    "i3d_rgb": Reference("i3d_rgb.pt", {"preset": "video_features"}, "i3d__v_GGSY1Qvo990_rgb_raft_None_None_None.npz"),
-    "r2plus1d": Reference(
+    "i3d_rgb": ReferenceFeatures(
+        "i3d_rgb.pt", {"preset": "video_features"}, "i3d__v_GGSY1Qvo990_rgb_raft_None_None_None.npz"
+    ),
+    "r2plus1d": ReferenceFeatures(
         "r2plus1d_18-91a641e6.pth",
         {"preset": "r2plus1d"},
         "r21d__v_GGSY1Qvo990_r2plus1d_18_16_kinetics_None_None_None.npz",
         "r21d",
     ),
-    "clip": Reference("ViT-B-32.pt", {"preset": "clip"}, "clip__v_GGSY1Qvo990_ViT-B_32_1_None.npz", "clip"),
+    "clip": ReferenceFeatures("ViT-B-32.pt", {"preset": "clip"}, "clip__v_GGSY1Qvo990_ViT-B_32_1_None.npz", "clip"),
 }
 
 
 @dataclass(frozen=True)
-class Verdict:
+class ReferenceComparison:
     """The result of comparing computed features with reference features.
 
     clips    number of computed clips and of reference clips
@@ -71,10 +73,10 @@ class Verdict:
     @property
     def same(self) -> bool:
         """Whether the features match the reference, up to numerical differences between machines."""
-        return self.cosine >= ALIKE and self.largest <= SAME
+        return self.cosine >= MIN_COSINE and self.largest <= MAX_DIFFERENCE
 
 
-def verify(name: str, weights: Path, reference: Path, machine: Machine) -> Verdict:
+def verify_weights(name: str, weights: Path, reference: Path, machine: Machine) -> ReferenceComparison:
     """Compute the sample video's features with the files in `weights` and compare them with those in `reference`.
 
     Raises ConfigError if the name or the directory has no reference, and WeightsError if the weights are missing.
@@ -83,32 +85,34 @@ def verify(name: str, weights: Path, reference: Path, machine: Machine) -> Verdi
         available = ", ".join(REFERENCES)
         raise ConfigError(f"no reference for weights {name!r}{nearest(name, REFERENCES)}; choose from: {available}")
     entry = REFERENCES[name]
-    recipe = recipe_of(entry, weights)
-    for path in (reference / VIDEO, reference / entry.file):
+    recipe = reference_recipe(entry, weights)
+    for path in (reference / SAMPLE_VIDEO, reference / entry.file):
         if not path.is_file():
             raise ConfigError(f"{path} does not exist; pass the directory of the reference features with --reference")
     with np.load(reference / entry.file, allow_pickle=False) as arrays:
         expected = np.asarray(arrays[entry.array], np.float64)
-    return compared(name, features_of(reference / VIDEO, recipe, machine).astype(np.float64), expected)
+    return compare_features(
+        name, compute_features(reference / SAMPLE_VIDEO, recipe, machine).astype(np.float64), expected
+    )
 
 
-def features_of(path: Path, recipe: ClipsRecipe, machine: Machine) -> np.ndarray:
+def compute_features(path: Path, recipe: ClipsRecipe, machine: Machine) -> np.ndarray:
     """Compute the first crop's float32 (clips, channels) features of a video file, without a store."""
     video = VideoInput(Video(path.name, path, "test"), make_index(path), recipe.frames.sampling, {}, None)
-    return joined(list(recipe.source.load(machine).clips(video, lambda frames: None))).features[:, 0]
+    return concatenate_rows(list(recipe.source.load(machine).clips(video, lambda frames: None))).features[:, 0]
 
 
-def recipe_of(reference: Reference, weights: Path) -> ClipsRecipe:
+def reference_recipe(reference: ReferenceFeatures, weights: Path) -> ClipsRecipe:
     """Return the recipe that reproduces the reference features."""
     context = Context("reference", (weights,), {"frames": FramesRecipe.resolve("native")})
     return ClipsRecipe.resolve({**reference.choice, "weights": reference.weights}, context)
 
 
-def compared(name: str, found: np.ndarray, expected: np.ndarray) -> Verdict:
+def compare_features(name: str, found: np.ndarray, expected: np.ndarray) -> ReferenceComparison:
     """Compare computed features (clips, channels) with reference features of the same layout."""
     clips, scale = (len(found), len(expected)), float(np.abs(expected).mean())
     if found.shape != expected.shape:
-        return Verdict(name, clips, float("nan"), float("nan"), scale)
+        return ReferenceComparison(name, clips, float("nan"), float("nan"), scale)
     norms = np.linalg.norm(found, axis=1) * np.linalg.norm(expected, axis=1)
     cosines = (found * expected).sum(axis=1) / np.maximum(norms, np.finfo(np.float64).tiny)
-    return Verdict(name, clips, float(cosines.min()), float(np.abs(found - expected).max()), scale)
+    return ReferenceComparison(name, clips, float(cosines.min()), float(np.abs(found - expected).max()), scale)

@@ -4,23 +4,13 @@ Wang et al., "Non-local Neural Networks" (CVPR 2018), following Tushar-N/pytorch
 which loads the authors' Caffe2 weights. Gowtham's extractor is a copy of it.
 """
 
-import re
 from collections import OrderedDict
-from collections.abc import Mapping
 
-import numpy as np
 import torch
 from torch import Tensor, nn
 from torch.nn import functional
 
-from features.datasets.formats.unpickle import read_plain
-from features.errors import WeightsError
-from features.extract.pretrained.weights import load_torch, weights_path
-from features.extract.runtime.networks import Entry
-from features.recipe import Weights
-from features.utils.safe_read import reading
-
-FEATURES = 2048
+EMBEDDING_DIM = 2048
 # For each layer: the block width, and the temporal radius of each block's first convolution.
 LAYERS: tuple[tuple[int, tuple[int, ...]], ...] = (
     (64, (1, 1, 1)),
@@ -31,7 +21,7 @@ LAYERS: tuple[tuple[int, tuple[int, ...]], ...] = (
 NON_LOCAL_LAYERS = (1, 2)  # zero-based; in these layers, a non-local block follows every second block
 EXPANSION = 4
 # Initial BatchNorm scale of residual branches, small enough to keep activations stable with random weights.
-FIRST_SCALE = 0.25
+INITIAL_RESIDUAL_SCALE = 0.25
 
 
 class NonLocal(nn.Module):
@@ -43,7 +33,7 @@ class NonLocal(nn.Module):
         self.theta, self.phi, self.g = (nn.Conv3d(channels, self.inner, 1) for _ in range(3))
         self.out = nn.Conv3d(self.inner, channels, 1)
         self.bn = nn.BatchNorm3d(channels)
-        nn.init.constant_(self.bn.weight, FIRST_SCALE)
+        nn.init.constant_(self.bn.weight, INITIAL_RESIDUAL_SCALE)
 
     def forward(self, maps: Tensor) -> Tensor:
         """Return feature maps of the input's shape, (n, channels, t, h, w)."""
@@ -67,7 +57,7 @@ class Bottleneck(nn.Module):
         self.bn2 = nn.BatchNorm3d(width)
         self.conv3 = nn.Conv3d(width, outputs, 1, bias=False)
         self.bn3 = nn.BatchNorm3d(outputs)
-        nn.init.constant_(self.bn3.weight, FIRST_SCALE)
+        nn.init.constant_(self.bn3.weight, INITIAL_RESIDUAL_SCALE)
         self.downsample: nn.Sequential | None = None
         if shortcut:
             conv = nn.Conv3d(inputs, outputs, 1, (1, stride, stride), bias=False)
@@ -97,7 +87,7 @@ class ResNet3d(nn.Module):
         self.layer2, self.layer3, self.layer4 = (
             _make_layer(number, 256 * 2 ** (number - 1), non_local) for number in (1, 2, 3)
         )
-        self.fc = nn.Linear(FEATURES, classes)
+        self.fc = nn.Linear(EMBEDDING_DIM, classes)
 
     def layers(self) -> nn.Sequential:
         """Return the layers up to and including layer4."""
@@ -118,54 +108,3 @@ def _make_layer(index: int, inputs: int, non_local: bool) -> nn.Sequential:
         in_channels = inputs if not block else EXPANSION * width
         blocks.append(Bottleneck(in_channels, width, stride, reach, not block, attention))
     return nn.Sequential(*blocks)
-
-
-# Training state that checkpoints store alongside the parameters.
-_TRAINING_STATE = re.compile(r".*momentum.*|lr|model_iter|.*_LR|optimizer_iteration.*")
-# `riv` is Caffe2's name for the running variance.
-_PARTS = {"s": "weight", "b": "bias", "rm": "running_mean", "riv": "running_var", "w": "weight"}
-_BRANCHES = {"2a": "1", "2b": "2", "2c": "3"}
-_BLOCK = re.compile(r"res(\d)_(\d+)_branch(1|2[abc])(_bn)?_([a-z]+)")
-_NON_LOCAL = re.compile(r"nonlocal_conv(\d)_(\d+)_(theta|phi|g|out|bn)_([a-z]+)")
-_HEAD = re.compile(r"(conv1|res_conv1_bn|pred)_([a-z]+)")
-_HEADS = {"conv1": "conv1", "res_conv1_bn": "bn1", "pred": "fc"}
-
-
-def read_parameters(weights: Weights) -> dict[str, Tensor]:
-    """Load a state dict from a torch file or from the authors' Caffe2 checkpoint (a `.pkl` of arrays).
-
-    Parameters are renamed as in Tushar-N/pytorch-resnet3d @8d3e1da (utils/convert_weights.py). Raises WeightsError if
-    the file is not a mapping of names to arrays.
-    """
-    if not weights.name.endswith(".pkl"):
-        return load_torch(weights)
-    path = weights_path(weights)
-    with reading(path, "pickle of arrays", WeightsError):
-        content = read_plain(path)
-    blobs = content.get("blobs", content) if isinstance(content, dict) else None
-    if not isinstance(blobs, dict):
-        raise WeightsError(f"{weights.name} is not a mapping of arrays; use i3d_baseline_32x2_IN_pretrain_400k.pkl")
-    named = torch_names(blobs)
-    if not all(isinstance(entry, np.ndarray) and entry.dtype == np.float32 for entry in named.values()):
-        raise WeightsError(f"{weights.name} has parameters that are not float32 arrays; download it again")
-    return {name: torch.from_numpy(entry) for name, entry in named.items()}
-
-
-def torch_names(blobs: Mapping[str, Entry]) -> dict[str, Entry]:
-    """Rename Caffe2 blobs to torch parameters. Unknown names are kept, so that strict loading rejects them."""
-    return {_torch_name(name): entry for name, entry in blobs.items() if not _TRAINING_STATE.fullmatch(name)}
-
-
-def _torch_name(name: str) -> str:
-    if match := _BLOCK.fullmatch(name):
-        layer, block, branch, norm, part = match.groups()
-        prefix = f"layer{int(layer) - 1}.{block}"
-        if branch == "1":
-            return f"{prefix}.downsample.{1 if norm else 0}.{_PARTS.get(part, part)}"
-        return f"{prefix}.{'bn' if norm else 'conv'}{_BRANCHES[branch]}.{_PARTS.get(part, part)}"
-    if match := _NON_LOCAL.fullmatch(name):
-        layer, block, module, part = match.groups()
-        return f"layer{int(layer) - 1}.{block}.nl.{module}.{_PARTS.get(part, part)}"
-    if match := _HEAD.fullmatch(name):
-        return f"{_HEADS[match[1]]}.{_PARTS.get(match[2], match[2])}"
-    return name

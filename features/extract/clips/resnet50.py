@@ -25,11 +25,12 @@ class ResNet50Recipe(NetworkRecipe):
 
     def networks(self, device: str) -> Mapping[str, Embed]:
         """Load the network without its classifier."""
-        from features.extract.clips.resnet3d import ResNet3d, read_parameters
-        from features.extract.runtime.accelerate import accelerated
-        from features.extract.runtime.networks import Running, loaded
+        from features.extract.clips.resnet3d import ResNet3d
+        from features.extract.clips.resnet3d_weights import read_parameters
+        from features.extract.runtime.accelerate import optimize_for_inference
+        from features.extract.runtime.networks import NumpyRunner, build_network
 
         label = f"a ResNet-50 I3D network {'with' if self.non_local else 'without'} non-local blocks"
-        network = loaded(lambda: ResNet3d(self.non_local), self.weights, self.seed, label, read_parameters)
-        maps = accelerated(network.layers().to(device))
-        return {"rgb": Running(lambda clips: maps(clips).mean((2, 3, 4)), device)}
+        network = build_network(lambda: ResNet3d(self.non_local), self.weights, self.seed, label, read_parameters)
+        maps = optimize_for_inference(network.layers().to(device))
+        return {"rgb": NumpyRunner(lambda clips: maps(clips).mean((2, 3, 4)), device)}

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import ClassVar
 
-from features.extract.clips.network import Embed, NetworkRecipe, advised
+from features.extract.clips.network import Embed, NetworkRecipe, with_shape_advice
 
 
 class S3dRecipe(NetworkRecipe):
@@ -18,13 +18,13 @@ class S3dRecipe(NetworkRecipe):
 
     def networks(self, device: str) -> Mapping[str, Embed]:
         """Load the network. It raises SourceError for clips that are too short or of an unsupported size."""
-        from features.extract.clips.inception import pooled
-        from features.extract.runtime.accelerate import accelerated
-        from features.extract.runtime.networks import Running, loaded
-        from features.extract.runtime.torchvision_shim import torchvision
+        from features.extract.clips.inception import average_pool
+        from features.extract.runtime.accelerate import optimize_for_inference
+        from features.extract.runtime.networks import NumpyRunner, build_network
+        from features.extract.runtime.torchvision_shim import import_torchvision
 
-        build = torchvision("torchvision.models.video").s3d
-        network = loaded(build, self.weights, self.seed, "torchvision's s3d")
-        maps = accelerated(network.features.to(device))
-        embed = Running(lambda clips: pooled(maps(clips), "window").mean(1), device)
-        return {"rgb": advised(embed, "use at least 16 frames of 224 x 224")}
+        build = import_torchvision("torchvision.models.video").s3d
+        network = build_network(build, self.weights, self.seed, "torchvision's s3d")
+        maps = optimize_for_inference(network.features.to(device))
+        embed = NumpyRunner(lambda clips: average_pool(maps(clips), "window").mean(1), device)
+        return {"rgb": with_shape_advice(embed, "use at least 16 frames of 224 x 224")}

@@ -83,7 +83,7 @@ def segment_means(features: np.ndarray, bounds: Bounds) -> np.ndarray:
     return np.stack([features[first:after].mean(axis=0) for first, after in zip(*bounds, strict=True)])
 
 
-def unit_length(features: np.ndarray) -> np.ndarray:
+def l2_normalise(features: np.ndarray) -> np.ndarray:
     """L2-normalise features (..., channels). Zero vectors stay zero."""
     norms = np.linalg.norm(features, axis=-1, keepdims=True)
     normalised: np.ndarray = features / np.where(norms > 0, norms, 1)

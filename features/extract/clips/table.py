@@ -29,7 +29,7 @@ class ClipRows:
     valid: np.ndarray
 
 
-def joined(rows: Sequence[ClipRows]) -> ClipRows:
+def concatenate_rows(rows: Sequence[ClipRows]) -> ClipRows:
     """Concatenate blocks of rows."""
     parts = ([getattr(block, name) for block in rows] for name in (FEATURES, START, STOP, VALID))
     return ClipRows(*(np.concatenate(part) for part in parts))

@@ -11,13 +11,13 @@ from features.extract.adapters import timm_models
 from features.extract.clips.network import Embed, NetworkRecipe
 from features.extract.clips.view import View
 from features.recipe import Context
-from features.validation import only_known
+from features.validation import require_known
 
-WHAT = "clips backend 'timm'"
+BACKEND_LABEL = "clips backend 'timm'"
 FILTERS = {"bicubic": "pil-bicubic", "bilinear": "pil-bilinear", "lanczos": "pil-lanczos"}
 
 
-class TimmRecipe(NetworkRecipe):
+class TimmClipsRecipe(NetworkRecipe):
     """A timm image model without its head. A clip's embedding is the mean over its frames.
 
     model      timm model name, optionally with a weights tag, e.g. `resnet50.a1_in1k`, or a directory saved by timm
@@ -36,22 +36,22 @@ class TimmRecipe(NetworkRecipe):
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
         """Build the recipe for `model`. View fields that `parameters` omit come from the model's config."""
-        only_known(WHAT, parameters, ["preset", "model", "weights", "head", "seed", *View.model_fields])
-        fields, preprocessing = timm_models.described(WHAT, parameters, context)
-        size = {} if "resize" in parameters else picture_size(preprocessing)
+        require_known(BACKEND_LABEL, parameters, ["preset", "model", "weights", "head", "seed", *View.model_fields])
+        fields, preprocessing = timm_models.resolve_timm_model(BACKEND_LABEL, parameters, context)
+        size = {} if "resize" in parameters else size_fields(preprocessing)
         return super().configured({"length": 1, "stride": 1, **size, **fields}, context)
 
     def networks(self, device: str) -> Mapping[str, Embed]:
         """Load the network."""
-        from features.extract.runtime.networks import Running, over_pictures
+        from features.extract.runtime.networks import NumpyRunner, mean_over_frames
 
-        network = timm_models.built(self.model, self.arguments, self.weights, self.seed, self.release)
+        network = timm_models.build_timm_model(self.model, self.arguments, self.weights, self.seed, self.release)
         if not self.head:
             network.reset_classifier(0)
-        return {"rgb": Running(over_pictures(network.to(device)), device)}
+        return {"rgb": NumpyRunner(mean_over_frames(network.to(device)), device)}
 
 
-def picture_size(rule: Mapping[str, Any]) -> dict[str, Any]:
+def size_fields(rule: Mapping[str, Any]) -> dict[str, Any]:
     """Return the view's `resize`, `crops` and `side` that reproduce timm's evaluation transform.
 
     Follows transforms_imagenet_eval in timm 1.0.31, data/transforms_factory.py: resize to the input size divided by
@@ -65,7 +65,9 @@ def picture_size(rule: Mapping[str, Any]) -> dict[str, Any]:
     whole = mode == "squash" and scaled == [height, width]
     if resample is None or mode not in ("center", "squash") or (height != width and not whole):
         details = f"{height} x {width}, crop mode {mode!r}, {rule['interpolation']}"
-        raise ConfigError(f"{WHAT} cannot reproduce this model's preprocessing ({details}); set resize, crops and side")
+        raise ConfigError(
+            f"{BACKEND_LABEL} cannot reproduce this model's preprocessing ({details}); set resize, crops and side"
+        )
     resize = {"rule": "exact", "size": scaled} if mode == "squash" else {"rule": "shorter", "size": scaled[0]}
     crops = {"crops": "whole", "side": None} if whole else {"crops": "centre-rounded", "side": height}
     return {"resize": resize | {"filter": resample}, **crops}

@@ -11,27 +11,34 @@ from typing import Any, ClassVar, Self
 import numpy as np
 
 from features.errors import ConfigError, WeightsError
-from features.extract.adapters import huggingface as hub_models
-from features.extract.clips.hub_view import VIDEO, WHAT, classifies, clip_view, picture_view, require_fitting
-from features.extract.clips.network import Embed, NetworkBackend, NetworkRecipe, advised
-from features.extract.clips.pictures import target
+from features.extract.adapters import huggingface
+from features.extract.clips.hub_view import (
+    BACKEND_LABEL,
+    VIDEO_FAMILIES,
+    clip_view_fields,
+    has_classifier,
+    image_view_fields,
+    require_compatible_view,
+)
+from features.extract.clips.network import Embed, NetworkBackend, NetworkRecipe, with_shape_advice
+from features.extract.clips.transforms import target_size
 from features.extract.clips.view import View
 from features.extract.feature import Progress, VideoInput
-from features.extract.pretrained.weights import RANDOM, is_placeholder
+from features.extract.pretrained.weights import RANDOM_WEIGHTS, is_placeholder
 from features.extract.runtime.devices import inference
 from features.recipe import Context, Weights
 from features.store.artifact import ArtifactWriter
 from features.utils.safe_read import reading
-from features.validation import only_known
+from features.validation import require_known
 
 LOGGER = logging.getLogger(__name__)
 
-PICTURES = ("", "ImageClassification")
-CLIPS = ("", "VideoClassification", "PreTraining")
-LITTLE = 0.75  # warn if the crop covers a smaller fraction of the frame
+IMAGE_TASKS = ("", "ImageClassification")
+VIDEO_TASKS = ("", "VideoClassification", "PreTraining")
+MIN_CROP_COVERAGE = 0.75  # warn if the crop covers a smaller fraction of the frame
 
 
-class TransformersRecipe(NetworkRecipe):
+class TransformersClipsRecipe(NetworkRecipe):
     """A Hugging Face image or video model. For image models, a clip's embedding is the mean over its frames.
 
     model  OWNER/NAME on the Hub, or another directory under `weights`
@@ -45,48 +52,52 @@ class TransformersRecipe(NetworkRecipe):
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
         """Build the recipe for `model`. View fields that `parameters` omit come from the model's config."""
-        only_known(WHAT, parameters, ["preset", "model", "weights", "seed", *View.model_fields])
-        fields = hub_models.described(WHAT, parameters, context.weights)
+        require_known(BACKEND_LABEL, parameters, ["preset", "model", "weights", "seed", *View.model_fields])
+        fields = huggingface.resolve_hub_model(BACKEND_LABEL, parameters, context.weights)
         model, weights = fields["model"], fields["weights"]
         if is_placeholder(model):
-            provisional = {**_provisional_parameters(parameters), "model": model, "weights": RANDOM}
+            provisional = {**_provisional_parameters(parameters), "model": model, "weights": RANDOM_WEIGHTS}
             recipe = super().configured(provisional, context)
             return recipe.model_copy(update={"weights": weights})
-        config = hub_models.stated(model)
-        hub_models.require_task(WHAT, model, CLIPS if config.get("model_type") in VIDEO else PICTURES)
+        config = huggingface.read_model_config(model)
+        huggingface.require_task(
+            BACKEND_LABEL, model, VIDEO_TASKS if config.get("model_type") in VIDEO_FAMILIES else IMAGE_TASKS
+        )
         with reading(model.path or Path(), "model with a preprocessing config", ConfigError, "download it again"):
-            view = picture_view(hub_models.picture_rule(model), parameters) | clip_view(config, parameters)
-        file = RANDOM if weights is None else str(weights.path)
+            view = image_view_fields(huggingface.read_preprocessor_config(model), parameters) | clip_view_fields(
+                config, parameters
+            )
+        file = RANDOM_WEIGHTS if weights is None else str(weights.path)
         recipe = super().configured({**view, **parameters, "model": model, "weights": file}, context)
         with reading(model.path or Path(), "model with a preprocessing config", ConfigError, "download it again"):
-            require_fitting(recipe.view, config)
+            require_compatible_view(recipe.view, config)
         return recipe.model_copy(update={"weights": weights})
 
     def networks(self, device: str) -> Mapping[str, Embed]:
         """Load the vision encoder."""
-        from features.extract.runtime.networks import Running, over_pictures
+        from features.extract.runtime.networks import NumpyRunner, mean_over_frames
 
-        config = hub_models.stated(self.model)
-        if config.get("model_type") in VIDEO:
-            return {"rgb": Running(_video_encoder(self._build(classifies(config)).to(device)), device)}
-        embed = Running(over_pictures(_image_encoder(self._build().to(device))), device)
-        return {"rgb": advised(embed, "remove resize, crops and side")}
+        config = huggingface.read_model_config(self.model)
+        if config.get("model_type") in VIDEO_FAMILIES:
+            return {"rgb": NumpyRunner(_video_encoder(self._build(has_classifier(config)).to(device)), device)}
+        embed = NumpyRunner(mean_over_frames(_image_encoder(self._build().to(device))), device)
+        return {"rgb": with_shape_advice(embed, "remove resize, crops and side")}
 
     @property
     def reads_text(self) -> bool:
         """Whether the model has a text encoder, like SigLIP and CLIP. Assumed for a model that is missing."""
-        return is_placeholder(self.model) or "text_config" in hub_models.stated(self.model)
+        return is_placeholder(self.model) or "text_config" in huggingface.read_model_config(self.model)
 
     def sentence_vectors(self, sentences: Sequence[str], device: str) -> np.ndarray:
         """Return unnormalised float32 (sentences, channels) text embeddings in the image embedding space."""
-        from features.extract.runtime.networks import read_back
+        from features.extract.runtime.networks import to_numpy
 
         if not self.reads_text:
             raise ConfigError(
                 f"{self.model.name} has no text encoder; use a model that has one, e.g. google/siglip-base-patch16-224"
             )
         network = self._build()
-        tokenizer = hub_models.package().AutoTokenizer.from_pretrained(
+        tokenizer = huggingface.import_transformers().AutoTokenizer.from_pretrained(
             self.model.path, local_files_only=True, trust_remote_code=False
         )
         # SigLIP was trained on fixed-length text and attends to the padding, so other padding changes its embeddings.
@@ -95,11 +106,11 @@ class TransformersRecipe(NetworkRecipe):
             tokens.pop("attention_mask", None)
         with inference(device):
             output = network.to(device).get_text_features(**tokens)
-        return read_back(output.pooler_output)
+        return to_numpy(output.pooler_output)
 
     def _build(self, classifier: bool = False) -> Any:
         task = "AutoModelForVideoClassification" if classifier else "AutoModel"
-        return hub_models.built(task, self.model, self.weights, self.seed)
+        return huggingface.build_hub_model(task, self.model, self.weights, self.seed)
 
 
 class TransformersBackend(NetworkBackend):
@@ -110,9 +121,9 @@ class TransformersBackend(NetworkBackend):
     def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:
         """Extract the clips, and warn once if the model's centre crop hides much of a wide frame."""
         super().extract(video, out, progress)
-        coverage = seen_share(self.recipe.view, video.height, video.width)
+        coverage = crop_coverage(self.recipe.view, video.height, video.width)
         out.note(seen=round(coverage, 3))
-        if coverage < LITTLE and not self._warned:
+        if coverage < MIN_CROP_COVERAGE and not self._warned:
             self._warned = True
             LOGGER.warning(
                 "clips: the network sees only the central %.0f %% of each frame; set crops: whole to use all of it",
@@ -122,16 +133,18 @@ class TransformersBackend(NetworkBackend):
 
 def _provisional_parameters(parameters: Mapping[str, Any]) -> dict[str, Any]:
     """Return parameters for planning a model that is not downloaded yet, assuming CLIP's preprocessing."""
-    view = picture_view({"image_processor_type": "CLIPImageProcessor"}, parameters) | clip_view({}, parameters)
+    view = image_view_fields({"image_processor_type": "CLIPImageProcessor"}, parameters) | clip_view_fields(
+        {}, parameters
+    )
     # These two are only valid for some clip lengths, and the length is not known yet.
     return view | {name: value for name, value in parameters.items() if name not in ("shown", "tail")}
 
 
-def seen_share(view: View, height: int, width: int) -> float:
+def crop_coverage(view: View, height: int, width: int) -> float:
     """Return the fraction of a frame of this size that the centre crop covers, or 1 for other crop orders."""
     if view.side is None or not view.crops.startswith("centre") or view.crops == "centre-first":
         return 1.0
-    height, width, _ = target(view.resize, height, width)
+    height, width, _ = target_size(view.resize, height, width)
     return view.side**2 / (height * width)
 
 

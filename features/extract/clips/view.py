@@ -7,26 +7,28 @@ from pydantic import Field, model_validator
 
 from features.errors import ConfigError
 from features.extract.flow.recipe import FlowRecipe
-from features.extract.frames.recipe import pixels_of
-from features.extract.parameters import Part, checked
+from features.extract.frames.recipe import input_frames_recipe
+from features.extract.parameters import RecipePart, validate_options
 from features.recipe import Context
 from features.registry import require_name
-from features.video.windows import Tail
+from features.video.windows import TailPolicy
 
 ResizeRule = Literal["none", "exact", "shorter", "at-least"]
-Filter = Literal["pil-bilinear", "pil-bicubic", "pil-lanczos", "cv2-bilinear", "torch-bilinear", "torch-antialiased"]
+ResizeFilter = Literal[
+    "pil-bilinear", "pil-bicubic", "pil-lanczos", "cv2-bilinear", "torch-bilinear", "torch-antialiased"
+]
 CropOrder = Literal[
     "whole", "centre", "centre-rounded", "torchvision", "gowtham", "centre-first", "vadclip", "centre-corners"
 ]  # fmt: skip
 Side = Annotated[int, Field(ge=16)]
 Channels = tuple[float, float, float]
 
-# Crop orders with fewer than ten crops. `features.extract.clips.pictures.crops_of` defines the positions.
-FEWER: dict[CropOrder, int] = {"whole": 1, "centre": 1, "centre-rounded": 1, "centre-corners": 5}
-CROPS: dict[CropOrder, int] = dict.fromkeys(get_args(CropOrder), 10) | FEWER
+# Crop orders with fewer than ten crops. `features.extract.clips.transforms.make_crops` defines the positions.
+FEWER_THAN_TEN_CROPS: dict[CropOrder, int] = {"whole": 1, "centre": 1, "centre-rounded": 1, "centre-corners": 5}
+CROP_COUNTS: dict[CropOrder, int] = dict.fromkeys(get_args(CropOrder), 10) | FEWER_THAN_TEN_CROPS
 
 
-class Resize(Part):
+class Resize(RecipePart):
     """How frames are resized.
 
     rule    `none`: no resizing; `exact`: resize to `size`, ignoring the aspect ratio; `shorter`: resize the shorter
@@ -38,7 +40,7 @@ class Resize(Part):
 
     rule: ResizeRule
     size: Side | tuple[Side, Side] | None = None
-    filter: Filter = "cv2-bilinear"
+    filter: ResizeFilter = "cv2-bilinear"
 
     @model_validator(mode="after")
     def _check_consistency(self) -> Self:
@@ -49,7 +51,7 @@ class Resize(Part):
         return self
 
 
-class FlowView(Part):
+class FlowView(RecipePart):
     """How optical flow is converted to a network's two input channels.
 
     backend     the `flow` backend that the network's authors used; any other except `import` is rejected. None accepts
@@ -76,7 +78,7 @@ class FlowView(Part):
     std: float = Field(127.5, gt=0)
 
 
-class View(Part):
+class View(RecipePart):
     """The input preprocessing of a clip network.
 
     stream     `rgb`, `flow`, or `both` to concatenate the RGB and flow features
@@ -99,7 +101,7 @@ class View(Part):
     fps: float | None = Field(None, gt=0, le=1000)
     length: int | None = Field(16, ge=1, le=2000)
     stride: int | None = Field(16, ge=1)
-    tail: Tail = "drop"
+    tail: TailPolicy = "drop"
     shown: tuple[Annotated[int, Field(ge=0)], ...] | None = Field(
         None, min_length=1, exclude_if=lambda shown: not shown
     )
@@ -138,15 +140,15 @@ class View(Part):
     @property
     def streams(self) -> tuple[str, ...]:
         """The input streams: `rgb`, `flow`, or both."""
-        return streams_of(self.stream)
+        return stream_names(self.stream)
 
 
-def streams_of(stream: str) -> tuple[str, ...]:
+def stream_names(stream: str) -> tuple[str, ...]:
     """Expand a `stream` setting to the names of its streams."""
     return ("rgb", "flow") if stream == "both" else (stream,)
 
 
-def view_of(parameters: Mapping[str, Any], what: str, context: Context) -> View:
+def resolve_view(parameters: Mapping[str, Any], what: str, context: Context) -> View:
     """Build a view from a config entry's parameters. `what` names the backend in error messages.
 
     If the sampled frames already have the view's frame rate, `fps` is set to None and all of them are used.
@@ -155,8 +157,8 @@ def view_of(parameters: Mapping[str, Any], what: str, context: Context) -> View:
     """
     if "resize" not in parameters:
         raise ConfigError(f"{what} has no preprocessing settings; choose a preset and override what differs")
-    view = checked(View, what, parameters)
-    if view.fps is not None and view.fps == pixels_of(context).fps:
+    view = validate_options(View, what, parameters)
+    if view.fps is not None and view.fps == input_frames_recipe(context).fps:
         view = view.model_copy(update={"fps": None})
     _check_flow(view, what, context)
     return view

@@ -8,30 +8,30 @@ import numpy as np
 from pydantic import Field
 
 from features.errors import ConfigError
-from features.extract.boxes.backend import COLUMNS, USUAL_BOXES
+from features.extract.boxes.backend import COLUMNS, TYPICAL_BOXES_PER_FRAME
 from features.extract.boxes.recipe import BoxesRecipe
-from features.extract.cubes.cut import Border, cut, hold_pixels, windows
-from features.extract.feature import Extractor, PlainRecipe, Progress, VideoInput, block_rows
-from features.extract.flow.backend import FILL, frame_flows
+from features.extract.cubes.crop import Border, crop_cubes, is_nonempty, sliding_windows
+from features.extract.feature import Extractor, PlainRecipe, Progress, VideoInput, frames_per_block
+from features.extract.flow.backend import FILL_VALUE, frame_flows
 from features.extract.flow.recipe import FlowRecipe
-from features.extract.frames.recipe import OnFrames, pixels_of
-from features.extract.parameters import checked
+from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
+from features.extract.parameters import validate_options
 from features.recipe import Context
 from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
 from features.store.table import TableWriter
-from features.validation import only_known
+from features.validation import require_known
 
 PRESETS: dict[str, dict[str, Any]] = {
     "lbrspr": {"context": 2, "border": "hard", "patch": 32},
     "vec": {"context": 4, "border": "predict", "patch": 32},
     "hf2vad": {"context": 4, "border": "predict", "patch": 32},
 }
-CHOICES = ("preset", "context", "border", "patch", "with_flow")
-ROWS = 64  # cubes per chunk
+ENTRY_KEYS = ("preset", "context", "border", "patch", "with_flow")
+CHUNK_ROWS = 64  # cubes per chunk
 
 
-class CubesRecipe(PlainRecipe, OnFrames, Extractor):
+class CubesRecipe(PlainRecipe, FrameBasedRecipe, Extractor):
     """Spatio-temporal cubes cropped from the frames around each box, and from the flow if there is a flow recipe.
 
     context  number of frames before and after the box's frame; with `predict`, only before it
@@ -55,17 +55,21 @@ class CubesRecipe(PlainRecipe, OnFrames, Extractor):
         Flow cubes are included if the config has the `flow` feature, unless `with_flow` is false.
         """
         entry = {"preset": choice} if isinstance(choice, str) else dict(choice)
-        only_known("cubes", entry, CHOICES)
+        require_known("cubes", entry, ENTRY_KEYS)
         preset = entry.pop("preset", "lbrspr")
-        only_known("cubes", [preset], PRESETS, "preset")
+        require_known("cubes", [preset], PRESETS, "preset")
         with_flow = entry.pop("with_flow", "flow" in context.recipes)
         if with_flow not in (True, False):
             raise ConfigError(f"cubes: with_flow is {with_flow!r}, expected true or false")
         needed = ["boxes", "flow"] if with_flow else ["boxes"]
         if missing := [kind for kind in needed if kind not in context.recipes]:
             raise ConfigError(f"cubes needs {' and '.join(missing)}; add it under 'features' in the config")
-        upstream = {"flow": None, **{kind: context.recipes[kind] for kind in needed}, "frames": pixels_of(context)}
-        return checked(cls, "cubes", upstream | PRESETS[preset] | entry)
+        upstream = {
+            "flow": None,
+            **{kind: context.recipes[kind] for kind in needed},
+            "frames": input_frames_recipe(context),
+        }
+        return validate_options(cls, "cubes", upstream | PRESETS[preset] | entry)
 
     @property
     def length(self) -> int:
@@ -82,7 +86,7 @@ class CubesRecipe(PlainRecipe, OnFrames, Extractor):
 
         With flow, a pixel takes 1.6 bytes on UCSD Ped2, more in colour.
         """
-        return int(frames * USUAL_BOXES * self.length * self.patch**2 * (1.8 if self.flow else 1.3))
+        return int(frames * TYPICAL_BOXES_PER_FRAME * self.length * self.patch**2 * (1.8 if self.flow else 1.3))
 
     def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:
         """Write one cube per non-empty box, in frame order, keeping one window in memory.
@@ -97,10 +101,10 @@ class CubesRecipe(PlainRecipe, OnFrames, Extractor):
         empty = total = 0
         for frame, (images, flows) in enumerate(self._windows(video)):
             frame_boxes = boxes.frame(frame)
-            nonempty = frame_boxes[hold_pixels(frame_boxes, video.height, video.width)]
-            out.append("cubes", cut(images, nonempty, self.patch))
+            nonempty = frame_boxes[is_nonempty(frame_boxes, video.height, video.width)]
+            out.append("cubes", crop_cubes(images, nonempty, self.patch))
             if flows is not None:
-                out.append("flow_cubes", np.moveaxis(cut(flows, nonempty, self.patch), -1, 2))
+                out.append("flow_cubes", np.moveaxis(crop_cubes(flows, nonempty, self.patch), -1, 2))
             table.frame(nonempty)
             empty, total = empty + len(frame_boxes) - len(nonempty), total + len(nonempty)
             progress(frame + 1)
@@ -113,18 +117,20 @@ class CubesRecipe(PlainRecipe, OnFrames, Extractor):
     def arrays(self) -> list[ArraySpec]:
         """Return the specs of the artifact's arrays, excluding the table of boxes."""
         length, patch, flow = self.length, self.patch, self.flow
-        cubes = ArraySpec("cubes", "uint8", (length, patch, patch, 3), ROWS, ("cube", "frame", "y", "x", "channel"))
+        cubes = ArraySpec(
+            "cubes", "uint8", (length, patch, patch, 3), CHUNK_ROWS, ("cube", "frame", "y", "x", "channel")
+        )
         if flow is None:
             return [cubes]
         flow_cubes = ArraySpec(
             "flow_cubes",
             "int16",
             (length, 2, patch, patch),
-            ROWS,
+            CHUNK_ROWS,
             ("cube", "frame", "component", "y", "x"),
             units="pixel",
             scale_factor=1 / flow.steps_per_pixel,
-            fill_value=FILL,
+            fill_value=FILL_VALUE,
         )
         return [cubes, flow_cubes]
 
@@ -132,9 +138,9 @@ class CubesRecipe(PlainRecipe, OnFrames, Extractor):
         """Return the window of frames and of flow around each frame."""
 
         def around(rows: Iterable[np.ndarray]) -> Iterator[list[np.ndarray]]:
-            return windows(rows, video.frames, self.context, self.border)
+            return sliding_windows(rows, video.frames, self.context, self.border)
 
-        images = around(chain.from_iterable(video.blocks(block_rows(video.height, video.width, 1))))
+        images = around(chain.from_iterable(video.blocks(frames_per_block(video.height, video.width, 1))))
         if self.flow is None:
             return zip(images, repeat(None))
         flows = around(frame_flows(video.upstream["flow"]["flow"], range(video.frames)))

@@ -18,9 +18,9 @@ from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
 from features.store.lazy import LazyArray
 
-FILL = -32768  # stored in place of missing values
-LONGEST = 32_766  # pixels per side: the limit of OpenCV's warping
-Found = TypeVar("Found")
+FILL_VALUE = -32768  # stored in place of missing values
+MAX_SIDE = 32_766  # pixels per side: the limit of OpenCV's warping
+ResultT = TypeVar("ResultT")
 
 
 class FlowBackend(Extractor):
@@ -46,14 +46,14 @@ class FlowBackend(Extractor):
 
     def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:
         """Write `flow` (rows, 2, height, width). The recipe's pairing determines the number of rows."""
-        out.add(flow_array(video.height, video.width, self.recipe.steps_per_pixel))
+        out.add(flow_array_spec(video.height, video.width, self.recipe.steps_per_pixel))
         for rows, frames in self.rows(video):
             out.append("flow", rows)
             progress(frames)
 
 
 @dataclass(frozen=True)
-class Working:
+class FlowGeometry:
     """The mapping between the frame size (`height`, `width`) and the size at which flow is computed.
 
     Frames are resized to (`inner_height`, `inner_width`), then padded by edge replication. An odd remainder goes to the
@@ -89,11 +89,11 @@ class Working:
         return np.asarray(np.reshape(planes, (-1, 2, self.height, self.width)) * scale[:, None, None])
 
 
-def working(height: int, width: int, size: tuple[int, int] | None, min_side: int, multiple: int) -> Working:
+def flow_geometry(height: int, width: int, size: tuple[int, int] | None, min_side: int, multiple: int) -> FlowGeometry:
     """Compute the resizing and padding for frames of `height` x `width`. `size` is the recipe's (width, height)."""
     inner_width, inner_height = size or (width, height)
     padding = _padding(inner_height, min_side, multiple), _padding(inner_width, min_side, multiple)
-    return Working(height, width, inner_height, inner_width, padding)
+    return FlowGeometry(height, width, inner_height, inner_width, padding)
 
 
 def _padding(side: int, min_side: int, multiple: int) -> tuple[int, int]:
@@ -145,7 +145,7 @@ class PairBackend(FlowBackend):
         """Compute flow, float32 (n, 2, height, width), between two RGB stacks, uint8 (n, height, width, 3)."""
         return self.match(self.encode(first), self.encode(second))
 
-    def in_order(self, tasks: Iterable[Callable[[], Found]]) -> Iterator[Found]:
+    def in_order(self, tasks: Iterable[Callable[[], ResultT]]) -> Iterator[ResultT]:
         """Yield the results of `tasks` in order, running them in parallel if the recipe is `threaded`.
 
         OpenCV's own threading barely speeds up DIS. Tasks are consumed lazily, so memory stays bounded.
@@ -154,7 +154,7 @@ class PairBackend(FlowBackend):
         if threads == 1:
             yield from (task() for task in tasks)
             return
-        running: deque[Future[Found]] = deque()
+        running: deque[Future[ResultT]] = deque()
         with ThreadPoolExecutor(threads) as pool:
             for task in tasks:
                 running.append(pool.submit(task))
@@ -170,13 +170,13 @@ class PairBackend(FlowBackend):
     def _block_tasks(self, video: VideoInput) -> Iterator[Callable[[], tuple[np.ndarray, int]]]:
         """Yield a task for each block of frames that completes a pair."""
         flow_size = self.recipe.seen(video.height, video.width)
-        if max(flow_size) > LONGEST:
+        if max(flow_size) > MAX_SIDE:
             raise SourceError(
                 f"frames of {video.width} x {video.height} pixels would be {flow_size[0]} x {flow_size[1]} for flow, "
-                f"above the limit of {LONGEST:,} per side; exclude the video"
+                f"above the limit of {MAX_SIDE:,} per side; exclude the video"
             )
-        size = working(video.height, video.width, flow_size, self.min_side, self.multiple)
-        pending = pairs(self.recipe.pairing, video.frames)
+        size = flow_geometry(video.height, video.width, flow_size, self.min_side, self.multiple)
+        pending = pair_indices(self.recipe.pairing, video.frames)
         encodings: dict[int, Any] = {}
         done = 0
         for block in video.blocks(self.machine.batch):
@@ -190,7 +190,7 @@ class PairBackend(FlowBackend):
             pending = pending[ready:]
 
     def _compute_pairs(
-        self, frame_pairs: np.ndarray, encodings: Mapping[int, Any], size: Working, done: int
+        self, frame_pairs: np.ndarray, encodings: Mapping[int, Any], size: FlowGeometry, done: int
     ) -> tuple[np.ndarray, int]:
         """Return the flow of the given pairs, and `done`. Duplicate pairs are computed once."""
         distinct, inverse = np.unique(frame_pairs, axis=0, return_inverse=True)
@@ -216,7 +216,7 @@ class GrayBackend(PairBackend):
         return np.stack([flow.transpose(2, 0, 1) for flow in flows])
 
 
-def pairs(pairing: Pairing, frames: int) -> np.ndarray:
+def pair_indices(pairing: Pairing, frames: int) -> np.ndarray:
     """Return the (first, second) frame indices of each flow row, int64 (rows, 2), for a video of `frames` frames.
 
     forward  row i is (i, i + 1); one row fewer than frames
@@ -226,7 +226,7 @@ def pairs(pairing: Pairing, frames: int) -> np.ndarray:
 
     The second index never decreases, so rows can be computed while the video is being read.
 
-    >>> pairs("lbrspr", 4).tolist()
+    >>> pair_indices("lbrspr", 4).tolist()
     [[0, 0], [1, 2], [2, 3], [2, 3]]
     """
     number = np.arange(frames, dtype=np.int64)
@@ -240,7 +240,7 @@ def pairs(pairing: Pairing, frames: int) -> np.ndarray:
     return rows
 
 
-def flow_array(height: int, width: int, steps_per_pixel: int) -> ArraySpec:
+def flow_array_spec(height: int, width: int, steps_per_pixel: int) -> ArraySpec:
     """Return the spec of the stored flow array: int16 (rows, 2, height, width), in steps of 1 / steps_per_pixel px."""
     return ArraySpec(
         "flow",
@@ -249,7 +249,7 @@ def flow_array(height: int, width: int, steps_per_pixel: int) -> ArraySpec:
         dims=("frame", "component", "y", "x"),
         units="px",
         scale_factor=1 / steps_per_pixel,
-        fill_value=FILL,
+        fill_value=FILL_VALUE,
     )
 
 

@@ -18,13 +18,13 @@ class DisRecipe(FlowRecipe):
     """
 
     backend: ClassVar[str] = "dis"
-    worker: ClassVar[str] = "features.extract.flow.dis:Dis"
+    worker: ClassVar[str] = "features.extract.flow.dis:DisBackend"
     threaded: ClassVar[bool] = True
 
     quality: Literal["ultrafast", "fast", "medium"] = "medium"
 
 
-class Dis(GrayBackend):
+class DisBackend(GrayBackend):
     """The backend that runs `cv2.DISOpticalFlow`."""
 
     recipe: DisRecipe

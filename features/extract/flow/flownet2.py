@@ -4,11 +4,11 @@ from collections.abc import Mapping
 from typing import Any, ClassVar, Literal, Self
 
 from features.extract.flow.recipe import FlowRecipe
-from features.extract.pretrained.weights import RANDOM, find_weights
+from features.extract.pretrained.weights import RANDOM_WEIGHTS, find_weights
 from features.extract.runtime.devices import Precision
 from features.recipe import Context, Weights
 
-PUBLISHED = "FlowNet2_checkpoint.pth.tar"
+DEFAULT_WEIGHTS = "FlowNet2_checkpoint.pth.tar"
 
 
 class FlowNet2Recipe(FlowRecipe):
@@ -37,8 +37,8 @@ class FlowNet2Recipe(FlowRecipe):
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
         """Build the recipe, resolving the file name in `weights`."""
-        name = parameters.get("weights") or PUBLISHED
-        weights = None if name == RANDOM else find_weights(name, context.weights)
+        name = parameters.get("weights") or DEFAULT_WEIGHTS
+        weights = None if name == RANDOM_WEIGHTS else find_weights(name, context.weights)
         return super().configured({**parameters, "weights": weights}, context)
 
     @property

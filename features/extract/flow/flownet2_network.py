@@ -16,15 +16,15 @@ from torch.nn import functional
 from features.extract.feature import Machine
 from features.extract.flow.backend import PairBackend
 from features.extract.flow.flownet2 import FlowNet2Recipe
-from features.extract.runtime.accelerate import accelerated
+from features.extract.runtime.accelerate import optimize_for_inference
 from features.extract.runtime.devices import inference
-from features.extract.runtime.networks import grid, loaded, read_back
+from features.extract.runtime.networks import build_network, coordinate_grid, to_numpy
 
-MULTIPLE = 64  # the sides of a frame must be multiples of this
+SIZE_MULTIPLE = 64  # the sides of a frame must be multiples of this
 FLOW_SCALE = 20.0  # the subnetworks predict flow in units of 20 pixels, at quarter resolution
-REACH = 10  # correlation search radius, in steps of 2 cells
+CORRELATION_RADIUS = 10  # correlation search radius, in steps of 2 cells
 # Decoder level -> channels of the skip connection, and channels upsampled from the coarser level.
-LEVELS = {5: (512, 512), 4: (512, 256), 3: (256, 128), 2: (128, 64)}
+DECODER_LEVELS = {5: (512, 512), 4: (512, 256), 3: (256, 128), 2: (128, 64)}
 
 
 class FlowNet2(nn.Module):
@@ -47,15 +47,18 @@ class FlowNet2(nn.Module):
         flow = self._upsample(self.flownetc(both))
         for refiner in (self.flownets_1, self.flownets_2):
             warped = warp(second, flow)
-            inputs = torch.cat([both, warped, flow / FLOW_SCALE, norm(first - warped)], dim=1)
+            inputs = torch.cat([both, warped, flow / FLOW_SCALE, channel_norm(first - warped)], dim=1)
             low_res = refiner(inputs)
             flow = self._upsample(low_res)
         large_motion = functional.interpolate(low_res * FLOW_SCALE, scale_factor=4, mode="nearest")
         # FlowNetSD is trained on small displacements and predicts flow multiplied by 20.
         small_motion = functional.interpolate(self.flownets_d(both) / FLOW_SCALE, scale_factor=4, mode="nearest")
-        errors = [norm(first - warp(second, each)) for each in (small_motion, large_motion)]
+        errors = [channel_norm(first - warp(second, each)) for each in (small_motion, large_motion)]
         fused: Tensor = self.flownetfusion(
-            torch.cat([first, small_motion, large_motion, norm(small_motion), norm(large_motion), *errors], dim=1)
+            torch.cat(
+                [first, small_motion, large_motion, channel_norm(small_motion), channel_norm(large_motion), *errors],
+                dim=1,
+            )
         )
         return fused
 
@@ -73,7 +76,7 @@ def correlate(first: Tensor, second: Tensor) -> Tensor:
     `second` is zero-padded.
     """
     n, channels, h, w = first.shape
-    margin = 2 * REACH
+    margin = 2 * CORRELATION_RADIUS
     rows = functional.pad(second, (margin, margin, margin, margin)).permute(0, 2, 3, 1)
     cells = first.permute(0, 2, 3, 1) / channels
     costs = []
@@ -82,7 +85,9 @@ def correlate(first: Tensor, second: Tensor) -> Tensor:
         products = (cells @ rows[:, j : j + h].transpose(2, 3)).contiguous()
         padded_width = w + 2 * margin
         costs.append(
-            products.as_strided((n, h, w, 2 * REACH + 1), (h * w * padded_width, w * padded_width, padded_width + 1, 2))
+            products.as_strided(
+                (n, h, w, 2 * CORRELATION_RADIUS + 1), (h * w * padded_width, w * padded_width, padded_width + 1, 2)
+            )
         )
     return torch.cat(costs, dim=3).permute(0, 3, 1, 2)
 
@@ -90,12 +95,12 @@ def correlate(first: Tensor, second: Tensor) -> Tensor:
 def warp(image: Tensor, flow: Tensor) -> Tensor:
     """Backward-warp an image (n, channels, h, w) by flow (n, 2, h, w), with border replication."""
     h, w = image.shape[2:]
-    x, y = (grid(h, w, flow.device) + flow).unbind(1)
+    x, y = (coordinate_grid(h, w, flow.device) + flow).unbind(1)
     coordinates = torch.stack([x * 2 / max(w - 1, 1) - 1, y * 2 / max(h - 1, 1) - 1], dim=3)
     return functional.grid_sample(image.float(), coordinates, padding_mode="border", align_corners=True)
 
 
-def norm(values: Tensor) -> Tensor:
+def channel_norm(values: Tensor) -> Tensor:
     """Compute the L2 norm over channels, (n, 1, h, w)."""
     return values.square().sum(dim=1, keepdim=True).sqrt()
 
@@ -110,7 +115,7 @@ def deconv(before: int, after: int) -> nn.Sequential:
     return nn.Sequential(nn.ConvTranspose2d(before, after, 4, 2, 1), nn.LeakyReLU(0.1))
 
 
-class Pyramid(nn.Module):
+class FlowNetBase(nn.Module):
     """The encoder-decoder shared by FlowNetC, FlowNetS and FlowNetSD: down to 1/64 resolution, with flow at 1/4.
 
     smooth  whether a convolution without activation precedes each flow prediction
@@ -127,7 +132,7 @@ class Pyramid(nn.Module):
         self.conv6, self.conv6_1 = conv(512, 1024, stride=2), conv(1024, 1024)
         self.predict_flow6 = nn.Conv2d(1024, 2, 3, 1, 1)
         before = 1024
-        for level, (skipped, width) in LEVELS.items():
+        for level, (skipped, width) in DECODER_LEVELS.items():
             joined = skipped + width + 2
             setattr(self, f"deconv{level}", deconv(before, width))
             setattr(self, f"upsampled_flow{level + 1}_to_{level}", nn.ConvTranspose2d(2, 2, 4, 2, 1, bias=bias))
@@ -147,7 +152,7 @@ class Pyramid(nn.Module):
         """Decode flow (n, 2, h / 4, w / 4) from the feature maps of levels 6 to 2."""
         decoded, *finer = maps
         flow: Tensor = self.predict_flow6(decoded)
-        for level, skip in zip(LEVELS, finer, strict=True):
+        for level, skip in zip(DECODER_LEVELS, finer, strict=True):
             upsampled = getattr(self, f"upsampled_flow{level + 1}_to_{level}")(flow)
             decoded = torch.cat([skip, getattr(self, f"deconv{level}")(decoded), upsampled], dim=1)
             smooth = getattr(self, f"inter_conv{level}")(decoded) if self._smooth else decoded
@@ -155,14 +160,14 @@ class Pyramid(nn.Module):
         return flow
 
 
-class FlowNetC(Pyramid):
+class FlowNetC(FlowNetBase):
     """The large-displacement subnetwork, which correlates the feature maps of the two images."""
 
     def __init__(self) -> None:
         super().__init__(smooth=False, bias=True)
         self.conv1, self.conv2, self.conv3 = conv(3, 64, 7, 2), conv(64, 128, 5, 2), conv(128, 256, 5, 2)
         self.conv_redir = conv(256, 32, 1)
-        self.conv3_1 = conv(32 + (2 * REACH + 1) ** 2, 256)
+        self.conv3_1 = conv(32 + (2 * CORRELATION_RADIUS + 1) ** 2, 256)
 
     def forward(self, both: Tensor) -> Tensor:
         """Predict flow (n, 2, h / 4, w / 4) from two concatenated images (n, 6, h, w)."""
@@ -172,7 +177,7 @@ class FlowNetC(Pyramid):
         return self.flow([*self.coarse(torch.cat([self.conv_redir(first), correlation], dim=1)), second[0]])
 
 
-class FlowNetS(Pyramid):
+class FlowNetS(FlowNetBase):
     """The refinement subnetwork. Input: both images, the warped second image, the flow and the brightness error."""
 
     def __init__(self, channels: int = 12) -> None:
@@ -186,7 +191,7 @@ class FlowNetS(Pyramid):
         return self.flow([*self.coarse(self.conv3(second)), second])
 
 
-class FlowNetSD(Pyramid):
+class FlowNetSD(FlowNetBase):
     """The small-displacement subnetwork, with 3x3 kernels only."""
 
     def __init__(self) -> None:
@@ -234,15 +239,17 @@ class FlowNetFusion(nn.Module):
 class FlowNet2Backend(PairBackend):
     """The FlowNet2 backend. The first layer takes both frames, so there is no per-frame computation to reuse."""
 
-    min_side: ClassVar[int] = MULTIPLE
-    multiple: ClassVar[int] = MULTIPLE
+    min_side: ClassVar[int] = SIZE_MULTIPLE
+    multiple: ClassVar[int] = SIZE_MULTIPLE
 
     def __init__(self, recipe: FlowNet2Recipe, machine: Machine) -> None:
         super().__init__(recipe, machine)
         self.colour, self.precision = recipe.colour, recipe.precision
         self.device = torch.device(machine.device)
-        network = loaded(lambda: FlowNet2(recipe.align_corners), recipe.weights, recipe.seed, "a FlowNet2 network")
-        self.network = accelerated(network.to(self.device))
+        network = build_network(
+            lambda: FlowNet2(recipe.align_corners), recipe.weights, recipe.seed, "a FlowNet2 network"
+        )
+        self.network = optimize_for_inference(network.to(self.device))
 
     def encode(self, frames: np.ndarray) -> Sequence[np.ndarray]:
         """Reorder the channels of the frames according to the recipe."""
@@ -259,4 +266,4 @@ class FlowNet2Backend(PairBackend):
         )
         with inference(self.device.type, self.precision):
             flow = self.network(one, other)
-        return read_back(flow)
+        return to_numpy(flow)

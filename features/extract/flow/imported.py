@@ -12,18 +12,18 @@ from features.errors import ConfigError, SourceError
 from features.extract.feature import VideoInput
 from features.extract.flow.backend import FlowBackend
 from features.extract.flow.recipe import FlowRecipe
-from features.extract.frames.alignment import position_of_image
+from features.extract.frames.alignment import transform_for_image
 from features.recipe import Context
 from features.utils.safe_read import reading
 from features.video.images import read_image
 from features.video.sampling import frame_size
-from features.video.source import FLOW_PICTURE, image_files
+from features.video.source import FLOW_IMAGE_PATTERN, image_files
 
 # piergiaj/pytorch-i3d @05783d1, charades_dataset.py: `<video>-000001x.jpg`.
-CHARADES = re.compile(r".*-(?P<number>\d+)(?P<component>[xy])\.\w+", re.IGNORECASE | re.DOTALL)
+CHARADES_PATTERN = re.compile(r".*-(?P<number>\d+)(?P<component>[xy])\.\w+", re.IGNORECASE | re.DOTALL)
 
 
-class ImportRecipe(FlowRecipe):
+class ImportedFlowRecipe(FlowRecipe):
     """Precomputed flow, stored as one greyscale image for x and one for y.
 
     The encoding is 255 (f + bound) / (2 bound), as in src/common.cpp of yjxiong/dense_flow and open-mmlab/denseflow,
@@ -35,7 +35,7 @@ class ImportRecipe(FlowRecipe):
     backend: ClassVar[str] = "import"
     roles: ClassVar[tuple[str, ...]] = ("flow",)
     decodes: ClassVar[bool] = False
-    worker: ClassVar[str] = "features.extract.flow.imported:Imported"
+    worker: ClassVar[str] = "features.extract.flow.imported:ImportedFlowBackend"
 
     size: None = None
     pairing: Literal["forward"] = "forward"
@@ -56,10 +56,10 @@ class ImportRecipe(FlowRecipe):
         return recipe
 
 
-class Imported(FlowBackend):
+class ImportedFlowBackend(FlowBackend):
     """The backend that decodes flow images. Row i comes from the i-th pair of images."""
 
-    recipe: ImportRecipe
+    recipe: ImportedFlowRecipe
 
     def rows(self, video: VideoInput) -> Iterator[tuple[np.ndarray, int]]:
         """Yield the decoded flow, one batch of rows at a time."""
@@ -70,7 +70,7 @@ class Imported(FlowBackend):
                 "flow under 'published' in the config"
             )
         folder = video.files["flow"]
-        image_pairs = flow_pictures(folder)
+        image_pairs = find_flow_images(folder)
         if len(image_pairs) != video.frames - 1:
             raise SourceError(
                 f"{folder}: {len(image_pairs)} pairs of flow images, expected {video.frames - 1} for the "
@@ -78,17 +78,17 @@ class Imported(FlowBackend):
             )
         for start in range(0, len(image_pairs), batch):
             block = image_pairs[start : start + batch]
-            flows = [_align_flow(vectors(_read_pair(pair, video), self.recipe.bound), video) for pair in block]
+            flows = [_align_flow(dequantize_flow(_read_pair(pair, video), self.recipe.bound), video) for pair in block]
             yield np.stack(flows), start + len(block) + 1
 
 
-def vectors(levels: np.ndarray, bound: float) -> np.ndarray:
+def dequantize_flow(levels: np.ndarray, bound: float) -> np.ndarray:
     """Convert uint8 grey levels to float32 displacements in pixels. No level maps to exactly 0."""
     step = np.float32(2 * bound / 255)
     return np.asarray(levels.astype(np.float32) * step - np.float32(bound))
 
 
-def flow_pictures(folder: Path) -> list[tuple[Path, Path]]:
+def find_flow_images(folder: Path) -> list[tuple[Path, Path]]:
     """Return the (x, y) image paths of each frame pair, in order. Numbering may start anywhere but has no gaps.
 
     Names follow denseflow (`flow_x_00001.jpg`) or Charades (`<video>-000001x.jpg`).
@@ -96,7 +96,7 @@ def flow_pictures(folder: Path) -> list[tuple[Path, Path]]:
     Raises SourceError if there are no images or one is missing.
     """
     images = image_files(folder)
-    for pattern in (FLOW_PICTURE, CHARADES):
+    for pattern in (FLOW_IMAGE_PATTERN, CHARADES_PATTERN):
         matches = [(match, path) for path in images if (match := pattern.fullmatch(path.name))]
         if matches:
             return _pair_images(
@@ -133,7 +133,7 @@ def _align_flow(flow: np.ndarray, video: VideoInput) -> np.ndarray:
         return flow
     import cv2
 
-    position = position_of_image(height, width, video.index)
+    position = transform_for_image(height, width, video.index)
     field = np.ascontiguousarray(position.orient(flow.transpose(1, 2, 0))[..., :: -1 if position.swapped else 1])
     signs = np.where([position.left_right, position.up_down], -1, 1)
     scale = (signs * np.divide([video.width, video.height], field.shape[1::-1])).astype(np.float32)

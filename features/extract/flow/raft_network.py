@@ -24,11 +24,11 @@ from torch.nn import functional
 from features.extract.feature import Machine
 from features.extract.flow.backend import PairBackend
 from features.extract.flow.raft import RaftRecipe
-from features.extract.pretrained.weights import load_torch
-from features.extract.runtime.accelerate import accelerated
+from features.extract.pretrained.weights import load_state_dict
+from features.extract.runtime.accelerate import optimize_for_inference
 from features.extract.runtime.devices import inference
-from features.extract.runtime.networks import Entry, filled, grid, read_back, renamed
-from features.extract.runtime.torchvision_shim import torchvision
+from features.extract.runtime.networks import ValueT, coordinate_grid, load_parameters, rename_parameter, to_numpy
+from features.extract.runtime.torchvision_shim import import_torchvision
 from features.recipe import Weights
 
 STRIDE = 8  # a cell of the feature maps is 8 x 8 pixels of the input
@@ -39,7 +39,7 @@ MIN_SIDE = STRIDE * 2**LEVELS
 CORRELATION_BYTES = 512 * 2**20
 
 
-class Encoded(NamedTuple):
+class RaftEncoding(NamedTuple):
     """Per-frame encoder outputs. Axis 0 is the frame, and (h, w) is 1/8 of the input size.
 
     features  float32 (n, channels, h, w): output of the feature encoder
@@ -51,16 +51,16 @@ class Encoded(NamedTuple):
     hidden: Tensor
     terms: tuple[Tensor, ...]
 
-    def split(self) -> list["Encoded"]:
+    def split(self) -> list["RaftEncoding"]:
         """Split the batch into single frames."""
         parts = zip(*(torch.split(entry, 1) for entry in (self.features, self.hidden, *self.terms)), strict=True)
-        return [Encoded(features, hidden, tuple(terms)) for features, hidden, *terms in parts]
+        return [RaftEncoding(features, hidden, tuple(terms)) for features, hidden, *terms in parts]
 
     @staticmethod
-    def join(frames: Sequence["Encoded"]) -> "Encoded":
+    def join(frames: Sequence["RaftEncoding"]) -> "RaftEncoding":
         """Concatenate frames into a batch."""
         terms = zip(*(frame.terms for frame in frames), strict=True)
-        return Encoded(
+        return RaftEncoding(
             torch.cat([frame.features for frame in frames]),
             torch.cat([frame.hidden for frame in frames]),
             tuple(torch.cat(entries) for entries in terms),
@@ -75,11 +75,13 @@ class Raft(nn.Module):
 
     def __init__(self, size: str, weights: Weights | None = None) -> None:
         super().__init__()
-        models = torchvision("torchvision.models.optical_flow")
+        models = import_torchvision("torchvision.models.optical_flow")
         # Any: torchvision's modules have no types for their attributes.
         self.model: Any = {"small": models.raft_small, "large": models.raft_large}[size](weights=None)
         if weights is not None:
-            filled(self.model, torchvision_names(load_torch(weights)), weights.name, f"a RAFT {size} network")
+            load_parameters(
+                self.model, to_torchvision_names(load_state_dict(weights)), weights.name, f"a RAFT {size} network"
+            )
         self.model.to(memory_format=torch.channels_last)
         block = self.model.update_block
         units = [block.recurrent_block.convgru1, block.recurrent_block.convgru2]
@@ -88,23 +90,23 @@ class Raft(nn.Module):
         self.units: Any = nn.ModuleList(SplitGru(unit, width) for unit in units if isinstance(unit, nn.Module))
         self.eval()
 
-    def encode(self, images: Tensor) -> Encoded:
+    def encode(self, images: Tensor) -> RaftEncoding:
         """Encode frames: float32 (n, 3, H, W) in [-1, 1], H and W multiples of 8 and at least MIN_SIDE."""
         images = images.contiguous(memory_format=torch.channels_last)
         features = self.model.feature_encoder(images)
         context = self.model.context_encoder(images)
         size = self.model.update_block.hidden_state_size
         hidden, context = torch.tanh(context[:, :size]), torch.relu(context[:, size:])
-        return Encoded(features, hidden, tuple(unit.terms(context) for unit in self.units))
+        return RaftEncoding(features, hidden, tuple(unit.terms(context) for unit in self.units))
 
-    def forward(self, first: Encoded, second: Tensor, iterations: int) -> Tensor:
+    def forward(self, first: RaftEncoding, second: Tensor, iterations: int) -> Tensor:
         """Compute (x, y) flow in input pixels, float32 (n, 2, H, W), from the first frames to the second.
 
         `second` holds the feature maps of the second frames.
         """
         _, _, h, w = second.shape
-        pyramid = Pyramid(first.features, second, self.model.corr_block.radius)
-        start = grid(h, w, second.device)
+        pyramid = CorrelationPyramid(first.features, second, self.model.corr_block.radius)
+        start = coordinate_grid(h, w, second.device)
         flow = torch.zeros_like(start).expand(len(second), -1, -1, -1)
         hidden = first.hidden
         block = self.model.update_block
@@ -117,7 +119,7 @@ class Raft(nn.Module):
 
     def _upsample(self, flow: Tensor, hidden: Tensor) -> Tensor:
         """Upsample flow to the input size: bilinearly for the small model, by convex upsampling for the large one."""
-        utils = torchvision("torchvision.models.optical_flow._utils")
+        utils = import_torchvision("torchvision.models.optical_flow._utils")
         predictor = self.model.mask_predictor
         mask = None if predictor is None else predictor(hidden).contiguous()
         upsampled: Tensor = utils.upsample_flow(flow.contiguous(), mask, STRIDE)
@@ -165,7 +167,7 @@ def _convolution(weight: Tensor, bias: Tensor | None, unit: Any) -> nn.Conv2d:
     return conv
 
 
-class Pyramid:
+class CorrelationPyramid:
     """The all-pairs correlation pyramid between two feature maps, at four resolutions."""
 
     def __init__(self, first: Tensor, second: Tensor, radius: int) -> None:
@@ -178,7 +180,7 @@ class Pyramid:
         for level in range(LEVELS):
             h, w = columns.shape[2:]
             self.levels.append(torch.bmm(rows, columns.flatten(2)).view(-1, 1, h, w))
-            self.grids.append(sampling(h, w, level, radius, first.device))
+            self.grids.append(lookup_grid(h, w, level, radius, first.device))
             columns = functional.avg_pool2d(columns, 2)
 
     def look_up(self, centres: Tensor) -> Tensor:
@@ -193,7 +195,7 @@ class Pyramid:
         return torch.cat(samples, 1).view(len(centres), self.h, self.w, -1).permute(0, 3, 1, 2)
 
 
-def sampling(h: int, w: int, level: int, radius: int, device: torch.device) -> tuple[Tensor, Tensor]:
+def lookup_grid(h: int, w: int, level: int, radius: int, device: torch.device) -> tuple[Tensor, Tensor]:
     """Return (scale, offset) such that `offset + cells @ scale` is the look-up grid around level-0 cells (n, 2).
 
     The grid holds (x, y) for all offsets up to `radius`, in `grid_sample` coordinates of the h x w map at this level.
@@ -230,9 +232,9 @@ _RULES = (
 )
 
 
-def torchvision_names(parameters: Mapping[str, Entry]) -> dict[str, Entry]:
+def to_torchvision_names(parameters: Mapping[str, ValueT]) -> dict[str, ValueT]:
     """Rename the authors' parameter names to torchvision's. Names that are already torchvision's are unchanged."""
-    return {renamed(name, _RULES): entry for name, entry in parameters.items() if ".norm3." not in name}
+    return {rename_parameter(name, _RULES): entry for name, entry in parameters.items() if ".norm3." not in name}
 
 
 class RaftBackend(PairBackend):
@@ -245,9 +247,9 @@ class RaftBackend(PairBackend):
         super().__init__(recipe, machine)
         self.iterations, self.colour = recipe.iterations, recipe.colour
         self.device = torch.device(machine.device)
-        self.network = accelerated(Raft(recipe.model, recipe.weights).to(self.device))
+        self.network = optimize_for_inference(Raft(recipe.model, recipe.weights).to(self.device))
 
-    def encode(self, frames: np.ndarray) -> Sequence[Encoded]:
+    def encode(self, frames: np.ndarray) -> Sequence[RaftEncoding]:
         """Run the feature and context encoders on each frame."""
         channels = frames[..., ::-1] if self.colour == "bgr" else frames
         images = torch.from_numpy(np.ascontiguousarray(channels)).to(self.device).permute(0, 3, 1, 2)
@@ -255,7 +257,7 @@ class RaftBackend(PairBackend):
             encoded = self.network.encode(images.float() / 127.5 - 1)
         return encoded.split()
 
-    def match(self, first: Sequence[Encoded], second: Sequence[Encoded]) -> np.ndarray:
+    def match(self, first: Sequence[RaftEncoding], second: Sequence[RaftEncoding]) -> np.ndarray:
         """Compute the flow of each pair, float32 (n, 2, height, width)."""
         _, _, h, w = second[0].features.shape
         # Four bytes per correlation; each level is a quarter of the size of the previous one.
@@ -265,6 +267,6 @@ class RaftBackend(PairBackend):
             batch = slice(start, start + batch_size)
             with inference(self.device.type):
                 features = torch.cat([frame.features for frame in second[batch]])
-                flow = self.network(Encoded.join(first[batch]), features, self.iterations)
-            flows.append(read_back(flow))
+                flow = self.network(RaftEncoding.join(first[batch]), features, self.iterations)
+            flows.append(to_numpy(flow))
         return np.concatenate(flows)

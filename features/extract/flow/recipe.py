@@ -7,16 +7,16 @@ import numpy as np
 from pydantic import Field, model_validator
 
 from features.errors import ConfigError
-from features.extract.frames.recipe import OnFrames, pixels_of
-from features.extract.parameters import entry_of
+from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
+from features.extract.parameters import parse_entry
 from features.recipe import Context
 from features.registry import find, names
-from features.validation import only_known
+from features.validation import require_known
 
 Pairing = Literal["forward", "lbrspr", "hf2vad"]
 
 
-class FlowRecipe(OnFrames):
+class FlowRecipe(FrameBasedRecipe):
     """Base class for the recipes of optical flow backends.
 
     A subclass sets the class variables `backend` (its name in configs) and `worker` (its extractor, as `module:Class`),
@@ -38,7 +38,7 @@ class FlowRecipe(OnFrames):
     @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "FlowRecipe":
         """Build the recipe from a preset, a backend name, or a mapping such as `{preset: lbrspr, backend: dis}`."""
-        entry = entry_of("flow", choice, PRESETS)
+        entry = parse_entry("flow", choice, PRESETS)
         preset = entry.pop("preset", None)
         parameters = {**_preset_parameters(preset, context.dataset), **entry}
         if "backend" not in parameters:
@@ -46,7 +46,7 @@ class FlowRecipe(OnFrames):
         backend: type[FlowRecipe] = find("flow", str(parameters.pop("backend")))
         if preset in BGR_PRESETS and "colour" in backend.model_fields:
             parameters.setdefault("colour", "bgr")
-        return backend.configured(parameters | {"frames": pixels_of(context)}, context)
+        return backend.configured(parameters | {"frames": input_frames_recipe(context)}, context)
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """Estimate 1/15 of the float32 size. Measured: 1/16 to 1/28 on videos of people (`bench/flow_bytes.py`)."""
@@ -103,7 +103,7 @@ BGR_PRESETS = ("lbrspr", "hf2vad")
 def _preset_parameters(preset: Any, dataset: str) -> dict[str, Any]:
     if preset is None:
         return {}
-    only_known("flow", [preset], PRESETS, "preset")
+    require_known("flow", [preset], PRESETS, "preset")
     if preset == "hf2vad" and dataset in HF2VAD_SIZES:
         return PRESETS[preset] | {"size": HF2VAD_SIZES[dataset]}
     return PRESETS[preset]

@@ -21,7 +21,7 @@ class Tvl1Recipe(FlowRecipe):
     """TV-L1 optical flow with OpenCV's defaults: tau 0.25, lambda 0.15, theta 0.3, 5 scales, 5 warps, epsilon 0.01."""
 
     backend: ClassVar[str] = "tvl1"
-    worker: ClassVar[str] = "features.extract.flow.tvl1:Tvl1"
+    worker: ClassVar[str] = "features.extract.flow.tvl1:Tvl1Backend"
     threaded: ClassVar[bool] = True
 
     @classmethod
@@ -36,7 +36,7 @@ class Tvl1Recipe(FlowRecipe):
         return recipe
 
 
-class Tvl1(GrayBackend):
+class Tvl1Backend(GrayBackend):
     """The backend that runs `cv2.optflow.DualTVL1OpticalFlow`."""
 
     min_side: ClassVar[int] = 16

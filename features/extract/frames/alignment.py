@@ -10,8 +10,8 @@ from typing import Literal
 import numpy as np
 
 from features.errors import SourceError
-from features.video.display import Position
-from features.video.index import Index
+from features.video.display import Orientation
+from features.video.index import VideoIndex
 
 Coordinates = Literal["auto", "upright", "stored"]
 LOGGER = logging.getLogger("features")
@@ -19,7 +19,7 @@ LOGGER = logging.getLogger("features")
 MARGIN = 0.05
 
 
-def position_to_apply(points: np.ndarray, index: Index, coordinates: Coordinates, name: str) -> Position:
+def transform_for_points(points: np.ndarray, index: VideoIndex, coordinates: Coordinates, name: str) -> Orientation:
     """Return the transform that makes a video's imported points (..., 2) upright.
 
     With `auto` they are upright already, unless they fit the stored image better than the upright one.
@@ -28,7 +28,7 @@ def position_to_apply(points: np.ndarray, index: Index, coordinates: Coordinates
     """
     position = index.display.position
     if not index.display.orientations or coordinates == "upright":
-        return Position()
+        return Orientation()
     if coordinates == "stored":
         if position is None:
             raise SourceError(
@@ -45,24 +45,24 @@ def position_to_apply(points: np.ndarray, index: Index, coordinates: Coordinates
         "orientation, set coordinates: stored",
         name,
     )
-    return Position()
+    return Orientation()
 
 
 def _count_outside(points: np.ndarray, size: np.ndarray) -> int:
     return int((points > (1 + MARGIN) * size).any(axis=-1).sum())
 
 
-def upright_boxes(boxes: np.ndarray, position: Position, index: Index) -> np.ndarray:
-    """Return boxes (n, 4), x1, y1, x2, y2, after a transform from `position_to_apply`."""
+def upright_boxes(boxes: np.ndarray, position: Orientation, index: VideoIndex) -> np.ndarray:
+    """Return boxes (n, 4), x1, y1, x2, y2, after a transform from `transform_for_points`."""
     if not any(position):
         return boxes
     corners = position.orient_points(boxes.reshape(-1, 2, 2), index.height, index.width)
     return np.concatenate([corners.min(axis=1), corners.max(axis=1)], axis=1)
 
 
-def position_of_image(height: int, width: int, index: Index) -> Position:
+def transform_for_image(height: int, width: int, index: VideoIndex) -> Orientation:
     """Return the transform that makes a mask or flow image upright, inferred from its shape alone."""
     position = index.display.position
     if position and position.swapped and (height - width) * (index.height - index.width) < 0:
         return position
-    return Position()
+    return Orientation()

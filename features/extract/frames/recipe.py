@@ -8,11 +8,11 @@ from pydantic import Field, model_validator
 
 from features.extract.feature import Extractor, FeatureRecipe, PlainRecipe, Progress, VideoInput
 from features.extract.frames.stored import encode_jpeg
-from features.extract.parameters import checked
+from features.extract.parameters import validate_options
 from features.recipe import Context
 from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
-from features.validation import only_known
+from features.validation import require_known
 from features.video.rate import rounding_matters
 from features.video.sampling import Sampling, sampled_frames
 
@@ -22,7 +22,7 @@ TABLE_ROWS = 4096
 
 
 # Default JPEG quality.
-QUALITY = 95
+DEFAULT_JPEG_QUALITY = 95
 
 PRESETS: dict[str, dict[str, Any]] = {
     "native": {},
@@ -72,14 +72,14 @@ class FramesRecipe(PlainRecipe, FeatureRecipe, Extractor):
         """
         entry = {"preset": choice} if isinstance(choice, str) else dict(choice)
         preset = entry.pop("preset", "native")
-        only_known("frames", [preset], PRESETS, "preset")
+        require_known("frames", [preset], PRESETS, "preset")
         parameters = PRESETS[preset] | entry
         for policy in ("every", "fps"):
             if policy in parameters:
                 parameters.setdefault("policy", policy)
         if parameters.get("codec") == "jpeg":
-            parameters.setdefault("quality", QUALITY)
-        return checked(cls, "frames", parameters)
+            parameters.setdefault("quality", DEFAULT_JPEG_QUALITY)
+        return validate_options(cls, "frames", parameters)
 
     @property
     def stored(self) -> bool:
@@ -142,7 +142,7 @@ class FramesRecipe(PlainRecipe, FeatureRecipe, Extractor):
         return FramesRecipe(**self.model_dump(exclude={"codec"}))
 
 
-class OnFrames(FeatureRecipe):
+class FrameBasedRecipe(FeatureRecipe):
     """Base class for the recipe of a feature that is computed from `frames`."""
 
     frames: FramesRecipe
@@ -162,7 +162,7 @@ class OnFrames(FeatureRecipe):
         return self.frames.mistimed(rate)
 
 
-def pixels_of(context: Context) -> FramesRecipe:
+def input_frames_recipe(context: Context) -> FramesRecipe:
     """Return the `frames` recipe that this config's features are computed from."""
     frames = context.recipes["frames"]
     assert isinstance(frames, FramesRecipe)

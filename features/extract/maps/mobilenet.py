@@ -3,12 +3,12 @@
 from collections.abc import Mapping
 from typing import Any, ClassVar, Self
 
-from features.extract.clips.mobilenet import PUBLISHED, mobilenet, parameters_of_file
-from features.extract.maps.recipe import Look, MapsRecipe
+from features.extract.clips.mobilenet import PRETRAINED_WEIGHTS, build_mobilenet, load_mobilenet_parameters
+from features.extract.maps.recipe import MapsNetwork, MapsRecipe
 from features.recipe import Context
 
 # Stride -> number of blocks up to and including the last one with that stride.
-BLOCKS = {4: 4, 8: 7, 16: 14, 32: 18}
+BLOCKS_BY_STRIDE = {4: 4, 8: 7, 16: 14, 32: 18}
 
 
 class MobileNetMapsRecipe(MapsRecipe):
@@ -19,12 +19,14 @@ class MobileNetMapsRecipe(MapsRecipe):
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
         """Build the recipe, defaulting to the pretrained weights."""
-        return super().configured({"weights": PUBLISHED, **parameters}, context)
+        return super().configured({"weights": PRETRAINED_WEIGHTS, **parameters}, context)
 
-    def network(self, device: str) -> Look:
+    def network(self, device: str) -> MapsNetwork:
         """Load the network, truncated after the last block with this stride."""
-        from features.extract.runtime.accelerate import accelerated
-        from features.extract.runtime.networks import Running, loaded
+        from features.extract.runtime.accelerate import optimize_for_inference
+        from features.extract.runtime.networks import NumpyRunner, build_network
 
-        network = loaded(mobilenet, self.weights, self.seed, "torchvision's mobilenet_v2", parameters_of_file)
-        return Running(accelerated(network.features[: BLOCKS[self.stride]].to(device)), device)
+        network = build_network(
+            build_mobilenet, self.weights, self.seed, "torchvision's mobilenet_v2", load_mobilenet_parameters
+        )
+        return NumpyRunner(optimize_for_inference(network.features[: BLOCKS_BY_STRIDE[self.stride]].to(device)), device)

@@ -7,10 +7,10 @@ from typing import Any, ClassVar, Literal, Self
 import numpy as np
 
 from features.extract.feature import Extractor, Machine, Progress, VideoInput
-from features.extract.frames.recipe import OnFrames, pixels_of
+from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
 from features.extract.maps.stored import LEVELS
-from features.extract.parameters import checked, entry_of
-from features.extract.pretrained.weights import RANDOM, find_weights
+from features.extract.parameters import parse_entry, validate_options
+from features.extract.pretrained.weights import RANDOM_WEIGHTS, find_weights
 from features.recipe import Context, Weights
 from features.registry import find
 from features.store.arrays import ArraySpec
@@ -19,13 +19,13 @@ from features.store.invariants import Invariant
 
 Channels = tuple[float, float, float]
 # Maps float32 images (n, 3, height, width) to float32 feature maps (n, channels, height / stride, width / stride).
-Look = Callable[[np.ndarray], np.ndarray]
+MapsNetwork = Callable[[np.ndarray], np.ndarray]
 
 CHUNK_ROWS = 8
-USUAL_CHANNELS = 256
+TYPICAL_CHANNELS = 256
 
 
-class MapsRecipe(OnFrames):
+class MapsRecipe(FrameBasedRecipe):
     """Base recipe with the parameters shared by all `maps` backends.
 
     stride     spacing of the feature map's cells in pixels: 4, 8, 16 or 32
@@ -38,7 +38,7 @@ class MapsRecipe(OnFrames):
     kind: ClassVar[str] = "maps"
     memory: ClassVar[int] = 4000
     uses_gpu: ClassVar[bool] = True
-    worker: ClassVar[str] = "features.extract.maps.recipe:Maps"
+    worker: ClassVar[str] = "features.extract.maps.recipe:MapsExtractor"
 
     stride: Literal[4, 8, 16, 32] = 16
     mean: Channels = (123.675, 116.28, 103.53)
@@ -49,16 +49,16 @@ class MapsRecipe(OnFrames):
     @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "MapsRecipe":
         """Build the recipe from a backend name or a mapping such as `{backend: timm, model: resnet18.a1_in1k}`."""
-        entry = {"backend": "mobilenet", **entry_of("maps", choice, ())}
+        entry = {"backend": "mobilenet", **parse_entry("maps", choice, ())}
         backend: type[MapsRecipe] = find("maps", str(entry.pop("backend")))
-        return backend.configured(entry | {"frames": pixels_of(context)}, context)
+        return backend.configured(entry | {"frames": input_frames_recipe(context)}, context)
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
         """Build the recipe, looking up the `weights` file by name."""
         name = parameters["weights"]
-        weights = None if name == RANDOM else find_weights(name, context.weights)
-        return checked(cls, f"maps backend {cls.backend!r}", {**parameters, "weights": weights})
+        weights = None if name == RANDOM_WEIGHTS else find_weights(name, context.weights)
+        return validate_options(cls, f"maps backend {cls.backend!r}", {**parameters, "weights": weights})
 
     @property
     def untrained(self) -> bool:
@@ -72,14 +72,14 @@ class MapsRecipe(OnFrames):
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """Estimate the size as one byte per value, of which compression saves a third."""
-        return frames * (height // self.stride) * (width // self.stride) * USUAL_CHANNELS * 2 // 3
+        return frames * (height // self.stride) * (width // self.stride) * TYPICAL_CHANNELS * 2 // 3
 
     @abstractmethod
-    def network(self, device: str) -> Look:
+    def network(self, device: str) -> MapsNetwork:
         """Load the network, truncated after the last layer with this stride."""
 
 
-class Maps(Extractor):
+class MapsExtractor(Extractor):
     """Computes the feature maps of each frame."""
 
     def __init__(self, recipe: MapsRecipe, machine: Machine) -> None:

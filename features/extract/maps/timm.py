@@ -7,7 +7,7 @@ from pydantic import Field
 
 from features.errors import ConfigError
 from features.extract.adapters import timm_models
-from features.extract.maps.recipe import Look, MapsRecipe
+from features.extract.maps.recipe import MapsNetwork, MapsRecipe
 from features.recipe import Context
 
 
@@ -28,21 +28,21 @@ class TimmMapsRecipe(MapsRecipe):
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
         """Build the recipe for `model`, using the model's own mean and std."""
-        fields, preprocessing = timm_models.described("maps backend 'timm'", parameters, context)
+        fields, preprocessing = timm_models.resolve_timm_model("maps backend 'timm'", parameters, context)
         if preprocessing.get("fixed_input_size"):
             raise ConfigError(f"maps: {fields['model']} has a fixed input size; choose a CNN, e.g. resnet18.a1_in1k")
         return super().configured(fields, context)
 
-    def network(self, device: str) -> Look:
+    def network(self, device: str) -> MapsNetwork:
         """Load the network and return its last intermediate feature map with this stride."""
-        from features.extract.runtime.networks import Running
+        from features.extract.runtime.networks import NumpyRunner
 
-        network = timm_models.built(self.model, self.arguments, self.weights, self.seed, self.release)
+        network = timm_models.build_timm_model(self.model, self.arguments, self.weights, self.seed, self.release)
         strides = [layer["reduction"] for layer in getattr(network, "feature_info", ())]
         if self.stride not in strides or not hasattr(network, "forward_intermediates"):
             raise ConfigError(f"maps: {self.model} has no maps of stride {self.stride}; available: {strides or 'none'}")
         last = len(strides) - 1 - strides[::-1].index(self.stride)
         network = network.to(device)
-        return Running(
+        return NumpyRunner(
             lambda images: network.forward_intermediates(images, indices=[last], intermediates_only=True)[0], device
         )

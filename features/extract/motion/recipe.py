@@ -11,33 +11,33 @@ import numpy as np
 from pydantic import SerializeAsAny
 
 from features.errors import ConfigError
-from features.extract.cells.grid import Grid, grid_of, in_cells
+from features.extract.cells.grid import Grid, grid_shape, pool_to_cells
 from features.extract.feature import Extractor, Machine, Progress, VideoInput
-from features.extract.flow.backend import PairBackend, Working, working
+from features.extract.flow.backend import FlowGeometry, PairBackend, flow_geometry
 from features.extract.flow.recipe import FlowRecipe
-from features.extract.frames.recipe import OnFrames, pixels_of
+from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
 from features.recipe import Context
 from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
 from features.video.sampling import exact_seconds
 
-CELLS = 32  # along the shorter side of the frame
-STEP = 0.002  # quantisation step, in shorter sides per second; a distant pedestrian moves ten times as fast
+CELLS_PER_SIDE = 32  # along the shorter side of the frame
+VELOCITY_STEP = 0.002  # quantisation step, in shorter sides per second; a distant pedestrian moves ten times as fast
 CHUNK_ROWS = 64
 # At this size DIS `fast` picks up people 15 pixels tall, at a third of the cost of `medium`.
-DIS = {"quality": "fast", "size": 360}
+DIS_DEFAULTS = {"quality": "fast", "size": 360}
 VIEW_FRAMES = 25
-VIEW = (72, 96)
-SAME = 0.5  # grey levels: a frame is a duplicate if every cell differs by less than this
-LIT = 2.0  # grey levels: smaller lighting changes are ignored
-KEPT_SECONDS = 0.25  # a frame repeated for longer than this means that the scene is still
-GAP_SECONDS = 2.0  # motion between frames further apart than this is unknown
+VIEW_SHAPE = (72, 96)
+DUPLICATE_THRESHOLD = 0.5  # grey levels: a frame is a duplicate if every cell differs by less than this
+LIGHTING_THRESHOLD = 2.0  # grey levels: smaller lighting changes are ignored
+MAX_DUPLICATE_SECONDS = 0.25  # a frame repeated for longer than this means that the scene is still
+MAX_GAP_SECONDS = 2.0  # motion between frames further apart than this is unknown
 
 # Computes one frame's velocities, float32 (2, rows, columns), or returns None to repeat the previous ones.
-Step = Callable[[], np.ndarray | None]
+VelocityTask = Callable[[], np.ndarray | None]
 
 
-class MotionRecipe(OnFrames):
+class MotionRecipe(FrameBasedRecipe):
     """The mean velocity in each grid cell, computed from optical flow that is not stored.
 
     flow  the optical flow recipe
@@ -45,7 +45,7 @@ class MotionRecipe(OnFrames):
 
     kind: ClassVar[str] = "motion"
     backend: ClassVar[str] = "cells"
-    worker: ClassVar[str] = "features.extract.motion.recipe:Motion"
+    worker: ClassVar[str] = "features.extract.motion.recipe:MotionExtractor"
 
     flow: SerializeAsAny[FlowRecipe]
 
@@ -53,11 +53,11 @@ class MotionRecipe(OnFrames):
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "MotionRecipe":
         """Build the recipe from a flow config entry, such as `dis` or `{backend: raft, size: 360}`."""
         entry = {"backend": choice} if isinstance(choice, str) else {"backend": "dis", **choice}
-        defaults = DIS if entry["backend"] == "dis" else {}
+        defaults = DIS_DEFAULTS if entry["backend"] == "dis" else {}
         flow = FlowRecipe.resolve(defaults | entry, context)
         if flow.roles or set(flow.reads) - set(flow.frames.needed):
             raise ConfigError(f"motion needs a backend that computes flow, not {flow.backend!r}; use dis or raft")
-        return cls(frames=pixels_of(context), flow=flow)
+        return cls(frames=input_frames_recipe(context), flow=flow)
 
     @property
     def uses_gpu(self) -> bool:
@@ -71,10 +71,10 @@ class MotionRecipe(OnFrames):
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """Estimate half a byte per cell, since most cells are still and compress well."""
-        return frames * int(np.prod(cells_of(height, width))) // 2
+        return frames * int(np.prod(motion_grid(height, width))) // 2
 
 
-class Motion(Extractor):
+class MotionExtractor(Extractor):
     """The extractor of per-cell velocities."""
 
     def __init__(self, recipe: MotionRecipe, machine: Machine) -> None:
@@ -90,9 +90,9 @@ class Motion(Extractor):
                 true timestamps. The first frame copies the second
         view    background image: the median of evenly spaced greyscale frames
         """
-        grid, views = cells_of(video.height, video.width), list[np.ndarray]()
+        grid, views = motion_grid(video.height, video.width), list[np.ndarray]()
         dims = ("frame", "component", "row", "column")
-        out.add(ArraySpec("motion", "int16", (2, *grid), CHUNK_ROWS, dims, units="1/s", scale_factor=STEP))
+        out.add(ArraySpec("motion", "int16", (2, *grid), CHUNK_ROWS, dims, units="1/s", scale_factor=VELOCITY_STEP))
         results, done = self.backend.in_order(self._tasks(video, grid, views)), 0
         velocities = np.zeros((2, *grid), np.float32)
         while block := list(islice(results, self.machine.batch)):
@@ -105,30 +105,30 @@ class Motion(Extractor):
             out.append("motion", np.stack(rows))
             done += len(rows)
             progress(done)
-        out.add(ArraySpec("view", "uint8", (VIEW[1],), VIEW[0], ("y", "x")))
+        out.add(ArraySpec("view", "uint8", (VIEW_SHAPE[1],), VIEW_SHAPE[0], ("y", "x")))
         out.append("view", np.median(views, axis=0).astype(np.uint8))
 
-    def _tasks(self, video: VideoInput, grid: Grid, views: list[np.ndarray]) -> Iterator[Step]:
+    def _tasks(self, video: VideoInput, grid: Grid, views: list[np.ndarray]) -> Iterator[VelocityTask]:
         """Yield one task per frame, and append greyscale thumbnails of some frames to `views`."""
         flow_size = self.recipe.flow.seen(video.height, video.width)
-        size = working(video.height, video.width, flow_size, self.backend.min_side, self.backend.multiple)
-        estimator = Last(self.backend, size, grid)
+        size = flow_geometry(video.height, video.width, flow_size, self.backend.min_side, self.backend.multiple)
+        estimator = VelocityEstimator(self.backend, size, grid)
         seconds = exact_seconds(video.index)[video.numbers].tolist()
         view_frames = set(np.linspace(0, video.frames - 1, VIEW_FRAMES).astype(int).tolist())
         frames = (frame for block in video.blocks(self.machine.batch) for frame in size.frames(block))
         for number, frame in enumerate(frames):
             step = estimator.to(frame, seconds[number])
             if number in view_frames:
-                views.append(cv2.resize(estimator.grey, VIEW[::-1], interpolation=cv2.INTER_AREA))
+                views.append(cv2.resize(estimator.grey, VIEW_SHAPE[::-1], interpolation=cv2.INTER_AREA))
             yield step
 
 
 @dataclass
-class Last:
+class VelocityEstimator:
     """A velocity estimator that compares each frame with the last distinct one, skipping duplicates."""
 
     backend: PairBackend
-    size: Working
+    size: FlowGeometry
     grid: Grid
 
     def __post_init__(self) -> None:
@@ -136,7 +136,7 @@ class Last:
         self._encoded: Any = None
         self._distinct_time = self._last_time = 0.0  # timestamps of the last distinct frame and of the last frame
 
-    def to(self, frame: np.ndarray, seconds: float) -> Step:
+    def to(self, frame: np.ndarray, seconds: float) -> VelocityTask:
         """Advance to the next RGB frame, uint8 (height, width, 3), and return the task that computes its velocities.
 
         Velocities must not depend on whether a camera duplicates frames. A duplicate therefore briefly keeps the
@@ -145,10 +145,10 @@ class Last:
         grey = cv2.cvtColor(frame, cv2.COLOR_RGB2GRAY)
         if self._encoded is not None and self._is_duplicate(grey):
             self._last_time = seconds
-            return self._still if seconds - self._distinct_time > KEPT_SECONDS else _repeat_previous
+            return self._still if seconds - self._distinct_time > MAX_DUPLICATE_SECONDS else _repeat_previous
         (encoded,) = self.backend.encode(frame[None])
         step, elapsed = self._still, seconds - self._distinct_time
-        if self._encoded is not None and 0 < seconds - self._last_time <= GAP_SECONDS:
+        if self._encoded is not None and 0 < seconds - self._last_time <= MAX_GAP_SECONDS:
             adjusted = self._match_lighting(frame, grey)
             current = encoded if adjusted is frame else self.backend.encode(adjusted[None])[0]
             step = partial(self._velocities, self._encoded, current, elapsed)
@@ -160,7 +160,7 @@ class Last:
 
     def _velocities(self, previous: Any, current: Any, elapsed: float) -> np.ndarray:
         flow = self.size.inner(self.backend.match([previous], [current]))[0]
-        velocities = in_cells(flow.transpose(1, 2, 0), self.grid).transpose(2, 0, 1)
+        velocities = pool_to_cells(flow.transpose(1, 2, 0), self.grid).transpose(2, 0, 1)
         velocities /= min(flow.shape[1:]) * elapsed
         return velocities
 
@@ -172,7 +172,7 @@ class Last:
         (previous_mean, previous_std), (mean, std) = (cv2.meanStdDev(image) for image in (self.grey, grey))
         factor = float(previous_std[0, 0]) / max(float(std[0, 0]), 1.0)
         shift = float(previous_mean[0, 0]) - factor * float(mean[0, 0])
-        if abs(factor * 128 + shift - 128) < LIT and abs(factor - 1) < LIT / 128:
+        if abs(factor * 128 + shift - 128) < LIGHTING_THRESHOLD and abs(factor - 1) < LIGHTING_THRESHOLD / 128:
             return frame
         # clips; convertScaleAbs would take the absolute value
         return np.asarray(cv2.addWeighted(frame, factor, frame, 0, shift))
@@ -180,13 +180,15 @@ class Last:
     def _is_duplicate(self, grey: np.ndarray) -> bool:
         change = cv2.absdiff(grey, self.grey)
         # The global mean is cheaper, and it is a lower bound for the largest cell mean.
-        return cv2.mean(change)[0] < 1.01 * SAME and bool(in_cells(change, self.grid).max() < SAME)
+        return cv2.mean(change)[0] < 1.01 * DUPLICATE_THRESHOLD and bool(
+            pool_to_cells(change, self.grid).max() < DUPLICATE_THRESHOLD
+        )
 
 
 def _repeat_previous() -> None:
     """Return None, which repeats the previous velocities for a duplicate frame."""
 
 
-def cells_of(height: int, width: int) -> Grid:
+def motion_grid(height: int, width: int) -> Grid:
     """Return the grid's (rows, columns), with 32 cells along the shorter side of the frame."""
-    return grid_of(height, width, min(height, width) / CELLS)
+    return grid_shape(height, width, min(height, width) / CELLS_PER_SIDE)

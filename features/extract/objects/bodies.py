@@ -2,27 +2,27 @@
 
 import numpy as np
 
-from features.datasets.people import NOBODY, People
-from features.extract.boxes.decode import overlaps
+from features.datasets.people import NO_TRACK_ID, People
+from features.extract.boxes.decode import box_iou
 
-LEAST_OVERLAP = 0.3
+MIN_IOU = 0.3
 
 
-def matched(boxes: np.ndarray, persons: np.ndarray) -> np.ndarray:
+def match_boxes(boxes: np.ndarray, persons: np.ndarray) -> np.ndarray:
     """Match boxes (n, 4) one-to-one to person boxes (m, 4), greedily by descending IoU.
 
     Returns the int64 (n,) index of each box's person, or -1. Pairs with an IoU below 0.3 are not matched.
     """
     matches = np.full(len(boxes), -1, np.int64)
-    iou = overlaps(boxes, persons)
-    while iou.size and iou.max() >= LEAST_OVERLAP:
+    iou = box_iou(boxes, persons)
+    while iou.size and iou.max() >= MIN_IOU:
         box, person = np.unravel_index(iou.argmax(), iou.shape)
         matches[box] = person
         iou[box], iou[:, person] = 0, 0
     return matches
 
 
-def postures(people: People, boxes: np.ndarray) -> np.ndarray:
+def normalise_poses(people: People, boxes: np.ndarray) -> np.ndarray:
     """Return float32 (n, 34) keypoint coordinates relative to each box (n, 4), 0 at top left and 1 at bottom right.
 
     A missing keypoint is linearly interpolated from the frames of the same track where it is visible. If there are
@@ -34,16 +34,16 @@ def postures(people: People, boxes: np.ndarray) -> np.ndarray:
     count = np.where(visible.any(axis=1), visible.sum(axis=1), np.nan)
     centroid = np.where(visible[..., None], relative, 0).sum(axis=1) / count[:, None]
     relative = np.where(visible[..., None], relative, centroid[:, None])
-    tracked = by_person(people)
+    tracked = rows_by_track(people)
     for rows in np.split(tracked, np.flatnonzero(np.diff(people.ids[tracked])) + 1):
         _interpolate_missing(relative, visible, people.frames, rows)
     relative[~visible.any(axis=1)] = np.nan
     return np.asarray(relative.reshape(-1, 2 * visible.shape[1]), np.float32)
 
 
-def by_person(people: People) -> np.ndarray:
+def rows_by_track(people: People) -> np.ndarray:
     """Return the int64 (k,) indices of all tracked rows, sorted by track and then by frame."""
-    tracked = np.flatnonzero(people.ids != NOBODY)
+    tracked = np.flatnonzero(people.ids != NO_TRACK_ID)
     return np.asarray(tracked[np.lexsort((people.frames[tracked], people.ids[tracked]))])
 
 

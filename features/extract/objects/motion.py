@@ -11,16 +11,16 @@ import cv2
 import numpy as np
 
 from features.datasets.people import People
-from features.extract.cubes.cut import corners
-from features.extract.flow.backend import pairs
+from features.extract.cubes.crop import crop_bounds
+from features.extract.flow.backend import pair_indices
 from features.extract.flow.recipe import Pairing
-from features.extract.objects.bodies import by_person
+from features.extract.objects.bodies import rows_by_track
 
 DIRECTIONS = 8
 
 
 @dataclass(frozen=True)
-class Steps:
+class FrameSteps:
     """Time steps of unevenly spaced frames, used to normalise velocities to one `rate` (frames per second).
 
     picture  int64 (frames,): zero-based index of each frame's distinct image; duplicated frames share one
@@ -35,7 +35,7 @@ class Steps:
     factors: np.ndarray
 
     @classmethod
-    def between(cls, seconds: np.ndarray, rate: float) -> "Steps":
+    def between(cls, seconds: np.ndarray, rate: float) -> "FrameSteps":
         """Compute the steps from the time at which each frame's image first appears. Times may repeat."""
         _, first, image = np.unique(seconds, return_index=True, return_inverse=True)
         to = first[np.maximum(image, min(1, len(first) - 1))]
@@ -44,7 +44,7 @@ class Steps:
         return cls(rate, image, to, factors.astype(np.float32))
 
 
-def directions(x: np.ndarray, y: np.ndarray) -> np.ndarray:
+def direction_bins(x: np.ndarray, y: np.ndarray) -> np.ndarray:
     """Return the int64 (h, w) direction bin of vectors with float32 (h, w) components `x` and `y`.
 
     Bin b covers 45 b to 45 (b + 1) degrees, measured from +x towards +y. Bin 8 is equivalent to 0; it occurs because
@@ -61,29 +61,29 @@ def flow_velocities(flow: np.ndarray, boxes: np.ndarray, side: int | None = None
     side  if set, each box's flow is first resized to `side` x `side`, as in the reference code
     """
     velocities = np.empty((len(boxes), DIRECTIONS), np.float32)
-    for row, (x1, y1, x2, y2) in enumerate(corners(boxes, *flow.shape[1:]).tolist()):
+    for row, (x1, y1, x2, y2) in enumerate(crop_bounds(boxes, *flow.shape[1:]).tolist()):
         vectors = np.nan_to_num(flow[:, y1:y2, x1:x2]).transpose(1, 2, 0)
         if side is not None:
             vectors = cv2.resize(np.ascontiguousarray(vectors), (side, side))
         x, y = vectors[..., 0], vectors[..., 1]
         speed = np.abs(x) + np.abs(y)
-        sums = np.bincount(directions(x, y).ravel(), speed.ravel(), DIRECTIONS + 1) / speed.size
+        sums = np.bincount(direction_bins(x, y).ravel(), speed.ravel(), DIRECTIONS + 1) / speed.size
         if side is None:  # the reference code drops vectors at exactly 360 degrees
             sums[0] += sums[DIRECTIONS]
         velocities[row] = sums[:DIRECTIONS]
     return velocities
 
 
-def arriving(pairing: Pairing, frames: int) -> np.ndarray:
+def incoming_flow_indices(pairing: Pairing, frames: int) -> np.ndarray:
     """Return, for each frame, the int64 index of the flow field that leads to it from the previous frame.
 
     A frame without such a field, like the first, uses the next field between two distinct frames. The result is empty
     if there is none.
 
-    >>> arriving("forward", 4).tolist()
+    >>> incoming_flow_indices("forward", 4).tolist()
     [0, 0, 1, 2]
     """
-    first, second = pairs(pairing, frames).T
+    first, second = pair_indices(pairing, frames).T
     moving = np.flatnonzero(first < second)
     if not len(moving):
         return moving
@@ -91,13 +91,13 @@ def arriving(pairing: Pairing, frames: int) -> np.ndarray:
     return rows
 
 
-def body_velocities(people: People, steps: Steps | None = None) -> np.ndarray:
+def pose_velocities(people: People, steps: FrameSteps | None = None) -> np.ndarray:
     """Return each pose's float32 (n, 8) velocity since the previous image, over the keypoints visible in both.
 
     The first pose of a run uses the velocity towards the next image. It is NaN if the person is in neither.
     """
     velocities = np.full((len(people), DIRECTIONS), np.nan, np.float32)
-    tracked = by_person(people)
+    tracked = rows_by_track(people)
     frames, ids = people.frames[tracked], people.ids[tracked]
     images = frames if steps is None else steps.picture[frames]
     new = np.append(True, (np.diff(ids) != 0) | (np.diff(images) != 0))[: len(ids)]
@@ -109,7 +109,7 @@ def body_velocities(people: People, steps: Steps | None = None) -> np.ndarray:
     x, y = np.where(visible, displacement.transpose(2, 0, 1), 0).astype(np.float32)
     velocity = np.zeros((len(after), DIRECTIONS))
     if len(after):
-        np.add.at(velocity, (np.arange(len(after))[:, None], directions(x, y) % DIRECTIONS), np.abs(x) + np.abs(y))
+        np.add.at(velocity, (np.arange(len(after))[:, None], direction_bins(x, y) % DIRECTIONS), np.abs(x) + np.abs(y))
     velocity /= np.where(visible.any(axis=1), visible.sum(axis=1), np.nan)[:, None]
     if steps is not None:
         velocity *= steps.factors[people.frames[after]][:, None]

@@ -8,43 +8,45 @@ import numpy as np
 from pydantic import SerializeAsAny
 
 from features.datasets.people import People
-from features.errors import ConfigError, MissingWeights
-from features.extract.boxes.backend import COLUMNS, IMPORTED, USUAL_BOXES, plain_rows
-from features.extract.boxes.recipe import OFF, BoxesRecipe
+from features.errors import ConfigError
+from features.extract.boxes.backend import COLUMNS, IMPORTED, TYPICAL_BOXES_PER_FRAME, unscored_rows
+from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.clips.network import NetworkRecipe
-from features.extract.clips.pictures import resized
-from features.extract.clips.recipe import ClipsRecipe
-from features.extract.clips.view import Filter, Resize, View
-from features.extract.cubes.cut import corners, hold_pixels
-from features.extract.feature import Extractor, Machine, Progress, VideoInput, block_rows
+from features.extract.cubes.crop import is_nonempty
+from features.extract.feature import Extractor, Machine, Progress, VideoInput, frames_per_block
 from features.extract.flow.recipe import FlowRecipe
-from features.extract.frames.recipe import OnFrames, pixels_of
-from features.extract.objects.bodies import matched, postures
-from features.extract.objects.motion import DIRECTIONS, Steps, arriving, body_velocities, flow_velocities
+from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
+from features.extract.objects.appearance import MOBILENET, preprocess_crops, resolve_appearance_network
+from features.extract.objects.bodies import match_boxes, normalise_poses
+from features.extract.objects.motion import (
+    DIRECTIONS,
+    FrameSteps,
+    flow_velocities,
+    incoming_flow_indices,
+    pose_velocities,
+)
 from features.extract.poses.recipe import PosesRecipe
-from features.extract.poses.table import boxes_of, read_people
+from features.extract.poses.table import person_boxes, read_people
 from features.extract.tracks.recipe import TracksRecipe
 from features.recipe import Context
 from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
 from features.store.invariants import NO_INFINITY, Invariant
 from features.store.table import TableWriter
-from features.validation import only_known
-from features.video.rate import equal_steps
+from features.validation import require_known
+from features.video.rate import is_evenly_sampled
 from features.video.sampling import TICK_TOLERANCE, exact_seconds
 
 BOXES, VELOCITY, POSTURE, LOOK = "boxes", "velocity", "posture", "look"
-POSTURE_NUMBERS = 34
-PUBLISHED_SIDE = 224
+POSE_DIM = 34
+REFERENCE_FLOW_SIDE = 224
 _CHUNK_ROWS = 4096
 RULES = ("corrected", "published")
-# Object crops are small, and MobileNetV2 is six times faster at 128 x 128 than at 224 x 224.
-MOBILENET = {"preset": "mobilenet", "side": 128}
 # AI-VAD's CLIP, which is fed BGR instead of RGB.
-PUBLISHED = {"preset": "clip", "model": "ViT-B-16-quickgelu", "colour": "bgr", "side": 224}
+REFERENCE_CLIP = {"preset": "clip", "model": "ViT-B-16-quickgelu", "colour": "bgr", "side": 224}
 
 
-class ObjectsRecipe(OnFrames):
+class ObjectsRecipe(FrameBasedRecipe):
     """Per-object attributes in each frame: velocity, pose and appearance embedding.
 
     boxes   the objects' boxes; if None, the objects are the people in `poses`
@@ -60,7 +62,7 @@ class ObjectsRecipe(OnFrames):
     kind: ClassVar[str] = "objects"
     backend: ClassVar[str] = "attributes"
     memory: ClassVar[int] = 3000
-    worker: ClassVar[str] = "features.extract.objects.recipe:Objects"
+    worker: ClassVar[str] = "features.extract.objects.recipe:ObjectExtractor"
 
     boxes: BoxesRecipe | None
     flow: SerializeAsAny[FlowRecipe] | None
@@ -73,9 +75,9 @@ class ObjectsRecipe(OnFrames):
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "ObjectsRecipe":
         """Build the recipe from `corrected`, `published`, or a mapping such as `{look: clip}`."""
         entry = {"rules": choice} if isinstance(choice, str) else dict(choice)
-        only_known("objects", entry, ["rules", "look"])
+        require_known("objects", entry, ["rules", "look"])
         rules = entry.get("rules", "corrected")
-        only_known("objects", [rules], RULES, "preset")
+        require_known("objects", [rules], RULES, "preset")
         upstream: dict[str, Any] = {kind: context.recipes.get(kind) for kind in ("boxes", "flow", "poses", "tracks")}
         if upstream["boxes"] is None and upstream["poses"] is None:
             raise ConfigError("objects needs boxes or poses; add one of them under 'features' in the config")
@@ -83,9 +85,9 @@ class ObjectsRecipe(OnFrames):
             upstream["flow"] = None
         if upstream["poses"] is None or getattr(upstream["tracks"], "rows", None) != upstream["poses"]:
             upstream["tracks"] = None
-        default_look = (PUBLISHED if rules == "published" else MOBILENET) if upstream["boxes"] else "off"
-        look = look_of(entry.get("look", default_look), context)
-        parameters = {"frames": pixels_of(context), **upstream, "look": look, "rules": rules}
+        default_look = (REFERENCE_CLIP if rules == "published" else MOBILENET) if upstream["boxes"] else "off"
+        look = resolve_appearance_network(entry.get("look", default_look), context)
+        parameters = {"frames": input_frames_recipe(context), **upstream, "look": look, "rules": rules}
         recipe = cls(**parameters)
         if not recipe.attributes:
             raise ConfigError(
@@ -118,7 +120,7 @@ class ObjectsRecipe(OnFrames):
 
     def mistimed(self, rate: float) -> bool:
         """Also return True for unevenly spaced frames, for which older artifacts assumed the mean time step."""
-        return super().mistimed(rate) or (self.paced and not equal_steps(rate, self.frames.fps))
+        return super().mistimed(rate) or (self.paced and not is_evenly_sampled(rate, self.frames.fps))
 
     @property
     def paced(self) -> bool:
@@ -133,38 +135,10 @@ class ObjectsRecipe(OnFrames):
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """Estimate the size as a dozen objects per frame, each with its float32 attributes."""
         values = 49 + ((self.look.channels or 1280) if self.look is not None else 0)
-        return frames * USUAL_BOXES * values * 4
+        return frames * TYPICAL_BOXES_PER_FRAME * values * 4
 
 
-def look_of(
-    choice: Any, context: Context, what: str = "objects", filter_: Filter = "cv2-bilinear"
-) -> NetworkRecipe | None:
-    """Build the appearance network's recipe from a `clips` entry, or return None if it is off.
-
-    The entry may also set `side`, the size that crops are resized to. `what` names the feature in error messages.
-
-    Raises ConfigError for a network that takes more than one frame, and WeightsError if a file is missing.
-    """
-    if choice in OFF:
-        return None
-    entry = dict(choice) if isinstance(choice, Mapping) else {"preset": choice}
-    if entry == {"preset": "mobilenet"}:
-        entry = MOBILENET
-    side = entry.get("side")
-    try:
-        network = ClipsRecipe.resolve({name: value for name, value in entry.items() if name != "side"}, context).source
-    except MissingWeights as error:
-        alternative = "; or, to skip appearance embeddings, set look: off" if what == "objects" else ""
-        raise MissingWeights(f"{what}, look: {error}{alternative}", error.name) from None
-    if not isinstance(network, NetworkRecipe) or network.view.length != 1 or network.view.stream != "rgb":
-        raise ConfigError(f"{what}: look is {choice!r}, which is not a single-image model; try mobilenet, timm or clip")
-    native_size = network.view.resize.size if network.backend == "transformers" else None
-    side = side or network.view.side or (native_size[0] if isinstance(native_size, tuple) else 224)
-    preprocessing = {"resize": Resize(rule="exact", size=(side, side), filter=filter_), "crops": "whole", "side": None}
-    return network.model_copy(update={"view": network.view.model_copy(update=preprocessing)})
-
-
-class Objects(Extractor):
+class ObjectExtractor(Extractor):
     """Computes the attributes of each frame's objects. Attributes without a source get no array."""
 
     def __init__(self, recipe: ObjectsRecipe, machine: Machine) -> None:
@@ -179,13 +153,13 @@ class Objects(Extractor):
         posture   float32 (n, 34): see `features.extract.objects.bodies`; NaN for objects that are not people
         look      float32 (n, d): appearance embeddings
         """
-        people = read_persons(video) if self.recipe.poses is not None else None
-        steps = steps_of(video) if self.recipe.paced else None
+        people = read_usable_people(video) if self.recipe.poses is not None else None
+        steps = frame_steps(video) if self.recipe.paced else None
         if self.recipe.boxes is not None:
             frame_boxes = self._boxes(video)
         else:
             assert people is not None
-            frame_boxes = split(as_rows(boxes_of(people)), people.frames, video.frames)
+            frame_boxes = split_by_frame(to_box_rows(person_boxes(people)), people.frames, video.frames)
         table = TableWriter(out, BOXES, COLUMNS)
         for boxes in frame_boxes:
             table.frame(boxes)
@@ -196,10 +170,10 @@ class Objects(Extractor):
             _write_array(out, VELOCITY, self._velocities(video, frame_boxes, steps))
         elif self.recipe.boxes is None and self.recipe.tracks is not None:
             assert people is not None
-            _write_array(out, VELOCITY, body_velocities(people, steps))
+            _write_array(out, VELOCITY, pose_velocities(people, steps))
         if self.network is not None:
             self._write_embeddings(video, frame_boxes, out, progress)
-        out.note(objects=sum(map(len, frame_boxes)), frames_per_second=steps.rate if steps else frame_rate(video))
+        out.note(objects=sum(map(len, frame_boxes)), frames_per_second=steps.rate if steps else mean_frame_rate(video))
         progress(video.frames)
 
     def _boxes(self, video: VideoInput) -> list[np.ndarray]:
@@ -208,33 +182,33 @@ class Objects(Extractor):
         frame_boxes = []
         for frame in range(video.frames):
             rows = table.frame(frame)
-            rows = rows[hold_pixels(rows, video.height, video.width)]
+            rows = rows[is_nonempty(rows, video.height, video.width)]
             if self.recipe.rules == "published" and not len(rows):
-                rows = as_rows(np.array([[0, 0, video.width, video.height]]))
+                rows = to_box_rows(np.array([[0, 0, video.width, video.height]]))
             frame_boxes.append(rows)
         return frame_boxes
 
     def _postures(self, people: People, frame_boxes: Sequence[np.ndarray]) -> np.ndarray:
         """Return the float32 (n, 34) normalised poses, matched per frame to the objects' boxes if needed."""
-        poses = postures(people, boxes_of(people))
+        poses = normalise_poses(people, person_boxes(people))
         if self.recipe.boxes is None:
             return poses
         # The last row is for boxes without a person.
-        poses = np.concatenate([poses, np.full((1, POSTURE_NUMBERS), np.nan, np.float32)])
-        persons = split(boxes_of(people), people.frames, len(frame_boxes))
+        poses = np.concatenate([poses, np.full((1, POSE_DIM), np.nan, np.float32)])
+        persons = split_by_frame(person_boxes(people), people.frames, len(frame_boxes))
         starts = np.cumsum([0, *map(len, persons)])
         rows = [np.empty(0, np.int64)]
         for boxes, candidates, start in zip(frame_boxes, persons, starts, strict=False):
-            matches = matched(boxes, candidates)
+            matches = match_boxes(boxes, candidates)
             rows.append(np.where(matches < 0, len(people), matches + start))
         return poses[np.concatenate(rows)]
 
-    def _velocities(self, video: VideoInput, frame_boxes: Sequence[np.ndarray], steps: Steps | None) -> np.ndarray:
+    def _velocities(self, video: VideoInput, frame_boxes: Sequence[np.ndarray], steps: FrameSteps | None) -> np.ndarray:
         """Return the float32 (n, 8) velocities, keeping one flow field in memory."""
         recipe, flow = self.recipe, video.upstream["flow"]["flow"]
         assert recipe.flow is not None
         published = recipe.rules == "published"
-        rows = np.arange(video.frames) if published else arriving(recipe.flow.pairing, video.frames)
+        rows = np.arange(video.frames) if published else incoming_flow_indices(recipe.flow.pairing, video.frames)
         rows = rows[steps.to] if steps and len(rows) else rows
         scale = recipe.flow.scale(video.height, video.width)[:, None, None] if published else np.float32(1)
         velocities = [np.zeros((0, DIRECTIONS), np.float32)]
@@ -243,7 +217,7 @@ class Objects(Extractor):
                 velocities.append(np.zeros((len(boxes), DIRECTIONS), np.float32))
                 continue
             vectors = np.asarray(flow[int(rows[frame])], np.float32) * scale
-            velocity = flow_velocities(vectors, boxes, PUBLISHED_SIDE if published else None)
+            velocity = flow_velocities(vectors, boxes, REFERENCE_FLOW_SIDE if published else None)
             velocities.append(velocity * steps.factors[frame] if steps else velocity)
         return np.concatenate(velocities)
 
@@ -253,10 +227,10 @@ class Objects(Extractor):
         """Write the appearance embeddings of each frame's boxes."""
         assert self.recipe.look is not None and self.network is not None
         view, created = self.recipe.look.view, False
-        frames = chain.from_iterable(video.blocks(block_rows(video.height, video.width, 1)))
+        frames = chain.from_iterable(video.blocks(frames_per_block(video.height, video.width, 1)))
         for done, (frame, boxes) in enumerate(zip(frames, frame_boxes, strict=True), start=1):
             if len(boxes):
-                embeddings = self.network(shown(frame, boxes, view))
+                embeddings = self.network(preprocess_crops(frame, boxes, view))
                 if not created:
                     out.add(ArraySpec(LOOK, "float32", embeddings.shape[1:], _CHUNK_ROWS, ("object", "channel")))
                     created = True
@@ -264,44 +238,35 @@ class Objects(Extractor):
             progress(done)
 
 
-def read_persons(video: VideoInput) -> People:
+def read_usable_people(video: VideoInput) -> People:
     """Read the video's poses that have a keypoint and a non-empty box, with track IDs if available."""
     people = read_people(video.upstream["poses"], video.upstream.get("tracks"))
     people = people.only(np.asarray((people.keypoints[..., 2] > 0).any(axis=1)))
-    return people.only(hold_pixels(boxes_of(people), video.height, video.width))
+    return people.only(is_nonempty(person_boxes(people), video.height, video.width))
 
 
-def as_rows(boxes: np.ndarray) -> np.ndarray:
+def to_box_rows(boxes: np.ndarray) -> np.ndarray:
     """Convert boxes (n, 4) to float32 (n, 7) rows of a `boxes` table."""
-    return np.column_stack([plain_rows(boxes), np.full(len(boxes), IMPORTED, np.float32)])
+    return np.column_stack([unscored_rows(boxes), np.full(len(boxes), IMPORTED, np.float32)])
 
 
-def split(rows: np.ndarray, frames: np.ndarray, count: int) -> list[np.ndarray]:
+def split_by_frame(rows: np.ndarray, frames: np.ndarray, count: int) -> list[np.ndarray]:
     """Split rows into `count` frames, given each row's frame index in the sorted array `frames`."""
     return np.split(rows, np.searchsorted(frames, np.arange(1, count)))
 
 
-def shown(frame: np.ndarray, boxes: np.ndarray, view: View) -> np.ndarray:
-    """Crop, resize and normalise boxes (n, 4 or more) of a uint8 RGB frame to float32 (n, 3, 1, side, side)."""
-    image = frame if view.colour == "rgb" else frame[..., ::-1]
-    crops = [
-        resized(np.ascontiguousarray(image[y1:y2, x1:x2]), view.resize)
-        for x1, y1, x2, y2 in corners(boxes, *frame.shape[:2]).tolist()
-    ]
-    values = (np.stack(crops) - np.array(view.mean, np.float32)) / np.array(view.std, np.float32)
-    return np.ascontiguousarray(values.transpose(0, 3, 1, 2)[:, :, None])
-
-
-def steps_of(video: VideoInput) -> Steps | None:
+def frame_steps(video: VideoInput) -> FrameSteps | None:
     """Return the time steps between a video's sampled frames, or None if they are evenly spaced."""
     steps = np.diff(np.asarray(video.index.seconds)[video.numbers])
-    if np.allclose(steps, steps[:1], rtol=0, atol=TICK_TOLERANCE) or equal_steps(video.index.rate, video.sampling.fps):
+    if np.allclose(steps, steps[:1], rtol=0, atol=TICK_TOLERANCE) or is_evenly_sampled(
+        video.index.rate, video.sampling.fps
+    ):
         return None
     seconds = exact_seconds(video.index)[video.numbers]
-    return Steps.between(seconds, video.sampling.fps or video.index.fps)
+    return FrameSteps.between(seconds, video.sampling.fps or video.index.fps)
 
 
-def frame_rate(video: VideoInput) -> float:
+def mean_frame_rate(video: VideoInput) -> float:
     """Return the mean rate of the sampled frames, or 25 for an image directory, which has no timestamps."""
     seconds = np.asarray(video.index.seconds, np.float64)[video.numbers]
     span = float(seconds[-1] - seconds[0]) if len(seconds) else 0.0

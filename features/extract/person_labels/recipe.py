@@ -7,29 +7,29 @@ from typing import Any, ClassVar, Literal
 import numpy as np
 
 from features.datasets.annotations.object_masks import (
-    abnormal_at,
-    instance_masks,
-    picture_size,
+    abnormal_object_ids,
+    list_instance_masks,
     read_instances,
+    read_mask_size,
     read_tracks,
 )
-from features.datasets.people import openpose18
+from features.datasets.keypoints import to_openpose18
 from features.errors import ConfigError, DatasetError, SourceError
 from features.extract.feature import Extractor, FeatureRecipe, PlainRecipe, Progress, VideoInput
-from features.extract.parameters import checked
+from features.extract.parameters import validate_options
 from features.extract.poses.recipe import PosesRecipe
 from features.extract.poses.table import JOINTS, POSES
 from features.recipe import Context
 from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
 from features.store.table import Table
-from features.validation import only_known
+from features.validation import require_known
 
 ABNORMAL_JOINTS = "abnormal_joints"
 _CHUNK_ROWS = 65_536
 
 
-def masks_of(video: VideoInput) -> list[Path]:
+def mask_paths(video: VideoInput) -> list[Path]:
     """Return the paths of a video's instance masks, one per source frame.
 
     Raises SourceError if the masks or the object list are missing, or the mask count differs from the frame count.
@@ -41,7 +41,7 @@ def masks_of(video: VideoInput) -> list[Path]:
     ):
         if role not in video.files:
             raise SourceError(f"{name} has {problem}; provide both masks and tracks files, or neither")
-    paths = instance_masks(video.files["masks"])
+    paths = list_instance_masks(video.files["masks"])
     if len(paths) != video.index.frames:
         raise SourceError(
             f"{name} has {video.index.frames} frames, but {video.files['masks']} has {len(paths)} masks; "
@@ -50,7 +50,7 @@ def masks_of(video: VideoInput) -> list[Path]:
     return paths
 
 
-def joints_on(keypoints: np.ndarray, instances: np.ndarray, abnormal: Sequence[int]) -> np.ndarray:
+def count_abnormal_joints(keypoints: np.ndarray, instances: np.ndarray, abnormal: Sequence[int]) -> np.ndarray:
     """Count how many of each person's 18 OpenPose keypoints (with the neck) are on anomalous objects, as int16.
 
     keypoints  (persons, 17, 2 or more): x, y in mask pixels, rounded down and clamped to the mask
@@ -58,12 +58,12 @@ def joints_on(keypoints: np.ndarray, instances: np.ndarray, abnormal: Sequence[i
     abnormal   IDs of the anomalous instances
     """
     height, width = instances.shape
-    points = np.floor(openpose18(keypoints)[..., :2]).clip(0, (width - 1, height - 1)).astype(np.intp)
+    points = np.floor(to_openpose18(keypoints)[..., :2]).clip(0, (width - 1, height - 1)).astype(np.intp)
     joints: np.ndarray = np.isin(instances[points[..., 1], points[..., 0]], abnormal).sum(axis=-1)
     return joints.astype(np.int16)
 
 
-USUAL_PERSONS = 8
+TYPICAL_PEOPLE_PER_FRAME = 8
 
 
 class PersonLabelsRecipe(PlainRecipe, FeatureRecipe, Extractor):
@@ -90,12 +90,12 @@ class PersonLabelsRecipe(PlainRecipe, FeatureRecipe, Extractor):
         entry = {"rule": choice} if isinstance(choice, str) else dict(choice)
         if "poses" not in context.recipes:
             raise ConfigError("person_labels needs poses; add it under 'features' in the config")
-        only_known("person_labels", entry, ["rule"])
-        return checked(cls, "person_labels", {"poses": context.recipes["poses"], **entry})
+        require_known("person_labels", entry, ["rule"])
+        return validate_options(cls, "person_labels", {"poses": context.recipes["poses"], **entry})
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """Estimate the size as one byte per person."""
-        return frames * USUAL_PERSONS
+        return frames * TYPICAL_PEOPLE_PER_FRAME
 
     def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:
         """Write one count per pose. Masks are read only for frames with both people and anomalous objects."""
@@ -113,17 +113,17 @@ class PersonLabelsRecipe(PlainRecipe, FeatureRecipe, Extractor):
 
     def _counts(self, video: VideoInput, poses: Table, progress: Progress) -> np.ndarray:
         """Return the int16 (rows,) count of anomalous keypoints of each pose."""
-        masks, objects = masks_of(video), read_tracks(video.files["tracks"])
+        masks, objects = mask_paths(video), read_tracks(video.files["tracks"])
         # Masks are cropped to their smallest height and width, as in orhir/STG-NF @edb5f32, utils/pose_utils.py.
-        height, width = np.min([picture_size(mask) for mask in masks], axis=0)
+        height, width = np.min([read_mask_size(mask) for mask in masks], axis=0)
         scale = np.divide(video.index.unstretched_size[::-1], [video.width, video.height])
         counts = np.zeros(len(poses), np.int16)
         for frame, source_frame in enumerate(video.numbers.tolist()):
-            abnormal = abnormal_at(objects, source_frame, last_included=self.rule == "inclusive")
+            abnormal = abnormal_object_ids(objects, source_frame, last_included=self.rule == "inclusive")
             rows = slice(*poses.frame_offsets[frame : frame + 2])
             if abnormal and rows.stop > rows.start:
                 keypoints = poses.values[rows, JOINTS].astype(np.float64).reshape(-1, 17, 3)[..., :2] * scale
                 instances = read_instances(masks[source_frame])[:height, :width]
-                counts[rows] = joints_on(keypoints, instances, abnormal)
+                counts[rows] = count_abnormal_joints(keypoints, instances, abnormal)
             progress(frame + 1)
         return counts

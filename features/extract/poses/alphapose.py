@@ -4,52 +4,42 @@ The command line is that of gen_data.py in orhir/STG-NF @edb5f32, which produced
 script, this backend checks for a failing exit status, stale results, and errors that AlphaPose only prints.
 """
 
-import os
 import re
 import shutil
-import signal
 import subprocess
 import tempfile
-import time
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
 from pathlib import Path
 from typing import Any, ClassVar, Literal, Self
 
-import psutil
 from pydantic import Field
 
 from features.datasets.formats.alphapose import AlphaPoseResults
-from features.datasets.people import NOBODY, People
+from features.datasets.people import NO_TRACK_ID, People
 from features.errors import ConfigError, SourceError, WeightsError
 from features.extract.feature import Machine, VideoInput
-from features.extract.parameters import Part
-from features.extract.poses.backend import FramePoses, PoseBackend, PoseBackendRecipe, sampled_people
-from features.extract.pretrained.weights import find_weights, placeholder, weights_path
-from features.extract.runtime.devices import cannot_use
+from features.extract.parameters import RecipePart
+from features.extract.poses.alphapose_process import run_program
+from features.extract.poses.backend import FramePoses, PoseBackend, PoseBackendRecipe, sample_people
+from features.extract.pretrained.weights import find_weights, placeholder_weights, weights_path
+from features.extract.runtime.devices import fall_back_to_cpu
 from features.recipe import Context, Weights
-from features.utils.system import EXEC_WITH_PARENT, killed_with_parent
 from features.video.source import list_images
 
-WHAT = "poses backend 'alphapose'"
+BACKEND_LABEL = "poses backend 'alphapose'"
 PROGRAM = "scripts/demo_inference.py"
 RESULTS = "alphapose-results.json"
-# AlphaPose's main loop catches every exception, prints it followed by this text, then hangs or exits with status 0.
-GAVE_UP = "An error as above occurs when processing the images"
-TRACKER = "trackers/tracker_cfg.py"
+TRACKER_CONFIG = "trackers/tracker_cfg.py"
 # Matches a weights file in the tracker's config: `cfg.loadmodel = "trackers/weights/osnet_....pth"`.
-NAMED = re.compile(r"""^[^#\n]*?["']([^"'\n]+\.pth)["']""", re.MULTILINE)
+TRACKER_WEIGHTS_PATTERN = re.compile(r"""^[^#\n]*?["']([^"'\n]+\.pth)["']""", re.MULTILINE)
 # The network that gen_data.py uses.
 CFG = "configs/coco/resnet/256x192_res152_lr1e-3_1x-duc.yaml"
 CHECKPOINT = "pretrained_models/fast_421_res152_256x192.pth"
 # Default timeout in seconds: for loading the networks, and per frame on a slow CPU.
 START_SECONDS, FRAME_SECONDS = 900.0, 10.0
-LOOK_EVERY = 0.5  # seconds between checks of the program's output
-TAIL_LINES = 3
-START = EXEC_WITH_PARENT  # the released name
 
 
-class Checkout(Part):
+class Checkout(RecipePart):
     """A local AlphaPose installation.
 
     folder   its source directory
@@ -119,12 +109,12 @@ class AlphaPose(PoseBackend):
             raise WeightsError("AlphaPose's checkout is not resolved; set 'checkout' under features.poses")
         self.checkout = recipe.checkout
         self.gpu = machine.device.partition(":")[2] or "-1"
-        if machine.device.startswith("cuda") and not finds_gpu(self.checkout.python):
-            cannot_use(machine, "torch in AlphaPose's environment finds no GPU", "install torch for CUDA there")
+        if machine.device.startswith("cuda") and not has_gpu(self.checkout.python):
+            fall_back_to_cpu(machine, "torch in AlphaPose's environment finds no GPU", "install torch for CUDA there")
 
     def poses(self, video: VideoInput) -> Iterator[FramePoses]:
         """Yield each frame's poses in AlphaPose's order, in pixels of the scaled frames."""
-        for rows, ids in sampled_people(self.people(video), video):
+        for rows, ids in sample_people(self.people(video), video):
             yield rows, ids if self.recipe.track else None
 
     def people(self, video: VideoInput) -> People:
@@ -139,7 +129,7 @@ class AlphaPose(PoseBackend):
             results = folder / "results"
             results.mkdir()
             command = self.command(_source_options(video, folder / "images"), results)
-            run(command, self.checkout.folder, folder, seconds)
+            run_program(command, self.checkout.folder, folder, seconds)
             if not (results / RESULTS).is_file():
                 raise SourceError(f"AlphaPose reported success but wrote no {RESULTS}; check that it runs on its own")
             people = AlphaPoseResults().read(results / RESULTS)
@@ -161,90 +151,15 @@ class AlphaPose(PoseBackend):
         if len(people) and not 0 <= people.frames[0] <= people.frames[-1] < frames:
             last = people.frames[-1]
             raise SourceError(f"AlphaPose found a person in frame {last}, but the video has {frames} frames (from 0)")
-        if self.recipe.track and (people.ids == NOBODY).any():
+        if self.recipe.track and (people.ids == NO_TRACK_ID).any():
             raise SourceError("AlphaPose returned untracked poses although tracking is enabled; set track: false")
         return people
 
 
-def finds_gpu(python: str) -> bool:
+def has_gpu(python: str) -> bool:
     """Return whether an interpreter's torch can use a GPU. If not, AlphaPose silently falls back to the CPU."""
     code = "import sys, torch; sys.exit(not torch.cuda.is_available())"
     return subprocess.run([python, "-c", code], capture_output=True, check=False).returncode == 0
-
-
-def run(command: Sequence[str], folder: Path, logs: Path, seconds: float) -> None:
-    """Run a command in `folder` until it exits or prints a fatal error, writing its output to files in `logs`.
-
-    All of its processes are killed afterwards. Raises SourceError, with the last lines of output, if it fails or runs
-    longer than `seconds`.
-    """
-    name = Path(command[1]).name
-    stdout, stderr = logs / "stdout", logs / "stderr"
-    with stdout.open("wb") as out, stderr.open("wb") as err:
-        process = subprocess.Popen(
-            killed_with_parent(command),
-            cwd=folder,
-            stdin=subprocess.DEVNULL,
-            stdout=out,
-            stderr=err,
-            env={**os.environ, "PYTHONUNBUFFERED": "1"},
-            start_new_session=True,
-        )
-        try:
-            _wait(process, stdout, seconds, name)
-        finally:
-            _kill_group(process)
-    if (output := _output_before_error(stdout)) is not None:
-        raise SourceError(f"{name} failed: {_last_lines(output)}")
-    if process.returncode:
-        raise SourceError(f"{name} exited with status {process.returncode}: {_last_lines(_read_text(stderr))}")
-
-
-def _wait(process: subprocess.Popen[bytes], stdout: Path, seconds: float, name: str) -> None:
-    """Wait until the program exits or prints a fatal error, after which it may hang. Raises SourceError on timeout."""
-    deadline = time.monotonic() + seconds
-    while _output_before_error(stdout) is None:
-        with suppress(subprocess.TimeoutExpired):
-            process.wait(LOOK_EVERY)
-            return
-        if time.monotonic() > deadline:
-            raise SourceError(f"{name} did not finish within {seconds:.0f} s and was killed; increase its 'timeout'")
-
-
-def _kill_group(process: subprocess.Popen[bytes]) -> None:
-    """Kill the program's process group and wait for its processes to exit.
-
-    Until they do, they may write to the run's directory or hold memory that the next run needs.
-    """
-    with suppress(ProcessLookupError, PermissionError):
-        os.killpg(process.pid, signal.SIGKILL)
-        while any(_is_running_in(process.pid, other) for other in psutil.process_iter()):
-            time.sleep(0.01)
-    process.wait()
-
-
-def _is_running_in(group: int, process: psutil.Process) -> bool:
-    """Return whether a process belongs to the group and is running. Zombies do not count."""
-    try:
-        return os.getpgid(process.pid) == group and process.status() != psutil.STATUS_ZOMBIE
-    except (OSError, psutil.Error):
-        return False
-
-
-def _output_before_error(stdout: Path) -> str | None:
-    """Return the output that precedes the fatal error message, or None if there is no such message."""
-    output, marker, _ = _read_text(stdout).partition(GAVE_UP)
-    return output if marker else None
-
-
-def _read_text(path: Path) -> str:
-    return path.read_text(encoding="utf-8", errors="replace")
-
-
-def _last_lines(text: str) -> str:
-    """Join the last lines of output into one. Carriage returns from progress bars count as line breaks."""
-    lines = [line.strip() for line in text.replace("\r", "\n").split("\n") if line.strip()]
-    return " | ".join(lines[-TAIL_LINES:]) or "no output"
 
 
 def _source_options(video: VideoInput, links: Path) -> list[str]:
@@ -266,7 +181,7 @@ def _source_options(video: VideoInput, links: Path) -> list[str]:
 def _find_in_checkout(name: str, folder: Path) -> Weights:
     """Locate a file in the checkout. A missing file keeps its full path, as it does not belong with the weights."""
     file = find_weights(name, [folder])
-    return file if file.path else placeholder(str(folder.absolute() / name))
+    return file if file.path else placeholder_weights(str(folder.absolute() / name))
 
 
 def _implicit_files(folder: Path, recipe: AlphaPoseRecipe) -> tuple[Weights, ...]:
@@ -286,10 +201,10 @@ def _implicit_files(folder: Path, recipe: AlphaPoseRecipe) -> tuple[Weights, ...
 
 def _tracker_files(folder: Path) -> Iterator[Weights]:
     """Yield the tracker's config and the re-identification weights that it names."""
-    if (folder / TRACKER).is_file():
-        yield find_weights(TRACKER, [folder])
-        settings = (folder / TRACKER).read_text(encoding="utf-8", errors="replace")
-        yield from (_find_in_checkout(name, folder) for name in NAMED.findall(settings))
+    if (folder / TRACKER_CONFIG).is_file():
+        yield find_weights(TRACKER_CONFIG, [folder])
+        settings = (folder / TRACKER_CONFIG).read_text(encoding="utf-8", errors="replace")
+        yield from (_find_in_checkout(name, folder) for name in TRACKER_WEIGHTS_PATTERN.findall(settings))
 
 
 def _find_checkout(name: str, folders: Sequence[Path]) -> Path:
@@ -298,17 +213,19 @@ def _find_checkout(name: str, folders: Sequence[Path]) -> Path:
         if (candidate / PROGRAM).is_file():
             return candidate.absolute()
     searched = ", ".join(map(str, candidates))
-    raise ConfigError(f"{WHAT}: cannot find AlphaPose ({PROGRAM}) at {searched}; set 'checkout' to its directory")
+    raise ConfigError(
+        f"{BACKEND_LABEL}: cannot find AlphaPose ({PROGRAM}) at {searched}; set 'checkout' to its directory"
+    )
 
 
 def _find_interpreter(name: str) -> str:
     path = shutil.which(name)
     if path is None:
-        raise ConfigError(f"{WHAT}: cannot find interpreter {name!r}; set 'python' to AlphaPose's interpreter")
+        raise ConfigError(f"{BACKEND_LABEL}: cannot find interpreter {name!r}; set 'python' to AlphaPose's interpreter")
     return str(Path(path).absolute())
 
 
 def _parse_timeout(value: Any) -> float | None:
     if value is None or (isinstance(value, int | float) and value > 0):
         return value
-    raise ConfigError(f"{WHAT}: timeout is {value!r}, expected a positive number of seconds")
+    raise ConfigError(f"{BACKEND_LABEL}: timeout is {value!r}, expected a positive number of seconds")

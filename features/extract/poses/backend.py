@@ -6,16 +6,17 @@ from typing import ClassVar
 
 import numpy as np
 
-from features.datasets.people import COCO17, People
+from features.datasets.keypoints import COCO17
+from features.datasets.people import People
 from features.extract.feature import BackendRecipe, Extractor, Machine, Progress, VideoInput
-from features.extract.poses.table import BOX, PosesWriter, rows_of
+from features.extract.poses.table import BOX, PosesWriter, people_to_rows
 from features.store.artifact import ArtifactWriter
 from features.video.display import SQUARE
 
 # One frame's rows, with the columns of `features.extract.poses.table`, and the track IDs if known.
 FramePoses = tuple[np.ndarray, np.ndarray | None]
 # Column indices of the scores whose means are stored as statistics.
-SCORES = {"box_score": BOX.index("box_score"), "score": len(BOX)}
+SCORE_COLUMNS = {"box_score": BOX.index("box_score"), "score": len(BOX)}
 
 
 class PoseBackendRecipe(BackendRecipe):
@@ -52,22 +53,22 @@ class PoseBackend(Extractor):
         """Write the video's pose table, and record the number of poses and their mean scores (None if empty)."""
         table = PosesWriter(out, self.recipe.dtype, self.recipe.identified)
         persons = frames = 0
-        sums, counts = np.zeros((2, len(SCORES)))
+        sums, counts = np.zeros((2, len(SCORE_COLUMNS)))
         for frame, (rows, ids) in enumerate(self.poses(video)):
             table.frame(rows, ids)
             persons, frames = persons + len(rows), frames + (len(rows) > 0)
-            scores = rows[:, list(SCORES.values())].astype(np.float64)
+            scores = rows[:, list(SCORE_COLUMNS.values())].astype(np.float64)
             sums += np.nansum(scores, axis=0)
             counts += np.isfinite(scores).sum(axis=0)
             progress(frame + 1)
         table.close()
         means = [float(total / count) if count else None for total, count in zip(sums, counts, strict=True)]
-        out.note(persons=persons, frames_with_persons=frames, mean_scores=dict(zip(SCORES, means, strict=True)))
+        out.note(persons=persons, frames_with_persons=frames, mean_scores=dict(zip(SCORE_COLUMNS, means, strict=True)))
         if video.index.display.aspect != SQUARE:
             out.note(stretched=True)  # exports must undo the aspect ratio correction
 
 
-def estimated_rows(boxes: np.ndarray, joints: np.ndarray) -> np.ndarray:
+def pose_rows(boxes: np.ndarray, joints: np.ndarray) -> np.ndarray:
     """Build float32 (k, 57) table rows from scored boxes (k, 5) and keypoints (k, 17, 3) in frame pixels.
 
     The pose score is the mean keypoint score, separate from the box score. A keypoint without a positive score was not
@@ -79,14 +80,14 @@ def estimated_rows(boxes: np.ndarray, joints: np.ndarray) -> np.ndarray:
     return np.concatenate([boxes, scores, flat], axis=1, dtype=np.float32)
 
 
-def sampled_people(found: People, video: VideoInput) -> Iterator[tuple[np.ndarray, np.ndarray]]:
+def sample_people(found: People, video: VideoInput) -> Iterator[tuple[np.ndarray, np.ndarray]]:
     """Yield float64 (k, 57) rows and int64 (k,) IDs for each sampled frame.
 
     `found` holds the poses of all source frames. Their coordinates are scaled like the frames.
     """
     height, width = video.index.unstretched_size
     x, y = video.width / width, video.height / height
-    rows = rows_of(found) * np.array([x, y, x, y, 1, 1, *([x, y, 1] * len(COCO17))])
+    rows = people_to_rows(found) * np.array([x, y, x, y, 1, 1, *([x, y, 1] * len(COCO17))])
     for index in video.numbers:
         frame = slice(*np.searchsorted(found.frames, [index, index + 1]))
         yield rows[frame], found.ids[frame]

@@ -10,15 +10,15 @@ import numpy as np
 from pydantic import Field, field_validator
 
 from features.datasets.formats import detect, pose_format
-from features.datasets.people import People, check_against, counted_from_zero
+from features.datasets.people import People, to_zero_based, validate_poses
 from features.errors import SourceError
-from features.extract.feature import VideoInput, published_files
-from features.extract.frames.alignment import Coordinates, position_to_apply, upright_boxes
-from features.extract.poses.backend import FramePoses, PoseBackend, PoseBackendRecipe, sampled_people
+from features.extract.feature import VideoInput, precomputed_files
+from features.extract.frames.alignment import Coordinates, transform_for_points, upright_boxes
+from features.extract.poses.backend import FramePoses, PoseBackend, PoseBackendRecipe, sample_people
 from features.recipe import Context
 from features.registry import require_name
-from features.utils.formatting import count
-from features.video.rate import at_constant_rate
+from features.utils.formatting import format_count
+from features.video.rate import constant_rate_numbers
 from features.video.source import list_images
 
 AUTO = "auto"
@@ -36,7 +36,7 @@ PROVENANCE = {
 }
 
 
-class ImportRecipe(PoseBackendRecipe):
+class PoseImportRecipe(PoseBackendRecipe):
     """Precomputed poses, from one file or one directory of CSV files per video. The values are unchanged.
 
     format       name of the file format, or `auto` to detect it from the start of the file
@@ -57,7 +57,7 @@ class ImportRecipe(PoseBackendRecipe):
     dtype: ClassVar[str] = "float64"
     third_party: ClassVar[bool] = True
     identified: ClassVar[bool] = True
-    worker: ClassVar[str] = "features.extract.poses.imported:Imported"
+    worker: ClassVar[str] = "features.extract.poses.imported:ImportedPoses"
 
     format: str = AUTO
     provenance: str = ""
@@ -80,15 +80,15 @@ class ImportRecipe(PoseBackendRecipe):
         return recipe
 
 
-class Imported(PoseBackend):
+class ImportedPoses(PoseBackend):
     """Reads each video's precomputed poses and their track IDs."""
 
-    recipe: ImportRecipe
+    recipe: PoseImportRecipe
 
     def poses(self, video: VideoInput) -> Iterator[FramePoses]:
         """Yield float64 (k, 57) rows and int64 (k,) IDs for each frame."""
-        path = published_files(video, "poses", "_alphapose_tracked_person.json")[0]
-        return sampled_people(self._read(path, video), video)
+        path = precomputed_files(video, "poses", "_alphapose_tracked_person.json")[0]
+        return sample_people(self._read(path, video), video)
 
     def _read(self, path: Path, video: VideoInput) -> People:
         file_format = detect(path) if self.recipe.format == AUTO else pose_format(self.recipe.format)
@@ -98,12 +98,14 @@ class Imported(PoseBackend):
                 f"{path.name}: {file.permuted}; pad the keys, or set unpadded: sort to sort them by number"
             )
         first = 0 if file.matched else self.recipe.first_frame
-        people = counted_from_zero(file.people, first, path.name)
+        people = to_zero_based(file.people, first, path.name)
         index, warning = video.index, ""
         if not (file.matched or index.rate):
-            people, warning = self._map_frame_indices(people, at_constant_rate(np.asarray(index.seconds)), path.name)
+            people, warning = self._map_frame_indices(
+                people, constant_rate_numbers(np.asarray(index.seconds)), path.name
+            )
         people = self._make_upright(people, video)
-        remarks = (warning, *check_against(people, index.frames, *index.unstretched_size, path.name))
+        remarks = (warning, *validate_poses(people, index.frames, *index.unstretched_size, path.name))
         for remark in filter(None, (*file.remarks, file.permuted, *remarks)):
             REMARKS.warning("%s: %s", video.names[0], remark)
         return people
@@ -111,7 +113,7 @@ class Imported(PoseBackend):
     def _make_upright(self, people: People, video: VideoInput) -> People:
         """Transform poses to the upright frames' coordinates. Missing keypoints stay at 0."""
         index, points = video.index, people.keypoints[..., :2]
-        position = position_to_apply(points, index, self.recipe.coordinates, video.names[0])
+        position = transform_for_points(points, index, self.recipe.coordinates, video.names[0])
         if not any(position):
             return people
         keypoints, boxes = people.keypoints.copy(), people.boxes.copy()
@@ -130,7 +132,7 @@ class Imported(PoseBackend):
         skipped = int(image_indices[-1]) + 1 - len(image_indices)
         if self.recipe.counted == "frames" and skipped > 0:
             return people, (
-                f"the video skips {count(skipped, 'frame')}; if {name} counts images that FFmpeg extracted at a "
+                f"the video skips {format_count(skipped, 'frame')}; if {name} counts images that FFmpeg extracted at a "
                 "constant rate, its poses lag behind: in that case set counted: constant rate"
             )
         if self.recipe.counted == "frames" or skipped <= 0:

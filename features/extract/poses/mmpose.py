@@ -6,13 +6,13 @@ from typing import Any, ClassVar, Self
 import numpy as np
 from pydantic import Field
 
-from features.datasets.people import COCO17
+from features.datasets.keypoints import COCO17
 from features.errors import ConfigError, WeightsError
 from features.extract.adapters.openmmlab import OpenMMLabRecipe, config_path, model_type
 from features.extract.boxes.recipe import BoxesRecipe
-from features.extract.feature import Machine, VideoInput, block_rows
-from features.extract.poses.backend import FramePoses, PoseBackend, PoseBackendRecipe, estimated_rows
-from features.extract.poses.onnx import CROPS_PER_FRAME, Origins, boxes_of, in_boxes, require_origins
+from features.extract.feature import Machine, VideoInput, frames_per_block
+from features.extract.poses.backend import FramePoses, PoseBackend, PoseBackendRecipe, pose_rows
+from features.extract.poses.top_down import CROPS_PER_FRAME, Origins, estimate_in_boxes, require_boxes, require_origins
 from features.recipe import Context
 
 TOP_DOWN, ONE_STAGE = "TopdownPoseEstimator", "BottomupPoseEstimator"
@@ -42,7 +42,7 @@ class MmposeRecipe(OpenMMLabRecipe, PoseBackendRecipe):
             return recipe
         if kind != TOP_DOWN:
             raise ConfigError(f"config {recipe.config.name} defines a {kind}; use a {TOP_DOWN} or {ONE_STAGE}")
-        boxes = boxes_of(context)
+        boxes = require_boxes(context)
         require_origins(recipe.origins, boxes, cls.backend)
         return recipe.model_copy(update={"boxes": boxes})
 
@@ -53,7 +53,7 @@ class MmposeRecipe(OpenMMLabRecipe, PoseBackendRecipe):
 
     def load(self, machine: Machine) -> PoseBackend:
         """Load the network."""
-        return OneStage(self, machine) if self.boxes is None else TopDown(self, machine)
+        return MmposeOneStage(self, machine) if self.boxes is None else MmposeTopDown(self, machine)
 
 
 class _Mmpose(PoseBackend):
@@ -77,7 +77,7 @@ class _Mmpose(PoseBackend):
         return self.network.run([self.prepare({**sample, **self.joints}) for sample in pictures])
 
 
-class TopDown(_Mmpose):
+class MmposeTopDown(_Mmpose):
     """Estimates one pose per box with an mmpose network."""
 
     def __init__(self, recipe: MmposeRecipe, machine: Machine) -> None:
@@ -86,7 +86,7 @@ class TopDown(_Mmpose):
 
     def poses(self, video: VideoInput) -> Iterator[FramePoses]:
         """Yield each frame's poses in the order of its boxes, keeping one block of frames in memory."""
-        return in_boxes(self.recipe, video, self.machine.batch, self.persons)
+        return estimate_in_boxes(self.recipe, video, self.machine.batch, self.persons)
 
     def persons(self, frames: np.ndarray | Sequence[np.ndarray], boxes: Sequence[np.ndarray]) -> list[np.ndarray]:
         """Return float32 keypoints (k, 17, 3) in frame pixels for each RGB frame and its boxes (k, 4 or more).
@@ -106,7 +106,7 @@ class TopDown(_Mmpose):
         return np.split(keypoints, np.cumsum([len(rows) for rows in boxes])[:-1])
 
 
-class OneStage(_Mmpose):
+class MmposeOneStage(_Mmpose):
     """Estimates poses and their boxes from whole frames."""
 
     def __init__(self, recipe: MmposeRecipe, machine: Machine) -> None:
@@ -115,10 +115,10 @@ class OneStage(_Mmpose):
 
     def poses(self, video: VideoInput) -> Iterator[FramePoses]:
         """Yield each frame's poses by descending box score, keeping one block of frames in memory."""
-        for frames in video.blocks(block_rows(video.height, video.width, self.machine.batch)):
+        for frames in video.blocks(frames_per_block(video.height, video.width, self.machine.batch)):
             for start in range(0, len(frames), self.machine.batch):
                 for boxes, joints in self.persons(list(frames[start : start + self.machine.batch])):
-                    yield estimated_rows(boxes, joints), None
+                    yield pose_rows(boxes, joints), None
 
     def persons(self, frames: Sequence[np.ndarray]) -> list[tuple[np.ndarray, np.ndarray]]:
         """Return boxes (k, 5) and keypoints (k, 17, 3) in frame pixels for each RGB frame (h, w, 3)."""

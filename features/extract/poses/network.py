@@ -14,7 +14,7 @@ from features.extract.runtime.onnx_session import FLOAT_INPUTS, OnnxFileRecipe, 
 Channels = tuple[float, float, float]
 
 
-class NetworkRecipe(OnnxFileRecipe, PoseBackendRecipe):
+class PoseNetworkRecipe(OnnxFileRecipe, PoseBackendRecipe):
     """Base recipe of ONNX pose networks, with their input normalisation.
 
     colour     channel order used in training: `rgb` for mmpose and GluonCV, `bgr` for rtmlib
@@ -33,7 +33,7 @@ class NetworkRecipe(OnnxFileRecipe, PoseBackendRecipe):
         return value
 
 
-class Network:
+class PoseNetwork:
     """An ONNX network with one image input: float (batch, 3, h, w), or MoveNet's int32 (batch, h, w, 3).
 
     MoveNet takes RGB in 0..255, regardless of the recipe's normalisation.
@@ -41,7 +41,7 @@ class Network:
     Raises WeightsError if the file has a different input, or its size conflicts with the recipe.
     """
 
-    def __init__(self, recipe: NetworkRecipe, machine: Machine, usual: Size) -> None:
+    def __init__(self, recipe: PoseNetworkRecipe, machine: Machine, usual: Size) -> None:
         self.name = recipe.weights.name
         self.session = open_session(str(weights_path(recipe.weights)), self.name, machine)
         inputs = self.session.get_inputs()

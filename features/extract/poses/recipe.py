@@ -7,21 +7,21 @@ import numpy as np
 
 from features.errors import ConfigError
 from features.extract.feature import Machine
-from features.extract.frames.recipe import OnFrames, pixels_of
-from features.extract.parameters import entry_of
+from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
+from features.extract.parameters import parse_entry
 from features.extract.poses.backend import PoseBackendRecipe
 from features.extract.poses.presets import PRESETS
 from features.extract.poses.table import BOX, COLUMNS, POSES
 from features.extract.pretrained.export_advice import reject_checkpoint_entry
 from features.recipe import Context
 from features.registry import find, names
-from features.store.invariants import NO_INFINITY, Invariant, probability
-from features.validation import only_known
+from features.store.invariants import NO_INFINITY, Invariant, probability_invariant
+from features.validation import require_known
 
-USUAL_PERSONS = 6
+TYPICAL_PEOPLE_PER_FRAME = 6
 
 
-class PosesRecipe(OnFrames):
+class PosesRecipe(FrameBasedRecipe):
     """The keypoints of the people in each frame. `estimator` is the backend's recipe."""
 
     kind: ClassVar[str] = "poses"
@@ -36,13 +36,13 @@ class PosesRecipe(OnFrames):
         if isinstance(choice, str) and choice.endswith(".onnx"):
             choice = {"backend": "onnx", "weights": choice}
         reject_checkpoint_entry("poses", choice)
-        parameters = _apply_preset(entry_of("poses", choice, PRESETS))
+        parameters = _apply_preset(parse_entry("poses", choice, PRESETS))
         if "backend" not in parameters:
             raise ConfigError(
                 f"poses has no backend; set preset: rtmpose, or a backend: {', '.join(sorted(names('poses')))}"
             )
         backend: type[PoseBackendRecipe] = find("poses", str(parameters.pop("backend")))
-        return cls(frames=pixels_of(context), estimator=backend.configured(parameters, context))
+        return cls(frames=input_frames_recipe(context), estimator=backend.configured(parameters, context))
 
     @property
     def invariants(self) -> tuple[Invariant, ...]:
@@ -54,11 +54,11 @@ class PosesRecipe(OnFrames):
             return (NO_INFINITY,)
         near_frame = not self.untrained and "imported" not in getattr(self.estimator, "origins", ())
         corners = Invariant(POSES, BOX[:4], allow_nan=True, near_frame=near_frame)
-        return NO_INFINITY, corners, probability(POSES, "box_score")
+        return NO_INFINITY, corners, probability_invariant(POSES, "box_score")
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """Estimate the size as half a dozen rows of 57 values per frame, plus offsets."""
-        return frames * (USUAL_PERSONS * len(COLUMNS) * np.dtype(self.estimator.dtype).itemsize + 8)
+        return frames * (TYPICAL_PEOPLE_PER_FRAME * len(COLUMNS) * np.dtype(self.estimator.dtype).itemsize + 8)
 
     def load(self, machine: Machine) -> Any:
         """Load the backend and its network."""
@@ -70,6 +70,6 @@ def _apply_preset(entry: dict[str, Any]) -> dict[str, Any]:
     name = entry.pop("preset", None)
     if name is None:
         return entry
-    only_known("poses", [name], PRESETS, "preset")
+    require_known("poses", [name], PRESETS, "preset")
     preset = PRESETS[name]
     return preset | entry if entry.get("backend", preset["backend"]) == preset["backend"] else entry

@@ -11,18 +11,18 @@ from typing import ClassVar, Literal
 import numpy as np
 from pydantic import Field
 
-from features.datasets.people import COCO17
+from features.datasets.keypoints import COCO17
 from features.errors import WeightsError
-from features.extract.boxes.decode import letterbox, suppressed
-from features.extract.feature import Machine, VideoInput, block_rows
-from features.extract.poses.backend import FramePoses, PoseBackend, estimated_rows
-from features.extract.poses.network import Channels, Network, NetworkRecipe
+from features.extract.boxes.decode import letterbox, non_max_suppression
+from features.extract.feature import Machine, VideoInput, frames_per_block
+from features.extract.poses.backend import FramePoses, PoseBackend, pose_rows
+from features.extract.poses.network import Channels, PoseNetwork, PoseNetworkRecipe
 
-USUAL_SIZE = (640, 640)
-BOX = 5
+DEFAULT_INPUT_SIZE = (640, 640)
+BOX_COLUMNS = 5
 
 
-class RtmoRecipe(NetworkRecipe):
+class RtmoRecipe(PoseNetworkRecipe):
     """An RTMO network, which runs on whole frames. The defaults are rtmlib's.
 
     min_score  minimum score of a person
@@ -49,16 +49,16 @@ class Rtmo(PoseBackend):
 
     def __init__(self, recipe: RtmoRecipe, machine: Machine) -> None:
         super().__init__(recipe, machine)
-        self.network = Network(recipe, machine, USUAL_SIZE)
+        self.network = PoseNetwork(recipe, machine, DEFAULT_INPUT_SIZE)
         self.batch = self.network.batch(machine.batch)
         self.persons([np.zeros((self.network.height, self.network.width, 3), np.uint8)])
 
     def poses(self, video: VideoInput) -> Iterator[FramePoses]:
         """Yield each frame's poses by descending box score, keeping one block of frames in memory."""
-        for frames in video.blocks(block_rows(video.height, video.width, self.machine.batch)):
+        for frames in video.blocks(frames_per_block(video.height, video.width, self.machine.batch)):
             for start in range(0, len(frames), self.batch):
                 for boxes, joints in self.persons(list(frames[start : start + self.batch])):
-                    yield estimated_rows(boxes, joints), None
+                    yield pose_rows(boxes, joints), None
 
     def persons(self, frames: Sequence[np.ndarray]) -> list[tuple[np.ndarray, np.ndarray]]:
         """Return boxes (k, 5) and keypoints (k, 17, 3) in frame pixels for up to `batch` RGB frames (h, w, 3).
@@ -69,7 +69,7 @@ class Rtmo(PoseBackend):
         canvases, ratios = zip(*(letterbox(frame, *size) for frame in frames), strict=True)
         outputs = self.network.run(np.stack(canvases))
         shapes = [output.shape[1:] for output in outputs]
-        if [shape[1:] for shape in shapes] != [(BOX,), (len(COCO17), 3)] or shapes[0][0] != shapes[1][0]:
+        if [shape[1:] for shape in shapes] != [(BOX_COLUMNS,), (len(COCO17), 3)] or shapes[0][0] != shapes[1][0]:
             raise WeightsError(
                 f"{self.network.name} outputs {shapes} per frame, expected boxes (n, 5) and joints (n, 17, 3)"
             )
@@ -77,11 +77,11 @@ class Rtmo(PoseBackend):
         return [self._postprocess(boxes, joints, ratio) for boxes, joints, ratio in per_frame]
 
     def _postprocess(self, boxes: np.ndarray, joints: np.ndarray, ratio: float) -> tuple[np.ndarray, np.ndarray]:
-        confident = boxes[:, BOX - 1] >= self.recipe.min_score
+        confident = boxes[:, BOX_COLUMNS - 1] >= self.recipe.min_score
         # One shared label makes the suppression class-agnostic.
         label = np.zeros((len(boxes), 1), np.float32)
         flat = joints.reshape(len(joints), 3 * len(COCO17))
         rows = np.concatenate([boxes, label, flat], axis=1)[confident]
-        rows = suppressed(rows, self.recipe.nms, self.recipe.limit)
-        keypoints = rows[:, BOX + 1 :].reshape(-1, len(COCO17), 3) / np.array([ratio, ratio, 1])
-        return rows[:, :BOX] / np.array([ratio] * 4 + [1]), keypoints
+        rows = non_max_suppression(rows, self.recipe.nms, self.recipe.limit)
+        keypoints = rows[:, BOX_COLUMNS + 1 :].reshape(-1, len(COCO17), 3) / np.array([ratio, ratio, 1])
+        return rows[:, :BOX_COLUMNS] / np.array([ratio] * 4 + [1]), keypoints

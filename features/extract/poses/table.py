@@ -7,7 +7,8 @@ with -1 for untracked rows.
 
 import numpy as np
 
-from features.datasets.people import COCO17, NOBODY, People
+from features.datasets.keypoints import COCO17
+from features.datasets.people import NO_TRACK_ID, People
 from features.errors import StoreError
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
@@ -33,7 +34,7 @@ class PosesWriter:
         """Append the next frame's poses, (k, 57) as in `COLUMNS`, and their IDs if known."""
         self._table.frame(rows)
         if self._identified:
-            self._out.append(IDS, np.full(len(rows), NOBODY, np.int64) if ids is None else ids)
+            self._out.append(IDS, np.full(len(rows), NO_TRACK_ID, np.int64) if ids is None else ids)
 
     def close(self) -> None:
         """Write the offsets."""
@@ -48,13 +49,13 @@ def write_tracks(out: ArtifactWriter, ids: np.ndarray, offsets: np.ndarray) -> N
     out.append(OFFSETS, offsets)
 
 
-def rows_of(found: People) -> np.ndarray:
+def people_to_rows(found: People) -> np.ndarray:
     """Convert people to float64 (n, 57) table rows."""
     joints = found.keypoints.reshape(-1, 3 * len(COCO17))
     return np.concatenate([found.boxes, found.scores[:, None], joints], axis=1)
 
 
-def tracks_of(poses: Artifact, tracks: Artifact) -> bool:
+def tracks_match_poses(poses: Artifact, tracks: Artifact) -> bool:
     """Return whether the tracks were computed from these poses, rather than from boxes or other poses."""
     return bool(tracks.meta["inputs"].get(POSES) == poses.key)
 
@@ -72,14 +73,14 @@ def read_people(poses: Artifact, tracks: Artifact | None = None) -> People:
     Raises:
         StoreError: The tracks were not computed from these poses, so their IDs refer to other rows.
     """
-    if tracks is not None and not tracks_of(poses, tracks):
+    if tracks is not None and not tracks_match_poses(poses, tracks):
         raise StoreError(
             f"tracks {tracks.key[:12]} do not belong to poses {poses.key[:12]}; set tracks: {{..., of: poses}}"
         )
     table = poses.table(POSES)
     values = table.values.astype(np.float64)
     id_source = tracks if tracks is not None else poses if IDS in poses.names else None
-    ids = np.full(len(values), NOBODY, np.int64) if id_source is None else np.asarray(id_source[IDS][:], np.int64)
+    ids = np.full(len(values), NO_TRACK_ID, np.int64) if id_source is None else np.asarray(id_source[IDS][:], np.int64)
     return People(
         table.frame_numbers(),
         ids,
@@ -89,7 +90,7 @@ def read_people(poses: Artifact, tracks: Artifact | None = None) -> People:
     )
 
 
-def boxes_of(people: People) -> np.ndarray:
+def person_boxes(people: People) -> np.ndarray:
     """Return the float64 (n, 4) box of each pose.
 
     A pose without a box gets the bounding box of its keypoints with a positive score, or NaN if there are none.

@@ -6,21 +6,21 @@ from typing import Any, ClassVar, Self
 import numpy as np
 from pydantic import Field
 
-from features.datasets.people import COCO17
+from features.datasets.keypoints import COCO17
 from features.errors import WeightsError
-from features.extract.adapters import huggingface as hub_models
+from features.extract.adapters import huggingface
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.feature import Machine, VideoInput
 from features.extract.poses.backend import FramePoses, PoseBackend, PoseBackendRecipe
-from features.extract.poses.onnx import CROPS_PER_FRAME, Origins, boxes_of, in_boxes, require_origins
+from features.extract.poses.top_down import CROPS_PER_FRAME, Origins, estimate_in_boxes, require_boxes, require_origins
 from features.extract.runtime.devices import inference
 from features.recipe import Context, Weights
 
 SIDES = {"l": "left", "r": "right"}
-LEAST = 4  # minimum image height in pixels
+MIN_IMAGE_HEIGHT = 4  # minimum image height in pixels
 
 
-class TransformersRecipe(hub_models.HubRecipe, PoseBackendRecipe):
+class TransformersPoseRecipe(huggingface.HubRecipe, PoseBackendRecipe):
     """A Hugging Face top-down pose network, which runs on `boxes`.
 
     origins    which boxes to use: `detector` (people only), `motion` or `imported`
@@ -29,7 +29,7 @@ class TransformersRecipe(hub_models.HubRecipe, PoseBackendRecipe):
 
     task: ClassVar[str] = "PoseEstimation"
     reads: ClassVar[tuple[str, ...]] = ("boxes",)
-    worker: ClassVar[str] = "features.extract.poses.transformers:TopDown"
+    worker: ClassVar[str] = "features.extract.poses.transformers:TransformersTopDown"
 
     boxes: BoxesRecipe
     origins: Origins = ("detector",)
@@ -38,28 +38,28 @@ class TransformersRecipe(hub_models.HubRecipe, PoseBackendRecipe):
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
         """Build the recipe, looking up the model and using the config's boxes."""
-        recipe = super().configured({**parameters, "boxes": boxes_of(context)}, context)
+        recipe = super().configured({**parameters, "boxes": require_boxes(context)}, context)
         require_origins(recipe.origins, recipe.boxes, cls.backend)
         return recipe
 
 
-class TopDown(PoseBackend):
+class TransformersTopDown(PoseBackend):
     """Estimates one pose per box. transformers crops the boxes and decodes the heatmaps."""
 
-    recipe: TransformersRecipe
+    recipe: TransformersPoseRecipe
 
-    def __init__(self, recipe: TransformersRecipe, machine: Machine) -> None:
+    def __init__(self, recipe: TransformersPoseRecipe, machine: Machine) -> None:
         super().__init__(recipe, machine)
         self.network = recipe.built().to(machine.device)
-        require_joints(recipe.model, self.network.config.num_labels)
-        self.reader = hub_models.picture_reader(recipe.model)
+        require_coco_joints(recipe.model, self.network.config.num_labels)
+        self.reader = huggingface.load_image_processor(recipe.model)
         # ViTPose+ has one expert per training dataset; the first is COCO's.
         experts = getattr(getattr(self.network.config, "backbone_config", None), "num_experts", 1)
         self.several = experts > 1
 
     def poses(self, video: VideoInput) -> Iterator[FramePoses]:
         """Yield each frame's poses in the order of its boxes, keeping one block of frames in memory."""
-        return in_boxes(self.recipe, video, self.machine.batch, self.persons)
+        return estimate_in_boxes(self.recipe, video, self.machine.batch, self.persons)
 
     def persons(self, frames: np.ndarray | Sequence[np.ndarray], boxes: Sequence[np.ndarray]) -> list[np.ndarray]:
         """Return float32 keypoints (k, 17, 3) in frame pixels for each RGB frame and its boxes (k, 4 or more).
@@ -89,9 +89,9 @@ class TopDown(PoseBackend):
         return [np.column_stack([person["keypoints"].numpy(), person["scores"].numpy()]) for (person,) in people]
 
 
-def require_joints(model: Weights, count: int) -> None:
+def require_coco_joints(model: Weights, count: int) -> None:
     """Raise WeightsError unless the model has the COCO keypoints. They may be unnamed or spelled like `L_Eye`."""
-    names = [name.lower().split("_") for name in hub_models.classes(model).values()]
+    names = [name.lower().split("_") for name in huggingface.read_class_names(model).values()]
     joints = tuple("_".join([SIDES.get(first, first), *rest]) for first, *rest in names)
     if joints not in ((), COCO17) or count != len(COCO17):
         examples = f": {', '.join(joints[:5])}, ..." if joints else ""
@@ -100,5 +100,5 @@ def require_joints(model: Weights, count: int) -> None:
 
 def _pad_height(frame: np.ndarray) -> np.ndarray:
     """Pad a frame with black rows if it is so short that transformers would mistake its rows for channels."""
-    missing = max(0, LEAST - len(frame))
+    missing = max(0, MIN_IMAGE_HEIGHT - len(frame))
     return np.pad(frame, ((0, missing), (0, 0), (0, 0))) if missing else frame

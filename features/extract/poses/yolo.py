@@ -5,22 +5,22 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from features.datasets.people import COCO17
+from features.datasets.keypoints import COCO17
 from features.errors import WeightsError
 from features.extract.boxes import ultralytics
-from features.extract.boxes.decode import suppressed
+from features.extract.boxes.decode import non_max_suppression
 from features.extract.boxes.onnx_layouts import cell_counts
-from features.extract.feature import Machine, VideoInput, block_rows
-from features.extract.poses.backend import FramePoses, PoseBackend, estimated_rows
-from features.extract.poses.network import Network
+from features.extract.feature import Machine, VideoInput, frames_per_block
+from features.extract.poses.backend import FramePoses, PoseBackend, pose_rows
+from features.extract.poses.network import PoseNetwork
 from features.extract.runtime.onnx_header import OnnxHeader
-from features.extract.runtime.onnx_session import header_of
+from features.extract.runtime.onnx_session import read_custom_header
 
 if TYPE_CHECKING:
-    from features.extract.poses.onnx import OnnxRecipe
+    from features.extract.poses.onnx import OnnxPoseRecipe
 
-JOINTS = len(COCO17)
-BOX = 6  # corners, score, label
+NUM_JOINTS = len(COCO17)
+BOX_COLUMNS = 6  # corners, score, label
 # Ultralytics' defaults, which replace those of top-down networks.
 DEFAULTS = {"mean": (0.0, 0.0, 0.0), "std": (255.0, 255.0, 255.0), "min_score": 0.25}
 MAX_PERSONS = 300
@@ -29,23 +29,23 @@ MAX_PERSONS = 300
 def is_yolo_pose(header: OnnxHeader) -> bool:
     """Return whether a file is a YOLO pose export, judging by its metadata or else its output shape."""
     shapes = [shape for shape in header.outputs.values() if len(header.outputs) == 1 and len(shape) == 3]
-    by_shape = any(shape[1] == 5 + 3 * JOINTS or shape[2] == BOX + 3 * JOINTS for shape in shapes)
+    by_shape = any(shape[1] == 5 + 3 * NUM_JOINTS or shape[2] == BOX_COLUMNS + 3 * NUM_JOINTS for shape in shapes)
     return header.metadata["task"] == "pose" if "task" in header.metadata else by_shape
 
 
 class YoloPose(PoseBackend):
     """Estimates poses with a YOLO pose model, which needs no boxes."""
 
-    recipe: "OnnxRecipe"
+    recipe: "OnnxPoseRecipe"
 
-    def __init__(self, recipe: "OnnxRecipe", machine: Machine) -> None:
+    def __init__(self, recipe: "OnnxPoseRecipe", machine: Machine) -> None:
         super().__init__(recipe, machine)
-        metadata = header_of(recipe.weights).metadata
-        self.network = Network(recipe, machine, ultralytics.export_size(metadata))
+        metadata = read_custom_header(recipe.weights).metadata
+        self.network = PoseNetwork(recipe, machine, ultralytics.export_size(metadata))
         self.batch = self.network.batch(machine.batch)
-        joints, self._values_per_joint = ultralytics.keypoint_shape(metadata) or (JOINTS, 3)
-        if joints != JOINTS or self._values_per_joint not in (2, 3) or metadata.get("task", "pose") != "pose":
-            raise WeightsError(f"{self.network.name} is not a pose model for COCO's {JOINTS} keypoints; export one")
+        joints, self._values_per_joint = ultralytics.keypoint_shape(metadata) or (NUM_JOINTS, 3)
+        if joints != NUM_JOINTS or self._values_per_joint not in (2, 3) or metadata.get("task", "pose") != "pose":
+            raise WeightsError(f"{self.network.name} is not a pose model for COCO's {NUM_JOINTS} keypoints; export one")
         names = [name.lower() for name in ultralytics.class_names(metadata)]
         if len(names) > 1 and "person" not in names:
             raise WeightsError(f"{self.network.name} has no class 'person'; export a pose model that has one")
@@ -54,10 +54,10 @@ class YoloPose(PoseBackend):
 
     def poses(self, video: VideoInput) -> Iterator[FramePoses]:
         """Yield each frame's poses by descending box score, keeping one block of frames in memory."""
-        for frames in video.blocks(block_rows(video.height, video.width, self.machine.batch)):
+        for frames in video.blocks(frames_per_block(video.height, video.width, self.machine.batch)):
             for start in range(0, len(frames), self.batch):
                 for boxes, joints in self.persons(list(frames[start : start + self.batch])):
-                    yield estimated_rows(boxes, joints), None
+                    yield pose_rows(boxes, joints), None
 
     def persons(self, frames: Sequence[np.ndarray]) -> list[tuple[np.ndarray, np.ndarray]]:
         """Return boxes (k, 5) and keypoints (k, 17, 3) in frame pixels for up to `batch` RGB frames (h, w, 3).
@@ -71,23 +71,25 @@ class YoloPose(PoseBackend):
 
     def _decode(self, output: np.ndarray) -> np.ndarray:
         """Decode one output to (k, 6 + keypoint values) in canvas coordinates, by descending score."""
-        recipe, values = self.recipe, JOINTS * self._values_per_joint
+        recipe, values = self.recipe, NUM_JOINTS * self._values_per_joint
         channels = 4 + self._classes + values
         counts = cell_counts(self.network.height, self.network.width)
         if output.shape in {(channels, count) for count in counts}:
             cells = output.T[output[4:-values].max(axis=0) > recipe.min_score]
             rows = np.column_stack([ultralytics.decode_ultralytics(cells.T[:-values], -1), cells[:, -values:]])
-            return suppressed(rows[rows[:, 5] == self._person], recipe.nms, MAX_PERSONS)
-        if output.shape[1:] == (BOX + values,) and len(output) not in {3 * count for count in counts}:
+            return non_max_suppression(rows[rows[:, 5] == self._person], recipe.nms, MAX_PERSONS)
+        if output.shape[1:] == (BOX_COLUMNS + values,) and len(output) not in {3 * count for count in counts}:
             rows = output[(output[:, 4] > recipe.min_score) & (output[:, 5] == self._person)]
             return np.asarray(rows[np.argsort(-rows[:, 4], kind="stable")[:MAX_PERSONS]])
         raise WeightsError(
             f"{self.network.name} outputs {output.shape} per frame, expected ({channels}, cells) or "
-            f"(n, {BOX + values}); export the pose model with its default options"
+            f"(n, {BOX_COLUMNS + values}); export the pose model with its default options"
         )
 
     def _to_frame(self, rows: np.ndarray, ratio: float, offset: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
-        joints = np.ones((len(rows), JOINTS, 3), np.float32)  # models without visibility give no scores
-        joints[:, :, : self._values_per_joint] = rows[:, BOX:].reshape(len(rows), JOINTS, self._values_per_joint)
+        joints = np.ones((len(rows), NUM_JOINTS, 3), np.float32)  # models without visibility give no scores
+        joints[:, :, : self._values_per_joint] = rows[:, BOX_COLUMNS:].reshape(
+            len(rows), NUM_JOINTS, self._values_per_joint
+        )
         joints[:, :, :2] = (joints[:, :, :2] - offset[:2]) / ratio
         return np.column_stack([(rows[:, :4] - offset) / ratio, rows[:, 4]]), joints

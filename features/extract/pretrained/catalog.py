@@ -13,13 +13,13 @@ from features.registry import nearest
 from features.utils.urls import redact
 
 # Prefix of a Hugging Face Hub model name, as in timm.
-HUB = "hf-hub:"
+HUB_PREFIX = "hf-hub:"
 # The files downloaded for a Hub model; README.md states its licence. Other weight formats can contain code.
 HUB_CONFIG, HUB_WEIGHTS = "config.json", "model.safetensors"
 HUB_FILES = ("*.json", HUB_WEIGHTS, "*.txt", "*.model", "README.md")
 
 
-class KnownWeights(BaseModel):
+class CatalogEntry(BaseModel):
     """A catalog entry. `catalog.yaml` documents the fields; an empty field is unknown."""
 
     model_config = ConfigDict(frozen=True, extra="forbid")
@@ -63,7 +63,7 @@ class KnownWeights(BaseModel):
 
 # Hub models that are defaults, pinned to a commit (`revision`). `sha256` is that of their model.safetensors.
 HUB_MODELS = {
-    "facebook/detr-resnet-50": KnownWeights(
+    "facebook/detr-resnet-50": CatalogEntry(
         publisher="Meta on Hugging Face",
         size="167 MB",
         licence="Apache-2.0",
@@ -71,7 +71,7 @@ HUB_MODELS = {
         sha256="830f5e2eeaada8c8c8281779dcc8ab12833972eb8514ed0a35be6c1d4420ad81",
         source="measured on the file",
     ),
-    "google/siglip-base-patch16-224": KnownWeights(
+    "google/siglip-base-patch16-224": CatalogEntry(
         publisher="Google on Hugging Face",
         size="816 MB",
         licence="Apache-2.0",
@@ -83,25 +83,25 @@ HUB_MODELS = {
 
 
 @cache
-def known_weights() -> Mapping[str, KnownWeights]:
+def load_catalog() -> Mapping[str, CatalogEntry]:
     """Return the catalog, indexed by the file name used in configs."""
     text = Path(__file__).with_suffix(".yaml").read_text(encoding="utf-8")
-    return {name: KnownWeights(**fields) for name, fields in yaml.safe_load(text).items()}
+    return {name: CatalogEntry(**fields) for name, fields in yaml.safe_load(text).items()}
 
 
-def catalogue_entry(name: str) -> KnownWeights | None:
+def find_catalog_entry(name: str) -> CatalogEntry | None:
     """Look up a file name, with or without directories, or `hf-hub:OWNER/NAME` in the catalog."""
-    if name.startswith(HUB):
-        return HUB_MODELS.get(name.removeprefix(HUB).partition("@")[0])
-    return known_weights().get(PurePath(name).name)
+    if name.startswith(HUB_PREFIX):
+        return HUB_MODELS.get(name.removeprefix(HUB_PREFIX).partition("@")[0])
+    return load_catalog().get(PurePath(name).name)
 
 
-def suggest(name: str, catalogue: Collection[str] = ()) -> str:
+def suggest_weights(name: str, catalogue: Collection[str] = ()) -> str:
     """Return ` (did you mean 'x'?)` with the most similar catalog name, or "" if none is similar.
 
     Catalog names are long, so a prefix match is preferred to a similar spelling.
     """
-    file, catalogue = PurePath(name), catalogue or known_weights()
+    file, catalogue = PurePath(name), catalogue or load_catalog()
     stem = file.stem.lower().replace("-", "_")
     longer = [known for known in catalogue if stem and known.lower().replace("-", "_").startswith(stem)]
     same_format = [known for known in longer if known.endswith(file.suffix)]
@@ -110,6 +110,6 @@ def suggest(name: str, catalogue: Collection[str] = ()) -> str:
     return nearest(file.name, catalogue)
 
 
-def hub_page(model: str) -> str:
+def hub_url(model: str) -> str:
     """Return the URL of a model on the Hugging Face Hub, or on the mirror set in HF_ENDPOINT."""
     return redact(f"{os.environ.get('HF_ENDPOINT') or 'https://huggingface.co'}/{model}")

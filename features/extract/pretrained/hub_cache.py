@@ -10,7 +10,7 @@ from pathlib import Path
 from features.extract.pretrained.catalog import HUB_CONFIG, HUB_MODELS, HUB_WEIGHTS
 
 SHARD_INDEX = f"{HUB_WEIGHTS}.index.json"
-SHARDED = (
+SHARDED_MESSAGE = (
     "stores its weights as several safetensors shards, but only a single file is supported; choose another model, or "
     'merge the shards with save_pretrained(FOLDER, max_shard_size="100GB") in transformers and use that folder'
 )
@@ -19,7 +19,7 @@ PREPROCESSORS = ("preprocessor_config.json", "video_preprocessor_config.json", "
 COMMIT_FILE = ".commit"  # in a folder that was copied from the cache
 
 
-def cached_model(name: str, revision: str = "") -> Path | None:
+def find_cached_model(name: str, revision: str = "") -> Path | None:
     """Return the complete cached snapshot of OWNER/NAME, or None.
 
     `revision` defaults to the commit pinned in the catalog, or else `main`.
@@ -43,7 +43,7 @@ def is_complete(folder: Path) -> bool:
     return is_timm or any((folder / file).is_file() for file in PREPROCESSORS)
 
 
-def commit_of(folder: Path) -> str:
+def read_commit(folder: Path) -> str:
     """Return the commit that a model folder was downloaded from; "" if it is unknown."""
     if folder.parent.name == "snapshots" and folder.parent.parent.name.startswith("models--"):
         return folder.name

@@ -7,24 +7,24 @@ from fnmatch import fnmatch
 from pathlib import Path
 
 from features.errors import WeightsError
-from features.extract.pretrained.catalog import HUB_FILES, HUB_MODELS, HUB_WEIGHTS, hub_page
+from features.extract.pretrained.catalog import HUB_FILES, HUB_MODELS, HUB_WEIGHTS, hub_url
 from features.extract.pretrained.hub_cache import (
     COMMIT_FILE,
     SHARD_INDEX,
-    SHARDED,
-    cached_model,
-    commit_of,
+    SHARDED_MESSAGE,
+    find_cached_model,
     is_complete,
+    read_commit,
 )
 from features.extract.pretrained.integrity import check_file
-from features.store.retry import BUSY, status_of
-from features.utils.atomic import make_folder, share, write_text, written
+from features.store.retry import BUSY_STATUSES, http_status
+from features.utils.atomic import atomic_write, inherit_permissions, make_folder, write_text
 from features.utils.urls import redact
 
 LOGGER = logging.getLogger(__name__)
 
 
-def get_from_hub(model: str, folder: Path) -> Path:
+def download_from_hub(model: str, folder: Path) -> Path:
     """Download the missing files of `OWNER/NAME` or `OWNER/NAME@REVISION` under `folder`; return the model folder.
 
     A catalog model defaults to its pinned commit. If the Hub is unreachable, a complete copy in the folder or in the
@@ -38,9 +38,9 @@ def get_from_hub(model: str, folder: Path) -> Path:
     try:
         _fetch(name, revision, model_dir)
     except Exception as error:  # the client and its HTTP library have many exception types
-        raise WeightsError(redact(f"{hub_page(name)} {_explain(error, revision)}")) from None
+        raise WeightsError(redact(f"{hub_url(name)} {_explain(error, revision)}")) from None
     for path in (model_dir, *model_dir.rglob("*")):
-        share(path)
+        inherit_permissions(path)
     _require_weights(name, model_dir)
     return model_dir
 
@@ -58,25 +58,25 @@ def _fetch(name: str, revision: str, model_dir: Path) -> None:
     except Exception as error:
         if _is_permanent_error(error) or not _use_local_copy(name, revision, model_dir):
             raise
-        LOGGER.warning("%s cannot be reached; using the local copy", hub_page(name))
+        LOGGER.warning("%s cannot be reached; using the local copy", hub_url(name))
         return
     snapshot_download(name, revision=commit, local_dir=model_dir, allow_patterns=[*HUB_FILES], ignore_patterns=["*/*"])
 
 
 def _use_local_copy(name: str, revision: str, model_dir: Path) -> bool:
     """Return whether `model_dir` holds the complete model, copying it from the client's cache if necessary."""
-    if is_complete(model_dir) and commit_of(model_dir).startswith(revision):
+    if is_complete(model_dir) and read_commit(model_dir).startswith(revision):
         return True
-    snapshot = cached_model(name, revision)
+    snapshot = find_cached_model(name, revision)
     # Files of two commits must not be mixed.
-    if snapshot is None or commit_of(model_dir) not in ("", snapshot.name):
+    if snapshot is None or read_commit(model_dir) not in ("", snapshot.name):
         return False
     make_folder(model_dir)
     write_text(model_dir / COMMIT_FILE, snapshot.name)
     files = [file for file in snapshot.iterdir() if any(fnmatch(file.name, pattern) for pattern in HUB_FILES)]
     # The weights come last, so an interrupted copy is not complete.
     for file in sorted(files, key=lambda file: file.name == HUB_WEIGHTS):
-        with written(model_dir / file.name) as temporary:
+        with atomic_write(model_dir / file.name) as temporary:
             shutil.copyfile(file, temporary)
     return True
 
@@ -85,14 +85,14 @@ def _require_weights(name: str, model_dir: Path) -> None:
     path, entry = model_dir / HUB_WEIGHTS, HUB_MODELS.get(name)
     if not path.is_file():
         pickled = f"has no {HUB_WEIGHTS}, and other weight formats can contain code; choose another model"
-        raise WeightsError(f"{hub_page(name)} {SHARDED if (model_dir / SHARD_INDEX).is_file() else pickled}")
-    if entry and entry.revision == commit_of(model_dir) and (result := check_file(path, entry)).status == "wrong":
+        raise WeightsError(f"{hub_url(name)} {SHARDED_MESSAGE if (model_dir / SHARD_INDEX).is_file() else pickled}")
+    if entry and entry.revision == read_commit(model_dir) and (result := check_file(path, entry)).status == "wrong":
         raise WeightsError(f"{path}: {result.reason}; delete it, then run the command again")
 
 
 def _is_permanent_error(error: Exception) -> bool:
     """Return whether the Hub responded with a client error that a retry will not fix."""
-    return 400 <= status_of(error) < 500 and status_of(error) not in BUSY
+    return 400 <= http_status(error) < 500 and http_status(error) not in BUSY_STATUSES
 
 
 def _explain(error: Exception, revision: str) -> str:
@@ -116,7 +116,7 @@ def _explain(error: Exception, revision: str) -> str:
         return "is not on this machine, and HF_HUB_OFFLINE is set; unset it, or copy the model's files here"
     if _is_permanent_error(error):
         return (
-            f"cannot be downloaded: the server rejected the request ({status_of(error)}); download its files manually"
+            f"cannot be downloaded: the server rejected the request ({http_status(error)}); download its files manually"
         )
     reason = " ".join(redact(str(error.__cause__ or error)).split())[:200]
     return f"cannot be downloaded ({reason}); run the command again to resume"

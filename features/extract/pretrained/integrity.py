@@ -5,10 +5,10 @@ import re
 from pathlib import Path
 from typing import Literal, NamedTuple
 
-from features.extract.pretrained.catalog import KnownWeights
+from features.extract.pretrained.catalog import CatalogEntry
 from features.store.digest import file_digest
-from features.utils.formatting import size
-from features.utils.safe_read import POINTER
+from features.utils.formatting import format_size
+from features.utils.safe_read import LFS_POINTER_PREFIX
 
 _MARKUP = re.compile(rb"(\xef\xbb\xbf)?\s*<(!doctype|!--|\?xml|(html|head|body|meta|title|script|h1|p|div|a)\b)", re.I)
 
@@ -20,7 +20,7 @@ class Integrity(NamedTuple):
     reason: str = ""
 
 
-def check_file(path: Path, entry: KnownWeights, downloaded: str = "") -> Integrity:
+def check_file(path: Path, entry: CatalogEntry, downloaded: str = "") -> Integrity:
     """Compare a file with its catalogue entry, which may be empty.
 
     Args:
@@ -29,7 +29,7 @@ def check_file(path: Path, entry: KnownWeights, downloaded: str = "") -> Integri
         downloaded: The sha256 that the file had when it was downloaded, if that was recorded. It can show that a file
             has changed, but never verifies one.
     """
-    if reason := implausible(path, entry):
+    if reason := content_problem(path, entry):
         return Integrity("wrong", reason)
     if entry.git_blob and not entry.full_digest:
         return _compare("git blob ID", git_blob_id(path), entry.git_blob)
@@ -44,7 +44,7 @@ def check_file(path: Path, entry: KnownWeights, downloaded: str = "") -> Integri
     return _compare("sha256", actual, entry.sha256)
 
 
-def implausible(path: Path, entry: KnownWeights) -> str:
+def content_problem(path: Path, entry: CatalogEntry) -> str:
     """Run checks that need no digest (empty file, HTML, LFS pointer, size). Return the problem, or ""."""
     with path.open("rb") as file:
         head = file.read(1024)
@@ -52,11 +52,11 @@ def implausible(path: Path, entry: KnownWeights) -> str:
         return "it is empty"
     if _MARKUP.match(head):
         return "it is a web page"
-    if head.startswith(POINTER):
+    if head.startswith(LFS_POINTER_PREFIX):
         return "it is a Git LFS pointer"
     # Some published sizes are estimates from the number of parameters, so only a gross shortfall counts.
     if path.stat().st_size < entry.size_bytes / 2:
-        return f"its size is {size(path.stat().st_size)}, expected {entry.size}"
+        return f"its size is {format_size(path.stat().st_size)}, expected {entry.size}"
     return ""
 
 

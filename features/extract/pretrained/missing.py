@@ -13,17 +13,17 @@ from pydantic import BaseModel
 
 from features.errors import Unwritable, WeightsError, WeightsUnavailable
 from features.extract.pretrained.catalog import (
-    HUB,
     HUB_CONFIG,
+    HUB_PREFIX,
     HUB_WEIGHTS,
-    KnownWeights,
-    catalogue_entry,
-    hub_page,
-    suggest,
+    CatalogEntry,
+    find_catalog_entry,
+    hub_url,
+    suggest_weights,
 )
-from features.extract.pretrained.weights import canonical_name, command_to_get_all, is_present
+from features.extract.pretrained.weights import canonical_name, is_present, weights_get_all_command
 from features.recipe import Weights
-from features.utils.formatting import count, printable, size
+from features.utils.formatting import format_count, format_size, printable
 from features.utils.urls import redact
 
 UNKNOWN = "unknown"
@@ -39,7 +39,7 @@ def missing_weights(recipe: Any) -> list[Weights]:
 
 def can_download(weights: Weights) -> bool:
     """Return whether `download_all` knows a source for these weights."""
-    return _download_name(weights).startswith(HUB) or catalogue_entry(weights.name) is not None
+    return _download_name(weights).startswith(HUB_PREFIX) or find_catalog_entry(weights.name) is not None
 
 
 def weights_table(missing: Iterable[Weights]) -> str:
@@ -58,7 +58,7 @@ def weights_table(missing: Iterable[Weights]) -> str:
 def download_command(missing: Iterable[Weights], folders: Sequence[Path]) -> str:
     """Return a shell command that downloads the files to the first folder; "" if none can be downloaded."""
     names = [weights.name for weights in _unique(missing) if can_download(weights)]
-    return command_to_get_all(names, folders) if names else ""
+    return weights_get_all_command(names, folders) if names else ""
 
 
 def offline_instructions(missing: Iterable[Weights], folders: Sequence[Path]) -> str:
@@ -76,7 +76,7 @@ def download_all(missing: Iterable[Weights], folders: Sequence[Path]) -> list[Pa
     Raises:
         WeightsUnavailable: At the end, with the reason for each failure and the instructions for those files.
     """
-    from features.extract.pretrained.downloads import download
+    from features.extract.pretrained.downloads import download_weights
 
     paths, failed, reasons = [], [], []
     for weights in _unique(missing):
@@ -84,12 +84,12 @@ def download_all(missing: Iterable[Weights], folders: Sequence[Path]) -> list[Pa
             failed.append(weights)
             continue
         try:
-            paths.append(download(weights.name, _first(folders)))
+            paths.append(download_weights(weights.name, _first(folders)))
         except (WeightsError, Unwritable) as error:
             failed.append(weights)
             reasons += [f"  {line}" for line in str(error).splitlines()]
     if failed:
-        headline = f"could not download {count(len(failed), 'weights file')} of {len(failed) + len(paths)}"
+        headline = f"could not download {format_count(len(failed), 'weights file')} of {len(failed) + len(paths)}"
         raise WeightsUnavailable("\n".join([headline, *reasons, offline_instructions(failed, folders)]))
     return paths
 
@@ -120,35 +120,37 @@ def _download_name(weights: Weights) -> str:
     Recipes store a Hub model as `OWNER/NAME@COMMIT` or `OWNER/NAME/model.safetensors`.
     """
     model = re.fullmatch(rf"(\w[\w.-]*/[\w.-]+)(?:(@[0-9a-f]{{40}})|/{re.escape(HUB_WEIGHTS)})", weights.name)
-    return f"{HUB}{model[1]}{model[2] or ''}" if model else weights.name
+    return f"{HUB_PREFIX}{model[1]}{model[2] or ''}" if model else weights.name
 
 
-def _describe(name: str) -> KnownWeights:
-    if entry := catalogue_entry(name):
+def _describe(name: str) -> CatalogEntry:
+    if entry := find_catalog_entry(name):
         return entry
-    if name.startswith(HUB):
-        return KnownWeights(licence="see its model card", publisher=f"{_relative_path(name).parts[0]} on Hugging Face")
-    return KnownWeights()
+    if name.startswith(HUB_PREFIX):
+        return CatalogEntry(licence="see its model card", publisher=f"{_relative_path(name).parts[0]} on Hugging Face")
+    return CatalogEntry()
 
 
-def _total(entries: Sequence[KnownWeights]) -> str:
-    files, total = count(len(entries), "file"), sum(entry.size_bytes for entry in entries)
+def _total(entries: Sequence[CatalogEntry]) -> str:
+    files, total = format_count(len(entries), "file"), sum(entry.size_bytes for entry in entries)
     exact = all(entry.size[:1].isdigit() for entry in entries)  # not "" or "over 110 MB"
-    return f"{files}, {'' if exact else 'at least '}{size(total)} in total" if total else f"{files}, size {UNKNOWN}"
+    return (
+        f"{files}, {'' if exact else 'at least '}{format_size(total)} in total" if total else f"{files}, size {UNKNOWN}"
+    )
 
 
 def _sources(name: str) -> list[str]:
-    if name.startswith(HUB):
-        page = hub_page(_relative_path(name).as_posix())
+    if name.startswith(HUB_PREFIX):
+        page = hub_url(_relative_path(name).as_posix())
         return [f"a folder with {HUB_WEIGHTS}, {HUB_CONFIG} and the other .json, .txt and .model files of {page}"]
-    entry = catalogue_entry(name)
+    entry = find_catalog_entry(name)
     if entry is None:
-        return [f"not listed by features weights ls{suggest(name)}; use your own copy, or correct the config"]
+        return [f"not listed by features weights ls{suggest_weights(name)}; use your own copy, or correct the config"]
     return [f"from {entry.place}", *(f"or {redact(mirror)}" for mirror in entry.mirrors)]
 
 
 def _relative_path(name: str) -> PurePath:
-    return PurePath(name.removeprefix(HUB).partition("@")[0] if name.startswith(HUB) else name)
+    return PurePath(name.removeprefix(HUB_PREFIX).partition("@")[0] if name.startswith(HUB_PREFIX) else name)
 
 
 def _first(folders: Sequence[Path]) -> Path:

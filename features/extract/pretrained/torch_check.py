@@ -11,11 +11,11 @@ from pathlib import Path
 from typing import IO, Any, Literal
 
 # Maximum length of a class name. For 100,000 characters, torch takes over a minute to build its error message.
-LONGEST_NAME = 200
+MAX_NAME_LENGTH = 200
 # Pickles that precede the parameters in files from before torch 1.6: magic number, protocol and type sizes.
-BEFORE = 3
+LEGACY_HEADER_PICKLES = 3
 
-Use = Literal["object", "mapping", "list"]
+GlobalUse = Literal["object", "mapping", "list"]
 
 
 def check_torch_file(path: Path) -> set[str]:
@@ -28,12 +28,12 @@ def check_torch_file(path: Path) -> set[str]:
     return set(pickled_globals(path))
 
 
-def pickled_globals(path: Path) -> dict[str, Use]:
+def pickled_globals(path: Path) -> dict[str, GlobalUse]:
     """Run the same check as `check_torch_file`, and return how the file uses each class or function."""
-    uses: dict[str, Use] = {}
+    uses: dict[str, GlobalUse] = {}
     if not zipfile.is_zipfile(path):
         with path.open("rb") as file:
-            _load(file, BEFORE + 1, uses)
+            _load(file, LEGACY_HEADER_PICKLES + 1, uses)
         return uses
     with zipfile.ZipFile(path) as archive:
         for name in archive.namelist():
@@ -43,7 +43,7 @@ def pickled_globals(path: Path) -> dict[str, Use]:
     return uses
 
 
-def _load(file: IO[bytes], count: int, uses: dict[str, Use]) -> None:
+def _load(file: IO[bytes], count: int, uses: dict[str, GlobalUse]) -> None:
     try:
         for _ in range(count):
             _Unpickler(file, uses).load()
@@ -53,7 +53,7 @@ def _load(file: IO[bytes], count: int, uses: dict[str, Use]) -> None:
         return
 
 
-class Anything:
+class PickleStub:
     """An inert stub for any pickled class or function."""
 
     def __init__(self, *_: Any, **__: Any) -> None: ...
@@ -75,13 +75,13 @@ class _AnyList:
         return []
 
 
-STAND_INS: dict[Use, Any] = {"object": Anything, "mapping": _AnyMapping, "list": _AnyList}
+STUBS: dict[GlobalUse, Any] = {"object": PickleStub, "mapping": _AnyMapping, "list": _AnyList}
 
 
-def _recorder(name: str, uses: dict[str, Use]) -> type:
+def _recorder(name: str, uses: dict[str, GlobalUse]) -> type:
     """Return a stub class that records in `uses` whether the file fills it as a mapping or a list."""
 
-    class Recorder(Anything):
+    class Recorder(PickleStub):
         def __setitem__(self, key: Any, value: Any) -> None:
             uses[name] = "mapping"
 
@@ -92,12 +92,12 @@ def _recorder(name: str, uses: dict[str, Use]) -> type:
 
 
 class _Unpickler(pickle.Unpickler):
-    def __init__(self, file: IO[bytes], named: dict[str, Use]) -> None:
+    def __init__(self, file: IO[bytes], named: dict[str, GlobalUse]) -> None:
         super().__init__(file, encoding="latin1")
         self._uses = named
 
     def find_class(self, module: str, name: str) -> Any:
-        if len(module) + len(name) > LONGEST_NAME:
+        if len(module) + len(name) > MAX_NAME_LENGTH:
             raise NameError(f"a class name of {len(name):,} characters")
         # torch writes Python 2 names; map them to Python 3.
         module, name = NAME_MAPPING.get((module, name), (IMPORT_MAPPING.get(module, module), name))
@@ -105,4 +105,4 @@ class _Unpickler(pickle.Unpickler):
         return OrderedDict if name == "OrderedDict" else _recorder(f"{module}.{name}", self._uses)
 
     def persistent_load(self, pid: Any) -> Any:
-        return Anything()
+        return PickleStub()

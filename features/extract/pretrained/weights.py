@@ -13,20 +13,20 @@ from typing import Any
 
 from features import installation
 from features.errors import ConfigError, MissingWeights, WeightsError
-from features.extract.pretrained.catalog import HUB_WEIGHTS, catalogue_entry, known_weights, suggest
+from features.extract.pretrained.catalog import HUB_WEIGHTS, find_catalog_entry, load_catalog, suggest_weights
 from features.extract.pretrained.checkpoints import find_state_dicts, strip_wrappers
 from features.extract.pretrained.export_advice import export_command
-from features.extract.pretrained.hub_cache import cached_model
-from features.extract.pretrained.torch_check import STAND_INS, check_torch_file, pickled_globals
+from features.extract.pretrained.hub_cache import find_cached_model
+from features.extract.pretrained.torch_check import STUBS, check_torch_file, pickled_globals
 from features.extract.runtime.onnx_header import external_data_files
 from features.recipe import Weights
 from features.store.digest import digest, file_digest
-from features.utils.safe_read import reading, refuse_pointer
+from features.utils.safe_read import reading, reject_lfs_pointer
 from features.utils.subprocess_reader import read_in_subprocess
 from features.utils.system import memory_advice, reports_out_of_memory
 
 # The config value of `weights` that requests a randomly initialised network.
-RANDOM = "random"
+RANDOM_WEIGHTS = "random"
 # File suffix -> a subfolder that is optional, both in configs and on disk.
 OPTIONAL_SUBFOLDERS = {".onnx": "onnx", ".tar": "stgnf"}
 
@@ -56,7 +56,7 @@ def missing_allowed() -> bool:
     return _MISSING_ALLOWED.get()
 
 
-def placeholder(name: str) -> Weights:
+def placeholder_weights(name: str) -> Weights:
     """Return a placeholder for missing weights whose digest is unknown."""
     return Weights(name=name, sha256=f"{_PLACEHOLDER}{canonical_name(name)}")
 
@@ -68,7 +68,9 @@ def is_placeholder(weights: Weights) -> bool:
 
 def is_present(weights: Weights) -> bool:
     """Return whether the file or Hub model folder exists on this machine, without reading it."""
-    return weights.path is not None and (weights.path.exists() or (installation.WEIGHTS / weights.name).exists())
+    return weights.path is not None and (
+        weights.path.exists() or (installation.SHARED_WEIGHTS_DIR / weights.name).exists()
+    )
 
 
 def canonical_name(name: str) -> str:
@@ -93,27 +95,33 @@ def find_weights(name: str, folders: Sequence[Path]) -> Weights:
         raise ConfigError(f"weights is {name!r}, expected a file name; set one, or remove weights")
     for spelling, path in _candidates(name, folders):
         if path.is_file():
-            refuse_pointer(path, WeightsError)
+            reject_lfs_pointer(path, WeightsError)
             # Recipes are shared with their artifacts, so they must not contain local directories.
             recorded = path.name if Path(spelling).is_absolute() else spelling
             return Weights(name=recorded, sha256=_digest(path), path=path.absolute())
     if missing_allowed():
         # In any other subfolder, a file with a catalog name may be a fine-tuned version.
-        published = known_weights().get(canonical_name(name))
-        return Weights(name=name, sha256=published.sha256) if published and published.full_digest else placeholder(name)
-    searched, entry = ", ".join(map(str, folders)) or ".", catalogue_entry(name)
+        published = load_catalog().get(canonical_name(name))
+        return (
+            Weights(name=name, sha256=published.sha256)
+            if published and published.full_digest
+            else placeholder_weights(name)
+        )
+    searched, entry = ", ".join(map(str, folders)) or ".", find_catalog_entry(name)
     # The remedy comes last, because long messages are truncated in the middle.
     details, advice = (
-        (f" ({entry})", f"run {command_to_get(name, folders)}") if entry else ("", f"put them there{suggest(name)}")
+        (f" ({entry})", f"run {weights_get_command(name, folders)}")
+        if entry
+        else ("", f"put them there{suggest_weights(name)}")
     )
     raise MissingWeights(f"weights {name!r}{details} not found in {searched}; {advice}", name)
 
 
 def _candidates(name: str, folders: Sequence[Path]) -> Iterator[tuple[str, Path]]:
     """Yield (name to record, path) for each candidate location, in search order."""
-    for spelling, folder in product(_spellings(name), (*(folders or [Path()]), installation.WEIGHTS)):
+    for spelling, folder in product(_spellings(name), (*(folders or [Path()]), installation.SHARED_WEIGHTS_DIR)):
         yield spelling, Path(folder) / spelling
-    if name.endswith(f"/{HUB_WEIGHTS}") and (snapshot := cached_model(name.removesuffix(f"/{HUB_WEIGHTS}"))):
+    if name.endswith(f"/{HUB_WEIGHTS}") and (snapshot := find_cached_model(name.removesuffix(f"/{HUB_WEIGHTS}"))):
         yield name, snapshot / HUB_WEIGHTS
 
 
@@ -125,12 +133,12 @@ def _spellings(name: str) -> list[str]:
     return list(dict.fromkeys([name, bare, f"{subfolder}/{bare}"]))
 
 
-def command_to_get(name: str, folders: Sequence[Path]) -> str:
+def weights_get_command(name: str, folders: Sequence[Path]) -> str:
     """Return the command that downloads a catalog file to the first of `folders`."""
-    return command_to_get_all([name], folders)
+    return weights_get_all_command([name], folders)
 
 
-def command_to_get_all(names: Sequence[str], folders: Sequence[Path]) -> str:
+def weights_get_all_command(names: Sequence[str], folders: Sequence[Path]) -> str:
     """Return the command that downloads several catalog files to the first of `folders`."""
     folder = Path(folders[0]) if folders else Path()
     default = folder.absolute() == Path("weights").absolute() or all(Path(name).is_absolute() for name in names)
@@ -144,7 +152,7 @@ def weights_path(weights: Weights) -> Path:
 
     Raises MissingWeights if the file was never found, and WeightsError if it has changed.
     """
-    entry = catalogue_entry(weights.name)
+    entry = find_catalog_entry(weights.name)
     if weights.path is None:
         advice = f"run features weights get {shlex.quote(weights.name)}, or " if entry else ""
         raise MissingWeights(
@@ -152,14 +160,14 @@ def weights_path(weights: Weights) -> Path:
             "folder to 'weights', then start the run again",
             weights.name,
         )
-    for path in (weights.path, installation.WEIGHTS / weights.name):
+    for path in (weights.path, installation.SHARED_WEIGHTS_DIR / weights.name):
         if path.is_file() and _digest(path) == weights.sha256:
             return path
     advice = f", or run features weights get {weights.name} --everywhere" if entry else ""
     raise WeightsError(f"weights {weights.path} have changed since the plan was made; start the run again{advice}")
 
 
-def load_torch(weights: Weights) -> dict[str, Any]:
+def load_state_dict(weights: Weights) -> dict[str, Any]:
     """Load the state dict of a torch, TorchScript or safetensors file on the CPU.
 
     The state dict may be nested in a training checkpoint and have DataParallel, torch.compile or Lightning prefixes.
@@ -180,11 +188,11 @@ def load_torch(weights: Weights) -> dict[str, Any]:
         with reading(path, "safetensors file", WeightsError):
             content: Any = load_file(path)
     else:
-        content = torch_content(path)
-    return state_dict_of(content, path)
+        content = load_checkpoint(path)
+    return extract_state_dict(content, path)
 
 
-def state_dict_of(content: Any, path: Path) -> dict[str, Any]:
+def extract_state_dict(content: Any, path: Path) -> dict[str, Any]:
     """Extract the state dict from a loaded checkpoint and strip wrapper prefixes.
 
     Raises WeightsError unless the checkpoint contains exactly one network.
@@ -197,7 +205,7 @@ def state_dict_of(content: Any, path: Path) -> dict[str, Any]:
     return strip_wrappers(*candidates.values())
 
 
-def torch_content(path: Path) -> Any:
+def load_checkpoint(path: Path) -> Any:
     """Load a torch file on the CPU, unpickling only tensors and plain containers.
 
     Checkpoints often include other objects, such as command-line arguments or training statistics. Their classes and
@@ -213,7 +221,7 @@ def torch_content(path: Path) -> Any:
         raise WeightsError(f"{path} is an Ultralytics checkpoint; use its ONNX export: {export_command(str(path))}")
     try:
         # torch still uses its own classes for tensors and containers, not these replacements.
-        with torch.serialization.safe_globals([(STAND_INS[use], name) for name, use in uses.items()]):
+        with torch.serialization.safe_globals([(STUBS[use], name) for name, use in uses.items()]):
             return torch.load(path, map_location="cpu", weights_only=True)
     except Exception as error:  # damaged bytes can raise almost anything: struct.error, IndexError, ...
         if isinstance(error, MemoryError) or reports_out_of_memory(str(error)):
@@ -243,7 +251,7 @@ def _external_file(model: Path, name: str) -> Path:
     path = model.parent / name
     if not path.is_file():
         raise WeightsError(f"{model} stores tensors in {name!r}, which is missing; copy that file next to it")
-    refuse_pointer(path, WeightsError)
+    reject_lfs_pointer(path, WeightsError)
     return path
 
 

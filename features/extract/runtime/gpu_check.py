@@ -8,11 +8,11 @@ from features.errors import ConfigError
 from features.utils.system import reports_out_of_memory
 
 # One of these exists if the system has a usable GPU: NVIDIA's driver on Linux, and its bridge in WSL.
-DRIVERS = ("/dev/nvidiactl", "/dev/dxg")
-OLDER_BUILD = "install the CUDA 12 build: make setup TORCH=cuda12"
+DRIVER_FILES = ("/dev/nvidiactl", "/dev/dxg")
+INSTALL_CUDA12_HINT = "install the CUDA 12 build: make setup TORCH=cuda12"
 
 
-def cuda_problem(drivers: tuple[str, ...] = DRIVERS) -> str:
+def cuda_problem(drivers: tuple[str, ...] = DRIVER_FILES) -> str:
     """Explain why torch sees no GPU despite a driver, with the remedy; "" if it sees one or there is none."""
     if not any(Path(name).exists() for name in drivers):
         return ""
@@ -29,7 +29,9 @@ def cuda_problem(drivers: tuple[str, ...] = DRIVERS) -> str:
         except RuntimeError as error:
             reason = " ".join([str(error), *(str(warning.message) for warning in caught)])
             if re.search("too old|insufficient", reason):
-                return f"the NVIDIA driver is too old for CUDA {torch.version.cuda}; update it, or {OLDER_BUILD}"
+                return (
+                    f"the NVIDIA driver is too old for CUDA {torch.version.cuda}; update it, or {INSTALL_CUDA12_HINT}"
+                )
     return ""  # no GPU is visible to this process, as with an empty CUDA_VISIBLE_DEVICES
 
 
@@ -47,7 +49,9 @@ def device_problem(device: str) -> str:
         if reports_out_of_memory(reason):
             return f"it has no free memory ({reason}); stop the programs that use it"
         if re.search("no kernel image|ARCH_MISMATCH|unable to find an engine", reason):
-            return f"this build of torch does not support the card ({reason}); for a V100 or older, {OLDER_BUILD}"
+            return (
+                f"this build of torch does not support the card ({reason}); for a V100 or older, {INSTALL_CUDA12_HINT}"
+            )
         return f"a test computation failed ({reason}); run features doctor on this machine"
     return "" if results == [8.0, 16.0] else f"a test computation returned {results}, expected [8, 16]; check the card"
 

@@ -9,30 +9,30 @@ import torch
 from torch import Tensor, nn
 
 from features.errors import WeightsError
-from features.extract.pretrained.weights import load_torch
-from features.extract.runtime.devices import NETWORKS, Precision, inference
+from features.extract.pretrained.weights import load_state_dict
+from features.extract.runtime.devices import INFERENCE_TIMER, Precision, inference
 from features.recipe import Weights
 
-AnyNetwork = TypeVar("AnyNetwork", bound=nn.Module)
-Entry = TypeVar("Entry")
-Parameters = Mapping[str, Tensor]
+NetworkT = TypeVar("NetworkT", bound=nn.Module)
+ValueT = TypeVar("ValueT")
+StateDict = Mapping[str, Tensor]
 
 
-def loaded(
-    make: Callable[[], AnyNetwork],
+def build_network(
+    make: Callable[[], NetworkT],
     weights: Weights | None,
     seed: int,
     what: str,
-    read: Callable[[Weights], Parameters] = load_torch,
-) -> AnyNetwork:
+    read: Callable[[Weights], StateDict] = load_state_dict,
+) -> NetworkT:
     """Build a network in evaluation mode with pretrained `weights`, or randomly initialised from `seed` if None.
 
     `what` names the network in messages. Raises WeightsError if the weights do not match the architecture.
     """
-    return drawn(make, seed) if weights is None else filled(make(), read(weights), weights.name, what)
+    return init_random(make, seed) if weights is None else load_parameters(make(), read(weights), weights.name, what)
 
 
-def filled(network: AnyNetwork, parameters: Parameters, name: str, what: str) -> AnyNetwork:
+def load_parameters(network: NetworkT, parameters: StateDict, name: str, what: str) -> NetworkT:
     """Load a state dict strictly and return the network in evaluation mode.
 
     BatchNorm's `num_batches_tracked` may be missing, since it does not affect the output.
@@ -48,7 +48,7 @@ def filled(network: AnyNetwork, parameters: Parameters, name: str, what: str) ->
     return network.eval()
 
 
-def renamed(name: str, rules: Iterable[tuple[str, str]]) -> str:
+def rename_parameter(name: str, rules: Iterable[tuple[str, str]]) -> str:
     """Rename a parameter with the first (pattern, replacement) rule that matches its prefix.
 
     Other names are returned unchanged, so that strict loading rejects them.
@@ -59,7 +59,7 @@ def renamed(name: str, rules: Iterable[tuple[str, str]]) -> str:
     return name
 
 
-def drawn(make: Callable[[], AnyNetwork], seed: int) -> AnyNetwork:
+def init_random(make: Callable[[], NetworkT], seed: int) -> NetworkT:
     """Build a randomly initialised network in evaluation mode, reproducibly from `seed`.
 
     3D convolutions use He initialisation (He et al., ICCV 2015), so that activations neither vanish nor explode.
@@ -73,7 +73,7 @@ def drawn(make: Callable[[], AnyNetwork], seed: int) -> AnyNetwork:
     return network.eval()
 
 
-def over_pictures(encoder: Callable[[Tensor], Tensor]) -> Callable[[Tensor], Tensor]:
+def mean_over_frames(encoder: Callable[[Tensor], Tensor]) -> Callable[[Tensor], Tensor]:
     """Turn an image encoder (n, 3, height, width) into a clip encoder (n, 3, length, height, width).
 
     A clip's embedding is the mean of its frame embeddings.
@@ -86,20 +86,20 @@ def over_pictures(encoder: Callable[[Tensor], Tensor]) -> Callable[[Tensor], Ten
     return embed
 
 
-def grid(h: int, w: int, device: torch.device) -> Tensor:
+def coordinate_grid(h: int, w: int, device: torch.device) -> Tensor:
     """Return the (x, y) coordinates of each position of a feature map, float32 (1, 2, h, w)."""
     y, x = torch.meshgrid(torch.arange(h, device=device), torch.arange(w, device=device), indexing="ij")
     return torch.stack([x, y])[None].float().contiguous(memory_format=torch.channels_last)
 
 
-def read_back(found: Tensor) -> np.ndarray:
+def to_numpy(found: Tensor) -> np.ndarray:
     """Copy a tensor to a float32 NumPy array, waiting for the device to finish."""
-    with NETWORKS.running():
+    with INFERENCE_TIMER.running():
         array: np.ndarray = found.float().cpu().numpy()
     return array
 
 
-class Running:
+class NumpyRunner:
     """A wrapper that runs a tensor function on a device, with NumPy input and output."""
 
     def __init__(self, function: Callable[[Tensor], Tensor], device: str, precision: Precision = "float32") -> None:
@@ -112,4 +112,4 @@ class Running:
             batch = batch.pin_memory()  # lets the copy overlap with computation
         with inference(self.device.type, self.precision):
             output = self.function(batch.to(self.device, non_blocking=True))
-        return read_back(output)
+        return to_numpy(output)

@@ -28,7 +28,7 @@ _NESTED = {
 }
 
 
-class Node(NamedTuple):
+class OnnxNode(NamedTuple):
     """One operator of the main graph."""
 
     operator: str
@@ -50,7 +50,7 @@ class OnnxHeader:
     metadata: Mapping[str, str] = field(default_factory=dict)
     input_shape: Shape = ()
     outputs: Mapping[str, Shape] = field(default_factory=dict)
-    nodes: tuple[Node, ...] = ()
+    nodes: tuple[OnnxNode, ...] = ()
     initializers: Mapping[str, Shape] = field(default_factory=dict)
 
 
@@ -165,7 +165,7 @@ def _parse_model(model: _Message) -> OnnxHeader:
         metadata=model.pairs(14),
         input_shape=next(map(_declared_shape, model.messages(7, 11)), ()),
         outputs={output.string(1): _declared_shape(output) for output in model.messages(7, 12)},
-        nodes=tuple(Node(node.string(4), node.strings(1), node.strings(2)) for node in model.messages(7, 1)),
+        nodes=tuple(OnnxNode(node.string(4), node.strings(1), node.strings(2)) for node in model.messages(7, 1)),
         initializers={tensor.string(8): tuple(tensor.integers(1)) for tensor in model.messages(7, 5)},
     )
 

@@ -9,10 +9,10 @@ import numpy as np
 
 from features.errors import ConfigError, PackageMissing, WeightsError
 from features.extract.feature import BackendRecipe, Machine
-from features.extract.pretrained.catalog import known_weights
+from features.extract.pretrained.catalog import load_catalog
 from features.extract.pretrained.export_advice import reject_checkpoint
 from features.extract.pretrained.weights import find_weights, weights_path
-from features.extract.runtime.devices import NETWORKS, cannot_use
+from features.extract.runtime.devices import INFERENCE_TIMER, fall_back_to_cpu
 from features.extract.runtime.onnx_header import OnnxHeader, read_onnx_header
 from features.recipe import Context, Weights
 from features.utils.safe_read import reading
@@ -21,7 +21,7 @@ from features.utils.telemetry import disable_telemetry
 
 Size = tuple[int, int]
 # Disable TF32 and benchmark-based algorithm selection, so that equal keys imply equal results.
-EXACT = {"use_tf32": 0, "cudnn_conv_algo_search": "HEURISTIC"}
+DETERMINISTIC_CUDA_OPTIONS = {"use_tf32": 0, "cudnn_conv_algo_search": "HEURISTIC"}
 FLOAT_INPUTS = {"tensor(float)": np.float32, "tensor(float16)": np.float16}
 INSTALL_GPU_BUILD = "install onnxruntime-gpu instead (make setup TORCH=cuda does this)"
 
@@ -66,12 +66,12 @@ class OnnxFileRecipe(BackendRecipe):
         return self.size or fixed or usual
 
 
-def header_of(weights: Weights) -> OnnxHeader:
+def read_custom_header(weights: Weights) -> OnnxHeader:
     """Return the header of a user's ONNX file; empty if the file is missing or is in the catalog.
 
     The key of a catalog file is known before it is downloaded, so its recipe must not depend on its header.
     """
-    if weights.path is None or any(entry.full_digest == weights.sha256 for entry in known_weights().values()):
+    if weights.path is None or any(entry.full_digest == weights.sha256 for entry in load_catalog().values()):
         return OnnxHeader()
     return read_onnx_header(weights_path(weights))
 
@@ -84,14 +84,14 @@ def open_session(path: str, name: str, machine: Machine) -> Any:
     """
     onnxruntime = _import_onnxruntime(name)
     options = onnxruntime.SessionOptions()
-    options.intra_op_num_threads = threads()
+    options.intra_op_num_threads = session_threads()
     options.log_severity_level = 3
     providers = _providers(onnxruntime, name, machine)
     with reading(Path(path), "ONNX file that onnxruntime can load", WeightsError):
         session = onnxruntime.InferenceSession(path, options, providers=providers)
     if len(session.get_providers()) < len(providers):
         problem = f"onnxruntime supports CUDA but failed to load it for {name}"
-        cannot_use(machine, problem, "install the versions of CUDA and cuDNN that onnxruntime-gpu needs")
+        fall_back_to_cpu(machine, problem, "install the versions of CUDA and cuDNN that onnxruntime-gpu needs")
     # Otherwise a later GPU failure would silently fall back to the CPU.
     session.disable_fallback()
     return session
@@ -114,7 +114,7 @@ def run_session(session: Any, name: str, inputs: dict[str, Any]) -> list[Any]:
         "RuntimeException",
     )
     try:
-        with NETWORKS.running():
+        with INFERENCE_TIMER.running():
             outputs: list[Any] = session.run(None, inputs)
     except tuple(getattr(state, name) for name in names) as error:
         shapes = ", ".join(str(value.shape) for value in inputs.values())
@@ -141,7 +141,7 @@ def run_padded(session: Any, name: str, images: np.ndarray) -> list[np.ndarray]:
     return [(output.astype(np.float32) if output.dtype == np.float16 else output)[: len(images)] for output in outputs]
 
 
-def threads() -> int:
+def session_threads() -> int:
     """Return a session's thread count: OMP_NUM_THREADS, which Snakemake sets per job, else the usable cores."""
     outermost = os.environ.get("OMP_NUM_THREADS", "").partition(",")[0].strip()  # OpenMP allows a list: "4,2"
     return (int(outermost) if outermost.isdecimal() else 0) or usable_cores()
@@ -162,6 +162,9 @@ def _providers(onnxruntime: Any, name: str, machine: Machine) -> list[Any]:
     if kind != "cuda":
         return ["CPUExecutionProvider"]
     if "CUDAExecutionProvider" not in onnxruntime.get_available_providers():
-        cannot_use(machine, f"onnxruntime has no CUDA support for {name}", INSTALL_GPU_BUILD)
+        fall_back_to_cpu(machine, f"onnxruntime has no CUDA support for {name}", INSTALL_GPU_BUILD)
         return ["CPUExecutionProvider"]
-    return [("CUDAExecutionProvider", {"device_id": int(number or 0), **EXACT}), "CPUExecutionProvider"]
+    return [
+        ("CUDAExecutionProvider", {"device_id": int(number or 0), **DETERMINISTIC_CUDA_OPTIONS}),
+        "CPUExecutionProvider",
+    ]

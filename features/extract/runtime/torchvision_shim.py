@@ -15,11 +15,11 @@ from types import ModuleType
 import torch
 
 from features.errors import PackageMissing
-from features.installation import install_pipeline
+from features.installation import pipeline_install_command
 
 
 @cache
-def torchvision(module: str = "torchvision") -> ModuleType:
+def import_torchvision(module: str = "torchvision") -> ModuleType:
     """Import `torchvision` or a submodule (`torchvision.models`), even if its extension cannot be loaded.
 
     Compiled operators (`torchvision.ops.nms`) still fail without the extension.
@@ -28,7 +28,7 @@ def torchvision(module: str = "torchvision") -> ModuleType:
     """
     spec = importlib.util.find_spec("torchvision")
     if spec is None or spec.origin is None:
-        raise PackageMissing(f"torchvision is not installed; {install_pipeline()}")
+        raise PackageMissing(f"torchvision is not installed; {pipeline_install_command()}")
     if not extension_loads(Path(spec.origin).parent):
         _declare_operators()
     return importlib.import_module(module)

@@ -18,12 +18,12 @@ Tile = tuple[int, int, int]  # outputs per tile along time, height, width
 # Candidate tile sizes along time, and along height or width by kernel size. The one with the fewest multiplications is
 # used. Larger tiles lose precision: 8x7x7 has errors of 5e-4 of the largest value. With 4 taps, a spatial size of 5 is
 # slower than 4.
-TIMES = (1, 2, 4, 8)
-SIDES = {3: (4, 5), 4: (4,)}
+TEMPORAL_TILE_SIZES = (1, 2, 4, 8)
+SPATIAL_TILE_SIZES = {3: (4, 5), 4: (4,)}
 # Tiles per matrix multiplication: enough to reuse each weight, few enough to stay in the cache.
-TILES_AT_A_TIME = 128
-POSITIONS_AT_A_TIME = 196  # likewise for purely temporal tiles
-WEIGHTS_AT_A_TIME = 1 << 14  # per tap; a whole layer in float64 would not fit in the cache
+TILES_PER_STEP = 128
+POSITIONS_PER_STEP = 196  # likewise for purely temporal tiles
+WEIGHTS_PER_STEP = 1 << 14  # per tap; a whole layer in float64 would not fit in the cache
 
 # Interpolation points by the number of multiplications per axis; the last point is always infinity. They minimise the
 # rounding error sqrt(sum((A |G| |B|)^2)) over sets of points +-p, plus 0 for odd counts. The integer points that are
@@ -40,7 +40,7 @@ _POINTS: dict[int, tuple[float, ...]] = {
 }
 
 
-class Filter:
+class WinogradKernel:
     """The weights of a stride-1 convolution with optional ReLU, and their cached Winograd transforms."""
 
     def __init__(self, weight: Tensor, bias: Tensor, relu: bool = True) -> None:
@@ -55,18 +55,18 @@ class Filter:
     def weights(self, tile: Tile) -> Tensor:
         """Return the transformed weights for a tile size, (time points, width points x height points, in, out)."""
         if tile not in self._transformed:
-            g_time, g_height, g_width = (matrices(*each)[1] for each in zip(tile, self.taps, strict=True))
+            g_time, g_height, g_width = (toom_cook_matrices(*each)[1] for each in zip(tile, self.taps, strict=True))
             kernel = torch.kron(torch.kron(g_time, g_width), g_height)
             taps = self._weight.permute(2, 4, 3, 1, 0).reshape(kernel.shape[1], -1)
             transformed = taps.new_empty(len(kernel), taps.shape[1])
-            parts = (torch.split(each, WEIGHTS_AT_A_TIME, 1) for each in (taps, transformed))
+            parts = (torch.split(each, WEIGHTS_PER_STEP, 1) for each in (taps, transformed))
             for source, target in zip(*parts, strict=True):
                 target.copy_(kernel @ source.double())
             self._transformed[tile] = transformed.view(len(g_time), -1, self.channels, self.outputs)
         return self._transformed[tile]
 
 
-class Winograd(Filter):
+class WinogradConv(WinogradKernel):
     """A Winograd convolution with 3 or 4 taps per axis, or 1 tap in time.
 
     Outputs differ from direct convolution by 2e-6 to 6e-5 of the largest value.
@@ -82,7 +82,7 @@ class Winograd(Filter):
         n, *input_sizes, channels = maps.shape
         sizes = [size + 2 * side - taps + 1 for size, side, taps in zip(input_sizes, padding, self.taps, strict=True)]
         padded = maps.new_empty(n, *self.reach(sizes), channels)
-        bordered(padded, 1, padding, input_sizes).copy_(maps)
+        zero_border(padded, 1, padding, input_sizes).copy_(maps)
         return self.filtered(padded, sizes)
 
     def filtered(self, canvas: Tensor, sizes: Sequence[int]) -> Tensor:
@@ -92,9 +92,9 @@ class Winograd(Filter):
         tile = self._tile(time, height, width)
         tiles_t, tiles_h, tiles_w = (-(-size // step) for size, step in zip(sizes, tile, strict=True))
         tiles_per_row = tiles_t * tiles_w
-        parts = -(-tiles_h // max(1, TILES_AT_A_TIME // tiles_per_row))
+        parts = -(-tiles_h // max(1, TILES_PER_STEP // tiles_per_row))
         rows = -(-tiles_h // parts)
-        clips_per_step = max(1, min(clips, TILES_AT_A_TIME // (tiles_per_row * tiles_h)))
+        clips_per_step = max(1, min(clips, TILES_PER_STEP // (tiles_per_row * tiles_h)))
         for clip, row in product(range(0, clips, clips_per_step), range(0, tiles_h, rows)):
             top, bottom = tile[1] * row, tile[1] * min(row + rows, tiles_h)
             lines = canvas[clip : clip + clips_per_step, :, top : bottom + self.taps[1] - 1]
@@ -151,24 +151,24 @@ class Winograd(Filter):
         """Choose the tile size for an output of this shape."""
         t, h, w = self.taps
         return (
-            _best_tile_size(time, TIMES, t),
-            _best_tile_size(height, SIDES[h], h),
-            _best_tile_size(width, SIDES[w], w),
+            _best_tile_size(time, TEMPORAL_TILE_SIZES, t),
+            _best_tile_size(height, SPATIAL_TILE_SIZES[h], h),
+            _best_tile_size(width, SPATIAL_TILE_SIZES[w], w),
         )
 
 
-class WinogradInTime(Filter):
+class TemporalWinogradConv(WinogradKernel):
     """A temporal (3x1x1) Winograd convolution, zero-padded by one frame at each end."""
 
     def __call__(self, maps: Tensor) -> Tensor:
         """Convolve (n, t, h, w, in) to (n, t, h, w, out)."""
         n, time, height, width, _ = maps.shape
-        tile = _best_tile_size(time, TIMES, 3)
+        tile = _best_tile_size(time, TEMPORAL_TILE_SIZES, 3)
         output_transform, input_transform = _with_bias(tile, 3), _matrices(tile, 3)[2]
         weights = self.weights((tile, 1, 1))[:, 0]
         clips = maps.reshape(n, time, height * width, self.channels)
         out = maps.new_empty(n, time, height * width, self.outputs)
-        parts = -(-height * width // POSITIONS_AT_A_TIME)
+        parts = -(-height * width // POSITIONS_PER_STEP)
         for clip, results in zip(clips, out, strict=True):
             for source, target in zip(clip.chunk(parts, 1), results.chunk(parts, 1), strict=True):
                 sums = maps.new_empty(len(input_transform) + 1, source.shape[1], self.outputs)
@@ -185,7 +185,7 @@ class WinogradInTime(Filter):
         return out.view(n, time, height, width, self.outputs)
 
 
-def bordered(canvas: Tensor, first: int, fronts: Sequence[int], sizes: Sequence[int]) -> Tensor:
+def zero_border(canvas: Tensor, first: int, fronts: Sequence[int], sizes: Sequence[int]) -> Tensor:
     """Zero the padding of a buffer and return a view of its interior, for the caller to fill.
 
     `fronts` and `sizes` give the interior's offset and length along each axis, starting at axis `first`.
@@ -199,7 +199,7 @@ def bordered(canvas: Tensor, first: int, fronts: Sequence[int], sizes: Sequence[
 
 
 @cache
-def matrices(results: int, taps: int) -> tuple[Tensor, Tensor, Tensor]:
+def toom_cook_matrices(results: int, taps: int) -> tuple[Tensor, Tensor, Tensor]:
     """Return the Toom-Cook matrices A^T (m, k), G (k, r) and B^T (k, k) in float64, where k = m + r - 1.
 
     y = A^T [(G g) * (B^T d)] gives the m = `results` outputs of a filter g with r = `taps` taps over k inputs d.
@@ -217,8 +217,8 @@ def matrices(results: int, taps: int) -> tuple[Tensor, Tensor, Tensor]:
 
 @cache
 def _matrices(results: int, taps: int) -> tuple[Tensor, ...]:
-    """Return `matrices` in float32."""
-    return tuple(matrix.float() for matrix in matrices(results, taps))
+    """Return `toom_cook_matrices` in float32."""
+    return tuple(matrix.float() for matrix in toom_cook_matrices(results, taps))
 
 
 @cache

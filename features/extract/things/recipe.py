@@ -17,48 +17,48 @@ from features.errors import ConfigError
 from features.extract.boxes.backend import (
     COLUMNS,
     DETECTOR,
-    USUAL_BOXES,
+    TYPICAL_BOXES_PER_FRAME,
     BoxBackend,
     BoxBackendRecipe,
     blocks_with_neighbours,
     box_invariants,
 )
-from features.extract.boxes.decode import overlaps, suppressed
-from features.extract.boxes.recipe import OFF, BoxesRecipe
+from features.extract.boxes.decode import box_iou, non_max_suppression
+from features.extract.boxes.recipe import OFF_VALUES, BoxesRecipe
 from features.extract.boxes.transformers import DETR
 from features.extract.clips.network import NetworkRecipe
-from features.extract.clips.segments import unit_length
-from features.extract.cubes.cut import corners, hold_pixels
-from features.extract.feature import Extractor, Machine, Progress, VideoInput, block_rows
-from features.extract.frames.recipe import OnFrames, pixels_of
+from features.extract.clips.segments import l2_normalise
+from features.extract.cubes.crop import crop_bounds, is_nonempty
+from features.extract.feature import Extractor, Machine, Progress, VideoInput, frames_per_block
+from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
 from features.extract.frames.stored import encode_jpeg
-from features.extract.objects.recipe import look_of, shown
-from features.extract.parameters import checked
+from features.extract.objects.appearance import preprocess_crops, resolve_appearance_network
+from features.extract.parameters import validate_options
 from features.recipe import Context
 from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
 from features.store.invariants import Invariant
 from features.store.table import TableWriter
-from features.validation import only_known
+from features.validation import require_known
 from features.video.sampling import Sampling
 
 THINGS, LOOK, PICTURE = "things", "look", "picture"
 SIGLIP = {"backend": "transformers", "model": "google/siglip-base-patch16-224"}
 # The COCO classes that detectors get right: people, vehicles and animals. Small classes give false positives, such as a
 # drain cover detected as a frisbee.
-KINDS = (
+RELIABLE_CLASSES = (
     *("person", "bicycle", "car", "motorcycle", "airplane", "bus", "train", "truck", "boat"),
     *("bird", "cat", "dog", "horse", "sheep", "cow", "elephant", "bear", "zebra", "giraffe"),
 )
-PICTURE_SIDE, PICTURE_BYTES = 160, 8192
-SAME = 0.6  # two crops with a higher IoU show the same object
+THUMBNAIL_SIDE, THUMBNAIL_BYTES = 160, 8192
+DUPLICATE_IOU = 0.6  # two crops with a higher IoU show the same object
 # An object is unchanged if its IoU reaches the first value and the mean difference in grey levels is below the second,
 # which even people standing still exceed.
-STAYS, NOISE = 0.8, 3.0
+UNCHANGED_IOU, UNCHANGED_DIFFERENCE = 0.8, 3.0
 _CHUNK_ROWS = 1024
 
 
-class ThingsRecipe(OnFrames):
+class ThingsRecipe(FrameBasedRecipe):
     """People, vehicles and animals, detected at a constant rate and embedded for text search.
 
     detector  the detector, a backend of `boxes`
@@ -72,7 +72,7 @@ class ThingsRecipe(OnFrames):
     backend: ClassVar[str] = "crops"
     memory: ClassVar[int] = 4000
     reads: ClassVar[tuple[str, ...]] = ()  # always reads the source video at full size
-    worker: ClassVar[str] = "features.extract.things.recipe:Things"
+    worker: ClassVar[str] = "features.extract.things.recipe:ThingExtractor"
 
     detector: SerializeAsAny[BoxBackendRecipe]
     look: SerializeAsAny[NetworkRecipe]
@@ -84,23 +84,27 @@ class ThingsRecipe(OnFrames):
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "ThingsRecipe":
         """Build the recipe from `siglip`, `clip`, or a mapping such as `{look: clip, fps: 0.5}`."""
         entry = {"look": choice} if isinstance(choice, str) else dict(choice)
-        only_known("things", entry, [name for name in cls.model_fields if name != "frames"])
-        frames = pixels_of(context)
+        require_known("things", entry, [name for name in cls.model_fields if name != "frames"])
+        frames = input_frames_recipe(context)
         detector = entry.pop("detector", DETR)
-        boxes = None if detector in OFF else BoxesRecipe.resolve({"detector": detector, "motion": "off"}, context)
+        boxes = (
+            None if detector in OFF_VALUES else BoxesRecipe.resolve({"detector": detector, "motion": "off"}, context)
+        )
         if boxes is None or boxes.detector is None or boxes.detector.origin != DETECTOR:
             raise ConfigError("things: detector must be an object detector; remove it, or use a detector of boxes")
         model = entry.pop("look", "siglip")
-        look = look_of(SIGLIP if model == "siglip" else model, context, what="things", filter_="pil-bicubic")
+        look = resolve_appearance_network(
+            SIGLIP if model == "siglip" else model, context, what="things", filter_="pil-bicubic"
+        )
         if look is None or not look.reads_text:
             raise ConfigError(f"things: look is {model!r}, which has no text encoder; choose siglip or clip")
-        return checked(cls, "things", {"frames": frames, "detector": boxes.detector, "look": look, **entry})
+        return validate_options(cls, "things", {"frames": frames, "detector": boxes.detector, "look": look, **entry})
 
     @property
     def labels(self) -> dict[int, str]:
-        """The names of the classes to keep, by label; all of the detector's if none is in `KINDS`."""
+        """The names of the classes to keep, by label; all of the detector's if none is in `RELIABLE_CLASSES`."""
         classes = dict(self.detector.classes)
-        return {label: name for label, name in classes.items() if name in KINDS} or classes
+        return {label: name for label, name in classes.items() if name in RELIABLE_CLASSES} or classes
 
     @property
     def invariants(self) -> tuple[Invariant, ...]:
@@ -110,11 +114,11 @@ class ThingsRecipe(OnFrames):
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """Estimate the size as a dozen objects per sampled frame, each with an embedding and a 4 kB thumbnail."""
         seconds = frames / (self.frames.fps or 25)
-        return int(seconds * self.fps * USUAL_BOXES * ((self.look.channels or 768) * 2 + 4096))
+        return int(seconds * self.fps * TYPICAL_BOXES_PER_FRAME * ((self.look.channels or 768) * 2 + 4096))
 
 
 @dataclass(frozen=True)
-class Seen:
+class EmbeddedCrop:
     """An embedded object: its square crop region (4,), the crop's pixels (h, w, 3), and the embedding."""
 
     square: np.ndarray
@@ -123,12 +127,12 @@ class Seen:
 
     def still_there(self, frame: np.ndarray, square: np.ndarray) -> bool:
         """Return whether a square in another frame shows this same object, unchanged."""
-        if overlaps(square[None], self.square[None])[0, 0] < STAYS:
+        if box_iou(square[None], self.square[None])[0, 0] < UNCHANGED_IOU:
             return False
-        return float(cv2.absdiff(cut_out(frame, self.square), self.pixels).mean()) < NOISE
+        return float(cv2.absdiff(crop_square(frame, self.square), self.pixels).mean()) < UNCHANGED_DIFFERENCE
 
 
-class Things(Extractor):
+class ThingExtractor(Extractor):
     """Detects objects and embeds their crops."""
 
     def __init__(self, recipe: ThingsRecipe, machine: Machine) -> None:
@@ -149,7 +153,7 @@ class Things(Extractor):
         indices = np.maximum(0, np.searchsorted(video.numbers, sampled.numbers, side="right") - 1).tolist()
         scale = np.array([video.width / sampled.width, video.height / sampled.height] * 2, np.float32)
         frame_rows = [np.empty((0, len(COLUMNS)), np.float32)] * video.frames
-        total, embedded = 0, list[Seen]()
+        total, embedded = 0, list[EmbeddedCrop]()
         for index, (frame, rows) in zip(indices, self._detections(sampled), strict=True):
             rows, regions = self._filter(rows, sampled.height, sampled.width)
             embedded = self._embed(frame, regions, embedded)
@@ -168,7 +172,7 @@ class Things(Extractor):
 
     def _detections(self, video: VideoInput) -> Iterator[tuple[np.ndarray, np.ndarray]]:
         """Yield each frame with its unfiltered detections."""
-        for block in blocks_with_neighbours(video, block_rows(video.height, video.width, self.machine.batch)):
+        for block in blocks_with_neighbours(video, frames_per_block(video.height, video.width, self.machine.batch)):
             no_boxes = [np.empty((0, len(COLUMNS)), np.float32)] * len(block.numbers)
             yield from zip(block.frames, self.detector.boxes(block, no_boxes), strict=True)
 
@@ -178,38 +182,40 @@ class Things(Extractor):
         Non-maximum suppression on the squares merges near-identical crops, such as a rider and their bicycle.
         """
         wanted = np.isin(rows[:, 5], [*self.recipe.labels])
-        rows = rows[(rows[:, 4] >= self.recipe.score) & wanted & hold_pixels(rows, height, width)]
-        regions = squares(rows, height, width, self.recipe.margin)
+        rows = rows[(rows[:, 4] >= self.recipe.score) & wanted & is_nonempty(rows, height, width)]
+        regions = square_regions(rows, height, width, self.recipe.margin)
         indexed = np.column_stack([regions, rows[:, 4], np.zeros(len(rows)), np.arange(len(rows))])
-        keep = suppressed(indexed, SAME, len(rows))[:, 6].astype(int)
+        keep = non_max_suppression(indexed, DUPLICATE_IOU, len(rows))[:, 6].astype(int)
         return rows[keep], regions[keep]
 
-    def _embed(self, frame: np.ndarray, regions: np.ndarray, previous: Sequence[Seen]) -> list[Seen]:
+    def _embed(self, frame: np.ndarray, regions: np.ndarray, previous: Sequence[EmbeddedCrop]) -> list[EmbeddedCrop]:
         """Embed each crop region of a frame, reusing the embeddings of unchanged objects such as parked cars."""
         crops = [next((crop for crop in previous if crop.still_there(frame, region)), None) for region in regions]
         new = [row for row, crop in enumerate(crops) if crop is None]
-        embeddings = unit_length(self.network(shown(frame, regions[new], self.recipe.look.view))) if new else ()
+        embeddings = (
+            l2_normalise(self.network(preprocess_crops(frame, regions[new], self.recipe.look.view))) if new else ()
+        )
         for row, embedding in zip(new, embeddings, strict=True):
-            crops[row] = Seen(regions[row], cut_out(frame, regions[row]).copy(), embedding)
+            crops[row] = EmbeddedCrop(regions[row], crop_square(frame, regions[row]).copy(), embedding)
         return [crop for crop in crops if crop is not None]
 
 
-def cut_out(frame: np.ndarray, square: np.ndarray) -> np.ndarray:
+def crop_square(frame: np.ndarray, square: np.ndarray) -> np.ndarray:
     """Crop a square region (4,) from a frame."""
-    [[x1, y1, x2, y2]] = corners(square[None], *frame.shape[:2]).tolist()
+    [[x1, y1, x2, y2]] = crop_bounds(square[None], *frame.shape[:2]).tolist()
     return frame[y1:y2, x1:x2]
 
 
-def _write_crops(crops: Sequence[Seen], out: ArtifactWriter, first: bool) -> None:
+def _write_crops(crops: Sequence[EmbeddedCrop], out: ArtifactWriter, first: bool) -> None:
     embeddings = np.stack([crop.vector for crop in crops]).astype(np.float16)
     if first:
         out.add(ArraySpec(LOOK, "float16", embeddings.shape[1:], _CHUNK_ROWS, ("thing", "channel")))
-        out.add(ArraySpec(PICTURE, "uint8", (PICTURE_BYTES,), _CHUNK_ROWS // 16, ("thing", "byte")))
+        out.add(ArraySpec(PICTURE, "uint8", (THUMBNAIL_BYTES,), _CHUNK_ROWS // 16, ("thing", "byte")))
     out.append(LOOK, embeddings)
-    out.append(PICTURE, np.stack([small_jpeg(crop.pixels) for crop in crops]))
+    out.append(PICTURE, np.stack([encode_thumbnail(crop.pixels) for crop in crops]))
 
 
-def squares(boxes: np.ndarray, height: int, width: int, margin: float) -> np.ndarray:
+def square_regions(boxes: np.ndarray, height: int, width: int, margin: float) -> np.ndarray:
     """Return a float32 (n, 4) square around each box (n, 4 or more), so that resizing does not distort the crop.
 
     Squares are shifted to fit inside the frame, and a side longer than the frame is clipped.
@@ -221,11 +227,13 @@ def squares(boxes: np.ndarray, height: int, width: int, margin: float) -> np.nda
     return np.column_stack([start, start + side]).astype(np.float32)
 
 
-def small_jpeg(picture: np.ndarray) -> np.ndarray:
+def encode_thumbnail(picture: np.ndarray) -> np.ndarray:
     """Encode an image (h, w, 3) as a JPEG of at most 160 pixels per side, zero-padded to uint8 (8192,)."""
-    scale = PICTURE_SIDE / max(picture.shape[:2])
+    scale = THUMBNAIL_SIDE / max(picture.shape[:2])
     if scale < 1:
         height, width = (max(1, round(side * scale)) for side in picture.shape[:2])
         picture = cv2.resize(picture, (width, height), interpolation=cv2.INTER_AREA)
-    file = next(file for quality in (80, 60, 40, 20, 1) if len(file := encode_jpeg(picture, quality)) <= PICTURE_BYTES)
-    return np.pad(file, (0, PICTURE_BYTES - len(file)))
+    file = next(
+        file for quality in (80, 60, 40, 20, 1) if len(file := encode_jpeg(picture, quality)) <= THUMBNAIL_BYTES
+    )
+    return np.pad(file, (0, THUMBNAIL_BYTES - len(file)))

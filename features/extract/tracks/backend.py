@@ -30,7 +30,7 @@ class Detections:
 
 
 @dataclass(frozen=True)
-class Tracked:
+class TrackingResult:
     """A tracker's result for one video: int64 (n,) `ids`, -1 for untracked rows, and `notes` for the statistics."""
 
     ids: np.ndarray
@@ -52,7 +52,7 @@ class TrackBackend(ABC):
     """Base class of trackers. Each backend has its own module, together with its recipe."""
 
     @abstractmethod
-    def track(self, video: VideoInput, detections: Detections, progress: Progress) -> Tracked:
+    def track(self, video: VideoInput, detections: Detections, progress: Progress) -> TrackingResult:
         """Assign track IDs to all rows of a video, independently of other videos. IDs are unique within a frame.
 
         Raises SourceError if the video cannot be tracked.

@@ -7,15 +7,15 @@ from typing import Any, ClassVar, Literal, Self
 from pydantic import Field
 
 from features.errors import ConfigError
-from features.extract.frames.recipe import FramesRecipe, pixels_of
-from features.extract.tracks.online import OnlineRecipe, watched
+from features.extract.frames.recipe import FramesRecipe, input_frames_recipe
+from features.extract.tracks.online import OnlineTrackerRecipe, with_box_recording
 from features.recipe import Context
 
 # The names of the camera motion compensation methods in `trackers`.
-METHODS = {"flow": "sparseOptFlow", "orb": "orb"}
+CMC_METHODS = {"flow": "sparseOptFlow", "orb": "orb"}
 
 
-class BotSortRecipe(OnlineRecipe):
+class BotSortRecipe(OnlineTrackerRecipe):
     """BoT-SORT. Parameter names and defaults follow `trackers` 2.6, except for camera motion.
 
     track_activation_threshold  minimum score of a box that starts a track
@@ -50,7 +50,7 @@ class BotSortRecipe(OnlineRecipe):
         if "frames" in parameters:
             raise ConfigError("tracks backend 'botsort' reads the config's frames; remove its 'frames' parameter")
         if parameters.get("camera") != "still":
-            return super().configured({**parameters, "frames": pixels_of(context)}, context)
+            return super().configured({**parameters, "frames": input_frames_recipe(context)}, context)
         if "downscale" in parameters:
             raise ConfigError("tracks backend 'botsort': downscale applies only to a moving camera; remove it")
         return super().configured({**parameters, "frames": None, "downscale": None}, context)
@@ -74,12 +74,12 @@ class BotSortRecipe(OnlineRecipe):
         logging.getLogger("trackers.cmc").setLevel(logging.ERROR)
         camera: dict[str, Any] = {"enable_cmc": False}
         if self.camera != "still":
-            camera = {"cmc_method": METHODS[self.camera], "cmc_downscale": self.downscale}
+            camera = {"cmc_method": CMC_METHODS[self.camera], "cmc_downscale": self.downscale}
         return BoTSORTTracker(
             **self.model_dump(exclude={"camera", "downscale", "frames"}),
             **camera,
             frame_rate=fps,
-            state_estimator_class=watched(XCYCWHStateEstimator),
+            state_estimator_class=with_box_recording(XCYCWHStateEstimator),
         )
 
     def notes(self, tracker: Any) -> dict[str, Any]:

@@ -4,10 +4,10 @@ from typing import Any, ClassVar
 
 from pydantic import Field
 
-from features.extract.tracks.online import OnlineRecipe, watched
+from features.extract.tracks.online import OnlineTrackerRecipe, with_box_recording
 
 
-class ByteTrackRecipe(OnlineRecipe):
+class ByteTrackRecipe(OnlineTrackerRecipe):
     """ByteTrack. Parameter names and defaults follow `trackers` 2.6.
 
     track_activation_threshold  minimum score of a box that starts a track
@@ -28,5 +28,5 @@ class ByteTrackRecipe(OnlineRecipe):
         from trackers import ByteTrackTracker
         from trackers.utils.state_representations import XYXYStateEstimator
 
-        estimator = watched(XYXYStateEstimator)
+        estimator = with_box_recording(XYXYStateEstimator)
         return ByteTrackTracker(**self.model_dump(), frame_rate=fps, state_estimator_class=estimator)

@@ -4,27 +4,27 @@ from typing import ClassVar
 
 import numpy as np
 
-from features.datasets.people import NOBODY
+from features.datasets.people import NO_TRACK_ID
 from features.errors import SourceError
 from features.extract.feature import PlainRecipe, Progress, VideoInput
 from features.extract.poses.table import IDS
-from features.extract.tracks.backend import Detections, TrackBackend, TrackBackendRecipe, Tracked
+from features.extract.tracks.backend import Detections, TrackBackend, TrackBackendRecipe, TrackingResult
 
 
-class ImportRecipe(PlainRecipe, TrackBackendRecipe, TrackBackend):
+class TrackImportRecipe(PlainRecipe, TrackBackendRecipe, TrackBackend):
     """The track IDs of the imported poses, unchanged."""
 
     backend: ClassVar[str] = "import"
 
-    def track(self, video: VideoInput, detections: Detections, progress: Progress) -> Tracked:
+    def track(self, video: VideoInput, detections: Detections, progress: Progress) -> TrackingResult:
         """Return the IDs stored in the `poses` artifact.
 
         Raises SourceError if there are none, as for estimated poses and files without IDs.
         """
         poses = video.upstream.get("poses")
         ids = None if poses is None or IDS not in poses.names else np.asarray(poses[IDS][:], np.int64)
-        if ids is None or (len(ids) and (ids == NOBODY).all()):
+        if ids is None or (len(ids) and (ids == NO_TRACK_ID).all()):
             raise SourceError(
                 f"{video.names[0]}: its poses have no ids; import poses with ids, or set tracks: bytetrack"
             )
-        return Tracked(ids)
+        return TrackingResult(ids)

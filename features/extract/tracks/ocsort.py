@@ -4,10 +4,10 @@ from typing import Any, ClassVar
 
 from pydantic import Field
 
-from features.extract.tracks.online import OnlineRecipe, watched
+from features.extract.tracks.online import OnlineTrackerRecipe, with_box_recording
 
 
-class OcSortRecipe(OnlineRecipe):
+class OcSortRecipe(OnlineTrackerRecipe):
     """OC-SORT. Parameter names and defaults follow `trackers` 2.6.
 
     minimum_consecutive_frames  number of consecutive boxes needed to confirm a track
@@ -30,5 +30,5 @@ class OcSortRecipe(OnlineRecipe):
         from trackers import OCSORTTracker
         from trackers.utils.state_representations import XCYCSRStateEstimator
 
-        estimator = watched(XCYCSRStateEstimator)
+        estimator = with_box_recording(XCYCSRStateEstimator)
         return OCSORTTracker(**self.model_dump(), frame_rate=fps, state_estimator_class=estimator)

@@ -14,18 +14,18 @@ from typing import Any, Self
 import numpy as np
 from pydantic import Field
 
-from features.datasets.people import NOBODY
+from features.datasets.people import NO_TRACK_ID
 from features.errors import PackageMissing
-from features.extract.feature import Machine, Progress, VideoInput, block_rows
-from features.extract.tracks.backend import Detections, TrackBackend, TrackBackendRecipe, Tracked
+from features.extract.feature import Machine, Progress, VideoInput, frames_per_block
+from features.extract.tracks.backend import Detections, TrackBackend, TrackBackendRecipe, TrackingResult
 
 # Score for rows without one. The library also treats unscored detections as confident.
-SURE = 1.0
+DEFAULT_SCORE = 1.0
 # In pixels: larger than any image, but small enough to keep squares and areas finite.
-FARTHEST = 1e7
+MAX_COORDINATE = 1e7
 
 
-class OnlineRecipe(TrackBackendRecipe, TrackBackend):
+class OnlineTrackerRecipe(TrackBackendRecipe, TrackBackend):
     """Base recipe of online trackers. Each video gets a fresh tracker, so videos are independent.
 
     lost_track_buffer  how long a lost track is kept, in frames at 30 frames per second: 30 is one second
@@ -35,7 +35,7 @@ class OnlineRecipe(TrackBackendRecipe, TrackBackend):
 
     @abstractmethod
     def tracker(self, fps: float) -> Any:
-        """Create the library's tracker for this frame rate. Its state estimator must be wrapped by `watched`."""
+        """Create the tracker for this frame rate. Its state estimator must be wrapped by `with_box_recording`."""
 
     def notes(self, tracker: Any) -> dict[str, Any]:
         """Return extra statistics after a video has been tracked."""
@@ -47,29 +47,29 @@ class OnlineRecipe(TrackBackendRecipe, TrackBackend):
             raise PackageMissing(f"tracks backend {self.backend!r} needs trackers: pip install trackers")
         return self
 
-    def track(self, video: VideoInput, detections: Detections, progress: Progress) -> Tracked:
+    def track(self, video: VideoInput, detections: Detections, progress: Progress) -> TrackingResult:
         """Assign IDs from 0 in order of first appearance, left to right within a frame.
 
         Rows whose box is NaN, extremely far away or empty stay untracked. The result does not depend on the row order
         within a frame. All tracks end at a recording gap.
         """
-        ids = np.full(len(detections.boxes), NOBODY, np.int64)
+        ids = np.full(len(detections.boxes), NO_TRACK_ID, np.int64)
         if video.frames == 0:
-            return Tracked(ids)
-        tracker, restarts, first_id = self.tracker(frame_rate(video)), frames_after_gaps(video), 0
+            return TrackingResult(ids)
+        tracker, restarts, first_id = self.tracker(sampled_frame_rate(video)), frames_after_gaps(video), 0
         notes: dict[str, Any] = {}
-        order = left_to_right(detections)
+        order = canonical_order(detections)
         usable = has_area(detections.boxes)
         images = bgr_frames(video) if self.decodes else repeat(None, video.frames)
         for frame, image in enumerate(images):
             rows = order[detections.offsets[frame] : detections.offsets[frame + 1]]
             if frame in restarts:
                 notes = _add_notes(notes, self.notes(tracker))
-                tracker, first_id = self.tracker(frame_rate(video)), int(ids.max(initial=NOBODY)) + 1
-            step(tracker, detections, rows[usable[rows]], image, ids, first_id)
+                tracker, first_id = self.tracker(sampled_frame_rate(video)), int(ids.max(initial=NO_TRACK_ID)) + 1
+            update_tracker(tracker, detections, rows[usable[rows]], image, ids, first_id)
             progress(frame + 1)
         notes = {"rows_without_box": int((~usable).sum()), **_add_notes(notes, self.notes(tracker))}
-        return Tracked(numbered(ids, order), notes)
+        return TrackingResult(renumber_ids(ids, order), notes)
 
 
 def frames_after_gaps(video: VideoInput) -> set[int]:
@@ -84,23 +84,23 @@ def _add_notes(earlier: dict[str, Any], notes: dict[str, Any]) -> dict[str, Any]
 
 def bgr_frames(video: VideoInput) -> Iterator[np.ndarray]:
     """Yield each frame as uint8 (height, width, 3) BGR."""
-    for block in video.blocks(block_rows(video.height, video.width, 1)):
+    for block in video.blocks(frames_per_block(video.height, video.width, 1)):
         yield from np.ascontiguousarray(block[..., ::-1])
 
 
-def frame_rate(video: VideoInput) -> float:
+def sampled_frame_rate(video: VideoInput) -> float:
     """Return the frame rate after sampling: the source's rate times the fraction of frames kept."""
     return video.index.fps * video.frames / video.index.frames
 
 
 def has_area(boxes: np.ndarray) -> np.ndarray:
-    """Return a bool (n,) mask of the boxes with a positive area that are within `FARTHEST` pixels and not NaN."""
-    within = (np.abs(boxes) <= FARTHEST).all(axis=1)
+    """Return a bool (n,) mask of the boxes with a positive area that are within `MAX_COORDINATE` pixels and not NaN."""
+    within = (np.abs(boxes) <= MAX_COORDINATE).all(axis=1)
     sides = np.where(within[:, None], boxes[:, 2:] - boxes[:, :2], 0.0)
     return np.asarray((sides > 0).all(axis=1) & (sides.prod(axis=1) > 0))
 
 
-def left_to_right(detections: Detections) -> np.ndarray:
+def canonical_order(detections: Detections) -> np.ndarray:
     """Return the int64 (n,) row indices sorted by frame, then corners, then descending score.
 
     Several assignments of boxes to tracks can be equally good. Sorting makes the choice, and so the IDs, independent of
@@ -110,7 +110,7 @@ def left_to_right(detections: Detections) -> np.ndarray:
     return np.lexsort([-detections.scores, y2, x2, y1, x1, detections.frames])
 
 
-def step(
+def update_tracker(
     tracker: Any,
     detections: Detections,
     here: np.ndarray,
@@ -125,7 +125,7 @@ def step(
     import supervision
 
     boxes, scores = detections.boxes[here], detections.scores[here]
-    confidence = np.where(np.isnan(scores), SURE, scores)
+    confidence = np.where(np.isnan(scores), DEFAULT_SCORE, scores)
     tracker.update(supervision.Detections(xyxy=boxes, confidence=confidence), picture)
     rows_by_box: dict[tuple[float, ...], list[int]] = {}
     for row, box in zip(here[::-1].tolist(), boxes[::-1].tolist(), strict=True):
@@ -135,12 +135,12 @@ def step(
             continue
         estimator = track.state_estimator
         estimator.rows.append(rows_by_box[estimator.seen].pop())
-        if track.tracker_id != NOBODY:
+        if track.tracker_id != NO_TRACK_ID:
             ids[estimator.rows] = first_id + track.tracker_id
             estimator.rows.clear()
 
 
-def watched(estimator: Any) -> Any:
+def with_box_recording(estimator: Any) -> Any:
     """Subclass a state estimator so that it records its last box in `seen` and has a list for its `rows`."""
 
     class RecordingEstimator(estimator):  # type: ignore[misc]
@@ -156,9 +156,9 @@ def watched(estimator: Any) -> Any:
     return RecordingEstimator
 
 
-def numbered(ids: np.ndarray, order: np.ndarray) -> np.ndarray:
+def renumber_ids(ids: np.ndarray, order: np.ndarray) -> np.ndarray:
     """Renumber IDs from 0 by their first appearance in `order`. Negative IDs become -1."""
-    renumbered: np.ndarray = np.full(len(ids), NOBODY, np.int64)
+    renumbered: np.ndarray = np.full(len(ids), NO_TRACK_ID, np.int64)
     tracked = order[ids[order] >= 0]
     _, first, inverse = np.unique(ids[tracked], return_index=True, return_inverse=True)
     renumbered[tracked] = np.argsort(np.argsort(first))[inverse.reshape(-1)]

@@ -5,13 +5,13 @@ from typing import Any, ClassVar
 
 import numpy as np
 
-from features.datasets.people import NOBODY
+from features.datasets.people import NO_TRACK_ID
 from features.errors import ConfigError
-from features.extract.boxes.backend import USUAL_BOXES
+from features.extract.boxes.backend import TYPICAL_BOXES_PER_FRAME
 from features.extract.feature import Extractor, FeatureRecipe, Machine, Progress, VideoInput
-from features.extract.poses.table import POSES, boxes_of, read_people, write_tracks
+from features.extract.poses.table import POSES, person_boxes, read_people, write_tracks
 from features.extract.tracks.backend import Detections, TrackBackend, TrackBackendRecipe
-from features.extract.tracks.online import OnlineRecipe
+from features.extract.tracks.online import OnlineTrackerRecipe
 from features.recipe import Context, Recipe
 from features.registry import find, nearest
 from features.store.artifact import Artifact, ArtifactWriter
@@ -20,7 +20,7 @@ BOXES = "boxes"
 TABLES = (POSES, BOXES)
 
 
-class Tracks(Extractor):
+class TrackExtractor(Extractor):
     """Assigns a track ID to each row of the `poses` or `boxes` table, without changing the table."""
 
     def __init__(self, table: str, tracker: TrackBackend) -> None:
@@ -28,24 +28,24 @@ class Tracks(Extractor):
 
     def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:
         """Write `ids` (rows,) and `frame_offsets`, keeping all boxes and IDs and one block of frames in memory."""
-        detections = detections_of(video.upstream[self.table])
+        detections = read_detections(video.upstream[self.table])
         tracked = self.tracker.track(video, detections, progress)
         write_tracks(out, tracked.ids, detections.offsets)
-        untracked = tracked.ids == NOBODY
+        untracked = tracked.ids == NO_TRACK_ID
         out.note(
             tracks=len(np.unique(tracked.ids[~untracked])), rows_without_track=int(untracked.sum()), **tracked.notes
         )
         progress(video.frames)
 
 
-def detections_of(artifact: Artifact) -> Detections:
+def read_detections(artifact: Artifact) -> Detections:
     """Read the detections of a `poses` or `boxes` artifact. A pose without a box uses its keypoints' bounding box."""
     if artifact.kind == BOXES:
         table = artifact.table(BOXES)
         corners = np.asarray(table.values[:, :4], np.float64)
         return Detections(corners, np.asarray(table.column("score"), np.float64), table.frame_offsets)
     people = read_people(artifact)
-    return Detections(boxes_of(people), people.boxes[:, 4], artifact.table(POSES).frame_offsets)
+    return Detections(person_boxes(people), people.boxes[:, 4], artifact.table(POSES).frame_offsets)
 
 
 class TracksRecipe(FeatureRecipe):
@@ -81,15 +81,15 @@ class TracksRecipe(FeatureRecipe):
     @property
     def splits_at_gaps(self) -> bool:
         """Whether tracks end at recording gaps, as with the built-in trackers. Imported IDs are left unchanged."""
-        return isinstance(self.tracker, OnlineRecipe)
+        return isinstance(self.tracker, OnlineTrackerRecipe)
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """Estimate the size as a dozen int64 IDs and an offset per frame, compressed to about a quarter."""
-        return frames * (USUAL_BOXES + 1) * 2
+        return frames * (TYPICAL_BOXES_PER_FRAME + 1) * 2
 
-    def load(self, machine: Machine) -> Tracks:
+    def load(self, machine: Machine) -> TrackExtractor:
         """Load the tracker and return the extractor."""
-        return Tracks(self.rows.kind, self.tracker.load(machine))
+        return TrackExtractor(self.rows.kind, self.tracker.load(machine))
 
 
 def _tracked_recipe(of: str, context: Context) -> Recipe:

@@ -5,15 +5,21 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from features.forensics.compare.crops import LEAST_LIKENESS, MatchedCrops, match_crops, moved_from
-from features.forensics.compare.finding import Difference, Figures, Finding, SlicedArray, number
-from features.forensics.compare.timing import COUNTS, SAME_VIDEO, TimeMap, Timing, timing
-from features.forensics.compare.vectors import same_channels, side_by_side
-from features.forensics.compare.verdict import Comparison, verdict
-from features.utils.formatting import count
+from features.forensics.compare.crops import MIN_CROP_SIMILARITY, MatchedCrops, explain_permutation, match_crops
+from features.forensics.compare.finding import DiffMetrics, DiffResult, Finding, SlicedArray, format_number
+from features.forensics.compare.timing import (
+    MIN_SAME_VIDEO_CORRELATION,
+    SEGMENT_COUNTS,
+    TimeAlignment,
+    TimeMap,
+    estimate_alignment,
+)
+from features.forensics.compare.vectors import correlate_channels, find_matching_half
+from features.forensics.compare.verdict import ClipComparison, final_findings
+from features.utils.formatting import format_count
 
 # Number of clips compared in detail: about five minutes of video, or 40 MB with ten crops.
-CLIPS = 512
+MAX_COMPARED_CLIPS = 512
 # Results vary slightly between machines. Differences up to this fraction of the largest value count as equal.
 TOLERANCE = 1e-4
 _ROWS = 64
@@ -36,14 +42,15 @@ class ClipSet:
     frames: int | None = None
 
     def head(self) -> np.ndarray:
-        """Return the first `CLIPS` clips as float32 (clips, crops, channels)."""
-        return np.asarray(self.features[:CLIPS], np.float32)
+        """Return the first `MAX_COMPARED_CLIPS` clips as float32 (clips, crops, channels)."""
+        return np.asarray(self.features[:MAX_COMPARED_CLIPS], np.float32)
 
 
-def compare_clips(one: ClipSet, other: ClipSet) -> Difference:
+def compare_clips(one: ClipSet, other: ClipSet) -> DiffResult:
     """Compare two sets of clip features for the same video, and diagnose how they differ.
 
-    Equality is tested on all clips, and everything else on the first `CLIPS` clips. If one set holds segments, they are
+    Equality is tested on all clips, and everything else on the first `MAX_COMPARED_CLIPS` clips. If one set holds
+    segments, they are
     compared with the clips that they may have been averaged from.
 
     Args:
@@ -54,39 +61,39 @@ def compare_clips(one: ClipSet, other: ClipSet) -> Difference:
         Whether the sets are equal, with findings and metrics.
     """
     shape = _shape_finding(one, other)
-    largest = largest_difference(one.features, other.features)
+    largest = max_relative_difference(one.features, other.features)
     if largest is not None and np.isnan(largest):
-        return Difference(False, (shape, Finding("values", "some values are not finite; recompute them", False)))
+        return DiffResult(False, (shape, Finding("values", "some values are not finite; recompute them", False)))
     if largest is not None and largest <= TOLERANCE:
         message = "all values are identical" if largest == 0 else f"max relative difference {largest:.1g}"
-        return Difference(True, (shape, Finding("values", f"equal: {message}")), {"largest": largest})
-    if one.features.shape[0] in COUNTS and other.features.shape[0] not in COUNTS:
+        return DiffResult(True, (shape, Finding("values", f"equal: {message}")), {"largest": largest})
+    if one.features.shape[0] in SEGMENT_COUNTS and other.features.shape[0] not in SEGMENT_COUNTS:
         one, other = other, one  # segment rules are only tried with the clips first and the segments second
-    findings, metrics = [shape], Figures()
+    findings, metrics = [shape], DiffMetrics()
     first, second, channel_findings = _match_channels(one, other)
     findings += channel_findings
-    alignment = timing(first, second, one.length, one.frames or other.frames)
+    alignment = estimate_alignment(first, second, one.length, one.frames or other.frames)
     findings += list(_time_findings(one, other, alignment))
     if alignment is not None:
         metrics |= _time_metrics(alignment)
-    comparison = Comparison(
+    comparison = ClipComparison(
         one.name,
         other.name,
-        same_channels(first, second),
+        correlate_channels(first, second),
         alignment.evidence if alignment else "",
         alignment is not None and alignment.evidence == "numbers" and alignment.between,
     )
     if first.shape[2] == second.shape[2]:
-        paired = aligned(first, second, alignment.best.guess if alignment else None)
+        paired = align_clips(first, second, alignment.best.guess if alignment else None)
         crops = match_crops(*paired) if max(first.shape[1], second.shape[1]) > 1 else None
         if comparison.comparable:
             findings += list(_crop_findings(one, other, crops))
-        comparison = comparison.with_values(*in_place(*paired, crops))
+        comparison = comparison.with_values(*align_crops(*paired, crops))
         metrics |= comparison.figures() | ({"crops": list(crops.places)} if crops is not None and crops.moved else {})
-    return Difference(False, (*findings, *verdict(comparison)), metrics)
+    return DiffResult(False, (*findings, *final_findings(comparison)), metrics)
 
 
-def largest_difference(one: SlicedArray, other: SlicedArray) -> float | None:
+def max_relative_difference(one: SlicedArray, other: SlicedArray) -> float | None:
     """Return the maximum absolute difference relative to the first set's largest magnitude.
 
     Returns None if the shapes differ, and NaN if any value is not finite.
@@ -103,7 +110,7 @@ def largest_difference(one: SlicedArray, other: SlicedArray) -> float | None:
     return max_difference / max_value if max_value else max_difference
 
 
-def aligned(one: np.ndarray, other: np.ndarray, guess: TimeMap | None) -> tuple[np.ndarray, np.ndarray]:
+def align_clips(one: np.ndarray, other: np.ndarray, guess: TimeMap | None) -> tuple[np.ndarray, np.ndarray]:
     """Align two sets (clips, crops, channels) in time using `guess`, or truncate them to the same length."""
     if guess is None:
         both = min(len(one), len(other))
@@ -112,7 +119,7 @@ def aligned(one: np.ndarray, other: np.ndarray, guess: TimeMap | None) -> tuple[
     return np.asarray(mixed, np.float32).reshape(-1, *one.shape[1:]), other[guess.rows]
 
 
-def in_place(one: np.ndarray, other: np.ndarray, crops: MatchedCrops | None) -> tuple[np.ndarray, np.ndarray]:
+def align_crops(one: np.ndarray, other: np.ndarray, crops: MatchedCrops | None) -> tuple[np.ndarray, np.ndarray]:
     """Return the crops common to both sets, in the second set's order."""
     if crops is None or not (crops.moved or one.shape[1] != other.shape[1]):
         return one, other
@@ -123,7 +130,7 @@ def in_place(one: np.ndarray, other: np.ndarray, crops: MatchedCrops | None) -> 
 def _shape_finding(one: ClipSet, other: ClipSet) -> Finding:
     axes = ("clip", "crop", "channel")
     parts = [
-        f"{count(first, axis)} each" if first == second else f"{first:,} and {count(second, axis)}"
+        f"{format_count(first, axis)} each" if first == second else f"{first:,} and {format_count(second, axis)}"
         for first, second, axis in zip(one.features.shape, other.features.shape, axes, strict=True)
     ]
     return Finding("shape", ", ".join(parts), one.features.shape == other.features.shape)
@@ -135,41 +142,45 @@ def _match_channels(one: ClipSet, other: ClipSet) -> tuple[np.ndarray, np.ndarra
     if first.shape[2] == second.shape[2]:
         return first, second, []
     message = "different dimensions imply different networks or layers"
-    if half := side_by_side(first, second):
+    if half := find_matching_half(first, second):
         first, message = half.of(first), f"{other.name}'s channels are the {half.name} of {one.name}'s"
-    elif half := side_by_side(second, first):
+    elif half := find_matching_half(second, first):
         second, message = half.of(second), f"{one.name}'s channels are the {half.name} of {other.name}'s"
     return first, second, [Finding("channels", message, False)]
 
 
-def _time_findings(one: ClipSet, other: ClipSet, alignment: Timing | None) -> Iterator[Finding]:
+def _time_findings(one: ClipSet, other: ClipSet, alignment: TimeAlignment | None) -> Iterator[Finding]:
     if alignment is None:
         yield Finding("time", "too few clips to align them in time")
     elif not alignment.evidence:
-        score = number(alignment.best.score)
+        score = format_number(alignment.best.score)
         prefix = "no evidence that both are from the same video (self-similarity correlation: "
-        yield Finding("time", f"{prefix}{score}; 1 in 100 pairs of unrelated videos reaches {SAME_VIDEO})", False)
+        yield Finding(
+            "time", f"{prefix}{score}; 1 in 100 pairs of unrelated videos reaches {MIN_SAME_VIDEO_CORRELATION})", False
+        )
     else:
         yield _alignment_finding(one, other, alignment)
         extra = other.features.shape[0] - one.features.shape[0]
         if extra and alignment.best.guess.name == "" and not alignment.part_of_clip:
             longer = other if extra > 0 else one
             cause = "a different tail rule or frame count" if abs(extra) == 1 else "a different frame count"
-            yield Finding("tail", f"{longer.name} has {count(abs(extra), 'extra clip')} at the end: {cause}", False)
+            yield Finding(
+                "tail", f"{longer.name} has {format_count(abs(extra), 'extra clip')} at the end: {cause}", False
+            )
 
 
-def _time_metrics(alignment: Timing) -> Figures:
+def _time_metrics(alignment: TimeAlignment) -> DiffMetrics:
     """Return the best alignment's score, and the alignment itself only if there is evidence for it."""
     if alignment.evidence == "numbers":
         return {"centred": alignment.best.score, "time": alignment.best.guess.name, "drift": alignment.drift}
-    figures: Figures = {"likeness": alignment.best.score}
+    figures: DiffMetrics = {"likeness": alignment.best.score}
     return figures | ({"time": alignment.best.guess.name} if alignment.evidence else {})
 
 
-def _alignment_finding(one: ClipSet, other: ClipSet, alignment: Timing) -> Finding:
+def _alignment_finding(one: ClipSet, other: ClipSet, alignment: TimeAlignment) -> Finding:
     """Describe the temporal alignment of the two sets, and any alternatives that fit equally well."""
     basis = "by feature values" if alignment.evidence == "numbers" else "by self-similarity"
-    guess, score = alignment.best.guess, number(alignment.best.score)
+    guess, score = alignment.best.guess, format_number(alignment.best.score)
     if guess.single and (guess.shift or alignment.part_of_clip):
         frames = round(alignment.drift * one.length)
         in_frames = f", about {abs(frames)} frames of {one.name}"
@@ -191,13 +202,13 @@ def _crop_findings(one: ClipSet, other: ClipSet, crops: MatchedCrops | None) -> 
     if crops is None:
         return
     differ = one.features.shape[1] != other.features.shape[1]
-    if crops.alike < LEAST_LIKENESS or (differ and not crops.gain.clear):
+    if crops.alike < MIN_CROP_SIMILARITY or (differ and not crops.gain.clear):
         yield Finding("crops", "cannot match the crops: the values differ too much")
     elif differ:
         pairs = ", ".join(f"{source} at {index}" for index, source in enumerate(crops.places) if source >= 0)
         yield Finding("crops", f"crops of {one.name} found in {other.name}: {pairs}", False)
     elif crops.moved:
-        cause = moved_from(crops.places)
+        cause = explain_permutation(crops.places)
         order = " ".join(map(str, crops.places))
         yield Finding("crops", f"{other.name}'s crops are {one.name}'s {order}{': ' + cause if cause else ''}", False)
     else:

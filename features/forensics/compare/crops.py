@@ -5,11 +5,11 @@ from dataclasses import dataclass
 import numpy as np
 from scipy.optimize import linear_sum_assignment
 
-from features.extract.clips.segments import unit_length
-from features.forensics.compare.finding import UNKNOWN, Estimate, estimate
+from features.extract.clips.segments import l2_normalise
+from features.forensics.compare.jackknife import UNKNOWN_ESTIMATE, Estimate, jackknife_mean
 
 # Crop names: t(op) or b(ottom), l(eft) or r(ight), c(entre). A dash marks a crop of the horizontally flipped frame.
-ORDERS = {
+CROP_ORDERS = {
     # torchvision's TenCrop, as in RTFM's files (tianyu0207/RTFM, thread 33)
     "torchvision": ("tl", "tr", "bl", "br", "c", "tl-", "tr-", "bl-", "br-", "c-"),
     # GowthamGottimukkala/I3D_Feature_Extraction_resnet @4cd6a1d, extract_features.py; henrryzh1/UR-DMU @40cfdf5
@@ -20,17 +20,17 @@ ORDERS = {
     "vadclip": ("c", "tl", "tr", "bl", "br", "c-", "tr-", "tl-", "br-", "bl-"),
 }
 # An order is reported only if it fits best in at least this fraction of the clips ...
-LEAST_SHARE = 0.9
+MIN_CLIP_FRACTION = 0.9
 # ... and its mirror pairs have at least this similarity. Seven RTFM files score 0.73 to 0.77, and 0.15 in a wrong
 # order.
-LEAST_LIKENESS = 0.3
+MIN_CROP_SIMILARITY = 0.3
 
 
 @dataclass(frozen=True)
 class CropOrder:
     """The known ten-crop order that best fits a video's features.
 
-    name      key of `ORDERS`; "" if none fits clearly
+    name      key of `CROP_ORDERS`; "" if none fits clearly
     likeness  mean cosine similarity of each order's mirror pairs, -1 to 1
     share     fraction of clips in which the best order wins
     """
@@ -56,10 +56,10 @@ class MatchedCrops:
     @property
     def moved(self) -> bool:
         """Whether the crops are clearly in a different order."""
-        return self.places != tuple(range(len(self.places))) and self.gain.clear and self.alike >= LEAST_LIKENESS
+        return self.places != tuple(range(len(self.places))) and self.gain.clear and self.alike >= MIN_CROP_SIMILARITY
 
 
-def crop_order(features: np.ndarray) -> CropOrder:
+def detect_crop_order(features: np.ndarray) -> CropOrder:
     """Detect the order of ten crops (clips, 10, channels) from their mirror pairs.
 
     A mirror pair shows the same region, once flipped. Its two features are nearly identical, so they deviate from the
@@ -68,13 +68,13 @@ def crop_order(features: np.ndarray) -> CropOrder:
     residuals = _crop_residuals(features)
     by_clip = {
         name: np.mean([(residuals[:, one] * residuals[:, two]).sum(axis=1) for one, two in mirror_pairs(order)], axis=0)
-        for name, order in ORDERS.items()
+        for name, order in CROP_ORDERS.items()
     }
     similarity = {name: float(values.mean()) for name, values in by_clip.items()}
     best = max(similarity, key=lambda name: similarity[name])
     runner_up = np.max([values for name, values in by_clip.items() if name != best], axis=0)
     fraction = float((by_clip[best] > runner_up).mean())
-    clear = fraction >= LEAST_SHARE and similarity[best] >= LEAST_LIKENESS
+    clear = fraction >= MIN_CLIP_FRACTION and similarity[best] >= MIN_CROP_SIMILARITY
     return CropOrder(best if clear else "", similarity, fraction)
 
 
@@ -95,33 +95,33 @@ def match_crops(one: np.ndarray, other: np.ndarray) -> MatchedCrops:
     shared = range(len(assignment))
     identity = by_clip[:, shared, shared].mean(axis=1)
     sources = tuple(assignment.get(crop, -1) for crop in range(other.shape[1]))
-    return MatchedCrops(sources, estimate(matched - identity), float(matched.mean()))
+    return MatchedCrops(sources, jackknife_mean(matched - identity), float(matched.mean()))
 
 
 def _match_single(one: np.ndarray, other: np.ndarray) -> MatchedCrops:
     """Match crops when one set has a single crop. `gain` is relative to the second-best crop."""
-    by_clip = np.einsum("tkc,tlc->tkl", unit_length(one), unit_length(other))
+    by_clip = np.einsum("tkc,tlc->tkl", l2_normalise(one), l2_normalise(other))
     flat = by_clip.reshape(len(by_clip), -1)
     best, *others = np.argsort(-flat.mean(axis=0)).tolist()
     crop, index = divmod(best, other.shape[1])
     sources = tuple(crop if at == index else -1 for at in range(other.shape[1]))
-    gain = estimate(flat[:, best] - flat[:, others[0]]) if others else UNKNOWN
+    gain = jackknife_mean(flat[:, best] - flat[:, others[0]]) if others else UNKNOWN_ESTIMATE
     return MatchedCrops(sources, gain, float(flat[:, best].mean()))
 
 
 def _crop_residuals(features: np.ndarray) -> np.ndarray:
     """Return each L2-normalised crop minus the clip's mean crop, normalised again."""
-    directions = unit_length(features)
-    return unit_length(directions - directions.mean(axis=1, keepdims=True))
+    directions = l2_normalise(features)
+    return l2_normalise(directions - directions.mean(axis=1, keepdims=True))
 
 
-def moved_from(places: tuple[int, ...]) -> str:
+def explain_permutation(places: tuple[int, ...]) -> str:
     """Explain a crop permutation as a flip or a change between two known orders; "" otherwise."""
     count = len(places)
     if count % 2 == 0 and places == (*range(count // 2, count), *range(count // 2)):
         return "the frames are mirrored"
-    for former, names in ORDERS.items():
-        for later, others in ORDERS.items():
+    for former, names in CROP_ORDERS.items():
+        for later, others in CROP_ORDERS.items():
             if places == tuple(names.index(name) for name in others):
                 return f"reordered from {former}'s order to {later}'s"
     return ""

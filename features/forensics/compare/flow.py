@@ -5,20 +5,20 @@ from dataclasses import dataclass, field
 
 import numpy as np
 
-from features.forensics.compare.finding import Difference, Figures, Finding, SlicedArray, number
-from features.utils.formatting import count
+from features.forensics.compare.finding import DiffMetrics, DiffResult, Finding, SlicedArray, format_number
+from features.utils.formatting import format_count
 
 # Frame offsets to try between the two flows.
 SHIFTS = (0, -1, 1)
 # Maximum relative distance between a fitted linear map and a known one.
-NEAR = 0.15
+MAX_TRANSFORM_ERROR = 0.15
 # A map is reported only if it explains at least this fraction of the second flow's sum of squares.
-EXPLAINED = 0.5
+MIN_EXPLAINED = 0.5
 # Vectors are stored in steps of 1/64 px.
 TOLERANCE = 1 / 64
 _ROWS = 8
 
-NAMED = {
+KNOWN_TRANSFORMS = {
     "": np.eye(2),
     "x and y are swapped": np.array([[0.0, 1.0], [1.0, 0.0]]),
     "x replaces y": np.array([[1.0, 0.0], [1.0, 0.0]]),
@@ -30,7 +30,7 @@ NAMED = {
 
 
 @dataclass
-class Moments:
+class FlowPairStats:
     """Running sums over two flows, from which the endpoint error and the least-squares linear map follow.
 
     pixels   number of pixels that are valid in both flows
@@ -77,18 +77,18 @@ class Moments:
         return float(np.clip(np.trace(self.linear @ self.cross.T) / self.second, 0, 1))
 
 
-def compare_flow(one: SlicedArray, other: SlicedArray) -> Difference:
+def compare_flow(one: SlicedArray, other: SlicedArray) -> DiffResult:
     """Compare flows a and b, each (rows, 2, height, width) with x and y in pixels per frame, and NaN where invalid."""
     shape = Finding("shape", _shapes(one, other), one.shape == other.shape)
     if one.shape[2:] != other.shape[2:]:
         message = "the frame sizes differ, so vectors cannot be compared per pixel; compute both at the same size"
-        return Difference(False, (shape, Finding("verdict", message, False)))
-    by_shift = {shift: moments(one, other, shift) for shift in SHIFTS}
+        return DiffResult(False, (shape, Finding("verdict", message, False)))
+    by_shift = {shift: accumulate_stats(one, other, shift) for shift in SHIFTS}
     best = max(SHIFTS, key=lambda shift: (by_shift[shift].explained, shift == 0))
     unshifted, best_stats = by_shift[0], by_shift[best]
     if not unshifted.pixels:
-        return Difference(False, (shape, Finding("verdict", "no pixel has a vector in both", False)))
-    figures: Figures = {
+        return DiffResult(False, (shape, Finding("verdict", "no pixel has a vector in both", False)))
+    figures: DiffMetrics = {
         "mean_distance": unshifted.apart / unshifted.pixels,
         "largest_distance": unshifted.largest,
         "explained": best_stats.explained,
@@ -97,17 +97,17 @@ def compare_flow(one: SlicedArray, other: SlicedArray) -> Difference:
     same = one.shape == other.shape and unshifted.largest <= TOLERANCE
     equal = same and not unshifted.alone
     mean_error = unshifted.apart / unshifted.pixels
-    message = f"vectors are {number(mean_error)} px apart on average, {number(unshifted.largest)} at most"
+    message = f"vectors are {format_number(mean_error)} px apart on average, {format_number(unshifted.largest)} at most"
     if unshifted.alone:
         total = unshifted.pixels + unshifted.alone
-        message += f"; {count(unshifted.alone, 'pixel')} of {total:,} have a vector in only one flow"
+        message += f"; {format_count(unshifted.alone, 'pixel')} of {total:,} have a vector in only one flow"
     findings = (shape, Finding("values", message, equal), *_diagnose(best_stats, best, same))
-    return Difference(equal, findings, figures)
+    return DiffResult(equal, findings, figures)
 
 
-def moments(one: SlicedArray, other: SlicedArray, shift: int) -> Moments:
+def accumulate_stats(one: SlicedArray, other: SlicedArray, shift: int) -> FlowPairStats:
     """Accumulate statistics over row t of the second flow and row t + shift of the first, for all t."""
-    stats = Moments()
+    stats = FlowPairStats()
     first, after = max(0, -shift), min(other.shape[0], one.shape[0] - shift)
     for start in range(first, after, _ROWS):
         stop = min(start + _ROWS, after)
@@ -116,11 +116,11 @@ def moments(one: SlicedArray, other: SlicedArray, shift: int) -> Moments:
 
 
 def _shapes(one: SlicedArray, other: SlicedArray) -> str:
-    a, b = (f"{count(flow.shape[0], 'row')} of {flow.shape[3]}x{flow.shape[2]} px" for flow in (one, other))
+    a, b = (f"{format_count(flow.shape[0], 'row')} of {flow.shape[3]}x{flow.shape[2]} px" for flow in (one, other))
     return f"{a} each" if a == b else f"{a} and {b}"
 
 
-def _diagnose(stats: Moments, shift: int, equal: bool) -> Iterator[Finding]:
+def _diagnose(stats: FlowPairStats, shift: int, equal: bool) -> Iterator[Finding]:
     if equal:
         alone = ", where both have a vector" if stats.alone else ""
         yield Finding("verdict", f"equal within 1/64 px, the quantisation step{alone}", not stats.alone)
@@ -129,16 +129,16 @@ def _diagnose(stats: Moments, shift: int, equal: bool) -> Iterator[Finding]:
         yield Finding(
             "time", f"b is a frame {'early' if shift > 0 else 'late'}: its row t is a's row t {shift:+d}", False
         )
-    if stats.explained < EXPLAINED:
+    if stats.explained < MIN_EXPLAINED:
         message = f"a explains only {100 * stats.explained:.0f} % of b: a different video, or not optical flow"
         yield Finding("verdict", message, False)
         return
-    name, scale = named(stats.linear)
+    name, scale = identify_transform(stats.linear)
     if name is None:
         entries = ", ".join(f"{value:.2f}" for value in stats.linear.ravel())
         yield Finding("verdict", f"b is about a times the matrix ({entries}), which matches no known mistake", False)
         return
-    longer = "" if 0.9 <= scale <= 1.1 else f"vectors of b are {number(scale)} times as long"
+    longer = "" if 0.9 <= scale <= 1.1 else f"vectors of b are {format_number(scale)} times as long"
     message = "; ".join(part for part in (name and f"in b {name}", longer) if part)
     yield Finding(
         "verdict",
@@ -147,12 +147,16 @@ def _diagnose(stats: Moments, shift: int, equal: bool) -> Iterator[Finding]:
     )
 
 
-def named(linear: np.ndarray) -> tuple[str | None, float]:
-    """Return the name and scale of the `NAMED` matrix closest to `linear` (2, 2). The name is None if none is close."""
+def identify_transform(linear: np.ndarray) -> tuple[str | None, float]:
+    """Return the name (None if none is close) and scale of the known transform closest to `linear` (2, 2)."""
     fits: dict[str, tuple[float, float]] = {}
-    for name, pattern in NAMED.items():
+    for name, pattern in KNOWN_TRANSFORMS.items():
         scale = float((linear * pattern).sum() / (pattern**2).sum())
         fits[name] = (float(np.linalg.norm(linear - scale * pattern)), scale)
     nearest = min(fits, key=lambda name: fits[name][0] if fits[name][1] > 0 else np.inf)
     residual, scale = fits[nearest]
-    return (nearest, scale) if scale > 0 and residual <= NEAR * float(np.linalg.norm(linear)) else (None, 1.0)
+    return (
+        (nearest, scale)
+        if scale > 0 and residual <= MAX_TRANSFORM_ERROR * float(np.linalg.norm(linear))
+        else (None, 1.0)
+    )

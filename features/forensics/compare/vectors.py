@@ -8,17 +8,17 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from features.extract.clips.segments import unit_length
+from features.extract.clips.segments import l2_normalise
 
 # Tolerance for a unit norm, since files store six decimals or float16.
-UNIT = 2e-3
+UNIT_NORM_TOLERANCE = 2e-3
 # Unrelated channels have a correlation of about 0 with standard error 1 / sqrt(channels). Channels correspond if the
 # correlation exceeds this many standard errors.
-SURE_CHANNELS = 5.0
+MIN_CHANNEL_Z_SCORE = 5.0
 
 
 @dataclass(frozen=True)
-class Agreement:
+class FeatureAgreement:
     """Agreement between two feature sets of the same shape (clips, crops, channels).
 
     cosine   mean and minimum cosine similarity of corresponding features
@@ -38,7 +38,7 @@ class Agreement:
 
 
 @dataclass(frozen=True)
-class Channels:
+class ChannelCorrelation:
     """The correlation between the per-channel means of two sets.
 
     correlation  -1 to 1; at least 0.83 for RTFM's features of two videos, and 0 for a different checkpoint
@@ -55,7 +55,7 @@ class Channels:
 
 
 @dataclass(frozen=True)
-class Half:
+class ChannelHalf:
     """The channels of one stream in concatenated two-stream features."""
 
     name: str
@@ -66,49 +66,49 @@ class Half:
         return features[..., self.channels]
 
 
-def cosines(one: np.ndarray, other: np.ndarray) -> np.ndarray:
+def cosine_similarity(one: np.ndarray, other: np.ndarray) -> np.ndarray:
     """Return the cosine similarity along the last axis of two equally shaped arrays; 0 for zero vectors."""
-    return np.asarray((unit_length(one) * unit_length(other)).sum(axis=-1))
+    return np.asarray((l2_normalise(one) * l2_normalise(other)).sum(axis=-1))
 
 
-def profiles(features: np.ndarray) -> np.ndarray:
+def mean_over_crops(features: np.ndarray) -> np.ndarray:
     """Average the L2-normalised crops of each clip: (clips, crops, channels) to (clips, channels)."""
-    return np.asarray(unit_length(features).mean(axis=1))
+    return np.asarray(l2_normalise(features).mean(axis=1))
 
 
-def centred(rows: np.ndarray) -> np.ndarray:
+def centre_rows(rows: np.ndarray) -> np.ndarray:
     """Subtract the mean from rows (clips, channels) and L2-normalise them. A row equal to the mean becomes zero."""
     residuals = rows - rows.mean(axis=0)
     # Zero out rounding residue, which normalisation would amplify into a spurious direction.
     residuals[np.linalg.norm(residuals, axis=-1) < 1e-5 * np.linalg.norm(rows, axis=-1)] = 0
-    return unit_length(residuals)
+    return l2_normalise(residuals)
 
 
 def centred_cosine(one: np.ndarray, other: np.ndarray) -> float:
     """Return the mean cosine similarity of two sets (clips, crops, channels) after centring each crop over clips."""
-    pairs = zip(np.moveaxis(unit_length(one), 1, 0), np.moveaxis(unit_length(other), 1, 0), strict=True)
-    return float(np.mean([(centred(first) * centred(second)).sum(axis=-1).mean() for first, second in pairs]))
+    pairs = zip(np.moveaxis(l2_normalise(one), 1, 0), np.moveaxis(l2_normalise(other), 1, 0), strict=True)
+    return float(np.mean([(centre_rows(first) * centre_rows(second)).sum(axis=-1).mean() for first, second in pairs]))
 
 
-def likeness(rows: np.ndarray) -> np.ndarray:
+def self_similarity(rows: np.ndarray) -> np.ndarray:
     """Return a video's temporal self-similarity matrix (clips, clips), with the mean of each diagonal removed.
 
     Neighbouring clips are similar in any video. The remainder is specific to this video, and largely independent of the
     network.
     """
-    residuals = centred(rows)
+    residuals = centre_rows(rows)
     similarity = residuals @ residuals.T
     distance = np.abs(np.subtract.outer(np.arange(len(rows)), np.arange(len(rows))))
     sums = np.bincount(distance.ravel(), similarity.ravel())
     return np.asarray(similarity - (sums / np.bincount(distance.ravel()))[distance])
 
 
-def agreement(one: np.ndarray, other: np.ndarray) -> Agreement:
+def measure_agreement(one: np.ndarray, other: np.ndarray) -> FeatureAgreement:
     """Measure how well the values of `other` agree with those of `one`."""
     first, second = (np.asarray(entry, np.float64).reshape(-1) for entry in (one, other))
     square, length = first @ first, np.linalg.norm(second)
-    similarities = cosines(one, other)
-    return Agreement(
+    similarities = cosine_similarity(one, other)
+    return FeatureAgreement(
         cosine=(float(similarities.mean(dtype=np.float64)), float(similarities.min())),
         centred=centred_cosine(one, other),
         factor=float(first @ second / square) if square else 0.0,
@@ -127,21 +127,21 @@ def _norm_ratios(one: np.ndarray, other: np.ndarray) -> tuple[float, float, floa
     return (low, middle, high)
 
 
-def unit_rows(features: np.ndarray) -> bool:
+def has_unit_norm(features: np.ndarray) -> bool:
     """Return whether every feature in (clips, crops, channels) has unit L2 norm."""
-    return bool(np.abs(np.linalg.norm(features, axis=-1) - 1).max() <= UNIT)
+    return bool(np.abs(np.linalg.norm(features, axis=-1) - 1).max() <= UNIT_NORM_TOLERANCE)
 
 
-def unit_blocks(features: np.ndarray) -> list[int]:
+def unit_norm_blocks(features: np.ndarray) -> list[int]:
     """Return the first clip of each block that has unit L2 norm as a whole in every crop; [] if there are none.
 
     Such features come from dividing each batch by its overall norm, so they depend on the batch size. For single-clip
-    blocks, see `unit_rows`.
+    blocks, see `has_unit_norm`.
     """
     squares = (features.astype(np.float64) ** 2).sum(axis=-1)
     cumulative = np.cumsum(squares, axis=0)
     whole = np.round(cumulative[:, 0])
-    ends = np.flatnonzero(np.abs(cumulative - whole[:, None]).max(axis=1) <= UNIT * np.maximum(whole, 1))
+    ends = np.flatnonzero(np.abs(cumulative - whole[:, None]).max(axis=1) <= UNIT_NORM_TOLERANCE * np.maximum(whole, 1))
     ends = ends[whole[ends] >= 1]
     consecutive = whole[ends].tolist() == list(range(1, len(ends) + 1))
     if not consecutive or not len(ends) or ends[-1] != len(features) - 1 or len(ends) == len(features):
@@ -149,12 +149,12 @@ def unit_blocks(features: np.ndarray) -> list[int]:
     return [0, *(ends[:-1] + 1).tolist()]
 
 
-def same_channels(one: np.ndarray, other: np.ndarray) -> Channels | None:
+def correlate_channels(one: np.ndarray, other: np.ndarray) -> ChannelCorrelation | None:
     """Correlate the channel means of two sets (clips, crops, channels). Returns None if the dimensions differ."""
-    first, second = (profiles(features).mean(axis=0) for features in (one, other))
+    first, second = (mean_over_crops(features).mean(axis=0) for features in (one, other))
     if first.shape != second.shape:
         return None
-    return Channels(correlation(first, second), SURE_CHANNELS / np.sqrt(len(first)))
+    return ChannelCorrelation(correlation(first, second), MIN_CHANNEL_Z_SCORE / np.sqrt(len(first)))
 
 
 def correlation(one: np.ndarray, other: np.ndarray) -> float:
@@ -164,16 +164,16 @@ def correlation(one: np.ndarray, other: np.ndarray) -> float:
     return float(np.corrcoef(one, other)[0, 1])
 
 
-def halves(channels: int) -> tuple[Half, Half]:
+def channel_halves(channels: int) -> tuple[ChannelHalf, ChannelHalf]:
     """Split a channel range into its first and last half."""
     middle = channels // 2
-    return Half(f"first {middle}", slice(0, middle)), Half(f"last {middle}", slice(middle, 2 * middle))
+    return ChannelHalf(f"first {middle}", slice(0, middle)), ChannelHalf(f"last {middle}", slice(middle, 2 * middle))
 
 
-def side_by_side(wide: np.ndarray, narrow: np.ndarray) -> Half | None:
+def find_matching_half(wide: np.ndarray, narrow: np.ndarray) -> ChannelHalf | None:
     """Return the half of `wide` (clips, crops, channels) whose channels correspond to `narrow`, or None."""
     if wide.shape[2] != 2 * narrow.shape[2]:
         return None
-    by_half = [(half, same_channels(half.of(wide), narrow)) for half in halves(wide.shape[2])]
+    by_half = [(half, correlate_channels(half.of(wide), narrow)) for half in channel_halves(wide.shape[2])]
     fitting = [(result.correlation, half) for half, result in by_half if result is not None and result.same]
     return max(fitting, key=lambda entry: entry[0])[1] if fitting else None

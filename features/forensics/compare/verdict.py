@@ -5,25 +5,32 @@ from dataclasses import dataclass, field, replace
 
 import numpy as np
 
-from features.forensics.compare.finding import Figures, Finding, number
+from features.forensics.compare.finding import DiffMetrics, Finding, format_number
 from features.forensics.compare.timing import Evidence
-from features.forensics.compare.vectors import Agreement, Channels, agreement, halves, unit_blocks, unit_rows
+from features.forensics.compare.vectors import (
+    ChannelCorrelation,
+    FeatureAgreement,
+    channel_halves,
+    has_unit_norm,
+    measure_agreement,
+    unit_norm_blocks,
+)
 
 # Cosine above which features count as parallel. Allows for float16 rounding, or a BatchNorm epsilon of 1e-5 vs 1e-3.
-ONE_DIRECTION = 0.99999
+PARALLEL_COSINE = 0.99999
 # Cosines above which features are nearly equal, as after JPEG compression or a different resize filter.
-NEARLY, NEARLY_CENTRED = 0.999, 0.995
+NEAR_COSINE, NEAR_CENTRED_COSINE = 0.999, 0.995
 # The corresponding threshold when a clip is compared with an interpolation of its neighbours.
-MIXED = 0.9
+INTERPOLATED_COSINE = 0.9
 # Norm ratio above which the network input was probably not normalised.
-UNSCALED = 5.0
+UNSCALED_NORM_RATIO = 5.0
 # Maximum relative spread of norm ratios that still counts as a constant factor.
-STEADY = 0.02
-EQUAL = 1e-4
+MAX_RATIO_SPREAD = 0.02
+EQUAL_TOLERANCE = 1e-4
 
 
 @dataclass(frozen=True)
-class Comparison:
+class ClipComparison:
     """The evidence collected about two sets of clip features.
 
     one, other  names of the sets
@@ -37,11 +44,11 @@ class Comparison:
 
     one: str
     other: str
-    channels: Channels | None
+    channels: ChannelCorrelation | None
     evidence: Evidence
     between: bool = False
-    values: Agreement | None = None
-    parts: tuple[Agreement, ...] = ()
+    values: FeatureAgreement | None = None
+    parts: tuple[FeatureAgreement, ...] = ()
     norms: Mapping[str, str] = field(default_factory=dict)
 
     @property
@@ -49,18 +56,18 @@ class Comparison:
         """Whether the values of the two sets can be compared channel by channel."""
         return self.evidence == "numbers" or (self.channels is not None and self.channels.same)
 
-    def with_values(self, one: np.ndarray, other: np.ndarray) -> "Comparison":
+    def with_values(self, one: np.ndarray, other: np.ndarray) -> "ClipComparison":
         """Return a copy with the agreement of the two sets' values (clips, crops, channels)."""
-        parts = tuple(agreement(half.of(one), half.of(other)) for half in halves(one.shape[2]))
+        parts = tuple(measure_agreement(half.of(one), half.of(other)) for half in channel_halves(one.shape[2]))
         normalisation = {self.one: _detect_normalisation(one), self.other: _detect_normalisation(other)}
         norms = (
             {name: description for name, description in normalisation.items() if description}
             if len(set(normalisation.values())) > 1
             else {}
         )
-        return replace(self, values=agreement(one, other), parts=parts, norms=norms)
+        return replace(self, values=measure_agreement(one, other), parts=parts, norms=norms)
 
-    def figures(self) -> Figures:
+    def figures(self) -> DiffMetrics:
         """Return the machine-readable metrics."""
         if self.values is None:
             return {}
@@ -75,9 +82,9 @@ class Comparison:
         }
 
 
-def verdict(found: Comparison) -> Iterator[Finding]:
+def final_findings(found: ClipComparison) -> Iterator[Finding]:
     """Yield the final findings: channels, values, normalisation and the conclusion."""
-    equal = found.values is not None and found.values.apart <= EQUAL
+    equal = found.values is not None and found.values.apart <= EQUAL_TOLERANCE
     if found.channels is not None:
         yield _channel_finding(found.channels)
     if found.values is not None:
@@ -88,7 +95,7 @@ def verdict(found: Comparison) -> Iterator[Finding]:
     yield Finding("verdict", _conclusion(found), equal)
 
 
-def _channel_finding(channels: Channels) -> Finding:
+def _channel_finding(channels: ChannelCorrelation) -> Finding:
     means = (
         f"channel means have correlation {channels.correlation:.2f} (unrelated features: below {channels.least:.2f})"
     )
@@ -96,48 +103,50 @@ def _channel_finding(channels: Channels) -> Finding:
     return Finding("channels", f"{message}: {means}", channels.same)
 
 
-def _format_agreement(values: Agreement) -> str:
-    low, middle, high = (number(ratio) for ratio in values.ratios)
-    mean, least = (number(cosine) for cosine in values.cosine)
+def _format_agreement(values: FeatureAgreement) -> str:
+    low, middle, high = (format_number(ratio) for ratio in values.ratios)
+    mean, least = (format_number(cosine) for cosine in values.cosine)
     return (
-        f"cosine {mean} on average, {least} minimum, {number(values.centred)} after centring; "
+        f"cosine {mean} on average, {least} minimum, {format_number(values.centred)} after centring; "
         f"norms are {middle} times as large ({low} to {high})"
     )
 
 
-def _half_findings(comparison: Comparison) -> Iterator[Finding]:
+def _half_findings(comparison: ClipComparison) -> Iterator[Finding]:
     cosines = [part.cosine[0] for part in comparison.parts]
-    if len(cosines) == 2 and max(cosines) >= ONE_DIRECTION and min(cosines) < NEARLY:
+    if len(cosines) == 2 and max(cosines) >= PARALLEL_COSINE and min(cosines) < NEAR_COSINE:
         same, different = ("first", "last") if cosines[0] > cosines[1] else ("last", "first")
-        message = f"the {same} half of the channels agrees, the {different} does not (cosine {number(min(cosines))})"
+        message = (
+            f"the {same} half of the channels agrees, the {different} does not (cosine {format_number(min(cosines))})"
+        )
         yield Finding("halves", f"{message}: if rgb and flow are concatenated, only one of them differs", False)
 
 
-def _conclusion(comparison: Comparison) -> str:
+def _conclusion(comparison: ClipComparison) -> str:
     values = comparison.values
     if values is not None:
-        if values.apart <= EQUAL:
+        if values.apart <= EQUAL_TOLERANCE:
             return "the values are equal, apart from the differences listed above"
-        if values.cosine[0] >= ONE_DIRECTION:
+        if values.cosine[0] >= PARALLEL_COSINE:
             return _parallel_conclusion(comparison, values)
-        if comparison.between and values.cosine[0] >= MIXED:
+        if comparison.between and values.cosine[0] >= INTERPOLATED_COSINE:
             return "the same apart from timing, as far as interpolated clips can show"
-        if values.cosine[0] >= NEARLY and values.centred >= NEARLY_CENTRED:
+        if values.cosine[0] >= NEAR_COSINE and values.centred >= NEAR_CENTRED_COSINE:
             return "nearly equal: possibly a different decoder, JPEG quality, resize filter, mirroring or padding"
     return _different_input(comparison) if comparison.comparable else _different_network(comparison)
 
 
-def _parallel_conclusion(comparison: Comparison, values: Agreement) -> str:
+def _parallel_conclusion(comparison: ClipComparison, values: FeatureAgreement) -> str:
     low, middle, high = values.ratios
     if comparison.norms:
         return "the same features, but normalised differently"
-    if high - low > STEADY * middle:
+    if high - low > MAX_RATIO_SPREAD * middle:
         return "the same directions with different norms: one of the two was normalised"
     cause = ", possibly from a different BatchNorm epsilon" if 0.9 <= middle <= 1.1 else ""
     return f"the same features up to a constant factor{cause}"
 
 
-def _different_input(comparison: Comparison) -> str:
+def _different_input(comparison: ClipComparison) -> str:
     """Conclude that the same network and weights received different input."""
     if comparison.evidence != "numbers":
         return "same network and weights, but different frames or very different preprocessing"
@@ -145,7 +154,7 @@ def _different_input(comparison: Comparison) -> str:
     if (
         comparison.values is not None
         and not comparison.norms
-        and not 1 / UNSCALED <= comparison.values.ratios[1] <= UNSCALED
+        and not 1 / UNSCALED_NORM_RATIO <= comparison.values.ratios[1] <= UNSCALED_NORM_RATIO
     ):
         larger = comparison.other if comparison.values.ratios[1] > 1 else comparison.one
         return f"{prefix}: {larger}'s input was not scaled, as with raw 0..255 pixels"
@@ -154,7 +163,7 @@ def _different_input(comparison: Comparison) -> str:
     )
 
 
-def _different_network(comparison: Comparison) -> str:
+def _different_network(comparison: ClipComparison) -> str:
     video = "probably the same video, " if comparison.evidence else ""
     if comparison.channels is None:
         return f"{video}different feature dimensions: the values cannot be compared"
@@ -163,8 +172,8 @@ def _different_network(comparison: Comparison) -> str:
 
 def _detect_normalisation(features: np.ndarray) -> str:
     """Describe the norm that features (clips, crops, channels) were divided by; "" if none is detected."""
-    if unit_rows(features):
+    if has_unit_norm(features):
         return "the L2 norm of each feature"
-    if starts := unit_blocks(features):
+    if starts := unit_norm_blocks(features):
         return f"the L2 norm of whole batches of clips, which begin at clip {', '.join(map(str, starts[:6]))}"
     return ""

@@ -4,7 +4,7 @@ from typing import ClassVar, Literal
 
 from pydantic import Field
 
-from features.models.base import BagModelRecipe, Taught
+from features.models.base import BagModelRecipe, Supervision
 
 
 class ArNetRecipe(BagModelRecipe):
@@ -23,7 +23,7 @@ class ArNetRecipe(BagModelRecipe):
     """
 
     backend: ClassVar[str] = "arnet"
-    taught: ClassVar[Taught] = "videos"
+    taught: ClassVar[Supervision] = "videos"
     worker: ClassVar[str] = "features.models.arnet.model:ArNet"
 
     network: Literal["single", "mean", "sequence"] = "single"

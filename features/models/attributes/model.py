@@ -7,49 +7,61 @@ from typing import Any
 import numpy as np
 
 from features.errors import DatasetError
+from features.models.attributes.density import ScoreScaler, VelocityGmm, max_per_frame
+from features.models.attributes.memory import (
+    HoldoutGroups,
+    MemoryBank,
+    ObjectAttributes,
+    read_attributes,
+    sample_bank_rows,
+)
 from features.models.attributes.recipe import AttributesRecipe
-from features.models.attributes.scorer import Groups, Judge, Known, Mixture, Objects, Scale, drawn, highest, read
-from features.models.base import Features, Model, Say
-from features.models.events import alarm_threshold, steady
+from features.models.attributes.scorer import AttributeScorer
+from features.models.base import Features, Model, ProgressCallback
+from features.models.events import alarm_threshold, median_smooth
 from features.models.scores import ScoresWriter
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
-from features.utils.formatting import count as count_of
+from features.utils.formatting import format_count
 
 REASONS = {
     "velocity": ("too fast", "too slow", "unusual direction"),
     "posture": ("unusual posture",),
     "look": ("unfamiliar thing",),
 }
-NEEDS = {"velocity": "flow, or tracks of poses", "posture": "poses", "look": "a network (`look` under objects)"}
-USUAL = (5, 95)  # percentiles of normal speeds, beyond which the reason is "too slow" or "too fast"
-BLOCK = 4096  # number of objects scored at a time
+REQUIRED_FEATURES = {
+    "velocity": "flow, or tracks of poses",
+    "posture": "poses",
+    "look": "a network (`look` under objects)",
+}
+NORMAL_SPEED_PERCENTILES = (5, 95)  # percentiles of normal speeds, beyond which the reason is "too slow" or "too fast"
+BATCH_SIZE = 4096  # number of objects scored at a time
 # Hours of normal video used to calibrate the alarm threshold; more if it allows less than one false alarm per hour.
-JUDGED_HOURS = 1.0
-PARTS = ("weights", "means", "covariances")
+CALIBRATION_HOURS = 1.0
+GMM_ARRAYS = ("weights", "means", "covariances")
 
 
 class Attributes(Model[AttributesRecipe]):
     """The AI-VAD model. Without normal videos, each test video is scored against all the others."""
 
-    def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: Say) -> None:
+    def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: ProgressCallback) -> None:
         """Write the memory bank of each attribute, the velocity GMM, the score scales and the alarm threshold.
 
         Raises DatasetError unless some attribute is available in at least two videos, or two parts of one video.
         """
         # Sort by digest, so that the model, like its key, does not depend on the video names.
         ordered = sorted(videos, key=lambda video: video.source)
-        groups = Groups.of(ordered)
+        groups = HoldoutGroups.of(ordered)
         objects = list(_bank_objects(ordered, self.recipe))
         aspect = _person_aspect_ratio(objects)
         banks = {name: _build_bank(name, ordered, objects, groups, aspect) for name in self.recipe.use}
         banks = {name: bank for name, bank in banks.items() if len(np.unique(bank.groups)) > 1}
         if not banks:
-            num_videos = count_of(len(videos), "video")
+            num_videos = format_count(len(videos), "video")
             raise DatasetError(
                 f"attributes: too few objects with attributes in {num_videos} to train on; add more videos"
             )
-        scorer = Judge.of(self.recipe, banks)
+        scorer = AttributeScorer.of(self.recipe, banks)
         _write_scorer(out, scorer)
         transductive = any(video.split == "test" for video in ordered)
         count = sum(len(part.frames) for part in objects)
@@ -64,7 +76,9 @@ class Attributes(Model[AttributesRecipe]):
         threshold = {} if transductive else {"threshold": _calibrate_threshold(scorer, ordered, groups, statistics)}
         out.note(objects=count, videos=len(videos), **statistics, **threshold)
 
-    def score(self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: Say) -> None:
+    def score(
+        self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: ProgressCallback
+    ) -> None:
         """Score the objects of each video, with reasons, and its frames.
 
         A frame's score is the sum of its maximum velocity, pose and appearance scores, which may come from different
@@ -72,7 +86,7 @@ class Attributes(Model[AttributesRecipe]):
         """
         statistics = model.meta["statistics"]
         scorer = _read_scorer(model, self.recipe)
-        groups = Groups(
+        groups = HoldoutGroups(
             tuple(statistics["groups"]["sources"]), statistics["groups"]["part"], statistics["groups"]["first"]
         )
         writer = ScoresWriter(out, reasons=[reason for name in scorer.known for reason in REASONS[name]])
@@ -86,24 +100,24 @@ class Attributes(Model[AttributesRecipe]):
         out.note(**{name: statistics[name] for name in ("remarks", "threshold") if name in statistics})
 
 
-def frame_scores(judge: Judge, parts: Mapping[str, np.ndarray], frames: np.ndarray, count: int) -> np.ndarray:
+def frame_scores(judge: AttributeScorer, parts: Mapping[str, np.ndarray], frames: np.ndarray, count: int) -> np.ndarray:
     """Sum the per-frame maxima of the attribute scores. Returns float64 (count,).
 
     parts   attribute -> scaled object scores (n,), NaN where the attribute is missing
     frames  int64 (n,): the frame of each object
     """
-    maxima = [highest(scores, frames, count, judge.without[name]) for name, scores in parts.items()]
+    maxima = [max_per_frame(scores, frames, count, judge.without[name]) for name, scores in parts.items()]
     return np.asarray(np.sum(maxima, axis=0))
 
 
-def _bank_objects(videos: Sequence[Features], recipe: AttributesRecipe) -> Iterator[Objects]:
+def _bank_objects(videos: Sequence[Features], recipe: AttributesRecipe) -> Iterator[ObjectAttributes]:
     """Yield the objects that each video contributes to the memory bank."""
-    for video, rows in zip(videos, drawn(videos, recipe), strict=True):
+    for video, rows in zip(videos, sample_bank_rows(videos, recipe), strict=True):
         with video.open("objects") as objects:
-            yield read(objects, recipe, rows)
+            yield read_attributes(objects, recipe, rows)
 
 
-def _person_aspect_ratio(objects: Sequence[Objects]) -> float:
+def _person_aspect_ratio(objects: Sequence[ObjectAttributes]) -> float:
     """Return the mean width of the person boxes divided by their mean height, or 1 if there are no people."""
     persons = [part.boxes[~np.isnan(part.values["posture"][:, 0])] for part in objects if "posture" in part.values]
     boxes = np.concatenate([np.empty((0, 7)), *persons])
@@ -113,7 +127,7 @@ def _person_aspect_ratio(objects: Sequence[Objects]) -> float:
     return float(width / height)
 
 
-def _attribute_values(objects: Objects, name: str, aspect: float) -> np.ndarray:
+def _attribute_values(objects: ObjectAttributes, name: str, aspect: float) -> np.ndarray:
     """Return one attribute as it is scored, float32 (n, d). Poses are scaled to height 1 and the mean aspect ratio."""
     if name not in objects.values:
         return np.full((len(objects.frames), 1), np.nan, np.float32)
@@ -122,8 +136,8 @@ def _attribute_values(objects: Objects, name: str, aspect: float) -> np.ndarray:
 
 
 def _build_bank(
-    name: str, videos: Sequence[Features], objects: Sequence[Objects], groups: Groups, aspect: float
-) -> Known:
+    name: str, videos: Sequence[Features], objects: Sequence[ObjectAttributes], groups: HoldoutGroups, aspect: float
+) -> MemoryBank:
     """Build the memory bank of one attribute from the objects that have it."""
     values, group_ids = [], [np.empty(0, np.int64)]
     for video, part in zip(videos, objects, strict=True):
@@ -132,11 +146,11 @@ def _build_bank(
         if valid.any():
             values.append(rows[valid])
             group_ids.append(groups(video.source, part.frames[valid]))
-    return Known(np.concatenate(values) if values else np.empty((0, 1), np.float32), np.concatenate(group_ids))
+    return MemoryBank(np.concatenate(values) if values else np.empty((0, 1), np.float32), np.concatenate(group_ids))
 
 
 def _score_objects(
-    scorer: Judge, video: Features, groups: Groups, statistics: Mapping[str, Any]
+    scorer: AttributeScorer, video: Features, groups: HoldoutGroups, statistics: Mapping[str, Any]
 ) -> tuple[np.ndarray, np.ndarray, dict[str, np.ndarray], np.ndarray]:
     """Score one video's objects, excluding that video (or part) from the memory bank.
 
@@ -151,8 +165,8 @@ def _score_objects(
         for group in np.unique(group_ids).tolist():
             held_out = scorer if group < 0 else scorer.leaving_out(group)
             rows = np.flatnonzero(group_ids == group)
-            for batch in np.split(rows, range(BLOCK, len(rows), BLOCK)):
-                objects = read(artifact, scorer.recipe, batch)
+            for batch in np.split(rows, range(BATCH_SIZE, len(rows), BATCH_SIZE)):
+                objects = read_attributes(artifact, scorer.recipe, batch)
                 columns = []
                 for name in scorer.known:
                     values = _attribute_values(objects, name, statistics["posture_shape"])
@@ -171,18 +185,21 @@ def _reasons(name: str, values: np.ndarray, scores: np.ndarray, speed_range: Seq
     return np.asarray(np.nan_to_num(scores)[:, None] * (column[:, None] == np.arange(len(REASONS[name]))), np.float32)
 
 
-def _normal_speed_range(banks: Mapping[str, Known]) -> list[float]:
+def _normal_speed_range(banks: Mapping[str, MemoryBank]) -> list[float]:
     """Return the range of normal speeds. With one direction bin it is empty: an anomaly is too fast or too slow."""
     if "velocity" not in banks:
         return [0.0, 0.0]
     velocities = banks["velocity"].values
     return [
-        float(speed) for speed in np.percentile(velocities.sum(axis=1), USUAL if velocities.shape[1] > 1 else (50, 50))
+        float(speed)
+        for speed in np.percentile(
+            velocities.sum(axis=1), NORMAL_SPEED_PERCENTILES if velocities.shape[1] > 1 else (50, 50)
+        )
     ]
 
 
 def _calibrate_threshold(
-    scorer: Judge, videos: Sequence[Features], groups: Groups, statistics: Mapping[str, Any]
+    scorer: AttributeScorer, videos: Sequence[Features], groups: HoldoutGroups, statistics: Mapping[str, Any]
 ) -> dict[str, float]:
     """Calibrate the alarm threshold on normal videos, each scored with itself excluded from the memory bank.
 
@@ -193,24 +210,24 @@ def _calibrate_threshold(
     rates: list[float] = []
     hours = 0.0
     for video in videos:
-        if hours >= max(JUDGED_HOURS, 1 / per_hour):
+        if hours >= max(CALIBRATION_HOURS, 1 / per_hour):
             break
         frames, _, parts, _ = _score_objects(scorer, video, groups, statistics)
         with video.open("objects") as objects:
             rates.append(float(objects.meta["statistics"]["frames_per_second"]))
-        normal.append(steady(frame_scores(scorer, parts, frames, video.frames), rates[-1]))
+        normal.append(median_smooth(frame_scores(scorer, parts, frames, video.frames), rates[-1]))
         hours += video.frames / rates[-1] / 3600
     value = alarm_threshold(normal, rates, per_hour)
     quantile = float((np.concatenate(normal) <= value).mean())
     return {"value": value, "quantile": quantile, "per_hour": per_hour, "hours": hours}
 
 
-def _remarks(banks: Mapping[str, Known], groups: Groups, transductive: bool) -> Iterator[str]:
+def _remarks(banks: Mapping[str, MemoryBank], groups: HoldoutGroups, transductive: bool) -> Iterator[str]:
     """Yield the caveats that are shown with the scores."""
     for name, reasons in REASONS.items():
         if name not in banks:
             listed = " or ".join(map(repr, reasons))
-            needed = f"{NEEDS[name]}, and {name} in `use`"
+            needed = f"{REQUIRED_FEATURES[name]}, and {name} in `use`"
             yield f"cannot detect {listed}: the training objects have no {name}; this needs {needed}"
     if groups.part:
         yield f"only one training video: it was split into parts of {groups.part} frames, each compared with the others"
@@ -218,20 +235,20 @@ def _remarks(banks: Mapping[str, Known], groups: Groups, transductive: bool) -> 
         yield "no normal videos: each video is compared with all the others, so whatever is common counts as normal"
 
 
-def _write_scorer(out: ArtifactWriter, scorer: Judge) -> None:
+def _write_scorer(out: ArtifactWriter, scorer: AttributeScorer) -> None:
     arrays: dict[str, np.ndarray] = {}
     for name, bank in scorer.known.items():
         arrays |= {name: bank.values, f"{name}_groups": bank.groups}
     if scorer.mixture is not None:
-        arrays |= {f"mixture_{part}": getattr(scorer.mixture, part) for part in PARTS}
+        arrays |= {f"mixture_{part}": getattr(scorer.mixture, part) for part in GMM_ARRAYS}
     for name, values in arrays.items():
-        out.add(ArraySpec(name, values.dtype.name, values.shape[1:], min(len(values), BLOCK)))
+        out.add(ArraySpec(name, values.dtype.name, values.shape[1:], min(len(values), BATCH_SIZE)))
         out.append(name, values)
 
 
-def _read_scorer(model: Artifact, recipe: AttributesRecipe) -> Judge:
+def _read_scorer(model: Artifact, recipe: AttributesRecipe) -> AttributeScorer:
     """Load the scorer from a model artifact."""
-    scales = {name: Scale(*pair) for name, pair in model.meta["statistics"]["scales"].items()}
-    banks = {name: Known(model[name][:], model[f"{name}_groups"][:]) for name in recipe.use if name in scales}
-    mixture = Mixture(*(model[f"mixture_{part}"][:] for part in PARTS)) if "velocity" in banks else None
-    return Judge(recipe, banks, scales, mixture)
+    scales = {name: ScoreScaler(*pair) for name, pair in model.meta["statistics"]["scales"].items()}
+    banks = {name: MemoryBank(model[name][:], model[f"{name}_groups"][:]) for name in recipe.use if name in scales}
+    mixture = VelocityGmm(*(model[f"mixture_{part}"][:] for part in GMM_ARRAYS)) if "velocity" in banks else None
+    return AttributeScorer(recipe, banks, scales, mixture)

@@ -7,20 +7,20 @@ from pydantic import Field
 
 from features.errors import ConfigError
 from features.extract.objects.recipe import ObjectsRecipe
-from features.extract.parameters import checked
-from features.models.base import ModelRecipe, parameters_of
+from features.extract.parameters import validate_options
+from features.models.base import ModelRecipe, entry_parameters
 from features.recipe import Context
-from features.validation import only_known
+from features.validation import require_known
 
 # From talreiss/Accurate-Interpretable-VAD @88ebc02. Datasets are matched by name prefix; "" matches any other.
-PUBLISHED: dict[str, Any] = {
+REFERENCE_SETTINGS: dict[str, Any] = {
     "speed": "pixels",
     "regularisation": 1e-6,
     "memory": None,
     "percentiles": {"velocity": 99.9, "posture": 99.9, "look": 100.0},
     "clipped": False,
 }
-PUBLISHED_SETS: dict[str, dict[str, Any]] = {
+REFERENCE_DATASET_SETTINGS: dict[str, dict[str, Any]] = {
     "ucsdped2": {"directions": 1, "components": 2},
     "shanghaitech": {"speed": "persons", "use": ("velocity", "posture")},
     "": {},
@@ -71,17 +71,17 @@ class AttributesRecipe(ModelRecipe):
 
         Raises ConfigError for an unknown or invalid parameter.
         """
-        entry, objects = parameters_of(choice), context.recipes.get("objects")
+        entry, objects = entry_parameters(choice), context.recipes.get("objects")
         if not isinstance(objects, ObjectsRecipe):
             raise ConfigError("model attributes needs objects; add 'objects: corrected' under 'features'")
         preset = entry.pop("preset", "corrected")
-        only_known("model attributes", [preset], PRESETS, "preset")
+        require_known("model attributes", [preset], PRESETS, "preset")
         parameters = {
             "use": objects.attributes,
-            **(published(context.dataset) if preset == "published" else {}),
+            **(reference_settings(context.dataset) if preset == "published" else {}),
             **entry,
         }
-        recipe = checked(cls, "model attributes", parameters)
+        recipe = validate_options(cls, "model attributes", parameters)
         if missing := [name for name in recipe.use if name not in objects.attributes]:
             available = ", ".join(objects.attributes) or "none"
             raise ConfigError(f"model attributes: the objects have no {missing[0]}; available: {available}")
@@ -98,6 +98,8 @@ class AttributesRecipe(ModelRecipe):
         return ("test",)
 
 
-def published(dataset: str) -> dict[str, Any]:
+def reference_settings(dataset: str) -> dict[str, Any]:
     """Return the reference settings for a dataset."""
-    return PUBLISHED | next(values for name, values in PUBLISHED_SETS.items() if dataset.startswith(name))
+    return REFERENCE_SETTINGS | next(
+        values for name, values in REFERENCE_DATASET_SETTINGS.items() if dataset.startswith(name)
+    )

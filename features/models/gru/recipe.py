@@ -4,7 +4,7 @@ from typing import ClassVar
 
 from pydantic import Field
 
-from features.models.base import ModelRecipe, Taught
+from features.models.base import ModelRecipe, Supervision
 
 
 class GruRecipe(ModelRecipe):
@@ -24,7 +24,7 @@ class GruRecipe(ModelRecipe):
 
     backend: ClassVar[str] = "gru"
     reads: ClassVar[tuple[str, ...]] = ("maps",)
-    taught: ClassVar[Taught] = "pixels"
+    taught: ClassVar[Supervision] = "pixels"
     worker: ClassVar[str] = "features.models.gru.model:Gru"
 
     share: float = Field(0.5, gt=0, le=1)

@@ -5,8 +5,8 @@ from typing import Any, ClassVar, Literal, Self
 
 from pydantic import Field
 
-from features.extract.parameters import checked
-from features.models.base import BagModelRecipe, Taught, parameters_of, published_settings
+from features.extract.parameters import validate_options
+from features.models.base import BagModelRecipe, Supervision, entry_parameters, preset_settings
 from features.recipe import Context
 
 # From the *_i3d.sh scripts of wanboyang/anomaly_detection_LAD2000 @ca51f97, where they differ from the defaults.
@@ -37,7 +37,7 @@ class LadRecipe(BagModelRecipe):
     """
 
     backend: ClassVar[str] = "lad"
-    taught: ClassVar[Taught] = "frames"
+    taught: ClassVar[Supervision] = "frames"
     worker: ClassVar[str] = "features.models.lad.model:Lad"
 
     max_seqlen: int = Field(5, ge=1)
@@ -60,11 +60,9 @@ class LadRecipe(BagModelRecipe):
 
         Raises ConfigError for an unknown or invalid parameter.
         """
-        defaults = published_settings(
-            "lad", PRESETS, choice.get("preset"), lambda name: name in context.dataset.lower()
-        )
-        entry = parameters_of(choice, "preset")
-        recipe = checked(cls, "model lad", {**defaults, **entry})
+        defaults = preset_settings("lad", PRESETS, choice.get("preset"), lambda name: name in context.dataset.lower())
+        entry = entry_parameters(choice, "preset")
+        recipe = validate_options(cls, "model lad", {**defaults, **entry})
         return cls.model_construct(set(entry), **dict(recipe))  # a preset's values are defaults, not explicit settings
 
     @property

@@ -12,29 +12,30 @@ import numpy as np
 import torch
 
 from features.errors import DatasetError, FeaturesError, SourceError
-from features.models.bags import in_order
-from features.models.base import Features, Model, Say
-from features.models.lbrspr.network import AutoEncoders, Engine, Samples, load, read
+from features.models.bags import sort_by_digest
+from features.models.base import Features, Model, ProgressCallback
+from features.models.lbrspr.network import AutoEncoderRunner, AutoEncoders
 from features.models.lbrspr.recipe import LbrsprRecipe
-from features.models.lbrspr.train import Trained, evaluate_errors, train_block
+from features.models.lbrspr.samples import CubeSamples, iter_samples, load_samples
+from features.models.lbrspr.train import BlockResult, evaluate_errors, train_block
 from features.models.networks import read_parameters
 from features.models.scores import ScoresWriter
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 from features.store.digest import digest
 
-Block = tuple[int, int]
+BlockIndex = tuple[int, int]
 
 
 @dataclass(frozen=True)
-class Statistics:
+class ErrorStatistics:
     """Mean and population standard deviation of one block's training errors. A deviation of 0 is replaced by 1."""
 
     mean: float
     deviation: float
 
     @classmethod
-    def of(cls, scores: np.ndarray) -> "Statistics":
+    def of(cls, scores: np.ndarray) -> "ErrorStatistics":
         """Compute the statistics of training errors (n,)."""
         deviation = float(scores.std(dtype=np.float64))
         return cls(float(scores.mean(dtype=np.float64)), deviation if deviation > 0 else 1.0)
@@ -48,17 +49,17 @@ class Statistics:
 class BlockModel:
     """One block's network, with the error statistics for frames (`raw`) and optical flow (`of`, None if unused)."""
 
-    engine: Engine
-    raw: Statistics
-    of: Statistics | None
+    engine: AutoEncoderRunner
+    raw: ErrorStatistics
+    of: ErrorStatistics | None
 
 
-def block_name(block: Block) -> str:
+def block_name(block: BlockIndex) -> str:
     """Return the prefix of a block's array names, such as `block_0_0`."""
     return f"block_{block[0]}_{block[1]}"
 
 
-def load_models(model: Artifact, recipe: LbrsprRecipe, device: torch.device) -> dict[Block, BlockModel]:
+def load_models(model: Artifact, recipe: LbrsprRecipe, device: torch.device) -> dict[BlockIndex, BlockModel]:
     """Load the network of each block from a model artifact. Blocks without training cubes are absent."""
     return {
         (entry["row"], entry["column"]): _load_block(model, entry, recipe, device)
@@ -70,11 +71,11 @@ def _load_block(model: Artifact, entry: Mapping[str, Any], recipe: LbrsprRecipe,
     prefix = block_name((entry["row"], entry["column"]))
     network = AutoEncoders(recipe.use_flow)
     network.load_state_dict(read_parameters(model, network, f"{prefix}."))
-    of = Statistics(**entry["of"]) if recipe.use_flow else None
-    return BlockModel(Engine(network, device, recipe.precision), Statistics(**entry["raw"]), of)
+    of = ErrorStatistics(**entry["of"]) if recipe.use_flow else None
+    return BlockModel(AutoEncoderRunner(network, device, recipe.precision), ErrorStatistics(**entry["raw"]), of)
 
 
-def cube_scores(models: Mapping[Block, BlockModel], samples: Samples, recipe: LbrsprRecipe) -> np.ndarray:
+def cube_scores(models: Mapping[BlockIndex, BlockModel], samples: CubeSamples, recipe: LbrsprRecipe) -> np.ndarray:
     """Score cubes by their weighted, standardised reconstruction errors, float32 (cubes,).
 
     Cubes in a block without a model get `big_number`.
@@ -103,7 +104,7 @@ def frame_scores(frames: int, frame_of_cube: np.ndarray, scores: np.ndarray, big
 
 
 def score_video(
-    models: Mapping[Block, BlockModel], video: Features, recipe: LbrsprRecipe
+    models: Mapping[BlockIndex, BlockModel], video: Features, recipe: LbrsprRecipe
 ) -> tuple[np.ndarray, np.ndarray]:
     """Score one video. Returns frame scores (frames,) and objects (n, 6): frame, x1, y1, x2, y2, score.
 
@@ -114,7 +115,7 @@ def score_video(
         frame = table.frame_numbers()
         if table.frames != video.frames:
             raise SourceError(f"video {video.name} has {video.frames} frames, but its cubes cover {table.frames}")
-        parts = [cube_scores(models, part, recipe) for part in read(cubes, recipe, video.source)]
+        parts = [cube_scores(models, part, recipe) for part in iter_samples(cubes, recipe, video.source)]
     scores = np.concatenate([np.zeros(0, np.float32), *parts])
     if not np.isfinite(scores).all():
         bad = int((~np.isfinite(scores)).sum())
@@ -126,14 +127,14 @@ def score_video(
 class Lbrspr(Model[LbrsprRecipe]):
     """The LBR-SPR model. Unsupervised: it trains on the test cubes (mode `test`) or on all cubes (`merge`)."""
 
-    def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: Say) -> None:
+    def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: ProgressCallback) -> None:
         """Train one network per block, with a checkpoint in `resume` after each epoch.
 
         Raises DatasetError if there are no cubes.
         """
         recipe = self.recipe
-        ordered = in_order(videos)
-        samples = load(ordered, recipe, resume)
+        ordered = sort_by_digest(videos)
+        samples = load_samples(ordered, recipe, resume)
         if len(samples) == 0:
             raise DatasetError(f"lbrspr: none of {len(videos)} videos has a cube to train on; check their boxes")
         progress(f"{len(samples)} cubes of {len(videos)} videos")
@@ -148,7 +149,9 @@ class Lbrspr(Model[LbrsprRecipe]):
         statistics = {"cubes": len(samples), "videos": len(videos), "epochs": recipe.epochs, "seed": recipe.seed}
         out.note(**statistics, mode=recipe.mode, blocks=entries)
 
-    def score(self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: Say) -> None:
+    def score(
+        self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: ProgressCallback
+    ) -> None:
         """Score the cubes and frames of each video."""
         models = load_models(model, self.recipe, torch.device(self.device))
         scores = ScoresWriter(out)
@@ -159,7 +162,7 @@ class Lbrspr(Model[LbrsprRecipe]):
         out.note(transductive=True, score_of_frames_without_boxes=-self.recipe.big_number)
 
 
-def _write_block(out: ArtifactWriter, block: tuple[int, int], trained: Trained) -> dict[str, Any]:
+def _write_block(out: ArtifactWriter, block: tuple[int, int], trained: BlockResult) -> dict[str, Any]:
     """Write a block's parameters and training errors, and return its entry for the model's statistics."""
     prefix = block_name(block)
     for name, tensor in trained.parameters.items():
@@ -168,7 +171,7 @@ def _write_block(out: ArtifactWriter, block: tuple[int, int], trained: Trained) 
     for kind, scores in (("raw", trained.raw_scores), ("of", trained.of_scores)):
         if scores is not None:
             _write(out, f"{prefix}.training_errors_{kind}", scores)
-            statistics = Statistics.of(scores)
+            statistics = ErrorStatistics.of(scores)
             entry[kind] = {"mean": statistics.mean, "deviation": statistics.deviation}
     return {**entry, "losses": trained.losses}
 

@@ -6,8 +6,8 @@ from typing import Any, ClassVar, Literal, Self
 from pydantic import Field
 
 from features.errors import ConfigError
-from features.extract.parameters import checked
-from features.models.base import ModelRecipe, parameters_of, published_settings
+from features.extract.parameters import validate_options
+from features.models.base import ModelRecipe, entry_parameters, preset_settings
 from features.recipe import Context, Recipe
 
 # From yuguangnudt/LBR_SPR @420d334, configs/*.cfg. Keys are prefixes of dataset names.
@@ -70,13 +70,13 @@ class LbrsprRecipe(ModelRecipe):
 
         Raises ConfigError for an unknown or invalid parameter.
         """
-        entry, cubes = parameters_of(choice), context.recipes.get("cubes")
+        entry, cubes = entry_parameters(choice), context.recipes.get("cubes")
         has_flow = getattr(cubes, "flow", None) is not None
         if entry.get("use_flow") and not has_flow:
             raise ConfigError("lbrspr: use_flow is true, but the cubes have no flow; add 'flow' under 'features'")
         _check_cube_shape(cubes)
-        defaults = published_settings("lbrspr", PRESETS, None, context.dataset.startswith)
-        return checked(cls, "model lbrspr", {"use_flow": has_flow, **defaults, **entry})
+        defaults = preset_settings("lbrspr", PRESETS, None, context.dataset.startswith)
+        return validate_options(cls, "model lbrspr", {"use_flow": has_flow, **defaults, **entry})
 
     @property
     def trains_on(self) -> tuple[str, ...]:

@@ -4,7 +4,7 @@ from typing import ClassVar
 
 from pydantic import Field, model_validator
 
-from features.models.base import BagModelRecipe, Taught
+from features.models.base import BagModelRecipe, Supervision
 
 
 class RtfmRecipe(BagModelRecipe):
@@ -20,7 +20,7 @@ class RtfmRecipe(BagModelRecipe):
     """
 
     backend: ClassVar[str] = "rtfm"
-    taught: ClassVar[Taught] = "videos"
+    taught: ClassVar[Supervision] = "videos"
     worker: ClassVar[str] = "features.models.rtfm.model:Rtfm"
 
     segments: int = Field(32, ge=2)

@@ -9,23 +9,32 @@ import numpy as np
 import torch
 
 from features.errors import DatasetError, SourceError
-from features.extract.runtime.devices import exact
-from features.models.bags import in_order
-from features.models.base import Features, Model, Say
+from features.extract.runtime.devices import deterministic_float32
+from features.models.bags import sort_by_digest
+from features.models.base import Features, Model, ProgressCallback
 from features.models.networks import read_parameters, write_parameters
 from features.models.scores import ScoresWriter
-from features.models.stgnf.network import NormalisingFlow, bits, load_weights
+from features.models.stgnf.network import NormalisingFlow, bits_per_dim
 from features.models.stgnf.recipe import StgnfRecipe
-from features.models.stgnf.train import Samples, abnormal_joints, load, named, read_persons, rule_of, train_network
-from features.models.stgnf.windows import Person
+from features.models.stgnf.samples import (
+    PoseSamples,
+    errors_for_video,
+    load_samples,
+    read_abnormal_joints,
+    read_pose_tracks,
+    window_rule,
+)
+from features.models.stgnf.tracks import PoseTrack
+from features.models.stgnf.train import train_network
+from features.models.stgnf.weights import load_weights
 from features.store.artifact import Artifact, ArtifactWriter
 from features.store.digest import digest
 
-BATCH = 1024
+SCORING_BATCH_SIZE = 1024
 
 
 @dataclass(frozen=True)
-class Scored:
+class PersonScores:
     """The per-person scores of one video.
 
     objects  float64 (n, 6): frame, x1, y1, x2, y2, score; sorted by person, then by frame
@@ -42,24 +51,28 @@ class Scored:
         return np.where(np.isneginf(highest), np.nan, highest)
 
 
-@exact()
+@deterministic_float32()
 @torch.no_grad()
 def window_scores(network: NormalisingFlow, windows: np.ndarray, centre: float) -> np.ndarray:
     """Compute the negative log-likelihood of normalised windows (n, 2, t, 18) in bits per dimension, float64 (n,)."""
     device = next(network.parameters()).device
     parts = [
-        bits(network(torch.from_numpy(windows[start : start + BATCH]).to(device)), centre).cpu().numpy()
-        for start in range(0, len(windows), BATCH)
+        bits_per_dim(network(torch.from_numpy(windows[start : start + SCORING_BATCH_SIZE]).to(device)), centre)
+        .cpu()
+        .numpy()
+        for start in range(0, len(windows), SCORING_BATCH_SIZE)
     ]
     return np.concatenate([np.empty(0, np.float32), *parts]).astype(np.float64)
 
 
-def score_persons(network: NormalisingFlow, found: Sequence[Person], height: int, recipe: StgnfRecipe) -> Scored:
+def score_persons(
+    network: NormalisingFlow, found: Sequence[PoseTrack], height: int, recipe: StgnfRecipe
+) -> PersonScores:
     """Score the people in one video, in the frames that the recipe's window rule covers.
 
     Raises SourceError if a score is not finite.
     """
-    rule = rule_of(recipe)
+    rule = window_rule(recipe)
     objects, ids = [np.empty((0, 6))], [np.empty(0, np.int64)]
     cuts = [rule.cut(person, recipe.seg_len, 1) for person in found]
     windows = [rule.normalised(cut.joints, height) for cut in cuts]
@@ -70,10 +83,10 @@ def score_persons(network: NormalisingFlow, found: Sequence[Person], height: int
         frames, values = rule.on_frames(cut.starts, part, recipe.seg_len)
         objects.append(np.column_stack([frames, person.boxes_at(frames), values]))
         ids.append(np.full(len(frames), person.id, np.int64))
-    return Scored(np.concatenate(objects), np.concatenate(ids))
+    return PersonScores(np.concatenate(objects), np.concatenate(ids))
 
 
-def with_nobody(frame_scores: Sequence[np.ndarray]) -> tuple[list[np.ndarray], float]:
+def fill_empty_frames(frame_scores: Sequence[np.ndarray]) -> tuple[list[np.ndarray], float]:
     """Replace NaN frame scores with the minimum over all videos. Returns the scores and that minimum.
 
     Frames without people count as maximally normal, as in orhir/STG-NF @edb5f32, utils/scoring_utils.py. The minimum is
@@ -88,7 +101,7 @@ def with_nobody(frame_scores: Sequence[np.ndarray]) -> tuple[list[np.ndarray], f
 class Stgnf(Model[StgnfRecipe]):
     """The STG-NF model. It is trained on pose tracks, unless the config names a pretrained checkpoint."""
 
-    def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: Say) -> None:
+    def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: ProgressCallback) -> None:
         """Train the flow, with a checkpoint after each epoch, or load pretrained weights, and write the parameters.
 
         Raises DatasetError if there are no training windows, or if supervised training has no anomalous window.
@@ -99,8 +112,8 @@ class Stgnf(Model[StgnfRecipe]):
             write_parameters(out, checkpoint.parameters)
             out.note(**_rule_statistics(recipe), trained=False, weights=recipe.weights.name, **checkpoint.settings)
             return
-        ordered = in_order(videos)
-        samples = load(ordered, recipe)
+        ordered = sort_by_digest(videos)
+        samples = load_samples(ordered, recipe)
         _check_samples(samples, len(videos), recipe)
         progress(
             f"{len(samples) // recipe.num_transform} windows from {len(videos)} videos, {recipe.num_transform} variants"
@@ -116,10 +129,12 @@ class Stgnf(Model[StgnfRecipe]):
             videos=len(videos),
             losses=losses,
             seed=recipe.seed,
-            **calibrated(network, ordered, recipe),
+            **calibrate_threshold(network, ordered, recipe),
         )
 
-    def score(self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: Say) -> None:
+    def score(
+        self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: ProgressCallback
+    ) -> None:
         """Score the people and frames of each video."""
         network = NormalisingFlow(self.recipe.seg_len, self.recipe.K)
         network.load(read_parameters(model, network))
@@ -129,7 +144,7 @@ class Stgnf(Model[StgnfRecipe]):
             scored.append(_score_video(network, video, self.recipe))
             progress(f"video {number} of {len(videos)}: {video.frames} frames")
         frames = [each.frames(video.frames) for each, video in zip(scored, videos, strict=True)]
-        filled, lowest = with_nobody(frames)
+        filled, lowest = fill_empty_frames(frames)
         scores = ScoresWriter(out, identified=True)
         for video, values, each in zip(videos, filled, scored, strict=True):
             scores.video(video.source, values, each.objects, each.ids)
@@ -138,13 +153,13 @@ class Stgnf(Model[StgnfRecipe]):
         out.note(transductive=False, score_of_frames_without_persons=lowest, **calibration)
 
 
-def calibrated(network: NormalisingFlow, videos: Sequence[Features], recipe: StgnfRecipe) -> dict[str, Any]:
+def calibrate_threshold(network: NormalisingFlow, videos: Sequence[Features], recipe: StgnfRecipe) -> dict[str, Any]:
     """Calibrate the alarm threshold as the recipe's `quantile` of the scores of normal training frames.
 
     Frames without a scored person and videos with an anomalous person are excluded; no test video is read. Returns the
     `threshold` statistic, or an empty dict if no frames remain.
     """
-    normal = [video for video in videos if not recipe.supervised or not abnormal_joints(video).any()]
+    normal = [video for video in videos if not recipe.supervised or not read_abnormal_joints(video).any()]
     scores = [_score_video(network, video, recipe).frames(video.frames) for video in normal]
     pooled = np.concatenate([np.empty(0), *scores])
     pooled = pooled[np.isfinite(pooled)]
@@ -153,12 +168,12 @@ def calibrated(network: NormalisingFlow, videos: Sequence[Features], recipe: Stg
     return {"threshold": {"quantile": recipe.quantile, "value": float(np.quantile(pooled, recipe.quantile))}}
 
 
-def _score_video(network: NormalisingFlow, video: Features, recipe: StgnfRecipe) -> Scored:
-    with named(video), np.errstate(over="ignore", invalid="ignore"):  # non-finite scores raise SourceError
-        return score_persons(network, read_persons(video), video.height, recipe)
+def _score_video(network: NormalisingFlow, video: Features, recipe: StgnfRecipe) -> PersonScores:
+    with errors_for_video(video), np.errstate(over="ignore", invalid="ignore"):  # non-finite scores raise SourceError
+        return score_persons(network, read_pose_tracks(video), video.height, recipe)
 
 
-def _check_samples(samples: Samples, videos: int, recipe: StgnfRecipe) -> None:
+def _check_samples(samples: PoseSamples, videos: int, recipe: StgnfRecipe) -> None:
     if len(samples) == 0:
         raise DatasetError(
             f"stgnf: no person in {videos} videos is tracked for {recipe.seg_len} frames; check the poses and tracks"
@@ -172,7 +187,7 @@ def _check_samples(samples: Samples, videos: int, recipe: StgnfRecipe) -> None:
 
 def _rule_statistics(recipe: StgnfRecipe) -> dict[str, Any]:
     """Return the statistics that describe the window rule."""
-    rule = rule_of(recipe)
+    rule = window_rule(recipe)
     return {"rule": rule.name, "differences": list(rule.differences)}
 
 

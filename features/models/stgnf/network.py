@@ -11,24 +11,16 @@ single-channel 1x1 convolution followed by batch norm is an affine function.
 
 import math
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
-from pathlib import Path
 from typing import cast
 
-import numpy as np
 import torch
 import torch.nn.functional as F  # noqa: N812
 from torch import Tensor, nn
 
-from features.errors import WeightsError
-from features.extract.pretrained.weights import state_dict_of, torch_content, weights_path
-from features.models.stgnf.recipe import StgnfRecipe
-from features.utils.safe_read import reading
-
 JOINTS = 18
 EPSILON = 1e-6
 
-Fields = tuple[Tensor, Tensor]
+ChannelPair = tuple[Tensor, Tensor]
 
 
 class ActNorm(nn.Module):
@@ -40,7 +32,7 @@ class ActNorm(nn.Module):
         self.logs = nn.Parameter(torch.zeros(1, 2, 1, 1))
         self.initialised = False
 
-    def forward(self, x: Fields) -> tuple[Fields, Tensor]:
+    def forward(self, x: ChannelPair) -> tuple[ChannelPair, Tensor]:
         """Return (x + bias) * exp(logs), and the log-determinant per joint and time step."""
         if not self.initialised:
             assert self.training, "ActNorm is initialised by the first training batch"
@@ -49,13 +41,13 @@ class ActNorm(nn.Module):
         scale, bias = logs.exp().unbind(), self.bias.flatten().unbind()
         return ((x[0] + bias[0]) * scale[0], (x[1] + bias[1]) * scale[1]), logs.sum()
 
-    def inverse(self, z: Fields) -> Fields:
+    def inverse(self, z: ChannelPair) -> ChannelPair:
         """Invert `forward`."""
         scale, bias = self.logs.flatten().neg().exp(), self.bias.flatten()
         return z[0] * scale[0] - bias[0], z[1] * scale[1] - bias[1]
 
     @torch.no_grad()
-    def _initialise(self, x: Fields) -> None:
+    def _initialise(self, x: ChannelPair) -> None:
         for channel, field in enumerate(x):
             variance, mean = torch.var_mean(field, correction=0)
             self.bias[0, channel] = -mean
@@ -63,7 +55,7 @@ class ActNorm(nn.Module):
         self.initialised = True
 
 
-class Block(nn.Module):
+class CouplingNetwork(nn.Module):
     """The coupling network: a graph convolution, a temporal convolution, and a residual except in the first step."""
 
     def __init__(self, taps: int, residual: bool) -> None:
@@ -74,7 +66,7 @@ class Block(nn.Module):
         )
         self.residual = nn.Sequential(nn.Conv2d(1, 2, 1), nn.BatchNorm2d(2)) if residual else None
 
-    def forward(self, field: Tensor) -> Fields:
+    def forward(self, field: Tensor) -> ChannelPair:
         """Map one channel (n, t, joints) to two non-negative ones of that shape, or (n, t, 1) without a residual."""
         series = self._temporal(field.mean(-1), field.shape[-1])
         if self.residual is None:
@@ -96,15 +88,15 @@ class Block(nn.Module):
         return _batch_norm(last, mixed, joints)
 
 
-class Step(nn.Module):
+class FlowStep(nn.Module):
     """One flow step: ActNorm, channel swap and affine coupling."""
 
     def __init__(self, taps: int, residual: bool) -> None:
         super().__init__()
         self.actnorm = ActNorm()
-        self.block = nn.ModuleList([Block(taps, residual)])
+        self.block = nn.ModuleList([CouplingNetwork(taps, residual)])
 
-    def forward(self, x: Fields) -> tuple[Fields, Tensor]:
+    def forward(self, x: ChannelPair) -> tuple[ChannelPair, Tensor]:
         """Transform two channels (n, t, joints), and return them with the log-determinant (n,)."""
         (second, first), logs = self.actnorm(x)
         shift, scale = self._coupling(first)
@@ -112,13 +104,13 @@ class Step(nn.Module):
         logdet = scale.log().sum(dim=(1, 2)) * (first.shape[2] / scale.shape[2]) + entries * logs
         return (first, (second + shift) * scale), logdet
 
-    def inverse(self, z: Fields) -> Fields:
+    def inverse(self, z: ChannelPair) -> ChannelPair:
         """Invert `forward`. Valid in eval mode only."""
         shift, scale = self._coupling(z[0])
-        x: Fields = self.actnorm.inverse((z[1] / scale - shift, z[0]))
+        x: ChannelPair = self.actnorm.inverse((z[1] / scale - shift, z[0]))
         return x
 
-    def _coupling(self, field: Tensor) -> Fields:
+    def _coupling(self, field: Tensor) -> ChannelPair:
         shift, raw = self.block[0](field)
         return shift, torch.sigmoid(raw + 2) + EPSILON
 
@@ -133,16 +125,16 @@ class NormalisingFlow(nn.Module):
     def __init__(self, seg_len: int, steps: int = 8) -> None:
         super().__init__()
         taps = seg_len // 2 + 1
-        self.flow = nn.ModuleDict({"layers": nn.ModuleList([Step(taps, k > 0) for k in range(steps)])})
+        self.flow = nn.ModuleDict({"layers": nn.ModuleList([FlowStep(taps, k > 0) for k in range(steps)])})
 
     @property
-    def steps(self) -> Iterable[Step]:
+    def steps(self) -> Iterable[FlowStep]:
         """The flow steps, in forward order."""
-        return cast(Iterable[Step], self.flow["layers"])
+        return cast(Iterable[FlowStep], self.flow["layers"])
 
     def forward(self, windows: Tensor) -> tuple[Tensor, Tensor]:
         """Return the latent z (n, 2, t, joints) and the log-determinant (n,)."""
-        fields: Fields = windows[:, 0].contiguous(), windows[:, 1].contiguous()
+        fields: ChannelPair = windows[:, 0].contiguous(), windows[:, 1].contiguous()
         total = windows.new_zeros(len(windows))
         for step in self.steps:
             fields, logdet = step(fields)
@@ -151,7 +143,7 @@ class NormalisingFlow(nn.Module):
 
     def inverse(self, z: Tensor) -> Tensor:
         """Map a latent `z` back to windows (n, 2, t, joints). Valid in eval mode only."""
-        fields: Fields = z[:, 0], z[:, 1]
+        fields: ChannelPair = z[:, 0], z[:, 1]
         for step in reversed(list(self.steps)):
             fields = step.inverse(fields)
         return torch.stack(fields, dim=1)
@@ -163,7 +155,7 @@ class NormalisingFlow(nn.Module):
             step.actnorm.initialised = True
 
 
-def bits(flowed: tuple[Tensor, Tensor], centre: Tensor | float) -> Tensor:
+def bits_per_dim(flowed: tuple[Tensor, Tensor], centre: Tensor | float) -> Tensor:
     """Compute the negative log-likelihood in bits per dimension, (n,), from the output of the flow.
 
     `centre`, (n,) or a scalar, is the mean of the Gaussian prior. Its variance is 1 + 1e-6, as in orhir/STG-NF
@@ -176,7 +168,7 @@ def bits(flowed: tuple[Tensor, Tensor], centre: Tensor | float) -> Tensor:
     return (0.5 * (squares + count * math.log(2 * math.pi)) - logdet) / (math.log(2) * count)
 
 
-def _fold_conv_norm(conv: nn.Module, norm: nn.Module, field: Tensor, count: int) -> Fields:
+def _fold_conv_norm(conv: nn.Module, norm: nn.Module, field: Tensor, count: int) -> ChannelPair:
     """Fold a 1x1 convolution from one channel to two, and its batch norm, into a slope and an offset, (2,) each.
 
     `count` is the number of values that `field` represents, including all joints. It is used for Bessel's correction of
@@ -217,97 +209,3 @@ def _update_running_stats(norm: nn.BatchNorm2d, mean: Tensor, variance: Tensor, 
 def _require(buffer: Tensor | None) -> Tensor:
     assert buffer is not None
     return buffer
-
-
-PRIOR = "prior_h"
-# Far longer than any window in use. The limit stops a malformed file from exhausting memory.
-LONGEST = 1024
-
-
-@dataclass(frozen=True)
-class Checkpoint:
-    """The contents of a pretrained checkpoint.
-
-    parameters  the network's state dict, on the CPU
-    settings    the values of `seg_len`, `K` and `R` that can be inferred from the file
-    """
-
-    parameters: dict[str, Tensor]
-    settings: dict[str, float]
-
-
-def load_weights(recipe: StgnfRecipe) -> Checkpoint:
-    """Load the pretrained checkpoint named by a recipe.
-
-    Raises WeightsError if the file is not an STG-NF checkpoint, or if its settings differ from the recipe.
-    """
-    assert recipe.weights is not None
-    checkpoint = read_checkpoint(weights_path(recipe.weights))
-    for name, value in checkpoint.settings.items():
-        if value != getattr(recipe, name):
-            expected = ", ".join(f"{key}: {setting:g}" for key, setting in checkpoint.settings.items())
-            raise WeightsError(
-                f"weights {recipe.weights.name!r} have {name} {value:g}, but the config has "
-                f"{getattr(recipe, name):g}; set {expected} in the model's entry"
-            )
-    return checkpoint
-
-
-def read_checkpoint(path: Path) -> Checkpoint:
-    """Read a checkpoint: the reference `.tar` file, its state dict saved by torch, or an `.npz` file.
-
-    No code from the file is executed. Raises WeightsError for any other file.
-    """
-    state = _read_npz(path) if path.suffix == ".npz" else _read_torch(path)
-    settings = _infer_settings(state)
-    parameters = {name: value for name, value in state.items() if not name.startswith(PRIOR)}
-    return Checkpoint(_validate_parameters(path, parameters, settings), settings)
-
-
-def _read_torch(path: Path) -> dict[str, Tensor]:
-    return state_dict_of(torch_content(path), path)
-
-
-def _read_npz(path: Path) -> dict[str, Tensor]:
-    with reading(path, "npz file of numeric arrays", WeightsError), np.load(path, allow_pickle=False) as file:
-        return {name: torch.from_numpy(np.asarray(file[name])) for name in file.files}
-
-
-def _infer_settings(state: Mapping[str, Tensor]) -> dict[str, float]:
-    """Infer the window length and the number of flow steps from the parameters, and R if the file has it."""
-    kernel = state.get("flow.layers.0.block.0.tcn.2.weight")
-    steps = {name.split(".")[2] for name in state if name.startswith("flow.layers.")}
-    settings: dict[str, float] = {"K": len(steps)}
-    if kernel is not None and kernel.ndim == 4:
-        settings["seg_len"] = 2 * (kernel.shape[2] - 1)
-    prior = state.get(f"{PRIOR}_normal")
-    if prior is not None and prior.ndim == 3 and prior.numel():
-        settings["R"] = float(prior[0, 0, 0])
-    return settings
-
-
-def _validate_parameters(
-    path: Path, parameters: Mapping[str, Tensor], settings: Mapping[str, float]
-) -> dict[str, Tensor]:
-    """Validate the parameters and cast them to the network's dtypes.
-
-    Raises WeightsError if names or shapes do not match the network, or if a value is not finite.
-    """
-    if not 4 <= settings.get("seg_len", 0) <= LONGEST:
-        raise WeightsError(
-            f"{path} contains no STG-NF parameters; expected names that start with flow.layers.0.actnorm"
-        )
-    expected = NormalisingFlow(int(settings["seg_len"]), int(settings["K"])).state_dict()
-    mismatched = sorted(expected.keys() ^ parameters.keys())
-    if mismatched:
-        raise WeightsError(
-            f"{path} belongs to another network: {mismatched[0]} and {len(mismatched) - 1} more names do not match"
-        )
-    for name, value in expected.items():
-        if parameters[name].shape != value.shape:
-            raise WeightsError(
-                f"{path}: {name} has shape {tuple(parameters[name].shape)}, expected {tuple(value.shape)}"
-            )
-        if not torch.isfinite(parameters[name]).all():
-            raise WeightsError(f"{path}: {name} has non-finite values")
-    return {name: parameters[name].to(value.dtype) for name, value in expected.items()}

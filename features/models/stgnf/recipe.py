@@ -6,11 +6,11 @@ from typing import Any, ClassVar, Literal, Self
 from pydantic import Field, model_validator
 
 from features.errors import ConfigError
-from features.extract.parameters import checked
+from features.extract.parameters import validate_options
 from features.extract.pretrained.weights import find_weights
 from features.extract.tracks.recipe import TracksRecipe
-from features.models.base import ModelRecipe, parameters_of, published_settings
-from features.models.stgnf.windows import TRANSFORMS
+from features.models.base import ModelRecipe, entry_parameters, preset_settings
+from features.models.stgnf.windows import NUM_TRANSFORMS
 from features.recipe import Context, Weights
 
 # orhir/STG-NF @edb5f32, README.md and args.py; mininiii/STG-NF-AIHub @38f93f3.
@@ -21,7 +21,7 @@ PRESETS: dict[str, dict[str, Any]] = {
     "aihub": {"seg_len": 24, "R": 3.0},
 }
 # Options of the reference code that are not configurable here, with their only supported values.
-FIXED: dict[str, Any] = {
+FIXED_OPTIONS: dict[str, Any] = {
     "L": 1,
     "hidden_dim": 0,
     "flow_permutation": "permute",
@@ -32,7 +32,7 @@ FIXED: dict[str, Any] = {
     "model_confidence": False,
 }
 # Parameters that only affect training.
-OF_TRAINING = (
+TRAINING_OPTIONS = (
     *("seg_stride", "num_transform", "epochs", "batch_size", "learning_rate", "lr_decay", "seed"),
     *("supervised", "abnormal_joints", "quantile"),
 )
@@ -70,7 +70,7 @@ class StgnfRecipe(ModelRecipe):
     frame_order: Literal["integer", "string"] = "integer"
     seg_len: int = Field(24, ge=4, multiple_of=4)
     seg_stride: int = Field(6, ge=1)
-    num_transform: int = Field(2, ge=1, le=TRANSFORMS)
+    num_transform: int = Field(2, ge=1, le=NUM_TRANSFORMS)
     K: int = Field(8, ge=1)
     R: float = Field(3.0, ge=0)
     epochs: int = Field(8, ge=1)
@@ -104,12 +104,12 @@ class StgnfRecipe(ModelRecipe):
 
         Raises ConfigError for an unknown or invalid parameter, and WeightsError if the checkpoint is not found.
         """
-        entry, tracks = parameters_of(choice, "preset", "weights"), context.recipes.get("tracks")
+        entry, tracks = entry_parameters(choice, "preset", "weights"), context.recipes.get("tracks")
         if isinstance(tracks, TracksRecipe) and tracks.rows.kind != "poses":
             raise ConfigError(
                 f"model stgnf: needs tracks of poses, not of {tracks.rows.kind}; set tracks: {{..., of: poses}}"
             )
-        defaults = published_settings("stgnf", PRESETS, choice.get("preset"), context.dataset.startswith)
+        defaults = preset_settings("stgnf", PRESETS, choice.get("preset"), context.dataset.startswith)
         parameters = {**defaults, **_without_fixed_options(entry)}
         if "weights" in choice:
             parameters = {
@@ -118,7 +118,7 @@ class StgnfRecipe(ModelRecipe):
             }
         if parameters.get("windows") == "published":
             parameters = {"fill": False, **parameters}
-        return checked(cls, "model stgnf", parameters)
+        return validate_options(cls, "model stgnf", parameters)
 
     @property
     def reads(self) -> tuple[str, ...]:
@@ -138,19 +138,19 @@ class StgnfRecipe(ModelRecipe):
 
 def _without_fixed_options(entry: Mapping[str, Any]) -> dict[str, Any]:
     """Remove the fixed options from an entry, raising ConfigError if one has an unsupported value."""
-    for name, value in FIXED.items():
+    for name, value in FIXED_OPTIONS.items():
         if name in entry and entry[name] != value:
             raise ConfigError(
                 f"model stgnf: {name} is {entry[name]!r}; only the reference value {value!r} is supported, so remove it"
             )
-    return {name: value for name, value in entry.items() if name not in FIXED}
+    return {name: value for name, value in entry.items() if name not in FIXED_OPTIONS}
 
 
 def _pretrained_parameters(entry: Mapping[str, Any], parameters: Mapping[str, Any]) -> dict[str, Any]:
     """Return the parameters for pretrained weights: no training options, and the window rule they were trained with."""
-    for name in OF_TRAINING:
+    for name in TRAINING_OPTIONS:
         if name in entry:
             raise ConfigError(f"model stgnf: {name} has no effect with pretrained weights; remove {name} or weights")
     if entry.get("windows", "published") != "published":
         raise ConfigError("model stgnf: pretrained weights need windows 'published'; remove windows or weights")
-    return {"windows": "published", **{name: parameters[name] for name in parameters if name not in OF_TRAINING}}
+    return {"windows": "published", **{name: parameters[name] for name in parameters if name not in TRAINING_OPTIONS}}

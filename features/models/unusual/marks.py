@@ -11,17 +11,17 @@ from typing import Annotated, Any
 import numpy as np
 from pydantic import Field
 
-from features.extract.parameters import Part
-from features.utils.formatting import clock
+from features.extract.parameters import RecipePart
+from features.utils.formatting import format_timestamp
 
-GRID = 20  # grid cells per row and per column
-MORE = 1.1  # margin, because an event never repeats at exactly the same speed
-PERSONS = ("move this fast", "move like this", "stand like this")  # in the order of the model's `REASONS`
+GRID_SIZE = 20  # grid cells per row and per column
+TOLERANCE_FACTOR = 1.1  # margin, because an event never repeats at exactly the same speed
+PERSON_PHRASES = ("move this fast", "move like this", "stand like this")  # in the order of the model's `REASONS`
 
 Area = tuple[Annotated[float, Field(ge=0, allow_inf_nan=False)], ...]
 
 
-class Mark(Part):
+class Mark(RecipePart):
     """One event that a user marked as normal.
 
     camera   SHA-256 of one of this camera's training videos
@@ -46,7 +46,11 @@ class Mark(Part):
     @property
     def moment(self) -> str:
         """The event's name and time range, as shown in the report and the terminal."""
-        return f"{self.name}  {clock(self.since)} to {clock(self.until)}" if self.until else self.name
+        return (
+            f"{self.name}  {format_timestamp(self.since)} to {format_timestamp(self.until)}"
+            if self.until
+            else self.name
+        )
 
     def is_of(self, video: str, seconds: float) -> bool:
         """Return whether the mark covers a time in a video, whose name may include an extension or the dataset."""
@@ -58,7 +62,7 @@ class Mark(Part):
         return {name: _to_lists(value) for name in Mark.model_fields if (value := getattr(self, name))}
 
 
-def joined(marks: Sequence[Mark]) -> Mark:
+def merge_marks(marks: Sequence[Mark]) -> Mark:
     """Merge several marks of one camera into one equivalent mark."""
     return marks[0].model_copy(
         update={
@@ -70,14 +74,14 @@ def joined(marks: Sequence[Mark]) -> Mark:
 
 
 @dataclass(frozen=True)
-class Normal:
+class CameraFeedback:
     """All feedback for one camera: `speeds` and `persons` as in `Mark`."""
 
     speeds: tuple[Area, ...] = ()
     persons: tuple[Area, ...] = ()
 
     @classmethod
-    def before(cls, sources: Collection[str], marks: Iterable[Mark]) -> "Normal":
+    def before(cls, sources: Collection[str], marks: Iterable[Mark]) -> "CameraFeedback":
         """Collect the marks for the camera that recorded the videos `sources` (SHA-256)."""
         matching = [mark for mark in marks if mark.camera in sources]
         return cls(
@@ -90,23 +94,23 @@ class Normal:
             return times
         rows, columns = speeds.shape[1:]
         x, y = (np.arange(columns) + 0.5) / columns, (np.arange(rows) + 0.5) / rows
-        limits = _limits_at(self.speeds, x[None, :], y[:, None], 1)[..., 0] * MORE
+        limits = _limits_at(self.speeds, x[None, :], y[:, None], 1)[..., 0] * TOLERANCE_FACTOR
         return np.where(speeds <= limits, np.minimum(times, 1), times)
 
     def rarity(self, rarity: np.ndarray, feet: np.ndarray) -> np.ndarray:
         """Zero the person scores `rarity` (n, reasons) that are marked as normal at the positions `feet` (n, 2)."""
         if not self.persons:
             return rarity
-        limits = _limits_at(self.persons, feet[:, 0], feet[:, 1], rarity.shape[1]) * MORE
+        limits = _limits_at(self.persons, feet[:, 0], feet[:, 1], rarity.shape[1]) * TOLERANCE_FACTOR
         return np.where(rarity <= limits, 0, rarity).astype(rarity.dtype)
 
 
-def areas(places: np.ndarray, amounts: np.ndarray) -> tuple[Area, ...]:
+def cover_with_areas(places: np.ndarray, amounts: np.ndarray) -> tuple[Area, ...]:
     """Cover the points `places` (n, 2) and adjacent cells with rectangles, each with its maximum `amounts` (n, k)."""
     from scipy.ndimage import maximum_filter
 
-    grid = np.zeros((GRID, GRID, amounts.shape[1]))
-    column, row = np.clip(places * GRID, 0, GRID - 1).astype(np.int64).T
+    grid = np.zeros((GRID_SIZE, GRID_SIZE, amounts.shape[1]))
+    column, row = np.clip(places * GRID_SIZE, 0, GRID_SIZE - 1).astype(np.int64).T
     np.maximum.at(grid, (row, column), amounts)
     return tuple(_rectangles(maximum_filter(grid, (3, 3, 1))))
 
@@ -114,16 +118,16 @@ def areas(places: np.ndarray, amounts: np.ndarray) -> tuple[Area, ...]:
 def _rectangles(grid: np.ndarray) -> Iterator[Area]:
     """Yield one rectangle per horizontal run of non-empty cells. Rows stay separate because of perspective."""
     for row, cells in enumerate(grid):
-        for filled, run in groupby(range(GRID), lambda column: bool(cells[column].any())):  # noqa: B023
+        for filled, run in groupby(range(GRID_SIZE), lambda column: bool(cells[column].any())):  # noqa: B023
             columns = list(run)
             if filled:
                 limits = np.ceil(cells[columns].max(axis=0) * 1000) / 1000
                 sides = (columns[0], row, columns[-1] + 1, row + 1)
-                yield (*(side / GRID for side in sides), *limits.tolist())
+                yield (*(side / GRID_SIZE for side in sides), *limits.tolist())
 
 
 def _merge_areas(rectangles: Sequence[Area], count: int) -> tuple[Area, ...]:
-    centres = (np.arange(GRID) + 0.5) / GRID
+    centres = (np.arange(GRID_SIZE) + 0.5) / GRID_SIZE
     return tuple(_rectangles(_limits_at(rectangles, centres[None, :], centres[:, None], count)))
 
 
@@ -141,12 +145,12 @@ def _to_lists(value: Any) -> Any:
     return [_to_lists(entry) for entry in value] if isinstance(value, tuple) else value
 
 
-def words(mark: Mark) -> str:
+def summarise_mark(mark: Mark) -> str:
     """Describe what a mark treats as normal, and where in the frame."""
     parts = [f"up to {mark.times:.1f} times the usual speed"] if mark.speeds else []
     if mark.persons:
         maxima = np.array(mark.persons)[:, 4:].max(axis=0)
-        behaviours = [name for name, amount in zip(PERSONS, maxima, strict=True) if amount >= maxima.max() / 2]
+        behaviours = [name for name, amount in zip(PERSON_PHRASES, maxima, strict=True) if amount >= maxima.max() / 2]
         parts.append(f"people who {' or '.join(behaviours)}")
     sides = np.array([area[:4] for area in (*mark.speeds, *mark.persons)])
     x1, y1, x2, y2 = (f"{100 * side:.0f}%" for side in (*sides[:, :2].min(axis=0), *sides[:, 2:].max(axis=0)))

@@ -6,13 +6,13 @@ from typing import Any, ClassVar, Literal, Self
 from pydantic import Field
 
 from features.errors import ConfigError
-from features.extract.parameters import checked
-from features.models.base import ModelRecipe, parameters_of
+from features.extract.parameters import validate_options
+from features.models.base import ModelRecipe, entry_parameters
 from features.models.unusual.marks import Mark
 from features.recipe import Context
 
-Look = Literal["speed", "persons"]
-READS: dict[Look, tuple[str, ...]] = {"speed": ("motion",), "persons": ("poses", "tracks")}
+CueName = Literal["speed", "persons"]
+CUE_FEATURES: dict[CueName, tuple[str, ...]] = {"speed": ("motion",), "persons": ("poses", "tracks")}
 
 
 class UnusualRecipe(ModelRecipe):
@@ -29,9 +29,9 @@ class UnusualRecipe(ModelRecipe):
     uses_gpu: ClassVar[bool] = False
     by_camera: ClassVar[bool] = True
     by_hour: ClassVar[bool] = True
-    worker: ClassVar[str] = "features.models.unusual.model:Unusual"
+    worker: ClassVar[str] = "features.models.unusual.model:UnusualModel"
 
-    use: tuple[Look, ...] = Field(min_length=1)
+    use: tuple[CueName, ...] = Field(min_length=1)
     false_alarms: float = Field(1.0, gt=0, le=1000)
     normal: tuple[Mark, ...] = Field((), exclude_if=lambda marks: not marks)
 
@@ -41,21 +41,21 @@ class UnusualRecipe(ModelRecipe):
 
         Raises ConfigError if a required feature is missing.
         """
-        available = [cue for cue, kinds in READS.items() if all(kind in context.recipes for kind in kinds)]
-        entry = parameters_of(choice)
+        available = [cue for cue, kinds in CUE_FEATURES.items() if all(kind in context.recipes for kind in kinds)]
+        entry = entry_parameters(choice)
         if not available and "use" not in entry:
             raise ConfigError("model unusual needs motion, or poses and tracks; add 'motion: dis' under 'features'")
-        recipe = checked(cls, "model unusual", {"use": available, **entry})
+        recipe = validate_options(cls, "model unusual", {"use": available, **entry})
         for cue in recipe.use:
             if cue not in available:
-                needed = " and ".join(READS[cue])
+                needed = " and ".join(CUE_FEATURES[cue])
                 raise ConfigError(f"model unusual: {cue} needs {needed}; add them under 'features'")
         return recipe
 
     @property
     def reads(self) -> tuple[str, ...]:
         """The features that the selected cues need."""
-        return tuple(kind for look in self.use for kind in READS[look])
+        return tuple(kind for look in self.use for kind in CUE_FEATURES[look])
 
     @property
     def else_trains_on(self) -> tuple[str, ...]:

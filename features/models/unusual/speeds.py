@@ -9,70 +9,28 @@ from dataclasses import dataclass
 import numpy as np
 from scipy.ndimage import maximum_filter, uniform_filter
 
-SHAKY = 0.01  # a camera whose median motion exceeds this, in shorter frame sides per second, is moving
+from features.models.unusual.camera_motion import MIN_CAMERA_SPEED, remove_camera_motion
 
-
-def steadied(motion: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
-    """Estimate the camera's pan, rotation and zoom in each frame, and subtract them from the motion field.
-
-    The similarity transform is estimated with medians. Most of a frame is static background, so people walking through
-    it do not bias the estimate.
-
-    motion  float32 (n, 2, rows, columns): x and y velocities, as in the `motion` feature
-
-    Returns the residual velocities, with the same shape, and the median speed of the camera motion, (n,).
-    """
-    rows, columns = motion.shape[2:]
-    step = max(1, min(rows, columns) // 3)
-    (xx, yx), (xy, yy) = (
-        _differences(motion, step, axis) for axis in (3, 2)
-    )  # differences of (vx, vy) along x, along y
-    zoom = _median(np.concatenate([xx, yy], axis=1)) / step
-    rotation = _median(np.concatenate([yx, -xy], axis=1)) / step
-    y, x = np.mgrid[:rows, :columns] - np.array([rows - 1, columns - 1])[:, None, None] / 2
-    linear = np.stack(
-        [_scale_plane(zoom, x) - _scale_plane(rotation, y), _scale_plane(rotation, x) + _scale_plane(zoom, y)], axis=1
-    )
-    shift = _median((motion - linear).reshape(len(motion), 2, -1))
-    camera = (linear + shift[..., None, None]).astype(np.float32)
-    return motion - camera, _median(np.hypot(camera[:, 0], camera[:, 1]).reshape(len(camera), -1))
-
-
-def _differences(motion: np.ndarray, step: int, axis: int) -> tuple[np.ndarray, np.ndarray]:
-    """Return the differences in x and in y velocity between cells `step` apart along `axis`, (n, pairs) each."""
-    count = motion.shape[axis] - step
-    change = np.take(motion, range(step, step + count), axis) - np.take(motion, range(count), axis)
-    return change[:, 0].reshape(len(change), -1), change[:, 1].reshape(len(change), -1)
-
-
-def _scale_plane(factor: np.ndarray, plane: np.ndarray) -> np.ndarray:
-    return np.asarray(factor[:, None, None] * plane)
-
-
-def _median(values: np.ndarray) -> np.ndarray:
-    return np.asarray(np.median(values, axis=-1))
-
-
-WINDOW = 4  # side of the averaging window, in cells: an eighth of the shorter frame side
-BRISK = 0.6  # the usual speed is this quantile of the speeds, weighted by distance covered
-NEAR = 5  # side of the neighbourhood, in cells, whose motion counts towards a location
-STILL = 0.01  # slower windows count as static
+WINDOW_CELLS = 4  # side of the averaging window, in cells: an eighth of the shorter frame side
+USUAL_SPEED_QUANTILE = 0.6  # the usual speed is this quantile of the speeds, weighted by distance covered
+NEIGHBOURHOOD_CELLS = 5  # side of the neighbourhood, in cells, whose motion counts towards a location
+MIN_SPEED = 0.01  # slower windows count as static
 # Rain and compression flicker add slight motion everywhere. A window counts as moving only if it is this many times
 # faster than this quantile of the frame's speeds.
-NOISE, QUIET = 3.0, 0.25
-EDGE = 2  # border cells ignored while the camera moves: their content is new, so its flow is unreliable
-STEPS = 8  # histogram bins per factor of e in speed
-FASTEST = 60  # number of bins above the static threshold: up to 18 sides per second
+NOISE_FACTOR, NOISE_QUANTILE = 3.0, 0.25
+BORDER_CELLS = 2  # border cells ignored while the camera moves: their content is new, so its flow is unreliable
+BINS_PER_LOG_UNIT = 8  # histogram bins per factor of e in speed
+NUM_BINS = 60  # number of bins above the static threshold: up to 18 sides per second
 
 # Perspective: a camera that looks down sees people nearer, and so faster, at the bottom of the frame. The slope of log
 # speed over the frame height is shrunk towards 0, with a prior worth this many seconds of motion, and capped at 3.
-TILT_SECONDS, STEEPEST = 100.0, 3.0
+SLOPE_PRIOR_SECONDS, MAX_SLOPE = 100.0, 3.0
 # Prior on the usual speed for any camera, and its weight in seconds of motion. Without it, one person running through a
 # static scene would define the usual speed.
-ANYWHERE, ANYWHERE_SECONDS = 0.15, 3.0
+PRIOR_SPEED, PRIOR_SECONDS = 0.15, 3.0
 # After this many seconds of motion at a location, its own speeds weigh as much as the perspective model.
-PLACE_SECONDS = 60.0
-FARTHEST = np.log(2)  # cap on a location's log deviation: one fast pass must not turn it into a road
+LOCATION_PRIOR_SECONDS = 60.0
+MAX_LOG_DEVIATION = np.log(2)  # cap on a location's log deviation: one fast pass must not turn it into a road
 
 
 def window_speeds(motion: Iterable[np.ndarray]) -> Iterator[tuple[np.ndarray, np.ndarray]]:
@@ -81,18 +39,18 @@ def window_speeds(motion: Iterable[np.ndarray]) -> Iterator[tuple[np.ndarray, np
     motion  chunks of the `motion` feature, float32 (n, 2, rows, columns)
     """
     for chunk in motion:
-        residual, camera = steadied(chunk)
+        residual, camera = remove_camera_motion(chunk)
         speeds = np.hypot(residual[:, 0], residual[:, 1])
         inner = np.zeros(speeds.shape[1:], bool)
-        inner[EDGE:-EDGE, EDGE:-EDGE] = True
-        speeds[(camera > SHAKY)[:, None, None] & ~inner] = 0
-        speeds = uniform_filter(speeds, (0, WINDOW, WINDOW), mode="constant")
-        noise = NOISE * np.quantile(speeds, QUIET, axis=(1, 2), keepdims=True)
-        yield np.where(speeds > np.maximum(noise, STILL), speeds, 0), camera
+        inner[BORDER_CELLS:-BORDER_CELLS, BORDER_CELLS:-BORDER_CELLS] = True
+        speeds[(camera > MIN_CAMERA_SPEED)[:, None, None] & ~inner] = 0
+        speeds = uniform_filter(speeds, (0, WINDOW_CELLS, WINDOW_CELLS), mode="constant")
+        noise = NOISE_FACTOR * np.quantile(speeds, NOISE_QUANTILE, axis=(1, 2), keepdims=True)
+        yield np.where(speeds > np.maximum(noise, MIN_SPEED), speeds, 0), camera
 
 
 @dataclass(frozen=True)
-class Passages:
+class SpeedHistograms:
     """Histograms of speed over logarithmic bins, counted in seconds.
 
     rows    float64 (rows, bins): per grid row, summed over its locations
@@ -105,44 +63,44 @@ class Passages:
     moving: float = 0.0
 
     @classmethod
-    def none(cls) -> "Passages":
+    def none(cls) -> "SpeedHistograms":
         """Return an empty histogram, to start a sum."""
         return cls(np.zeros(0), np.zeros(0))
 
-    def __add__(self, other: "Passages") -> "Passages":
+    def __add__(self, other: "SpeedHistograms") -> "SpeedHistograms":
         if not self.rows.size:
             return other
-        return Passages(self.rows + other.rows, self.places + other.places, self.moving + other.moving)
+        return SpeedHistograms(self.rows + other.rows, self.places + other.places, self.moving + other.moving)
 
-    def __sub__(self, other: "Passages") -> "Passages":
-        return Passages(self.rows - other.rows, self.places - other.places, self.moving - other.moving)
+    def __sub__(self, other: "SpeedHistograms") -> "SpeedHistograms":
+        return SpeedHistograms(self.rows - other.rows, self.places - other.places, self.moving - other.moving)
 
     @classmethod
-    def of(cls, speeds: np.ndarray, fps: float) -> "Passages":
+    def of(cls, speeds: np.ndarray, fps: float) -> "SpeedHistograms":
         """Build histograms from the speeds (n, rows, columns) of consecutive frames, using per-second maxima."""
         _, rows, columns = speeds.shape
         starts = np.unique((np.arange(len(speeds)) / fps).astype(np.int64), return_index=True)[1]
         fastest = np.maximum.reduceat(speeds, starts, axis=0)
-        near = maximum_filter(fastest, (0, NEAR, NEAR))
+        near = maximum_filter(fastest, (0, NEIGHBOURHOOD_CELLS, NEIGHBOURHOOD_CELLS))
         by_row = _histogram(fastest, np.arange(rows)[:, None], rows)
         places = _histogram(near, np.arange(rows * columns).reshape(rows, columns), rows * columns)
-        moving = float((fastest.max(axis=(1, 2)) > STILL).sum())
-        return cls(by_row, places.reshape(rows, columns, FASTEST), moving)
+        moving = float((fastest.max(axis=(1, 2)) > MIN_SPEED).sum())
+        return cls(by_row, places.reshape(rows, columns, NUM_BINS), moving)
 
 
 def _histogram(speeds: np.ndarray, groups: np.ndarray, count: int) -> np.ndarray:
     """Count speeds by bin for each index in `groups`. Returns float64 (count, bins)."""
-    moving = speeds > STILL
-    bins = np.minimum(np.log(speeds[moving] / STILL) * STEPS, FASTEST - 1).astype(np.int64)
+    moving = speeds > MIN_SPEED
+    bins = np.minimum(np.log(speeds[moving] / MIN_SPEED) * BINS_PER_LOG_UNIT, NUM_BINS - 1).astype(np.int64)
     group = np.broadcast_to(groups, speeds.shape)[moving]
-    return np.bincount(group * FASTEST + bins, minlength=count * FASTEST).reshape(count, FASTEST).astype(np.float64)
+    return np.bincount(group * NUM_BINS + bins, minlength=count * NUM_BINS).reshape(count, NUM_BINS).astype(np.float64)
 
 
-_LOG_SPEEDS = np.log(STILL) + (np.arange(FASTEST) + 0.5) / STEPS  # log speed at each bin centre
+_LOG_SPEEDS = np.log(MIN_SPEED) + (np.arange(NUM_BINS) + 0.5) / BINS_PER_LOG_UNIT  # log speed at each bin centre
 _SPEEDS = np.exp(_LOG_SPEEDS)
 
 
-def usual_speeds(passages: Passages, by_place: bool = True) -> np.ndarray:
+def usual_speeds(passages: SpeedHistograms, by_place: bool = True) -> np.ndarray:
     """Estimate the usual speed of moving objects at each location, float64 (rows, columns).
 
     A per-row perspective model is refined by per-location deviations, unless `by_place` is False. These are strongly
@@ -156,8 +114,8 @@ def usual_speeds(passages: Passages, by_place: bool = True) -> np.ndarray:
     counts = passages.places.sum(axis=2)
     median_residual = _weighted_quantile(residuals.reshape(-1), passages.places.reshape(-1), 0.5)
     median_bin = (passages.places.cumsum(axis=2) >= counts[..., None] / 2).argmax(axis=2)
-    deviation = np.clip(_LOG_SPEEDS[median_bin] - perspective - median_residual, -FARTHEST, FARTHEST)
-    return np.asarray(np.exp(perspective + counts / (counts + PLACE_SECONDS) * deviation))
+    deviation = np.clip(_LOG_SPEEDS[median_bin] - perspective - median_residual, -MAX_LOG_DEVIATION, MAX_LOG_DEVIATION)
+    return np.asarray(np.exp(perspective + counts / (counts + LOCATION_PRIOR_SECONDS) * deviation))
 
 
 def _fit_perspective(counts: np.ndarray, moving: float) -> np.ndarray:
@@ -167,18 +125,18 @@ def _fit_perspective(counts: np.ndarray, moving: float) -> np.ndarray:
     """
     height = (np.arange(len(counts)) + 0.5) / len(counts) - 0.5
     if not counts.any():
-        return np.full(len(counts), np.log(ANYWHERE))
+        return np.full(len(counts), np.log(PRIOR_SPEED))
     row, speed = np.nonzero(counts)
     y, log_speeds = height[row], _LOG_SPEEDS[speed]
     distance = counts[row, speed] * _SPEEDS[speed]
     distance *= moving / distance.sum()
     slope = 0.0
     for _ in range(30):
-        level = _weighted_quantile(log_speeds - slope * y, distance, BRISK)
-        weight = distance / np.maximum(abs(log_speeds - level - slope * y), 1 / STEPS)
-        slope = float((weight @ (y * (log_speeds - level))) / (weight @ y**2 + TILT_SECONDS / 6))
-        slope = min(max(slope, 0.0), STEEPEST)
-    level = (moving * level + ANYWHERE_SECONDS * np.log(ANYWHERE)) / (moving + ANYWHERE_SECONDS)
+        level = _weighted_quantile(log_speeds - slope * y, distance, USUAL_SPEED_QUANTILE)
+        weight = distance / np.maximum(abs(log_speeds - level - slope * y), 1 / BINS_PER_LOG_UNIT)
+        slope = float((weight @ (y * (log_speeds - level))) / (weight @ y**2 + SLOPE_PRIOR_SECONDS / 6))
+        slope = min(max(slope, 0.0), MAX_SLOPE)
+    level = (moving * level + PRIOR_SECONDS * np.log(PRIOR_SPEED)) / (moving + PRIOR_SECONDS)
     return np.asarray(level + slope * height)
 
 
@@ -189,10 +147,10 @@ def _weighted_quantile(values: np.ndarray, weights: np.ndarray, q: float) -> flo
     return float(values[order][np.searchsorted(sums, sums[-1] * q)])
 
 
-def own_pace(passages: Passages, usual: np.ndarray) -> float:
+def relative_pace(passages: SpeedHistograms, usual: np.ndarray) -> float:
     """Return a video's typical speed relative to the `usual` speeds (rows, columns), or 1 if nothing moves."""
     if not passages.rows.any():
         return 1.0
     by_row = np.log(usual).mean(axis=1)
     residuals = _LOG_SPEEDS - by_row[:, None]
-    return float(np.exp(_weighted_quantile(residuals.ravel(), (passages.rows * _SPEEDS).ravel(), BRISK)))
+    return float(np.exp(_weighted_quantile(residuals.ravel(), (passages.rows * _SPEEDS).ravel(), USUAL_SPEED_QUANTILE)))

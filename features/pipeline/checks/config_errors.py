@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from features.config.resolve import resolve
-from features.config.schema import Config, collecting, read_valid_keys
+from features.config.schema import Config, collect_errors, read_valid_keys
 from features.errors import ConfigErrors, PackageMissing
 from features.evaluate.protocols import find_protocols
 from features.extract.pretrained.weights import allow_missing_weights
@@ -15,7 +15,7 @@ def check_config(values: Mapping[str, Any], typed: bool = True) -> Config:
     """Validate a config like `read_config`. If a key is invalid, also report invalid recipes and protocols."""
     config, errors = read_valid_keys(values, typed)
     for protocol in config.protocols:
-        with collecting(errors):
+        with collect_errors(errors):
             find_protocols([protocol])
     try:
         require_reader(config.reader)
@@ -24,6 +24,6 @@ def check_config(values: Mapping[str, Any], typed: bool = True) -> Config:
     if not errors:
         return config  # if only recipes are wrong, `resolve` lists those together when the run is opened
     if config.features and not config.learned:
-        with allow_missing_weights(), collecting(errors):
+        with allow_missing_weights(), collect_errors(errors):
             resolve(config, config.dataset_name)
     raise ConfigErrors.of(errors)

@@ -4,15 +4,15 @@ import math
 from importlib.metadata import packages_distributions
 from typing import Any
 
-from features.extract.runtime.devices import torch_uses_gpus
+from features.extract.runtime.gpus import torch_has_cuda
 from features.extract.runtime.onnx_session import OnnxFileRecipe
-from features.pipeline.out_of_memory import setting_for
+from features.pipeline.out_of_memory import memory_setting_advice
 from features.pipeline.plan import Plan
-from features.utils.formatting import size
+from features.utils.formatting import format_size
 from features.utils.system import inherited_memory_limit
 
 # Memory of the largest current GPU, in MB. A login node cannot query the GPUs that jobs will get.
-LARGEST_GPU = 192_000
+MAX_GPU_MEMORY_MB = 192_000
 
 
 def local_memory() -> float:
@@ -27,10 +27,10 @@ def memory_problem(plan: Plan, rule: str, limit: float) -> str:
     largest = max(plan.batches.get(rule, ()), key=lambda batch: batch.extra_memory, default=None)
     if largest is None or largest.extra_memory <= limit:
         return ""
-    needed, available = size(largest.extra_memory * 1e6), size(limit * 1e6)
+    needed, available = format_size(largest.extra_memory * 1e6), format_size(limit * 1e6)
     return (
         f"{rule} needs {needed} of memory for the frames of {largest.name}, but a job can get {available}; "
-        f"{setting_for(plan.stages.feature(rule).kind)}"
+        f"{memory_setting_advice(plan.stages.feature(rule).kind)}"
     )
 
 
@@ -45,7 +45,7 @@ def software_problem(plan: Plan, rule: str) -> str:
             f"{rule} would get a GPU, but onnxruntime here is built for CPUs; run make setup TORCH=cuda (with pip: "
             "replace onnxruntime with onnxruntime-gpu), or set device: cpu"
         )
-    if torch_uses_gpus():
+    if torch_has_cuda():
         return ""
     return f"{rule} would get a GPU, but torch here is built for CPUs; run make setup TORCH=cuda, or set device: cpu"
 

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from features.config.event_labeler import namer
+from features.config.event_labeler import resolve_labeler
 from features.config.schema import Config
 from features.config.stages import Stages
 from features.errors import WeightsUnavailable
@@ -28,7 +28,7 @@ def required_weights(run: Run, if_unindexed: bool = False) -> list[Weights]:
     ones.
     """
     with allow_missing_weights():
-        required = missing_weights(namer(run.config))
+        required = missing_weights(resolve_labeler(run.config))
     for name in run.stages.features:
         own, missing = own_missing_weights(run.stages, name), run.missing(name)
         if own and missing.any() and (if_unindexed or _must_compute(run, missing, own)):
@@ -58,7 +58,7 @@ def _must_compute(run: Run, missing: np.ndarray, weights: Sequence[Weights]) -> 
     return not all(each.sha256 in used for each in weights)
 
 
-def describe(missing: Sequence[Weights], config: Config) -> str:
+def describe_missing_weights(missing: Sequence[Weights], config: Config) -> str:
     """Format a table of the missing weight files, with instructions for getting them."""
     lines = ["these weight files are missing:", weights_table(missing)]
     if command := download_command(missing, config.weights):
@@ -71,4 +71,4 @@ def describe(missing: Sequence[Weights], config: Config) -> str:
 def require_weights(run: Run) -> None:
     """Raise WeightsUnavailable if the run needs weight files that are missing. Jobs never download."""
     if missing := required_weights(run):
-        raise WeightsUnavailable(describe(missing, run.config), missing[0].name)
+        raise WeightsUnavailable(describe_missing_weights(missing, run.config), missing[0].name)

@@ -10,12 +10,14 @@ from features.errors import ConfigError
 from features.models.base import BagModelRecipe, ModelRecipe
 from features.models.folds import FoldsRecipe
 from features.pipeline.estimates.footage import MAX_HEADERS
-from features.pipeline.estimates.measurements import as_stated, expected_frames
+from features.pipeline.estimates.sizes import expected_frames, with_header_estimates
 from features.pipeline.run import Run
-from features.utils.formatting import count
+from features.utils.formatting import format_count
 
-OTHER_DATASET = "use another model, or a dataset such as shanghaitech-weak or ucf_crime"
-LABEL_VIDEOS = "put the training videos into train/normal/ and train/abnormal/, or add a column 'label' to split.csv"
+OTHER_DATASET_ADVICE = "use another model, or a dataset such as shanghaitech-weak or ucf_crime"
+LABEL_VIDEOS_ADVICE = (
+    "put the training videos into train/normal/ and train/abnormal/, or add a column 'label' to split.csv"
+)
 
 
 class UntrainableModels(ConfigError):
@@ -78,7 +80,7 @@ def _missing_videos(run: Run, recipe: ModelRecipe, splits: Sequence[str]) -> str
     if "train" not in splits:
         return "is trained on the test videos, and there are none; " + ("put videos into test/" if own else "add them")
     if recipe.taught:
-        remedy = f"{LABEL_VIDEOS}, and the videos to score into test/" if own else OTHER_DATASET
+        remedy = f"{LABEL_VIDEOS_ADVICE}, and the videos to score into test/" if own else OTHER_DATASET_ADVICE
         return f"needs normal and abnormal training videos, and there are no training videos; {remedy}"
     problem = "all training videos are labelled abnormal" if present else "there are none"
     remedy = "put normal videos into train/ and the videos to score into test/" if own else "add the training split"
@@ -93,10 +95,10 @@ def missing_video_labels(training: Sequence[Video], own: bool = False) -> str:
     unlabelled = [video.id for video in training if video.annotation is None]
     if unlabelled:
         problem = f"{len(unlabelled):,} of {len(training):,} have no label, e.g. {unlabelled[0]}"
-        remedy = LABEL_VIDEOS if own else OTHER_DATASET
+        remedy = LABEL_VIDEOS_ADVICE if own else OTHER_DATASET_ADVICE
         return f"needs a label for each training video, and {problem}; {remedy}"
     if not _class_sizes(training)[0]:
-        remedy = "put videos with an anomaly into train/abnormal/" if own else OTHER_DATASET
+        remedy = "put videos with an anomaly into train/abnormal/" if own else OTHER_DATASET_ADVICE
         return f"needs abnormal training videos, and there are none; {remedy}"
     return ""
 
@@ -105,12 +107,12 @@ def _missing_class_or_frames(recipe: ModelRecipe, training: Sequence[Video], dat
     if not isinstance(recipe, BagModelRecipe):
         return ""
     if recipe.needs_normal_videos and not _class_sizes(training)[1]:
-        remedy = "put videos without an anomaly into train/normal/" if dataset.own else OTHER_DATASET
+        remedy = "put videos without an anomaly into train/normal/" if dataset.own else OTHER_DATASET_ADVICE
         return f"needs normal training videos too, and there are none; {remedy}"
     coarse = [video.id for video in training if (a := video.annotation) and a.abnormal and a.runs is None]
     if recipe.needs_frame_labels and coarse:
         remedy = f"write a 0 or 1 for each frame into labels/{coarse[0]}.txt" if dataset.own else "use lad2000"
-        videos = count(len(coarse), "abnormal training video")
+        videos = format_count(len(coarse), "abnormal training video")
         return (
             f"needs frame labels, which are missing or incomplete for {videos}, "
             f"e.g. {coarse[0]}; {remedy}, or set unknown: abnormal to treat all their frames as abnormal"
@@ -126,7 +128,7 @@ def _too_short(run: Run, stage: ModelStage, rows: Sequence[int]) -> str:
     # Before a video is indexed its frame rate is only an estimate, which must not cause a rejection.
     if run.stages.sampling.policy == "fps" and not videos.known.all():
         return ""
-    longest = math.ceil(expected_frames(as_stated(videos), run.stages.sampling)[list(rows)].max())
+    longest = math.ceil(expected_frames(with_header_estimates(videos), run.stages.sampling)[list(rows)].max())
     if longest + (run.stages.sampling.policy == "fps") >= window:
         return ""
     return (
@@ -159,7 +161,7 @@ def _impossible_setting(stage: ModelStage, training: Sequence[Video]) -> str:
         return ""
     recipe, tested = _base_recipe(stage), sum(video.split == "test" for video in training)
     if (folds := _folds(stage)) > tested:
-        return f"folds is {folds}, but there are only {count(tested, 'labelled test video')}; lower folds"
+        return f"folds is {folds}, but there are only {format_count(tested, 'labelled test video')}; lower folds"
     if isinstance(recipe, BagModelRecipe) and recipe.explicit_sample_size:
         (abnormal, normal), largest = _class_sizes(training), _largest_sample(training)
         if recipe.sample_size > largest and not recipe.fit_sample_size:

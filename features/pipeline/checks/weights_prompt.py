@@ -4,7 +4,7 @@ import sys
 
 from features.errors import WeightsUnavailable
 from features.extract.pretrained.missing import can_download, download_all, weights_table
-from features.pipeline.checks.required_weights import describe, required_weights
+from features.pipeline.checks.required_weights import describe_missing_weights, required_weights
 from features.pipeline.run import Run
 
 
@@ -19,7 +19,7 @@ def get_missing_weights(run: Run, agreed: bool) -> bool:
     interactive = sys.stdin.isatty() and sys.stderr.isatty()
     if not (agreed or interactive) or not any(map(can_download, missing)):
         flag = "\nOr add --get-weights to this command." if all(map(can_download, missing)) else ""
-        raise WeightsUnavailable(describe(missing, run.config) + flag)
+        raise WeightsUnavailable(describe_missing_weights(missing, run.config) + flag)
     print(f"These weight files are missing:\n{weights_table(missing)}", file=sys.stderr)
     if not agreed and not _confirm(f"Download them into {run.config.weights[0]}? [y/N] "):
         raise WeightsUnavailable("nothing was downloaded, so the run cannot start; to download, add --get-weights")

@@ -15,31 +15,31 @@ import av
 from features.config.schema import open_store, read_config
 from features.config.stages import Stages
 from features.datasets.base import Video
-from features.pipeline import run_loader as opening
+from features.pipeline import run_loader
 from features.pipeline.estimates.forecast import Forecast
-from features.pipeline.estimates.measurements import Rates, measured_rates
-from features.pipeline.plan import new_folder
-from features.pipeline.receipts import Receipt, write_into
+from features.pipeline.estimates.measurements import MeasuredRates, measured_rates
+from features.pipeline.plan import new_plan_folder
+from features.pipeline.receipts import Receipt, write_receipt_to
 from features.pipeline.run import Run
-from features.pipeline.sources import scan_of, scans_for
+from features.pipeline.sources import lookup_videos, scan_cache_for
 from features.pipeline.steps.extract_video import Extraction
 from features.video.source import is_image_name
 
-SECONDS = 3.0
-IMAGES = 75  # three seconds at 25 frames a second
-MIN_FRAMES = 20 * IMAGES  # in a shorter run, calibration would add more than 5% to the time
+CLIP_SECONDS = 3.0
+CLIP_IMAGES = 75  # three seconds at 25 frames a second
+MIN_FRAMES = 20 * CLIP_IMAGES  # in a shorter run, calibration would add more than 5% to the time
 
 
-def measure_if_worthwhile(run: Run) -> None:
+def measure_speeds_if_worthwhile(run: Run) -> None:
     """Calibrate only if the run is much longer than the calibration, which loads every network an extra time."""
     forecast = Forecast(run, measured_rates(run.config.work, update_cache=False))
     pending = [name for name in run.stages.features if not forecast.measured(name)]
     frames = max((forecast.frames("index")[forecast.wanted[name]].sum() for name in pending), default=0)
     if frames >= MIN_FRAMES:
-        measure(run)
+        measure_speeds(run)
 
 
-def measure(run: Run) -> bool:
+def measure_speeds(run: Run) -> bool:
     """Time all features on a short clip in a temporary store, if a missing feature has never been measured.
 
     Later plans read the timings from the work folder. Returns False if there is nothing to measure or measuring fails.
@@ -66,13 +66,18 @@ def measure(run: Run) -> bool:
 def _measure_in_child(request: Path) -> None:
     payload = json.loads(request.read_text(encoding="utf-8"))
     config, stages = read_config(payload["config"], typed=False), Stages.unfrozen(payload["stages"])
-    video = Video("probe", first_seconds(Path(payload["video"]), request.parent), "test")
+    video = Video("probe", copy_first_seconds(Path(payload["video"]), request.parent), "test")
     store = open_store(config)
-    index = scans_for(config, store).make_index(video.path)
-    run = opening.asked(
-        config, "", opening.open_dataset(config), stages, store, scan_of(scans_for(config, store), [video], ())
+    index = scan_cache_for(config, store).make_index(video.path)
+    run = run_loader.build_run(
+        config,
+        "",
+        run_loader.open_dataset(config),
+        stages,
+        store,
+        lookup_videos(scan_cache_for(config, store), [video], ()),
     )
-    forecast, receipts = Forecast(run, Rates([])), []
+    forecast, receipts = Forecast(run, MeasuredRates([])), []
     for name, recipe in stages.features.items():
         extraction = Extraction(config, stages, name, threads=1)
         extraction.extractor  # noqa: B018 (loads the network, which takes the same time for any number of frames)
@@ -81,17 +86,17 @@ def _measure_in_child(request: Path) -> None:
         seconds, cost = time.perf_counter() - start, float(forecast.modelled(name)[0]) / frames
         timing = Receipt(name, "probe", frames=frames, seconds=seconds, recipe=recipe.digest, frame_cost=cost)
         receipts.append(replace(timing, device=extraction.machine.device))
-    folder = new_folder(config.work)
+    folder = new_plan_folder(config.work)
     for receipt in receipts:
-        write_into(folder, receipt)
+        write_receipt_to(folder, receipt)
 
 
-def first_seconds(path: Path, folder: Path) -> Path:
+def copy_first_seconds(path: Path, folder: Path) -> Path:
     """Copy the first three seconds of a video, without re-encoding, to a file or image folder in `folder`."""
     clip = folder / "clip"
     if path.is_dir():
         clip.mkdir()
-        for name in sorted(entry.name for entry in path.iterdir() if is_image_name(entry.name))[:IMAGES]:
+        for name in sorted(entry.name for entry in path.iterdir() if is_image_name(entry.name))[:CLIP_IMAGES]:
             (clip / name).symlink_to((path / name).absolute())
         return clip
     clip = clip.with_suffix(".mkv")
@@ -100,7 +105,8 @@ def first_seconds(path: Path, folder: Path) -> Path:
         copy = out.add_stream_from_template(stream)
         first = stream.start_time or 0
         early = takewhile(
-            lambda packet: packet.pts is None or (packet.pts - first) * stream.time_base < SECONDS, source.demux(stream)
+            lambda packet: packet.pts is None or (packet.pts - first) * stream.time_base < CLIP_SECONDS,
+            source.demux(stream),
         )
         for packet in early:
             if packet.dts is not None:

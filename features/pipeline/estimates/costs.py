@@ -11,7 +11,7 @@ from typing import Any
 
 from features.extract.boxes.backend import DETECTOR
 from features.extract.feature import FeatureRecipe
-from features.extract.poses.recipe import USUAL_PERSONS
+from features.extract.poses.recipe import TYPICAL_PEOPLE_PER_FRAME
 
 # Decoding, per megapixel of a source frame, by FFmpeg's codec name.
 DECODING = {"h264": 0.0021, "mpeg4": 0.0012, "mpeg2video": 0.0012, "mjpeg": 0.004, "images": 0.012}
@@ -59,7 +59,7 @@ def _boxes(recipe: Any, height: int, width: int) -> float:
 
 
 def _poses(recipe: Any, height: int, width: int) -> float:
-    return USUAL_PERSONS * max(0.008, POSE * _megabytes(recipe.estimator))
+    return TYPICAL_PEOPLE_PER_FRAME * max(0.008, POSE * _megabytes(recipe.estimator))
 
 
 def _clips(recipe: Any, height: int, width: int) -> float:

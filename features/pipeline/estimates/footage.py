@@ -14,8 +14,8 @@ import numpy as np
 from features.datasets.base import Dataset
 from features.errors import FeaturesError
 from features.pipeline.estimates.costs import decoding_seconds
-from features.pipeline.videos import Videos
-from features.video.header import Header
+from features.pipeline.videos import RunVideos
+from features.video.header import VideoHeader
 from features.video.reading import read_header
 
 # Up to this many evenly spaced headers are read, plus those of as many of the largest files.
@@ -24,21 +24,21 @@ MAX_HEADERS = 50
 MAX_SIZES = 50_000
 # For a file that states no length, such as a raw H.264 stream: about 4 Mbit/s at 1080p and 25 frames per second.
 BYTES_PER_PIXEL = 0.01
-UNKNOWN = Header(250, 360, 640, 25.0, "")
+DEFAULT_HEADER = VideoHeader(250, 360, 640, 25.0, "")
 
 
 @dataclass(frozen=True)
-class Footage:
+class FootageEstimate:
     """Videos with estimated `frames`, `heights`, `widths` and `rates` wherever the true values are unknown.
 
     decoding  float64 (videos,): modelled seconds to decode one frame of each
     """
 
-    videos: Videos
+    videos: RunVideos
     decoding: np.ndarray
 
 
-def footage_of(videos: Videos, wanted: np.ndarray, dataset: Dataset | None = None) -> Footage:
+def estimate_footage(videos: RunVideos, wanted: np.ndarray, dataset: Dataset | None = None) -> FootageEstimate:
     """Estimate the `wanted` videos (bool mask) from a sample of their headers. Indexed videos keep their true values.
 
     A video outside the sample copies the sampled video with the same suffix and the closest file size, with its length
@@ -48,7 +48,7 @@ def footage_of(videos: Videos, wanted: np.ndarray, dataset: Dataset | None = Non
     sizes = {row: _size(videos[row].path) for row in rows.tolist()} if len(rows) <= MAX_SIZES else {}
     sample = dict.fromkeys([*rows[:: len(rows) // MAX_HEADERS + 1].tolist(), *_largest(sizes)])
     headers = {row: header for row in sample if (header := _header(videos, row, sizes.get(row, 0), dataset))}
-    typical = _mean(headers) if headers else UNKNOWN
+    typical = _mean(headers) if headers else DEFAULT_HEADER
     columns = np.tile(np.array([*typical[:4], decoding_seconds(typical.codec, 1.0)]), (len(videos), 1))
     for row, header in (_extrapolated(videos, headers, sizes) | headers).items():
         columns[row] = (*header[:4], decoding_seconds(header.codec, 1.0))
@@ -57,7 +57,7 @@ def footage_of(videos: Videos, wanted: np.ndarray, dataset: Dataset | None = Non
     frames, heights, widths = columns[:, :3].round().astype(np.int64).T
     filled = replace(videos, frames=frames, heights=heights, widths=widths, rates=columns[:, 3])
     base = decoding_seconds("", 0.0)
-    return Footage(filled, base + (columns[:, 4] - base) * heights * widths / 1e6)
+    return FootageEstimate(filled, base + (columns[:, 4] - base) * heights * widths / 1e6)
 
 
 def _size(path: Path) -> int:
@@ -72,13 +72,13 @@ def _largest(sizes: Mapping[int, int]) -> list[int]:
     return sorted(filter(sizes.get, sizes), key=sizes.__getitem__, reverse=True)[:MAX_HEADERS]
 
 
-def _header(videos: Videos, row: int, size: int, dataset: Dataset | None) -> Header | None:
+def _header(videos: RunVideos, row: int, size: int, dataset: Dataset | None) -> VideoHeader | None:
     video = videos[row]
     if recording := video.recording:
-        return Header(recording.frames, recording.height, recording.width, recording.fps, "")
+        return VideoHeader(recording.frames, recording.height, recording.width, recording.fps, "")
     if (expected_shape := getattr(dataset, "expected_shape", None)) and not video.path.exists():
         frames, height, width, fps = expected_shape(video)
-        return Header(frames, height, width, fps, "h264")
+        return VideoHeader(frames, height, width, fps, "h264")
     with suppress(FeaturesError):  # the index reports what is wrong with the file
         header = read_header(video.path)
         if header.height and header.width:
@@ -87,13 +87,15 @@ def _header(videos: Videos, row: int, size: int, dataset: Dataset | None) -> Hea
     return None
 
 
-def _mean(headers: Mapping[int, Header]) -> Header:
+def _mean(headers: Mapping[int, VideoHeader]) -> VideoHeader:
     """Return the header of the median video by pixel count, with the mean length of all."""
     by_pixels = sorted(headers.values(), key=lambda header: header.height * header.width)
     return by_pixels[len(by_pixels) // 2]._replace(frames=round(np.mean([header.frames for header in by_pixels])))
 
 
-def _extrapolated(videos: Videos, headers: Mapping[int, Header], sizes: Mapping[int, int]) -> dict[int, Header]:
+def _extrapolated(
+    videos: RunVideos, headers: Mapping[int, VideoHeader], sizes: Mapping[int, int]
+) -> dict[int, VideoHeader]:
     by_suffix: dict[str, list[int]] = defaultdict(list)
     for row in filter(sizes.get, headers):
         by_suffix[videos[row].path.suffix].append(row)

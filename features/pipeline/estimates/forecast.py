@@ -6,10 +6,11 @@ from functools import cached_property
 
 import numpy as np
 
-from features.extract.runtime.devices import resolves_to_gpu
+from features.extract.runtime.gpus import resolves_to_gpu
 from features.pipeline.estimates import costs
-from features.pipeline.estimates.footage import Footage, footage_of
-from features.pipeline.estimates.measurements import Rates, expected_frames, feature_bytes, sampled_sizes
+from features.pipeline.estimates.footage import FootageEstimate, estimate_footage
+from features.pipeline.estimates.measurements import MeasuredRates
+from features.pipeline.estimates.sizes import expected_frames, feature_bytes, sampled_sizes
 from features.pipeline.run import Run
 
 
@@ -18,7 +19,7 @@ class Forecast:
     """Per-video estimates for a run, for the rule `index` and for each feature."""
 
     run: Run
-    rates: Rates
+    rates: MeasuredRates
     devices: Mapping[str, str] = field(default_factory=dict)  # overrides of the config's device, by rule
 
     def on_gpu(self, name: str) -> bool:
@@ -34,9 +35,9 @@ class Forecast:
         return {"index": unknown, **self.run.wanted()}
 
     @cached_property
-    def footage(self) -> Footage:
+    def footage(self) -> FootageEstimate:
         """The videos, with header estimates for those that were never indexed."""
-        return footage_of(self.run.videos, np.logical_or.reduce([*self.wanted.values()]), self.run.dataset)
+        return estimate_footage(self.run.videos, np.logical_or.reduce([*self.wanted.values()]), self.run.dataset)
 
     def frames(self, rule: str) -> np.ndarray:
         """Return int64 (videos,) frames that a rule processes: all for the index, else the sampled ones."""

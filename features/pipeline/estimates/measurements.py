@@ -2,7 +2,6 @@
 
 import json
 import math
-import shutil
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
@@ -12,29 +11,21 @@ from typing import Any
 import numpy as np
 
 from features.config.stages import Stages
-from features.errors import NoSpace
 from features.extract.feature import FeatureRecipe
-from features.pipeline.estimates.footage import MAX_HEADERS, footage_of
-from features.pipeline.receipts import Receipt, receipt_files, receipts
-from features.pipeline.run import Run
-from features.pipeline.videos import Videos
+from features.pipeline.estimates.sizes import expected_frames
+from features.pipeline.receipts import Receipt, read_receipts, receipt_files
+from features.pipeline.videos import RunVideos
 from features.utils.atomic import write_text
-from features.video.sampling import Sampling
 
 # Default frames per second of a network on one core. Only the order of magnitude is right.
-GUESSED_RATE = 10.0
+DEFAULT_RATE = 10.0
 # Default for work that only reads files: the index, and features that decode no frames.
 READING_RATE = 1000.0
 # Target GPU utilisation.
-BUSY = 0.85
-# Default length (ten seconds at 25 fps) and size of a video that was never scanned.
-GUESSED_FRAMES, GUESSED_FPS = 250, 25.0
-GUESSED_SIZE = (360, 640)
-MOST_ASKED = MAX_HEADERS
-NATIVE = Sampling()
+TARGET_GPU_UTILISATION = 0.85
 
 
-class Rates:
+class MeasuredRates:
     """Measurements from earlier jobs: frames per second on one core or GPU, and the cores that keep a GPU busy.
 
     A measurement applies to one recipe on one kind of device (`cpu` or `cuda`). A rule without a recipe, such as
@@ -53,7 +44,7 @@ class Rates:
                 key = receipt.recipe or receipt.rule, _device_kind(receipt)
                 self._sums[key] += (receipt.frames, spent, *modelled, *on_gpu)
 
-    def of(self, rule: str, recipe: str, guess: float = GUESSED_RATE, device: str = "cpu") -> float:
+    def of(self, rule: str, recipe: str, guess: float = DEFAULT_RATE, device: str = "cpu") -> float:
         """Return the frames per second of a recipe (by digest), or `guess` if it was never measured."""
         sums = self._sums.get((recipe or rule, device))
         return guess if sums is None else float(sums[0] / sums[1])
@@ -64,7 +55,7 @@ class Rates:
 
     def of_feature(self, recipe: FeatureRecipe) -> float:
         """Return the frames per second of a feature on a CPU."""
-        return self.of(recipe.kind, recipe.digest, GUESSED_RATE if recipe.decodes else READING_RATE)
+        return self.of(recipe.kind, recipe.digest, DEFAULT_RATE if recipe.decodes else READING_RATE)
 
     def corrected(self, recipe: str, device: str, frames: np.ndarray, modelled: np.ndarray) -> np.ndarray:
         """Scale the `modelled` seconds by the ratio of measured to modelled time in earlier jobs.
@@ -79,7 +70,7 @@ class Rates:
     def cores(self, recipe: FeatureRecipe) -> int:
         """Return the number of cores that keep a GPU busy with a feature; 0 if it was never measured on a GPU."""
         sums = self._sums.get((recipe.digest, "cuda"))
-        return math.ceil(BUSY * sums[5] / sums[4]) if sums is not None and sums[4] else 0
+        return math.ceil(TARGET_GPU_UTILISATION * sums[5] / sums[4]) if sums is not None and sums[4] else 0
 
     def measured(self, rule: str, recipe: str, device: str = "cpu") -> bool:
         """Return whether an earlier run measured this recipe on this kind of device."""
@@ -90,7 +81,7 @@ def _device_kind(receipt: Receipt) -> str:
     return "cuda" if receipt.busy else receipt.device.partition(":")[0]
 
 
-def measured_rates(work: Path, update_cache: bool = True) -> Rates:
+def measured_rates(work: Path, update_cache: bool = True) -> MeasuredRates:
     """Aggregate the rates measured by the runs in a work folder.
 
     `rates.json` caches the sums of each plan, so only plans with new receipts are read again. A cluster run writes tens
@@ -101,11 +92,11 @@ def measured_rates(work: Path, update_cache: bool = True) -> Rates:
     for folder in sorted((work / "plans").glob("*/")):
         count, jobs = len(receipt_files(folder)), cached.get(folder.name)
         unchanged = jobs is not None and jobs["receipts"] == count
-        current[folder.name] = jobs if jobs and unchanged else {"receipts": count, "jobs": _sums(receipts(folder))}
+        current[folder.name] = jobs if jobs and unchanged else {"receipts": count, "jobs": _sums(read_receipts(folder))}
     if update_cache and current != cached:
         write_text(file, json.dumps(current))
     rows = (row for plan in current.values() for row in plan["jobs"])
-    return Rates(_receipt(*row) for row in rows)
+    return MeasuredRates(_receipt(*row) for row in rows)
 
 
 def _receipt(rule: str, recipe: str, device: str, threads: int, frames: int, seconds: float, *sums: float) -> Receipt:
@@ -141,74 +132,12 @@ def _sums(earlier: Iterable[Receipt]) -> list[list[Any]]:
     return [[*names, *values] for names, values in sums.items()]
 
 
-def expected_frames(videos: Videos, sampling: Sampling = NATIVE) -> np.ndarray:
-    """Return int64 (videos,) sampled frame counts, with a default for videos that were never scanned."""
-    frames = np.where(videos.frames > 0, videos.frames, GUESSED_FRAMES)
-    if sampling.fps:
-        return np.ceil(frames * (sampling.fps / np.where(videos.rates > 0, videos.rates, GUESSED_FPS))).astype(np.int64)
-    return np.asarray(-(-frames // sampling.every))
-
-
-def as_stated(videos: Videos) -> Videos:
-    """Fill in the length and frame size of unindexed videos from their headers."""
-    return footage_of(videos, ~videos.known).videos
-
-
-def feature_bytes(recipe: FeatureRecipe, videos: Videos, rows: np.ndarray, sampling: Sampling = NATIVE) -> int:
-    """Estimate the size in bytes of a feature's artifacts for these rows."""
-    frames = expected_frames(videos, sampling)
-    heights = np.where(videos.heights > 0, videos.heights, GUESSED_SIZE[0])
-    widths = np.where(videos.widths > 0, videos.widths, GUESSED_SIZE[1])
-    sizes, size_index = sampled_sizes(heights[rows], widths[rows], sampling)
-    counts = np.bincount(size_index, frames[rows], len(sizes))
-    return sum(
-        int(recipe.estimated_bytes(int(total), height, width))
-        for (height, width), total in zip(sizes.tolist(), counts, strict=True)
-    )
-
-
-def sampled_sizes(heights: np.ndarray, widths: np.ndarray, sampling: Sampling) -> tuple[np.ndarray, np.ndarray]:
-    """Return the distinct frame sizes after scaling, int64 (sizes, 2), and each video's row in that table.
-
-    Even a million videos have few distinct sizes.
-    """
-    # Pack both sides into one integer: rows of two take ten times as long to sort.
-    packed, size_index = np.unique(heights << 32 | widths, return_inverse=True)
-    sizes = np.stack([packed >> 32, packed & 0xFFFFFFFF], axis=1)
-    if sampling.max_side:
-        scale = np.minimum(1, sampling.max_side / np.maximum(1, sizes.max(axis=1, keepdims=True)))
-        sizes = np.maximum(1, (sizes * scale).round()).astype(np.int64)
-    return sizes, size_index
-
-
-def work_seconds(stages: Stages, videos: Videos, missing: Mapping[str, np.ndarray], rates: Rates) -> np.ndarray:
+def work_seconds(
+    stages: Stages, videos: RunVideos, missing: Mapping[str, np.ndarray], rates: MeasuredRates
+) -> np.ndarray:
     """Estimate float64 (videos,) seconds for all the work that each video still needs."""
     frames = expected_frames(videos, stages.sampling)
     seconds = np.zeros(len(frames))
     for name, recipe in stages.features.items():
         seconds += np.where(missing[name], frames / rates.of_feature(recipe), 0.0)
     return seconds
-
-
-def free_bytes(folder: Path) -> int:
-    """Return the free space on the disk that holds, or will hold, a folder."""
-    folder = folder.absolute()
-    return shutil.disk_usage(next(path for path in (folder, *folder.parents) if path.exists())).free
-
-
-def refuse_if_full(run: Run) -> None:
-    """Check that the missing artifacts fit on the store's disk, not counting unindexed videos.
-
-    Raises NoSpace with the needed and the free bytes, unless the config sets `force`.
-    """
-    known = run.videos.known
-    needed = sum(
-        feature_bytes(recipe, run.videos, run.missing(name) & known, run.stages.sampling)
-        for name, recipe in run.stages.features.items()
-    )
-    store, free = run.config.store[0], free_bytes(run.config.store[0])
-    if needed > free and not run.config.force:
-        raise NoSpace(
-            f"the missing features need about {needed / 1e6:,.0f} MB, but {store} has {free / 1e6:,.0f} MB free; "
-            "free up disk space, request fewer features, or pass --config force=true"
-        )

@@ -7,7 +7,7 @@ import numpy as np
 from features.evaluate.baselines import BASELINES
 from features.evaluate.evaluation import Evaluation
 from features.extract.boxes.backend import DETECTOR
-from features.extract.boxes.onnx import OnnxRecipe
+from features.extract.boxes.onnx import OnnxDetectorRecipe
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.feature import BackendRecipe, FeatureRecipe
 from features.extract.poses.recipe import PosesRecipe
@@ -16,9 +16,9 @@ from features.extract.things.recipe import ThingsRecipe
 from features.extract.tracks.recipe import TracksRecipe
 from features.pipeline.run import Run
 from features.report.data import ModelInfo
-from features.utils.formatting import count
+from features.utils.formatting import format_count
 
-MANY_UNTRACKED = 0.2  # fraction of poses
+MAX_UNTRACKED_FRACTION = 0.2  # fraction of poses
 SAMPLED_VIDEOS = 100  # videos whose tracks are counted
 BYTETRACK_ADVICE = "; to track less confident poses, lower track_activation_threshold and high_conf_det_threshold"
 
@@ -52,7 +52,7 @@ def baseline_infos(run: Run, evaluation: Evaluation) -> list[ModelInfo]:
     ]
 
 
-def caveats(run: Run) -> list[str]:
+def collect_caveats(run: Run) -> list[str]:
     """Return one message for each caveat that affects how far the results can be trusted."""
     return [
         *_untrained_caveats(run),
@@ -89,7 +89,7 @@ def _no_detection_caveats(run: Run) -> list[str]:
             weights = getattr(network, "weights", None)
             messages.append(
                 f"No detections: {weights.name if weights else network.backend} found nothing for {name} in "
-                f"{count(len(stored), 'video')}. {_no_detection_advice(network)}"
+                f"{format_count(len(stored), 'video')}. {_no_detection_advice(network)}"
             )
     return messages
 
@@ -112,7 +112,7 @@ def _has_detections(run: Run, name: str, row: int) -> bool:
 
 
 def _no_detection_advice(network: BackendRecipe) -> str:
-    if isinstance(network, OnnxRecipe) and network.input == "auto":
+    if isinstance(network, OnnxDetectorRecipe) and network.input == "auto":
         return (
             "If objects are visible, it may expect other pixel values: set the detector's input: plain (mmdeploy's "
             "YOLOX), normalised or unit. Or lower score."
@@ -127,7 +127,7 @@ def _untracked_caveats(run: Run) -> list[str]:
             continue
         stored = np.flatnonzero(run.present[name])
         untracked, total = _count_untracked(run, name, stored[:SAMPLED_VIDEOS].tolist())
-        if total and untracked >= MANY_UNTRACKED * total:
+        if total and untracked >= MAX_UNTRACKED_FRACTION * total:
             where = f" in the first {SAMPLED_VIDEOS} videos" if len(stored) > SAMPLED_VIDEOS else ""
             advice = BYTETRACK_ADVICE if recipe.tracker.backend == "bytetrack" else ""
             messages.append(

@@ -8,47 +8,50 @@ from dataclasses import replace
 import numpy as np
 
 from features.errors import StoreError
-from features.evaluate.baselines import BASELINES, ORACLES, baseline_scores
-from features.evaluate.cells import Maps
+from features.evaluate.baselines import BASELINES, baseline_scores
+from features.evaluate.cells import ScoreMaps
 from features.evaluate.curves import write_curves
 from features.evaluate.evaluation import System, evaluate
-from features.evaluate.localisation import HOW, MaskedVideo, judge_places
-from features.evaluate.metrics import UNKNOWN
-from features.evaluate.protocols import EvaluationRecipe, find_protocols
+from features.evaluate.localisation import LOCALISATION_NOTE, MaskedVideo, evaluate_localisation
+from features.evaluate.metrics import UNKNOWN_LABEL
+from features.evaluate.oracles import ORACLES
+from features.evaluate.protocols import find_protocols
+from features.evaluate.recipe import EvaluationRecipe
 from features.evaluate.scores import Scores
-from features.pipeline.artifact_wait import artifact_lock, require
+from features.pipeline.artifact_wait import artifact_lock, require_artifacts
 from features.pipeline.evaluation_key import (
-    annotated,
-    cameras,
-    classes,
+    all_test_videos_annotated,
+    evaluated_features,
+    evaluated_videos,
     evaluation_inputs,
-    evaluation_recipe,
-    judged_features,
-    judged_videos,
+    resolve_evaluation,
+    video_cameras,
+    video_classes,
 )
 from features.pipeline.failed_models import run_without_failed_models
-from features.pipeline.ground_truth import labels_of, masks_of
-from features.pipeline.job import LOGGER, Job
+from features.pipeline.ground_truth import frame_labels, frame_masks
+from features.pipeline.job import Job
+from features.pipeline.job_logging import LOGGER
 from features.pipeline.receipts import Receipt
-from features.pipeline.run import Run, Selection
+from features.pipeline.run import Run, VideoSelection
 from features.pipeline.run_loader import open_dataset
-from features.pipeline.steps.extract_video import repairing
+from features.pipeline.steps.repair import repairs_damaged
 from features.store.artifact import Artifact, ArtifactWriter
 from features.store.digest import artifact_key
 
 # Opens an artifact, given a video ID and a kind.
-Reader = Callable[[str, str], Artifact]
+ArtifactOpener = Callable[[str, str], Artifact]
 
 
-@repairing
+@repairs_damaged
 def evaluate_scores(job: Job) -> Receipt:
     """Evaluate all models and baselines of the config, unless the store has the evaluation."""
     run = run_without_failed_models(job)
-    recipe = evaluation_recipe(run.config, run.stages, run.videos.listed)
+    recipe = resolve_evaluation(run.config, run.stages, run.videos.listed)
     inputs = evaluation_inputs(recipe, run)
     key = artifact_key(recipe.digest, [entry for listed in inputs.values() for entry in listed])
-    videos = judged_videos(recipe, run)
-    failed = require(run, videos, judged_features(recipe, run.stages))
+    videos = evaluated_videos(recipe, run)
+    failed = require_artifacts(run, videos, evaluated_features(recipe, run.stages))
     receipt = job.receipt(recipe=recipe.digest, failed=failed)
     start = time.perf_counter()
     with artifact_lock(run.store, "evaluation", key) as must_compute:
@@ -64,10 +67,10 @@ def evaluate_scores(job: Job) -> Receipt:
     return receipt
 
 
-def _evaluate(run: Run, recipe: EvaluationRecipe, videos: Selection, out: ArtifactWriter) -> None:
+def _evaluate(run: Run, recipe: EvaluationRecipe, videos: VideoSelection, out: ArtifactWriter) -> None:
     rows = {run.videos[row].id: row for row in videos.used}
     frames = {video: run.frames(row) for video, row in rows.items()}
-    labels = {video: labels_of(run, row) for video, row in rows.items()}
+    labels = {video: frame_labels(run, row) for video, row in rows.items()}
     labelled = {video: video_labels for video, video_labels in labels.items() if video_labels is not None}
     protocols = find_protocols(run.config.protocols)
     notes = [*run.dataset.notes(), *_failure_notes(run, videos.failed), *_untrained_notes(run)]
@@ -83,15 +86,17 @@ def _evaluate(run: Run, recipe: EvaluationRecipe, videos: Selection, out: Artifa
             *(_oracle(name, frames, labels) for name in recipe.oracles),
         ]
         notes += [*_variant_notes(run), *_remarks(run)]
-        by_class = classes(listed) if annotated(run.videos.listed) else None
+        by_class = video_classes(listed) if all_test_videos_annotated(run.videos.listed) else None
         fps = {video: run.fps(rows[video]) for video in labelled}
-        evaluation = evaluate(systems, labelled, protocols, notes, by_class, fps, cameras(listed))
-        localisation = judge_places(_masked_videos(run, rows), systems)
+        evaluation = evaluate(systems, labelled, protocols, notes, by_class, fps, video_cameras(listed))
+        localisation = evaluate_localisation(_masked_videos(run, rows), systems)
     for warning in evaluation.warnings:
         LOGGER.warning("%s", warning)
     write_curves(out, systems, labels, frames)
     out.note(
-        result=replace(evaluation, places=localisation, places_note=HOW if localisation else "").to_json(),
+        result=replace(
+            evaluation, places=localisation, places_note=LOCALISATION_NOTE if localisation else ""
+        ).to_json(),
         sources=[run.videos.digests[row] for row in videos.used],
         systems=[system.name for system in systems],
     )
@@ -118,11 +123,11 @@ def _objects(scores: Scores, sources: Mapping[str, str]) -> Callable[[str], np.n
     return lambda video: scores.objects(sources[video])
 
 
-def _maps(scores: Scores, sources: Mapping[str, str]) -> Callable[[str], Maps]:
+def _maps(scores: Scores, sources: Mapping[str, str]) -> Callable[[str], ScoreMaps]:
     return lambda video: scores.maps(sources[video])
 
 
-def _baseline(name: str, frames: Mapping[str, int], read: Reader) -> System:
+def _baseline(name: str, frames: Mapping[str, int], read: ArtifactOpener) -> System:
     baseline = BASELINES[name]
     scores = baseline_scores(baseline, frames, read)
     if (objects := baseline.objects) is None:
@@ -134,13 +139,13 @@ def _baseline(name: str, frames: Mapping[str, int], read: Reader) -> System:
 
 def _oracle(name: str, frames: Mapping[str, int], labels: Mapping[str, np.ndarray | None]) -> System:
     """Build an oracle, whose scores come from the labels. Videos without labels count as unknown."""
-    filled = {video: np.full(frames[video], UNKNOWN) if row is None else row for video, row in labels.items()}
+    filled = {video: np.full(frames[video], UNKNOWN_LABEL) if row is None else row for video, row in labels.items()}
     return System(name, "oracle", {video: ORACLES[name].compute(row) for video, row in filled.items()})
 
 
 def _masked_videos(run: Run, rows: Mapping[str, int]) -> dict[str, MaskedVideo]:
     """Return the videos that have ground-truth masks."""
-    by_video = {video: masks_of(run, row) for video, row in rows.items()}
+    by_video = {video: frame_masks(run, row) for video, row in rows.items()}
     return {video: MaskedVideo(masks, *run.size(rows[video])) for video, masks in by_video.items() if masks}
 
 

@@ -11,39 +11,39 @@ from itertools import islice
 from pathlib import Path
 from typing import Any
 
-from features.config.event_labeler import TO_GET, TO_LEARN, called, namer
+from features.config.event_labeler import LABELER_ADVICE, LABELER_DOWNLOAD_COMMAND, labeler_name, resolve_labeler
 from features.errors import FeaturesError, SourceError
-from features.evaluate.moments import Unusual
-from features.evaluate.naming import NAMED, SURE, Thing, name_of
+from features.evaluate.events import DescribedEvent
+from features.evaluate.object_names import MIN_CONFIDENCE, NAMED_CLASSES, NamedDetection, name_object
 from features.extract.boxes.backend import BoxBackendRecipe
-from features.extract.runtime.devices import machine_for
-from features.models.unusual.movers import stretches_of
-from features.pipeline.job import LOGGER
+from features.extract.runtime.devices import configure_machine
+from features.models.unusual.speed_cue import iter_speeds
+from features.pipeline.job_logging import LOGGER
 from features.pipeline.run import Run
-from features.pipeline.steps.previews import FILMED_SECONDS, Scorer
-from features.report.cards import NAMED as ON_A_CARD
-from features.report.cards import pictured, striking
-from features.report.data import Video
-from features.report.previews import Footage
+from features.pipeline.steps.previews import MAX_PREVIEW_SECONDS
+from features.pipeline.steps.scored_events import ModelScores
+from features.report.cards import MAX_EVENTS_PER_CARD, highlighted_events, videos_with_cards
+from features.report.data import ReportVideo
+from features.report.footage import Footage
 from features.store.digest import digest
 from features.utils.atomic import write_text
-from features.utils.formatting import count
+from features.utils.formatting import format_count
 
-FILE = "names.json"  # the detection cache, next to the report in the work folder
-LISTED = 3  # list up to this many videos without labels; above that, give their count
-VERSION = 1  # of the cache; increment it when the entries change
-MOST = 100  # events to label, which takes a few minutes on one core
-LOOKS = 30  # frames of normal videos to sample, if an event's label is not a person
-APART = 2.0  # minimum seconds between two such frames
-NEW = "not normally seen here"
+CACHE_FILE = "names.json"  # the detection cache, next to the report in the work folder
+MAX_LISTED_VIDEOS = 3  # list up to this many videos without labels; above that, give their count
+CACHE_VERSION = 1  # of the cache; increment it when the entries change
+MAX_LABELLED_EVENTS = 100  # events to label, which takes a few minutes on one core
+MAX_NORMAL_FRAMES = 30  # frames of normal videos to sample, if an event's label is not a person
+MIN_GAP_SECONDS = 2.0  # minimum seconds between two such frames
+UNSEEN_SUFFIX = "not normally seen here"
 # Longer side of the detector's input, in pixels. Models may have scored smaller frames, in which it would find less.
-SEEN = 1280
+DETECTOR_MAX_SIDE = 1280
 
-Place = tuple[int, tuple[float, float, float, float] | None]  # a frame and a box in it
+EventLocation = tuple[int, tuple[float, float, float, float] | None]  # a frame and a box in it
 
 
 @dataclass(frozen=True)
-class Named:
+class LabelledEvents:
     """Videos whose events are labelled, as far as the detector recognised their objects.
 
     said   a note on the labels for the reader; "" if none
@@ -51,36 +51,40 @@ class Named:
     whole  whether the detector processed all requested events
     """
 
-    videos: list[Video]
+    videos: list[ReportVideo]
     said: str = ""
     to_do: str = ""
     whole: bool = True
 
 
-def named(run: Run, videos: Sequence[Video], scorers: Sequence[Scorer], work: Path) -> Named:
+def label_events(run: Run, videos: Sequence[ReportVideo], scorers: Sequence[ModelScores], work: Path) -> LabelledEvents:
     """Label the objects of the videos' events. Detections are cached in the folder `work`."""
-    events: dict[str, list[Unusual]] = {}
-    for video, event in islice(told(videos, scorers), MOST):
+    events: dict[str, list[DescribedEvent]] = {}
+    for video, event in islice(events_to_label(videos, scorers), MAX_LABELLED_EVENTS):
         events.setdefault(video.id, []).append(event)
-    recipe = namer(run.config)
+    recipe = resolve_labeler(run.config)
     if not events or recipe is None:
         advised = events and not run.config.names and scorers[0].scores.measured
-        return Named([*videos], TO_LEARN, TO_GET) if advised else Named([*videos])
-    labeler = Sights(run, recipe, read_sights(work / FILE), scorers)
+        return (
+            LabelledEvents([*videos], LABELER_ADVICE, LABELER_DOWNLOAD_COMMAND)
+            if advised
+            else LabelledEvents([*videos])
+        )
+    labeler = DetectionCache(run, recipe, read_detection_cache(work / CACHE_FILE), scorers)
     rows = {video.id: row for row, video in enumerate(run.videos)}
-    names: dict[str, dict[Place, str]] = {}
+    names: dict[str, dict[EventLocation, str]] = {}
     errors: dict[str, str] = {}
     for name, listed in events.items():
         try:
             names[name] = labeler.names(rows[name], listed)
         except Exception as error:  # the event descriptions still hold without labels
             errors[name] = _error_reason(name, error)
-    write_text(work / FILE, json.dumps(labeler.used, indent=0))
-    labelled = [with_names(video, names.get(video.id, {})) for video in videos]
-    return Named(labelled, _labels_note(called(recipe), names, errors, labeler.looks), whole=not errors)
+    write_text(work / CACHE_FILE, json.dumps(labeler.used, indent=0))
+    labelled = [with_event_labels(video, names.get(video.id, {})) for video in videos]
+    return LabelledEvents(labelled, _labels_note(labeler_name(recipe), names, errors, labeler.looks), whole=not errors)
 
 
-def busiest(run: Run, scorers: Sequence[Scorer]) -> dict[int, list[int]]:
+def fastest_normal_frames(run: Run, scorers: Sequence[ModelScores]) -> dict[int, list[int]]:
     """Return row -> the frames of normal videos with the fastest motion, where any usual vehicles would be.
 
     Empty unless a model was trained on normal videos of this run, all from one camera.
@@ -93,13 +97,13 @@ def busiest(run: Run, scorers: Sequence[Scorer]) -> dict[int, list[int]]:
             return {}
     rows = [row for row in run.trained_on(stage).used if run.videos[row].split == "train"]
     speeds = {row: _highest_speeds(run, row, stage.feature("motion")) for row in rows}
-    min_gap = {row: APART * run.fps(row) for row in rows}
+    min_gap = {row: MIN_GAP_SECONDS * run.fps(row) for row in rows}
     fastest = sorted((-speed, row, frame) for row in rows for frame, speed in enumerate(speeds[row]))
     selected: dict[int, list[int]] = {}
     for _, row, frame in fastest:
         if all(abs(frame - other) >= min_gap[row] for other in selected.get(row, ())):
             selected.setdefault(row, []).append(frame)
-        if sum(map(len, selected.values())) == LOOKS:
+        if sum(map(len, selected.values())) == MAX_NORMAL_FRAMES:
             break
     return selected
 
@@ -107,11 +111,13 @@ def busiest(run: Run, scorers: Sequence[Scorer]) -> dict[int, list[int]]:
 def _highest_speeds(run: Run, row: int, feature: str) -> list[float]:
     """Return the highest speed in each frame of a video."""
     with run.store.open("motion", run.keys[feature][row]) as artifact:
-        stretches = stretches_of(artifact["motion"])
+        stretches = iter_speeds(artifact["motion"])
         return [speed for speeds, _ in stretches for speed in speeds.max(axis=(1, 2)).tolist()]
 
 
-def told(videos: Sequence[Video], scorers: Sequence[Scorer]) -> Iterator[tuple[Video, Unusual]]:
+def events_to_label(
+    videos: Sequence[ReportVideo], scorers: Sequence[ModelScores]
+) -> Iterator[tuple[ReportVideo, DescribedEvent]]:
     """Yield the events with an object that the report describes, most prominent first, without duplicates.
 
     Videos ranked too low for a preview are skipped, because each would have to be decoded.
@@ -123,32 +129,34 @@ def told(videos: Sequence[Video], scorers: Sequence[Scorer]) -> Iterator[tuple[V
             yield video, event
 
 
-def _described_events(videos: Sequence[Video], scorers: Sequence[str]) -> Iterator[tuple[Video, Unusual]]:
+def _described_events(
+    videos: Sequence[ReportVideo], scorers: Sequence[str]
+) -> Iterator[tuple[ReportVideo, DescribedEvent]]:
     for scorer in scorers:
-        yield from striking(videos, scorer)
+        yield from highlighted_events(videos, scorer)
     seconds = 0.0
-    for video in pictured(videos, scorers[0]) if scorers else ():
-        if seconds <= FILMED_SECONDS:
-            yield from ((video, event) for event in video.moments.get(scorers[0], ())[:ON_A_CARD])
+    for video in videos_with_cards(videos, scorers[0]) if scorers else ():
+        if seconds <= MAX_PREVIEW_SECONDS:
+            yield from ((video, event) for event in video.moments.get(scorers[0], ())[:MAX_EVENTS_PER_CARD])
         seconds += video.seconds or 0.0
 
 
-def with_names(video: Video, names: Mapping[Place, str]) -> Video:
+def with_event_labels(video: ReportVideo, names: Mapping[EventLocation, str]) -> ReportVideo:
     """Return the video with its events labelled by their location."""
     events = {
-        scorer: [event.called(names.get(place_of(event), "")) for event in listed]
+        scorer: [event.called(names.get(event_location(event), "")) for event in listed]
         for scorer, listed in video.moments.items()
     }
     return replace(video, moments=events)
 
 
-def place_of(found: Unusual) -> Place:
+def event_location(found: DescribedEvent) -> EventLocation:
     """Return the frame and box of an event's object."""
     return found.frame, found.box
 
 
 @dataclass
-class Sights:
+class DetectionCache:
     """Cached object detections in single frames. The detector is loaded only for a frame that is not cached.
 
     known    frame key -> detections, from earlier reports
@@ -160,25 +168,26 @@ class Sights:
     run: Run
     recipe: BoxBackendRecipe
     known: Mapping[str, Any]
-    scorers: Sequence[Scorer]
+    scorers: Sequence[ModelScores]
     used: dict[str, Any] = field(default_factory=dict)
     looks: int = 0
 
-    def names(self, row: int, moments: Sequence[Unusual]) -> dict[Place, str]:
+    def names(self, row: int, moments: Sequence[DescribedEvent]) -> dict[EventLocation, str]:
         """Return location -> object label for these events of a video; "" where no detection matches."""
         index = self.run.index(row)
         if index.reader == "none":  # a pose-only recording has no frames
-            return dict.fromkeys(map(place_of, moments), "")
+            return dict.fromkeys(map(event_location, moments), "")
         scale = self._footage(row).size()[1] / self.run.size(row)[1]
         detections = self._detect(row, sorted({event.frame for event in moments}))
         labels = {
-            event: name_of(_scale_box(event.box, scale), detections[event.frame]) for event in moments if event.box
+            event: name_object(_scale_box(event.box, scale), detections[event.frame]) for event in moments if event.box
         }
         return {
-            place_of(event): f"{name} {NEW}" if self._is_new(name, event) else name for event, name in labels.items()
+            event_location(event): f"{name} {UNSEEN_SUFFIX}" if self._is_new(name, event) else name
+            for event, name in labels.items()
         }
 
-    def _is_new(self, name: str, event: Unusual) -> bool:
+    def _is_new(self, name: str, event: DescribedEvent) -> bool:
         """Return whether this is a type of vehicle absent from the normal videos. False for an unseen camera."""
         kind = name.removeprefix("a ")
         return (
@@ -191,7 +200,7 @@ class Sights:
     def _usual_classes(self) -> frozenset[str]:
         """The object classes in the normal videos, skipping videos that can no longer be read."""
         kinds = set()
-        for row, frames in busiest(self.run, self.scorers).items():
+        for row, frames in fastest_normal_frames(self.run, self.scorers).items():
             try:
                 detections = self._detect(row, sorted(frames))
             except SourceError as error:
@@ -202,13 +211,13 @@ class Sights:
         return frozenset(kinds)
 
     def _footage(self, row: int) -> Footage:
-        sampling = replace(self.run.stages.sampling, max_side=SEEN)
+        sampling = replace(self.run.stages.sampling, max_side=DETECTOR_MAX_SIDE)
         return Footage(self.run.videos[row].path, self.run.index(row), sampling)
 
-    def _detect(self, row: int, frames: Sequence[int]) -> dict[int, list[Thing]]:
+    def _detect(self, row: int, frames: Sequence[int]) -> dict[int, list[NamedDetection]]:
         """Return frame -> its detections."""
         footage, source = self._footage(row), self.run.videos.digests[row]
-        key_parts = [VERSION, self.recipe.digest, source, asdict(footage.sampling)]
+        key_parts = [CACHE_VERSION, self.recipe.digest, source, asdict(footage.sampling)]
         keys = {frame: digest("sight", [*key_parts, frame])[:32] for frame in frames}
         missing = [frame for frame in frames if keys[frame] not in self.known]
         entries = {keys[frame]: self.known[keys[frame]] for frame in frames if frame not in missing}
@@ -218,21 +227,22 @@ class Sights:
             entries[keys[frame]] = [
                 [self.recipe.classes.get(int(label), ""), [round(side, 1) for side in box]]
                 for *box, score, label in rows
-                if score >= SURE
+                if score >= MIN_CONFIDENCE
             ]
         self.used |= entries
         wanted = {
-            key: [Thing(name, tuple(box)) for name, box in rows if name in NAMED] for key, rows in entries.items()
+            key: [NamedDetection(name, tuple(box)) for name, box in rows if name in NAMED_CLASSES]
+            for key, rows in entries.items()
         }
         return {frame: wanted[key] for frame, key in keys.items()}
 
     @cached_property
     def _detector(self) -> Any:
         """The detector, always on one CPU core, so that a video gets the same labels on every machine."""
-        return self.recipe.load(machine_for("cpu", 1))
+        return self.recipe.load(configure_machine("cpu", 1))
 
 
-def read_sights(file: Path) -> dict[str, Any]:
+def read_detection_cache(file: Path) -> dict[str, Any]:
     """Read the detection cache. Empty if the file is missing or damaged, since it can be rebuilt."""
     try:
         return dict(json.loads(file.read_text(encoding="utf-8")))
@@ -254,17 +264,18 @@ def _error_reason(video: str, error: Exception) -> str:
 
 
 def _labels_note(
-    detector: str, names: Mapping[str, Mapping[Place, str]], errors: Mapping[str, str], inspected: int
+    detector: str, names: Mapping[str, Mapping[EventLocation, str]], errors: Mapping[str, str], inspected: int
 ) -> str:
     """Describe which detector labelled the events, and which videos have no labels and why."""
     by_reason: dict[str, list[str]] = {}
     for video, reason in errors.items():
         by_reason.setdefault(reason, []).append(video)
     listed = {
-        reason: ", ".join(ids) if len(ids) <= LISTED else count(len(ids), "video") for reason, ids in by_reason.items()
+        reason: ", ".join(ids) if len(ids) <= MAX_LISTED_VIDEOS else format_count(len(ids), "video")
+        for reason, ids in by_reason.items()
     }
     notes = [f"objects are labelled by the detector {detector}"] if names else []
-    if any(name.endswith(NEW) for labels in names.values() for name in labels.values()):
-        frames = count(inspected, "frame")
-        notes.append(f"'{NEW}' is based on the {frames} of normal footage with the fastest movement")
+    if any(name.endswith(UNSEEN_SUFFIX) for labels in names.values() for name in labels.values()):
+        frames = format_count(inspected, "frame")
+        notes.append(f"'{UNSEEN_SUFFIX}' is based on the {frames} of normal footage with the fastest movement")
     return "; ".join([*notes, *(f"no object labels in {videos}: {reason}" for reason, videos in listed.items())])

@@ -7,118 +7,40 @@ This module handles locks, failures and progress. `features.pipeline.steps.extra
 """
 
 import time
-from collections.abc import Callable, Sequence
-from concurrent.futures import FIRST_EXCEPTION, ThreadPoolExecutor, wait
+from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 from threading import Lock
 
-from features.config.schema import open_store
-from features.datasets.base import Video
-from features.errors import Damaged, FeaturesError, NotStored, SourceError, Transient
-from features.extract.runtime.devices import NETWORKS, Usage
-from features.pipeline.artifact_wait import artifact_lock, await_late
-from features.pipeline.job import LOGGER, Job, Progress, look_up, stopped
-from features.pipeline.out_of_memory import explain, is_out_of_memory, on_gpu
+from features.errors import SourceError, Transient
+from features.extract.runtime.devices import INFERENCE_TIMER
+from features.extract.runtime.gpus import GpuMonitor
+from features.pipeline.artifact_wait import artifact_lock, wait_for_artifacts
+from features.pipeline.job import Job, raise_if_cancelled
+from features.pipeline.job_logging import LOGGER
+from features.pipeline.out_of_memory import is_gpu_error, is_out_of_memory, out_of_memory_message
+from features.pipeline.progress import BatchProgress
 from features.pipeline.receipts import Receipt
-from features.pipeline.run_loader import batch_run_of
-from features.pipeline.sources import file_digests, index_of, make_index_of, scans_for
-from features.pipeline.steps.extract_video import Extraction, with_repairs
-from features.pipeline.videos import Found, write_found
-from features.utils.formatting import count
-from features.video.index import interruptions, shortfall
-
-# Processes one video, given its row and whether this is the last attempt. Returns False to defer a video that another
-# job holds; the last attempt waits instead.
-Work = Callable[[int, bool], bool]
-Refuse = Callable[[int, SourceError], None]
+from features.pipeline.run_loader import open_batch_run
+from features.pipeline.steps.extract_video import Extraction
+from features.pipeline.steps.repair import with_repairs
+from features.pipeline.steps.worker_pool import WorkerPool, process_videos
+from features.utils.formatting import format_count
 
 
-class Workers:
-    """A thread pool that processes `at_once` videos concurrently."""
-
-    def __init__(self, at_once: int = 1) -> None:
-        self.at_once = at_once
-
-    def each(self, work: Callable[[int], bool], rows: Sequence[int]) -> list[bool]:
-        """Run `work` on all rows and return the results. An error or a signal cancels all threads.
-
-        They stop at their next call of `features.pipeline.job.look_up`.
-        """
-        if self.at_once == 1 or len(rows) < 2:
-            return [work(row) for row in rows]
-        with ThreadPoolExecutor(min(self.at_once, len(rows))) as pool:
-            stopped.clear()
-            try:
-                futures = [pool.submit(work, row) for row in rows]
-                for finished in wait(futures, return_when=FIRST_EXCEPTION).done:
-                    finished.result()
-                return [future.result() for future in futures]
-            except BaseException:
-                pool.shutdown(wait=False, cancel_futures=True)  # first, or a freed thread starts another row
-                stopped.set()
-                raise
-
-
-def work_through(names: Sequence[str], work: Work, refuse: Refuse, workers: Workers | None = None) -> None:
-    """Run `work` on each video, and call `refuse` for those that are unusable.
-
-    An error in one video does not stop the others. After a transient failure, the video is retried once at the end.
-    Only errors that affect all videos, such as a full disk or a missing package, stop the batch immediately.
-
-    Raises FeaturesError at the end if something failed that is not a video's fault.
-    """
-    faults: list[str] = []
-
-    def done(last: bool, row: int) -> bool:
-        """Return whether this video needs no further attempt."""
-        try:
-            return _attempt(row, names[row], last, work, refuse)
-        except (Damaged, NotStored) as error:
-            LOGGER.error("%s: %s", names[row], error)
-        except FeaturesError:
-            raise
-        except Exception:
-            LOGGER.exception("%s: internal error, not caused by your data", names[row])
-        faults.append(names[row])
-        return True
-
-    rows: Sequence[int] = range(len(names))
-    for last in (False, True):
-        results = (workers or Workers()).each(partial(done, last), rows)
-        rows = [row for row, finished in zip(rows, results, strict=True) if not finished]
-    if faults:
-        others = f" and {len(faults) - 1} more" if len(faults) > 1 else ""
-        raise FeaturesError(f"{faults[0]}{others}: failed, see the error above; the rest of this batch is done")
-
-
-def _attempt(row: int, name: str, last: bool, work: Work, refuse: Refuse) -> bool:
-    try:
-        return work(row, last)
-    except Transient as error:
-        if last:
-            refuse(row, error)
-        else:
-            LOGGER.warning("%s: %s; retrying after the other videos", name, error)
-        return last
-    except SourceError as error:
-        refuse(row, error)
-        return True
-
-
-class Batch:
+class ExtractionJob:
     """One extraction job: one feature for the videos of one batch. Rows are numbered within the batch."""
 
     def __init__(self, job: Job, feature: str) -> None:
-        self.run = batch_run_of(job)
+        self.run = open_batch_run(job)
         self.work = Extraction(job.config, self.run.stages, feature, job.threads)
         self.receipt = job.receipt(device=self.work.machine.device, recipe=self.work.recipe.digest)
         videos, frames = self.run.videos, self.run.videos.frames.tolist()
-        self.progress = Progress(
+        self.progress = BatchProgress(
             {video.id: count for video, count in zip(videos, frames, strict=True)}, file=job.progress
         )
         on_gpu = self.work.machine.device != "cpu"
-        self.workers = Workers(min(job.threads, len(videos)) if on_gpu else 1)
+        self.workers = WorkerPool(min(job.threads, len(videos)) if on_gpu else 1)
         self.work.decoding = job.threads // max(1, self.workers.at_once)
         self._job, self._feature, self._kind = job, feature, self.work.recipe.kind
         self._retry = job.plan.config.retry == "failed"
@@ -173,12 +95,12 @@ class Batch:
     def _compute(self, row: int) -> None:
         """Compute one video, first repairing any damaged feature that it reads."""
         video, key, start = self.run.videos[row], self.run.keys[self._feature][row], time.perf_counter()
-        await_late(self.run, [(row, name) for name in self.run.stages.reads(self._feature).values()])
+        wait_for_artifacts(self.run, [(row, name) for name in self.run.stages.reads(self._feature).values()])
         index = self.run.index(row)
         self._start_time = self._start_time or start
 
         def progress(frames: int) -> None:
-            look_up()
+            raise_if_cancelled()
             self.progress.count(video.id, index.frames, frames)
 
         write = partial(self.work.write, video, index, self.work.store, progress)
@@ -211,8 +133,8 @@ class Batch:
             except Exception as error:
                 if not is_out_of_memory(error):
                     raise
-                if not on_gpu(error) or machine.batch == 1:
-                    raise Transient(explain(error, self._kind)) from None
+                if not is_gpu_error(error) or machine.batch == 1:
+                    raise Transient(out_of_memory_message(error, self._kind)) from None
             with self._lock:
                 if self.work.machine is machine:  # otherwise another video's thread has halved it already
                     LOGGER.warning("out of GPU memory; continuing with a batch of %d", machine.batch // 2)
@@ -223,7 +145,7 @@ class Batch:
         """Log the time breakdown, and record the GPU utilisation `busy` (0 to 1) in the receipt."""
         if not self._spent:
             return
-        network, storing = NETWORKS.seconds / self._spent, self.work.storing / self._spent
+        network, storing = INFERENCE_TIMER.seconds / self._spent, self.work.storing / self._spent
         LOGGER.info(
             "%d frames in %.1f s: %.0f %% networks, %.0f %% storing, %.0f %% other",
             self.receipt.frames,
@@ -233,7 +155,9 @@ class Batch:
         if self.run.stages.threaded(self._feature):
             self.receipt.threads = self._job.threads
         if busy is not None:
-            LOGGER.info("the GPU was busy %.0f %% of the time, with %s", 100 * busy, count(self._job.threads, "core"))
+            LOGGER.info(
+                "the GPU was busy %.0f %% of the time, with %s", 100 * busy, format_count(self._job.threads, "core")
+            )
             self.receipt.busy, self.receipt.threads = round(busy, 3), self._job.threads
 
 
@@ -242,62 +166,10 @@ def extract_batch(job: Job, feature: str) -> Receipt:
 
     Raises FeaturesError if a video could not be computed for a reason that is not its fault.
     """
-    batch = Batch(job, feature)
-    usage = Usage(batch.work.machine.device)
+    batch = ExtractionJob(job, feature)
+    usage = GpuMonitor(batch.work.machine.device)
     try:
-        work_through([video.id for video in batch.run.videos], batch.work_on, batch.refuse, batch.workers)
+        process_videos([video.id for video in batch.run.videos], batch.work_on, batch.refuse, batch.workers)
     finally:
         batch.tell(usage.end())
     return batch.receipt
-
-
-class Indexing:
-    """One `index` job: a single pass over each video of a batch and over its precomputed files."""
-
-    def __init__(self, job: Job) -> None:
-        members = job.plan.members(job.rule, job.batch)
-        self.rows, self.videos = list(members), list(members.values())
-        self.scans = scans_for(job.plan.config, open_store(job.plan.config))
-        self.receipt = job.receipt()
-        self.progress = Progress(dict.fromkeys([video.id for video in self.videos], 0), file=job.progress)
-        self.found: dict[int, Found] = {}
-
-    def work_on(self, number: int, last: bool) -> bool:
-        """Index one video."""
-        video, start = self.videos[number], time.perf_counter()
-        cached = index_of(self.scans, video)
-        index = cached or make_index_of(self.scans, video)
-        files = file_digests(self.scans, video, _roles(video))
-        for remark in filter(None, (shortfall(index), interruptions(index))):
-            LOGGER.warning("%s: %s", video.id, remark)
-        if index.correction and not cached and self.scans.former(video.path):
-            LOGGER.info("%s: in an earlier version %s; recomputing its features", video.id, index.correction)
-        self.found[self.rows[number]] = Found(index.digest, index, files=files)
-        (self.receipt.reused if cached else self.receipt.computed).append(video.id)
-        if not cached:
-            self.receipt.frames += index.frames
-            self.receipt.seconds = round(self.receipt.seconds + time.perf_counter() - start, 3)
-            self.progress.count(video.id, index.frames, index.frames)
-        self.progress.end(video.id)
-        return True
-
-    def refuse(self, number: int, error: SourceError) -> None:
-        """Record that a video is unusable in this run."""
-        video = self.videos[number]
-        LOGGER.warning("%s: %s", video.id, error)
-        self.found[self.rows[number]] = Found(self.scans.digest(video.path), None, str(error))
-        self.receipt.failed[video.id] = str(error)
-        self.progress.end(video.id)
-
-
-def _roles(video: Video) -> list[str]:
-    """Return the roles of a video's precomputed files."""
-    return list(dict.fromkeys(name.partition("/")[0] for name in video.files))
-
-
-def index_batch(job: Job) -> Receipt:
-    """Index every video of one batch, and save the results, or why decoding failed, for the rest of the run."""
-    work = Indexing(job)
-    work_through([video.id for video in work.videos], work.work_on, work.refuse)
-    write_found(job.plan, job.batch, work.found)
-    return work.receipt

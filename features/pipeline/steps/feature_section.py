@@ -10,22 +10,22 @@ from features.pipeline.backend_names import backend_label, own_backends, weight_
 from features.pipeline.receipts import Receipt
 from features.pipeline.run import Run
 from features.pipeline.steps.caveats import is_ground_truth, untrained_features
-from features.pipeline.steps.feature_tiles import instant_of
-from features.report.data import Work
-from features.report.feature_data import FeatureSection, Node, Origin
+from features.pipeline.steps.feature_tiles import build_tiles
+from features.report.data import WorkStats
+from features.report.feature_data import FeatureNode, FeatureSection, Origin
 
 SHOWN_VIDEOS = 20
 
 
-def feature_section(run: Run, work: Sequence[Work], receipts: Sequence[Receipt], folder: Path) -> FeatureSection:
+def feature_section(run: Run, work: Sequence[WorkStats], receipts: Sequence[Receipt], folder: Path) -> FeatureSection:
     """Build the section and write its images to `folder`. `work` starts with one row per stored feature."""
     status = {name: _status(row) for name, row in zip(run.stages.features, work, strict=False)}
     features = {name: feature_node(run, name, status.get(name, "not stored")) for name in _shown_features(run)}
     trained = {label for receipt in receipts if receipt.rule == "train" for label in receipt.computed}
     models = [model_node(run, stage, stage.label in trained) for stage in run.stages.models]
-    models += [Node(label, "model", "skipped", "see above", is_model=True) for label in run.stages.skipped]
-    models += [Node(label, "model", "failed", "see above", is_model=True) for label in run.stages.failed]
-    instants = [instant_of(run, row, features, folder) for row in range(min(len(run.videos), SHOWN_VIDEOS))]
+    models += [FeatureNode(label, "model", "skipped", "see above", is_model=True) for label in run.stages.skipped]
+    models += [FeatureNode(label, "model", "failed", "see above", is_model=True) for label in run.stages.failed]
+    instants = [build_tiles(run, row, features, folder) for row in range(min(len(run.videos), SHOWN_VIDEOS))]
     return FeatureSection([*features.values(), *models], instants, setup_code(run), len(run.videos))
 
 
@@ -36,19 +36,19 @@ def _shown_features(run: Run) -> list[str]:
     return [name for name in run.stages.recipes if name in stored or decoded]
 
 
-def _status(row: Work) -> str:
+def _status(row: WorkStats) -> str:
     counts = {"computed": row.computed, "reused": row.reused, "failed": row.failed}
     return ", ".join(f"{outcome} {number:,}" for outcome, number in counts.items() if number)
 
 
-def feature_node(run: Run, name: str, status: str) -> Node:
+def feature_node(run: Run, name: str, status: str) -> FeatureNode:
     """Build the graph node of a feature, with its backend, weights and inputs."""
     recipe = run.stages.recipes[name]
     if isinstance(recipe, FramesRecipe):
-        return Node(name, recipe.codec if recipe.stored else "decoded on demand", "weight-free", status)
+        return FeatureNode(name, recipe.codec if recipe.stored else "decoded on demand", "weight-free", status)
     weights = tuple(dict.fromkeys(file for backend in own_backends(recipe) for file in weight_files(backend)))
     inputs = dict.fromkeys([*(["frames"] if recipe.decodes else []), *run.stages.reads(name).values()])
-    return Node(name, backend_label(recipe), _origin(run, name, bool(weights)), status, tuple(inputs), weights)
+    return FeatureNode(name, backend_label(recipe), _origin(run, name, bool(weights)), status, tuple(inputs), weights)
 
 
 def _origin(run: Run, name: str, has_weights: bool) -> Origin:
@@ -62,12 +62,12 @@ def _origin(run: Run, name: str, has_weights: bool) -> Origin:
     return "imported" if recipe.roles or any(part.backend == "import" for part in recipe.backends) else "weight-free"
 
 
-def model_node(run: Run, stage: ModelStage, trained: bool) -> Node:
+def model_node(run: Run, stage: ModelStage, trained: bool) -> FeatureNode:
     """Build the graph node of a model. It counts as untrained if one of its inputs is."""
     inputs, weights = tuple(stage.reads.values()), tuple(weight_files(stage.recipe))
     origin: Origin = "untrained" if untrained_features(run, inputs) else "pretrained" if weights else "model"
     status = "reused" if not trained else "loaded" if weights else "trained"
-    return Node(stage.label, stage.recipe.backend, origin, status, inputs, weights, is_model=True)
+    return FeatureNode(stage.label, stage.recipe.backend, origin, status, inputs, weights, is_model=True)
 
 
 def setup_code(run: Run) -> str:

@@ -14,27 +14,28 @@ from pathlib import Path
 import cv2
 import numpy as np
 
-from features.datasets.people import COCO17, NOBODY
+from features.datasets.keypoints import COCO17
+from features.datasets.people import NO_TRACK_ID
 from features.errors import FeaturesError, SourceError
 from features.extract.clips.table import FEATURES, START
 from features.extract.frames.stored import StoredFrames
 from features.extract.poses.table import IDS, JOINTS, POSES
 from features.extract.tracks.recipe import TracksRecipe
-from features.pipeline.job import LOGGER
+from features.pipeline.job_logging import LOGGER
 from features.pipeline.run import Run
-from features.pipeline.steps.caveats import MANY_UNTRACKED
-from features.report import feature_images as images
-from features.report.feature_data import ArtifactFacts, Instant, Node, Tile
-from features.report.predictions import classes_in
-from features.report.previews import Footage
+from features.pipeline.steps.caveats import MAX_UNTRACKED_FRACTION
+from features.report import feature_images
+from features.report.feature_data import ArtifactFacts, FeatureNode, FeatureTile, SampleFrame
+from features.report.footage import Footage
+from features.report.predictions import custom_classes
 from features.report.view import box_label
 from features.store.artifact import Artifact
 from features.store.digest import digest
 from features.store.table import OFFSETS
-from features.utils.atomic import written
-from features.utils.formatting import count
+from features.utils.atomic import atomic_write
+from features.utils.formatting import format_count
 
-VERSION = 1  # of the images; increment it when the drawing changes
+IMAGE_VERSION = 1  # of the images; increment it when the drawing changes
 JPEG_QUALITY = 82
 # Decoding starts at the first frame. Unless frames are stored, the shown frame is within this many decoded source
 # pixels: 146 frames of 856x480, or 7 of 4K.
@@ -43,11 +44,11 @@ SEARCHED_FRAMES = 100_000  # from the start, searched for a frame with people or
 SEARCHED_MOTION = 256  # frames; `motion` has far more values per frame
 HEAT_MAP_CLIPS = 32
 LISTED_ARRAYS = 3
-BOOKKEEPING = (OFFSETS, "frame_numbers", "seconds", "offsets", "start", "stop", "valid")
+BOOKKEEPING_ARRAYS = (OFFSETS, "frame_numbers", "seconds", "offsets", "start", "stop", "valid")
 
 
 @dataclass(frozen=True)
-class Preview:
+class FeaturePreview:
     """How a feature is shown in its tile.
 
     code     Python code that reads the values shown, with `{}` for the artifact
@@ -62,28 +63,28 @@ class Preview:
     note: str = ""
 
 
-def instant_of(run: Run, row: int, nodes: Mapping[str, Node], folder: Path) -> Instant:
+def build_tiles(run: Run, row: int, nodes: Mapping[str, FeatureNode], folder: Path) -> SampleFrame:
     """Build a video's tiles for the features `nodes`, and write any missing images to `folder`."""
     video = run.videos[row]
     if problem := run.videos.problems[row]:
-        return Instant(video.id, video.split, problem=problem)
+        return SampleFrame(video.id, video.split, problem=problem)
     try:
         footage = Footage(video.path, run.index(row), run.stages.sampling)
     except SourceError as error:
-        return Instant(video.id, video.split, problem=str(error))
+        return SampleFrame(video.id, video.split, problem=str(error))
     with ExitStack() as stack:
         opened = {
             name: stack.enter_context(run.store.open(recipe.kind, run.keys[name][row]))
             for name, recipe in run.stages.features.items()
             if run.present[name][row]
         }
-        sample = Sample(run, row, footage, opened)
+        sample = TileSource(run, row, footage, opened)
         merged = {sample.tracks_for(name) for name in opened}
         tiles = [_tile(sample, name, nodes, folder) for name in nodes if name not in merged]
         seconds = None if footage.index.clock == "none" else float(footage.times[sample.frame])
         frame, frames = int(footage.source_numbers[sample.frame]), int(footage.index.whole[-1]) + 1
         stored_row = None if frame == sample.frame else sample.frame
-        return Instant(video.id, video.split, frame, frames, seconds, sample.size, tiles, row=stored_row)
+        return SampleFrame(video.id, video.split, frame, frames, seconds, sample.size, tiles, row=stored_row)
 
 
 def representative_frame(amounts: np.ndarray) -> int:
@@ -99,7 +100,7 @@ def representative_frame(amounts: np.ndarray) -> int:
 
 
 @dataclass(frozen=True)
-class Sample:
+class TileSource:
     """A video with its open artifacts by feature name, and the frame that the report shows."""
 
     run: Run
@@ -113,7 +114,7 @@ class Sample:
         reach = min(self._reach(), SEARCHED_FRAMES)
         if "tracks" in self.opened:
             offsets = self.opened["tracks"][OFFSETS][: reach + 1]
-            tracked = np.append(0, np.cumsum(self.opened["tracks"][IDS][: offsets[-1]] != NOBODY))
+            tracked = np.append(0, np.cumsum(self.opened["tracks"][IDS][: offsets[-1]] != NO_TRACK_ID))
             if tracked[-1]:
                 return representative_frame(np.diff(tracked[offsets]))
         for name in ("poses", "boxes", "objects", "things"):
@@ -132,9 +133,9 @@ class Sample:
         return max(1, int(np.searchsorted(self.footage.sampled, DECODED_PIXELS // (index.height * index.width))))
 
     @cached_property
-    def size(self) -> images.Size:
+    def size(self) -> feature_images.Size:
         """Height and width of the images."""
-        return images.tile_size(*self.footage.size())
+        return feature_images.tile_size(*self.footage.size())
 
     @property
     def scale(self) -> float:
@@ -145,9 +146,9 @@ class Sample:
     def image(self) -> np.ndarray:
         """The frame, resized to the tile. Raises SourceError if it has to be decoded and that fails."""
         if "frames" in self.opened:
-            return images.resized(StoredFrames(self.opened["frames"])[self.frame], self.size)
+            return feature_images.resize_image(StoredFrames(self.opened["frames"])[self.frame], self.size)
         (frame,) = self.footage.frames([self.frame], self.size[1])
-        return images.resized(frame, self.size)
+        return feature_images.resize_image(frame, self.size)
 
     def rows(self, table: Artifact) -> slice:
         """Return the rows of the shown frame in a ragged table."""
@@ -168,22 +169,22 @@ class Sample:
 # One function per kind of feature.
 
 
-def _frames(sample: Sample, name: str) -> Preview:
-    health = f"{count(sample.footage.count, 'frame')} at {sample.footage.fps:.3g} fps"
+def _frames(sample: TileSource, name: str) -> FeaturePreview:
+    health = f"{format_count(sample.footage.count, 'frame')} at {sample.footage.fps:.3g} fps"
     code = ""
     if name in sample.opened:
         jpeg = "data" in sample.opened[name].names
         code = f"StoredFrames({{}})[{sample.frame}]" if jpeg else f'{{}}["frames"][{sample.frame}]'
     if sample.footage.index.reader == "none":
-        return Preview(code, health, note="This dataset has no video frames.")
-    return Preview(code, health, draw=lambda: sample.image)
+        return FeaturePreview(code, health, note="This dataset has no video frames.")
+    return FeaturePreview(code, health, draw=lambda: sample.image)
 
 
-def _flow(sample: Sample, name: str) -> Preview:
+def _flow(sample: TileSource, name: str) -> FeaturePreview:
     kind = sample.opened[name].kind
     array = sample.opened[name][kind]
     if not len(array):
-        return Preview(f'{{}}["{kind}"][:]', note="A single frame has no flow.")
+        return FeaturePreview(f'{{}}["{kind}"][:]', note="A single frame has no flow.")
     row, step = min(sample.frame, len(array) - 1), max(1, array.shape[-1] // sample.size[1])
     flow = array[row, :, ::step, ::step]
     lengths = np.hypot(*flow)
@@ -193,14 +194,16 @@ def _flow(sample: Sample, name: str) -> Preview:
         f"median {np.median(finite):.2f}, largest {finite.max():.2f} {unit} here" if len(finite) else "no valid values"
     )
     code = f'{{}}["{kind}"][{row}]'
-    return Preview(code, health, not len(finite), lambda: images.flow_image(flow, sample.size, floor, unit))
+    return FeaturePreview(
+        code, health, not len(finite), lambda: feature_images.flow_image(flow, sample.size, floor, unit)
+    )
 
 
 def _per_frame(rows: int, frames: int, noun: str) -> str:
     return f"{rows / frames:.{1 if rows >= frames else 2}f} {noun} per frame" if rows else f"no {noun} in this video"
 
 
-def _boxes(sample: Sample, name: str, tracks: str = "") -> Preview:
+def _boxes(sample: TileSource, name: str, tracks: str = "") -> FeaturePreview:
     """Preview `boxes`, `objects` or `things`, whose tables all start with box corners."""
     artifact, tracks = sample.opened[name], tracks or sample.tracks_for(name)
     table = "things" if artifact.kind == "things" else "boxes"
@@ -209,79 +212,85 @@ def _boxes(sample: Sample, name: str, tracks: str = "") -> Preview:
         rows = sample.rows(artifact)
         boxes = artifact[table][rows]
         if tracks:
-            return images.tracked_boxes_image(
+            return feature_images.tracked_boxes_image(
                 sample.image, boxes, sample.scale, sample.opened[tracks][IDS][rows].tolist()
             )
         if artifact.kind != "boxes":
-            return images.boxes_image(sample.image, boxes[:, :4], sample.scale)
-        labels = [box_label(box, classes_in(artifact)) if np.isfinite(box[4]) else "" for box in boxes]
-        return images.boxes_image(sample.image, boxes, sample.scale, labels)
+            return feature_images.boxes_image(sample.image, boxes[:, :4], sample.scale)
+        labels = [box_label(box, custom_classes(artifact)) if np.isfinite(box[4]) else "" for box in boxes]
+        return feature_images.boxes_image(sample.image, boxes, sample.scale, labels)
 
     total = len(artifact[table])
     code = f'{{}}.table("{table}").frame({sample.frame})'
-    return Preview(code, _per_frame(total, sample.footage.count, artifact.kind), not total, draw)
+    return FeaturePreview(code, _per_frame(total, sample.footage.count, artifact.kind), not total, draw)
 
 
-def _poses(sample: Sample, name: str, tracks: str = "") -> Preview:
+def _poses(sample: TileSource, name: str, tracks: str = "") -> FeaturePreview:
     poses, tracks = sample.opened[name], tracks or sample.tracks_for(name)
 
     def draw() -> np.ndarray:
         rows = sample.rows(poses)
         keypoints = poses[POSES][rows][:, JOINTS].reshape(-1, len(COCO17), 3)
         source = sample.opened[tracks] if tracks else poses
-        ids = source[IDS][rows].tolist() if IDS in source.names else [NOBODY] * len(keypoints)
-        return images.skeletons_image(sample.image, keypoints, sample.scale, ids)
+        ids = source[IDS][rows].tolist() if IDS in source.names else [NO_TRACK_ID] * len(keypoints)
+        return feature_images.skeletons_image(sample.image, keypoints, sample.scale, ids)
 
     total = len(poses[POSES])
     code = f'{{}}.table("{POSES}").frame({sample.frame})'
-    return Preview(code, _per_frame(total, sample.footage.count, POSES), not total, draw)
+    return FeaturePreview(code, _per_frame(total, sample.footage.count, POSES), not total, draw)
 
 
-def _tracks(sample: Sample, name: str) -> Preview:
+def _tracks(sample: TileSource, name: str) -> FeaturePreview:
     tracks, table = sample.opened[name], sample.tracked(name)
     statistics, total, rows = tracks.meta["statistics"], len(tracks[IDS]), sample.rows(tracks)
     kind, untracked = sample.run.stages.recipes[table].kind, statistics.get("rows_without_track", 0)
-    health = f"{count(statistics.get('tracks', 0), 'track')}; {untracked:,} of {total:,} {kind} without a track"
+    health = f"{format_count(statistics.get('tracks', 0), 'track')}; {untracked:,} of {total:,} {kind} without a track"
     draw = (_poses if kind == POSES else _boxes)(sample, table, name).draw if table in sample.opened else None
-    return Preview(f'{{}}["{IDS}"][{rows.start}:{rows.stop}]', health, untracked >= MANY_UNTRACKED * total > 0, draw)
+    return FeaturePreview(
+        f'{{}}["{IDS}"][{rows.start}:{rows.stop}]', health, untracked >= MAX_UNTRACKED_FRACTION * total > 0, draw
+    )
 
 
-def _cubes(sample: Sample, name: str) -> Preview:
+def _cubes(sample: TileSource, name: str) -> FeaturePreview:
     cubes = sample.opened[name]
     total, with_flow = len(cubes["cubes"]), "flow_cubes" in cubes.names
     health, rows = _per_frame(total, sample.footage.count, "cubes"), sample.rows(cubes)
-    max_cubes = images.cubes_per_image(sample.size, cubes["cubes"].shape[1], with_flow)
+    max_cubes = feature_images.cubes_per_image(sample.size, cubes["cubes"].shape[1], with_flow)
     rows = slice(rows.start, min(rows.stop, rows.start + max_cubes))
     code = f'{{}}["cubes"][{rows.start}:{rows.stop}]'
     if rows.start == rows.stop:
-        return Preview(code, health, not total, note="This frame has no boxes, so no cubes.")
+        return FeaturePreview(code, health, not total, note="This frame has no boxes, so no cubes.")
 
     def draw() -> np.ndarray:
-        return images.cubes_image(cubes["cubes"][rows], cubes["flow_cubes"][rows] if with_flow else None, sample.size)
+        return feature_images.cubes_image(
+            cubes["cubes"][rows], cubes["flow_cubes"][rows] if with_flow else None, sample.size
+        )
 
-    return Preview(code, health, draw=draw)
+    return FeaturePreview(code, health, draw=draw)
 
 
-def _clips(sample: Sample, name: str) -> Preview:
+def _clips(sample: TileSource, name: str) -> FeaturePreview:
     clips = sample.opened[name]
     total, statistics = len(clips[FEATURES]), clips.meta["statistics"]
     current = max(0, int(np.searchsorted(clips[START][:], sample.frame, side="right")) - 1)
     first = max(0, min(current - HEAT_MAP_CLIPS // 2, total - HEAT_MAP_CLIPS))
     rows = range(first, min(total, first + HEAT_MAP_CLIPS))
-    health = count(total, "clip")
+    health = format_count(total, "clip")
     if "norms" in statistics:
         health += f"; L2 norm {statistics['norms']['min']:.3g} to {statistics['norms']['max']:.3g}"
     code = f'{{}}["{FEATURES}"][{rows.start}:{rows.stop}, 0]'
-    return Preview(code, health, draw=lambda: images.clips_image(clips, rows, sample.size, current))
+    return FeaturePreview(code, health, draw=lambda: feature_images.clips_image(clips, rows, sample.size, current))
 
 
-def _other(sample: Sample, name: str) -> Preview:
+def _other(sample: TileSource, name: str) -> FeaturePreview:
     """Preview any other kind, including plug-ins, by listing its arrays without an image."""
     arrays = _arrays(sample, name)
-    return Preview(f"{{}}[{_literal(arrays[0][0])}][:1]" if arrays else "{}.meta", note="No preview for this feature.")
+    return FeaturePreview(
+        f"{{}}[{_literal(arrays[0][0])}][:1]" if arrays else "{}.meta", note="No preview for this feature."
+    )
 
 
-PREVIEWS: dict[str, Callable[[Sample, str], Preview]] = {
+PREVIEWS: dict[str, Callable[[TileSource, str], FeaturePreview]] = {
     "frames": _frames,
     "flow": _flow,
     "motion": _flow,
@@ -295,31 +304,33 @@ PREVIEWS: dict[str, Callable[[Sample, str], Preview]] = {
 }
 
 
-def _tile(sample: Sample, name: str, nodes: Mapping[str, Node], folder: Path) -> Tile:
+def _tile(sample: TileSource, name: str, nodes: Mapping[str, FeatureNode], folder: Path) -> FeatureTile:
     """Build the tile of a feature and its tracks. A bug in a preview loses only the tile, not the report."""
     run = sample.run
     if name in run.stages.features and name not in sample.opened:
         failure = run.failed[name].get(sample.row)
         health = f"failed: {failure.reason}" if failure else "not computed"
-        return Tile([ArtifactFacts(nodes[name], health=health, warning=True)], note="Not available for this video.")
+        return FeatureTile(
+            [ArtifactFacts(nodes[name], health=health, warning=True)], note="Not available for this video."
+        )
     names = [name, *filter(None, [sample.tracks_for(name)])]
     facts = [ArtifactFacts(nodes[each]) for each in names]
     try:
         previews = [PREVIEWS.get(run.stages.recipes[each].kind, _other)(sample, each) for each in names]
         facts = [_facts(sample, nodes[each], preview) for each, preview in zip(names, previews, strict=True)]
         if previews[0].draw is None:
-            return Tile(facts, note=previews[0].note)
-        return Tile(facts, _cached_image(sample, [nodes[each] for each in names], previews[0].draw, folder))
+            return FeatureTile(facts, note=previews[0].note)
+        return FeatureTile(facts, _cached_image(sample, [nodes[each] for each in names], previews[0].draw, folder))
     except SourceError as error:
-        return Tile(facts, note=f"The frame cannot be decoded: {error}")
+        return FeatureTile(facts, note=f"The frame cannot be decoded: {error}")
     except FeaturesError:  # a store error: the report step repairs the damaged artifact and restarts
         raise
     except Exception:
         LOGGER.exception("cannot draw %s of %s for the report", name, run.videos[sample.row].id)
-        return Tile(facts, note="Drawing failed; the report's log has the error.")
+        return FeatureTile(facts, note="Drawing failed; the report's log has the error.")
 
 
-def _facts(sample: Sample, node: Node, preview: Preview) -> ArtifactFacts:
+def _facts(sample: TileSource, node: FeatureNode, preview: FeaturePreview) -> ArtifactFacts:
     run, artifact = sample.run, sample.opened.get(node.name)
     facts = ArtifactFacts(node, _arrays(sample, node.name), health=preview.health, warning=preview.warning)
     if artifact is None:
@@ -333,26 +344,26 @@ def _literal(text: str) -> str:
     return json.dumps(text, ensure_ascii=False) if text.isprintable() else ascii(text)
 
 
-def _arrays(sample: Sample, name: str) -> list[tuple[str, tuple[int, ...], str]]:
+def _arrays(sample: TileSource, name: str) -> list[tuple[str, tuple[int, ...], str]]:
     """Return the name, shape and dtype of a feature's main arrays, as they are when read."""
     if name == "frames":
         return [("frames", (sample.footage.count, *sample.footage.size(), 3), "uint8")]
     artifact = sample.opened[name]
-    main = [each for each in artifact.names if each not in BOOKKEEPING] or list(artifact.names)
+    main = [each for each in artifact.names if each not in BOOKKEEPING_ARRAYS] or list(artifact.names)
     return [(each, artifact[each].shape, str(artifact[each].dtype)) for each in main[:LISTED_ARRAYS]]
 
 
-def _cached_image(sample: Sample, nodes: list[Node], draw: Callable[[], np.ndarray], folder: Path) -> str:
+def _cached_image(sample: TileSource, nodes: list[FeatureNode], draw: Callable[[], np.ndarray], folder: Path) -> str:
     """Return an image's path relative to the report. It is named by a digest of its inputs, so it is drawn once."""
     keys = [sample.opened[node.name].key if node.name in sample.opened else node.name for node in nodes]
-    key_parts = [VERSION, sample.footage.index.digest, asdict(sample.footage.sampling), keys, sample.frame]
+    key_parts = [IMAGE_VERSION, sample.footage.index.digest, asdict(sample.footage.sampling), keys, sample.frame]
     path = folder / f"{digest('feature image', key_parts)[:32]}.jpg"
     if path.exists():
         with suppress(OSError):  # a fresh mtime protects it from another run's cleanup; the file may be another user's
             os.utime(path)
     else:
-        image = images.marked_untrained(draw()) if any(node.origin == "untrained" for node in nodes) else draw()
-        with written(path) as partial:
+        image = feature_images.stamp_untrained(draw()) if any(node.origin == "untrained" for node in nodes) else draw()
+        with atomic_write(path) as partial:
             partial.write_bytes(
                 cv2.imencode(".jpg", image[..., ::-1], [cv2.IMWRITE_JPEG_QUALITY, JPEG_QUALITY])[1].tobytes()
             )

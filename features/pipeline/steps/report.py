@@ -9,41 +9,43 @@ from pathlib import Path
 import numpy as np
 
 from features.config.stages import ModelStage
-from features.datasets.discovery.videos import images_left_out
+from features.datasets.discovery.videos import skipped_image_notes
 from features.errors import StoreError
 from features.evaluate.curves import read_curves
 from features.evaluate.evaluation import Evaluation
-from features.evaluate.metrics import Figure
-from features.pipeline.evaluation_key import evaluation_key, evaluation_recipe, judged_videos, report_digest
+from features.evaluate.metrics import MetricValue
+from features.pipeline.evaluation_key import evaluated_videos, evaluation_key, report_digest, resolve_evaluation
 from features.pipeline.failed_models import run_without_failed_models
-from features.pipeline.job import LOGGER, Job
-from features.pipeline.manifest import write_root
-from features.pipeline.receipts import Receipt, receipts
-from features.pipeline.run import Run, Selection
-from features.pipeline.steps.caveats import baseline_infos, caveats, ground_truth_inputs, untrained_features
-from features.pipeline.steps.event_labels import named
-from features.pipeline.steps.extract_video import repairing
+from features.pipeline.job import Job
+from features.pipeline.job_logging import LOGGER
+from features.pipeline.manifest import write_manifest
+from features.pipeline.receipts import Receipt, read_receipts
+from features.pipeline.run import Run, VideoSelection
+from features.pipeline.steps.caveats import baseline_infos, collect_caveats, ground_truth_inputs, untrained_features
+from features.pipeline.steps.event_labels import label_events
 from features.pipeline.steps.feature_section import feature_section
-from features.pipeline.steps.previews import filmed, open_scorers, with_moments
+from features.pipeline.steps.previews import render_previews
+from features.pipeline.steps.repair import repairs_damaged
+from features.pipeline.steps.scored_events import open_scorers, with_events
 from features.pipeline.steps.start_times import start_time_notes
-from features.report.data import Failure, ModelInfo, Provenance, ReportData, Video, Work, family_of
-from features.report.day import camera_day
-from features.report.page import LISTED_VIDEOS, film_paths, media_paths, write
-from features.report.previews import embedded, remove_others
-from features.report.results import curves_to_show, figure_in_words
-from features.report.summary import moments_in_words, remarks_in_words, summary
+from features.report.data import ModelInfo, ProvenanceEntry, ReportData, ReportVideo, VideoFailure, WorkStats, family_id
+from features.report.day import parse_camera_day
+from features.report.page import MAX_LISTED_VIDEOS, media_paths, preview_paths, write_page
+from features.report.previews import read_embedded_files, remove_unused_previews
+from features.report.results import curves_to_show, format_auc_summary
+from features.report.summary import describe_remarks, describe_top_events, format_summary
 from features.store.artifact import Artifact
-from features.store.store import software
+from features.store.store import software_versions
 from features.utils.atomic import write_text
 from features.utils.system import usable_cores
-from features.video.index import Index, interruptions, shortfall
+from features.video.index import VideoIndex, describe_defects, describe_gaps
 
-FILMS = "films"  # the folder of previews, next to the report
+PREVIEW_FOLDER = "films"  # the folder of previews, next to the report
 
 
-@repairing
+@repairs_damaged
 def write_report(job: Job) -> Receipt:
-    """Write `report.html` and `summary.txt` into the work folder, and log the summary.
+    """Write `report.html` and `format_summary.txt` into the work folder, and log the summary.
 
     The receipt lists all videos that lack a feature, including those that failed in earlier runs.
     """
@@ -51,31 +53,33 @@ def write_report(job: Job) -> Receipt:
         job.progress.write_text("0 1", encoding="ascii")
     run = run_without_failed_models(job)
     key = evaluation_key(run)
-    write_root(run, key)
+    write_manifest(run, key)
     if not run.store.has("evaluation", key):
         raise StoreError("labels or videos changed after the evaluation; run snakemake again")
-    run_receipts = list(receipts(job.plan.folder))
+    run_receipts = list(read_receipts(job.plan.folder))
     work, failures = work_rows(run, run_receipts, key), recorded_failures(run)
     folder = job.plan.config.work
     with run.store.open("evaluation", key) as evaluation:
-        data = report_data(run, evaluation, folder / FILMS, job.threads)
+        data = report_data(run, evaluation, folder / PREVIEW_FOLDER, job.threads)
     data = replace(
-        data, work=work, failures=failures, features=feature_section(run, work, run_receipts, folder / FILMS)
+        data, work=work, failures=failures, features=feature_section(run, work, run_receipts, folder / PREVIEW_FOLDER)
     )
-    write(folder / "report.html", replace(data, files=embedded(folder / FILMS, media_paths(data))))
-    remove_others(folder / FILMS, media_paths(data))
+    write_page(
+        folder / "report.html", replace(data, files=read_embedded_files(folder / PREVIEW_FOLDER, media_paths(data)))
+    )
+    remove_unused_previews(folder / PREVIEW_FOLDER, media_paths(data))
     repaired = [name for receipt in run_receipts for name in receipt.repaired]
-    gaps = [f"{video}: {text}" for video, index in _indexes(run).items() if (text := interruptions(index))]
+    gaps = [f"{video}: {text}" for video, index in _indexes(run).items() if (text := describe_gaps(index))]
     repairs = [f"{name} was damaged in the store and has been recomputed" for name in repaired]
-    notes = [*run.dataset.notes(), *images_left_out(video.path for video in run.videos), *gaps, *repairs]
-    notes += [*start_time_notes(run), *remarks_in_words(data)]
-    summary_text = summary(
+    notes = [*run.dataset.notes(), *skipped_image_notes(video.path for video in run.videos), *gaps, *repairs]
+    notes += [*start_time_notes(run), *describe_remarks(data)]
+    summary_text = format_summary(
         f"dataset {job.plan.called}",
         work,
         failures,
         notes,
-        moments_in_words(data),
-        figure_in_words(data),
+        describe_top_events(data),
+        format_auc_summary(data),
         data.skipped_models,
         data.failed_models,
         closing_lines(data, getattr(run.dataset, "next_step", ())),
@@ -89,7 +93,7 @@ def write_report(job: Job) -> Receipt:
 
 def closing_lines(data: ReportData, next_step: Sequence[str]) -> list[str]:
     """Return the end of the summary: the AUC of each model after the first, the caveats, and what to try next."""
-    others = (figure_in_words(data, model.name) for model in data.models[1:])
+    others = (format_auc_summary(data, model.name) for model in data.models[1:])
     return [*filter(None, others), *data.caveats, *(["", *next_step] if next_step else [])]
 
 
@@ -99,11 +103,11 @@ def report_data(run: Run, artifact: Artifact, films: Path, threads: int = 1) -> 
     infos = [model_info(run, stage) for stage in run.stages.models]
     shown = curves_to_show(evaluation, infos) or list(artifact.meta["statistics"]["systems"][:1])
     with open_scorers(run) as scorers:
-        evaluated = {video.id: video for video in evaluated_videos(run, artifact, evaluation, shown)}
-        videos = with_moments(run, [*evaluated.values(), *unjudged_videos(run, evaluated)], scorers)
-        names = named(run, videos, scorers, films.parent)
+        evaluated = {video.id: video for video in evaluated_video_entries(run, artifact, evaluation, shown)}
+        videos = with_events(run, [*evaluated.values(), *unevaluated_videos(run, evaluated)], scorers)
+        names = label_events(run, videos, scorers, films.parent)
         # Without a model, the report shows features instead of previews.
-        videos = filmed(run, names.videos, scorers, films, threads) if scorers else list(names.videos)
+        videos = render_previews(run, names.videos, scorers, films, threads) if scorers else list(names.videos)
         persons = next((scorer for scorer in scorers if scorer.persons), None)
         ids = {source: video.id for source, video in zip(run.videos.digests, run.videos, strict=True)}
         return ReportData(
@@ -121,18 +125,18 @@ def report_data(run: Run, artifact: Artifact, films: Path, threads: int = 1) -> 
             names=names.said,
             to_name=names.to_do,
             labelling="" if evaluation.rows else run.dataset.labelling(),
-            files=embedded(films, film_paths(videos)),
+            files=read_embedded_files(films, preview_paths(videos)),
             persons=persons.name if persons else "",
             places=any(scorer.scores.has_cells for scorer in scorers[:1]),
             heat=persons.persons.scale if persons and persons.persons else (0.0, 1.0),
-            days=[camera_day(day, ids) for scorer in scorers[:1] for day in scorer.scores.days],
-            provenance=provenance(run, artifact),
-            software=software(),
+            days=[parse_camera_day(day, ids) for scorer in scorers[:1] for day in scorer.scores.days],
+            provenance=collect_provenance(run, artifact),
+            software=software_versions(),
             machine={"system": platform.platform(), "processors": str(usable_cores())},
             baselines=baseline_infos(run, evaluation),
             skipped_models=run.stages.skipped,
             failed_models=run.stages.failed,
-            caveats=caveats(run),
+            caveats=collect_caveats(run),
         )
 
 
@@ -141,61 +145,63 @@ def model_info(run: Run, stage: ModelStage) -> ModelInfo:
     with run.store.open("model", run.model_key(stage)) as model:
         statistics = model.meta["statistics"]
     rule, differences = str(statistics.get("rule", "")), tuple(map(str, statistics.get("differences", ())))
-    family = family_of(stage.recipe.unseeded, stage.variants)
+    family = family_id(stage.recipe.unseeded, stage.variants)
     reads = stage.reads.values()
     return ModelInfo(
         stage.label, family, untrained_features(run, reads), rule, differences, ground_truth_inputs(run, reads)
     )
 
 
-def evaluated_videos(run: Run, artifact: Artifact, evaluation: Evaluation, shown: Sequence[str]) -> Iterator[Video]:
+def evaluated_video_entries(
+    run: Run, artifact: Artifact, evaluation: Evaluation, shown: Sequence[str]
+) -> Iterator[ReportVideo]:
     """Yield the evaluated videos, with the curves of the systems `shown` and the AUC of the first one."""
     rows = {video.id: row for row, video in enumerate(run.videos)}
     video_aucs = next((row.video_auc for row in evaluation.rows if row.system in shown[:1]), {})
     for video, curves in read_curves(artifact, shown).items():
         reason = "no ground truth" if curves.labels is None else "not evaluated"
-        auc = video_aucs.get(video, Figure(None, reason))
-        yield replace(listed_video(run, rows[video]), labels=curves.labels, curves=curves.scores, auc=auc)
+        auc = video_aucs.get(video, MetricValue(None, reason))
+        yield replace(video_entry(run, rows[video]), labels=curves.labels, curves=curves.scores, auc=auc)
 
 
-def unjudged_videos(run: Run, judged: Collection[str]) -> Iterator[Video]:
+def unevaluated_videos(run: Run, judged: Collection[str]) -> Iterator[ReportVideo]:
     """Yield the readable test videos that were left out of the evaluation because they lack a feature."""
-    recipe = evaluation_recipe(run.config, run.stages, run.videos.listed)
-    for row, reason in judged_videos(recipe, run).failed.items():
+    recipe = resolve_evaluation(run.config, run.stages, run.videos.listed)
+    for row, reason in evaluated_videos(recipe, run).failed.items():
         if not run.videos.problems[row] and run.videos[row].id not in judged:
-            yield replace(listed_video(run, row), trouble=reason)
+            yield replace(video_entry(run, row), trouble=reason)
 
 
-def listed_video(run: Run, row: int) -> Video:
+def video_entry(run: Run, row: int) -> ReportVideo:
     """Build the report entry of a test video, with timestamps but no scores."""
     index, numbers = run.index(row), run.frame_numbers(row)
     seconds, times = None, None
     if index.clock != "none":
         timestamps = np.array(index.seconds)
         seconds, times = index.length + 1 / index.fps, timestamps[numbers]
-    return Video(run.videos[row].id, len(numbers), "test", seconds, times, numbers=index.whole[numbers])
+    return ReportVideo(run.videos[row].id, len(numbers), "test", seconds, times, numbers=index.whole[numbers])
 
 
-def work_rows(run: Run, done: Sequence[Receipt], evaluation: str) -> list[Work]:
+def work_rows(run: Run, done: Sequence[Receipt], evaluation: str) -> list[WorkStats]:
     """Return one row per feature and step: what this run computed according to its receipts, and what it reused."""
     rows = []
     for name, recipe in run.stages.features.items():
         stored = np.flatnonzero(run.present[name]).tolist()
         keys = [run.keys[name][row] for row in stored]
-        selection = Selection(stored, {row: failure.reason for row, failure in run.failed[name].items()})
+        selection = VideoSelection(stored, {row: failure.reason for row, failure in run.failed[name].items()})
         work = _work_row(run, done, name, recipe.kind, keys, [selection])
         rows.append(replace(work, feature=f"{name}, untrained") if untrained_features(run, [name]) else work)
     if models := run.stages.models:
         trained, scored = map(run.trained_on, models), map(run.scored, models)
         rows.append(_work_row(run, done, "train", "model", {run.model_key(stage) for stage in models}, trained))
         rows.append(_work_row(run, done, "score", "scores", {run.scores_key(stage) for stage in models}, scored))
-    evaluated = judged_videos(evaluation_recipe(run.config, run.stages, run.videos.listed), run)
+    evaluated = evaluated_videos(resolve_evaluation(run.config, run.stages, run.videos.listed), run)
     return [*rows, _work_row(run, done, "evaluate", "evaluation", [evaluation], [evaluated])]
 
 
 def _work_row(
-    run: Run, done: Sequence[Receipt], rule: str, kind: str, keys: Collection[str], selections: Iterable[Selection]
-) -> Work:
+    run: Run, done: Sequence[Receipt], rule: str, kind: str, keys: Collection[str], selections: Iterable[VideoSelection]
+) -> WorkStats:
     """Build the row of a feature or step. A video counts as used if it failed in none of the selections."""
     rule_receipts = [receipt for receipt in done if receipt.rule == rule]
     computed = sum(len(receipt.computed) for receipt in rule_receipts)
@@ -205,34 +211,38 @@ def _work_row(
     failed = {row for selection in listed for row in selection.failed}
     used = {row for selection in listed for row in selection.used} - failed
     reused = max(0, len(keys) - computed)
-    return Work(rule, computed, reused, len(failed), seconds, size, len(used), len(used) + len(failed))
+    return WorkStats(rule, computed, reused, len(failed), seconds, size, len(used), len(used) + len(failed))
 
 
-def recorded_failures(run: Run) -> list[Failure]:
+def recorded_failures(run: Run) -> list[VideoFailure]:
     """List every video that lacks a feature, with the reason. A reason shared by several features appears once."""
-    failures: dict[tuple[str, str], Failure] = {}
+    failures: dict[tuple[str, str], VideoFailure] = {}
     for name in run.stages.features:
         for row, failure in sorted(run.failed[name].items()):
             video = run.videos[row].id
-            failures.setdefault((video, failure.reason), Failure(video, failure.where or name, failure.reason))
+            failures.setdefault((video, failure.reason), VideoFailure(video, failure.where or name, failure.reason))
     return [*failures.values(), *_partial_videos(run)]
 
 
-def _partial_videos(run: Run) -> list[Failure]:
+def _partial_videos(run: Run) -> list[VideoFailure]:
     """List the truncated or damaged videos of which only the intact frames were used."""
-    return [Failure(video, "index", text) for video, index in _indexes(run).items() if (text := shortfall(index))]
+    return [
+        VideoFailure(video, "index", text)
+        for video, index in _indexes(run).items()
+        if (text := describe_defects(index))
+    ]
 
 
-def _indexes(run: Run) -> dict[str, Index]:
+def _indexes(run: Run) -> dict[str, VideoIndex]:
     """Return video ID -> index for the usable videos among those that the report lists."""
-    listed = range(min(len(run.videos), LISTED_VIDEOS))
+    listed = range(min(len(run.videos), MAX_LISTED_VIDEOS))
     return {run.videos[row].id: run.index(row) for row in listed if not run.videos.problems[row]}
 
 
-def provenance(run: Run, evaluation: Artifact) -> list[Provenance]:
+def collect_provenance(run: Run, evaluation: Artifact) -> list[ProvenanceEntry]:
     """Return the provenance of each feature, each model and the evaluation."""
     entries = [
-        Provenance(name, recipe.content(), recipe.digest, _keys(run, name))
+        ProvenanceEntry(name, recipe.content(), recipe.digest, _keys(run, name))
         for name, recipe in run.stages.features.items()
     ]
     for stage in run.stages.models:
@@ -240,9 +250,11 @@ def provenance(run: Run, evaluation: Artifact) -> list[Provenance]:
         with run.store.open("model", key) as model:
             facts = {"device": str(model.meta["device"]), "seconds": str(model.meta["seconds"])}
         keys = {stage.label: key, f"scores of {stage.label}": run.scores_key(stage)}
-        entries.append(Provenance(f"model {stage.label}", stage.recipe.content(), stage.recipe.digest, keys, facts))
+        entries.append(
+            ProvenanceEntry(f"model {stage.label}", stage.recipe.content(), stage.recipe.digest, keys, facts)
+        )
     meta = evaluation.meta
-    entries.append(Provenance("evaluation", meta["recipe"], meta["recipe_digest"], {run.called: evaluation.key}))
+    entries.append(ProvenanceEntry("evaluation", meta["recipe"], meta["recipe_digest"], {run.called: evaluation.key}))
     return entries
 
 

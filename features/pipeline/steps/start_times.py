@@ -2,10 +2,10 @@
 
 import re
 
-from features.datasets.annotations.folder_annotations import some
-from features.models.unusual.day import HOURS, LEAST_SECONDS
+from features.datasets.annotations.folder_annotations import format_first_few
+from features.models.unusual.time_of_day import MIN_HOURS, MIN_SECONDS_PER_HOUR
 from features.pipeline.run import Run
-from features.video.rate import STEADY
+from features.video.rate import DEFAULT_FPS
 
 _DATE = re.compile(r"(?<!\d)20\d\d\D?[01]\d\D?[0-3]\d|\d\d?[-_.]\d\d?[-_.]20\d\d")
 
@@ -23,7 +23,8 @@ def start_time_notes(run: Run) -> list[str]:
     if not (partly_dated or _could_cover_a_day(run)):
         return []
     return [
-        f"no start time for {len(undated):,} of {len(run.videos):,} videos ({some(undated)}), so {models[0].label} "
+        f"no start time for {len(undated):,} of {len(run.videos):,} videos ({format_first_few(undated)}), so "
+        f"{models[0].label} "
         "ignores the time of day in them; put the date and time in their names, as in 20261224_085300.mp4"
     ]
 
@@ -31,7 +32,8 @@ def start_time_notes(run: Run) -> list[str]:
 def _could_cover_a_day(run: Run) -> bool:
     """Return whether the training videos are long enough to cover every hour that the daily profile needs."""
     rows = [row for row, video in enumerate(run.videos) if video.split == "train"]
-    rates = (abs(float(run.videos.rates[row])) or STEADY for row in rows)
+    rates = (abs(float(run.videos.rates[row])) or DEFAULT_FPS for row in rows)
     return (
-        sum(int(run.videos.frames[row]) / rate for row, rate in zip(rows, rates, strict=True)) >= HOURS * LEAST_SECONDS
+        sum(int(run.videos.frames[row]) / rate for row, rate in zip(rows, rates, strict=True))
+        >= MIN_HOURS * MIN_SECONDS_PER_HOUR
     )

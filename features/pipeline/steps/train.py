@@ -9,24 +9,25 @@ from typing import Any
 
 from features.config.stages import ModelStage
 from features.errors import StoreError
-from features.extract.runtime.devices import machine_for
+from features.extract.runtime.devices import configure_machine
 from features.models.base import Features, Model
-from features.pipeline.artifact_wait import artifact_lock, require
-from features.pipeline.ground_truth import truth_of
-from features.pipeline.job import LOGGER, Job
+from features.pipeline.artifact_wait import artifact_lock, require_artifacts
+from features.pipeline.ground_truth import load_ground_truth
+from features.pipeline.job import Job
+from features.pipeline.job_logging import LOGGER
 from features.pipeline.receipts import Receipt
-from features.pipeline.run import Run, Selection
-from features.pipeline.run_loader import run_of
-from features.pipeline.steps.extract_video import repairing
+from features.pipeline.run import Run, VideoSelection
+from features.pipeline.run_loader import open_job_run
+from features.pipeline.steps.repair import repairs_damaged
 from features.recipe import Recipe
 from features.store.artifact import ArtifactWriter
 from features.utils.atomic import make_folder
 
-Work = Callable[[Model[Any], Sequence[Features], ArtifactWriter], None]
+ModelWork = Callable[[Model[Any], Sequence[Features], ArtifactWriter], None]
 
 
 @dataclass(frozen=True)
-class Output:
+class StepOutput:
     """One artifact that is computed from many videos.
 
     more    its inputs other than the features of these videos
@@ -36,15 +37,15 @@ class Output:
     kind: str
     key: str
     recipe: Recipe
-    videos: Selection
+    videos: VideoSelection
     more: Mapping[str, str | list[str]]
     taught: bool = False
 
 
-@repairing
+@repairs_damaged
 def train_model(job: Job) -> Receipt:
     """Train the job's model, unless the store has it. An interrupted training resumes after its last epoch."""
-    run = run_of(job)
+    run = open_job_run(job)
     stage = run.stages.model(job.name)
     key = run.model_key(stage)
     resume = job.plan.config.work / "checkpoints" / key
@@ -57,16 +58,16 @@ def train_model(job: Job) -> Receipt:
     _require_any(selection, run.trained_splits(stage), stage.recipe.taught == "pixels")
     labels = {"annotations": run.annotations_digest(stage, selection.used)} if stage.recipe.taught else {}
     metadata = {**labels, **_metadata_inputs(run, stage, selection)}
-    output = Output("model", key, stage.recipe, selection, metadata, taught=bool(labels))
+    output = StepOutput("model", key, stage.recipe, selection, metadata, taught=bool(labels))
     receipt = _compute_output(job, run, stage, output, train)
     shutil.rmtree(resume, ignore_errors=True)
     return receipt
 
 
-@repairing
+@repairs_damaged
 def score_model(job: Job) -> Receipt:
     """Score with the job's model, unless the store has the scores."""
-    run = run_of(job)
+    run = open_job_run(job)
     stage = run.stages.model(job.name)
     selection = run.scored(stage)
     _require_any(selection, stage.recipe.scores_on)
@@ -77,30 +78,32 @@ def score_model(job: Job) -> Receipt:
             model.score(trained, videos, out, LOGGER.info)
 
     more: dict[str, str | list[str]] = {"model": model_key, **_metadata_inputs(run, stage, selection)}
-    output = Output("scores", run.scores_key(stage), stage.scores, selection, more)
+    output = StepOutput("scores", run.scores_key(stage), stage.scores, selection, more)
     return _compute_output(job, run, stage, output, score)
 
 
-def _metadata_inputs(run: Run, stage: ModelStage, videos: Selection) -> dict[str, list[str]]:
+def _metadata_inputs(run: Run, stage: ModelStage, videos: VideoSelection) -> dict[str, list[str]]:
     """Return the digests of cameras and start times as inputs, for a model that uses them."""
     cameras, start_times = (digest(stage, videos.used) for digest in (run.cameras_digest, run.began_digest))
     return {name: digests for name, digests in (("cameras", cameras), ("began", start_times)) if digests}
 
 
-def _require_any(videos: Selection, splits: Sequence[str], labelled: bool = False) -> None:
+def _require_any(videos: VideoSelection, splits: Sequence[str], labelled: bool = False) -> None:
     """Raise StoreError if the dataset has no video in these splits. A pretrained model needs none."""
     if splits and not videos.total:
         noun, advice = ("labelled video", "; to train on test videos, set folds: 4") if labelled else ("video", "")
         raise StoreError(f"this dataset has no {noun} in {' or '.join(splits)}{advice}")
 
 
-def _compute_output(job: Job, run: Run, stage: ModelStage, output: Output, work: Work) -> Receipt:
+def _compute_output(job: Job, run: Run, stage: ModelStage, output: StepOutput, work: ModelWork) -> Receipt:
     """Run `work` under the artifact's lock and store its result, unless the store already has it."""
-    receipt = job.receipt(recipe=output.recipe.digest, failed=require(run, output.videos, stage.reads.values()))
+    receipt = job.receipt(
+        recipe=output.recipe.digest, failed=require_artifacts(run, output.videos, stage.reads.values())
+    )
     start = time.perf_counter()
     with artifact_lock(run.store, output.kind, output.key) as must_compute:
         if must_compute:
-            machine = machine_for(job.config.device if stage.recipe.uses_gpu else "cpu", job.threads)
+            machine = configure_machine(job.config.device if stage.recipe.uses_gpu else "cpu", job.threads)
             cameras = run.cameras(stage)
             videos = [
                 replace(_features(run, row, stage, output.taught), camera=cameras.get(row, ""))
@@ -143,7 +146,7 @@ def _features(run: Run, row: int, stage: ModelStage, taught: bool) -> Features:
         width=run.size(row)[1],
         split=run.videos[row].split,
         annotation=run.annotation(stage, row) if taught else None,
-        truth=truth_of(run, row) if taught and stage.recipe.taught == "pixels" else None,
+        truth=load_ground_truth(run, row) if taught and stage.recipe.taught == "pixels" else None,
         open=partial(open_kind, keys),  # type: ignore[arg-type]
         id=run.videos[row].id,
         clock=partial(run.seconds, row),

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from features.datasets.base import NORMAL, Annotation
-from features.datasets.benchmarks.base_weak import WeakVideos
+from features.datasets.benchmarks.base_weak import WeakDataset
 from features.datasets.benchmarks.msad import Msad
 from features.datasets.benchmarks.shanghaitech_weak import ShanghaiTechWeak
 from features.datasets.benchmarks.ucf_crime import UcfCrime
@@ -26,7 +26,7 @@ def crops(folder: str, names: tuple[str, ...], count: int, more: tuple[str, ...]
     return [f"{folder}{name}__{crop}.npy{end}" for name, end in zip(names, more, strict=True) for crop in range(count)]
 
 
-def opened(kind: type[WeakVideos], root: Path, names: tuple[str, ...], **options: object) -> WeakVideos:
+def opened(kind: type[WeakDataset], root: Path, names: tuple[str, ...], **options: object) -> WeakDataset:
     """The data set, with features of two clips for each video."""
     features(root / "clips", dict.fromkeys(names, 2))
     return kind(root, root / "work", **options)

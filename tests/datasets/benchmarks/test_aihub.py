@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from features.datasets.base import Recording
-from features.datasets.benchmarks.aihub import Aihub, BlockLabels, EventLabels, seconds, split_of
+from features.datasets.benchmarks.aihub import Aihub, BlockLabels, EventLabels, parse_seconds, split_of
 from features.errors import ConfigError, DatasetError
 from tests.datasets import layouts, posed_layouts
 
@@ -179,7 +179,7 @@ def test_xml_labels_that_make_no_sense_are_named(tmp_path: Path, change: tuple[s
 
 @pytest.mark.parametrize("text, expected", [("00:02:10.5", 130.5), ("1:00:00", 3600.0), (" 00:00:01. ", 1.0)])
 def test_times_are_hours_minutes_and_seconds(text: str, expected: float) -> None:
-    assert seconds(text) == expected
+    assert parse_seconds(text) == expected
 
 
 @pytest.mark.parametrize("content, problem", [

@@ -7,12 +7,18 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from features.datasets.annotations.clip_labels import clip_labels, expanded, expanded_by, ground_truth, runs_from
+from features.datasets.annotations.clip_labels import (
+    align_by_tail_rule,
+    align_to_clips,
+    clip_labels,
+    ground_truth,
+    to_half_open,
+)
 from features.datasets.base import ABNORMAL, NORMAL, Annotation
 from features.datasets.benchmarks.ucf_crime import DEEPMIL_WHOLE, Intervals, read_annotation, read_annotation_json
 from features.datasets.benchmarks.xd_violence import read_intervals
 from features.errors import DatasetError
-from features.video.windows import Tail, clip_count
+from features.video.windows import TailPolicy, clip_count
 
 pytestmark = pytest.mark.shared
 
@@ -44,7 +50,7 @@ def published(shared: Path, name: str) -> Mapping[str, np.ndarray]:
 def test_shanghaitech_of_tevad_has_a_clip_more_than_whole_ones_and_repeats_the_last_label(
     shared: Path, shanghaitech: dict[str, np.ndarray]
 ) -> None:
-    made = [expanded_by(labels, len(labels) // 16 + 1, "repeat-extra") for labels in shanghaitech.values()]
+    made = [align_by_tail_rule(labels, len(labels) // 16 + 1, "repeat-extra") for labels in shanghaitech.values()]
     known = published(shared, "shanghaitech_i3d/gt_published.npz")["gt_sh2_tevad_lego"]
     assert len(known) == 143_888 and np.array_equal(np.concatenate(made), known)
 
@@ -52,7 +58,7 @@ def test_shanghaitech_of_tevad_has_a_clip_more_than_whole_ones_and_repeats_the_l
 def test_shanghaitech_of_rtfm_follows_the_rule_in_its_abnormal_videos_and_fits_none_after_them(
     shared: Path, shanghaitech: dict[str, np.ndarray]
 ) -> None:
-    made = np.concatenate([expanded(labels, len(labels) // 16 + 1) for labels in shanghaitech.values()])
+    made = np.concatenate([align_to_clips(labels, len(labels) // 16 + 1) for labels in shanghaitech.values()])
     known = published(shared, "shanghaitech_i3d/gt_published.npz")["gt_sh_rtfm"]
     assert np.array_equal(made[:17_968], known[:17_968]) and not known[17_968:].any()
     assert len(made) - len(known) == 61 * 16
@@ -63,17 +69,17 @@ def test_shanghaitech_of_rtfm_follows_the_rule_in_its_abnormal_videos_and_fits_n
     ("repeat-extra", 143_888, 8_028), ("drop-last", 140_496, 7_932),
 ])  # fmt: skip
 def test_tail_rules_give_the_lengths_that_are_in_use_on_shanghaitech(
-    shanghaitech: dict[str, np.ndarray], tail: Tail, frames: int, abnormal: int
+    shanghaitech: dict[str, np.ndarray], tail: TailPolicy, frames: int, abnormal: int
 ) -> None:
     counts = {name: clip_count(len(labels), 16, 16, tail) for name, labels in shanghaitech.items()}
-    made = np.concatenate([expanded_by(labels, counts[name], tail) for name, labels in shanghaitech.items()])
+    made = np.concatenate([align_by_tail_rule(labels, counts[name], tail) for name, labels in shanghaitech.items()])
     assert (len(made), made.sum()) == (frames, abnormal)
 
 
 def test_ucf_crime_of_rtfm_and_lego(shared: Path, ucf: dict[str, tuple[Intervals, int]]) -> None:
     made = []
     for intervals, frames in ucf.values():
-        made.append(ground_truth(annotated(runs_from(intervals, "rtfm")), -(-frames // 16)))
+        made.append(ground_truth(annotated(to_half_open(intervals, "rtfm")), -(-frames // 16)))
     whole = np.concatenate(made)
     assert (len(whole), whole.sum()) == (1_114_144, 84_343)
     known = published(shared, "ucf_crime/gt_clips_published.npz")["compressed_gt_ucf_lego"]
@@ -86,7 +92,7 @@ def test_ucf_crime_of_deepmil_and_its_followers(shared: Path, ucf: dict[str, tup
     total = abnormal = 0
     for name, (intervals, frames) in ucf.items():
         clips = (frames if name in whole else frames - 1) // 16
-        made = ground_truth(annotated(runs_from(intervals, "half-open")), clips)
+        made = ground_truth(annotated(to_half_open(intervals, "half-open")), clips)
         assert np.array_equal(made, known[name]), name
         total, abnormal = total + len(made), abnormal + int(made.sum())
     assert (total, abnormal) == (1_109_680, 84_128)
@@ -96,7 +102,7 @@ def test_ucf_crime_of_deepmil_and_its_followers(shared: Path, ucf: dict[str, tup
     ("drop", 1_109_824), ("repeat", 1_114_144), ("repeat-extra", 1_114_464), ("drop-last", 1_109_504),
 ])  # fmt: skip
 def test_tail_rules_give_the_lengths_that_are_in_use_on_ucf_crime(
-    ucf: dict[str, tuple[Intervals, int]], tail: Tail, frames: int
+    ucf: dict[str, tuple[Intervals, int]], tail: TailPolicy, frames: int
 ) -> None:
     assert 16 * sum(clip_count(frames_, 16, 16, tail) for _, frames_ in ucf.values()) == frames
 
@@ -121,4 +127,4 @@ def test_xd_violence_by_its_evaluated_lengths(shared: Path) -> None:
 def test_features_of_rtfm_do_not_fit_ground_truth_of_whole_clips(shanghaitech: dict[str, np.ndarray]) -> None:
     labels = shanghaitech["01_001"]
     with pytest.raises(DatasetError, match=r"764 labels give 47 clips .* under 'drop', .* have 48, as under 'repeat'"):
-        expanded_by(labels, 48, "drop")
+        align_by_tail_rule(labels, 48, "drop")

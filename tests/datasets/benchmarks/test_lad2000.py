@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, Recording
-from features.datasets.benchmarks.lad2000 import CLASSES, Lad2000, Part, name_of
+from features.datasets.benchmarks.lad2000 import CLASSES, Lad2000, Lad2000Subset, dataset_name
 from features.errors import DatasetError
 from tests.datasets.weak_layouts import by_id, ids, lines, pickled
 
@@ -83,13 +83,13 @@ def arnet_labels(root: Path, frames: dict[str, list[float]], videos: dict[str, f
     ("LV", "lv_01", ABNORMAL, (240, 320), 25.0),
 ])  # fmt: skip
 def test_other_data_sets_in_the_same_tree(
-    tmp_path: Path, part: Part, abnormal: str, category: str, size: tuple[int, int], fps: float
+    tmp_path: Path, part: Lad2000Subset, abnormal: str, category: str, size: tuple[int, int], fps: float
 ) -> None:
     both = (abnormal, f"{abnormal}5")
     write_tree(tmp_path / part, [both[0]], [both[1]])
     arnet_labels(tmp_path / part, {name: [0.0, 1.0, 1.0] for name in both}, dict.fromkeys(both, 1.0))
     dataset = opened(tmp_path, part=part)
-    assert dataset.name == name_of(part)
+    assert dataset.name == dataset_name(part)
     videos = dataset.videos()
     assert [video.split for video in videos] == ["train", "test"]
     assert {video.annotation for video in videos} == {Annotation(category, ((1, 3),))}

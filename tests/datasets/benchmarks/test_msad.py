@@ -9,7 +9,7 @@ import pytest
 
 from features.datasets.base import NORMAL, Annotation
 from features.datasets.benchmarks.msad import Msad, read_annotation
-from features.datasets.clip_formats.lists import ClipVideo, flat_truth
+from features.datasets.clip_formats.lists import ClipVideo, concatenate_ground_truth
 from features.errors import DatasetError
 from tests.datasets.weak_layouts import by_id, features, ids, lines, of_split, totals
 
@@ -102,7 +102,7 @@ def test_the_published_ground_truth_is_made_anew(shared: Path, tmp_path: Path) -
         ClipVideo(video.id, "test", video.annotation, dataset.labels(video.id), rows[video.id[5:]], True)
         for video in test
     ]
-    assert np.array_equal(flat_truth(found), truth)
+    assert np.array_equal(concatenate_ground_truth(found), truth)
     assert not [note for note in dataset.notes() if "official counts" in note]
     training = Counter(entry.annotation.abnormal for entry in dataset.entries.values() if entry.split == "train")
     assert training == {True: 120, False: 360} and len(read_annotation(tmp_path / "anomaly_annotation.csv")) == 240

@@ -8,9 +8,9 @@ import pytest
 
 from examples.trajectories_from_npz import trajectories, write_tree
 from features.datasets.base import Recording
-from features.datasets.benchmarks.trajectories import Trajectories
+from features.datasets.benchmarks.trajectories import TrajectoryDataset
 from features.errors import ConfigError, DatasetError
-from features.pipeline.receipts import receipts
+from features.pipeline.receipts import read_receipts
 from tests.datasets import posed_layouts
 from tests.support.lab import Lab, computed
 
@@ -31,8 +31,8 @@ def tree(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def opened(root: Path, **options: object) -> Trajectories:
-    return Trajectories(root, root / "work", **options)
+def opened(root: Path, **options: object) -> TrajectoryDataset:
+    return TrajectoryDataset(root, root / "work", **options)
 
 
 @pytest.mark.parametrize("inside", [".", "HR-ShanghaiTech"])
@@ -114,7 +114,7 @@ def test_it_fails_where_its_poses_are_imported_and_the_others_go_on(
     plan = Lab(tree).run(**asked)
     others = ["testing/01_0014", "testing/02_0128", "training/02_005"]
     assert (computed(plan)["poses"], computed(plan)["tracks"]) == (others, others)
-    failure, *again = [receipt.failed for receipt in receipts(plan.folder) if receipt.failed]
+    failure, *again = [receipt.failed for receipt in read_receipts(plan.folder) if receipt.failed]
     assert all(later == failure for later in again)
     assert list(failure) == ["training/01_001"]
     assert f"{broken} is not a valid table of numbers" in failure["training/01_001"]

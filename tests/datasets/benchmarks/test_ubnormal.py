@@ -8,7 +8,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from features.datasets.annotations.object_masks import AbnormalObject, abnormal_at, is_frame_array, read_tracks
+from features.datasets.annotations.object_masks import AbnormalObject, abnormal_object_ids, is_frame_array, read_tracks
 from features.datasets.base import Recording
 from features.datasets.benchmarks.ubnormal import NAME, UBnormal, read_lists
 from features.errors import DatasetError
@@ -219,7 +219,7 @@ def test_a_wrong_line_is_named(tmp_path: Path, text: str, problem: str) -> None:
 def test_objects_are_abnormal_from_their_first_frame_to_their_last(
     frame: int, last_included: bool, numbers: list[int]
 ) -> None:
-    assert abnormal_at([AbnormalObject(1, 2, 4), AbnormalObject(2, 3, 6)], frame, last_included) == numbers
+    assert abnormal_object_ids([AbnormalObject(1, 2, 4), AbnormalObject(2, 3, 6)], frame, last_included) == numbers
 
 
 @pytest.mark.shared

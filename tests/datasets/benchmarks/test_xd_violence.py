@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from features.datasets.base import NORMAL, Annotation, Recording
-from features.datasets.benchmarks.xd_violence import CODES, XdViolence, category_of
+from features.datasets.benchmarks.xd_violence import CLASS_CODES, XdViolence, category_of
 from features.errors import DatasetError
 from tests.datasets import layouts
 from tests.datasets.weak_layouts import by_id, features, ids, lines, of_split, totals
@@ -106,4 +106,4 @@ def test_the_published_lists_have_the_published_totals(shared: Path, tmp_path: P
     assert totals(dataset.labels(video.id) for video in of_split(dataset, "test")) == (2_330_384, 537_805)
     training = Counter(entry.annotation.abnormal for entry in dataset.entries.values() if entry.split == "train")
     test = Counter(video.annotation.category for video in dataset.videos())
-    assert training == {True: 1905, False: 2049} and test[NORMAL] == 300 and set(test) == set(CODES.values())
+    assert training == {True: 1905, False: 2049} and test[NORMAL] == 300 and set(test) == set(CLASS_CODES.values())

@@ -8,7 +8,7 @@ import numpy as np
 
 from features.datasets.clip_formats.base import ClipFile, of_array
 from features.store.artifact import Artifact
-from features.video.index import Index
+from features.video.index import VideoIndex
 
 
 def clips(rows: int, crops: int = 1, channels: int = 6, seed: int = 0) -> np.ndarray:
@@ -45,7 +45,7 @@ class PublishedVideo:
         self.frames = len(self.numbers)
         self.digest = "0" * 64
         seconds = tuple(np.arange(self.total) / 25)
-        self.index = Index(self.digest, self.reader, self.total, self.height, self.width, 0, seconds, (0,))
+        self.index = VideoIndex(self.digest, self.reader, self.total, self.height, self.width, 0, seconds, (0,))
 
     def blocks(self, rows: int) -> Iterator[np.ndarray]:
         raise AssertionError("pictures were asked for")

@@ -10,10 +10,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from features.datasets.clip_formats import base, clip_format, detect
-from features.datasets.clip_formats.npy import CropFiles, OneView
+from features.datasets.clip_formats.npy import CropFilesFormat, SingleCropFormat
 from features.errors import ConfigError, SourceError
 from features.registry import names
-from features.store.hdf5 import opened
+from features.store.hdf5 import open_hdf5
 from tests.datasets.clip_formats.samples import clips, table, whole
 
 FORMATS = sorted(names("clip-format"))
@@ -132,13 +132,13 @@ class TestNpy:
 class TestHalfPrecision:
     def test_it_is_written_as_published(self, tmp_path: Path) -> None:
         features = clips(88, crops=10, channels=512)
-        files = CropFiles(half=True).write(tmp_path, [("Abuse028_x264", table(features))])["Abuse028_x264"]
+        files = CropFilesFormat(half=True).write(tmp_path, [("Abuse028_x264", table(features))])["Abuse028_x264"]
         assert files[5].name == "Abuse028_x264__5.npy" and files[5].stat().st_size == 90_240
         assert np.array_equal(np.load(files[5]), features[:, 5].astype(np.float16))
 
     def test_numbers_that_are_too_large_for_it_are_refused(self, tmp_path: Path) -> None:
         with pytest.raises(ConfigError, match="beyond 65504, which half precision cannot hold"):
-            OneView(half=True).write(tmp_path, [("v", table(clips(2) * 1e6))])
+            SingleCropFormat(half=True).write(tmp_path, [("v", table(clips(2) * 1e6))])
 
 
 class TestCropFiles:
@@ -166,7 +166,7 @@ class TestCropFiles:
             clip_format("crop-files").load(files, "v")
 
     def test_urdmu_writes_one_underscore(self, tmp_path: Path) -> None:
-        written = CropFiles("_").write(tmp_path, [("v", table(clips(4, crops=5)))])["v"]
+        written = CropFilesFormat("_").write(tmp_path, [("v", table(clips(4, crops=5)))])["v"]
         assert [path.name for path in written] == [f"v_{number}.npy" for number in range(5)]
 
 
@@ -214,7 +214,7 @@ class TestMist:
         with path.open() as other:
             fcntl.flock(other, fcntl.LOCK_EX)
             assert clip_format("mist").load([path], "a").rows == 3
-            opened(path, "w").close()
+            open_hdf5(path, "w").close()
 
     def test_a_video_that_is_not_in_it_is_told(self, tmp_path: Path) -> None:
         (path,) = clip_format("mist").write(tmp_path, [("a", table(clips(3)))])["a"]
@@ -280,7 +280,7 @@ def test_other_files_are_refused() -> None:
 def test_blocks_put_together_are_the_whole(rows: int, crops: int, block: int) -> None:
     features = clips(rows, crops)
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(base, "BLOCK", block)
+        patch.setattr(base, "BLOCK_VALUES", block)
         blocks = list(table(features).blocks())
     np.testing.assert_array_equal(np.concatenate([part for _, part in blocks]), features)
     assert [first for first, _ in blocks] == list(np.cumsum([0, *(len(part) for _, part in blocks)])[:-1])

@@ -7,7 +7,7 @@ import pytest
 
 from features.datasets.clip_formats import clip_format
 from features.datasets.clip_formats.trainers import TRAINERS
-from features.extract.clips.imported import PUBLISHED, ImportRecipe
+from features.extract.clips.imported import KNOWN_RELEASES, ClipImportRecipe
 from features.extract.clips.segments import SEGMENT_RULES
 from features.registry import names
 
@@ -24,7 +24,7 @@ def first_cells(text: str) -> set[str]:
 
 
 def test_every_format_parameter_provenance_and_trainer_has_a_row(text: str) -> None:
-    assert {*names("clip-format"), *ImportRecipe.model_fields, *PUBLISHED, *TRAINERS} <= first_cells(text)
+    assert {*names("clip-format"), *ClipImportRecipe.model_fields, *KNOWN_RELEASES, *TRAINERS} <= first_cells(text)
 
 
 def test_every_ending_and_rule_is_named(text: str) -> None:

@@ -8,7 +8,7 @@ import pytest
 
 from features.config.schema import load_config
 from features.datasets.clip_formats import clip_format
-from features.extract.clips.segments import sultani_segments, unit_length
+from features.extract.clips.segments import l2_normalise, sultani_segments
 from features.pipeline.planner import make_plan
 from features.pipeline.run_loader import open_run
 from tests.datasets.clip_formats.samples import clips, table
@@ -139,7 +139,7 @@ class TestExport:
         features("export", "clips", "--layout", "sultani", "--crop", "0", "--out", "out")
         path = Path("out/features/test/2_C.txt")
         found = clip_format("sultani").load([path], "2").read(0, 32)[:, 0]
-        wanted = unit_length(sultani_segments(clips(3, 10, seed=2)[:, 0]))
+        wanted = l2_normalise(sultani_segments(clips(3, 10, seed=2)[:, 0]))
         np.testing.assert_allclose(found, wanted, atol=5e-7)
         assert Path("out/features/normal/1_C.txt").exists()
 
@@ -185,7 +185,7 @@ class TestExport:
 def test_segments_come_out_as_they_went_in(project: Path, features: Run) -> None:
     for path in (project / "published").iterdir():
         path.unlink()
-    segments = unit_length(clips(32, channels=16))
+    segments = l2_normalise(clips(32, channels=16))
     clip_format("sultani").write(project / "published", [(number, table(segments)) for number in "123"])
     assert features("import", "clips", "published", "--layout", "segments")[0] == 0
     features("export", "clips", "--layout", "sultani", "--out", "out")

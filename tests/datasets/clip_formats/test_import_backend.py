@@ -10,7 +10,7 @@ import pytest
 from features.datasets.base import numbered_files
 from features.datasets.clip_formats import base, clip_format
 from features.errors import ConfigError, SourceError
-from features.extract.clips.imported import PUBLISHED, ImportRecipe
+from features.extract.clips.imported import KNOWN_RELEASES, ClipImportRecipe
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.clips.table import Clips, read_clips
 from features.extract.feature import Machine
@@ -74,7 +74,7 @@ def test_it_is_said_by_which_rule_the_rows_lie_in_time(store: Store, tmp_path: P
 
 
 def test_long_files_are_read_block_by_block(store: Store, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(base, "BLOCK", 60)
+    monkeypatch.setattr(base, "BLOCK_VALUES", 60)
     features = clips(40, crops=5)
     found, values = imported(store, PublishedVideo(published(tmp_path, features), total=640))
     np.testing.assert_array_equal(values, features)
@@ -111,12 +111,12 @@ def test_of_a_recording_the_source_itself_is_read(store: Store, tmp_path: Path) 
     assert len(imported(store, PublishedVideo({}, reader="none", path=path))[0]) == 6
 
 
-@pytest.mark.parametrize("name", sorted(name for name, known in PUBLISHED.items() if "tail" in known))
+@pytest.mark.parametrize("name", sorted(name for name, known in KNOWN_RELEASES.items() if "tail" in known))
 def test_of_a_recording_whose_frames_were_counted_by_its_clips_they_lie_side_by_side(
     name: str, store: Store, tmp_path: Path
 ) -> None:
     files = published(tmp_path, clips(6), {"mist": "mist", "arnet": "arnet"}.get(name, "crop-files"))
-    stride = PUBLISHED[name].get("stride", 16)
+    stride = KNOWN_RELEASES[name].get("stride", 16)
     found, _ = imported(store, PublishedVideo(files, total=6 * stride, reader="none"), provenance=name)
     assert found.start.tolist() == [stride * row for row in range(6)]
 
@@ -147,23 +147,23 @@ def test_a_file_of_many_videos_gives_each_its_own(store: Store, tmp_path: Path) 
     np.testing.assert_array_equal(found[1], clips(6))
 
 
-@pytest.mark.parametrize("name", sorted(PUBLISHED))
+@pytest.mark.parametrize("name", sorted(KNOWN_RELEASES))
 def test_a_provenance_stands_for_what_is_known_of_it(name: str) -> None:
-    known = PUBLISHED[name]
-    said = ImportRecipe.configured({"provenance": name}, CONTEXT).content()["parameters"]
+    known = KNOWN_RELEASES[name]
+    said = ClipImportRecipe.configured({"provenance": name}, CONTEXT).content()["parameters"]
     assert said == said | dict(known)
     assert " " in said["provenance"]
 
 
 def test_a_mistyped_provenance_is_not_taken_for_words() -> None:
     with pytest.raises(ConfigError, match=r"unknown provenance 'rtmf' \(did you mean 'rtfm'"):
-        ImportRecipe.configured({"provenance": "rtmf"}, CONTEXT)
+        ClipImportRecipe.configured({"provenance": "rtmf"}, CONTEXT)
 
 
 def test_what_is_said_beside_a_provenance_replaces_its_part() -> None:
-    found = ImportRecipe.configured({"provenance": "rtfm", "tail": "repeat"}, CONTEXT)
+    found = ClipImportRecipe.configured({"provenance": "rtfm", "tail": "repeat"}, CONTEXT)
     assert (found.tail, found.crop_axis) == ("repeat", "second")
-    assert ImportRecipe.configured({"provenance": "by hand"}, CONTEXT).provenance == "by hand"
+    assert ClipImportRecipe.configured({"provenance": "by hand"}, CONTEXT).provenance == "by hand"
 
 
 @pytest.mark.parametrize(

@@ -7,9 +7,9 @@ import numpy as np
 import pytest
 
 from features.datasets.base import Video, files_of, numbered_files
-from features.datasets.precomputed.matching import with_published
+from features.datasets.precomputed.matching import attach_precomputed
 from features.errors import ConfigError, SourceError
-from features.pipeline.sources import NO_FILE, file_digests, only, scan_of
+from features.pipeline.sources import NO_FILE_DIGEST, file_digests, keep_roles, lookup_videos
 from features.video.scan import ScanCache
 
 
@@ -25,7 +25,9 @@ def touch(folder: Path, *names: str) -> list[Path]:
 
 
 def found(folder: Path, *names: str) -> list[list[Path]]:
-    return [files_of(one.files, "clips") for one in with_published([video(name) for name in names], {"clips": folder})]
+    return [
+        files_of(one.files, "clips") for one in attach_precomputed([video(name) for name in names], {"clips": folder})
+    ]
 
 
 @pytest.mark.parametrize(
@@ -116,14 +118,14 @@ class TestDigests:
         for path in paths:
             scans.make_digest(path)
         listed = [Video("v", folder / "v.mp4", "test", numbered_files("clips", paths))]
-        digest = scan_of(scans, listed, ["clips"]).files["clips"][0]
+        digest = lookup_videos(scans, listed, ["clips"]).files["clips"][0]
         assert file_digests(scans, listed[0], ["clips"]) == {"clips": digest}
         return digest
 
     def test_every_crop_enters_the_key(self, tmp_path: Path) -> None:
         paths = touch(tmp_path, "v__0.npy", "v__1.npy")
         both = self.sources(tmp_path, paths)
-        assert len({both, self.sources(tmp_path, paths[:1]), self.sources(tmp_path, paths[::-1]), NO_FILE}) == 4
+        assert len({both, self.sources(tmp_path, paths[:1]), self.sources(tmp_path, paths[::-1]), NO_FILE_DIGEST}) == 4
         paths[1].write_bytes(b"changed")
         assert self.sources(tmp_path, paths) != both
 
@@ -137,19 +139,19 @@ class TestDigests:
         scans = ScanCache(tmp_path / "scans")
         scans.make_digest(paths[0])
         listed = [Video("v", tmp_path / "v.mp4", "test", numbered_files("clips", paths))]
-        assert scan_of(scans, listed, ["clips"]).files == {"clips": [""]}
+        assert lookup_videos(scans, listed, ["clips"]).files == {"clips": [""]}
 
 
 def test_new_files_take_the_place_of_all_that_the_data_set_knew(tmp_path: Path) -> None:
     (path,) = touch(tmp_path, "v.npy")
     own = numbered_files("clips", [Path("/own/v__0.npy"), Path("/own/v__1.npy")]) | {"poses": Path("/own/v.json")}
-    listed = with_published([Video("v", Path("/v.mp4"), "test", own)], {"clips": tmp_path})
+    listed = attach_precomputed([Video("v", Path("/v.mp4"), "test", own)], {"clips": tmp_path})
     assert listed[0].files == {"clips": path, "poses": Path("/own/v.json")}
 
 
 def test_files_of_roles_that_nothing_reads_are_left_out() -> None:
     own = numbered_files("clips", [Path("a"), Path("b")]) | {"poses": Path("c")}
-    assert only([Video("v", Path("v.mp4"), "test", own)], ["clips"])[0].files == {
+    assert keep_roles([Video("v", Path("v.mp4"), "test", own)], ["clips"])[0].files == {
         "clips": Path("a"),
         "clips/1": Path("b"),
     }

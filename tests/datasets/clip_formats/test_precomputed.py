@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from features.datasets.base import Video
-from features.datasets.precomputed.matching import with_published
+from features.datasets.precomputed.matching import attach_precomputed
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.clips.table import read_clips
 from features.extract.feature import Machine
@@ -119,7 +119,7 @@ def test_what_an_author_wrote_is_imported(author: str, tmp_path: Path) -> None:
     features = clips(rows, crops, channels=8)
     for seed, name in enumerate(("01_0014", "01_0015")):
         write(tmp_path / "published", name, features if not seed else clips(rows, crops, channels=8, seed=seed))
-    (listed, _) = with_published(
+    (listed, _) = attach_precomputed(
         [Video(f"test/{name}", Path(f"{name}.avi"), "test") for name in ("01_0014", "01_0015")],
         {"clips": tmp_path / "published"},
     )

@@ -14,9 +14,9 @@ from features.extract.clips.segments import (
     SEGMENTS,
     arnet_bounds,
     average_segments,
+    l2_normalise,
     sultani_bounds,
     sultani_segments,
-    unit_length,
 )
 from tests.support.paths import GOLDEN_DIR
 
@@ -96,7 +96,7 @@ def test_crops_are_carried_along() -> None:
 
 
 def test_unit_length_leaves_zeros_alone() -> None:
-    found = unit_length(np.array([[3.0, 4.0], [0.0, 0.0]]))
+    found = l2_normalise(np.array([[3.0, 4.0], [0.0, 0.0]]))
     assert found.tolist() == [[0.6, 0.8], [0.0, 0.0]]
 
 

@@ -9,9 +9,9 @@ import numpy as np
 import pytest
 
 from features.datasets.base import NORMAL, Annotation
-from features.datasets.clip_formats.lists import ClipVideo, Export, flat_truth
-from features.datasets.clip_formats.trainers import TRAINERS, trainer, write_pickle
-from features.datasets.formats.unpickle import read_plain
+from features.datasets.clip_formats.lists import ClipExport, ClipVideo, concatenate_ground_truth
+from features.datasets.clip_formats.trainers import TRAINERS, get_trainer, write_pickle
+from features.datasets.formats.unpickle import read_plain_pickle
 from features.errors import ConfigError
 
 
@@ -39,7 +39,7 @@ def finished(
     files: Mapping[str, Sequence[Path]] = {
         one.name: [Path(f"/f/{one.name}__{crop}.npy") for crop in range(crops)] for one in videos
     }
-    return TRAINERS[name].finish(Export(folder, videos, files, "ucf", classes))
+    return TRAINERS[name].finish(ClipExport(folder, videos, files, "ucf", classes))
 
 
 def lines(path: Path) -> list[str]:
@@ -58,7 +58,7 @@ class TestPathLists:
         ]
 
     def test_names_in_the_trainer_s_command_are_words_of_a_shell(self, tmp_path: Path) -> None:
-        first, *_ = TRAINERS["rtfm"].finish(Export(tmp_path, [], {}, "vids #1"))
+        first, *_ = TRAINERS["rtfm"].finish(ClipExport(tmp_path, [], {}, "vids #1"))
         assert first.endswith("--test-rgb-list 'vids #1-i3d-test-10crop.list' --gt 'gt-vids #1.npy'")
 
     def test_the_ground_truth_has_sixteen_labels_a_clip_in_the_lists_order(self, tmp_path: Path) -> None:
@@ -174,32 +174,34 @@ class TestPathLists:
 
     def test_where_clips_reach_beyond_the_video_its_last_label_counts(self) -> None:
         one = video("t", labels=np.repeat([0, 1], [40, 10]).astype(np.int8), rows=4)
-        assert flat_truth([one]).tolist() == [0.0] * 40 + [1.0] * 24
+        assert concatenate_ground_truth([one]).tolist() == [0.0] * 40 + [1.0] * 24
 
 
 class TestLabelFiles:
     def test_arnet_gets_splits_and_pickles(self, tmp_path: Path) -> None:
         remarks = finished("arnet", tmp_path)
         assert lines(tmp_path / "train_split.txt") == ["n1", "a1", "n2"]
-        frames = read_plain(tmp_path / "GT" / "frame_label.pickle")
+        frames = read_plain_pickle(tmp_path / "GT" / "frame_label.pickle")
         assert sorted(frames) == ["a2", "a3", "n1", "n2", "n3"]
         assert (frames["a2"].shape, int(frames["a2"].sum())) == ((50,), 10)
         assert frames["a3"].shape == (64,), "as long as the scores of a last clip that was filled up"
-        assert read_plain(tmp_path / "GT" / "video_label.pickle")["a1"] == [1.0]
+        assert read_plain_pickle(tmp_path / "GT" / "video_label.pickle")["a1"] == [1.0]
         assert remarks[-1] == "GT/frame_label.pickle: 5 of 6 videos"
 
     def test_lad2000_gets_classes_by_name_and_normal_last(self, tmp_path: Path) -> None:
         known = [one for one in VIDEOS if one.known]
         TRAINERS["lad2000"].check(known)
         finished("lad2000", tmp_path, known)
-        labels = read_plain(tmp_path / "GT" / "video_label_IET.pickle")
+        labels = read_plain_pickle(tmp_path / "GT" / "video_label_IET.pickle")
         assert labels == {"n1": 2, "n2": 2, "n3": 2, "a2": 0, "a3": 1}
-        assert read_plain(tmp_path / "GT" / "frame_label_IET.pickle")["a3"].shape == (1, 64), "as long as its scores"
+        assert read_plain_pickle(tmp_path / "GT" / "frame_label_IET.pickle")["a3"].shape == (1, 64), (
+            "as long as its scores"
+        )
 
     def test_lad2000_numbers_all_classes_of_the_data_set_whichever_are_there(self, tmp_path: Path) -> None:
         known = [one for one in VIDEOS if one.known]
         finished("lad2000", tmp_path, known, classes=("Abuse", "Arson", "Burglary", "Fighting"))
-        labels = read_plain(tmp_path / "GT" / "video_label_IET.pickle")
+        labels = read_plain_pickle(tmp_path / "GT" / "video_label_IET.pickle")
         assert labels == {"n1": 4, "n2": 4, "n3": 4, "a2": 1, "a3": 3}
 
     def test_lad2000_is_fully_supervised(self) -> None:
@@ -233,9 +235,9 @@ class TestLabelFiles:
         write_pickle(tmp_path / "labels.pickle", {"v": np.zeros(3, np.float32)})
         content = (tmp_path / "labels.pickle").read_bytes()
         assert b"numpy.core.multiarray" in content and b"numpy._core" not in content
-        assert read_plain(tmp_path / "labels.pickle")["v"].tolist() == [0.0, 0.0, 0.0]
+        assert read_plain_pickle(tmp_path / "labels.pickle")["v"].tolist() == [0.0, 0.0, 0.0]
 
 
 def test_an_unknown_trainer_gets_the_nearest_known_one() -> None:
     with pytest.raises(ConfigError, match=r"trainer 'rtmf' is not known .did you mean 'rtfm'"):
-        trainer("rtmf")
+        get_trainer("rtmf")

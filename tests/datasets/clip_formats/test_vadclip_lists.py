@@ -9,7 +9,7 @@ import pytest
 from features.datasets.base import Dataset
 from features.datasets.benchmarks.ucf_crime import UcfCrime
 from features.datasets.benchmarks.xd_violence import XdViolence
-from features.datasets.clip_formats.lists import ClipVideo, Export, flat_truth, segments_of
+from features.datasets.clip_formats.lists import ClipExport, ClipVideo, concatenate_ground_truth, segments_of
 from features.errors import ConfigError
 from features.extract.clips.presets import PRESETS
 from features.video.windows import clip_count
@@ -32,7 +32,7 @@ def rows(frames: int) -> int:
     return clip_count(frames, view["length"], view["stride"], view["tail"])
 
 
-def exported(dataset: Dataset, frames: dict[str, int]) -> Export:
+def exported(dataset: Dataset, frames: dict[str, int]) -> ClipExport:
     """The test videos of a data set with as many clips as the preset gives, and labels of all their frames."""
     found = []
     for entry in dataset.entries.values():  # type: ignore[attr-defined]
@@ -40,33 +40,33 @@ def exported(dataset: Dataset, frames: dict[str, int]) -> Export:
             count = frames[entry.name]
             labels = entry.annotation.labels(count)
             found.append(ClipVideo(entry.name, "test", entry.annotation, labels, rows(count), True))
-    return Export(Path(), found, {}, "")
+    return ClipExport(Path(), found, {}, "")
 
 
 @pytest.fixture
-def ucf(shared: Path, tmp_path: Path) -> Export:
+def ucf(shared: Path, tmp_path: Path) -> ClipExport:
     dataset = UcfCrime(tmp_path, tmp_path, lists=shared / "data" / "ucf_crime", counting="half-open")
     return exported(dataset, frames_of(shared, "ucf_test_frames.txt"))
 
 
 @pytest.fixture
-def xd(shared: Path, tmp_path: Path) -> Export:
+def xd(shared: Path, tmp_path: Path) -> ClipExport:
     dataset = XdViolence(tmp_path, tmp_path, lists=shared / "data" / "xd_violence")
     return exported(dataset, frames_of(shared, "xd_test_frames.txt"))
 
 
-def test_row_counts_are_the_published_ones(ucf: Export, xd: Export) -> None:
+def test_row_counts_are_the_published_ones(ucf: ClipExport, xd: ClipExport) -> None:
     assert (len(ucf.videos), sum(video.rows for video in ucf.videos)) == (290, 69_368)
     assert (len(xd.videos), sum(video.rows for video in xd.videos)) == (800, 145_706)
 
 
-def test_the_ground_truth_has_the_published_totals(ucf: Export, xd: Export) -> None:
-    truth = flat_truth(ucf.abnormal_first("test"))
+def test_the_ground_truth_has_the_published_totals(ucf: ClipExport, xd: ClipExport) -> None:
+    truth = concatenate_ground_truth(ucf.abnormal_first("test"))
     assert (len(truth), truth.sum()) == (1_109_888, 84_160)
-    assert len(flat_truth(xd.abnormal_first("test"))) == 2_331_296
+    assert len(concatenate_ground_truth(xd.abnormal_first("test"))) == 2_331_296
 
 
-def test_segments_of_ucf_crime_are_the_published_ones_in_their_order(ucf: Export, shared: Path) -> None:
+def test_segments_of_ucf_crime_are_the_published_ones_in_their_order(ucf: ClipExport, shared: Path) -> None:
     published = json.loads((shared / "data" / "clip_lists" / "vadclip_ucf_segments.json").read_text())
     found = [segments_of(video) for video in ucf.abnormal_first("test")]
     assert [labels for _, labels in found] == published["labels"]
@@ -75,7 +75,7 @@ def test_segments_of_ucf_crime_are_the_published_ones_in_their_order(ucf: Export
 
 
 def test_segments_of_xd_violence_are_the_published_ones_where_the_name_tells_the_class(
-    xd: Export, shared: Path
+    xd: ClipExport, shared: Path
 ) -> None:
     published = json.loads((shared / "data" / "clip_lists" / "vadclip_xd_segments.json").read_text())
     compared, others = 0, []

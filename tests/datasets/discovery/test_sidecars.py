@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from features.datasets.discovery.videos import find_videos, images_left_out, videos_by_id
+from features.datasets.discovery.videos import find_videos, skipped_image_notes, videos_by_id
 from features.datasets.folder import Folder
 from tests.datasets import layouts
 
@@ -169,8 +169,8 @@ def test_the_data_set_says_what_is_left_out(tmp_path: Path) -> None:
     dataset = Folder(tmp_path, tmp_path / "work")
     videos = [video.path for video in dataset.videos()]
     assert "skipped because they look like masks or other sidecars of videos: a_gt and 1 more" in dataset.notes()
-    (said,) = images_left_out(videos)
+    (said,) = skipped_image_notes(videos)
     assert said.startswith("images skipped because they look like copies or other non-frames: ") and said.endswith(
         " and 1 more"
     )
-    assert images_left_out(videos[:1]) == []
+    assert skipped_image_notes(videos[:1]) == []

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from features.datasets.discovery.start_time import began
+from features.datasets.discovery.start_time import read_start_time
 from features.datasets.folder import Folder
 
 CHRISTMAS_EVE = "2026-12-24T08:53:00"
@@ -34,7 +34,7 @@ def _local_time(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     ],
 )  # fmt: skip
 def test_names_of_recorders_say_when_a_video_began(name: str) -> None:
-    assert began(Path("/videos") / name) == CHRISTMAS_EVE
+    assert read_start_time(Path("/videos") / name) == CHRISTMAS_EVE
 
 
 @pytest.mark.parametrize(
@@ -51,7 +51,7 @@ def test_names_of_recorders_say_when_a_video_began(name: str) -> None:
     ],
 )  # fmt: skip
 def test_other_names_say_nothing(name: str) -> None:
-    assert began(Path("/videos") / name) == ""
+    assert read_start_time(Path("/videos") / name) == ""
 
 
 @pytest.mark.parametrize(
@@ -68,7 +68,7 @@ def test_other_names_say_nothing(name: str) -> None:
     ],
 )  # fmt: skip
 def test_recorder_layouts(name: str) -> None:
-    assert began(Path("/videos") / name) == CHRISTMAS_EVE
+    assert read_start_time(Path("/videos") / name) == CHRISTMAS_EVE
 
 
 @pytest.mark.parametrize(
@@ -82,7 +82,7 @@ def test_recorder_layouts(name: str) -> None:
     ],
 )  # fmt: skip
 def test_twelve_hour_clock(name: str, time: str) -> None:
-    assert began(Path("/videos") / name) == f"2026-11-03T{time}"
+    assert read_start_time(Path("/videos") / name) == f"2026-11-03T{time}"
 
 
 @pytest.mark.parametrize(
@@ -101,13 +101,13 @@ def test_neighbours_tell_a_counter_from_a_time(tmp_path: Path, names: list[str],
     (folder := tmp_path / "2026-12-24").mkdir()
     for name in names:
         (folder / f"{name}.mp4").touch()
-    assert began(folder / f"{names[0]}.mp4") == expected
+    assert read_start_time(folder / f"{names[0]}.mp4") == expected
 
 
 def test_a_header_counts_only_if_it_agrees_with_the_folders(tmp_path: Path) -> None:
     (folder := tmp_path / "2026-12-28/porch").mkdir(parents=True)
-    assert began(mp4(folder / "09-52-58.mp4", SINCE_1904, 60)) == "2026-12-28T09:53:00"
-    assert began(mp4(folder / "03-00-00.mp4", SINCE_1904, 60)) == "2026-12-28T03:00:00"
+    assert read_start_time(mp4(folder / "09-52-58.mp4", SINCE_1904, 60)) == "2026-12-28T09:53:00"
+    assert read_start_time(mp4(folder / "03-00-00.mp4", SINCE_1904, 60)) == "2026-12-28T03:00:00"
 
 
 def mp4(path: Path, created: int, seconds: int, open_for: int = 0, version: int = 0) -> Path:
@@ -123,29 +123,29 @@ def mp4(path: Path, created: int, seconds: int, open_for: int = 0, version: int 
 
 @pytest.mark.parametrize("version", [0, 1])
 def test_an_mp4_file_says_it_in_utc(tmp_path: Path, version: int) -> None:
-    assert began(mp4(tmp_path / "clip.mp4", SINCE_1904, 600, version=version)) == "2026-12-28T09:53:00"
+    assert read_start_time(mp4(tmp_path / "clip.mp4", SINCE_1904, 600, version=version)) == "2026-12-28T09:53:00"
 
 
 def test_a_name_counts_more(tmp_path: Path) -> None:
-    assert began(mp4(tmp_path / "20261224_085300.mp4", SINCE_1904, 600)) == CHRISTMAS_EVE
+    assert read_start_time(mp4(tmp_path / "20261224_085300.mp4", SINCE_1904, 600)) == CHRISTMAS_EVE
 
 
 def test_the_time_of_a_long_file_may_be_that_of_its_end(tmp_path: Path) -> None:
-    assert began(mp4(tmp_path / "a.mp4", SINCE_1904, 7200)) == ""
-    assert began(mp4(tmp_path / "b.mp4", SINCE_1904, 7200, open_for=7200)) == "2026-12-28T09:53:00"
+    assert read_start_time(mp4(tmp_path / "a.mp4", SINCE_1904, 7200)) == ""
+    assert read_start_time(mp4(tmp_path / "b.mp4", SINCE_1904, 7200, open_for=7200)) == "2026-12-28T09:53:00"
 
 
 @pytest.mark.parametrize("created", [0, 2_082_844_800, 1_798_448_000])
 def test_a_clock_that_was_never_set_says_nothing(tmp_path: Path, created: int) -> None:
-    assert began(mp4(tmp_path / "clip.mp4", created, 60)) == ""
+    assert read_start_time(mp4(tmp_path / "clip.mp4", created, 60)) == ""
 
 
 def test_broken_files_say_nothing(tmp_path: Path) -> None:
     whole = mp4(tmp_path / "clip.mp4", SINCE_1904, 60).read_bytes()
     for length in range(0, len(whole) - 80, 7):
         (tmp_path / "cut.mp4").write_bytes(whole[:length])
-        assert began(tmp_path / "cut.mp4") == ""
-    assert began(tmp_path / "missing.mp4") == ""
+        assert read_start_time(tmp_path / "cut.mp4") == ""
+    assert read_start_time(tmp_path / "missing.mp4") == ""
 
 
 def test_a_folder_knows_it_of_its_videos(tmp_path: Path) -> None:

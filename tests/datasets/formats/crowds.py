@@ -5,7 +5,7 @@ from typing import Any
 import numpy as np
 from hypothesis import strategies as st
 
-from features.datasets.people import NOBODY, People, people
+from features.datasets.people import NO_TRACK_ID, People, make_people
 
 FIELDS = ("frames", "ids", "keypoints", "scores", "boxes")
 NUMBERS = st.floats(-1e4, 1e4, allow_nan=False)
@@ -18,7 +18,7 @@ def crowd(persons: int = 2, frames: int = 5, boxes: bool = False, scores: bool =
     rows = persons * frames
     keypoints = np.concatenate([rng.uniform(0, 300, (rows, 17, 2)), rng.uniform(0.1, 1, (rows, 17, 1))], axis=-1)
     corners = np.sort(rng.uniform(0, 300, (rows, 2, 2)), axis=1).reshape(rows, 4)
-    return people(
+    return make_people(
         np.repeat(np.arange(frames), persons),
         np.tile(np.arange(1, persons + 1), frames),
         keypoints,
@@ -42,9 +42,9 @@ def crowds(draw: st.DrawFn, boxes: bool = False, named: bool = True, plain: bool
     boxed = [
         [x, y, x + draw(size), y + draw(size), np.nan] for x, y in (draw(st.tuples(NUMBERS, NUMBERS)) for _ in places)
     ]
-    return people(
+    return make_people(
         np.array([frame for frame, _ in places], np.int64),
-        np.array([person if named else NOBODY for _, person in places], np.int64),
+        np.array([person if named else NO_TRACK_ID for _, person in places], np.int64),
         np.reshape(rows, (-1, 17, 3)),
         None if plain else np.array([draw(NUMBERS) for _ in places]),
         np.reshape(boxed, (-1, 5)) if boxes else None,

@@ -9,8 +9,8 @@ import numpy as np
 import pytest
 
 from features.datasets.base import Video
-from features.datasets.people import NOBODY
-from features.datasets.precomputed.matching import with_published
+from features.datasets.people import NO_TRACK_ID
+from features.datasets.precomputed.matching import attach_precomputed
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.poses.recipe import PosesRecipe
@@ -145,7 +145,7 @@ def test_what_an_author_wrote_is_imported(author: str, tmp_path: Path) -> None:
     folder = tmp_path / "published"
     folder.mkdir()
     write(folder, name)
-    (video,) = with_published([Video(f"test/{name}", Path(f"{name}.avi"), "test")], {"poses": folder})
+    (video,) = attach_precomputed([Video(f"test/{name}", Path(f"{name}.avi"), "test")], {"poses": folder})
     recipe = PosesRecipe.resolve("import", Context("folder", (), {"frames": FramesRecipe()}))
     store = Store(tmp_path / "store", create=True)
     with store.create("poses", "ab" * 32, recipe=recipe, inputs={"source": "0" * 64}) as out:
@@ -158,5 +158,5 @@ def test_what_an_author_wrote_is_imported(author: str, tmp_path: Path) -> None:
     scored = slice(None) if author != "HR-ShanghaiTech" else slice(2)
     np.testing.assert_array_equal(found.frames[order], np.repeat(range(FRAMES), len(PERSONS)))
     np.testing.assert_array_equal(found.keypoints[order][..., scored], whole[..., scored])
-    ids = [NOBODY] * len(PERSONS) if author == "COCO" else list(PERSONS)
+    ids = [NO_TRACK_ID] * len(PERSONS) if author == "COCO" else list(PERSONS)
     assert found.ids[order].tolist() == ids * FRAMES

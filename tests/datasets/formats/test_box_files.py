@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 import pytest
 
-from features.datasets.precomputed.boxes import read_frames
+from features.datasets.precomputed.boxes import read_box_file
 from features.errors import SourceError
 from tests.datasets.formats.box_files import AUTHORS, frame_boxes, save_boxes
 
@@ -17,7 +17,7 @@ FRAMES = [frame_boxes(3), frame_boxes(2, moving=1), frame_boxes(0), frame_boxes(
 
 
 def frames_of(path: Path) -> list[np.ndarray]:
-    boxes, offsets = read_frames(path)
+    boxes, offsets = read_box_file(path)
     assert boxes.dtype == np.float32
     return [boxes[first:after] for first, after in itertools.pairwise(offsets)]
 
@@ -59,7 +59,7 @@ def test_frames_may_share_their_boxes(tmp_path: Path) -> None:
 def test_anything_else_is_refused_with_its_place(frames: list[Any], message: str, tmp_path: Path) -> None:
     path = save_boxes(tmp_path / "bboxes_test.npy", frames)
     with pytest.raises(SourceError, match=f"{re.escape(str(path))}:? {re.escape(message)}"):
-        read_frames(path)
+        read_box_file(path)
 
 
 @pytest.mark.parametrize(
@@ -73,7 +73,7 @@ def test_anything_else_is_refused_with_its_place(frames: list[Any], message: str
 def test_arrays_of_numbers_that_are_no_boxes_are_refused(array: np.ndarray, message: str, tmp_path: Path) -> None:
     np.save(tmp_path / "bboxes_test.npy", array)
     with pytest.raises(SourceError, match=re.escape(message)):
-        read_frames(tmp_path / "bboxes_test.npy")
+        read_box_file(tmp_path / "bboxes_test.npy")
 
 
 @pytest.mark.parametrize("kept", [0, 5, 60, 200, -1])
@@ -81,18 +81,18 @@ def test_a_file_that_is_cut_short_is_refused(kept: int, tmp_path: Path) -> None:
     whole = save_boxes(tmp_path / "bboxes_test.npy", FRAMES).read_bytes()
     (tmp_path / "bboxes_test.npy").write_bytes(whole[:kept])
     with pytest.raises(SourceError, match=r"bboxes_test\.npy is (no npy file|not a complete pickle)"):
-        read_frames(tmp_path / "bboxes_test.npy")
+        read_box_file(tmp_path / "bboxes_test.npy")
     np.save(tmp_path / "bboxes_test.npy", np.zeros((3, 2, 4)))
     (tmp_path / "bboxes_test.npy").write_bytes((tmp_path / "bboxes_test.npy").read_bytes()[:-1])
     with pytest.raises(SourceError, match=r"bboxes_test\.npy is (cut short|no npy file)"):
-        read_frames(tmp_path / "bboxes_test.npy")
+        read_box_file(tmp_path / "bboxes_test.npy")
 
 
 def test_a_header_that_says_another_length_than_the_pickle_is_refused(tmp_path: Path) -> None:
     path = save_boxes(tmp_path / "bboxes_test.npy", FRAMES)
     path.write_bytes(path.read_bytes().replace(b"(5,)", b"(9,)"))
     with pytest.raises(SourceError, match="contains an array that does not match its header"):
-        read_frames(path)
+        read_box_file(path)
 
 
 def test_nothing_in_the_file_is_run(tmp_path: Path) -> None:
@@ -102,7 +102,7 @@ def test_nothing_in_the_file_is_run(tmp_path: Path) -> None:
 
     path = save_boxes(tmp_path / "bboxes_test.npy", [frame_boxes(1), Hostile()])  # type: ignore[list-item]
     with pytest.raises(SourceError, match="was rejected: it refers to"):
-        read_frames(path)
+        read_box_file(path)
     assert not (tmp_path / "run").exists()
     assert pickle.loads(pickle.dumps(Hostile())) is None
     assert (tmp_path / "run").exists()
@@ -114,6 +114,6 @@ def test_the_boxes_that_vec_published(name: str, shared: Path, tmp_path: Path) -
     stored = np.load(shared / "data" / name)
     clips = sorted(entry.removesuffix("_boxes") for entry in stored if entry.endswith("_boxes"))
     frames = [boxes for clip in clips for boxes in np.split(stored[f"{clip}_boxes"], stored[f"{clip}_offsets"][1:-1])]
-    boxes, offsets = read_frames(save_boxes(tmp_path / AUTHORS["vec"][0], frames, protocol=2))
+    boxes, offsets = read_box_file(save_boxes(tmp_path / AUTHORS["vec"][0], frames, protocol=2))
     assert len(offsets) - 1 == len(frames) > 1000
     np.testing.assert_array_equal(boxes, np.concatenate([stored[f"{clip}_boxes"] for clip in clips]))

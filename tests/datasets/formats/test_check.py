@@ -3,18 +3,18 @@
 import numpy as np
 import pytest
 
-from features.datasets.people import NOBODY, People, check_against, counted_from_zero, people
+from features.datasets.people import NO_TRACK_ID, People, make_people, to_zero_based, validate_poses
 from features.errors import SourceError
 from tests.datasets.formats.crowds import crowd
 
 
 def at(frames: list[int], ids: list[int] | None = None) -> People:
     count = len(frames)
-    return people(np.array(frames), np.array(ids or [1] * count), np.full((count, 17, 3), 5.0))
+    return make_people(np.array(frames), np.array(ids or [1] * count), np.full((count, 17, 3), 5.0))
 
 
 def check(found: People, frames: int = 10) -> tuple[str, ...]:
-    return check_against(found, frames, 480, 856, "1.json")
+    return validate_poses(found, frames, 480, 856, "1.json")
 
 
 def test_poses_within_the_video_are_fine() -> None:
@@ -24,7 +24,7 @@ def test_poses_within_the_video_are_fine() -> None:
 def test_a_file_that_counts_from_one_is_said_to_do_so() -> None:
     with pytest.raises(SourceError, match=r"1.json .* frames 1 to 10, .* off by one, .* set first_frame: 1"):
         check(at([1, 5, 10]))
-    assert check(counted_from_zero(at([1, 5, 10]), 1, "1.json")) == ()
+    assert check(to_zero_based(at([1, 5, 10]), 1, "1.json")) == ()
 
 
 @pytest.mark.parametrize("frames", [[0, 10], [3, 12], [1, 344], [2**31 - 1]])
@@ -35,7 +35,7 @@ def test_poses_beyond_the_end_are_of_another_video(frames: list[int]) -> None:
 
 def test_frame_zero_of_a_file_that_should_count_from_one() -> None:
     with pytest.raises(SourceError, match="has poses of frame 0, so it does not count from 1; set first_frame: 0"):
-        counted_from_zero(at([0, 3]), 1, "1.json")
+        to_zero_based(at([0, 3]), 1, "1.json")
 
 
 def test_a_person_who_is_twice_in_a_frame() -> None:
@@ -44,7 +44,7 @@ def test_a_person_who_is_twice_in_a_frame() -> None:
 
 
 def test_poses_of_nobody_in_particular_may_share_a_frame() -> None:
-    assert check(at([7, 7], [NOBODY, NOBODY])) == ()
+    assert check(at([7, 7], [NO_TRACK_ID, NO_TRACK_ID])) == ()
 
 
 def test_a_video_with_nobody_is_remarked() -> None:

@@ -10,8 +10,8 @@ import pytest
 from features.datasets.base import Video
 from features.datasets.formats import detect
 from features.datasets.formats.base import PoseFile
-from features.datasets.people import COCO17
-from features.datasets.precomputed.boxes import own_digests, own_files
+from features.datasets.keypoints import COCO17
+from features.datasets.precomputed.boxes import input_digests, video_input_digests
 from features.errors import SourceError
 
 X = list(range(10, 27))  # COCO's joint j has x = 10 + j
@@ -35,8 +35,8 @@ def load(folder: Path, content: Any) -> tuple[PoseFile, bool]:
     path = folder / "clip.json"
     path.write_text(json.dumps(content))
     video = Video("clip", folder / "clip.mp4", "test", {"poses": path})
-    digest = own_files(video, {"poses": DIGEST})["poses"]
-    assert own_digests([video], {"poses": [DIGEST]}) == {"poses": [digest]}
+    digest = video_input_digests(video, {"poses": DIGEST})["poses"]
+    assert input_digests([video], {"poses": [DIGEST]}) == {"poses": [digest]}
     return detect(path).load(path), digest != DIGEST
 
 

@@ -11,7 +11,7 @@ import numpy as np
 import pytest
 
 from features.datasets.formats import pose_format
-from features.datasets.people import NOBODY, People, people
+from features.datasets.people import NO_TRACK_ID, People, make_people
 from features.errors import ConfigError, SourceError
 from features.extract.feature import FeatureRecipe, Machine
 from features.extract.frames.recipe import FramesRecipe
@@ -22,7 +22,7 @@ from features.extract.tracks.recipe import TracksRecipe
 from features.recipe import Context
 from features.store.artifact import Artifact
 from features.store.store import Store
-from features.video.index import Index
+from features.video.index import VideoIndex
 from tests.datasets.formats.crowds import crowd, same, tracked
 
 
@@ -43,7 +43,7 @@ class PublishedVideo:
         self.frames = len(self.numbers)
         self.digest = "0" * 64
         seconds = tuple(np.arange(5) / 25)
-        self.index = Index(self.digest, self.reader, 5, 480, 856, 0, seconds, (0,))
+        self.index = VideoIndex(self.digest, self.reader, 5, 480, 856, 0, seconds, (0,))
 
     def blocks(self, rows: int) -> Iterator[np.ndarray]:
         raise AssertionError("pictures were asked for")
@@ -118,7 +118,7 @@ def test_a_frame_that_is_handed_out_twice_has_its_poses_twice(store: Store, tmp_
 
 def test_a_file_that_counts_from_one_is_an_error_until_it_is_said(store: Store, tmp_path: Path) -> None:
     whole = crowd(persons=1)
-    late = people(whole.frames + 1, whole.ids, whole.keypoints, whole.scores)
+    late = make_people(whole.frames + 1, whole.ids, whole.keypoints, whole.scores)
     video = PublishedVideo(published(tmp_path, late))
     with pytest.raises(SourceError, match="off by one, the file counts from 1; set first_frame: 1"):
         imported(store, video)
@@ -146,7 +146,7 @@ def test_unpadded_keys_that_reorder_frames_are_an_error_until_it_is_said(store: 
     path = tmp_path / "clip.json"
     path.write_text(json.dumps({"1": tracked(["10", "9"])}))
     video = PublishedVideo({"poses": path}, np.arange(20))
-    video.index = Index("0" * 64, "pyav", 20, 480, 856, 0, tuple(np.arange(20) / 25), (0,))
+    video.index = VideoIndex("0" * 64, "pyav", 20, 480, 856, 0, tuple(np.arange(20) / 25), (0,))
     with pytest.raises(SourceError, match=r"sort differently as text \('10' before '9'\).* set unpadded: sort"):
         imported(store, video)
     assert imported(store, video, unpadded="sort").frames.tolist() == [9, 10]
@@ -156,7 +156,7 @@ def test_remarks_are_said_with_the_video(store: Store, tmp_path: Path, caplog: p
     path = tmp_path / "clip.json"
     path.write_text(json.dumps({"1": tracked(["10", "9"])}))
     video = PublishedVideo({"poses": path})
-    video.index = Index("0" * 64, "pyav", 20, 480, 856, 0, tuple(np.arange(20) / 25), (0,))
+    video.index = VideoIndex("0" * 64, "pyav", 20, 480, 856, 0, tuple(np.arange(20) / 25), (0,))
     with caplog.at_level(logging.WARNING):
         imported(store, video, unpadded="sort")
     assert "test/01_0014: 1 of 1 tracks have frame keys that sort differently" in caplog.text
@@ -223,12 +223,12 @@ class TestTracks:
 
     def test_some_may_belong_to_no_track(self, store: Store, tmp_path: Path) -> None:
         found = crowd(persons=2)
-        found.ids[3] = NOBODY
+        found.ids[3] = NO_TRACK_ID
         assert self.tracks(store, tmp_path, found).tolist() == found.ids.tolist()
 
     def test_a_file_that_names_nobody_is_an_error(self, store: Store, tmp_path: Path) -> None:
         found = crowd()
-        found.ids[:] = NOBODY
+        found.ids[:] = NO_TRACK_ID
         with pytest.raises(SourceError, match="its poses have no ids; import poses with ids, or set tracks: byt"):
             self.tracks(store, tmp_path, found)
 

@@ -11,9 +11,9 @@ from features.datasets.formats import detect
 from features.datasets.formats.alphapose import AlphaPoseResults
 from features.datasets.formats.base import PoseFile
 from features.datasets.formats.coco import Coco
-from features.datasets.formats.njust import Njust
+from features.datasets.formats.njust import NjustFormat
 from features.datasets.formats.tracked_person import TrackedPerson
-from features.datasets.people import NOBODY
+from features.datasets.people import NO_TRACK_ID
 from tests.datasets.formats.crowds import crowd, pose, same, tracked
 
 
@@ -90,7 +90,7 @@ class TestAlphaPose:
     @pytest.mark.parametrize("idx", [{}, {"idx": [0.0]}, {"idx": [[0.0], [1.0]]}, {"idx": None}])
     def test_without_tracking_poses_are_nobodys_which_is_remarked(self, idx: dict[str, Any], tmp_path: Path) -> None:
         file = self.load(tmp_path, [result("0.jpg", **idx), result("0.jpg", **idx)])
-        assert file.people.ids.tolist() == [NOBODY, NOBODY]
+        assert file.people.ids.tolist() == [NO_TRACK_ID, NO_TRACK_ID]
         assert file.remarks[0].startswith("2 of 2 poses belong to no track")
 
     def test_box_and_track_are_kept(self, tmp_path: Path) -> None:
@@ -106,7 +106,7 @@ class TestAlphaPose:
 
 class TestNjust:
     def test_reference_point_and_area_follow_from_the_box(self, tmp_path: Path) -> None:
-        Njust().write(crowd(persons=1, frames=1, boxes=True), tmp_path / "1.json")
+        NjustFormat().write(crowd(persons=1, frames=1, boxes=True), tmp_path / "1.json")
         (entry,) = json.loads((tmp_path / "1.json").read_text())
         assert [entry["point_x"], entry["point_y"]] == entry["center"]
         assert entry["s_area"] == entry["w"] * entry["h"]
@@ -114,8 +114,8 @@ class TestNjust:
     def test_a_pose_without_a_box_gets_that_of_its_visible_joints(self, tmp_path: Path) -> None:
         found = crowd(persons=1, frames=1)
         found.keypoints[0, 3:] = 0
-        Njust().write(found, tmp_path / "1.json")
-        box = Njust().read(tmp_path / "1.json").boxes[0]
+        NjustFormat().write(found, tmp_path / "1.json")
+        box = NjustFormat().read(tmp_path / "1.json").boxes[0]
         np.testing.assert_allclose(box[:2], found.keypoints[0, :3, :2].min(axis=0))
         np.testing.assert_allclose(box[2:4], found.keypoints[0, :3, :2].max(axis=0))
 

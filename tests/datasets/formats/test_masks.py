@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from features.errors import ConfigError
-from features.exchange.export.poses import LAYOUTS, write_labels
+from features.exchange.export.labels import LABEL_LAYOUTS, write_labels
 
 LABELS = np.array([0, 0, 1, 1, 0], np.int8)
 
@@ -20,7 +20,7 @@ LABELS = np.array([0, 0, 1, 1, 0], np.int8)
     ],
 )
 def test_each_trainer_gets_its_own_words(layout: str, name: str, dtype: str, values: list[int], tmp_path: Path) -> None:
-    path = write_labels(tmp_path / "gt", "01_0014", LABELS, LAYOUTS[layout])
+    path = write_labels(tmp_path / "gt", "01_0014", LABELS, LABEL_LAYOUTS[layout])
     assert [file.name for file in (tmp_path / "gt").iterdir()] == [path.name] == [name]
     with path.open("rb") as file:
         found = np.load(file, allow_pickle=False)
@@ -30,5 +30,5 @@ def test_each_trainer_gets_its_own_words(layout: str, name: str, dtype: str, val
 
 def test_unknown_labels_have_no_value(tmp_path: Path) -> None:
     with pytest.raises(ConfigError, match="01_0014: the label of frame 1 is unknown"):
-        write_labels(tmp_path, "01_0014", np.array([0, -1], np.int8), LAYOUTS["shanghaitech"])
+        write_labels(tmp_path, "01_0014", np.array([0, -1], np.int8), LABEL_LAYOUTS["shanghaitech"])
     assert list(tmp_path.iterdir()) == []

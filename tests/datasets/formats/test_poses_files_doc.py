@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 
 from features.datasets.formats import pose_format
-from features.exchange.export.poses import LAYOUTS
-from features.extract.poses.imported import PROVENANCE, ImportRecipe
+from features.exchange.export.labels import LABEL_LAYOUTS
+from features.extract.poses.imported import PROVENANCE, PoseImportRecipe
 from features.registry import names
 
 
@@ -23,5 +23,5 @@ def test_every_format_has_a_row_and_a_paragraph(text: str) -> None:
 
 
 def test_every_parameter_preset_and_layout_is_explained(text: str) -> None:
-    assert all(f"\n| `{name}` | " in text for name in [*ImportRecipe.model_fields, *LAYOUTS])
+    assert all(f"\n| `{name}` | " in text for name in [*PoseImportRecipe.model_fields, *LABEL_LAYOUTS])
     assert all(f"`{name}`" in text for name in PROVENANCE)

@@ -9,7 +9,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from features.datasets.formats import detect, pose_format
-from features.datasets.people import NOBODY, People, people
+from features.datasets.people import NO_TRACK_ID, People, make_people
 from features.registry import names
 from tests.datasets.formats.crowds import crowd, crowds, same
 
@@ -98,8 +98,10 @@ def test_what_a_format_cannot_hold_is_remarked(name: str, found: People, remarks
 @pytest.mark.parametrize("name", ["tracked-person", "njust", "trajectories", "chad"])
 def test_poses_of_no_track_are_left_out_of_formats_that_are_keyed_by_it(name: str, tmp_path: Path) -> None:
     whole = crowd(persons=1, boxes=True)
-    ids = np.where(whole.frames < 2, NOBODY, whole.ids)
-    said = pose_format(name).write(people(whole.frames, ids, whole.keypoints, boxes=whole.boxes), tmp_path / "clip")
+    ids = np.where(whole.frames < 2, NO_TRACK_ID, whole.ids)
+    said = pose_format(name).write(
+        make_people(whole.frames, ids, whole.keypoints, boxes=whole.boxes), tmp_path / "clip"
+    )
     assert said[0] == "2 of 5 poses belong to no track and were dropped"
     assert pose_format(name).read(tmp_path / "clip").frames.tolist() == [2, 3, 4]
     assert pose_format(name).keyed

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 from features.datasets.formats import detect, pose_format
-from features.datasets.people import NOBODY, check_against
+from features.datasets.people import NO_TRACK_ID, validate_poses
 from tests.datasets.formats.crowds import same
 from tests.support.paths import GOLDEN_DIR
 
@@ -78,7 +78,7 @@ def test_padded_and_unpadded_keys_give_the_closed_form(clip: str, synthetic: Pat
 def test_only_unpadded_keys_are_said_to_be_permuted(clip: str, permuted: bool, synthetic: Path) -> None:
     file = detect(path := synthetic / f"{clip}_alphapose_tracked_person.json").load(path)
     assert bool(file.permuted) == permuted
-    assert check_against(file.people, 60, 480, 856, path.name) == ()
+    assert validate_poses(file.people, 60, 480, 856, path.name) == ()
 
 
 @pytest.mark.shared
@@ -105,7 +105,7 @@ def test_real_alphapose_results(sample: str, poses: int, first: int, boxes: bool
     file = pose_format("alphapose").load(path)
     assert len(file.people) == poses
     assert file.people.frames.min() == first
-    assert (file.people.ids == NOBODY).all() and len(file.remarks) == 1
+    assert (file.people.ids == NO_TRACK_ID).all() and len(file.remarks) == 1
     assert np.isfinite(file.people.boxes[:, :4]).all() == boxes
     pose_format("alphapose").write(file.people, tmp_path / "again.json")
     same(pose_format("alphapose").read(tmp_path / "again.json"), file.people, boxes=1e-9)

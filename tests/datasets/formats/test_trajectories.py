@@ -6,7 +6,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from features.datasets.formats.trajectories import Trajectories
+from features.datasets.formats.trajectories import TrajectoryFormat
 from features.datasets.people import People
 from tests.datasets.formats.crowds import same
 from tests.support.paths import GOLDEN_DIR
@@ -25,7 +25,7 @@ def table(file: Path) -> np.ndarray:
 
 
 def test_a_row_of_zeros_is_no_person_and_a_joint_at_zero_is_missing(folder: Path) -> None:
-    found = Trajectories().read(folder)
+    found = TrajectoryFormat().read(folder)
     published = table(folder / "0001.csv")
     gap = ~published[:, 1:].any(axis=1)
     assert gap.sum() == 1
@@ -38,25 +38,25 @@ def test_a_row_of_zeros_is_no_person_and_a_joint_at_zero_is_missing(folder: Path
 
 
 def test_the_file_comes_back_byte_by_byte(folder: Path, tmp_path: Path) -> None:
-    assert Trajectories().write(Trajectories().read(folder), tmp_path / "again") == ()
+    assert TrajectoryFormat().write(TrajectoryFormat().read(folder), tmp_path / "again") == ()
     assert (tmp_path / "again" / "0001.csv").read_bytes() == (folder / "0001.csv").read_bytes()
 
 
 def test_a_byte_order_mark_is_no_number(folder: Path) -> None:
-    plain = Trajectories().read(folder)
+    plain = TrajectoryFormat().read(folder)
     file = folder / "0001.csv"
     file.write_bytes(b"\xef\xbb\xbf" + file.read_bytes())
-    same(Trajectories().read(folder), plain)
+    same(TrajectoryFormat().read(folder), plain)
 
 
 def test_hidden_and_other_files_are_left_alone(folder: Path) -> None:
     for name in (".0002.csv", ".DS_Store", "readme.txt"):
         (folder / name).write_text("nothing")
-    assert set(Trajectories().read(folder).ids) == {1}
+    assert set(TrajectoryFormat().read(folder).ids) == {1}
 
 
 def test_an_empty_folder_is_nobody_and_remarked(tmp_path: Path) -> None:
-    file = Trajectories().load(tmp_path)
+    file = TrajectoryFormat().load(tmp_path)
     assert len(file.people) == 0
     assert file.remarks
 
@@ -72,8 +72,8 @@ def test_real_tracks_come_back_as_they_were(shared: Path, tmp_path: Path) -> Non
         chosen = rows & (person == one)
         track = np.concatenate([frame[chosen, None], xy[:, chosen].T], axis=1)
         np.savetxt(folder / f"{one:04d}.csv", track, fmt="%.18e", delimiter=",")
-    found: People = Trajectories().read(folder)
+    found: People = TrajectoryFormat().read(folder)
     assert len(found) == int(xy[:, rows].any(axis=0).sum())
-    assert Trajectories().write(found, tmp_path / "again") == ()
+    assert TrajectoryFormat().write(found, tmp_path / "again") == ()
     for file in folder.iterdir():
         assert (tmp_path / "again" / file.name).read_bytes() == file.read_bytes()

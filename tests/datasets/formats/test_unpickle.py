@@ -11,7 +11,7 @@ from typing import Any
 import numpy as np
 import pytest
 
-from features.datasets.formats.unpickle import read_plain
+from features.datasets.formats.unpickle import read_plain_pickle
 from features.errors import SourceError
 from features.utils import subprocess_reader
 
@@ -42,12 +42,12 @@ def equal(one: Any, other: Any) -> bool:
 @pytest.mark.parametrize("protocol", range(2, 6))
 @pytest.mark.parametrize("value", PLAIN)
 def test_plain_data_of_every_protocol(value: Any, protocol: int, tmp_path: Path) -> None:
-    assert equal(read_plain(pickled(tmp_path, value, protocol)), value)
+    assert equal(read_plain_pickle(pickled(tmp_path, value, protocol)), value)
 
 
 @pytest.mark.parametrize("protocol", range(6))
 def test_scalars_come_as_numbers_and_text(protocol: int, tmp_path: Path) -> None:
-    assert [type(entry) for entry in read_plain(pickled(tmp_path, [np.float32(1), np.str_("x")], protocol))] == [
+    assert [type(entry) for entry in read_plain_pickle(pickled(tmp_path, [np.float32(1), np.str_("x")], protocol))] == [
         float,
         str,
     ]
@@ -55,7 +55,7 @@ def test_scalars_come_as_numbers_and_text(protocol: int, tmp_path: Path) -> None
 
 def test_ordered_and_default_dicts_come_as_dicts(tmp_path: Path) -> None:
     value = collections.defaultdict(dict, {1: collections.OrderedDict(a=1)})
-    found = read_plain(pickled(tmp_path, value, 4))
+    found = read_plain_pickle(pickled(tmp_path, value, 4))
     assert type(found) is dict
     assert found == {1: {"a": 1}}
 
@@ -63,7 +63,7 @@ def test_ordered_and_default_dicts_come_as_dicts(tmp_path: Path) -> None:
 def test_arrays_of_numpy_1_are_read(tmp_path: Path) -> None:
     path = pickled(tmp_path, np.arange(3.0), 3)
     path.write_bytes(path.read_bytes().replace(b"numpy._core.multiarray", b"numpy.core.multiarray"))
-    assert read_plain(path).tolist() == [0, 1, 2]
+    assert read_plain_pickle(path).tolist() == [0, 1, 2]
 
 
 def test_arrays_of_python_2_are_read(tmp_path: Path) -> None:
@@ -76,14 +76,14 @@ def test_arrays_of_python_2_are_read(tmp_path: Path) -> None:
         )
     )
     (tmp_path / "clip.pkl").write_bytes(text)
-    assert read_plain(tmp_path / "clip.pkl")["a"].tolist() == [0, 1]
+    assert read_plain_pickle(tmp_path / "clip.pkl")["a"].tolist() == [0, 1]
 
 
 def test_what_is_shared_is_walked_once(tmp_path: Path) -> None:
     value: list[Any] = [np.zeros(1)]
     for _ in range(60):  # 2^60 arrays, if each were looked at
         value = [value, value]
-    found = read_plain(pickled(tmp_path, value, 4))
+    found = read_plain_pickle(pickled(tmp_path, value, 4))
     assert found[0] is found[1]
 
 
@@ -123,7 +123,7 @@ def reach(_: Any) -> None:
 @pytest.mark.parametrize("protocol", [2, 5])
 def test_everything_else_is_refused_by_name(value: Any, wanted: str, protocol: int, tmp_path: Path) -> None:
     with pytest.raises(SourceError, match=f"clip.pkl was rejected: .*({wanted})"):
-        read_plain(pickled(tmp_path, value, protocol))
+        read_plain_pickle(pickled(tmp_path, value, protocol))
 
 
 def opcodes(*parts: Any) -> bytes:
@@ -159,7 +159,7 @@ DTYPE = opcodes("GLOBAL", b"numpy\ndtype\n", "UNICODE", b"f8\n", "NEWFALSE", "NE
 def test_pickles_made_by_hand_are_one_line_too(data: bytes, tmp_path: Path) -> None:
     (tmp_path / "clip.pkl").write_bytes(data)
     with pytest.raises(SourceError, match=r"clip.pkl (was rejected|is not a complete pickle|is empty)") as error:
-        read_plain(tmp_path / "clip.pkl")
+        read_plain_pickle(tmp_path / "clip.pkl")
     assert "\n" not in str(error.value)
 
 
@@ -177,12 +177,12 @@ def nested(times: int, depth: int) -> bytes:
 def test_a_key_that_python_cannot_look_up_is_refused(
     data: bytes, reason: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(subprocess_reader, "SECONDS", 1)
+    monkeypatch.setattr(subprocess_reader, "BASE_CPU_SECONDS", 1)
     (tmp_path / "clip.pkl").write_bytes(data)
     with pytest.raises(
         SourceError, match=f"clip.pkl {reason}; if this happens in every run, download or copy it again"
     ):
-        read_plain(tmp_path / "clip.pkl")
+        read_plain_pickle(tmp_path / "clip.pkl")
 
 
 @pytest.mark.parametrize("kept", [1, 30, 200, -1])
@@ -190,18 +190,18 @@ def test_a_pickle_that_is_cut_short_is_refused(kept: int, tmp_path: Path) -> Non
     path = pickled(tmp_path, {1: {2: [np.arange(4.0), np.arange(51.0)]}}, 4)
     path.write_bytes(path.read_bytes()[:kept])
     with pytest.raises(SourceError, match="is not a complete pickle"):
-        read_plain(path)
+        read_plain_pickle(path)
 
 
 def test_an_array_is_not_made_before_its_bytes_are_there(tmp_path: Path) -> None:
     path = pickled(tmp_path, np.zeros(3), 2)
     path.write_bytes(path.read_bytes().replace(b"K\x03\x85", b"J\xff\xff\xff\x7f\x85"))
     with pytest.raises(SourceError, match="is not a complete pickle"):
-        read_plain(path)
+        read_plain_pickle(path)
 
 
 @pytest.mark.shared
 def test_the_object_names_of_ubnormal(shared: Path) -> None:
-    names = read_plain(shared / "data/pose_samples/ubnormal/object_names_per_video.pkl")
+    names = read_plain_pickle(shared / "data/pose_samples/ubnormal/object_names_per_video.pkl")
     assert len(names) == 91
     assert names["abnormal_scene_7_scenario_4"] == {5: "car"}

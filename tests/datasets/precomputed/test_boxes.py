@@ -7,11 +7,11 @@ from pathlib import Path
 import pytest
 
 from features.datasets.base import Split, Video
-from features.datasets.precomputed.boxes import files_by_split, own_digests, placed, require_places
-from features.datasets.precomputed.matching import with_published
+from features.datasets.precomputed.boxes import files_by_split, input_digests, require_frame_offsets, with_frame_offsets
+from features.datasets.precomputed.matching import attach_precomputed
 from features.errors import ConfigError, DatasetError, SourceError
-from features.pipeline.sources import NO_FILE, scan_of
-from features.video.index import Index
+from features.pipeline.sources import NO_FILE_DIGEST, lookup_videos
+from features.video.index import VideoIndex
 from features.video.scan import ScanCache
 from features.video.source import source_digest
 from tests.datasets.formats.box_files import frame_boxes, save_boxes
@@ -49,7 +49,10 @@ def test_a_folder_may_hold_a_file_for_each_split_and_anything_else(tmp_path: Pat
     ):
         boxes_file(tmp_path / other)
     listed = [Video("test/1", Path("/1"), "test"), Video("train/1", Path("/2"), "train")]
-    assert [video.files for video in with_published(listed, {"boxes": tmp_path})] == [{"boxes": test}, {"boxes": train}]
+    assert [video.files for video in attach_precomputed(listed, {"boxes": tmp_path})] == [
+        {"boxes": test},
+        {"boxes": train},
+    ]
 
 
 def test_two_files_of_one_split_are_refused(tmp_path: Path) -> None:
@@ -82,18 +85,18 @@ class Scanned:
         path.write_bytes(f"{name} {frames}".encode())
         if frames:
             times = tuple(number / 25 for number in range(frames))
-            self.scans.add(path, Index(source_digest(path), "pyav", frames, 48, 64, 0, times, (0,)))
+            self.scans.add(path, VideoIndex(source_digest(path), "pyav", frames, 48, 64, 0, times, (0,)))
         return Video(name, path, "test" if name.startswith("t") else "train", {"boxes": self.file})
 
     def placed(self) -> Sequence[Video]:
-        return placed(self.videos, scan_of(self.scans, self.videos, []).frames.tolist())
+        return with_frame_offsets(self.videos, lookup_videos(self.scans, self.videos, []).frames.tolist())
 
     def before(self) -> dict[str, int | None]:
         return {video.id: video.before.get("boxes") for video in self.placed()}
 
     def digests(self) -> dict[str, str]:
         videos = self.placed()
-        found = own_digests(videos, scan_of(self.scans, videos, ["boxes"]).files)["boxes"]
+        found = input_digests(videos, lookup_videos(self.scans, videos, ["boxes"]).files)["boxes"]
         return dict(zip([video.id for video in videos], found, strict=True))
 
 
@@ -123,7 +126,7 @@ def test_a_video_without_a_length_leaves_all_places_unknown(tmp_path: Path) -> N
     assert scanned.before() == {"a": None, "bb": None}
     assert set(scanned.digests().values()) == {""}
     with pytest.raises(DatasetError, match=r"cannot be split without the length of bb: it has no pictures"):
-        require_places(scanned.videos, [3, 0], ["", "it has no pictures"])
+        require_frame_offsets(scanned.videos, [3, 0], ["", "it has no pictures"])
 
 
 def test_a_wrong_total_names_both(tmp_path: Path) -> None:
@@ -135,5 +138,8 @@ def test_a_wrong_total_names_both(tmp_path: Path) -> None:
 
 def test_videos_without_such_a_file_stay_as_they_are(tmp_path: Path) -> None:
     listed = [Video("a", tmp_path / "a.mp4", "test", {"poses": tmp_path / "a.json"})]
-    assert placed(listed, [0]) is listed
-    assert own_digests(listed, {"boxes": [NO_FILE], "poses": ["1"]}) == {"boxes": [NO_FILE], "poses": ["1"]}
+    assert with_frame_offsets(listed, [0]) is listed
+    assert input_digests(listed, {"boxes": [NO_FILE_DIGEST], "poses": ["1"]}) == {
+        "boxes": [NO_FILE_DIGEST],
+        "poses": ["1"],
+    }

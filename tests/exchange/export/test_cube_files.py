@@ -8,7 +8,7 @@ import pytest
 from joblib import numpy_pickle
 
 from features.exchange.export import cube_files
-from features.exchange.export.cube_files import FrameCubes, Place, hf2vad_cubes, lbrspr_cubes
+from features.exchange.export.cube_files import DatasetPaths, FrameCubes, write_hf2vad_cubes, write_lbrspr_cubes
 
 
 def frame(*tops: int) -> FrameCubes:
@@ -23,7 +23,7 @@ FRAMES = [frame(0, 140), frame(), frame(145, 5, 60)]
 
 
 def test_lbrspr_has_a_model_for_each_quarter_of_ped1(tmp_path: Path) -> None:
-    assert lbrspr_cubes(tmp_path, Place("UCSDped1", "Train", "Test"), "test", FRAMES, (158, 238)) == 5
+    assert write_lbrspr_cubes(tmp_path, DatasetPaths("UCSDped1", "Train", "Test"), "test", FRAMES, (158, 238)) == 5
     training, testing = (tmp_path / f"data/UCSDped1_test_set_for_{what}" for what in ("training", "testing"))
     numbers = {block.name: sorted(int(path.stem) for path in (block / "of").iterdir()) for block in training.iterdir()}
     assert numbers == {"block_0_0": [0, 3], "block_1_0": [4], "block_2_0": [], "block_3_0": [1, 2]}
@@ -38,8 +38,8 @@ def test_lbrspr_has_a_model_for_each_quarter_of_ped1(tmp_path: Path) -> None:
 def test_hf2vad_trains_on_several_files_and_tests_on_one(
     split: str, sizes: list[int], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setitem(cube_files.CHUNKS, "ped2", 2)
-    assert hf2vad_cubes(tmp_path, Place("ped2", "training", "testing"), split, FRAMES, (240, 360)) == 5
+    monkeypatch.setitem(cube_files.HF2VAD_CHUNK_SIZES, "ped2", 2)
+    assert write_hf2vad_cubes(tmp_path, DatasetPaths("ped2", "training", "testing"), split, FRAMES, (240, 360)) == 5
     # joblib before 1.2, as in the trainer's environment, knows no padding.
     monkeypatch.setattr(numpy_pickle.NumpyArrayWrapper, "safe_get_numpy_array_alignment_bytes", lambda wrapper: None)
     chunks = [joblib.load(path) for path in sorted(tmp_path.rglob("chunked_samples_*.pkl"))]

@@ -15,7 +15,7 @@ from features.config.schema import load_config
 from features.datasets.clip_formats import clip_format
 from features.datasets.formats import pose_format
 from features.errors import ConfigError
-from features.exchange.export.cubes import export_for_cubes
+from features.exchange.export.cubes import export_for_cube_trainer
 from features.exchange.export.output import file_names
 from features.store.library import Library
 from tests.datasets.clip_formats.samples import clips, table
@@ -209,7 +209,7 @@ class TestTrainersOfCubes:
                 config = compute(lab, f"{name}.yaml", features)
                 library = Library(lab.folder / "store", config=f"{name}.yaml")
                 for kind in ("frames", "flow", "boxes", "cubes", "labels"):
-                    written, missing = export_for_cubes(library, config, kind, lab.folder / name, name)
+                    written, missing = export_for_cube_trainer(library, config, kind, lab.folder / name, name)
                     assert (written[-1], missing) == ("dataset name for the trainer: avenue", [])
                     if (name, kind) == ("hf2vad", "labels"):
                         assert written[-2].endswith(
@@ -262,12 +262,12 @@ class TestTrainersOfCubes:
         shutil.copytree(exported / layout, tmp_path / "out")
         library, config = Library(exported / "store", config=f"{layout}.yaml"), load_config(exported / f"{layout}.yaml")
         for kind in ("frames", "flow", "boxes", "cubes", "labels"):
-            export_for_cubes(library, config, kind, tmp_path / "out", layout)
+            export_for_cube_trainer(library, config, kind, tmp_path / "out", layout)
         theirs = next((tmp_path / "out").rglob("testing/frames/läufer/000003*"))
         theirs.write_bytes(b"published")
         for replace in (False, True):
             with pytest.raises(ConfigError, match=r"testing/frames/läufer already exists with different files; delete"):
-                export_for_cubes(library, config, "frames", tmp_path / "out", layout, replace)
+                export_for_cube_trainer(library, config, "frames", tmp_path / "out", layout, replace)
         assert theirs.read_bytes() == b"published"
 
     def test_what_the_trainer_would_misread_is_refused(self, exported: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -275,7 +275,7 @@ class TestTrainersOfCubes:
 
         def export(kind: str, config: str, out: str, layout: str) -> tuple[list[str], list[str]]:
             library = Library(exported / "store", config=config)
-            return export_for_cubes(library, load_config(exported / config), kind, exported / out, layout)
+            return export_for_cube_trainer(library, load_config(exported / config), kind, exported / out, layout)
 
         with pytest.raises(
             ConfigError,

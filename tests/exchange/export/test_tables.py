@@ -10,9 +10,8 @@ import pandas as pd
 import pytest
 
 from features.errors import PackageMissing
-from features.exchange.export import artifacts as exporting_artifacts
-from features.exchange.export import output as export_files
-from features.exchange.export.output import write_table
+from features.exchange.export import artifacts, contents, tables
+from features.exchange.export.tables import write_table
 from features.store.library import Library
 from tests.exchange.export.compute import compute
 from tests.support.commands import Run, commands
@@ -91,7 +90,7 @@ def test_flow_is_in_pixels_with_x_and_y_last(features: Run, library: Library, tm
 def test_large_arrays_are_written_in_blocks(
     block: int, features: Run, library: Library, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(exporting_artifacts, "BLOCK_BYTES", block)
+    monkeypatch.setattr(contents, "BLOCK_BYTES", block)
     features("export", "cubes", VIDEO, "--out", tmp_path)
     with library.read("videos", "test/läufer", "cubes") as artifact:
         np.testing.assert_array_equal(np.load(tmp_path / "läufer_cubes.npy"), artifact["cubes"][:])
@@ -130,15 +129,15 @@ def test_videos_without_the_feature_are_named(features: Run, tmp_path: Path) -> 
 def test_an_export_that_is_stopped_leaves_no_file(
     features: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(exporting_artifacts, "BLOCK_BYTES", 1)
-    rows = exporting_artifacts.StoredFrames.rows
+    monkeypatch.setattr(contents, "BLOCK_BYTES", 1)
+    rows = artifacts.StoredFrames.rows
 
-    def stopped(frames: exporting_artifacts.StoredFrames, start: int, stop: int) -> np.ndarray:
+    def stopped(frames: artifacts.StoredFrames, start: int, stop: int) -> np.ndarray:
         if start == 5:
             raise KeyboardInterrupt
         return rows(frames, start, stop)
 
-    monkeypatch.setattr(exporting_artifacts.StoredFrames, "rows", stopped)
+    monkeypatch.setattr(artifacts.StoredFrames, "rows", stopped)
     assert features("export", "frames", VIDEO, "--out", tmp_path)[0] == 130
     assert not [*tmp_path.iterdir()]
 
@@ -179,7 +178,7 @@ class TestFormats:
     def test_parquet_says_what_it_needs(self, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setitem(sys.modules, "pyarrow", None)
         with pytest.raises(PackageMissing, match="needs pyarrow; pip install"):
-            export_files.require_format("parquet")
+            tables.require_format("parquet")
 
     def test_unknown_formats_are_one_line(self, features: Run, tmp_path: Path) -> None:
         code, _, err = features("export", "boxes", VIDEO, "--format", "cvs", "--out", tmp_path)

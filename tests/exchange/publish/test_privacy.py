@@ -11,7 +11,7 @@ import yaml
 
 import features
 from features.cli import main
-from features.config.stages import learned_stages
+from features.config.trained import load_trained_stages
 from features.store.artifact import read_artifact
 from features.store.digest import file_digest
 from features.store.store import Store
@@ -128,7 +128,7 @@ def test_push_names_only_the_pushed_videos_and_adds_later_ones(workspace: Path, 
         name for part in ("incident", "copy", "a.", 'a"', 'n"') for name in leaks(tmp_path, f"{MARKER}-{part}")
     ] == []
     assert leaks(tmp_path / "objects") == []
-    assert learned_stages(features.open(tmp_path), "lobby").models
+    assert load_trained_stages(features.open(tmp_path), "lobby").models
 
 
 def test_a_damaged_artifact_does_not_get_a_new_checksum(workspace: Path, tmp_path: Path) -> None:

@@ -19,7 +19,7 @@ from features.cli import main
 from features.config.resolve import resolve
 from features.config.schema import read_config
 from features.errors import NotStored
-from features.exchange.publish.card import Description
+from features.exchange.publish.card import PublicationMetadata
 from features.exchange.publish.publisher import publish
 from features.store.digest import file_digest
 from features.store.store import Store
@@ -186,6 +186,10 @@ def test_croissant_has_what_its_specification_requires(published: Path) -> None:
 def test_what_means_nothing_leaves_no_folder(template: Lab, tmp_path: Path) -> None:
     with pytest.raises(NotStored, match="lobby: no video features are stored under this name"):
         publish(
-            features.open(template.folder / "store"), ["lobby"], tmp_path / "new", Description("x"), lambda done: None
+            features.open(template.folder / "store"),
+            ["lobby"],
+            tmp_path / "new",
+            PublicationMetadata("x"),
+            lambda done: None,
         )
     assert not (tmp_path / "new").exists()

@@ -10,11 +10,11 @@ import pytest
 import torch
 from safetensors.torch import load_file, save_file
 
-from features.cli.weights import get_shown
+from features.cli.weights import download_one
 from features.errors import ConfigError, FeaturesError, MissingWeights, PackageMissing, WeightsError
-from features.exchange.publish.card import networks
-from features.extract.adapters import huggingface as hub_models
-from features.extract.boxes.transformers import TransformersRecipe
+from features.exchange.publish.card import describe_weights
+from features.extract.adapters import huggingface
+from features.extract.boxes.transformers import TransformersDetectorRecipe
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
 from features.recipe import Context
@@ -22,9 +22,9 @@ from tests.support.hub_folders import saved
 from tests.support.model_hub import ModelHub, running_model_hub
 
 
-def recipe(folder: Path, model: Any = "tiny/detr", **parameters: Any) -> TransformersRecipe:
+def recipe(folder: Path, model: Any = "tiny/detr", **parameters: Any) -> TransformersDetectorRecipe:
     context = Context("plaza", (folder,), {"frames": FramesRecipe()})
-    return TransformersRecipe.configured({"model": model, **parameters}, context)
+    return TransformersDetectorRecipe.configured({"model": model, **parameters}, context)
 
 
 @pytest.fixture
@@ -38,11 +38,13 @@ def test_a_missing_model_is_had_by_the_name_that_its_message_says(hub: type[Mode
     weights = tmp_path / "weights"
     with pytest.raises(MissingWeights, match=r"owner/detr \(from http.*\) not found in .*; run features weights") as no:
         recipe(weights, "owner/detr")
-    assert get_shown(no.value.name, weights) == weights / "owner/detr"
+    assert download_one(no.value.name, weights) == weights / "owner/detr"
     names = {path.name for path in (weights / "owner/detr").iterdir()} - {".cache"}
     assert names == {"config.json", "preprocessor_config.json", "model.safetensors", "README.md"}
     found = recipe(weights, "owner/detr")
-    assert f"licence and origin: https://huggingface.co/owner/detr/tree/{commit}" in networks({"": found.content()})
+    assert f"licence and origin: https://huggingface.co/owner/detr/tree/{commit}" in describe_weights(
+        {"": found.content()}
+    )
     assert found.model.name == f"owner/detr@{commit}"
     assert found.digest == recipe(tmp_path).digest, "the same files by another name are the same model"
 
@@ -51,8 +53,8 @@ def test_a_revision_is_the_model_as_it_was(hub: type[ModelHub], tmp_path: Path) 
     place = saved(tmp_path, "detr")
     old, new = (hub.add("owner/detr", place, README__md=text) for text in (b"old", b"new"))
     for wanted, commit in (("", new), (f"@{old}", old), (f"@{new[:9]}", new)):
-        found = get_shown(f"hf-hub:owner/detr{wanted}", tmp_path / "weights")
-        assert hub_models.revision(found) == commit
+        found = download_one(f"hf-hub:owner/detr{wanted}", tmp_path / "weights")
+        assert huggingface.revision(found) == commit
         assert (found / "README.md").read_bytes() == (b"old" if commit == old else b"new")
 
 
@@ -77,7 +79,7 @@ def test_what_cannot_be_had_is_said_in_a_line(hub: type[ModelHub], tmp_path: Pat
     hub.add("owner/gated", tmp_path / "empty", config__json=b"{}")
     hub.gated.add("owner/gated")
     with pytest.raises(WeightsError, match=message):
-        get_shown(f"hf-hub:{name}", tmp_path / "weights")
+        download_one(f"hf-hub:{name}", tmp_path / "weights")
 
 
 def test_a_download_that_broke_off_is_no_model_and_goes_on(
@@ -85,21 +87,21 @@ def test_a_download_that_broke_off_is_no_model_and_goes_on(
 ) -> None:
     hub.add("owner/detr", saved(tmp_path, "detr"))
     hub.broken = 1000
-    weights, address = tmp_path / "weights", hub_models.hub_page("")
+    weights, address = tmp_path / "weights", huggingface.hub_url("")
     with pytest.raises(WeightsError, match=r"cannot be downloaded \(.*\); run the command again to resume"):
-        get_shown("hf-hub:owner/detr", weights)
+        download_one("hf-hub:owner/detr", weights)
     with pytest.raises(WeightsError, match=r"has no model\.safetensors, and other weight formats can contain code"):
         recipe(weights, "owner/detr")
     client = sys.modules["huggingface_hub.constants"]
     monkeypatch.setattr(client, "ENDPOINT", "http://127.0.0.1:9")  # nobody answers
     with pytest.raises(WeightsError, match=r"cannot be downloaded \(.*\); run the command again to resume"):
-        get_shown("hf-hub:owner/detr", weights)
+        download_one("hf-hub:owner/detr", weights)
     monkeypatch.setattr(client, "ENDPOINT", address.rstrip("/"))
     hub.broken = 0
-    place = get_shown("hf-hub:owner/detr", weights)
+    place = download_one("hf-hub:owner/detr", weights)
     assert recipe(weights, "owner/detr").load(Machine())
     monkeypatch.setattr(client, "ENDPOINT", "http://127.0.0.1:9")
-    assert get_shown("hf-hub:owner/detr", weights) == place, "a model that is there needs no hub"
+    assert download_one("hf-hub:owner/detr", weights) == place, "a model that is there needs no hub"
 
 
 @pytest.mark.parametrize(
@@ -172,13 +174,13 @@ def test_a_damaged_config_is_named(tmp_path: Path) -> None:
 def test_the_names_of_classes_are_those_that_somebody_gave(tmp_path: Path) -> None:
     saved(tmp_path, "detr")
     saved(tmp_path, "vit", num_labels=5)
-    assert hub_models.classes(recipe(tmp_path).model) == {0: "N/A", 1: "person", 2: "bicycle"}
-    (found,) = [hub_models.described("it", {"model": "tiny/vit"}, [tmp_path])["model"]]
-    assert hub_models.classes(found) == {}
+    assert huggingface.read_class_names(recipe(tmp_path).model) == {0: "N/A", 1: "person", 2: "bicycle"}
+    (found,) = [huggingface.resolve_hub_model("it", {"model": "tiny/vit"}, [tmp_path])["model"]]
+    assert huggingface.read_class_names(found) == {}
 
 
 def test_without_the_library_the_message_says_how_to_install_it(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(hub_models, "find_spec", lambda name: None)
-    hub_models.package.cache_clear()
+    monkeypatch.setattr(huggingface, "find_spec", lambda name: None)
+    huggingface.import_transformers.cache_clear()
     with pytest.raises(PackageMissing, match=r"transformers is not installed; .*pip install"):
-        hub_models.package()
+        huggingface.import_transformers()

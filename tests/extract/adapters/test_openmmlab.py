@@ -7,7 +7,7 @@ import pytest
 import torch
 
 from features.errors import WeightsError
-from features.extract.adapters.openmmlab_network import packages
+from features.extract.adapters.openmmlab_network import import_registry
 from features.extract.boxes.mmdet import MmdetRecipe
 from features.extract.feature import Machine
 from features.extract.poses.mmpose import MmposeRecipe
@@ -49,7 +49,7 @@ def trained(request, tmp_path):
 def test_an_official_checkpoint_gives_its_parameters_and_runs_nothing(trained, tmp_path, monkeypatch, zipped):
     """Official files hold NumPy's numbers and mmengine's HistoryBuffer, which names `getattr`; this one harm, too."""
     name, parameters = trained
-    packages("mmdet")
+    import_registry("mmdet")
     from mmengine.logging import HistoryBuffer
 
     monkeypatch.chdir(tmp_path)

@@ -12,7 +12,7 @@ import pytest
 
 from features.extract.boxes.backend import BoxBackend, blocks_with_neighbours
 from features.extract.feature import Machine
-from features.video.index import Index
+from features.video.index import VideoIndex
 
 
 @dataclass
@@ -28,7 +28,7 @@ class ArrayVideo:
         self.frames, self.height, self.width = self.pixels.shape[:3]
         seconds = tuple(np.arange(self.frames) / 25)
         size = (self.height * self.source_scale, self.width * self.source_scale)
-        self.index = Index("0" * 64, "pyav", self.frames, *size, 0, seconds, (0,))
+        self.index = VideoIndex("0" * 64, "pyav", self.frames, *size, 0, seconds, (0,))
         self.digest = self.index.digest
         self.numbers = np.arange(self.frames)
 

@@ -5,15 +5,15 @@ import pytest
 
 from features.errors import PackageMissing, SourceError, WeightsError
 from features.extract.boxes.backend import blocks_with_neighbours
-from features.extract.boxes.decode import overlaps
-from features.extract.boxes.imported import ImportRecipe
+from features.extract.boxes.decode import box_iou
+from features.extract.boxes.imported import BoxImportRecipe
 from features.extract.boxes.motion import FlowMotionRecipe, GradientRecipe
-from features.extract.boxes.onnx import OnnxRecipe
+from features.extract.boxes.onnx import OnnxDetectorRecipe
 from features.extract.feature import Machine
 from features.extract.flow.dis import DisRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.pretrained.weights import find_weights
-from features.extract.runtime.onnx_session import threads
+from features.extract.runtime.onnx_session import session_threads
 from features.recipe import Context
 from features.utils.system import usable_cores
 from tests.extract.boxes.boxes_conformance import ArrayVideo, BoxesConformance, FlowOf, walkers
@@ -82,7 +82,7 @@ def published(tmp_path):
         "Test002_offsets": np.array([0, 1, 3], np.int32),
     }
     np.savez(tmp_path / "published.npz", **clips)
-    return ImportRecipe.configured({"files": "published.npz"}, context(tmp_path)).load(Machine())
+    return BoxImportRecipe.configured({"files": "published.npz"}, context(tmp_path)).load(Machine())
 
 
 def context(folder):
@@ -140,26 +140,26 @@ class TestImport:
     )
     def test_a_file_of_another_form_is_refused(self, tmp_path, arrays, message):
         np.savez(tmp_path / "odd.npz", **arrays)
-        recipe = ImportRecipe.configured({"files": ["odd.npz"]}, context(tmp_path))
+        recipe = BoxImportRecipe.configured({"files": ["odd.npz"]}, context(tmp_path))
         with pytest.raises(WeightsError, match=message):
             recipe.load(Machine())
 
     def test_no_zip_file_at_all(self, tmp_path):
         (tmp_path / "odd.npz").write_bytes(b"no boxes here")
-        recipe = ImportRecipe.configured({"files": ["odd.npz"]}, context(tmp_path))
+        recipe = BoxImportRecipe.configured({"files": ["odd.npz"]}, context(tmp_path))
         with pytest.raises(WeightsError, match=r"odd\.npz is not a valid npz file"):
             recipe.load(Machine())
 
     def test_another_file_is_another_recipe_and_another_name_is_not(self, tmp_path):
         for name, boxes in (("a", 1), ("b", 1), ("c", 2)):
             np.savez(tmp_path / f"{name}.npz", x_boxes=np.full((1, 4), boxes), x_offsets=np.array([0, 1]))
-        digests = [ImportRecipe.configured({"files": f"{name}.npz"}, context(tmp_path)).digest for name in "abc"]
+        digests = [BoxImportRecipe.configured({"files": f"{name}.npz"}, context(tmp_path)).digest for name in "abc"]
         assert digests[0] == digests[1] != digests[2]
 
     @pytest.mark.shared
     def test_published_boxes_of_ped2(self, shared):
         folder = shared / "data/ucsdped2"
-        recipe = ImportRecipe.configured({"files": ["vec_boxes_train.npz", "vec_boxes_test.npz"]}, context(folder))
+        recipe = BoxImportRecipe.configured({"files": ["vec_boxes_train.npz", "vec_boxes_test.npz"]}, context(folder))
         clips = recipe.load(Machine()).clips
         boxes, offsets = clips["Test001"]
         assert (len(boxes), len(offsets), offsets[1], len(clips)) == (3790, 181, 19, 12)
@@ -183,7 +183,7 @@ def golden_frames(shared):
 
 
 def detector(folder, name, **parameters):
-    return OnnxRecipe(weights=find_weights(name, [folder]), **parameters)
+    return OnnxDetectorRecipe(weights=find_weights(name, [folder]), **parameters)
 
 
 @pytest.mark.shared
@@ -218,7 +218,7 @@ class TestNetworks:
         np.testing.assert_allclose(table, [[383, 8, 546, 374, 0.86, 0]], atol=3)
         assert abs(table[0, 4] - 0.86) < 0.01
         golden = np.load(shared / "golden/onnx/outputs.npz")
-        assert overlaps(table, golden["300_yolox_boxes"][:1])[0, 0] > 0.95
+        assert box_iou(table, golden["300_yolox_boxes"][:1])[0, 0] > 0.95
 
     def test_another_size_than_the_files_own_is_refused(self, shared):
         recipe = detector(shared / "weights/onnx", "yolox_nano.onnx", size=(320, 320))
@@ -258,4 +258,4 @@ def test_without_onnxruntime_the_message_says_what_to_install(monkeypatch, tmp_p
 def test_threads_are_the_jobs_share(monkeypatch, said, count):
 
     monkeypatch.setenv("OMP_NUM_THREADS", said)
-    assert threads() == (count or usable_cores())
+    assert session_threads() == (count or usable_cores())

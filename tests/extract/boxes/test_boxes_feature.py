@@ -5,13 +5,13 @@ import pytest
 
 from features.extract.boxes import transformers
 from features.extract.boxes.backend import COLUMNS, blocks_with_neighbours
-from features.extract.boxes.decode import overlaps
+from features.extract.boxes.decode import box_iou
 from features.extract.boxes.recipe import BoxesRecipe
-from features.extract.boxes.select import Keep
-from features.extract.feature import Machine, block_rows
+from features.extract.boxes.select import DetectionFilter
+from features.extract.feature import Machine, frames_per_block
 from features.extract.frames.recipe import FramesRecipe
 from features.recipe import Context
-from features.report.predictions import classes_in
+from features.report.predictions import custom_classes
 from features.store.digest import artifact_key
 from features.store.store import Store
 from tests.extract.boxes.boxes_conformance import ArrayVideo, walkers
@@ -84,14 +84,14 @@ def test_motion_is_sought_where_no_box_was_imported(extract, tmp_path):
     ("height", "width", "batch", "rows"), [(240, 360, 8, 16), (240, 360, 32, 32), (2160, 3840, 8, 2)]
 )
 def test_blocks_hold_sixteen_frames_or_a_batch_within_64_megabytes(height, width, batch, rows):
-    assert block_rows(height, width, batch) == rows
+    assert frames_per_block(height, width, batch) == rows
 
 
 def test_detections_pass_score_area_and_cover_together():
     boxes = np.array(
         [[0, 0, 99, 99, 0.9, 0], [10, 10, 30, 30, 0.9, 1], [0, 0, 5, 5, 0.9, 0], [120, 0, 150, 50, 0.1, 0]], np.float32
     )
-    assert Keep(score=0.2, min_area=100).choose(boxes, 200, 200).tolist() == boxes[:1].tolist()
+    assert DetectionFilter(score=0.2, min_area=100).choose(boxes, 200, 200).tolist() == boxes[:1].tolist()
 
 
 @pytest.mark.parametrize("rows", [1, 2, 3, 100])
@@ -144,7 +144,7 @@ def test_motion_finds_people_of_the_plaza(tmp_path):
         tables = [rows for block in blocks_with_neighbours(ArrayVideo(pixels), 16) for rows in extractor.find(block)]
         for number, rows in list(enumerate(tables))[::4]:
             people = [person.box for person in plaza.truth(video.id).people(number) if person.visible > 0.5]
-            overlap = overlaps(np.reshape(people, (-1, 4)), rows)
+            overlap = box_iou(np.reshape(people, (-1, 4)), rows)
             seen, boxes = seen + len(people), boxes + len(rows)
             met += int((overlap >= 0.5).any(axis=1).sum())
     assert met / seen > 0.4, f"{met / seen:.3f}"
@@ -159,9 +159,9 @@ def test_a_detector_with_classes_of_its_own_leaves_their_names_in_the_store(extr
         def boxes(self, block, found):
             return [np.array([[0, 0, 30, 40, 0.9, 2]], np.float32) for _ in block.numbers]
 
-    monkeypatch.setattr(transformers, "Transformers", Detector)
+    monkeypatch.setattr(transformers, "TransformersDetector", Detector)
     (tmp_path / "mine").mkdir()
     (tmp_path / "mine" / "config.json").write_text('{"id2label": {"1": "person", "2": "bicycle"}}')
     own = {"backend": "transformers", "model": "mine", "weights": "random"}
-    assert classes_in(extract(own, ArrayVideo(walkers()))) == {1: "person", 2: "bicycle"}
-    assert classes_in(extract("motion", ArrayVideo(walkers()))) is None
+    assert custom_classes(extract(own, ArrayVideo(walkers()))) == {1: "person", 2: "bicycle"}
+    assert custom_classes(extract("motion", ArrayVideo(walkers()))) is None

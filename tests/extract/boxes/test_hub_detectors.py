@@ -9,10 +9,10 @@ import pytest
 import torch
 
 from features.errors import ConfigError
-from features.extract.adapters import huggingface as hub_models
+from features.extract.adapters import huggingface
 from features.extract.boxes.backend import BoxBackend
 from features.extract.boxes.recipe import BoxesRecipe
-from features.extract.boxes.transformers import Transformers, TransformersRecipe, seen_size
+from features.extract.boxes.transformers import TransformersDetector, TransformersDetectorRecipe, processor_size
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
 from features.recipe import Context
@@ -23,9 +23,9 @@ from tests.support.hub_folders import saved
 FLOOR = 0.3  # of the random network below: a black picture has lower scores, one with walkers a higher one
 
 
-def recipe(folder: Path, **parameters: Any) -> TransformersRecipe:
+def recipe(folder: Path, **parameters: Any) -> TransformersDetectorRecipe:
     context = Context("plaza", (folder,), {"frames": FramesRecipe()})
-    return TransformersRecipe.configured({"model": "tiny/detr", **parameters}, context)
+    return TransformersDetectorRecipe.configured({"model": "tiny/detr", **parameters}, context)
 
 
 @pytest.fixture(scope="module")
@@ -48,10 +48,10 @@ class TestTransformers(BoxesConformance):
 
 
 def test_boxes_are_those_that_the_library_itself_gives(folder: Path) -> None:
-    library, place = hub_models.package(), folder / "tiny/detr"
+    library, place = huggingface.import_transformers(), folder / "tiny/detr"
     network = library.AutoModelForObjectDetection.from_pretrained(place).eval()
     reader = library.AutoImageProcessor.from_pretrained(place, backend="pil")
-    detector: Transformers = recipe(folder, floor=0).load(Machine(batch=2))
+    detector: TransformersDetector = recipe(folder, floor=0).load(Machine(batch=2))
     for frame, found in zip(walkers(3), detector.detect(list(walkers(3))), strict=True):
         with torch.inference_mode():
             results = network(**reader(images=frame, return_tensors="pt"))
@@ -67,8 +67,8 @@ def test_a_side_changes_the_picture_and_the_boxes_stay_in_the_frame(folder: Path
     assert small.size == {"shortest_edge": 32, "longest_edge": 64}
     (table,) = small.detect([walkers(1)[0]])
     assert len(table) == 8 and (table[:, 2:4] > 32).all()
-    assert seen_size({"height": 640, "width": 640}, 320) == {"height": 320, "width": 320}
-    assert seen_size({"shortest_edge": 800, "longest_edge": None}, None) == {"shortest_edge": 800}
+    assert processor_size({"height": 640, "width": 640}, 320) == {"height": 320, "width": 320}
+    assert processor_size({"shortest_edge": 800, "longest_edge": None}, None) == {"shortest_edge": 800}
 
 
 def test_only_the_wanted_classes_are_kept(folder: Path) -> None:
@@ -93,7 +93,7 @@ def test_a_model_stands_below_detector_or_alone(folder: Path) -> None:
     context = Context("plaza", (folder,), {"frames": FramesRecipe()})
     entry = {"backend": "transformers", "model": "tiny/detr"}
     alone, below = BoxesRecipe.resolve(entry, context), BoxesRecipe.resolve({"detector": entry}, context)
-    assert alone == below and isinstance(alone.detector, TransformersRecipe) and alone.uses_gpu
+    assert alone == below and isinstance(alone.detector, TransformersDetectorRecipe) and alone.uses_gpu
 
 
 def test_random_weights_are_drawn_from_the_seed(folder: Path) -> None:
@@ -120,4 +120,4 @@ def test_detr_finds_the_person_of_the_golden_frame(shared: Path) -> None:
     (table,) = made.load(Machine()).detect([frame])
     persons = table[table[:, 5] == made.person]
     np.testing.assert_allclose(persons[0, :4], [383, 8, 546, 374], atol=12)
-    assert hub_models.classes(made.model)[made.person] == "person"
+    assert huggingface.read_class_names(made.model)[made.person] == "person"

@@ -9,7 +9,7 @@ import pytest
 import torch
 
 from features.errors import ConfigError, PackageMissing, WeightsError
-from features.extract.boxes.decode import suppressed
+from features.extract.boxes.decode import non_max_suppression
 from features.extract.boxes.mmdet import MmdetRecipe
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
@@ -97,9 +97,9 @@ def test_the_published_yolov3_loads_and_runs():
 
 
 def test_two_stages_need_compiled_operators_and_say_so(folder):
-    from features.extract.adapters.openmmlab_network import packages
+    from features.extract.adapters.openmmlab_network import import_registry
 
-    packages("mmdet")
+    import_registry("mmdet")
     if hasattr(sys.modules["mmcv._ext"], "__file__"):
         pytest.skip("mmcv has its compiled operators here")
     small = NANO[NANO.index("test_pipeline") :].replace("320", "64")
@@ -150,14 +150,14 @@ def test_a_change_below_the_config_changes_the_recipe_and_another_place_does_not
 
 @pytest.mark.parametrize("threshold", [0.3, 0.65])
 def test_the_stand_in_suppresses_as_the_other_detectors_do(threshold):
-    from features.extract.adapters.openmmlab_network import suppress
+    from features.extract.adapters.openmmlab_network import non_max_suppression as suppress
 
     rng = np.random.default_rng(0)
     corners = rng.uniform(0, 60, (400, 2))
     boxes = np.hstack([corners, corners + rng.uniform(5, 40, (400, 2)), rng.random((400, 1)), np.zeros((400, 1))])
     boxes = boxes.astype(np.float32)
     kept = suppress(torch.from_numpy(boxes[:, :4]), torch.from_numpy(boxes[:, 4]), threshold, 0)
-    np.testing.assert_array_equal(boxes[kept.numpy()], suppressed(boxes, threshold, 400))
+    np.testing.assert_array_equal(boxes[kept.numpy()], non_max_suppression(boxes, threshold, 400))
     assert suppress(torch.empty(0, 4), torch.empty(0), threshold, 0).shape == (0,)
 
 

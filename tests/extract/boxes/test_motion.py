@@ -12,7 +12,7 @@ from features.extract.boxes.motion import (
     FlowMotionRecipe,
     GradientRecipe,
     contour_boxes,
-    erased,
+    erase_boxes,
     flow_boxes,
     frame_gradients,
     gradient_boxes,
@@ -84,14 +84,14 @@ def test_contours_become_boxes(region, box):
 
 
 def test_found_boxes_are_erased_with_a_margin_that_includes_its_corner():
-    mask = erased(np.ones((20, 20), np.uint8), np.array([[5.9, 5.9, 9.9, 9.9]]), 2)
+    mask = erase_boxes(np.ones((20, 20), np.uint8), np.array([[5.9, 5.9, 9.9, 9.9]]), 2)
     rows, columns = np.nonzero(mask == 0)
     assert (rows.min(), rows.max(), columns.min(), columns.max()) == (3, 11, 3, 11)
 
 
 def test_a_box_outside_the_frame_erases_nothing():
     mask = np.ones((20, 20), np.uint8)
-    assert erased(mask, np.array([[-30, -30, -10, -10]]), 2).all()
+    assert erase_boxes(mask, np.array([[-30, -30, -10, -10]]), 2).all()
 
 
 def test_a_window_of_one_frame_three_times_has_no_gradient():

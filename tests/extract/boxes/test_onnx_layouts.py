@@ -9,7 +9,7 @@ import pytest
 from onnx import helper, numpy_helper
 
 from features.errors import WeightsError
-from features.extract.boxes.onnx import Detector, OnnxRecipe
+from features.extract.boxes.onnx import OnnxDetector, OnnxDetectorRecipe
 from features.extract.feature import Machine
 from features.extract.pretrained.weights import find_weights
 
@@ -18,7 +18,7 @@ SIDE, CELLS = 64, 84
 FRAME = np.tile(np.array([204, 0, 0], np.uint8), (64, 128, 1))
 
 
-def detector(folder: Path, output: np.ndarray, stated: Any = None) -> Detector:
+def detector(folder: Path, output: np.ndarray, stated: Any = None) -> OnnxDetector:
     """A network whose output is constant, times the input's first channel at row 40 over 0.8 (204 / 255)."""
     constants = {"index": np.array([40 * SIDE]), "flat": np.array([-1]), "constant": np.float32(output[None] / 0.8)}
     nodes = [
@@ -40,7 +40,7 @@ def detector(folder: Path, output: np.ndarray, stated: Any = None) -> Detector:
         ],
     )
     onnx.save(helper.make_model(graph, opset_imports=[helper.make_opsetid("", 13)], ir_version=8), folder / "net.onnx")
-    return Detector(OnnxRecipe(weights=find_weights("net.onnx", [folder])), Machine())
+    return OnnxDetector(OnnxDetectorRecipe(weights=find_weights("net.onnx", [folder])), Machine())
 
 
 def test_ultralytics_cells_are_decoded_and_suppressed(tmp_path: Path) -> None:

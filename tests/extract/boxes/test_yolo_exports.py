@@ -12,7 +12,7 @@ from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.poses.recipe import PosesRecipe
-from features.extract.pretrained.catalog import KnownWeights
+from features.extract.pretrained.catalog import CatalogEntry
 from features.extract.pretrained.weights import allow_missing_weights, find_weights
 from features.extract.runtime import onnx_session
 from features.recipe import Context
@@ -87,7 +87,7 @@ def test_only_raw_yolox_keeps_its_released_key(tmp_path, export):
 @pytest.mark.shared
 @pytest.mark.parametrize("name", ["yolox_nano.onnx", "rtmdet_nano.onnx", "nanodet.onnx"])
 def test_real_detectors_keep_their_keys_without_the_catalogue(shared, monkeypatch, name):
-    monkeypatch.setattr(onnx_session, "known_weights", dict)
+    monkeypatch.setattr(onnx_session, "load_catalog", dict)
     parameters = detector(shared / "weights", name).content()["parameters"]
     assert (parameters.keys(), parameters["input"]) == (RELEASED_OPTIONS, "auto")
 
@@ -102,7 +102,7 @@ def test_mmdeploy_yolox_is_recognised_by_its_stem(tmp_path, stem_channels, expec
 
 def test_a_catalogue_file_has_one_digest_with_and_without_the_file(tmp_path, monkeypatch):
     path = save_network(tmp_path / "net.onnx", V8, metadata=DETECT)
-    entry = KnownWeights(sha256=find_weights("net.onnx", [tmp_path]).sha256)
+    entry = CatalogEntry(sha256=find_weights("net.onnx", [tmp_path]).sha256)
     for module in ("onnx_session", "weights"):
         monkeypatch.setattr(f"features.extract.{module}.known_weights", lambda: {"net.onnx": entry})
     present = detector(tmp_path).digest
@@ -199,9 +199,9 @@ def test_planning_reads_the_header_without_a_runtime(tmp_path):
     save_network(tmp_path / "net.onnx", V8, metadata=DETECT, external=True)
     code = """if True:
         import sys, pathlib
-        from features.extract.boxes.onnx import OnnxRecipe
+        from features.extract.boxes.onnx import OnnxDetectorRecipe
         from features.recipe import Context
         context = Context("folder", (pathlib.Path(sys.argv[1]),), {})
-        assert OnnxRecipe.configured({"weights": "net.onnx"}, context).person == 1
+        assert OnnxDetectorRecipe.configured({"weights": "net.onnx"}, context).person == 1
         assert not {"onnx", "onnxruntime", "torch"} & sys.modules.keys()"""
     assert subprocess.run([sys.executable, "-c", code, tmp_path], check=False).returncode == 0

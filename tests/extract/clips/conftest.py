@@ -10,14 +10,14 @@ import pytest
 from features import registry
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.feature import Machine
-from features.extract.flow.imported import ImportRecipe
+from features.extract.flow.imported import ImportedFlowRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.recipe import Context
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact
 from features.store.digest import artifact_key
 from features.store.store import Store
-from features.video.index import Index
+from features.video.index import VideoIndex
 from tests.extract.clips.tiny import VIEW
 from tests.extract.conformance import ArrayVideo
 
@@ -32,7 +32,7 @@ def tiny(monkeypatch: pytest.MonkeyPatch) -> None:
 def context(tmp_path: Path) -> Context:
     """Frames as they are, and flow from each to the next, which any preset may be shown."""
     frames = FramesRecipe()
-    return Context("plaza", (tmp_path,), {"frames": frames, "flow": ImportRecipe(frames=frames)})
+    return Context("plaza", (tmp_path,), {"frames": frames, "flow": ImportedFlowRecipe(frames=frames)})
 
 
 class Film(ArrayVideo):
@@ -43,7 +43,7 @@ class Film(ArrayVideo):
         self.path = Path("film.mp4")
         self.numbers = np.arange(self.frames)
         if seconds is not None:
-            self.index = Index(**{**vars(self.index), "seconds": tuple(seconds.tolist())})
+            self.index = VideoIndex(**{**vars(self.index), "seconds": tuple(seconds.tolist())})
 
 
 @pytest.fixture

@@ -10,7 +10,7 @@ import pytest
 
 from features.extract.clips.backend import ClipBackend
 from features.extract.clips.network import NetworkRecipe
-from features.extract.clips.table import ClipRows, joined
+from features.extract.clips.table import ClipRows, concatenate_rows
 from features.extract.feature import Machine
 from features.registry import find
 from tests.extract.clips.conftest import Film
@@ -32,7 +32,7 @@ def made(name: str) -> ClipBackend:
 
 
 def clips(backend: ClipBackend) -> ClipRows:
-    return joined(list(backend.clips(Film(panned(20, 48, 64, (1, 1))), lambda frames: None)))
+    return concatenate_rows(list(backend.clips(Film(panned(20, 48, 64, (1, 1))), lambda frames: None)))
 
 
 def keeps_what_all_have_to(backend: ClipBackend) -> None:

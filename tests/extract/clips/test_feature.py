@@ -6,8 +6,8 @@ import numpy as np
 import pytest
 
 from features.errors import ConfigError, SourceError
-from features.extract.clips import batches as module
-from features.extract.clips.batches import ahead
+from features.extract.clips import batches
+from features.extract.clips.batches import prefetch
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.clips.table import read_clips
 from features.extract.feature import Machine
@@ -210,19 +210,19 @@ class TestBatches:
 
     def test_few_frames_are_held_however_long_the_video(self, extract, monkeypatch):
         held = []
-        forget = module.FrameBuffer.forget
+        forget = batches.FrameBuffer.forget
 
         def watched(frames, before):
             forget(frames, before)
             held.append(len(frames._streams["rgb"]._pictures))
 
-        monkeypatch.setattr(module.FrameBuffer, "forget", watched)
+        monkeypatch.setattr(batches.FrameBuffer, "forget", watched)
         extract(Film(np.zeros((400, 8, 8, 3), np.uint8)), TINY | {"stride": 2}, batch=1)
         assert max(held) <= 6 + 16  # two clips, and a block
 
     def test_frames_that_no_clip_shows_are_not_prepared(self, extract, monkeypatch):
         prepared = []
-        resized = "features.extract.clips.batches.resized"
+        resized = "features.extract.clips.batches.resize_image"
         monkeypatch.setattr(resized, lambda frame, how: prepared.append(int(frame[0, 0, 0]) - 40) or frame)
         extract(Film(counted(23)), TINY | {"stride": 10})
         assert prepared == [0, 1, 2, 3, 10, 11, 12, 13]
@@ -236,7 +236,7 @@ class TestBatches:
 class TestAhead:
     def test_items_come_in_order_from_another_thread(self):
         made = ((number, threading.get_ident()) for number in range(5))
-        found = list(ahead(made))
+        found = list(prefetch(made))
         assert [number for number, _ in found] == list(range(5))
         assert {thread for _, thread in found}.isdisjoint({threading.get_ident()})
 
@@ -248,7 +248,7 @@ class TestAhead:
             started.set()
             yield 2
 
-        coming = ahead(items())
+        coming = prefetch(items())
         assert next(coming) == 1
         assert started.wait(5)
         coming.close()
@@ -258,7 +258,7 @@ class TestAhead:
             yield 1
             raise SourceError("the video ends")
 
-        coming = ahead(items())
+        coming = prefetch(items())
         next(coming)
         with pytest.raises(SourceError, match="the video ends"):
             next(coming)
@@ -272,7 +272,7 @@ class TestAhead:
             finally:
                 closed.set()
 
-        coming = ahead(items())
+        coming = prefetch(items())
         next(coming)
         coming.close()
         assert closed.is_set()

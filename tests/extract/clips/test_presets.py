@@ -7,10 +7,10 @@ from typing import Any
 import numpy as np
 import pytest
 
-from features.config.stages import unfrozen
+from features.config.stages import unfreeze_recipe
 from features.datasets.base import Video
 from features.errors import ConfigError
-from features.extract.clips.cuts import cuts_of
+from features.extract.clips.clip_indices import split_into_clips
 from features.extract.clips.presets import PRESETS
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.clips.view import View
@@ -55,7 +55,7 @@ def test_no_two_are_the_same_recipe(context):
 @pytest.mark.parametrize("name", SHAPES)
 def test_a_job_gets_the_recipe_of_the_plan(context, name):
     recipe = untrained(name, context)
-    assert unfrozen(json.loads(json.dumps(recipe.frozen()))) == recipe
+    assert unfreeze_recipe(json.loads(json.dumps(recipe.frozen()))) == recipe
 
 
 @pytest.mark.parametrize("name", ["arnet-released", "arnet-fixed"])
@@ -147,7 +147,7 @@ def test_a_real_video_has_as_many_clips_as_were_published(shared: Path, preset, 
     published = np.load(folder / f"{file}.npz")
     path = folder / "v_GGSY1Qvo990.mp4"
     video = VideoInput(Video("v", path, "test"), make_index(path), FramesRecipe().sampling, {}, None)
-    cuts = cuts_of(View(**{**PRESETS[preset].view, "flow": None, **changes}), video)
+    cuts = split_into_clips(View(**{**PRESETS[preset].view, "flow": None, **changes}), video)
     assert len(cuts) == len(published[array])
     if "timestamps_ms" in published and not changes and preset == "video_features":
         after = np.array([cuts.place(clip, 0, None)[1] for clip in range(len(cuts))])

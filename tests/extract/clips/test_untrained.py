@@ -11,7 +11,7 @@ from features.config.schema import read_config
 from features.errors import WeightsError
 from features.extract.clips.presets import PRESETS
 from features.extract.clips.recipe import ClipsRecipe
-from features.extract.pretrained.catalog import known_weights
+from features.extract.pretrained.catalog import load_catalog
 from features.pipeline.planner import make_plan
 from features.recipe import Context
 from tests.extract.clips.tiny import VIEW
@@ -56,12 +56,12 @@ class TestAsking:
     def test_a_preset_without_its_weights_is_refused_and_told_where_they_are(
         self, context: Context, preset: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
     ) -> None:
-        monkeypatch.setattr(installation, "WEIGHTS", tmp_path / "none")
+        monkeypatch.setattr(installation, "SHARED_WEIGHTS_DIR", tmp_path / "none")
         with pytest.raises(WeightsError) as refused:
             ClipsRecipe.resolve(preset, context)
         said = str(refused.value)
         name = said.split("'")[3]
-        known = known_weights()[name]
+        known = load_catalog()[name]
         assert f"weights '{name}' ({known.size}, " in said
         assert f"; run features weights get {name} --weights {context.weights[0]}; or, for" in said
         assert known.size and known.licence in said and known.url in said

@@ -8,7 +8,15 @@ import pytest
 
 from features.cli import main
 from features.errors import ConfigError, WeightsError
-from features.extract.clips.references import REFERENCES, VIDEO, Reference, compared, features_of, recipe_of, verify
+from features.extract.clips.references import (
+    REFERENCES,
+    SAMPLE_VIDEO,
+    ReferenceFeatures,
+    compare_features,
+    compute_features,
+    reference_recipe,
+    verify_weights,
+)
 from features.extract.feature import Machine
 from tests.extract.clips.tiny import VIEW
 
@@ -16,9 +24,9 @@ from tests.extract.clips.tiny import VIEW
 @pytest.fixture
 def reference(tmp_path, monkeypatch):
     """A folder with a sample video and the features that the tiny network gave of it when it was published."""
-    monkeypatch.setitem(REFERENCES, "tiny", Reference("tiny.pt", {"backend": "tiny", **VIEW}, "tiny.npz"))
+    monkeypatch.setitem(REFERENCES, "tiny", ReferenceFeatures("tiny.pt", {"backend": "tiny", **VIEW}, "tiny.npz"))
     (tmp_path / "tiny.pt").write_bytes(b"numbers")
-    out = cv2.VideoWriter(str(tmp_path / VIDEO), cv2.VideoWriter.fourcc(*"mp4v"), 25, (64, 48))
+    out = cv2.VideoWriter(str(tmp_path / SAMPLE_VIDEO), cv2.VideoWriter.fourcc(*"mp4v"), 25, (64, 48))
     for number in range(9):
         out.write(np.full((48, 64, 3), 20 * number, np.uint8))
     out.release()
@@ -28,7 +36,7 @@ def reference(tmp_path, monkeypatch):
 
 
 def published(folder) -> np.ndarray:
-    return features_of(folder / VIDEO, recipe_of(REFERENCES["tiny"], folder), Machine())
+    return compute_features(folder / SAMPLE_VIDEO, reference_recipe(REFERENCES["tiny"], folder), Machine())
 
 
 def command(folder, *words):
@@ -58,7 +66,12 @@ def test_another_number_of_clips_is_said(reference, capsys):
     [
         ("tinny", None, ConfigError, r"no reference for weights 'tinny' \(did you mean 'tiny'\?\)"),
         ("tiny", "tiny.pt", WeightsError, "weights 'tiny.pt' not found in"),
-        ("tiny", VIDEO, ConfigError, f"{VIDEO} does not exist; pass the directory of the reference features"),
+        (
+            "tiny",
+            SAMPLE_VIDEO,
+            ConfigError,
+            f"{SAMPLE_VIDEO} does not exist; pass the directory of the reference features",
+        ),
         ("tiny", "tiny.npz", ConfigError, "tiny.npz does not exist"),
     ],
 )
@@ -66,8 +79,8 @@ def test_what_is_missing_is_named(reference, name, lost, error, message):
     if lost:
         (reference / lost).unlink()
     with pytest.raises(error, match=message):
-        verify(name, reference, reference, Machine())
+        verify_weights(name, reference, reference, Machine())
 
 
 def test_features_without_any_value_are_compared_too():
-    assert compared("i3d_rgb", np.zeros((1, 4)), np.zeros((1, 4))).largest == 0
+    assert compare_features("i3d_rgb", np.zeros((1, 4)), np.zeros((1, 4))).largest == 0

@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from features.extract.clips.presets import PRESETS
-from features.video.windows import clip_count, windows
+from features.video.windows import clip_count, clip_windows
 
 TAILS = ("drop", "repeat", "repeat-extra", "drop-last", "one-more", "half", "repeat-long")
 
@@ -53,7 +53,7 @@ def test_every_preset_follows_its_rule(preset, rule):
 
 @pytest.mark.parametrize(("frames", "clips"), [(4, 0), (5, 1), (12, 1), (13, 2), (16, 2), (1412, 176)])
 def test_lagovad_has_a_clip_for_each_frame_4_12_20(frames, clips):
-    found = windows(frames, 8, 8, "half")
+    found = clip_windows(frames, 8, 8, "half")
     assert len(found) == clips == len(range(4, frames, 8))
     assert [found.frames(clip)[4] for clip in range(clips)] == list(range(4, frames, 8))
 
@@ -62,7 +62,7 @@ def test_lagovad_has_a_clip_for_each_frame_4_12_20(frames, clips):
     ("frames", "clips"), [(1412, 88), (19_936, 1246), (19_999, 1249), (20_045, 1253), (36_017, 2252)]
 )
 def test_vadclip_s_files_of_long_videos_have_a_row_for_the_rest(frames, clips):
-    assert clip_count(frames, 16, 16, "repeat-long") == len(windows(frames, 16, 16, "repeat-long")) == clips
+    assert clip_count(frames, 16, 16, "repeat-long") == len(clip_windows(frames, 16, 16, "repeat-long")) == clips
 
 
 @pytest.mark.parametrize(
@@ -74,7 +74,7 @@ def test_video_features_needs_one_frame_more_than_a_clip(frames, length, stride,
 
 @given(st.integers(0, 400), st.integers(1, 40), st.integers(1, 40), st.sampled_from(TAILS))
 def test_windows_are_as_many_as_counted_lie_in_the_video_and_show_length_frames(frames, length, stride, tail):
-    found = windows(frames, length, stride, tail)
+    found = clip_windows(frames, length, stride, tail)
     assert len(found) == clip_count(frames, length, stride, tail)
     assert (np.diff(found.start) >= 0).all() and (np.diff(found.stop) >= 0).all()
     for clip in range(len(found)):
@@ -86,30 +86,30 @@ def test_windows_are_as_many_as_counted_lie_in_the_video_and_show_length_frames(
 
 @given(st.integers(1, 400), st.integers(1, 40), st.sampled_from(["drop", "drop-last", "one-more"]))
 def test_rules_that_drop_the_tail_repeat_no_frame(frames, length, tail):
-    assert (windows(frames, length, length, tail).valid == length).all()
+    assert (clip_windows(frames, length, length, tail).valid == length).all()
 
 
 @given(st.integers(1, 400), st.integers(1, 40))
 def test_repeating_the_last_frame_leaves_no_frame_out(frames, length):
-    found = windows(frames, length, length, "repeat")
+    found = clip_windows(frames, length, length, "repeat")
     assert found.stop[-1] == frames and found.start[-1] < frames
 
 
 def test_a_clip_after_the_end_shows_the_last_frame_alone():
-    found = windows(32, 16, 16, "repeat-extra")
+    found = clip_windows(32, 16, 16, "repeat-extra")
     assert (found.start.tolist(), found.stop.tolist(), found.valid.tolist()) == ([0, 16, 31], [16, 32, 32], [16, 16, 1])
     assert found.frames(2).tolist() == [31] * 16
 
 
 class TestClipsWithoutALength:
     def test_whole_is_one_clip_of_all_frames(self):
-        found = windows(250, None, None, "whole")
+        found = clip_windows(250, None, None, "whole")
         assert (found.start.tolist(), found.stop.tolist(), len(found.frames(0))) == ([0], [250], 250)
         assert clip_count(0, None, None, "whole") == 0
 
     @pytest.mark.parametrize("frames", [1, 1600])
     def test_long_is_the_same_up_to_1600_frames(self, frames):
-        assert windows(frames, None, None, "long").stop.tolist() == [frames]
+        assert clip_windows(frames, None, None, "long").stop.tolist() == [frames]
 
     @pytest.mark.parametrize(
         ("frames", "expected"),
@@ -121,6 +121,6 @@ class TestClipsWithoutALength:
     )
     def test_a_longer_video_is_cut_as_published_with_frames_before_and_after(self, frames, expected):
         # piergiaj/pytorch-i3d, extract_features.py: for start in range(1, t - 56, 1600)
-        found = windows(frames, None, None, "long")
+        found = clip_windows(frames, None, None, "long")
         assert list(zip(found.start.tolist(), found.stop.tolist(), strict=True)) == expected
         assert [len(found.frames(clip)) for clip in range(len(found))] == [after - first for first, after in expected]

@@ -9,7 +9,7 @@ from features.errors import ConfigError
 from features.extract.boxes.backend import COLUMNS
 from features.extract.boxes.motion import GradientRecipe
 from features.extract.boxes.recipe import BoxesRecipe
-from features.extract.cubes.cut import cut, window
+from features.extract.cubes.crop import crop_cubes, window_indices
 from features.extract.cubes.recipe import CubesRecipe
 from features.extract.feature import Machine
 from features.extract.flow.dis import DisRecipe
@@ -110,7 +110,7 @@ def test_a_cube_for_each_box_in_the_tables_order(extract, pixels, tables, choice
     artifact = extract(choice)
     recipe = choose(choice)
     expected = [
-        cut([pixels[n] for n in window(frame, 6, recipe.context, recipe.border)], rows, 32)
+        crop_cubes([pixels[n] for n in window_indices(frame, 6, recipe.context, recipe.border)], rows, 32)
         for frame, rows in enumerate(tables)
     ]
     assert artifact["cubes"].shape == (sum(COUNTS), length, 32, 32, 3)
@@ -122,7 +122,9 @@ def test_a_cube_for_each_box_in_the_tables_order(extract, pixels, tables, choice
 def test_flow_cubes_are_cut_from_the_flow_of_the_same_frames(extract, tables, vectors):
     artifact = extract("lbrspr")
     images = np.ascontiguousarray(np.moveaxis(vectors, 1, -1))
-    expected = np.concatenate([cut(images[window(f, 6, 2, "hard")], rows, 32) for f, rows in enumerate(tables)])
+    expected = np.concatenate(
+        [crop_cubes(images[window_indices(f, 6, 2, "hard")], rows, 32) for f, rows in enumerate(tables)]
+    )
     assert artifact["flow_cubes"].shape == (sum(COUNTS), 5, 2, 32, 32)
     np.testing.assert_allclose(artifact["flow_cubes"][:], np.moveaxis(expected, -1, 2), atol=1 / 128 + 1e-6)
 

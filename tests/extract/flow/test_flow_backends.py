@@ -7,7 +7,7 @@ import torch
 from features.errors import PackageMissing, WeightsError
 from features.extract.feature import Machine
 from features.extract.flow.dis import DisRecipe
-from features.extract.flow.raft_network import Raft as Network
+from features.extract.flow.raft_network import Raft
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.recipe import Context
@@ -22,7 +22,7 @@ def context(folder):
 def random_weights(folder, size):
     """A weights file of a network that was never trained."""
     torch.manual_seed(0)
-    torch.save(Network(size).model.state_dict(), folder / f"{size}.pth")
+    torch.save(Raft(size).model.state_dict(), folder / f"{size}.pth")
     return context(folder)
 
 

@@ -8,8 +8,8 @@ from hypothesis import strategies as st
 
 from features.errors import ConfigError, SourceError, WeightsError
 from features.extract.feature import Machine
-from features.extract.flow.backend import pairs, working
-from features.extract.flow.dis import Dis, DisRecipe
+from features.extract.flow.backend import flow_geometry, pair_indices
+from features.extract.flow.dis import DisBackend, DisRecipe
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.recipe import Context
@@ -34,12 +34,12 @@ def context(frames="native", weights=(), dataset="ucsdped2"):
     ],
 )
 def test_rows_are_the_pairs_of_the_published_code(pairing, frames, rows):
-    assert pairs(pairing, frames).tolist() == rows
+    assert pair_indices(pairing, frames).tolist() == rows
 
 
 @given(st.sampled_from(["forward", "lbrspr", "hf2vad"]), st.integers(1, 50))
 def test_pairs_can_be_computed_while_frames_are_read(pairing, frames):
-    rows = pairs(pairing, frames)
+    rows = pair_indices(pairing, frames)
     assert (np.diff(rows[:, 1]) >= 0).all()
     assert ((rows[:, 1] - rows[:, 0] <= 1) & (rows[:, 0] >= 0) & (rows[:, 1] < frames)).all()
 
@@ -50,7 +50,7 @@ def test_frames_that_are_too_narrow_are_an_error_of_their_video():
         next(DisRecipe(frames=FramesRecipe(), size=480).load(Machine()).rows(ribbon))
 
 
-class Recorded(Dis):
+class Recorded(DisBackend):
     """DIS that notes which frames and pairs it was given; a frame is known by its first pixel."""
 
     def __init__(self, recipe, machine):
@@ -76,7 +76,7 @@ def numbered(frames, size=(32, 40)):
 def test_each_frame_is_encoded_once_and_each_pair_matched_once(pairing, batch):
     backend = Recorded(DisRecipe(frames=FramesRecipe(), pairing=pairing), Machine(batch=batch))
     rows = [row for block, _ in backend.rows(ArrayVideo(numbered(6))) for row in block]
-    wanted = [tuple(pair) for pair in pairs(pairing, 6).tolist()]
+    wanted = [tuple(pair) for pair in pair_indices(pairing, 6).tolist()]
     assert len(rows) == len(wanted)
     assert backend.encoded == list(range(6))
     assert sorted(backend.matched) == sorted(set(wanted))
@@ -93,7 +93,7 @@ def stored(tmp_path, recipe, pixels, batch=4):
 def test_vectors_are_kept_to_half_a_64th_of_a_pixel(tmp_path):
     pixels = panned(5, 64, 80, (2, 1))
     recipe = FlowRecipe.resolve("dis", context())
-    exact = Dis(recipe, Machine()).pairs(pixels[:-1], pixels[1:])
+    exact = DisBackend(recipe, Machine()).pairs(pixels[:-1], pixels[1:])
     with stored(tmp_path, recipe, pixels) as artifact:
         flow = artifact["flow"]
         assert flow.shape == (4, 2, 64, 80)
@@ -160,13 +160,13 @@ def test_a_shorter_side_says_the_same_as_the_size_it_makes(tmp_path):
 
 
 def test_vectors_found_at_a_working_size_are_in_pixels_of_the_frame():
-    size = working(240, 360, (512, 384), 1, 1)
+    size = flow_geometry(240, 360, (512, 384), 1, 1)
     flow = np.broadcast_to(np.float32([512, 384])[None, :, None, None], (1, 2, 384, 512))
     assert np.array_equal(size.vectors(flow)[0, :, 100, 100], [360, 240])
 
 
 def test_what_is_padded_for_a_backend_is_cut_off_again():
-    size = working(237, 355, None, 128, 8)
+    size = flow_geometry(237, 355, None, 128, 8)
     pixels = panned(1, 237, 355, (0, 0))
     padded = size.frames(pixels)
     assert padded.shape == (1, 240, 360, 3)

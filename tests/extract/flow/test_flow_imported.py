@@ -6,12 +6,12 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from features.datasets.precomputed.matching import PublishedFiles
+from features.datasets.precomputed.matching import PrecomputedFiles
 from features.errors import ConfigError, SourceError
-from features.extract.clips.batches import levels
+from features.extract.clips.streams import quantise_flow
 from features.extract.clips.view import FlowView
 from features.extract.feature import Machine
-from features.extract.flow.imported import ImportRecipe, flow_pictures, vectors
+from features.extract.flow.imported import ImportedFlowRecipe, dequantize_flow, find_flow_images
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.recipe import Context
@@ -43,7 +43,7 @@ def video(frames: int, folder: Path | None) -> ArrayVideo:
 
 
 def stored(tmp_path: Path, source: ArrayVideo, batch: int = 4, **parameters: object) -> Artifact:
-    recipe = ImportRecipe(frames=FramesRecipe(), **parameters)
+    recipe = ImportedFlowRecipe(frames=FramesRecipe(), **parameters)
     store = Store(tmp_path / "store", create=True)
     with store.create("flow", "0" * 64, recipe=recipe, inputs={"source": "1" * 64}) as out:
         recipe.load(Machine(batch=batch)).extract(source, out, lambda done: None)
@@ -51,7 +51,7 @@ def stored(tmp_path: Path, source: ArrayVideo, batch: int = 4, **parameters: obj
 
 
 def test_level_0_is_minus_the_bound_and_level_255_the_bound():
-    assert vectors(np.array([0, 255, 51], np.uint8), 20.0).tolist() == pytest.approx([-20, 20, -12])
+    assert dequantize_flow(np.array([0, 255, 51], np.uint8), 20.0).tolist() == pytest.approx([-20, 20, -12])
 
 
 @pytest.mark.parametrize("bound", [8, 20, 32])
@@ -59,8 +59,8 @@ def test_every_level_comes_out_of_the_store_as_it_was_in_the_picture(tmp_path, b
     every = np.resize(np.arange(256, dtype=np.uint8), (3, 2, *SIZE))
     with stored(tmp_path, video(4, write_pictures(tmp_path / "flow", every)), bound=bound) as artifact:
         found = artifact["flow"][:]
-    assert np.abs(found - vectors(every, bound)).max() <= 1 / 128
-    assert np.array_equal(levels(found, FlowView(at="source", levels="rounded", bound=bound)), every)
+    assert np.abs(found - dequantize_flow(every, bound)).max() <= 1 / 128
+    assert np.array_equal(quantise_flow(found, FlowView(at="source", levels="rounded", bound=bound)), every)
 
 
 @pytest.mark.parametrize("batch", [1, 2, 16])
@@ -68,13 +68,13 @@ def test_rows_are_the_pictures_in_order_of_their_numbers(tmp_path, batch):
     shown = noise(11)
     folder = write_pictures(tmp_path / "flow", shown, name="flow_{component}_{number}.png", first=95)
     with stored(tmp_path, video(12, folder), batch) as artifact:
-        assert np.abs(artifact["flow"][:] - vectors(shown, 20)).max() <= 1 / 128
+        assert np.abs(artifact["flow"][:] - dequantize_flow(shown, 20)).max() <= 1 / 128
 
 
 @pytest.mark.parametrize("name", ["flow_{component}_{number:06d}.jpg", "AO8RW-{number:06d}{component}.jpg"])
 def test_denseflow_and_charades_have_names_of_their_own(tmp_path, name):
     folder = write_pictures(tmp_path / "AO8RW", noise(3), name, first=1)
-    shown = [[path.name for path in pair] for pair in flow_pictures(folder)]
+    shown = [[path.name for path in pair] for pair in find_flow_images(folder)]
     assert shown == [[name.format(component=each, number=number) for each in "xy"] for number in (1, 2, 3)]
 
 
@@ -94,7 +94,7 @@ def test_jpeg_pictures_as_denseflow_and_dense_flow_write_them(tmp_path, first):
         (folder / f"img_{number:05d}.jpg").write_bytes(
             cv2.imencode(".jpg", np.zeros((*SIZE, 3), np.uint8))[1].tobytes()
         )
-    (found,) = PublishedFiles("flow", tmp_path / "tvl1", ["test/01_0014"]).of("test/01_0014")
+    (found,) = PrecomputedFiles("flow", tmp_path / "tvl1", ["test/01_0014"]).of("test/01_0014")
     with stored(tmp_path, video(6, found)) as artifact:
         assert np.abs(artifact["flow"][:] - flows).max() < 4 * 40 / 255
 
@@ -104,13 +104,13 @@ def test_frames_that_lie_beside_the_pictures_are_the_video(tmp_path):
     for number in range(3):
         Image.fromarray(np.zeros((*SIZE, 3), np.uint8)).save(folder / f"img_{number:05d}.png")
     assert [image.name for image in list_images(folder)] == ["img_00000.png", "img_00001.png", "img_00002.png"]
-    assert len(flow_pictures(folder)) == 2
+    assert len(find_flow_images(folder)) == 2
 
 
 def test_the_config_names_the_folder_of_the_videos_folders(tmp_path):
     folder = write_pictures(tmp_path / "tvl1" / "test" / "01_0014", noise(2))
     write_pictures(tmp_path / "tvl1" / "train" / "01_0014", noise(2))
-    published = PublishedFiles("flow", tmp_path / "tvl1", ["train/01_0014", "test/01_0014"])
+    published = PrecomputedFiles("flow", tmp_path / "tvl1", ["train/01_0014", "test/01_0014"])
     assert published.of("test/01_0014") == [folder]
 
 

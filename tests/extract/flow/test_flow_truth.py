@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from features.extract.feature import Machine
-from features.extract.flow.backend import working
+from features.extract.flow.backend import flow_geometry
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.plaza.dataset import Plaza
@@ -42,7 +42,7 @@ def test_vectors_are_near_the_truth(tmp_path, request, record_property, choice, 
     errors, on_people = [], []
     for number in FRAMES:
         expected, valid = truth.flow(number)
-        size = working(*expected.shape[1:], None, backend.min_side, backend.multiple)
+        size = flow_geometry(*expected.shape[1:], None, backend.min_side, backend.multiple)
         first, second = (size.frames(frame(truth, n)) for n in (number, number + 1))
         error = np.hypot(*(size.vectors(backend.pairs(first, second))[0] - expected))
         errors.append(error[valid].mean())

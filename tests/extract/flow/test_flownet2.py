@@ -13,7 +13,7 @@ from torch import Tensor
 
 from features.extract.feature import Machine
 from features.extract.flow.backend import PairBackend
-from features.extract.flow.flownet2_network import FlowNet2, correlate, norm, warp
+from features.extract.flow.flownet2_network import FlowNet2, channel_norm, correlate, warp
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.recipe import Context
@@ -71,7 +71,7 @@ def test_the_flow_is_that_of_the_published_network(network: FlowNet2, golden: Pa
 def test_warping_and_norm_are_those_of_the_compiled_operators(golden: Path) -> None:
     known = {name: torch.from_numpy(values) for name, values in np.load(golden / "ops.npz").items()}
     torch.testing.assert_close(warp(known["warp_img"], known["warp_flow"]), known["warp_bilinear"], atol=1e-4, rtol=0)
-    torch.testing.assert_close(norm(known["warp_img"]), known["norm_out"], atol=1e-4, rtol=0)
+    torch.testing.assert_close(channel_norm(known["warp_img"]), known["norm_out"], atol=1e-4, rtol=0)
 
 
 @pytest.mark.shared

@@ -7,12 +7,11 @@ import pytest
 import torch
 
 from features.extract.feature import Machine
-from features.extract.flow.backend import working
-from features.extract.flow.raft_network import Encoded, Raft, torchvision_names
-from features.extract.flow.raft_network import RaftBackend as Backend
+from features.extract.flow.backend import flow_geometry
+from features.extract.flow.raft_network import Raft, RaftBackend, RaftEncoding, to_torchvision_names
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FramesRecipe
-from features.extract.runtime.accelerate import accelerated
+from features.extract.runtime.accelerate import optimize_for_inference
 from features.recipe import Context
 from tests.extract.conformance import panned
 
@@ -29,11 +28,11 @@ def test_pairs_of_a_video_are_as_torchvision_computes_them_one_by_one(size, fast
     network = Raft(size)
     published = deepcopy(network.model)
     if fast:
-        network = accelerated(network)
+        network = optimize_for_inference(network)
     frames = images(4)
     with torch.inference_mode():
         encoded = network.encode(frames).split()
-        flow = network(Encoded.join(encoded[:-1]), torch.cat([frame.features for frame in encoded[1:]]), 4)
+        flow = network(RaftEncoding.join(encoded[:-1]), torch.cat([frame.features for frame in encoded[1:]]), 4)
         expected = torch.cat([published(frames[i : i + 1], frames[i + 1 : i + 2], 4)[-1] for i in range(3)])
     assert expected.abs().max() > 0.1
     assert (flow - expected).abs().max() < 1e-4
@@ -60,16 +59,16 @@ PUBLISHED = {
 @pytest.mark.parametrize(("published", "here"), PUBLISHED.items())
 def test_the_authors_names_become_torchvisions(published, here):
     name = published.removeprefix("module.")
-    assert torchvision_names({name: 1, "fnet.conv2.weight": 2}) == {here: 1, "feature_encoder.conv.weight": 2}
+    assert to_torchvision_names({name: 1, "fnet.conv2.weight": 2}) == {here: 1, "feature_encoder.conv.weight": 2}
 
 
 def test_the_authors_second_copy_of_a_norm_is_dropped():
-    assert torchvision_names({"cnet.layer2.0.norm3.weight": 1}) == {}
+    assert to_torchvision_names({"cnet.layer2.0.norm3.weight": 1}) == {}
 
 
 def test_torchvisions_names_stay():
     names = dict.fromkeys(Raft("large").model.state_dict())
-    assert torchvision_names(names) == names
+    assert to_torchvision_names(names) == names
 
 
 @pytest.fixture(scope="module")
@@ -84,8 +83,8 @@ def published_flow(shared, golden, choice, crop=(240, 360)):
     frames = [np.repeat(golden[name][None, : crop[0], : crop[1], None], 3, axis=-1) for name in ("frame1", "frame2")]
     context = Context("ucsdped2", (shared / "weights",), {"frames": FramesRecipe()})
     recipe = FlowRecipe.resolve({"backend": "raft", "model": "small", **choice}, context)
-    backend = Backend(recipe, Machine())
-    size = working(*crop, recipe.size, backend.min_side, backend.multiple)
+    backend = RaftBackend(recipe, Machine())
+    size = flow_geometry(*crop, recipe.size, backend.min_side, backend.multiple)
     return size.vectors(backend.pairs(*(size.frames(frame) for frame in frames)))[0]
 
 
@@ -119,5 +118,5 @@ def test_a_gpu_gives_the_same_flow(shared, golden):
         pytest.skip("no CUDA device")
     frames = np.repeat(np.stack([golden["frame1"], golden["frame2"]])[..., None], 3, axis=-1)
     context = Context("ucsdped2", (shared / "weights",), {"frames": FramesRecipe()})
-    flow = Backend(FlowRecipe.resolve("raft-small", context), Machine("cuda:0")).pairs(frames[:1], frames[1:])[0]
+    flow = RaftBackend(FlowRecipe.resolve("raft-small", context), Machine("cuda:0")).pairs(frames[:1], frames[1:])[0]
     assert np.abs(flow - golden["flow_native_it12"].astype(np.float32)).max() < 1e-3

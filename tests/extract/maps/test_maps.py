@@ -11,7 +11,7 @@ from features.errors import ConfigError
 from features.extract.feature import Machine
 from features.extract.maps.recipe import MapsRecipe
 from features.extract.maps.stored import read_maps
-from features.extract.runtime.torchvision_shim import torchvision
+from features.extract.runtime.torchvision_shim import import_torchvision
 from features.recipe import Context
 from features.store.store import Store
 from tests.extract.boxes.boxes_conformance import ArrayVideo
@@ -46,7 +46,7 @@ def test_stored_maps_are_those_of_the_network(entry: dict[str, Any], store: Stor
 @pytest.mark.parametrize("stride", CHANNELS)
 def test_mobilenet_stops_at_the_last_layer_of_a_stride(stride: int) -> None:
     recipe = made(stride=stride)
-    network = torchvision("torchvision.models").mobilenet_v2().features
+    network = import_torchvision("torchvision.models").mobilenet_v2().features
     sizes = []
     with torch.inference_mode():
         maps = torch.zeros(1, 3, 64, 64)

@@ -8,7 +8,7 @@ from typing import Any
 import numpy as np
 import pytest
 
-from features.datasets.people import People, people
+from features.datasets.people import People, make_people
 from features.errors import ConfigError
 from features.extract.boxes.backend import COLUMNS
 from features.extract.boxes.motion import GradientRecipe
@@ -16,11 +16,11 @@ from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.feature import Machine
 from features.extract.flow.dis import DisRecipe
 from features.extract.frames.recipe import FramesRecipe
-from features.extract.objects.motion import arriving, body_velocities
-from features.extract.objects.recipe import ObjectsRecipe, as_rows
-from features.extract.poses.imported import ImportRecipe as ImportedPoses
+from features.extract.objects.motion import incoming_flow_indices, pose_velocities
+from features.extract.objects.recipe import ObjectsRecipe, to_box_rows
+from features.extract.poses.imported import PoseImportRecipe
 from features.extract.poses.recipe import PosesRecipe
-from features.extract.poses.table import PosesWriter, rows_of, write_tracks
+from features.extract.poses.table import PosesWriter, people_to_rows, write_tracks
 from features.extract.tracks.recipe import TracksRecipe
 from features.recipe import Context, Recipe
 from features.store.arrays import ArraySpec
@@ -29,7 +29,7 @@ from features.store.store import Store
 from features.store.table import TableWriter
 
 FRAMES = FramesRecipe()
-POSES = PosesRecipe(frames=FRAMES, estimator=ImportedPoses())
+POSES = PosesRecipe(frames=FRAMES, estimator=PoseImportRecipe())
 RECIPES: dict[str, Recipe] = {
     "frames": FRAMES,
     "flow": DisRecipe(frames=FRAMES),
@@ -56,13 +56,13 @@ def body(x: float, y: float, width: float, height: float) -> np.ndarray:
 def walker(speed: float) -> People:
     """Somebody in the left box who moves to the right."""
     bodies = [body(4 + speed * frame, 8, 10, 30) for frame in range(COUNT)]
-    return people(np.arange(COUNT), np.full(COUNT, 3), np.stack(bodies))
+    return make_people(np.arange(COUNT), np.full(COUNT, 3), np.stack(bodies))
 
 
 def write_poses(out: ArtifactWriter, persons: int) -> None:
     """The walker in each frame, or nobody."""
     writer = PosesWriter(out)
-    for row in rows_of(walker(2)):
+    for row in people_to_rows(walker(2)):
         writer.frame(row[None][:persons])
     writer.close()
 
@@ -84,7 +84,7 @@ def extract(tmp_path: Any) -> Iterator[Callable[..., Artifact]]:
     def boxes(out: ArtifactWriter) -> None:
         table = TableWriter(out, "boxes", COLUMNS)
         for frame in range(COUNT):
-            table.frame(as_rows(np.array([LEFT, RIGHT] if frame < COUNT - 1 else np.empty((0, 4)))))
+            table.frame(to_box_rows(np.array([LEFT, RIGHT] if frame < COUNT - 1 else np.empty((0, 4)))))
         table.close()
 
     def flow(out: ArtifactWriter) -> None:
@@ -171,13 +171,13 @@ def test_the_network_gives_a_vector_for_each_box(extract: Callable[..., Artifact
     ("pairing", "rows"), [("forward", [0, 0, 1, 2]), ("hf2vad", [1, 1, 2, 3]), ("lbrspr", [1, 1, 1, 2])]
 )
 def test_the_row_that_leads_to_each_frame(pairing: Any, rows: list[int]) -> None:
-    assert arriving(pairing, 4).tolist() == rows
-    assert arriving(pairing, 1).tolist() == []
+    assert incoming_flow_indices(pairing, 4).tolist() == rows
+    assert incoming_flow_indices(pairing, 1).tolist() == []
 
 
 def test_a_person_that_was_lost_does_not_jump() -> None:
     bodies = np.stack([body(x, 0, 10, 20) for x in (0, 1, 40)])
-    found = body_velocities(people(np.array([0, 1, 3]), np.array([5, 5, 5]), bodies)).sum(axis=1)
+    found = pose_velocities(make_people(np.array([0, 1, 3]), np.array([5, 5, 5]), bodies)).sum(axis=1)
     np.testing.assert_allclose(found, [1, 1, np.nan], atol=1e-5)
 
 

@@ -11,14 +11,14 @@ import pytest
 from PIL import Image
 
 from features.datasets.formats.tracked_person import TrackedPerson
-from features.datasets.people import People, people
+from features.datasets.people import People, make_people
 from features.errors import ConfigError, SourceError
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.person_labels.recipe import ABNORMAL_JOINTS, PersonLabelsRecipe
 from features.extract.poses.backend import PoseBackend, PoseBackendRecipe
 from features.extract.poses.recipe import PosesRecipe
-from features.extract.poses.table import PosesWriter, rows_of
+from features.extract.poses.table import PosesWriter, people_to_rows
 from features.recipe import Context, Recipe
 from features.store.store import Store
 from tests.support.paths import GOLDEN_DIR
@@ -62,7 +62,7 @@ def count(tmp_path: Path) -> Iterator[Count]:
         with store.create("poses", poses, recipe=POSES, inputs={}) as out:
             writer = PosesWriter(out, "float64")
             for frame in range(frames if numbers is None else len(numbers)):
-                writer.frame(rows_of(found)[found.frames == frame])
+                writer.frame(people_to_rows(found)[found.frames == frame])
             writer.close()
         opened.append(store.open("poses", poses))
         video = SimpleNamespace(
@@ -88,7 +88,7 @@ def count(tmp_path: Path) -> Iterator[Count]:
 
 def job_state(frames: int, x: float = 50, y: float = 50) -> People:
     """One person who stands in one point."""
-    return people(np.arange(frames), np.ones(frames), np.tile([x, y, 1.0], (frames, 17, 1)))
+    return make_people(np.arange(frames), np.ones(frames), np.tile([x, y, 1.0], (frames, 17, 1)))
 
 
 @pytest.fixture

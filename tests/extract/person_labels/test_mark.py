@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from features.extract.person_labels.recipe import joints_on
+from features.extract.person_labels.recipe import count_abnormal_joints
 
 LEFT_SHOULDER, RIGHT_SHOULDER = 5, 6
 
@@ -37,15 +37,15 @@ def instances() -> np.ndarray:
 def test_a_joint_counts_by_the_pixel_it_lies_in(
     instances: np.ndarray, x: float, y: float, abnormal: list[int], joints: int
 ) -> None:
-    assert joints_on(person(x, y), instances, abnormal).tolist() == [joints]
+    assert count_abnormal_joints(person(x, y), instances, abnormal).tolist() == [joints]
 
 
 def test_the_neck_is_a_joint_of_its_own(instances: np.ndarray) -> None:
     found = person(0, 5)
     found[0, LEFT_SHOULDER, 0], found[0, RIGHT_SHOULDER, 0] = 2, 9
-    assert joints_on(found, instances, [1]).tolist() == [1]
+    assert count_abnormal_joints(found, instances, [1]).tolist() == [1]
 
 
 def test_each_person_is_counted_alone(instances: np.ndarray) -> None:
-    assert joints_on(np.concatenate([person(5, 5), person(0, 0)]), instances, [1]).tolist() == [18, 0]
-    assert joints_on(np.empty((0, 17, 3)), instances, [1]).tolist() == []
+    assert count_abnormal_joints(np.concatenate([person(5, 5), person(0, 0)]), instances, [1]).tolist() == [18, 0]
+    assert count_abnormal_joints(np.empty((0, 17, 3)), instances, [1]).tolist() == []

@@ -16,7 +16,7 @@ from features.errors import ConfigError, SourceError, WeightsError
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.poses import alphapose
-from features.extract.poses.alphapose import CFG, CHECKPOINT, PROGRAM, TRACKER, AlphaPose, AlphaPoseRecipe
+from features.extract.poses.alphapose import CFG, CHECKPOINT, PROGRAM, TRACKER_CONFIG, AlphaPose, AlphaPoseRecipe
 from features.extract.poses.table import COLUMNS, JOINTS
 from features.recipe import Context
 from tests.extract.boxes.boxes_conformance import ArrayVideo
@@ -124,7 +124,7 @@ def test_without_tracks_nobody_has_an_id(checkout, tmp_path):
 
 @pytest.mark.parametrize(("device", "gpus"), [("cpu", "-1"), ("cuda:1", "1")])
 def test_the_program_runs_on_the_jobs_device(checkout, tmp_path, monkeypatch, device, gpus):
-    monkeypatch.setattr(alphapose, "finds_gpu", lambda python: True)
+    monkeypatch.setattr(alphapose, "has_gpu", lambda python: True)
     program = recipe(checkout, detector="yolox-x").load(Machine(device))
     list(program.poses(folder_video(tmp_path / "v", spots(1))))
     seen = json.loads((checkout / "seen.json").read_text())
@@ -232,7 +232,7 @@ def tracker(checkout: Path) -> Path:
     (checkout / OSNET).parent.mkdir(parents=True)
     (checkout / OSNET).write_text("numbers")
     lines = ['cfg.arch = "osnet_ain" # "osnet" or "res50-fc512"', f'cfg.loadmodel = "{OSNET}"', '# or "other.pth"']
-    (checkout / TRACKER).write_text("\n".join(lines))
+    (checkout / TRACKER_CONFIG).write_text("\n".join(lines))
     return checkout / OSNET
 
 
@@ -251,7 +251,7 @@ class TestRecipe:
     def test_following_stands_on_the_trackers_settings_and_the_weights_that_they_name(self, checkout):
         weights = tracker(checkout)
         digests = {track: recipe(checkout, track=track).digest for track in (True, False)}
-        assert [file.name for file in recipe(checkout).own] == ["detector/yolo_cfg.py", TRACKER, OSNET]
+        assert [file.name for file in recipe(checkout).own] == ["detector/yolo_cfg.py", TRACKER_CONFIG, OSNET]
         weights.write_text("others")
         assert recipe(checkout, track=True).digest != digests[True]
         assert recipe(checkout, track=False).digest == digests[False]

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from features.extract.poses.onnx import cut, put_back, regions
+from features.extract.poses.top_down import crop_regions, crop_to_frame, warp_crop
 
 SIZE = (256, 192)
 
@@ -21,27 +21,27 @@ SIZE = (256, 192)
     ],
 )
 def test_regions(box, padding, region):
-    np.testing.assert_allclose(regions(np.float32([box]), 0.75, padding), [region])
+    np.testing.assert_allclose(crop_regions(np.float32([box]), 0.75, padding), [region])
 
 
 def test_there_are_no_regions_without_boxes():
-    assert regions(np.empty((0, 5), np.float32), 0.75, 1.25).shape == (0, 4)
+    assert crop_regions(np.empty((0, 5), np.float32), 0.75, 1.25).shape == (0, 4)
 
 
 def test_pixels_of_a_crop_are_those_that_its_joints_come_back_to():
     """Of a frame whose brightness is its column, or its row: what is seen at a place says where it came from."""
     rows, columns = np.indices((120, 160))
     frame = np.stack([columns, rows, rows], axis=2).astype(np.uint8)
-    region = regions(np.float32([[40.3, 30.7, 90.1, 100.2]]), 0.75, 1.0)
-    crop = cut(frame, region[0], *SIZE)
+    region = crop_regions(np.float32([[40.3, 30.7, 90.1, 100.2]]), 0.75, 1.0)
+    crop = warp_crop(frame, region[0], *SIZE)
     places = np.float32([[[x, y, 1] for x, y in ((5, 7), (100, 128), (180, 250), (64, 200))]])
-    for (x, y, _), (column, row, _) in zip(places[0].astype(int), put_back(places, region, *SIZE)[0], strict=True):
+    for (x, y, _), (column, row, _) in zip(places[0].astype(int), crop_to_frame(places, region, *SIZE)[0], strict=True):
         # Bilinear sampling rounds to 1/32 px and the frame to whole grey levels.
         np.testing.assert_allclose(crop[y, x], [column, row, row], atol=0.55)
 
 
 def test_beyond_the_frame_all_is_black():
-    crop = cut(np.full((50, 50, 3), 200, np.uint8), np.array([-50.0, 0, 100, 50]), 100, 200)
+    crop = warp_crop(np.full((50, 50, 3), 200, np.uint8), np.array([-50.0, 0, 100, 50]), 100, 200)
     assert (crop[:, :98] == 0).all() and (crop[1:98, 102:199] == 200).all()
 
 
@@ -51,8 +51,8 @@ side = st.floats(0.5, 3000)
 
 @given(left=corner, top=corner, width=side, height=side, x=st.floats(0, 191), y=st.floats(0, 255))
 def test_the_way_back_is_the_inverse_of_the_way_there(left, top, width, height, x, y):
-    region = regions(np.array([[left, top, left + width, top + height]]), 0.75, 1.25)
-    seen = put_back(np.array([[[x, y, 0.5]]]), region, *SIZE)[0, 0]
+    region = crop_regions(np.array([[left, top, left + width, top + height]]), 0.75, 1.25)
+    seen = crop_to_frame(np.array([[[x, y, 0.5]]]), region, *SIZE)[0, 0]
     frame_to_crop = cv2.invertAffineTransform(
         np.array([[region[0, 2] / 192, 0, region[0, 0]], [0, region[0, 3] / 256, region[0, 1]]])
     )

@@ -6,7 +6,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from hypothesis.extra.numpy import arrays
 
-from features.extract.poses.onnx import dark, peaks, put_back, regions, shifted, simcc
+from features.extract.poses.decode import decode_dark, decode_msra, decode_simcc, heatmap_peaks
+from features.extract.poses.top_down import crop_regions, crop_to_frame
 from tests.support.paths import GOLDEN_DIR
 
 GOLDEN = GOLDEN_DIR / "poses/heatmaps.npz"
@@ -32,10 +33,10 @@ def centres() -> np.ndarray:
 
 class TestGaussians:
     def test_a_quarter_shift_is_within_a_quarter_cell(self, centres):
-        assert errors(lambda maps: shifted(maps, STRIDE), centres).max() <= 0.25 + 1e-4
+        assert errors(lambda maps: decode_msra(maps, STRIDE), centres).max() <= 0.25 + 1e-4
 
     def test_dark_is_within_a_thousandth_of_a_cell(self, centres):
-        assert errors(lambda maps: dark(maps, STRIDE, 11), centres).max() <= 0.001
+        assert errors(lambda maps: decode_dark(maps, STRIDE, 11), centres).max() <= 0.001
 
     def test_dark_is_a_hundred_times_nearer(self, centres):
         plain, fine = (errors(decode, centres).mean() for decode in (quarter, newton))
@@ -47,16 +48,16 @@ class TestGaussians:
             np.testing.assert_allclose(decode(maps)[:, 0, 2], maps.max(axis=(1, 2, 3)), rtol=1e-6)
 
     def test_each_axis_has_its_own_stride(self):
-        found = shifted(gaussians(np.array([[10.0, 20.0]])), (2.0, 8.0))
+        found = decode_msra(gaussians(np.array([[10.0, 20.0]])), (2.0, 8.0))
         np.testing.assert_allclose(found[0, 0, :2], [20, 160])
 
 
 def quarter(maps: np.ndarray) -> np.ndarray:
-    return shifted(maps, STRIDE)
+    return decode_msra(maps, STRIDE)
 
 
 def newton(maps: np.ndarray) -> np.ndarray:
-    return dark(maps, STRIDE, 11)
+    return decode_dark(maps, STRIDE, 11)
 
 
 def one_by_one_quarter(maps: np.ndarray) -> np.ndarray:
@@ -84,7 +85,7 @@ def test_all_joints_at_once_give_what_one_after_the_other_gives(maps):
 @settings(max_examples=30)
 @given(arrays(np.float32, (2, 1, 9, 8), elements=st.floats(-1, 1, width=16)))
 def test_dark_is_finite_for_any_map(maps):
-    assert np.isfinite(dark(maps, STRIDE, 11)).all()
+    assert np.isfinite(decode_dark(maps, STRIDE, 11)).all()
 
 
 @pytest.mark.parametrize("decode", [quarter, newton])
@@ -103,14 +104,14 @@ def test_dark_leaves_peaks_at_the_border_where_they_are(cell):
 def test_peaks_are_column_and_row():
     maps = np.zeros((1, 1, 12, 10), np.float32)
     maps[0, 0, 7, 3] = 0.5
-    cells, scores = peaks(maps)
+    cells, scores = heatmap_peaks(maps)
     assert cells.tolist() == [[[3, 7]]] and scores.tolist() == [[0.5]]
 
 
 class TestSimcc:
     def decoded(self, x: list[float], y: list[float], **options) -> list[float]:
         rows = np.float32([[x]]), np.float32([[y]])
-        return simcc(*rows, **{"split": 2, "score": "min"} | options)[0, 0].tolist()
+        return decode_simcc(*rows, **{"split": 2, "score": "min"} | options)[0, 0].tolist()
 
     def test_bins_over_split_are_pixels(self):
         assert self.decoded([0, 0, 0, 0.9], [0, 0.8, 0, 0])[:2] == [1.5, 0.5]
@@ -126,7 +127,7 @@ class TestSimcc:
 @pytest.mark.parametrize("frame", [100, 300, 1100])
 def test_heat_maps_of_a_real_network(frame):
     golden = np.load(GOLDEN)
-    region = regions(golden[f"{frame}_box"][None], 48 / 64, 1.25)
-    found = put_back(quarter(golden[f"{frame}_heatmap"][None]), region, 256, 192)[0]
+    region = crop_regions(golden[f"{frame}_box"][None], 48 / 64, 1.25)
+    found = crop_to_frame(quarter(golden[f"{frame}_heatmap"][None]), region, 256, 192)[0]
     np.testing.assert_allclose(found[:, :2], golden[f"{frame}_kpts"][:, :2], atol=1e-3)
     np.testing.assert_allclose(found[:, 2], golden[f"{frame}_kpts"][:, 2], atol=1e-6)

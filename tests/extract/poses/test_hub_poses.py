@@ -8,14 +8,14 @@ import numpy as np
 import pytest
 import torch
 
-from features.datasets.people import COCO17
+from features.datasets.keypoints import COCO17
 from features.errors import ConfigError, WeightsError
-from features.extract.adapters import huggingface as hub_models
+from features.extract.adapters import huggingface
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.feature import Machine
 from features.extract.poses.backend import PoseBackend
 from features.extract.poses.table import COLUMNS
-from features.extract.poses.transformers import TopDown, TransformersRecipe
+from features.extract.poses.transformers import TransformersPoseRecipe, TransformersTopDown
 from features.recipe import Context
 from tests.extract.boxes.boxes_conformance import ArrayVideo
 from tests.extract.poses.poses_conformance import Boxes, PosesConformance, around, spots
@@ -26,9 +26,9 @@ from tests.support.hub_folders import saved
 PUBLISHED = [name.replace("left", "L").replace("right", "R").title() for name in COCO17]
 
 
-def recipe(folder: Path, boxes: BoxesRecipe | None = DETECTED, **parameters: Any) -> TransformersRecipe:
+def recipe(folder: Path, boxes: BoxesRecipe | None = DETECTED, **parameters: Any) -> TransformersPoseRecipe:
     context = Context("plaza", (folder,), {"frames": FRAMES} | ({"boxes": boxes} if boxes else {}))
-    return TransformersRecipe.configured({"model": "tiny/vitpose", **parameters}, context)
+    return TransformersPoseRecipe.configured({"model": "tiny/vitpose", **parameters}, context)
 
 
 @pytest.fixture(scope="module")
@@ -55,12 +55,12 @@ class TestTransformers(PosesConformance):
 def test_joints_are_those_that_the_library_itself_gives(tmp_path: Path, experts: int) -> None:
     """Also those of ViTPose+, whose parts each know one data set."""
     place = saved(tmp_path, "vitpose", **({"num_experts": experts, "part_features": 8} if experts > 1 else {}))
-    library = hub_models.package()
+    library = huggingface.import_transformers()
     network = library.AutoModelForPoseEstimation.from_pretrained(place).eval()
     reader = library.AutoImageProcessor.from_pretrained(place, backend="pil")
     frames = np.random.default_rng(0).integers(0, 255, (2, 120, 160, 3), np.uint8)
     boxes = [np.float32([[10, 20, 60, 110], [40, 5, 150, 100]]), np.float32([[0, 0, 30, 90]])]
-    backend: TopDown = recipe(tmp_path).load(Machine(batch=1))
+    backend: TransformersTopDown = recipe(tmp_path).load(Machine(batch=1))
     own = {"dataset_index": torch.tensor([0])} if experts > 1 else {}
     for frame, rows, found in zip(frames, boxes, backend.persons(frames, boxes), strict=True):
         for (x1, y1, x2, y2), joints in zip(rows.tolist(), found, strict=True):

@@ -9,12 +9,13 @@ import pytest
 
 from features.errors import ConfigError, WeightsError
 from features.extract.boxes.motion import GradientRecipe
-from features.extract.boxes.onnx import OnnxRecipe as DetectorRecipe
-from features.extract.boxes.recipe import BoxesRecipe, Keep
+from features.extract.boxes.onnx import OnnxDetectorRecipe
+from features.extract.boxes.recipe import BoxesRecipe, DetectionFilter
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
-from features.extract.poses.onnx import OnnxRecipe, TopDown, shown
+from features.extract.poses.onnx import OnnxPoseRecipe, OnnxTopDown
 from features.extract.poses.table import COLUMNS, JOINTS
+from features.extract.poses.top_down import select_person_boxes
 from features.recipe import Context, Weights
 from tests.extract.boxes.boxes_conformance import ArrayVideo
 from tests.extract.poses.nets import constant_net, heatmap_net, simcc_net
@@ -23,9 +24,9 @@ from tests.extract.poses.poses_conformance import Boxes, PosesConformance, Poses
 FRAMES = FramesRecipe()
 DETECTED = BoxesRecipe(
     frames=FRAMES,
-    detector=DetectorRecipe(weights=Weights(name="x", sha256="0")),
+    detector=OnnxDetectorRecipe(weights=Weights(name="x", sha256="0")),
     motion=None,
-    keep=Keep(score=0, min_area=0),
+    keep=DetectionFilter(score=0, min_area=0),
 )
 MOVED = BoxesRecipe(frames=FRAMES, detector=None, motion=GradientRecipe(threshold=9, blur=3, min_area=1), keep=None)
 PLAIN = {"mean": (0, 0, 0), "std": (1, 1, 1)}
@@ -33,10 +34,10 @@ PLAIN = {"mean": (0, 0, 0), "std": (1, 1, 1)}
 
 def recipe(folder, boxes=DETECTED, **parameters):
     context = Context("plaza", (folder,), {"frames": FRAMES, "boxes": boxes})
-    return OnnxRecipe.configured({"weights": "net.onnx", **PLAIN, **parameters}, context)
+    return OnnxPoseRecipe.configured({"weights": "net.onnx", **PLAIN, **parameters}, context)
 
 
-def estimator(folder, **parameters) -> TopDown:
+def estimator(folder, **parameters) -> OnnxTopDown:
     return recipe(folder, **parameters).load(Machine(batch=2))
 
 
@@ -153,7 +154,9 @@ class TestWhichBoxes:
     def test_of_a_detector_only_persons_above_the_score(self, origins, min_score, kept):
         names = ["person", "unsure", "car", "moving", "published", "flat"]
         boxes = np.stack([getattr(self, name) for name in names])
-        np.testing.assert_array_equal(shown(boxes, origins, min_score), [getattr(self, name)[:5] for name in kept])
+        np.testing.assert_array_equal(
+            select_person_boxes(boxes, origins, min_score), [getattr(self, name)[:5] for name in kept]
+        )
 
     def test_boxes_from_elsewhere_have_no_score(self, tmp_path):
         heatmap_net(tmp_path / "net.onnx")
@@ -183,7 +186,7 @@ class TestRecipe:
         }
 
     def test_other_boxes_are_another_recipe(self):
-        other = DETECTED.model_copy(update={"keep": Keep(score=0.5, min_area=0)})
+        other = DETECTED.model_copy(update={"keep": DetectionFilter(score=0.5, min_area=0)})
         assert recipe(self.folder).digest != recipe(self.folder, other).digest
 
     def test_the_order_of_origins_does_not_matter(self):
@@ -211,11 +214,11 @@ class TestRecipe:
 
     def test_without_boxes_it_says_what_to_add(self):
         with pytest.raises(ConfigError, match="poses needs boxes; add it under 'features'"):
-            OnnxRecipe.configured({"weights": "net.onnx"}, Context("plaza", (self.folder,), {"frames": FRAMES}))
+            OnnxPoseRecipe.configured({"weights": "net.onnx"}, Context("plaza", (self.folder,), {"frames": FRAMES}))
 
     def test_without_weights_it_says_what_to_name(self):
         with pytest.raises(ConfigError, match="'onnx' needs weights: the name of an ONNX file"):
-            OnnxRecipe.configured({}, Context("plaza", (self.folder,), {"frames": FRAMES, "boxes": DETECTED}))
+            OnnxPoseRecipe.configured({}, Context("plaza", (self.folder,), {"frames": FRAMES, "boxes": DETECTED}))
 
 
 class TestOtherNetworks:
@@ -277,7 +280,7 @@ class TestRealNetwork(ShownBoxes, PosesConformance):
 
     def backend(self, machine):
         context = Context("plaza", (self.folder,), {"frames": FRAMES, "boxes": DETECTED})
-        return OnnxRecipe.configured({"weights": "net.onnx"}, context).load(machine)
+        return OnnxPoseRecipe.configured({"weights": "net.onnx"}, context).load(machine)
 
     @pytest.mark.parametrize("frame", [100, 300, 1100])
     def test_joints_of_golden_frames(self, shared, frame):

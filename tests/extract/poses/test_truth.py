@@ -6,9 +6,9 @@ import pytest
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
-from features.extract.poses.onnx import OnnxRecipe
+from features.extract.poses.onnx import OnnxPoseRecipe
 from features.extract.pretrained.weights import find_weights
-from features.forensics.compare.tables import oks, pck
+from features.forensics.compare.poses import oks, pck
 from features.plaza import Plaza
 
 VISIBLE = 2
@@ -38,7 +38,7 @@ def test_joints_of_rendered_walkers(shared, tmp_path, name, heatmap, least):
     Measured: 0.75, 0.92, 0.82 of the box; MoveNet, which knows real people, 0.59, 0.81, 0.65.
     """
     weights = find_weights(name, [shared / "weights"])
-    network = OnnxRecipe(weights=weights, boxes=BOXES, heatmap=heatmap).load(Machine())
+    network = OnnxPoseRecipe(weights=weights, boxes=BOXES, heatmap=heatmap).load(Machine())
     plaza = Plaza(None, tmp_path, size=(640, 480))
     seen = [row for clip in ("train/1", "train/2") for row in walkers(plaza.truth(clip), range(5, 110, 20))]
     images, boxes, truths = zip(*seen, strict=True)

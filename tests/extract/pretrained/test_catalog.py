@@ -8,13 +8,13 @@ import yaml
 
 from features.errors import WeightsError
 from features.extract.flow.raft import DEFAULT_WEIGHTS
-from features.extract.pretrained import catalog as module
-from features.extract.pretrained.catalog import HUB_MODELS, known_weights
+from features.extract.pretrained import catalog
+from features.extract.pretrained.catalog import HUB_MODELS, load_catalog
 from features.extract.pretrained.weights import find_weights
 
 
 def test_every_file_says_where_to_get_it() -> None:
-    for name, known in known_weights().items():
+    for name, known in load_catalog().items():
         assert known.url.startswith("https://") or re.fullmatch(r"[\w-]+==[\d.]+", known.package), name
         assert "/" not in name
         assert re.fullmatch("|[0-9a-f]{8}|[0-9a-f]{64}", known.sha256), name
@@ -22,20 +22,20 @@ def test_every_file_says_where_to_get_it() -> None:
 
 
 def test_digits_in_a_name_are_those_of_the_digest() -> None:
-    named = {name: match[1] for name in known_weights() if (match := re.search(r"-([0-9a-f]{8})\.pth$", name))}
+    named = {name: match[1] for name in load_catalog() if (match := re.search(r"-([0-9a-f]{8})\.pth$", name))}
     assert len(named) > 20
-    assert all(known_weights()[name].sha256.startswith(digits) for name, digits in named.items())
+    assert all(load_catalog()[name].sha256.startswith(digits) for name, digits in named.items())
 
 
 def test_no_file_is_described_twice() -> None:
-    text = Path(module.__file__).with_suffix(".yaml").read_text(encoding="utf-8")
+    text = Path(catalog.__file__).with_suffix(".yaml").read_text(encoding="utf-8")
     names = [entry[0].value for entry in yaml.compose(text).value]
     assert len(set(names)) == len(names)
 
 
 @pytest.mark.parametrize("name", [*DEFAULT_WEIGHTS.values(), "yolox_nano.onnx"])
 def test_files_that_presets_look_for_are_known(name: str) -> None:
-    assert known_weights()[name].size and known_weights()[name].licence
+    assert load_catalog()[name].size and load_catalog()[name].licence
 
 
 def test_a_missing_file_is_described_with_the_command_that_gets_it() -> None:
@@ -48,7 +48,7 @@ def test_a_missing_file_is_described_with_the_command_that_gets_it() -> None:
 
 
 def test_a_file_in_an_archive_and_what_to_know_of_it_are_said() -> None:
-    said = str(known_weights()["raft-sintel.pth"])
+    said = str(load_catalog()["raft-sintel.pth"])
     assert re.search(r"from models/raft-sintel\.pth in https://.*/models\.zip; the archive is 79 MB", said)
 
 
@@ -58,6 +58,6 @@ def test_the_manual_names_only_files_of_the_catalogue_and_all_that_were_measured
     texts = [page.read_text(encoding="utf-8") for page in pages]
     named = {name for text in texts for name in re.findall(r"[\w-]+\.(?:onnx|pth\.tar|pth|pt|pkl)\b", text)}
     own = {"mine.pth", "my_i3d.pt", "best.pt", "model.onnx", "yolo11n-pose.onnx", "yolo11n-pose.pt"}
-    assert named - known_weights().keys() == own | {"nanodet.onnx"}  # the user's own, and a test fixture
-    measured = {name for name, entry in (HUB_MODELS | dict(known_weights())).items() if "measured" in entry.source}
+    assert named - load_catalog().keys() == own | {"nanodet.onnx"}  # the user's own, and a test fixture
+    measured = {name for name, entry in (HUB_MODELS | dict(load_catalog())).items() if "measured" in entry.source}
     assert set(re.findall(r"`([\w/-]+\.\w+|[\w-]+/[\w-]+)`", texts[0].partition("| state |")[2])) == measured

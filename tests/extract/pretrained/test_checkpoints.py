@@ -9,7 +9,7 @@ import torch
 
 from features.errors import WeightsError
 from features.extract.pretrained.checkpoints import surplus_blocks, surplus_parameters
-from features.extract.pretrained.weights import find_weights, load_torch, state_dict_of
+from features.extract.pretrained.weights import extract_state_dict, find_weights, load_state_dict
 
 STATE = {"encoder.conv.weight": torch.ones(2), "head.bias": torch.zeros(1)}
 
@@ -34,19 +34,19 @@ def prefixed(prefix):
     ],
 )
 def test_wrappers_are_removed(tmp_path, content):
-    loaded = state_dict_of(content, tmp_path)
+    loaded = extract_state_dict(content, tmp_path)
     assert loaded.keys() == STATE.keys()
     assert all(torch.equal(loaded[name], STATE[name]) for name in STATE)
 
 
 @pytest.mark.parametrize("names", [["model.weight", "model.bias"], ["model.conv.weight", "head.bias"]])
 def test_a_layer_called_model_keeps_its_name(tmp_path, names):
-    assert list(state_dict_of(dict.fromkeys(names, torch.ones(1)), tmp_path)) == names
+    assert list(extract_state_dict(dict.fromkeys(names, torch.ones(1)), tmp_path)) == names
 
 
 def test_several_networks_are_named(tmp_path):
     with pytest.raises(WeightsError, match=r"several networks \(student, teacher\)"):
-        state_dict_of({"student": STATE, "teacher": STATE}, tmp_path)
+        extract_state_dict({"student": STATE, "teacher": STATE}, tmp_path)
 
 
 class Settings(dict):
@@ -57,7 +57,7 @@ def test_filled_containers_next_to_the_parameters_are_accepted(tmp_path):
     history = defaultdict(list, loss=[0.3, 0.2], accuracy=[0.9])
     content = {"history": history, "recent": deque([1, 2]), "args": Settings(a=1), "model": defaultdict(None, STATE)}
     torch.save(content, tmp_path / "net.pth")
-    assert load_torch(find_weights("net.pth", [tmp_path])).keys() == STATE.keys()
+    assert load_state_dict(find_weights("net.pth", [tmp_path])).keys() == STATE.keys()
 
 
 def test_a_pickled_ultralytics_model_gets_the_export_command(tmp_path, monkeypatch):
@@ -66,7 +66,7 @@ def test_a_pickled_ultralytics_model_gets_the_export_command(tmp_path, monkeypat
     module.DetectionModel = type("DetectionModel", (), {"__module__": module.__name__})
     torch.save({"model": module.DetectionModel()}, tmp_path / "best.pt")
     with pytest.raises(WeightsError, match=r"yolo export model=\S*best\.pt format=onnx"):
-        load_torch(find_weights("best.pt", [tmp_path]))
+        load_state_dict(find_weights("best.pt", [tmp_path]))
 
 
 def test_only_tensors_of_the_training_may_be_unused():

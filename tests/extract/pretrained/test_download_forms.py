@@ -17,28 +17,28 @@ import pytest
 from features.cli import main
 from features.errors import WeightsError
 from features.extract.pretrained import downloads
-from features.extract.pretrained.catalog import KnownWeights, known_weights
+from features.extract.pretrained.catalog import CatalogEntry, load_catalog
 from features.extract.pretrained.integrity import git_blob_id
-from features.store import retry as servers
+from features.store import retry
 
 CONTENT = bytes(range(256)) * 8
 SHA256 = hashlib.sha256(CONTENT).hexdigest()
 BLOB = hashlib.sha1(b"blob 2048\0" + CONTENT, usedforsecurity=False).hexdigest()
 RTMPOSE = "rtmpose-s_simcc-body7_pt-body7_420e-256x192-acd4a1ef_20230504.onnx"
-ARCHIVED = [name for name, entry in known_weights().items() if entry.member == "end2end.onnx"]
+ARCHIVED = [name for name, entry in load_catalog().items() if entry.member == "end2end.onnx"]
 YOLOV3 = "yolov3_d53_mstrain-608_273e_coco-139f5633.pth"
 
 
 class Web:
     """Files by `/HOST/PATH?QUERY`. Each is served after a redirect, as GitHub and the hub do."""
 
-    def __init__(self, address: str, files: dict[str, bytes], patch: Callable[[str, KnownWeights], None]) -> None:
+    def __init__(self, address: str, files: dict[str, bytes], patch: Callable[[str, CatalogEntry], None]) -> None:
         self.address, self.files, self._patch = address, files, patch
 
-    def entry(self, name: str, **changes: object) -> KnownWeights:
+    def entry(self, name: str, **changes: object) -> CatalogEntry:
         """Point a real catalogue entry at this server. It keeps its form, and expects CONTENT."""
-        real = known_weights()[name]
-        urls = [url if downloads.DRIVE.match(url) else self.local(url) for url in (real.url, *real.mirrors)]
+        real = load_catalog()[name]
+        urls = [url if downloads.DRIVE_LINK.match(url) else self.local(url) for url in (real.url, *real.mirrors)]
         digests = {"sha256": SHA256[: len(real.sha256)], "git_blob": BLOB if real.git_blob else "", "size": "2 kB"}
         entry = real.model_copy(update={"url": urls[0], "mirrors": tuple(urls[1:]), **digests, **changes})
         self._patch(name, entry)
@@ -70,10 +70,10 @@ def web(monkeypatch: pytest.MonkeyPatch) -> Iterator[Web]:
     with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
         threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
         found = Web(
-            f"http://127.0.0.1:{server.server_port}", files, lambda *pair: monkeypatch.setitem(known_weights(), *pair)
+            f"http://127.0.0.1:{server.server_port}", files, lambda *pair: monkeypatch.setitem(load_catalog(), *pair)
         )  # type: ignore[arg-type]
         monkeypatch.setattr(downloads, "DRIVE_DOWNLOAD", found.local(downloads.DRIVE_DOWNLOAD))
-        monkeypatch.setattr(servers, "PAUSE", 0.001)
+        monkeypatch.setattr(retry, "INITIAL_BACKOFF", 0.001)
         yield found
         server.shutdown()
 
@@ -97,31 +97,31 @@ def sdk_archive(folder: str) -> bytes:
 )
 def test_a_plain_file_is_downloaded_and_verified(web: Web, tmp_path: Path, name: str) -> None:
     web.put(web.entry(name).url, CONTENT)
-    path = downloads.get(name, tmp_path)
-    assert path.read_bytes() == CONTENT and downloads.check(path).status == "verified"
+    path = downloads.download_catalog_file(name, tmp_path)
+    assert path.read_bytes() == CONTENT and downloads.verify_weights(path).status == "verified"
 
 
 @pytest.mark.parametrize("name", ARCHIVED)
 @pytest.mark.parametrize("folder", ["20230831/rtmpose_onnx/{}/", ""])
 def test_a_member_is_found_by_the_end_of_its_path(web: Web, tmp_path: Path, name: str, folder: str) -> None:
     web.put(web.entry(name).url, sdk_archive(folder.format(PurePath(name).stem)))
-    assert downloads.get(name, tmp_path).read_bytes() == CONTENT
+    assert downloads.download_catalog_file(name, tmp_path).read_bytes() == CONTENT
 
 
 def test_one_of_several_checkpoints_is_taken_from_a_zip_or_tar(web: Web, tmp_path: Path) -> None:
     url = web.entry("raft-sintel.pth").url
     web.put(url, zip_of({"models/raft-things.pth": b"other", "models/raft-sintel.pth": CONTENT}))
-    assert downloads.get("raft-sintel.pth", tmp_path / "zip").read_bytes() == CONTENT
+    assert downloads.download_catalog_file("raft-sintel.pth", tmp_path / "zip").read_bytes() == CONTENT
     with tarfile.open(tmp_path / "models.tgz", "w:gz") as tar:
         tar.add(tmp_path / "zip" / "raft-sintel.pth", "./models/raft-sintel.pth")
     web.put(url, (tmp_path / "models.tgz").read_bytes())
-    assert downloads.get("raft-sintel.pth", tmp_path / "tar").read_bytes() == CONTENT
+    assert downloads.download_catalog_file("raft-sintel.pth", tmp_path / "tar").read_bytes() == CONTENT
 
 
 def test_an_ambiguous_member_is_rejected(web: Web, tmp_path: Path) -> None:
     web.put(web.entry(RTMPOSE).url, zip_of({"a/end2end.onnx": CONTENT, "b/end2end.onnx": b"other"}))
     with pytest.raises(WeightsError, match="2 of its 2 entries have that name"):
-        downloads.get(RTMPOSE, tmp_path)
+        downloads.download_catalog_file(RTMPOSE, tmp_path)
 
 
 @pytest.mark.parametrize(
@@ -136,9 +136,9 @@ def test_google_drive_is_asked_for_the_file_itself(web: Web, tmp_path: Path, nam
     url = f"{web.address}/drive.usercontent.google.com/download?id={file_id}&export=download&confirm=t"
     web.put(url, b"<!DOCTYPE html><title>Quota exceeded</title>")
     with pytest.raises(WeightsError, match="it is a web page"):
-        downloads.get(name, tmp_path)
+        downloads.download_catalog_file(name, tmp_path)
     web.put(url, CONTENT)
-    assert downloads.check(downloads.get(name, tmp_path)).status == "unknown"
+    assert downloads.verify_weights(downloads.download_catalog_file(name, tmp_path)).status == "unknown"
 
 
 @pytest.mark.parametrize(
@@ -149,16 +149,16 @@ def test_a_mirror_replaces_a_source_that_fails(web: Web, tmp_path: Path, first: 
     if first:
         web.put(entry.url, first)
     with pytest.raises(WeightsError, match=r"^.+\n.*huggingface\.co.*404"):
-        downloads.get(RTMPOSE, tmp_path)
+        downloads.download_catalog_file(RTMPOSE, tmp_path)
     web.put(entry.mirrors[0], sdk_archive("20230831/"))
-    assert downloads.get(RTMPOSE, tmp_path).read_bytes() == CONTENT
+    assert downloads.download_catalog_file(RTMPOSE, tmp_path).read_bytes() == CONTENT
     assert not list(tmp_path.glob(".*.part"))
 
 
 def test_a_git_blob_id_is_checked(web: Web, tmp_path: Path) -> None:
     web.put(web.entry("i3d_rgb.pt").url, CONTENT[::-1])
     with pytest.raises(WeightsError, match="its git blob ID is"):
-        downloads.get("i3d_rgb.pt", tmp_path)
+        downloads.download_catalog_file("i3d_rgb.pt", tmp_path)
     (tmp_path / "hello").write_text("hello\n")
     assert git_blob_id(tmp_path / "hello") == "ce013625030ba8dba906f756967f9e9ca394464a"
 
@@ -167,19 +167,21 @@ def test_a_file_unlike_unconfirmed_digits_is_kept_for_the_user_to_accept(web: We
     web.put(web.entry(YOLOV3, sha256="139f5633").url, CONTENT)
     held = tmp_path / f"{YOLOV3}.unverified"
     with pytest.raises(WeightsError, match=f"remove the suffix .unverified from {re.escape(str(held))}$"):
-        downloads.get(YOLOV3, tmp_path)
+        downloads.download_catalog_file(YOLOV3, tmp_path)
     assert not (tmp_path / YOLOV3).exists()
     path = held.rename(tmp_path / YOLOV3)
     web.files.clear()
-    assert downloads.get(YOLOV3, tmp_path) == path and downloads.check(path).status == "unknown"
+    assert (
+        downloads.download_catalog_file(YOLOV3, tmp_path) == path and downloads.verify_weights(path).status == "unknown"
+    )
     path.write_bytes(CONTENT[::-1])
-    assert downloads.check(path).status == "wrong"
+    assert downloads.verify_weights(path).status == "wrong"
 
 
 def test_a_different_file_of_the_same_name_is_not_lost(web: Web, tmp_path: Path) -> None:
     web.put(web.entry("yolox_s.onnx").url, CONTENT)
     (tmp_path / "yolox_s.onnx").write_bytes(b"my own export")
-    assert downloads.get("yolox_s.onnx", tmp_path).read_bytes() == CONTENT
+    assert downloads.download_catalog_file("yolox_s.onnx", tmp_path).read_bytes() == CONTENT
     assert [path.read_bytes() for path in tmp_path.glob("*.previous")] == [b"my own export"]
 
 
@@ -227,7 +229,7 @@ def test_check_reports_verified_wrong_or_unknown(web: Web, tmp_path: Path, capsy
 
 
 def test_mirrors_and_repository_files_are_pinned() -> None:
-    for name, entry in known_weights().items():
+    for name, entry in load_catalog().items():
         assert entry.publisher, name
         assert not entry.mirrors or entry.full_digest or entry.git_blob, name
         assert {"main", "master"}.isdisjoint(urlsplit(entry.url).path.split("/")), name

@@ -15,10 +15,10 @@ import pytest
 
 from features.errors import WeightsError
 from features.extract.pretrained import downloads
-from features.extract.pretrained.catalog import KnownWeights
-from features.extract.pretrained.downloads import fault, get
-from features.store import retry as servers
-from features.store.layout import SUMS
+from features.extract.pretrained.catalog import CatalogEntry
+from features.extract.pretrained.downloads import download_catalog_file, weights_problem
+from features.store import retry
+from features.store.layout import CHECKSUM_FILE
 
 CONTENT = bytes(range(256)) * 4000
 
@@ -82,15 +82,15 @@ def server(monkeypatch: pytest.MonkeyPatch) -> Iterator[type[Server]]:
     handler = type("Handler", (Server,), {"asked": []})
     running = ThreadingHTTPServer(("127.0.0.1", 0), handler)
     threading.Thread(target=running.serve_forever, daemon=True).start()
-    monkeypatch.setattr(servers, "PAUSE", 0.01)
+    monkeypatch.setattr(retry, "INITIAL_BACKOFF", 0.01)
     sha256 = hashlib.sha256(CONTENT).hexdigest()
     address = f"http://127.0.0.1:{running.server_port}"
     kinds = ("whole", "breaks", "ignores-ranges", "busy", "gone", "page", "other", "lies", "later")
-    known = {f"{kind}.pt": KnownWeights(url=f"{address}/{kind}", sha256=sha256[:8]) for kind in kinds}
-    known["unpublished.pt"] = KnownWeights(url=f"{address}/whole")
-    known["archive.pt"] = KnownWeights(url=f"{address}/archive", member="inside/net.pt", sha256=sha256)
-    known["astray.pt"] = KnownWeights(url=f"{address}/archive", member="outside/net.pt")
-    monkeypatch.setattr(downloads, "known_weights", lambda: known)
+    known = {f"{kind}.pt": CatalogEntry(url=f"{address}/{kind}", sha256=sha256[:8]) for kind in kinds}
+    known["unpublished.pt"] = CatalogEntry(url=f"{address}/whole")
+    known["archive.pt"] = CatalogEntry(url=f"{address}/archive", member="inside/net.pt", sha256=sha256)
+    known["astray.pt"] = CatalogEntry(url=f"{address}/archive", member="outside/net.pt")
+    monkeypatch.setattr(downloads, "load_catalog", lambda: known)
     yield handler
     running.shutdown()
     running.server_close()
@@ -104,13 +104,13 @@ def left(folder: Path) -> list[str]:
 @pytest.mark.parametrize("name", ["whole.pt", "breaks.pt", "ignores-ranges.pt", "busy.pt", "archive.pt"])
 def test_the_whole_file_arrives(server: type[Server], tmp_path: Path, name: str) -> None:
     seen: list[tuple[int, int]] = []
-    path = get(name, tmp_path / "weights", lambda done, whole: seen.append((done, whole)))
-    assert path.read_bytes() == CONTENT and left(path.parent) == [SUMS, name]
-    assert seen[-1][0] == seen[-1][1] and fault(path) == ""
+    path = download_catalog_file(name, tmp_path / "weights", lambda done, whole: seen.append((done, whole)))
+    assert path.read_bytes() == CONTENT and left(path.parent) == [CHECKSUM_FILE, name]
+    assert seen[-1][0] == seen[-1][1] and weights_problem(path) == ""
 
 
 def test_a_download_that_broke_off_goes_on_where_it_ended(server: type[Server], tmp_path: Path) -> None:
-    get("breaks.pt", tmp_path)
+    download_catalog_file("breaks.pt", tmp_path)
     third = len(CONTENT) // 3
     starts = [int(asked[6:-1]) for asked in server.asked[1:]]
     assert [start // third + (start % third > 0) for start in starts] == [1, 2]
@@ -118,7 +118,7 @@ def test_a_download_that_broke_off_goes_on_where_it_ended(server: type[Server], 
 
 def test_one_process_downloads_for_all(server: type[Server], tmp_path: Path) -> None:
     with ThreadPoolExecutor(4) as pool:
-        list(pool.map(partial(get, folder=tmp_path), ["whole.pt"] * 4))
+        list(pool.map(partial(download_catalog_file, folder=tmp_path), ["whole.pt"] * 4))
     assert server.asked == [""]
 
 
@@ -138,23 +138,23 @@ def test_what_is_not_the_file_is_refused_in_one_line(
     server: type[Server], tmp_path: Path, name: str, message: str
 ) -> None:
     with pytest.raises(WeightsError, match=message) as caught:
-        get(name, tmp_path)
+        download_catalog_file(name, tmp_path)
     assert "\n" not in str(caught.value) and left(tmp_path) == []
 
 
 def test_a_file_without_a_published_digest_is_held_to_its_first_download(server: type[Server], tmp_path: Path) -> None:
-    path = get("unpublished.pt", tmp_path)
+    path = download_catalog_file("unpublished.pt", tmp_path)
     path.write_bytes(b"something else")
-    assert fault(path).startswith("its sha256 is ")
-    assert get("unpublished.pt", tmp_path).read_bytes() == CONTENT
+    assert weights_problem(path).startswith("its sha256 is ")
+    assert download_catalog_file("unpublished.pt", tmp_path).read_bytes() == CONTENT
 
 
 def test_a_server_that_never_answers_well_is_given_up(
     server: type[Server], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(downloads, "TRIES", 2)
+    monkeypatch.setattr(downloads, "MAX_ATTEMPTS", 2)
     with pytest.raises(WeightsError, match=r"failed 2 times \(429 .*\); run the command again"):
-        get("busy.pt", tmp_path)
+        download_catalog_file("busy.pt", tmp_path)
 
 
 def test_a_file_in_a_python_package_is_had_by_pip(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -168,8 +168,8 @@ def test_a_file_in_a_python_package_is_had_by_pip(tmp_path: Path, monkeypatch: p
         wheel.writestr("nets-1.0.dist-info/RECORD", "")
     monkeypatch.setenv("PIP_NO_INDEX", "1")
     monkeypatch.setenv("PIP_FIND_LINKS", str(index))
-    known = {name: KnownWeights(package=name, member="nets/net.pt") for name in ("nets==1.0", "nets==2.0")}
-    monkeypatch.setattr(downloads, "known_weights", lambda: known)
-    assert get("nets==1.0", tmp_path / "weights").read_bytes() == CONTENT
+    known = {name: CatalogEntry(package=name, member="nets/net.pt") for name in ("nets==1.0", "nets==2.0")}
+    monkeypatch.setattr(downloads, "load_catalog", lambda: known)
+    assert download_catalog_file("nets==1.0", tmp_path / "weights").read_bytes() == CONTENT
     with pytest.raises(WeightsError, match=r"pip cannot download nets==2\.0: .*No matching distribution"):
-        get("nets==2.0", tmp_path / "weights")
+        download_catalog_file("nets==2.0", tmp_path / "weights")

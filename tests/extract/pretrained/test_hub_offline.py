@@ -11,11 +11,10 @@ import pytest
 from huggingface_hub import constants, snapshot_download
 
 from features.errors import ConfigError, MissingWeights, WeightsError
-from features.extract.adapters import huggingface as hub_models
-from features.extract.adapters import timm_models
-from features.extract.boxes.transformers import TransformersRecipe
-from features.extract.pretrained.catalog import HUB_MODELS, KnownWeights
-from features.extract.pretrained.downloads import get_from_hub
+from features.extract.adapters import huggingface, timm_models
+from features.extract.boxes.transformers import TransformersDetectorRecipe
+from features.extract.pretrained.catalog import HUB_MODELS, CatalogEntry
+from features.extract.pretrained.downloads import download_from_hub
 from features.extract.pretrained.missing import missing_weights
 from features.extract.pretrained.weights import allow_missing_weights, find_weights
 from features.recipe import Context
@@ -38,31 +37,31 @@ def fill_cache(name: str, **options: Any) -> None:
     snapshot_download(name, cache_dir=Path(os.environ["HF_HOME"]) / "hub", **options)
 
 
-def detector(folder: Path, **parameters: Any) -> TransformersRecipe:
-    return TransformersRecipe.configured({"model": "owner/net", **parameters}, Context("folder", (folder,), {}))
+def detector(folder: Path, **parameters: Any) -> TransformersDetectorRecipe:
+    return TransformersDetectorRecipe.configured({"model": "owner/net", **parameters}, Context("folder", (folder,), {}))
 
 
 def test_a_cached_model_is_found_and_copied_offline(
     hub: type[ModelHub], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     commit = hub.add("owner/net", tmp_path / "empty", **FILES)
-    get_from_hub("owner/net", tmp_path / "downloaded")
+    download_from_hub("owner/net", tmp_path / "downloaded")
     fill_cache("owner/net")
     monkeypatch.setattr(constants, "HF_HUB_OFFLINE", True)
     cached = detector(tmp_path / "empty")
     assert cached.content() == detector(tmp_path / "downloaded").content() and missing_weights(cached) == []
     assert cached.model.name == f"owner/net@{commit}"
-    assert get_from_hub("owner/net", tmp_path / "copied") == tmp_path / "copied/owner/net"
+    assert download_from_hub("owner/net", tmp_path / "copied") == tmp_path / "copied/owner/net"
     copied = detector(tmp_path / "copied")
     assert copied.content() == cached.content() and copied.model.path == tmp_path / "copied/owner/net"
     with pytest.raises(WeightsError, match="is not on this machine, and HF_HUB_OFFLINE is set"):
-        get_from_hub("owner/other", tmp_path / "copied")
+        download_from_hub("owner/other", tmp_path / "copied")
 
 
 def test_a_cached_model_of_timm_is_found(hub: type[ModelHub], tmp_path: Path) -> None:
     hub.add("timm/net", tmp_path / "empty", config__json=b'{"architecture": "resnet18"}', model__safetensors=b"weights")
     fill_cache("timm/net")
-    place, stated = timm_models.found("timm/net", True, [tmp_path / "empty"])
+    place, stated = timm_models.find_timm_model("timm/net", True, [tmp_path / "empty"])
     assert stated["architecture"] == "resnet18"
     assert find_weights(f"{place}/model.safetensors", [tmp_path]).sha256 == hashlib.sha256(b"weights").hexdigest()
 
@@ -77,14 +76,14 @@ def test_a_partly_cached_model_is_missing(hub: type[ModelHub], tmp_path: Path, l
 
 def test_a_complete_model_needs_no_hub_during_an_outage(hub: type[ModelHub], tmp_path: Path) -> None:
     hub.add("owner/net", tmp_path / "empty", **FILES)
-    place = get_from_hub("owner/net", tmp_path)
+    place = download_from_hub("owner/net", tmp_path)
     hub.down = True
-    assert get_from_hub("owner/net", tmp_path) == place
+    assert download_from_hub("owner/net", tmp_path) == place
     with pytest.raises(WeightsError, match=r"cannot be downloaded \(.*503"):
-        get_from_hub("owner/net@0123abc", tmp_path)
+        download_from_hub("owner/net@0123abc", tmp_path)
     (place / "model.safetensors").unlink()
     with pytest.raises(WeightsError, match=r"cannot be downloaded \(.*503"):
-        get_from_hub("owner/net", tmp_path)
+        download_from_hub("owner/net", tmp_path)
     with allow_missing_weights():
         assert [weights.name for weights in missing_weights(detector(tmp_path))] == ["hf-hub:owner/net"]
 
@@ -94,19 +93,19 @@ def test_a_default_model_is_pinned_by_commit_and_digest(
 ) -> None:
     old, new = (hub.add("owner/net", tmp_path / "empty", **FILES, README__md=text) for text in (b"old", b"new"))
     monkeypatch.setitem(
-        HUB_MODELS, "owner/net", KnownWeights(revision=old, sha256=hashlib.sha256(b"weights").hexdigest())
+        HUB_MODELS, "owner/net", CatalogEntry(revision=old, sha256=hashlib.sha256(b"weights").hexdigest())
     )
-    assert hub_models.revision(get_from_hub("owner/net", tmp_path)) == old
-    assert hub_models.revision(get_from_hub("owner/net@main", tmp_path)) == new
-    monkeypatch.setitem(HUB_MODELS, "owner/net", KnownWeights(revision=old, sha256="0" * 64))
+    assert huggingface.revision(download_from_hub("owner/net", tmp_path)) == old
+    assert huggingface.revision(download_from_hub("owner/net@main", tmp_path)) == new
+    monkeypatch.setitem(HUB_MODELS, "owner/net", CatalogEntry(revision=old, sha256="0" * 64))
     with pytest.raises(WeightsError, match=r"model\.safetensors: its sha256 is"):
-        get_from_hub("owner/net", tmp_path)
+        download_from_hub("owner/net", tmp_path)
 
 
 def test_sharded_weights_are_named_as_the_reason(hub: type[ModelHub], tmp_path: Path) -> None:
     hub.add("owner/net", tmp_path / "empty", config__json=b"{}", model__safetensors__index__json=b"{}")
     with pytest.raises(WeightsError, match="several safetensors shards"):
-        get_from_hub("owner/net", tmp_path)
+        download_from_hub("owner/net", tmp_path)
     with allow_missing_weights(), pytest.raises(WeightsError, match=r"several safetensors shards.*merge the shards"):
         detector(tmp_path)
 

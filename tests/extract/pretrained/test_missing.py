@@ -12,9 +12,9 @@ from features.config.resolve import resolve
 from features.config.schema import Config
 from features.config.stages import Stages
 from features.errors import MissingWeights, WeightsError, WeightsUnavailable
-from features.extract.adapters.huggingface import find_again
+from features.extract.adapters.huggingface import find_recorded_weights
 from features.extract.pretrained import downloads
-from features.extract.pretrained.catalog import KnownWeights, known_weights
+from features.extract.pretrained.catalog import CatalogEntry, load_catalog
 from features.extract.pretrained.missing import (
     can_download,
     download_all,
@@ -27,7 +27,7 @@ from features.extract.pretrained.weights import (
     allow_missing_weights,
     find_weights,
     is_placeholder,
-    placeholder,
+    placeholder_weights,
     weights_path,
 )
 
@@ -36,7 +36,7 @@ HUB = {"backend": "transformers", "model": "owner/model"}
 
 @pytest.fixture(autouse=True)
 def empty_installation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(installation, "WEIGHTS", tmp_path / "installation")
+    monkeypatch.setattr(installation, "SHARED_WEIGHTS_DIR", tmp_path / "installation")
     monkeypatch.setenv("HF_HUB_CACHE", str(tmp_path / "hub"))
 
 
@@ -79,7 +79,7 @@ def test_missing_weights_raise_again_after_the_context(tmp_path: Path) -> None:
 
 
 def test_keys_are_the_same_with_and_without_the_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setitem(known_weights(), "net.onnx", KnownWeights(sha256=hashlib.sha256(b"net").hexdigest()))  # type: ignore[arg-type]
+    monkeypatch.setitem(load_catalog(), "net.onnx", CatalogEntry(sha256=hashlib.sha256(b"net").hexdigest()))  # type: ignore[arg-type]
     features = {"boxes": "onnx/net.onnx", "poses": "net.onnx", "tracks": "bytetrack"}
     without = plan(tmp_path, features)
     (tmp_path / "net.onnx").write_bytes(b"net")
@@ -103,7 +103,7 @@ def test_without_a_full_digest_no_key_can_match(tmp_path: Path, name: str) -> No
 def test_the_hub_model_of_a_trained_model_is_listed_with_its_commit(tmp_path: Path) -> None:
     recorded = [f"owner/model@{'a' * 40}", "owner/model/model.safetensors"]
     with allow_missing_weights():
-        found = [find_again(name, [tmp_path]) for name in recorded]
+        found = [find_recorded_weights(name, [tmp_path]) for name in recorded]
     assert [weights.name for weights in missing_weights(found)] == [f"hf-hub:{recorded[0]}"]
 
 
@@ -139,7 +139,8 @@ def test_an_unknown_file_gets_the_nearest_known_name(tmp_path: Path, name: str, 
 
 
 MISSING = [
-    placeholder(name) for name in ("yolox_s.onnx", "own.pth", "onnx/yolox_s.onnx", "rgb_imagenet.pt", "hf-hub:a/b")
+    placeholder_weights(name)
+    for name in ("yolox_s.onnx", "own.pth", "onnx/yolox_s.onnx", "rgb_imagenet.pt", "hf-hub:a/b")
 ]
 
 
@@ -162,18 +163,18 @@ def test_offline_instructions_name_each_place_and_source(tmp_path: Path) -> None
     text = offline_instructions(MISSING, [tmp_path])
     places = [line.strip() for line in text.splitlines() if line.startswith("  /")]
     assert places == [str(tmp_path / name) for name in ("yolox_s.onnx", "own.pth", "rgb_imagenet.pt", "a/b")]
-    entry = known_weights()["yolox_s.onnx"]
+    entry = load_catalog()["yolox_s.onnx"]
     assert all(part in text for part in (entry.url, *entry.mirrors, "not listed by", "/a/b"))
 
 
 def test_a_failed_download_does_not_stop_the_others(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    def get(name: str, folder: Path, progress: downloads.Progress) -> Path:
+    def get(name: str, folder: Path, progress: downloads.DownloadProgress) -> Path:
         if name == "yolox_s.onnx":
             raise WeightsError("the server is down")
         (folder / name).write_text(name)
         return folder / name
 
-    monkeypatch.setattr(downloads, "get", get)
+    monkeypatch.setattr(downloads, "download_catalog_file", get)
     with pytest.raises(WeightsUnavailable) as raised:
         download_all(MISSING[:4], [tmp_path])
     assert (tmp_path / "rgb_imagenet.pt").is_file()

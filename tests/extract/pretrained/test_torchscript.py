@@ -8,7 +8,7 @@ import torch
 from torch import Tensor, nn
 
 from features.errors import WeightsError
-from features.extract.pretrained.weights import find_weights, load_torch
+from features.extract.pretrained.weights import find_weights, load_state_dict
 
 
 class Part(nn.Module):
@@ -47,7 +47,7 @@ def rewritten(path: Path, name: str, content: bytes) -> None:
 
 def test_parameters_are_those_of_the_network(tmp_path: Path) -> None:
     expected = write_program(tmp_path / "n.pt").state_dict()
-    found = load_torch(find_weights("n.pt", [tmp_path]))
+    found = load_state_dict(find_weights("n.pt", [tmp_path]))
     assert found.keys() == expected.keys()
     assert all(torch.equal(found[name], value) for name, value in expected.items())
     assert found["proj"].dtype == torch.float16
@@ -59,7 +59,7 @@ def test_code_in_it_is_not_run(tmp_path: Path) -> None:
     with pytest.raises(
         WeightsError, match=r"n\.pt is not a valid TorchScript file of a network.*os\.system is not allowed"
     ):
-        load_torch(find_weights("n.pt", [tmp_path]))
+        load_state_dict(find_weights("n.pt", [tmp_path]))
     assert not (tmp_path / "ran").exists()
 
 
@@ -67,4 +67,4 @@ def test_numbers_that_are_missing_are_told(tmp_path: Path) -> None:
     write_program(tmp_path / "n.pt")
     rewritten(tmp_path / "n.pt", "/data/1", b"\0\0")
     with pytest.raises(WeightsError, match=r"n\.pt is not a valid TorchScript file of a network, or is damaged"):
-        load_torch(find_weights("n.pt", [tmp_path]))
+        load_state_dict(find_weights("n.pt", [tmp_path]))

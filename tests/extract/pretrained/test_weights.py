@@ -11,9 +11,9 @@ import torch
 
 from features import installation
 from features.errors import ConfigError, MissingWeights, WeightsError
-from features.extract.pretrained.weights import find_weights, load_torch, weights_path
-from features.extract.runtime.devices import inference, machine_for
-from features.extract.runtime.networks import Running
+from features.extract.pretrained.weights import find_weights, load_state_dict, weights_path
+from features.extract.runtime.devices import configure_machine, inference
+from features.extract.runtime.networks import NumpyRunner
 from tests.datasets.formats.test_unpickle import nested, opcodes
 
 
@@ -48,7 +48,7 @@ def test_touching_a_file_changes_nothing(tmp_path):
 
 
 def test_a_file_of_the_installation_need_not_be_in_a_folder_of_the_config(tmp_path, monkeypatch):
-    monkeypatch.setattr(installation, "WEIGHTS", tmp_path / "installed")
+    monkeypatch.setattr(installation, "SHARED_WEIGHTS_DIR", tmp_path / "installed")
     for folder in ("installed", "config"):
         (tmp_path / folder).mkdir()
         (tmp_path / folder / "net.pth").write_bytes(b"one")
@@ -82,7 +82,7 @@ def saved(folder, content):
     ids=["plain", "of several GPUs", "wrapped"],
 )
 def test_parameters_come_by_name(tmp_path, content):
-    assert list(load_torch(saved(tmp_path, content))) == ["a.weight"]
+    assert list(load_state_dict(saved(tmp_path, content))) == ["a.weight"]
 
 
 class Harmful:
@@ -94,9 +94,9 @@ def test_code_in_a_weights_file_is_not_run(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "net.pth").write_bytes(pickle.dumps(Harmful()))
     with pytest.raises(WeightsError, match="is not a torch file that can be read safely, or is damaged; get it again"):
-        load_torch(find_weights("net.pth", [tmp_path]))
+        load_state_dict(find_weights("net.pth", [tmp_path]))
     with pytest.raises(WeightsError, match="holds more than tensors and settings, and was not loaded; export") as said:
-        load_torch(saved(tmp_path, {"a": Harmful()}))
+        load_state_dict(saved(tmp_path, {"a": Harmful()}))
     assert "weights_only" not in str(said.value)
     assert not (tmp_path / "harm-was-done").exists()
 
@@ -105,12 +105,12 @@ def test_code_in_a_weights_file_is_not_run(tmp_path, monkeypatch):
 def test_what_is_no_torch_file_is_refused(tmp_path, content):
     (tmp_path / "net.pth").write_bytes(content)
     with pytest.raises(WeightsError, match="is not a torch file"):
-        load_torch(find_weights("net.pth", [tmp_path]))
+        load_state_dict(find_weights("net.pth", [tmp_path]))
 
 
 def test_what_holds_no_tensors_is_refused(tmp_path):
     with pytest.raises(WeightsError, match="contains no named tensors"):
-        load_torch(saved(tmp_path, {"epoch": 3}))
+        load_state_dict(saved(tmp_path, {"epoch": 3}))
 
 
 @pytest.fixture
@@ -123,14 +123,14 @@ def threads():
 
 
 def test_a_job_keeps_to_its_threads(threads):
-    machine = machine_for("cpu", 1)
+    machine = configure_machine("cpu", 1)
     assert (machine.device, torch.get_num_threads(), os.environ["OMP_NUM_THREADS"]) == ("cpu", 1, "1")
 
 
 @pytest.mark.parametrize(("device", "message"), [("tpu", "choose from: auto, cpu, cuda"), ("cuda:99", "finds .* GPUs")])
 def test_a_device_that_is_not_there_is_an_error(device, message):
     with pytest.raises(ConfigError, match=message):
-        machine_for(device, 1)
+        configure_machine(device, 1)
 
 
 @pytest.mark.parametrize("asked", ["highest", "high"])  # NVIDIA's containers ask for "high"
@@ -149,7 +149,7 @@ def test_networks_run_in_full_float32(asked):
 def test_half_precision_changes_the_last_digits():
     layer = torch.nn.Linear(64, 8)
     given = np.random.default_rng(0).normal(size=(5, 64))
-    full, half = (Running(layer, "cpu", precision)(given) for precision in ("float32", "float16"))
+    full, half = (NumpyRunner(layer, "cpu", precision)(given) for precision in ("float32", "float16"))
     assert full.dtype == half.dtype == np.float32
     assert 1e-5 < np.abs(half - full).max() < 1e-2
 
@@ -171,4 +171,4 @@ def test_a_file_that_would_crash_torch_or_keep_it_busy_is_refused(tmp_path, cont
         for name in whole.namelist():
             made.writestr(name, content if name.endswith("data.pkl") else whole.read(name))
     with pytest.raises(WeightsError, match=reason):
-        load_torch(find_weights("net.pth", [tmp_path]))
+        load_state_dict(find_weights("net.pth", [tmp_path]))

@@ -6,12 +6,12 @@ import pytest
 import torch
 from torch import nn
 
-from features.extract.clips.inception import Inception
+from features.extract.clips.inception import InceptionI3d
 from features.extract.clips.resnet3d import ResNet3d
-from features.extract.flow.raft_network import Encoded, Raft
-from features.extract.runtime.accelerate import accelerated
-from features.extract.runtime.networks import drawn
-from features.extract.runtime.torchvision_shim import torchvision
+from features.extract.flow.raft_network import Raft, RaftEncoding
+from features.extract.runtime.accelerate import optimize_for_inference
+from features.extract.runtime.networks import init_random
+from features.extract.runtime.torchvision_shim import import_torchvision
 from tests.extract.clips.networks.closed_form import clip, difference
 
 
@@ -31,16 +31,16 @@ def norms(network: nn.Module) -> int:
 @pytest.mark.parametrize(
     "make",
     [
-        lambda: Inception(3, "port_old").layers(),
+        lambda: InceptionI3d(3, "port_old").layers(),
         lambda: ResNet3d(non_local=True).layers(),
-        lambda: torchvision("torchvision.models.video").r2plus1d_18(),
-        lambda: torchvision("torchvision.models.video").s3d().features,
+        lambda: import_torchvision("torchvision.models.video").r2plus1d_18(),
+        lambda: import_torchvision("torchvision.models.video").s3d().features,
     ],
     ids=["inception", "resnet50", "r2plus1d", "s3d"],
 )
 def test_networks_over_clips(make: Callable[[], nn.Module]) -> None:
-    plain = with_norms(drawn(make, 0))
-    fast = accelerated(plain)
+    plain = with_norms(init_random(make, 0))
+    fast = optimize_for_inference(plain)
     shown = torch.cat([clip(3, 17, 48, 50).roll(step, 3) for step in range(3)])
     assert norms(plain) > 0
     assert norms(fast) == 0
@@ -56,10 +56,10 @@ def test_raft(size: str) -> None:
 
     def flow(network: nn.Module) -> torch.Tensor:
         first, second, third = network.encode(frames).split()
-        return network(Encoded.join([first, second]), torch.cat([second.features, third.features]), 3)
+        return network(RaftEncoding.join([first, second]), torch.cat([second.features, third.features]), 3)
 
     with torch.inference_mode():
-        assert difference(flow(accelerated(plain)), flow(plain)) < 1e-4
+        assert difference(flow(optimize_for_inference(plain)), flow(plain)) < 1e-4
 
 
 @pytest.mark.parametrize("size", [(4, 4, 4), (5, 6, 7), (9, 16, 21)])
@@ -98,18 +98,18 @@ def test_layers_over_pictures(layer: nn.Module, size: tuple[int, int]) -> None:
 
 
 def check(layer: nn.Module, maps: torch.Tensor) -> None:
-    fast = accelerated(nn.ModuleList([layer, nn.Linear(1, 1)]))[0]
+    fast = optimize_for_inference(nn.ModuleList([layer, nn.Linear(1, 1)]))[0]
     with torch.inference_mode():
         assert difference(fast(maps), layer(maps)) < 1e-4
 
 
 def test_a_norm_that_follows_no_convolution_stays() -> None:
     network = nn.Sequential(nn.BatchNorm3d(3), nn.Conv3d(3, 3, 1), nn.ReLU(), nn.BatchNorm3d(3))
-    assert norms(accelerated(network)) == 2
+    assert norms(optimize_for_inference(network)) == 2
 
 
 def test_threads_divide_the_clips_and_change_no_number() -> None:
-    network = accelerated(drawn(lambda: Inception(3, "slash").layers(), 0))
+    network = optimize_for_inference(init_random(lambda: InceptionI3d(3, "slash").layers(), 0))
     shown = torch.cat([clip(3, 16, 64, 64).roll(step, 3) for step in range(5)])
     before = torch.get_num_threads()
     try:

@@ -8,10 +8,11 @@ from pathlib import Path
 import pytest
 
 from features.errors import ConfigError
-from features.extract.runtime import devices
-from features.extract.runtime.devices import Usage, free_gpu, machine_for
+from features.extract.runtime import devices, gpus
+from features.extract.runtime.devices import configure_machine
+from features.extract.runtime.gpus import GpuMonitor, acquire_gpu
 
-TAKE = "import sys; from pathlib import Path; from features.extract.runtime.devices import free_gpu; "
+TAKE = "import sys; from pathlib import Path; from features.extract.runtime.gpus import acquire_gpu; "
 
 
 @pytest.fixture
@@ -23,12 +24,12 @@ def files(tmp_path: Path) -> list[Path]:
 
 
 def taken_by_another(files: list[Path]) -> int:
-    code = TAKE + "print(free_gpu(2, [Path(name) for name in sys.argv[1:]]))"
+    code = TAKE + "print(acquire_gpu(2, [Path(name) for name in sys.argv[1:]]))"
     return int(subprocess.run([sys.executable, "-c", code, *files], capture_output=True, text=True, check=True).stdout)
 
 
 def test_each_job_takes_a_gpu_of_its_own(files: list[Path]) -> None:
-    assert free_gpu(2, files) == 0
+    assert acquire_gpu(2, files) == 0
     assert taken_by_another(files) == 1
 
 
@@ -38,8 +39,8 @@ def test_a_gpu_is_free_again_when_its_job_has_ended(files: list[Path]) -> None:
 
 
 def test_where_all_are_taken_they_are_shared(files: list[Path]) -> None:
-    assert {free_gpu(2, files), free_gpu(2, files)} == {0, 1}
-    assert free_gpu(2, files) in {0, 1}
+    assert {acquire_gpu(2, files), acquire_gpu(2, files)} == {0, 1}
+    assert acquire_gpu(2, files) in {0, 1}
 
 
 def test_where_no_file_can_be_locked_they_are_shared(files: list[Path], monkeypatch: pytest.MonkeyPatch) -> None:
@@ -47,7 +48,7 @@ def test_where_no_file_can_be_locked_they_are_shared(files: list[Path], monkeypa
         raise OSError(errno.ENOLCK, "no locks")
 
     monkeypatch.setattr(devices.fcntl, "flock", refuse)
-    assert free_gpu(2, files) in {0, 1}
+    assert acquire_gpu(2, files) in {0, 1}
 
 
 @pytest.mark.parametrize(
@@ -68,27 +69,27 @@ def test_gpus_are_counted_without_torch(
     monkeypatch.delenv("CUDA_VISIBLE_DEVICES", raising=False)
     if allowed is not None:
         monkeypatch.setenv("CUDA_VISIBLE_DEVICES", allowed)
-    monkeypatch.setattr(devices, "torch_uses_gpus", lambda: True)
-    assert [path.name for path in devices.gpu_files(tmp_path)] == expected
-    monkeypatch.setattr(devices, "torch_uses_gpus", lambda: False)
-    assert devices.gpu_files(tmp_path) == []
+    monkeypatch.setattr(gpus, "torch_has_cuda", lambda: True)
+    assert [path.name for path in gpus.gpu_files(tmp_path)] == expected
+    monkeypatch.setattr(gpus, "torch_has_cuda", lambda: False)
+    assert gpus.gpu_files(tmp_path) == []
 
 
 def test_a_job_without_a_network_does_not_load_torch() -> None:
-    code = "import sys; from features.extract.runtime.devices import machine_for; machine_for('cpu', 1)\n"
+    code = "import sys; from features.extract.runtime.devices import configure_machine; configure_machine('cpu', 1)\n"
     code += "print('torch' in sys.modules)"
     answer = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     assert answer.stdout.strip() == "False"
 
 
 def test_the_cpu_is_always_there() -> None:
-    assert machine_for("cpu", 1).device == "cpu"
+    assert configure_machine("cpu", 1).device == "cpu"
 
 
 def test_a_gpu_is_required_if_the_user_named_it(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(devices, "gpu_count", lambda: 1)
     monkeypatch.setattr(devices, "device_problem", lambda device: "")
-    found = [machine_for(device, 1) for device in ("auto", "cuda", "cuda:0")]
+    found = [configure_machine(device, 1) for device in ("auto", "cuda", "cuda:0")]
     assert [(machine.device, machine.required) for machine in found] == [
         ("cuda:0", False),
         ("cuda:0", True),
@@ -97,18 +98,18 @@ def test_a_gpu_is_required_if_the_user_named_it(monkeypatch: pytest.MonkeyPatch)
 
 
 def test_a_gpu_that_is_not_there_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(devices, "DRIVERS", ())
+    monkeypatch.setattr(devices, "DRIVER_FILES", ())
     with pytest.raises(ConfigError, match="device 'cuda' does not exist: torch finds 0 GPUs; set device: cpu"):
-        machine_for("cuda", 1)
+        configure_machine("cuda", 1)
 
 
 def test_a_gpu_that_torch_was_not_made_for_leaves_a_line_in_the_log(
     monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr(devices, "DRIVERS", ("/dev/null",))
+    monkeypatch.setattr(devices, "DRIVER_FILES", ("/dev/null",))
     monkeypatch.setattr("torch.version.cuda", None)
     monkeypatch.setattr("torch.cuda.is_available", lambda: False)
-    assert machine_for("auto", 1).device == "cpu"
+    assert configure_machine("auto", 1).device == "cpu"
     assert caplog.messages == [
         "this machine has a GPU driver, but torch is a CPU-only build; install a CUDA build of torch"
     ]
@@ -123,8 +124,8 @@ def test_the_driver_is_asked_how_busy_a_gpu_is(tmp_path: Path, monkeypatch: pyte
     driver.chmod(0o755)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
     monkeypatch.setenv("CUDA_VISIBLE_DEVICES", "GPU-3,GPU-7")
-    usage = Usage("cuda:1")
+    usage = GpuMonitor("cuda:1")
     while not said.exists():
         time.sleep(0.01)
     assert usage.end() == 0.5
-    assert Usage("cpu").end() is None
+    assert GpuMonitor("cpu").end() is None

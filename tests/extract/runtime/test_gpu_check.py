@@ -7,9 +7,10 @@ import pytest
 import torch
 
 from features.errors import ConfigError
-from features.extract.runtime import devices
-from features.extract.runtime.devices import exact, free_gpu, machine_for
+from features.extract.runtime import devices, gpus
+from features.extract.runtime.devices import configure_machine, deterministic_float32
 from features.extract.runtime.gpu_check import check_device, device_problem
+from features.extract.runtime.gpus import acquire_gpu
 
 
 def fail_with(message: str):
@@ -26,22 +27,22 @@ def test_the_test_computation_is_right_on_a_cpu() -> None:
 def test_a_card_that_the_build_lacks_is_rejected_if_named_and_else_avoided(monkeypatch, caplog) -> None:
     monkeypatch.setattr(devices, "gpu_count", lambda: 1)
     monkeypatch.setattr(torch, "ones", fail_with("CUDA error: no kernel image is available for execution\nmore"))
-    for start in (lambda: machine_for("cuda", 1), lambda: check_device("cuda:0")):
+    for start in (lambda: configure_machine("cuda", 1), lambda: check_device("cuda:0")):
         with pytest.raises(ConfigError, match=r"device cuda:0: this build of torch does not support .*TORCH=cuda12"):
             start()
-    assert machine_for("auto", 1).device == "cpu"
+    assert configure_machine("auto", 1).device == "cpu"
     assert "falling back to the CPU" in caplog.text and "TORCH=cuda12" in caplog.text
 
 
 def test_an_old_driver_is_named(monkeypatch, caplog) -> None:
-    monkeypatch.setattr(devices, "DRIVERS", ("/dev/null",))
+    monkeypatch.setattr(devices, "DRIVER_FILES", ("/dev/null",))
     monkeypatch.setattr("torch.version.cuda", "13.0")
     monkeypatch.setattr("torch.cuda.is_available", lambda: False)
     monkeypatch.setattr("torch.cuda.init", fail_with("The NVIDIA driver on your system is too old (found 12020)."))
-    assert machine_for("auto", 1).device == "cpu"
+    assert configure_machine("auto", 1).device == "cpu"
     assert "driver is too old for CUDA 13.0" in caplog.text
     with pytest.raises(ConfigError, match=r"driver is too old for CUDA 13\.0; update it, or .*TORCH=cuda12"):
-        machine_for("cuda", 1)
+        configure_machine("cuda", 1)
 
 
 def test_a_gpu_that_another_program_fills_is_taken_last(tmp_path: Path, monkeypatch) -> None:
@@ -53,7 +54,7 @@ def test_a_gpu_that_another_program_fills_is_taken_last(tmp_path: Path, monkeypa
     files = [tmp_path / "nvidia0", tmp_path / "nvidia1"]
     for file in files:
         file.touch()
-    assert [free_gpu(2, files), free_gpu(2, files)] == [1, 0]
+    assert [acquire_gpu(2, files), acquire_gpu(2, files)] == [1, 0]
 
 
 def test_a_uuid_locks_its_own_card(tmp_path: Path, monkeypatch) -> None:
@@ -61,17 +62,17 @@ def test_a_uuid_locks_its_own_card(tmp_path: Path, monkeypatch) -> None:
         (tmp_path / f"nvidia{minor}").touch()
         (tmp_path / uuid).mkdir()
         (tmp_path / uuid / "information").write_text(f"GPU UUID: \t {uuid}\nDevice Minor: \t {minor}\n")
-    monkeypatch.setattr(devices, "DRIVER_GPUS", tmp_path)
-    monkeypatch.setattr(devices, "torch_uses_gpus", lambda: True)
+    monkeypatch.setattr(gpus, "DRIVER_GPUS", tmp_path)
+    monkeypatch.setattr(gpus, "torch_has_cuda", lambda: True)
     monkeypatch.setenv("CUDA_VISIBLE_DEVICES", "GPU-bb")
-    assert devices.gpu_files(tmp_path) == [tmp_path / "nvidia1"]
+    assert gpus.gpu_files(tmp_path) == [tmp_path / "nvidia1"]
 
 
 def test_exact_mode_accepts_and_restores_the_newer_tf32_setting(monkeypatch) -> None:
     before = torch.backends.cuda.matmul.fp32_precision
     torch.backends.cuda.matmul.fp32_precision = "tf32"
     try:
-        with exact():
+        with deterministic_float32():
             assert torch.backends.cuda.matmul.fp32_precision == "ieee"
         assert torch.backends.cuda.matmul.fp32_precision == "tf32"
     finally:

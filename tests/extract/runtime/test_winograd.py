@@ -5,13 +5,13 @@ import pytest
 import torch
 from torch.nn import functional
 
-from features.extract.runtime.winograd import Winograd, WinogradInTime, matrices
+from features.extract.runtime.winograd import TemporalWinogradConv, WinogradConv, toom_cook_matrices
 from tests.extract.clips.networks.closed_form import difference
 
 
 @pytest.mark.parametrize(("results", "taps"), [(1, 1), (1, 3), (2, 3), (4, 3), (8, 3), (2, 4), (4, 4), (8, 4)])
 def test_the_matrices_filter_along_one_axis(results: int, taps: int) -> None:
-    output, kernel, entry = (matrix.numpy() for matrix in matrices(results, taps))
+    output, kernel, entry = (matrix.numpy() for matrix in toom_cook_matrices(results, taps))
     rng = np.random.default_rng(0)
     data, weights = rng.normal(size=results + taps - 1), rng.normal(size=taps)
     expected = np.correlate(data, weights, "valid")
@@ -28,7 +28,7 @@ def test_it_is_the_convolution_with_its_relu(
     weight, bias = torch.randn(5, 6, *taps), torch.randn(5)
     given = torch.randn(clips, *(side + tap - 1 for side, tap in zip(size, taps, strict=True)), 6)
     expected = functional.conv3d(given.permute(0, 4, 1, 2, 3).double(), weight.double(), bias.double()).relu()
-    found = Winograd(weight, bias, relu=True)(given, (0, 0, 0))
+    found = WinogradConv(weight, bias, relu=True)(given, (0, 0, 0))
     assert difference(found, expected.permute(0, 2, 3, 4, 1)) < 5e-5
 
 
@@ -39,10 +39,10 @@ def test_so_it_is_in_time_alone(size: tuple[int, int, int], relu: bool) -> None:
     weight, bias, given = torch.randn(5, 6, 3, 1, 1), torch.randn(5), torch.randn(2, *size, 6)
     shown = given.permute(0, 4, 1, 2, 3).double()
     expected = functional.conv3d(shown, weight.double(), bias.double(), padding=(1, 0, 0)).permute(0, 2, 3, 4, 1)
-    assert difference(WinogradInTime(weight, bias, relu)(given), expected.relu() if relu else expected) < 5e-5
+    assert difference(TemporalWinogradConv(weight, bias, relu)(given), expected.relu() if relu else expected) < 5e-5
 
 
 @pytest.mark.parametrize(("side", "canvas"), [(7, 10), (14, 17), (28, 30), (55, 57)])
 def test_tiles_along_maps_take_the_fewest_products(side: int, canvas: int) -> None:
-    conv = Winograd(torch.zeros(1, 1, 3, 3, 3), torch.zeros(1), relu=False)
+    conv = WinogradConv(torch.zeros(1, 1, 3, 3, 3), torch.zeros(1), relu=False)
     assert conv.reach((4, side, side)) == [6, canvas, canvas]

@@ -7,7 +7,7 @@ from features.errors import ConfigError, MissingWeights
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.frames.stored import decode_jpeg
-from features.extract.things.recipe import PICTURE_BYTES, ThingsRecipe, small_jpeg, squares
+from features.extract.things.recipe import THUMBNAIL_BYTES, ThingsRecipe, encode_thumbnail, square_regions
 from features.recipe import Context
 from tests.support.hub_folders import saved
 
@@ -26,14 +26,14 @@ def context(tmp_path_factory: pytest.TempPathFactory) -> Context:
 def test_crops_are_square_with_a_margin_and_stay_in_the_frame() -> None:
     boxes = np.array([[40, 20, 60, 60], [0, 0, 10, 20], [0, 10, 200, 20]], np.float32)
     expected = [[26, 16, 74, 64], [0, 0, 24, 24], [0, 0, 200, 100]]  # the last is longer than the frame is high
-    np.testing.assert_allclose(squares(boxes, 100, 200, 0.1), expected, atol=1e-4)
+    np.testing.assert_allclose(square_regions(boxes, 100, 200, 0.1), expected, atol=1e-4)
 
 
 def test_every_picture_fits_into_its_row() -> None:
     noise = np.random.default_rng(0).integers(0, 256, (300, 200, 3), np.uint8)
     for picture in (noise, noise[:1, :1]):
-        file = small_jpeg(picture)
-        assert file.shape == (PICTURE_BYTES,)
+        file = encode_thumbnail(picture)
+        assert file.shape == (THUMBNAIL_BYTES,)
         assert max(decode_jpeg(file).shape) <= 160
 
 

@@ -10,18 +10,18 @@ from features.evaluate.tracking import Trajectories
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.tracks.backend import Detections
-from features.extract.tracks.online import OnlineRecipe
+from features.extract.tracks.online import OnlineTrackerRecipe
 from features.plaza import Truth
 from features.recipe import Context
 from features.registry import find
-from features.video.index import Index
+from features.video.index import VideoIndex
 from tests.extract.registered import backends
 
 CONTEXT = Context("plaza", (), {"frames": FramesRecipe()})
 BACKENDS = {name: {"backend": name} for name in backends("tracks", "import")}
 BACKENDS["botsort"]["camera"] = "still"
 # Those of the library `trackers`.
-LIBRARY = [name for name in BACKENDS if issubclass(find("tracks", name), OnlineRecipe)]
+LIBRARY = [name for name in BACKENDS if issubclass(find("tracks", name), OnlineTrackerRecipe)]
 
 
 @dataclass
@@ -39,7 +39,7 @@ class Blind:
 
     def __post_init__(self) -> None:
         seconds = tuple((np.arange(self.frames * self.kept) / self.fps).tolist())
-        self.index = Index(self.digest, "pyav", self.frames * self.kept, self.height, self.width, 0, seconds, (0,))
+        self.index = VideoIndex(self.digest, "pyav", self.frames * self.kept, self.height, self.width, 0, seconds, (0,))
 
     def blocks(self, rows: int) -> Iterator[np.ndarray]:
         raise AssertionError("frames were decoded")

@@ -14,7 +14,7 @@ from features.errors import ConfigError
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.tracks.backend import Detections
 from features.extract.tracks.botsort import BotSortRecipe
-from features.extract.tracks.online import left_to_right, numbered
+from features.extract.tracks.online import canonical_order, renumber_ids
 from features.recipe import Context
 from tests.extract.conformance import texture
 from tests.extract.tracks.scenes import BACKENDS, CONTEXT, LIBRARY, Blind, Pictured, ids_of, table, tracker, walk
@@ -184,7 +184,7 @@ def test_where_the_library_names_a_row_so_do_we(name):
         for frame in range(60)
     ])  # fmt: skip
     backend = tracker(BACKENDS[name])
-    library, order = backend.tracker(25.0), left_to_right(rows)
+    library, order = backend.tracker(25.0), canonical_order(rows)
     said = np.full(len(order), -1)
     for start, stop in pairwise(rows.offsets.tolist()):
         here = order[start:stop]
@@ -202,14 +202,14 @@ def test_where_the_library_names_a_row_so_do_we(name):
 
 def test_numbers_follow_the_first_row_in_the_given_order():
     ids, order = np.array([7, 3, -1, 7, 5]), np.array([1, 0, 2, 4, 3])
-    assert numbered(ids, order).tolist() == [1, 0, -1, 1, 2]
+    assert renumber_ids(ids, order).tolist() == [1, 0, -1, 1, 2]
 
 
 def test_rows_are_read_from_left_to_right_the_surest_of_equal_ones_first():
     rows = Detections(
         np.array([[5, 0, 9, 9], [1, 0, 9, 9], [1, 0, 9, 9], [0, 0, 9, 9]]), np.arange(4.0), np.array([0, 3, 4])
     )
-    assert left_to_right(rows).tolist() == [2, 1, 0, 3]
+    assert canonical_order(rows).tolist() == [2, 1, 0, 3]
 
 
 class TestBotSortWithAMovingCamera:

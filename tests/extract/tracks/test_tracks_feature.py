@@ -3,13 +3,13 @@
 import numpy as np
 import pytest
 
-from features.datasets.people import people
+from features.datasets.people import make_people
 from features.errors import ConfigError, StoreError
-from features.extract.boxes.backend import COLUMNS as BOX_COLUMNS
+from features.extract.boxes.backend import COLUMNS
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
-from features.extract.poses.table import PosesWriter, read_people, rows_of, tracks_of
+from features.extract.poses.table import PosesWriter, people_to_rows, read_people, tracks_match_poses
 from features.extract.tracks.recipe import TracksRecipe
 from features.recipe import Context, Recipe
 from features.store.digest import artifact_key
@@ -81,7 +81,9 @@ def posed(boxes, joints=None):
     """Rows of the table of poses: boxes (k, 5), and joints (k, 17, 3), all missing unless given."""
     count = len(boxes)
     joints = np.zeros((count, 17, 3)) if joints is None else joints
-    return rows_of(people(np.zeros(count, int), np.full(count, -1), joints, boxes=np.reshape(boxes, (-1, 5))))
+    return people_to_rows(
+        make_people(np.zeros(count, int), np.full(count, -1), joints, boxes=np.reshape(boxes, (-1, 5)))
+    )
 
 
 def crossing(frame):
@@ -110,7 +112,7 @@ def test_ids_of_other_rows_are_refused(extract, poses):
     """Another video's poses, or boxes that happen to be as many: ids would be given to anybody."""
     one, other = (poses([posed(crossing(frame)) for frame in range(FRAMES)]) for _ in range(2))
     tracks = extract("ocsort", one)
-    assert tracks_of(one, tracks) and not tracks_of(other, tracks)
+    assert tracks_match_poses(one, tracks) and not tracks_match_poses(other, tracks)
     with pytest.raises(StoreError, match=r"tracks .* do not belong to poses .*; set tracks: \{..., of: poses\}"):
         read_people(other, tracks)
 
@@ -131,7 +133,7 @@ def test_a_pose_without_a_box_is_tracked_by_its_visible_joints(extract, poses):
 def test_boxes_are_tracked_where_the_config_says_so(extract, store):
     key = artifact_key(BOXES.digest, ["boxes"])
     with store.create("boxes", key, recipe=BOXES, inputs={"source": "0" * 64}) as out:
-        table = TableWriter(out, "boxes", BOX_COLUMNS)
+        table = TableWriter(out, "boxes", COLUMNS)
         for frame in range(FRAMES):
             table.frame(np.array([[*box[:4], np.nan, -1, 1] for box in crossing(frame)]))
         table.close()

@@ -10,9 +10,9 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from features.evaluate.tracking import Tally, Trajectories, tally
+from features.evaluate.tracking import TrackingCounts, Trajectories, count_tracking_errors
 from features.extract.boxes.backend import blocks_with_neighbours
-from features.extract.boxes.onnx import OnnxRecipe
+from features.extract.boxes.onnx import OnnxDetectorRecipe
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
 from features.plaza import Plaza
@@ -42,14 +42,14 @@ def clip(camera: str, number: int) -> tuple[Trajectories, Pictured]:
 
 
 @cache
-def counted(name: str, camera: str, noise: Noise) -> Tally:
+def counted(name: str, camera: str, noise: Noise) -> TrackingCounts:
     """Three test clips of a plaza through a tracker."""
     backend = tracker(FLOWN if name == "flown" else BACKENDS[name])
-    total = Tally()
+    total = TrackingCounts()
     for number in CLIPS:
         people, video = clip(camera, number)
         rows = detected(people, video.frames, noise, number)
-        total += tally(people, Trajectories(rows.frames, ids_of(backend, video, rows), rows.boxes))
+        total += count_tracking_errors(people, Trajectories(rows.frames, ids_of(backend, video, rows), rows.boxes))
     return total
 
 
@@ -91,14 +91,14 @@ def test_under_a_drone_compensation_of_its_motion_saves_most_identities(noise):
 def test_boxes_of_a_small_network_are_followed_as_far_as_they_go(shared: Path):
     """No tracker finds more than its detector, and this one gives away less than a tenth of the true boxes."""
     context = Context("plaza", (shared / "weights/onnx",), {"frames": FramesRecipe()})
-    network = OnnxRecipe.configured({"weights": "yolox_nano.onnx"}, context).load(Machine(batch=4))
+    network = OnnxDetectorRecipe.configured({"weights": "yolox_nano.onnx"}, context).load(Machine(batch=4))
     people, video = clip("still", 1)
     blocks = blocks_with_neighbours(video, 16)
     found = [boxes for block in blocks for boxes in network.boxes(block, [np.empty((0, 7))] * len(block.numbers))]
     rows = table([boxes[(boxes[:, 5] == 0) & (boxes[:, 4] > 0.2), :5].tolist() for boxes in found])
-    detector = tally(people, Trajectories(rows.frames, np.arange(len(rows.boxes)), rows.boxes))
+    detector = count_tracking_errors(people, Trajectories(rows.frames, np.arange(len(rows.boxes)), rows.boxes))
     ids = ids_of(tracker({**BACKENDS["bytetrack"], **EAGER}), video, rows)
-    tracked = tally(people, Trajectories(rows.frames, ids, rows.boxes))
+    tracked = count_tracking_errors(people, Trajectories(rows.frames, ids, rows.boxes))
     assert detector.missed <= tracked.missed < detector.missed + detector.truth / 10
 
 

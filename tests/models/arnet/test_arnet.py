@@ -8,9 +8,10 @@ import pytest
 import torch
 
 from features.errors import ConfigError
-from features.models.arnet.model import Sampler, centre_loss, dynamic_loss, perturbed, window
+from features.models.arnet.model import centre_loss, dynamic_mil_loss
 from features.models.arnet.recipe import ArNetRecipe
-from features.models.bags import gather, one_view
+from features.models.arnet.sampling import ArNetSampler, sample_jittered, sample_window
+from features.models.bags import load_bags, mean_over_crops
 from features.recipe import Context
 from features.store.store import Store
 from tests.models.bags import clips_video, some
@@ -35,7 +36,7 @@ class TestArNet(ClipModelConformance):
         assert {name: facts[name] for name in expected} == expected
 
     def test_crops_count_as_one_view(self, store: Store, tmp_path: Path) -> None:
-        bags = gather([clips_video(store, "ten", 5, crops=10)], one_view, tmp_path)
+        bags = load_bags([clips_video(store, "ten", 5, crops=10)], mean_over_crops, tmp_path)
         with store.open("clips", bags.keys[0]) as artifact:
             np.testing.assert_allclose(bags[0], artifact["features"][:].mean(axis=1))
 
@@ -64,7 +65,7 @@ def test_a_step_sees_each_video_once_abnormal_ones_first_and_zeros_after_the_sho
     store: Store, tmp_path: Path
 ) -> None:
     recipe = ArNetRecipe(sample_size=3, max_seqlen=6)
-    batch = Sampler(gather(some(store), one_view, tmp_path), recipe).batch(0)
+    batch = ArNetSampler(load_bags(some(store), mean_over_crops, tmp_path), recipe).batch(0)
     assert batch.abnormal.tolist() == [True] * 3 + [False] * 3
     assert sorted(batch.lengths[:3]) == [6, 6, 6] and sorted(batch.lengths[3:]) == [5, 6, 6]
     short = batch.lengths.argmin()
@@ -72,9 +73,9 @@ def test_a_step_sees_each_video_once_abnormal_ones_first_and_zeros_after_the_sho
 
 
 def test_steps_differ_and_repeat_themselves_by_seed(store: Store, tmp_path: Path) -> None:
-    bags = gather(some(store), one_view, tmp_path)
+    bags = load_bags(some(store), mean_over_crops, tmp_path)
     first, again, other, seed = (
-        Sampler(bags, ArNetRecipe(sample_size=2, seed=seed)).batch(step).clips.sum()
+        ArNetSampler(bags, ArNetRecipe(sample_size=2, seed=seed)).batch(step).clips.sum()
         for seed, step in ((0, 0), (0, 0), (0, 1), (1, 0))
     )
     assert first == again and len({first, other, seed}) == 3
@@ -85,7 +86,7 @@ def inclusive(low: np.ndarray, high: np.ndarray) -> np.ndarray:
 
 
 def test_a_perturbed_sample_keeps_the_order_and_the_spread_of_a_video() -> None:
-    chosen = perturbed(1000, 300, inclusive)
+    chosen = sample_jittered(1000, 300, inclusive)
     even = np.arange(300) * 1000 / 300
     assert (np.diff(chosen) >= 0).all() and chosen[-1] == 996
     assert (chosen >= even.astype(int)).all() and (chosen[:-1] <= even[1:]).all()
@@ -93,13 +94,15 @@ def test_a_perturbed_sample_keeps_the_order_and_the_spread_of_a_video() -> None:
 
 def test_every_window_of_a_normal_video_can_be_drawn_the_last_one_too() -> None:
     draw = np.random.default_rng(0)
-    starts = {int(window(8, 5, lambda a, b: np.asarray(draw.integers(a, b, endpoint=True)))[0]) for _ in range(99)}
+    starts = {
+        int(sample_window(8, 5, lambda a, b: np.asarray(draw.integers(a, b, endpoint=True)))[0]) for _ in range(99)
+    }
     assert starts == {0, 1, 2, 3}
 
 
 def test_long_videos_weigh_more_and_filled_up_clips_are_not_chosen() -> None:
     scores = torch.tensor([[0.9, 0.9, 0.1, 0.1, 0.1, 0.1, 0.1, 0.1], [0.5, 0.4, 1.0, 1.0, 1.0, 1.0, 1.0, 1.0]])
-    loss = dynamic_loss(scores, torch.tensor([8, 2]), torch.tensor([True, False]), ArNetRecipe())
+    loss = dynamic_mil_loss(scores, torch.tensor([8, 2]), torch.tensor([True, False]), ArNetRecipe())
     assert loss.item() == pytest.approx(-(2 * np.log(0.9) + np.log(0.5)) / 3)
 
 

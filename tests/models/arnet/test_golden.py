@@ -4,15 +4,17 @@ import numpy as np
 import pytest
 import torch
 
-from features.models.arnet.model import ArNetwork, build, centre_loss, dynamic_loss, losses, perturbed, window
+from features.models.arnet.model import centre_loss, compute_losses, dynamic_mil_loss
+from features.models.arnet.network import ArNetwork, build_network
 from features.models.arnet.recipe import ArNetRecipe
+from features.models.arnet.sampling import sample_jittered, sample_window
 from tests.models.closed_form import features, fill, golden, gradients
 
 GOLDEN = golden("arnet.npz")
 
 
 def network(name: str) -> ArNetwork:
-    built = build(ArNetRecipe(network=name), 2048)
+    built = build_network(ArNetRecipe(network=name), 2048)
     fill(built)
     return built.eval()
 
@@ -39,7 +41,7 @@ def test_losses_and_gradients_are_as_published() -> None:
     recipe, net = ArNetRecipe(), network("single")
     scores = net(clips)
     np.testing.assert_allclose(scores.detach(), GOLDEN["single/scores"], rtol=1e-5)
-    found = losses(scores, lengths, abnormal, recipe)
+    found = compute_losses(scores, lengths, abnormal, recipe)
     expected = [GOLDEN[f"single/{name}"] for name in ("total_1_20", "dmil_ce", "centre_loss")]
     np.testing.assert_allclose(found.detach(), expected, rtol=1e-5)
     for name, gradient in gradients(net, found[0]).items():
@@ -49,7 +51,7 @@ def test_losses_and_gradients_are_as_published() -> None:
 def test_the_mean_square_form_of_the_loss_is_as_published() -> None:
     scores = torch.from_numpy(GOLDEN["single/scores"])
     _, lengths, abnormal = batch()
-    found = dynamic_loss(scores, lengths, abnormal, ArNetRecipe(loss="mse"))
+    found = dynamic_mil_loss(scores, lengths, abnormal, ArNetRecipe(loss="mse"))
     assert found.item() == pytest.approx(float(GOLDEN["single/dmil_mse"]), rel=1e-5)
     assert centre_loss(scores, abnormal).item() == pytest.approx(float(GOLDEN["single/centre_loss"]), rel=1e-5)
 
@@ -62,12 +64,12 @@ def test_abnormal_videos_are_sampled_as_published() -> None:
         return np.array([stream.choice(range(a, b + 1)) if a != b else a for a, b in zip(low, high, strict=True)])
 
     for clips in (301, 450, 1000):
-        np.testing.assert_array_equal(perturbed(clips, 300, draw), GOLDEN[f"process_feat_sample/seed0_n{clips}"])
+        np.testing.assert_array_equal(sample_jittered(clips, 300, draw), GOLDEN[f"process_feat_sample/seed0_n{clips}"])
 
 
 def test_normal_videos_are_cut_as_published_when_the_last_window_is_left_out() -> None:
     stream = np.random.RandomState(0)
     for clips in (301, 450):
         start = int(GOLDEN[f"process_feat/seed0_n{clips}_start"])
-        found = window(clips, 300, lambda low, high: np.asarray(stream.randint(low, high)))
+        found = sample_window(clips, 300, lambda low, high: np.asarray(stream.randint(low, high)))
         np.testing.assert_array_equal(found, np.arange(start, start + 300))

@@ -11,9 +11,9 @@ import pytest
 from features.errors import ConfigError, DatasetError
 from features.evaluate.scores import Scores
 from features.extract.boxes.backend import COLUMNS
-from features.extract.objects.recipe import as_rows
+from features.extract.objects.recipe import to_box_rows
+from features.models.attributes.density import VelocityGmm
 from features.models.attributes.recipe import AttributesRecipe
-from features.models.attributes.scorer import Mixture
 from features.models.base import Features
 from features.recipe import Context
 from features.store.arrays import ArraySpec
@@ -64,7 +64,7 @@ def video(store: Store) -> Callable[..., Features]:
         with store.create("objects", key, recipe=recipe(), inputs={}) as out:
             table = TableWriter(out, "boxes", COLUMNS)
             for frame in range(FRAMES + 1):  # nobody is in the last frame
-                table.frame(as_rows(np.tile([10, 10, 40, 110], (PERSONS if frame in seen else 0, 1))))
+                table.frame(to_box_rows(np.tile([10, 10, 40, 110], (PERSONS if frame in seen else 0, 1))))
             table.close()
             for name in use if count else ():
                 out.add(ArraySpec(name, "float32", arrays[name].shape[1:]))
@@ -147,7 +147,7 @@ def test_if_something_moves_in_one_video_only_its_parts_judge_each_other(
 
 
 def test_a_single_velocity_is_a_mixture_of_its_own() -> None:
-    one = Mixture.of(np.ones((1, 8), np.float32), components=5, regularisation=0.001, seed=0)
+    one = VelocityGmm.of(np.ones((1, 8), np.float32), components=5, regularisation=0.001, seed=0)
     assert one.unlikely(np.ones((1, 8))) < one.unlikely(np.zeros((1, 8)))
 
 

@@ -11,14 +11,16 @@ import numpy as np
 import pytest
 from scipy.ndimage import gaussian_filter1d
 
-from features.evaluate.metrics import Frames, auc, pooled
+from features.evaluate.metrics import LabelledFrames, auc, pool_frames
 from features.extract.clips.presets import PRESETS
 from features.extract.clips.view import Resize, View
+from features.extract.objects.appearance import preprocess_crops
 from features.extract.objects.motion import flow_velocities
-from features.extract.objects.recipe import as_rows, shown
+from features.extract.objects.recipe import to_box_rows
+from features.models.attributes.memory import MemoryBank, convert_velocities
 from features.models.attributes.model import frame_scores
-from features.models.attributes.recipe import AttributesRecipe, published
-from features.models.attributes.scorer import Judge, Known, own_scores, speeds
+from features.models.attributes.recipe import AttributesRecipe, reference_settings
+from features.models.attributes.scorer import AttributeScorer, score_bank
 
 pytestmark = pytest.mark.shared
 
@@ -38,7 +40,7 @@ def forms(shared: Path) -> Iterator[ModuleType]:
 def case(request: pytest.FixtureRequest, shared: Path) -> tuple[str, dict[str, Any], AttributesRecipe]:
     golden = dict(np.load(shared / "golden/aivad/ped2.npz"))  # the looks of all three are in this file
     golden |= np.load(shared / f"golden/aivad/{request.param}.npz")
-    settings = {"use": ("velocity", "posture", "look"), **published(NAMES[request.param])}
+    settings = {"use": ("velocity", "posture", "look"), **reference_settings(NAMES[request.param])}
     return request.param, golden, AttributesRecipe(**settings)
 
 
@@ -60,16 +62,16 @@ def postures(forms: ModuleType, split: str) -> tuple[np.ndarray, np.ndarray]:
 
 def judge_of(
     golden: dict[str, Any], recipe: AttributesRecipe, forms: ModuleType
-) -> tuple[Judge, dict[str, np.ndarray]]:
+) -> tuple[AttributeScorer, dict[str, np.ndarray]]:
     poses, counts = postures(forms, "train")
     clip = clips(golden["train_rows"], forms, "train")[1]
     known = {
-        "velocity": Known(golden["train_velocity"], clip),
-        "posture": Known(poses, clips(counts, forms, "train")[1]),
-        "look": Known(golden["train_deep"], clip),
+        "velocity": MemoryBank(golden["train_velocity"], clip),
+        "posture": MemoryBank(poses, clips(counts, forms, "train")[1]),
+        "look": MemoryBank(golden["train_deep"], clip),
     }
-    judge = Judge.of(recipe, {name: known[name] for name in recipe.use})
-    return judge, own_scores(judge.known, judge.mixture)
+    judge = AttributeScorer.of(recipe, {name: known[name] for name in recipe.use})
+    return judge, score_bank(judge.known, judge.mixture)
 
 
 def test_scores_of_objects_and_frames(case: tuple[str, dict[str, Any], AttributesRecipe], forms: ModuleType) -> None:
@@ -96,9 +98,10 @@ def test_scores_of_objects_and_frames(case: tuple[str, dict[str, Any], Attribute
     smooth = [gaussian_filter1d(part, SIGMA[name]) for part in np.split(total, ends)]
     np.testing.assert_allclose(np.concatenate(smooth), golden["frame_sum_smooth"], atol=4e-6)
     judged = {
-        str(clip): Frames(*pair) for clip, pair in enumerate(zip(np.split(golden["labels"], ends), smooth, strict=True))
+        str(clip): LabelledFrames(*pair)
+        for clip, pair in enumerate(zip(np.split(golden["labels"], ends), smooth, strict=True))
     }
-    assert auc(pooled(judged)).value == pytest.approx(golden["micro_macro"][0], abs=1e-9)
+    assert auc(pool_frames(judged)).value == pytest.approx(golden["micro_macro"][0], abs=1e-9)
 
 
 def test_velocities(case: tuple[str, dict[str, Any], AttributesRecipe], forms: ModuleType) -> None:
@@ -106,10 +109,10 @@ def test_velocities(case: tuple[str, dict[str, Any], AttributesRecipe], forms: M
     found = []
     for frame in range(forms.CLIPS["test"][0]):
         boxes, classes, _ = forms.objects(forms.SHIFT["test"], frame)
-        rows = as_rows(boxes if len(boxes) else np.array([[0, 0, forms.W, forms.H]]))
+        rows = to_box_rows(boxes if len(boxes) else np.array([[0, 0, forms.W, forms.H]]))
         rows[: len(classes), 5] = classes
         flow = forms.flow(forms.SHIFT["test"], frame).transpose(2, 0, 1)
-        found.append(speeds(flow_velocities(flow, rows, 224), rows, 25, recipe))
+        found.append(convert_velocities(flow_velocities(flow, rows, 224), rows, 25, recipe))
     every = np.concatenate(found)
     np.testing.assert_allclose(every, golden["test_velocity"][: len(every)], rtol=1e-6, atol=1e-6)
 
@@ -122,6 +125,6 @@ def test_what_the_network_sees(forms: ModuleType, shared: Path) -> None:
     for frame in range(20):
         boxes, _, _ = forms.objects(0, frame)
         boxes = boxes if len(boxes) else np.array([[0, 0, forms.W, forms.H]])
-        found.append(forms.net(shown(forms.image(0, frame)[..., ::-1], boxes, view)[:, :, 0]))
+        found.append(forms.net(preprocess_crops(forms.image(0, frame)[..., ::-1], boxes, view)[:, :, 0]))
     every = np.concatenate(found)
     np.testing.assert_allclose(every, golden["train_deep"][: len(every)], atol=1e-6)

@@ -4,8 +4,10 @@ import numpy as np
 import pytest
 import torch
 
-from features.models.lad.model import LadNetwork, WindowRule, highest, losses, score_windows, window_clips
+from features.models.lad.model import compute_losses, score_windows
+from features.models.lad.network import LadNetwork
 from features.models.lad.recipe import LadRecipe
+from features.models.lad.sampling import WindowRule, max_over_windows, window_clips
 from tests.models.closed_form import features, fill, golden, gradients, uniform
 
 GOLDEN = golden("lad2000.npz")
@@ -27,7 +29,7 @@ def test_answers_losses_and_gradients_are_as_published(steps: int, channels: int
     labels = uniform(f"lad_lab_{tag}", (4, steps, 16)) ** 2 > 0.5
     assert labels.sum() == GOLDEN[f"{tag}/frame_labels_sum"]
     targets = torch.from_numpy(GOLDEN[f"{tag}/video_labels"]), torch.from_numpy(labels.astype(np.float32))
-    found = losses(logits, scores, *targets, LadRecipe())
+    found = compute_losses(logits, scores, *targets, LadRecipe())
     np.testing.assert_allclose(found[1:].detach(), [GOLDEN[f"{tag}/loss_cls"], GOLDEN[f"{tag}/loss_reg"]], rtol=1e-5)
     for name, gradient in gradients(net, found[0]).items():
         # A sum of what cancels is known no better than its largest terms.
@@ -43,6 +45,6 @@ def test_windows_of_a_video_are_scored_as_the_released_code_does_and_as_it_shoul
     net, video = network(5, 2048, 14), features(f"lad_test_{clips}", (clips, 2048)).numpy()
     classes, scores = score_windows(net, video, window_clips(clips, 5, rule))
     expected = GOLDEN[f"AED_T_5_2048_14/test_{name}_n{clips}"]
-    found = highest(scores, len(expected) // 16).ravel()
+    found = max_over_windows(scores, len(expected) // 16).ravel()
     np.testing.assert_allclose(found, expected, rtol=1e-4)
     np.testing.assert_array_equal(classes.argmax(axis=1), GOLDEN[f"AED_T_5_2048_14/test_{name}_cls_n{clips}"])

@@ -10,18 +10,18 @@ import torch
 
 from features.datasets.base import NORMAL, Annotation
 from features.errors import ConfigError, DatasetError
-from features.models.bags import gather, one_view
-from features.models.lad.model import (
-    LadNetwork,
-    Sampler,
+from features.models.bags import load_bags, mean_over_crops
+from features.models.lad.network import LadNetwork
+from features.models.lad.recipe import LadRecipe
+from features.models.lad.sampling import (
+    LadSampler,
     class_names,
     clip_labels,
-    frames_of,
-    highest,
+    max_over_windows,
     read_labels,
+    score_frame_ranges,
     window_clips,
 )
-from features.models.lad.recipe import LadRecipe
 from features.recipe import Context
 from features.store.store import Store
 from tests.models.bags import clips_video, some
@@ -65,7 +65,7 @@ class TestLad(ClipModelConformance):
     def test_where_no_video_is_normal_every_video_is_drawn_as_both_kinds(self, store: Store, tmp_path: Path) -> None:
         videos = some(store)[:3]
         recipe = LadRecipe(max_seqlen=2, sample_size=3)
-        batch = Sampler(gather(videos, one_view, tmp_path), read_labels(videos, recipe), recipe).batch(0)
+        batch = LadSampler(load_bags(videos, mean_over_crops, tmp_path), read_labels(videos, recipe), recipe).batch(0)
         assert len(batch.clips) == 6 and set(batch.classes) == {0}
 
 
@@ -107,7 +107,7 @@ def test_the_published_windows_mix_clips_of_different_windows() -> None:
 
 def test_a_clip_has_the_highest_score_of_the_windows_that_hold_it() -> None:
     scores = np.array([[[1.0], [2.0]], [[5.0], [3.0]], [[4.0], [0.5]]])
-    np.testing.assert_array_equal(highest(scores, 3), [[1.0], [5.0], [4.0]])
+    np.testing.assert_array_equal(max_over_windows(scores, 3), [[1.0], [5.0], [4.0]])
 
 
 @pytest.mark.parametrize(
@@ -121,7 +121,7 @@ def test_a_clip_has_the_highest_score_of_the_windows_that_hold_it() -> None:
     ids=["as published", "short", "twice as long", "uneven"],
 )
 def test_each_score_of_a_clip_stands_for_its_own_frames(start: int, stop: int, first: Any, after: Any) -> None:
-    found = frames_of(np.array([start]), np.array([stop]))
+    found = score_frame_ranges(np.array([start]), np.array([stop]))
     np.testing.assert_array_equal(found[0][0], first)
     np.testing.assert_array_equal(found[1][0], [*first[1:], stop] if after is None else after)
 
@@ -137,7 +137,7 @@ def test_labels_are_those_of_the_frames_that_scores_stand_for() -> None:
 def test_windows_of_abnormal_videos_show_something_abnormal(store: Store, tmp_path: Path) -> None:
     videos = [clips_video(store, f"long {n}", 12, (n,)) for n in range(4)] + some(store)[3:]
     recipe = LadRecipe(max_seqlen=3, sample_size=2, tries=99)
-    sampler = Sampler(gather(videos, one_view, tmp_path), read_labels(videos, recipe), recipe)
+    sampler = LadSampler(load_bags(videos, mean_over_crops, tmp_path), read_labels(videos, recipe), recipe)
     for step in range(20):
         batch = sampler.batch(step)
         assert batch.labels[:2].any(axis=(1, 2)).all() and not batch.labels[2:].any()

@@ -7,7 +7,7 @@ import pytest
 import torch
 from torch import nn
 
-from features.models.lbrspr.network import AutoEncoders, Engine
+from features.models.lbrspr.network import AutoEncoderRunner, AutoEncoders
 from features.models.lbrspr.recipe import LbrsprRecipe
 from features.models.lbrspr.train import train_step
 from tests.models.lbrspr import closed_form
@@ -21,8 +21,8 @@ def golden(use_flow: bool, name: str) -> np.ndarray:
     return GOLDEN[f"{'flow' if use_flow else 'raw'}_{name}"]
 
 
-def engine_of(network: AutoEncoders, precision: str = "float32") -> Engine:
-    return Engine(network, torch.device("cpu"), precision)
+def engine_of(network: AutoEncoders, precision: str = "float32") -> AutoEncoderRunner:
+    return AutoEncoderRunner(network, torch.device("cpu"), precision)
 
 
 @both

@@ -9,8 +9,8 @@ import torch
 
 from features.errors import SourceError
 from features.models.base import Features
-from features.models.lbrspr.network import block_of, flow_rows, frame_rows, load
 from features.models.lbrspr.recipe import LbrsprRecipe
+from features.models.lbrspr.samples import assign_blocks, load_samples, stack_flow_channels, stack_frame_channels
 
 Made = Callable[..., Features]
 CPU = torch.device("cpu")
@@ -23,7 +23,7 @@ def published_frames(cube: np.ndarray) -> np.ndarray:
 
 def test_a_batch_is_what_the_published_loader_makes(video: Made, tmp_path: Path) -> None:
     made = video("a", [2, 0, 3])
-    samples = load([made], LbrsprRecipe(), tmp_path)
+    samples = load_samples([made], LbrsprRecipe(), tmp_path)
     frames, flow = samples.batch(np.array([4, 0]), CPU)
     cubes, fields = made.open("cubes")["cubes"][:], made.open("cubes")["flow_cubes"][:]
     np.testing.assert_array_equal(frames[0].numpy(), published_frames(cubes[4]))
@@ -35,16 +35,18 @@ def test_a_batch_is_what_the_published_loader_makes(video: Made, tmp_path: Path)
 def test_rows_of_the_golden_sample() -> None:
     golden = np.load(Path(__file__).parents[2] / "golden/lbrspr/stc_ped2.npz")
     cube = golden["sample_in"][None, ..., ::-1]  # the golden cube is in OpenCV's order
-    rows = frame_rows(cube).astype(np.float32) / 255
+    rows = stack_frame_channels(cube).astype(np.float32) / 255
     np.testing.assert_allclose(rows[0].transpose(2, 0, 1), golden["sample_raw"], atol=1e-7)
     fields = np.round(golden["flow_stc_0099"][:1] * 64).astype(np.int16)
-    np.testing.assert_allclose(flow_rows(fields)[0].transpose(2, 0, 1) / 64, golden["sample_of"], atol=1 / 128 + 1e-6)
+    np.testing.assert_allclose(
+        stack_flow_channels(fields)[0].transpose(2, 0, 1) / 64, golden["sample_of"], atol=1 / 128 + 1e-6
+    )
 
 
 def test_cubes_beyond_the_bound_lie_in_a_file_and_are_equal(video: Made, tmp_path: Path) -> None:
     videos = [video("a", [2, 1]), video("b", [0, 4])]
-    in_memory = load(videos, LbrsprRecipe(), tmp_path)
-    mapped = load(videos, LbrsprRecipe(), tmp_path, memory=1000)
+    in_memory = load_samples(videos, LbrsprRecipe(), tmp_path)
+    mapped = load_samples(videos, LbrsprRecipe(), tmp_path, memory=1000)
     assert isinstance(mapped.frames, np.memmap) and not isinstance(in_memory.frames, np.memmap)
     np.testing.assert_array_equal(mapped.frames, in_memory.frames)
     np.testing.assert_array_equal(mapped.flow, in_memory.flow)
@@ -60,18 +62,18 @@ def test_cubes_beyond_the_bound_lie_in_a_file_and_are_equal(video: Made, tmp_pat
     ],
 )
 def test_a_cube_belongs_to_the_block_of_its_boxs_centre(box: list[float], block: tuple[int, int]) -> None:
-    assert tuple(block_of(np.array([box], np.float32), 158, 238, (4, 1))[0]) == block
+    assert tuple(assign_blocks(np.array([box], np.float32), 158, 238, (4, 1))[0]) == block
 
 
 def test_flow_without_numbers_is_refused(video: Made, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     made = video("a", [1])
     monkeypatch.setattr(
-        "features.models.lbrspr.network.NO_FLOW", int(made.open("cubes").raw("flow_cubes")[0, 0, 0, 0, 0])
+        "features.models.lbrspr.samples.MISSING_FLOW", int(made.open("cubes").raw("flow_cubes")[0, 0, 0, 0, 0])
     )
     with pytest.raises(SourceError, match="flow cubes have missing values"):
-        load([made], LbrsprRecipe(), tmp_path)
+        load_samples([made], LbrsprRecipe(), tmp_path)
 
 
 def test_no_flow_is_read_without_use_flow(video: Made, tmp_path: Path) -> None:
-    samples = load([video("a", [1], flow=False)], LbrsprRecipe(use_flow=False), tmp_path)
+    samples = load_samples([video("a", [1], flow=False)], LbrsprRecipe(use_flow=False), tmp_path)
     assert samples.flow is None and samples.batch(np.array([0]), CPU)[1] is None

@@ -12,9 +12,9 @@ from features.errors import DatasetError, FeaturesError
 from features.evaluate.scores import Scores
 from features.extract.feature import Machine
 from features.models.base import Features
-from features.models.lbrspr.model import Statistics, frame_scores
+from features.models.lbrspr.model import ErrorStatistics, frame_scores
 from features.models.lbrspr.recipe import LbrsprRecipe
-from features.models.lbrspr.train import batch_losses, batches
+from features.models.lbrspr.train import batch_losses, iter_batches
 from features.store.artifact import Artifact
 from features.store.store import Store
 from tests.models import training
@@ -85,7 +85,7 @@ def test_videos_without_any_cube_are_refused(store: Store, video: Made, tmp_path
 
 def test_every_epoch_sees_every_cube_once_and_keeps_the_short_batch() -> None:
     recipe, rows = LbrsprRecipe(batch=4), np.arange(10, 21)
-    first, second = (list(batches(rows, recipe, (0, 0), epoch)) for epoch in (0, 1))
+    first, second = (list(iter_batches(rows, recipe, (0, 0), epoch)) for epoch in (0, 1))
     assert [len(batch) for batch in first] == [4, 4, 3]
     assert sorted(np.concatenate(first)) == sorted(np.concatenate(second)) == rows.tolist()
     assert not np.array_equal(np.concatenate(first), np.concatenate(second))
@@ -138,7 +138,7 @@ def test_zero_dimensional_parameters_come_back(store: Store, video: Made, tmp_pa
 
 
 def test_statistics_of_equal_errors_do_not_divide_by_zero() -> None:
-    assert Statistics.of(np.full(4, 3.0, np.float32)) == Statistics(3.0, 1.0)
+    assert ErrorStatistics.of(np.full(4, 3.0, np.float32)) == ErrorStatistics(3.0, 1.0)
 
 
 @pytest.mark.parametrize(

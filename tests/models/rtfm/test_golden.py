@@ -4,7 +4,8 @@ import numpy as np
 import pytest
 import torch
 
-from features.models.rtfm.model import RtfmNetwork, choose, losses
+from features.models.rtfm.model import compute_losses, select_top_k
+from features.models.rtfm.network import RtfmNetwork
 from features.models.rtfm.recipe import RtfmRecipe
 from tests.models.closed_form import features, fill, golden, gradients
 
@@ -27,7 +28,7 @@ def test_a_video_is_scored_as_published(network: RtfmNetwork) -> None:
     every = int(GOLDEN["test/aggregate_step"])
     sample = answers.features.flatten()[::every][:1024]
     np.testing.assert_allclose(sample, GOLDEN["test/aggregate_sample"], rtol=1e-4, atol=1e-4)
-    assert choose(answers, RtfmRecipe(), training=False)[0].item() == pytest.approx(
+    assert select_top_k(answers, RtfmRecipe(), training=False)[0].item() == pytest.approx(
         GOLDEN["test/score_abnormal"].item(), rel=1e-5
     )
 
@@ -36,7 +37,7 @@ def test_losses_and_gradients_are_as_published(network: RtfmNetwork) -> None:
     answers = network(features("rtfm_train", (4, 10, 32, 2048)))
     np.testing.assert_allclose(answers.scores.detach(), GOLDEN["pair/scores"], rtol=1e-4)
     np.testing.assert_allclose(answers.magnitudes.detach(), GOLDEN["pair/feat_magnitudes"], rtol=1e-4)
-    found = losses(answers, RtfmRecipe(), training=False)
+    found = compute_losses(answers, RtfmRecipe(), training=False)
     total, entropy, magnitude, smooth, sparsity = found.detach().tolist()
     assert total == pytest.approx(GOLDEN["loss/total"].item(), rel=1e-5)
     assert entropy == pytest.approx(GOLDEN["loss/bce"].item(), rel=1e-5)
@@ -52,7 +53,7 @@ def test_losses_and_gradients_are_as_published(network: RtfmNetwork) -> None:
 @torch.no_grad()
 def test_the_segments_that_stand_for_a_video_are_as_published(network: RtfmNetwork) -> None:
     answers = network(features("rtfm_train", (4, 10, 32, 2048)))
-    scores, magnitudes = choose(answers, RtfmRecipe(), training=False)
+    scores, magnitudes = select_top_k(answers, RtfmRecipe(), training=False)
     expected = np.concatenate([GOLDEN["pair/score_normal"], GOLDEN["pair/score_abnormal"]])[:, 0]
     np.testing.assert_allclose(scores, expected, rtol=1e-4)
     # Published norms come crop by crop: crop 0 of all videos, crop 1 of all videos, ...

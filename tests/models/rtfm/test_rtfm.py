@@ -8,7 +8,8 @@ import pytest
 import torch
 
 from features.errors import ConfigError, DatasetError
-from features.models.rtfm.model import Answers, RtfmNetwork, choose, drawn, magnitude_loss, smoothness, videos_of
+from features.models.rtfm.model import magnitude_loss, sample_videos, select_top_k, smoothness_loss
+from features.models.rtfm.network import RtfmNetwork, RtfmOutput, init_random
 from features.models.rtfm.recipe import RtfmRecipe
 from features.recipe import Context
 from features.store.store import Store
@@ -51,15 +52,15 @@ def test_more_segments_chosen_than_there_are_is_refused() -> None:
 
 def test_a_round_shows_every_video_at_most_once_and_leaves_out_what_fills_no_step() -> None:
     group, recipe = np.arange(100, 107), RtfmRecipe(sample_size=3)
-    first, second, again = (videos_of(group, 0, recipe, step) for step in range(3))
+    first, second, again = (sample_videos(group, 0, recipe, step) for step in range(3))
     assert len({*first, *second}) == 6 and {*first, *second, *again} <= set(group)
-    np.testing.assert_array_equal(first, videos_of(group, 0, recipe, 0))
-    assert not np.array_equal(first, videos_of(group, 1, recipe, 0))
+    np.testing.assert_array_equal(first, sample_videos(group, 0, recipe, 0))
+    assert not np.array_equal(first, sample_videos(group, 1, recipe, 0))
 
 
 @torch.no_grad()
 def test_before_training_the_non_local_block_adds_nothing() -> None:
-    block = drawn(32, RtfmRecipe()).Aggregate.non_local
+    block = init_random(32, RtfmRecipe()).Aggregate.non_local
     clips = torch.rand(2, 8, 5)
     torch.testing.assert_close(block(clips), clips)
 
@@ -77,16 +78,16 @@ def test_the_products_of_the_non_local_block_may_change_places() -> None:
 def test_the_longest_segments_stand_for_a_video() -> None:
     magnitudes, scores = torch.tensor([[1.0, 9.0, 5.0, 7.0]]), torch.tensor([[0.1, 0.2, 0.3, 0.6]])
     features = torch.arange(8.0).reshape(1, 1, 4, 2)
-    score, norm = choose(Answers(features, magnitudes, scores), RtfmRecipe(k=2), training=False)
+    score, norm = select_top_k(RtfmOutput(features, magnitudes, scores), RtfmRecipe(k=2), training=False)
     assert score.item() == pytest.approx(0.4)
     assert norm.item() == pytest.approx(np.hypot(4, 5))
 
 
 def test_in_training_segments_are_chosen_out_of_those_that_dropout_leaves() -> None:
-    answers = Answers(torch.ones(1, 1, 8, 2), torch.arange(8.0)[None] + 1, torch.arange(8.0)[None])
+    answers = RtfmOutput(torch.ones(1, 1, 8, 2), torch.arange(8.0)[None] + 1, torch.arange(8.0)[None])
     with torch.random.fork_rng():
         torch.manual_seed(0)
-        found = {choose(answers, RtfmRecipe(k=1), training=True)[0].item() for _ in range(50)}
+        found = {select_top_k(answers, RtfmRecipe(k=1), training=True)[0].item() for _ in range(50)}
     assert {7.0} < found
 
 
@@ -96,4 +97,4 @@ def test_magnitudes_are_drawn_to_the_margin_and_to_nothing() -> None:
 
 
 def test_the_last_segment_of_a_video_and_the_first_of_the_next_are_neighbours() -> None:
-    assert smoothness(torch.tensor([[0.0, 1.0], [3.0, 3.0]])).item() == 1 + 4
+    assert smoothness_loss(torch.tensor([[0.0, 1.0], [3.0, 3.0]])).item() == 1 + 4

@@ -6,8 +6,8 @@ from hashlib import sha256
 import numpy as np
 import pytest
 
-from features.datasets.people import People, people
-from features.extract.poses.table import PosesWriter, rows_of, write_tracks
+from features.datasets.people import People, make_people
+from features.extract.poses.table import PosesWriter, people_to_rows, write_tracks
 from features.models.base import Features
 from features.recipe import Recipe
 from features.store.arrays import ArraySpec
@@ -41,7 +41,7 @@ def walkers(tracks: Mapping[int, Sequence[int]], scene: int) -> People:
     rows = [(frame, person) for person, frames in tracks.items() for frame in frames]
     frames, ids = np.array(rows, np.int64).reshape(-1, 2).T
     poses = [np.empty((0, 17, 3)), *(walking(p, np.asarray(list(f), np.int64), scene) for p, f in tracks.items())]
-    return people(frames, ids, np.concatenate(poses))
+    return make_people(frames, ids, np.concatenate(poses))
 
 
 def write(store: Store, source: str, found: People, frames: int) -> None:
@@ -49,7 +49,7 @@ def write(store: Store, source: str, found: People, frames: int) -> None:
     ends = np.cumsum(counts)[:-1]
     with store.create("poses", source, recipe=MadeRecipe(), inputs={"source": source}) as out:
         poses = PosesWriter(out)
-        for rows in np.split(rows_of(found), ends):
+        for rows in np.split(people_to_rows(found), ends):
             poses.frame(rows)
         poses.close()
     with store.create("tracks", source, recipe=MadeRecipe(), inputs={"source": source, "poses": source}) as out:

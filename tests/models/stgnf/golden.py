@@ -6,7 +6,7 @@ from zipfile import ZipFile
 
 import numpy as np
 
-from features.datasets.people import People, people
+from features.datasets.people import People, make_people
 
 HERE = Path(__file__).parents[2] / "golden" / "stgnf"
 
@@ -31,4 +31,4 @@ def read(content: dict) -> People:
         for frame, entry in part.items()
     ]
     frames, ids, keypoints = zip(*rows, strict=True)
-    return people(np.array(frames), np.array(ids), np.array(keypoints))
+    return make_people(np.array(frames), np.array(ids), np.array(keypoints))

@@ -6,13 +6,16 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from features.datasets.people import People, openpose18
+from features.datasets.keypoints import to_openpose18
+from features.datasets.people import People
 from features.evaluate.protocols import PROTOCOLS
-from features.models.stgnf.model import score_persons, window_scores, with_nobody
-from features.models.stgnf.network import NormalisingFlow, read_checkpoint
+from features.models.stgnf.model import fill_empty_frames, score_persons, window_scores
+from features.models.stgnf.network import NormalisingFlow
 from features.models.stgnf.recipe import StgnfRecipe
-from features.models.stgnf.train import labels_of
-from features.models.stgnf.windows import PublishedRule, persons
+from features.models.stgnf.samples import label_windows
+from features.models.stgnf.tracks import split_into_tracks
+from features.models.stgnf.weights import read_checkpoint
+from features.models.stgnf.windows import PublishedRule
 from tests.models.stgnf.golden import HERE, arrays, clips
 
 SHANGHAITECH, SUPERVISED = "ShanghaiTech_85_9.tar", "UBnormal_supervised_79_2.tar"
@@ -47,10 +50,10 @@ def test_published_scores(shared: Path, golden: str, weights: str, archive: str,
     np.testing.assert_allclose(-np.concatenate(windows), expected["loglik_bits"], atol=2e-4)
     lengths = expected.get("frame_counts", np.full(len(videos), 60)).tolist()
     raw = [
-        score_persons(flow, persons(video), 480, recipe_of(clip, checkpoint.settings)).frames(length)
+        score_persons(flow, split_into_tracks(video), 480, recipe_of(clip, checkpoint.settings)).frames(length)
         for (clip, video), length in zip(videos.items(), lengths, strict=True)
     ]
-    told, _ = with_nobody(raw)
+    told, _ = fill_empty_frames(raw)
     np.testing.assert_allclose(-np.concatenate(told), expected["frame_raw"], atol=2e-4)
     smooth = PROTOCOLS["stgnf-per-video"].apply(dict(zip(videos, told, strict=True)))
     np.testing.assert_allclose(-np.concatenate(list(smooth.values())), expected["frame_smoothed"], atol=1e-4)
@@ -58,7 +61,7 @@ def test_published_scores(shared: Path, golden: str, weights: str, archive: str,
 
 def window_bits(flow: NormalisingFlow, video: People, recipe: StgnfRecipe) -> np.ndarray:
     rule = PublishedRule(recipe.fill, recipe.frame_order)
-    joints = np.concatenate([rule.cut(person, recipe.seg_len, 1).joints for person in persons(video)])
+    joints = np.concatenate([rule.cut(person, recipe.seg_len, 1).joints for person in split_into_tracks(video)])
     return window_scores(flow, rule.normalised(joints, 480), recipe.R)
 
 
@@ -68,7 +71,7 @@ ABNORMAL = {"scene_1": [(1, 10, 30)], "scene_2": [(2, 0, 25), (3, 5, 40)]}
 
 
 def joints_on_abnormal_objects(video: People, tracks: list[tuple[int, int, int]]) -> np.ndarray:
-    pixels = np.floor(openpose18(video.keypoints)[..., :2]).astype(int).clip(0, [855, 479])
+    pixels = np.floor(to_openpose18(video.keypoints)[..., :2]).astype(int).clip(0, [855, 479])
     x, y = pixels[..., 0], pixels[..., 1]
     held = sum(number * ((x >= left) & (x < right) & (y >= 100) & (y < 420)) for left, right, number in OBJECTS)
     counts = np.zeros(len(video), np.int64)
@@ -99,10 +102,10 @@ def windows_of(videos: Mapping[str, People]) -> list[tuple[np.ndarray, np.ndarra
     for name, video in videos.items():
         tracks = next((tracks for scene, tracks in ABNORMAL.items() if f"abnormal_{scene}_" in name), [])
         counts = joints_on_abnormal_objects(video, tracks)
-        people = persons(video)
+        people = split_into_tracks(video)
         cuts = [PublishedRule().cut(person, 16, 6) for person in people]
         ids = np.concatenate([np.full(len(cut), person.id) for person, cut in zip(people, cuts, strict=True)])
-        labels = np.concatenate([labels_of(cut, counts, 9) for cut in cuts])
+        labels = np.concatenate([label_windows(cut, counts, 9) for cut in cuts])
         found.append((ids, np.concatenate([cut.starts for cut in cuts]), labels))
     return found
 

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 import torch
 
-from features.models.stgnf.network import ActNorm, Block, Fields, NormalisingFlow, Step, bits
+from features.models.stgnf.network import ActNorm, ChannelPair, CouplingNetwork, FlowStep, NormalisingFlow, bits_per_dim
 from features.models.stgnf.train import FlatAdamax
 from tests.models.stgnf.closed_form import fill, windows
 from tests.models.stgnf.golden import arrays
@@ -12,7 +12,7 @@ from tests.models.stgnf.golden import arrays
 GOLDEN = arrays("layers.npz")
 
 
-def fields(x: torch.Tensor) -> Fields:
+def fields(x: torch.Tensor) -> ChannelPair:
     return x[:, 0], x[:, 1]
 
 
@@ -38,7 +38,7 @@ def test_act_norm_initialises_itself_on_its_first_batch() -> None:
 
 @pytest.mark.parametrize("residual", [False, True], ids=["without residual", "with residual"])
 def test_the_mean_over_joints_is_the_published_graph_convolution(residual: bool) -> None:
-    block = Block(13, residual)
+    block = CouplingNetwork(13, residual)
     fill(block)
     shift, raw = block.eval()(windows(3, 24)[:, 0])
     found = torch.stack([shift.expand(3, 24, 18), raw.expand(3, 24, 18)], dim=1)
@@ -46,7 +46,7 @@ def test_the_mean_over_joints_is_the_published_graph_convolution(residual: bool)
 
 
 def test_one_step_and_its_inverse() -> None:
-    step = Step(13, residual=True)
+    step = FlowStep(13, residual=True)
     assert fill(step) == GOLDEN["flowstep_param_order"].tolist()
     step.actnorm.initialised = True
     x = fields(windows(3, 24))
@@ -62,8 +62,8 @@ def test_the_whole_flow_with_labels_and_without(seg_len: int, centre: float) -> 
     with torch.no_grad():
         flowed = flow(x)
         close(flowed[0][:2], f"model_T{seg_len}_z")
-        close(bits(flowed, centre * torch.tensor([1.0, -1, 1, -1, 1])), f"model_T{seg_len}_nll")
-        close(bits(flowed, 0.0), f"model_T{seg_len}_nll_nolabel")
+        close(bits_per_dim(flowed, centre * torch.tensor([1.0, -1, 1, -1, 1])), f"model_T{seg_len}_nll")
+        close(bits_per_dim(flowed, 0.0), f"model_T{seg_len}_nll_nolabel")
         torch.testing.assert_close(flow.inverse(flowed[0]), x, atol=3e-6, rtol=0)
 
 
@@ -86,7 +86,7 @@ def test_four_training_steps_from_the_published_start() -> None:
     fill(flow)
     optimiser = FlatAdamax(flow)
     for number, expected in enumerate(GOLDEN["train_loss"]):
-        loss = bits(flow(windows(32, 24, 0.5 * number)), 3.0).mean()
+        loss = bits_per_dim(flow(windows(32, 24, 0.5 * number)), 3.0).mean()
         assert loss.item() == pytest.approx(expected, abs=1e-5)
         if number == 0:
             close(torch.cat([step.actnorm.bias.reshape(1, 2) for step in flow.steps]), "train_actnorm_bias_after_init")
@@ -107,10 +107,10 @@ def test_adamax_over_one_vector_is_adamax_over_each_parameter() -> None:
     ours, theirs = FlatAdamax(flat), torch.optim.Adamax(plain.parameters())
     for number in range(3):
         x = windows(4, 8, number)
-        ours.step(bits(flat(x), 3.0).mean(), 0.01)
+        ours.step(bits_per_dim(flat(x), 3.0).mean(), 0.01)
         theirs.param_groups[0]["lr"] = 0.01
         theirs.zero_grad()
-        bits(plain(x), 3.0).mean().backward()
+        bits_per_dim(plain(x), 3.0).mean().backward()
         theirs.step()
     for (name, found), expected in zip(flat.state_dict().items(), plain.state_dict().values(), strict=True):
         torch.testing.assert_close(found, expected, msg=name)

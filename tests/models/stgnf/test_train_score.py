@@ -15,9 +15,9 @@ from features.extract.feature import Machine
 from features.extract.poses.table import JOINTS, PosesWriter, write_tracks
 from features.extract.pretrained.weights import find_weights
 from features.models.base import Features
-from features.models.stgnf.model import with_nobody
+from features.models.stgnf.model import fill_empty_frames
 from features.models.stgnf.recipe import StgnfRecipe
-from features.models.stgnf.train import batches, learning_rate
+from features.models.stgnf.train import iter_batches, learning_rate
 from features.store.store import Store
 from tests.models import training
 from tests.models.stgnf.conftest import MadeRecipe
@@ -150,7 +150,7 @@ def test_the_threshold_is_the_quantile_of_training_frames_with_somebody_in_them(
 
 
 def test_every_epoch_sees_every_window_once_and_keeps_the_short_batch() -> None:
-    first, second = (list(batches(11, StgnfRecipe(batch_size=4), epoch)) for epoch in (0, 1))
+    first, second = (list(iter_batches(11, StgnfRecipe(batch_size=4), epoch)) for epoch in (0, 1))
     assert [len(batch) for batch in first] == [4, 4, 3]
     assert sorted(np.concatenate(first)) == sorted(np.concatenate(second)) == list(range(11))
     assert not np.array_equal(np.concatenate(first), np.concatenate(second))
@@ -191,7 +191,7 @@ def test_objects_are_persons_with_their_boxes_and_ids(store: Store, video: Made,
 
 
 def test_where_nobody_is_scored_every_frame_is_0() -> None:
-    told, lowest = with_nobody([np.full(3, np.nan), np.full(2, np.nan)])
+    told, lowest = fill_empty_frames([np.full(3, np.nan), np.full(2, np.nan)])
     assert lowest == 0 and np.concatenate(told).tolist() == [0] * 5
 
 

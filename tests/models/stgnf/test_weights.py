@@ -11,8 +11,9 @@ import torch
 
 from features.errors import WeightsError
 from features.extract.pretrained.weights import find_weights
-from features.models.stgnf.network import NormalisingFlow, load_weights, read_checkpoint
+from features.models.stgnf.network import NormalisingFlow
 from features.models.stgnf.recipe import StgnfRecipe
+from features.models.stgnf.weights import load_weights, read_checkpoint
 from tests.models.stgnf.closed_form import fill
 
 RAN = []

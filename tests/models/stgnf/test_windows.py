@@ -7,9 +7,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from features.datasets.people import openpose18, people
+from features.datasets.keypoints import to_openpose18
+from features.datasets.people import make_people
 from features.errors import SourceError
-from features.models.stgnf.windows import TRANSFORMS, Person, PublishedRule, Rule, SoundRule, persons
+from features.models.stgnf.tracks import PoseTrack, split_into_tracks
+from features.models.stgnf.windows import NUM_TRANSFORMS, PoseWindowRule, PublishedRule, SoundRule
 from tests.models.stgnf.closed_form import walking
 from tests.models.stgnf.golden import arrays, clips
 
@@ -17,12 +19,12 @@ PUBLISHED, SOUND = PublishedRule(), SoundRule()
 SYNTHETIC = clips("syn_inputs.zip", "pose/")
 
 
-def person(frames: np.ndarray | list[int]) -> Person:
+def person(frames: np.ndarray | list[int]) -> PoseTrack:
     rows = np.asarray(frames)
-    return persons(people(rows, np.ones(len(rows)), walking(1, rows)))[0]
+    return split_into_tracks(make_people(rows, np.ones(len(rows)), walking(1, rows)))[0]
 
 
-def starts(rule: Rule, frames: list[int], seg_len: int = 4, stride: int = 1) -> list[int]:
+def starts(rule: PoseWindowRule, frames: list[int], seg_len: int = 4, stride: int = 1) -> list[int]:
     found: list[int] = rule.cut(person(frames), seg_len, stride).starts.tolist()
     return found
 
@@ -45,13 +47,13 @@ def test_which_windows_there_are(frames: list[int], published: list[int], sound:
 
 
 @pytest.mark.parametrize(("rule", "expected"), [(PUBLISHED, [0, 3]), (SOUND, [0, 3, 6])])
-def test_training_takes_every_so_many_windows(rule: Rule, expected: list[int]) -> None:
+def test_training_takes_every_so_many_windows(rule: PoseWindowRule, expected: list[int]) -> None:
     assert starts(rule, list(range(10)), stride=3) == expected
 
 
 def test_rows_of_a_published_window_skip_a_gap_and_sound_ones_are_one_frame_apart() -> None:
     gap = person([0, 1, 3, 4, 5, 6])
-    whole = openpose18(walking(1, np.arange(7)))[..., :2].astype(np.float32)
+    whole = to_openpose18(walking(1, np.arange(7)))[..., :2].astype(np.float32)
     np.testing.assert_array_equal(PUBLISHED.cut(gap, 4, 1).joints[0].transpose(1, 2, 0), whole[[0, 1, 3, 4]])
     sound = SOUND.cut(gap, 4, 1).joints[0].transpose(1, 2, 0)
     np.testing.assert_allclose(sound[[0, 1, 3]], whole[[0, 1, 3]], rtol=1e-6)
@@ -59,7 +61,7 @@ def test_rows_of_a_published_window_skip_a_gap_and_sound_ones_are_one_frame_apar
 
 
 @pytest.mark.parametrize(("rule", "rows"), [(PUBLISHED, [0, 1]), (SOUND, [0, 1, 2])])
-def test_a_window_names_the_first_pose_it_is_from(rule: Rule, rows: list[int]) -> None:
+def test_a_window_names_the_first_pose_it_is_from(rule: PoseWindowRule, rows: list[int]) -> None:
     assert rule.cut(person([0, 1, 3, 4, 5, 6]), 4, 1).rows.tolist() == rows
 
 
@@ -82,7 +84,7 @@ def test_published_windows_are_the_published_ones_to_the_bit(golden: str, seg_le
     for name, video in SYNTHETIC.items():
         # This clip's file has unpadded frame numbers, which the published code sorts as text.
         rule = PublishedRule(frame_order="string" if "0904" in name else "integer")
-        for someone in persons(video):
+        for someone in split_into_tracks(video):
             windows = rule.cut(someone, seg_len, 1)
             found += [[int(name[:2]), int(name[3:7]), someone.id, start] for start in windows.starts]
             joints.append(windows.joints)
@@ -102,15 +104,15 @@ def test_the_order_of_unpadded_frame_numbers_changes_windows_and_not_their_start
 def test_the_published_flip_mirrors_the_normalised_window() -> None:
     expected = arrays("synthetic_ubnormal_pipeline.npz")
     video = clips("ubn_inputs.zip", "pose/train/")["normal_scene_3_scenario_1_alphapose_tracked_person.json"]
-    first = PUBLISHED.cut(persons(video)[0], 16, 6).joints[:1]
+    first = PUBLISHED.cut(split_into_tracks(video)[0], 16, 6).joints[:1]
     for transform, name in ((0, "train_item0"), (1, "train_item0_flipped")):
         shown = PUBLISHED.normalised(PUBLISHED.augmented(first, transform), 480)
         np.testing.assert_allclose(shown[0], expected[name][:2], atol=1e-6)
 
 
 @pytest.mark.parametrize("rule", [PUBLISHED, SOUND], ids=["published", "sound"])
-@pytest.mark.parametrize("transform", range(TRANSFORMS))
-def test_augmentations_are_shears_and_then_flips(rule: Rule, transform: int) -> None:
+@pytest.mark.parametrize("transform", range(NUM_TRANSFORMS))
+def test_augmentations_are_shears_and_then_flips(rule: PoseWindowRule, transform: int) -> None:
     joints = PUBLISHED.cut(person(np.arange(9)), 4, 1).joints
     x, y = joints[:, 0], joints[:, 1]
     a, b = ((0, 0), (0.1, 0.1), (0, 0.1), (0.1, 0))[transform // 2]
@@ -176,7 +178,7 @@ def test_a_frame_has_the_mean_of_the_sound_windows_that_hold_it() -> None:
 
 
 @pytest.mark.parametrize("rule", [PUBLISHED, SOUND], ids=["published", "sound"])
-def test_nobody_has_no_scores(rule: Rule) -> None:
+def test_nobody_has_no_scores(rule: PoseWindowRule) -> None:
     frames, scores = rule.on_frames(np.empty(0, np.int64), np.empty(0), 24)
     assert len(frames) == len(scores) == 0
 
@@ -185,7 +187,7 @@ def test_filling_is_a_choice_of_the_published_rule() -> None:
     frames = np.arange(6)
     poses = walking(1, frames)
     poses[:, 9] = 0
-    someone = persons(people(frames, np.ones(6), poses))[0]
+    someone = split_into_tracks(make_people(frames, np.ones(6), poses))[0]
     left_wrist = 7
     assert (PUBLISHED.cut(someone, 4, 1).joints[..., left_wrist] == 0).all()
     assert (PublishedRule(fill=True).cut(someone, 4, 1).joints[..., left_wrist] > 0).all()

@@ -8,11 +8,11 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from features.evaluate.moments import unusual_moments
+from features.evaluate.events import top_events
 from features.evaluate.scores import Scores
 from features.models.base import Features
-from features.models.unusual.day import REASON, Hours
 from features.models.unusual.recipe import UnusualRecipe
+from features.models.unusual.time_of_day import HOUR_REASON, HourlyActivity
 from features.recipe import Recipe
 from features.store.arrays import ArraySpec
 from features.store.store import Store
@@ -65,9 +65,9 @@ def test_somebody_at_night_is_unusual_and_at_noon_is_not(film: Film, tmp_path: P
     night, noon = (film(f"2026-12-24T{hour}:10:00", True, "test", [120]) for hour in ("03", "12"))
     artifact = score(store, "b", model, RECIPE, [night, noon])
     scores = Scores(artifact)
-    highest, usual = (unusual_moments(scores, video.source, FPS)[0] for video in (night, noon))
+    highest, usual = (top_events(scores, video.source, FPS)[0] for video in (night, noon))
     assert scores.threshold and highest.moment.score > scores.threshold.value > usual.moment.score
-    assert REASON in highest.reason and REASON not in usual.reason
+    assert HOUR_REASON in highest.reason and HOUR_REASON not in usual.reason
     assert 120 * FPS <= highest.moment.peak <= 128 * FPS
     assert highest.box is not None and highest.box[0] < highest.box[2] <= 160
     (day,) = artifact.meta["statistics"]["days"]
@@ -94,7 +94,7 @@ def test_where_nothing_ever_moves_somebody_is_unusual_at_any_hour(film: Film, tm
     still = [film(f"2026-12-21T{hour:02}:10:00", False) for hour in range(24)]
     noon = film("2026-12-24T12:10:00", True, "test", [120])
     scores = Scores(score(store, "b", train(store, "a", RECIPE, still, tmp_path / "resume"), RECIPE, [noon]))
-    assert REASON in unusual_moments(scores, noon.source, FPS)[0].reason
+    assert HOUR_REASON in top_events(scores, noon.source, FPS)[0].reason
 
 
 def without(video: Features) -> Features:
@@ -102,10 +102,10 @@ def without(video: Features) -> Features:
     return Features(video.source, video.frames, video.height, video.width, video.split, video.open, clock=video.clock)
 
 
-def usual_day(moving: dict[int, float], seen: float = 3600.0) -> Hours:
+def usual_day(moving: dict[int, float], seen: float = 3600.0) -> HourlyActivity:
     """Somebody moves for half of each hour from 7 to 22 o'clock, and for so many seconds of others."""
     busy = np.array([1800.0 if 7 <= hour < 22 else moving.get(hour, 0.0) for hour in range(24)])
-    return Hours(np.full(24, seen), busy, busy)
+    return HourlyActivity(np.full(24, seen), busy, busy)
 
 
 def at(hour: float) -> np.ndarray:
@@ -130,12 +130,12 @@ def test_a_short_movement_does_not_make_a_night_usual() -> None:
 def test_an_hour_that_was_never_seen_says_nothing() -> None:
     seen = np.full(24, 3600.0)
     seen[3] = 0
-    assert Hours(seen, *np.zeros((2, 24))).rarity(at(3.5)) == 0
-    assert Hours(seen, *np.zeros((2, 24))).known
+    assert HourlyActivity(seen, *np.zeros((2, 24))).rarity(at(3.5)) == 0
+    assert HourlyActivity(seen, *np.zeros((2, 24))).known
 
 
 def test_an_hour_of_which_little_was_seen_raises_no_alarm() -> None:
     seen = np.full(24, 3600.0)
     seen[11:14] = 60
-    day = Hours(seen, *np.zeros((2, 24)))
+    day = HourlyActivity(seen, *np.zeros((2, 24)))
     assert 0 < day.rarity(at(12.5))[0] < np.log(3600) < day.rarity(at(3))[0]

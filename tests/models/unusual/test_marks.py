@@ -4,8 +4,8 @@ import numpy as np
 import pytest
 
 from features.errors import ConfigError
-from features.extract.parameters import checked
-from features.models.unusual.marks import Mark, Normal, areas, joined
+from features.extract.parameters import validate_options
+from features.models.unusual.marks import CameraFeedback, Mark, cover_with_areas, merge_marks
 from features.models.unusual.recipe import UnusualRecipe
 
 HERE = Mark(camera="c", speeds=((0.0, 0.0, 0.5, 1.0, 0.3),), name="a", since=3, until=5)
@@ -13,16 +13,16 @@ HERE = Mark(camera="c", speeds=((0.0, 0.0, 0.5, 1.0, 0.3),), name="a", since=3, 
 
 def test_only_what_is_no_faster_and_at_this_place_counts_as_usual() -> None:
     speeds = np.array([[[0.3, 0.3], [0.4, 0.01]]])
-    found = Normal.before(["b", "c"], [HERE]).times(speeds * 10, speeds)
+    found = CameraFeedback.before(["b", "c"], [HERE]).times(speeds * 10, speeds)
     np.testing.assert_allclose(found, [[[1, 3], [4, 0.1]]])
 
 
 def test_a_mark_holds_for_its_camera_alone() -> None:
-    assert Normal.before(["b"], [HERE]) == Normal()
+    assert CameraFeedback.before(["b"], [HERE]) == CameraFeedback()
 
 
 def test_only_the_reasons_that_were_called_normal_count_as_usual() -> None:
-    said = Normal(persons=((0.0, 0.5, 1.0, 1.0, 2.0, 0.0, 1.0),))
+    said = CameraFeedback(persons=((0.0, 0.5, 1.0, 1.0, 2.0, 0.0, 1.0),))
     rarity = np.array([[2, 3, 0.5], [2, 3, 0.5]], np.float32)
     feet = np.array([[0.5, 1.2], [0.5, 0.2]])  # one is cut off by the lower edge, one stands elsewhere
     np.testing.assert_array_equal(said.rarity(rarity, feet), [[0, 3, 0], [2, 3, 0.5]])
@@ -30,17 +30,19 @@ def test_only_the_reasons_that_were_called_normal_count_as_usual() -> None:
 
 def test_the_areas_around_places_hold_them_and_what_is_next_to_them() -> None:
     places, speeds = np.array([[0.11, 0.5], [0.13, 0.5], [0.9, 0.97]]), np.array([[0.2], [0.5], [0.1]])
-    found = areas(places, speeds)
+    found = cover_with_areas(places, speeds)
     assert found[:3] == ((0.05, 0.45, 0.2, 0.5, 0.5), (0.05, 0.5, 0.2, 0.55, 0.5), (0.05, 0.55, 0.2, 0.6, 0.5))
     assert found[3:] == ((0.85, 0.9, 1.0, 0.95, 0.1), (0.85, 0.95, 1.0, 1.0, 0.1))
 
 
 def test_joined_marks_say_as_much_as_each_of_them() -> None:
-    first, second = (Mark(camera="c", speeds=areas(np.array([[x, 0.5]]), np.array([[x]])), times=x) for x in (0.3, 0.4))
-    both, grid = joined([first, second]), np.full((1, 40, 40), 0.35)
+    first, second = (
+        Mark(camera="c", speeds=cover_with_areas(np.array([[x, 0.5]]), np.array([[x]])), times=x) for x in (0.3, 0.4)
+    )
+    both, grid = merge_marks([first, second]), np.full((1, 40, 40), 0.35)
     assert both.times == 0.4 and len(both.speeds) == 3
-    apart = [Normal.before("c", [mark]).times(grid * 9, grid) == 1 for mark in (first, second)]
-    assert ((Normal.before("c", [both]).times(grid * 9, grid) == 1) >= np.any(apart, axis=0)).all()
+    apart = [CameraFeedback.before("c", [mark]).times(grid * 9, grid) == 1 for mark in (first, second)]
+    assert ((CameraFeedback.before("c", [both]).times(grid * 9, grid) == 1) >= np.any(apart, axis=0)).all()
 
 
 def test_keys_depend_on_what_is_normal_and_not_on_what_it_is_called() -> None:
@@ -48,9 +50,11 @@ def test_keys_depend_on_what_is_normal_and_not_on_what_it_is_called() -> None:
     assert "normal" not in plain.content()["parameters"] and marked.digest != plain.digest
     renamed = HERE.model_copy(update={"name": "b", "since": 1.0})
     assert UnusualRecipe(use=("speed",), normal=(renamed,)).digest == marked.digest
-    assert checked(UnusualRecipe, "model", {"use": ["speed"], "normal": [HERE.data()]}) == marked
+    assert validate_options(UnusualRecipe, "model", {"use": ["speed"], "normal": [HERE.data()]}) == marked
 
 
 def test_a_wrong_mark_in_a_config_is_named() -> None:
     with pytest.raises(ConfigError, match="model unusual: normal"):
-        checked(UnusualRecipe, "model unusual", {"use": ["speed"], "normal": [{"camera": "c", "speeds": [[0, 0, 1]]}]})
+        validate_options(
+            UnusualRecipe, "model unusual", {"use": ["speed"], "normal": [{"camera": "c", "speeds": [[0, 0, 1]]}]}
+        )

@@ -5,10 +5,10 @@ from dataclasses import fields
 import numpy as np
 import pytest
 
-from features.datasets.people import NOBODY, People, people
-from features.models.unusual import persons as module
-from features.models.unusual.bodies import Persons, persons_of
-from features.models.unusual.persons import UsualPersons, frame_rarity
+from features.datasets.people import NO_TRACK_ID, People, make_people
+from features.models.unusual import person_cue
+from features.models.unusual.kinematics import Kinematics, measure_kinematics
+from features.models.unusual.person_cue import PersonBank, max_person_score
 
 RATE = 25
 # A body of height 1 that stands at 0, 0: x and y of the joints in COCO's order.
@@ -40,20 +40,20 @@ def track(
     x = start[0] / height + speed * time[:, None] + pose[:, 0] + step
     y = np.broadcast_to(start[1] / height + pose[:, 1], x.shape)
     joints = np.stack([x * height, y * height, np.ones(x.shape)], axis=2)
-    return people(frames, np.full(len(frames), number), joints)
+    return make_people(frames, np.full(len(frames), number), joints)
 
 
 def together(*tracks: People) -> People:
     columns = (np.concatenate([getattr(each, name) for each in tracks]) for name in ("frames", "ids", "keypoints"))
-    return people(*columns)
+    return make_people(*columns)
 
 
-def measured(found: People, rate: float = RATE) -> Persons:
+def measured(found: People, rate: float = RATE) -> Kinematics:
     frames = int(found.frames.max()) + 1 if len(found) else 10
-    return persons_of(found, np.arange(frames) / rate)
+    return measure_kinematics(found, np.arange(frames) / rate)
 
 
-def walkers(count: int = 12, seed: int = 0) -> Persons:
+def walkers(count: int = 12, seed: int = 0) -> Kinematics:
     """Walkers at many places, all much alike. Who is further up in the picture is further away, and smaller."""
     random = np.random.default_rng(seed)
     tracks = []
@@ -65,35 +65,35 @@ def walkers(count: int = 12, seed: int = 0) -> Persons:
 
 
 @pytest.fixture(scope="module")
-def usual() -> UsualPersons:
-    return UsualPersons.of(walkers(seed=seed) for seed in range(10))
+def usual() -> PersonBank:
+    return PersonBank.of(walkers(seed=seed) for seed in range(10))
 
 
-def highest(usual: UsualPersons, found: People) -> np.ndarray:
+def highest(usual: PersonBank, found: People) -> np.ndarray:
     return usual.rarity(measured(found)).max(axis=0)
 
 
-def test_who_walks_like_all_others_is_usual(usual: UsualPersons) -> None:
+def test_who_walks_like_all_others_is_usual(usual: PersonBank) -> None:
     assert highest(usual, track(seconds=4)).max() < 2
 
 
-def test_a_runner_among_walkers(usual: UsualPersons) -> None:
+def test_a_runner_among_walkers(usual: PersonBank) -> None:
     found = measured(together(track(1), track(2, speed=2.5), track(3, start=(300, 250), height=83)))
     rarity = usual.rarity(found)
     runner = found.tracks == 2
     assert rarity[runner, FAST].min() > 5 * max(rarity[~runner].max(), 1)
     assert (rarity[runner].argmax(axis=1) == FAST).all()
-    frames = frame_rarity(rarity, found.frames, 110)
+    frames = max_person_score(rarity, found.frames, 110)
     assert frames[:100].min() > 5
     assert not frames[100:].any()
 
 
-def test_a_fallen_body_has_an_unusual_posture(usual: UsualPersons) -> None:
+def test_a_fallen_body_has_an_unusual_posture(usual: PersonBank) -> None:
     lying = BODY[:, ::-1] * (1, 0.5)
     assert highest(usual, track(pose=lying, speed=0, swing=0)).argmax() == POSTURE
 
 
-def test_who_waves_both_arms_moves_oddly(usual: UsualPersons) -> None:
+def test_who_waves_both_arms_moves_oddly(usual: PersonBank) -> None:
     found = track(speed=0)
     found.keypoints[:, 7:11, 1] += 35 * np.sin(2 * np.pi * found.frames / RATE)[:, None]
     rarity = highest(usual, found)
@@ -101,7 +101,7 @@ def test_who_waves_both_arms_moves_oddly(usual: UsualPersons) -> None:
     assert rarity[MOVEMENT] > 3
 
 
-def test_somebody_far_away_may_be_slow_and_small(usual: UsualPersons) -> None:
+def test_somebody_far_away_may_be_slow_and_small(usual: PersonBank) -> None:
     """At the same speed in pixels somebody near walks, and somebody far away runs."""
     near = highest(usual, track(height=130, start=(100, 390), speed=0.7))
     far = highest(usual, track(height=52, start=(100, 156), speed=0.7))
@@ -110,63 +110,63 @@ def test_somebody_far_away_may_be_slow_and_small(usual: UsualPersons) -> None:
     assert running[FAST] > 5
 
 
-def test_somebody_cut_by_the_edge_is_not_too_fast(usual: UsualPersons) -> None:
+def test_somebody_cut_by_the_edge_is_not_too_fast(usual: PersonBank) -> None:
     """Head and shoulders alone are a fifth as tall as the body. Its legs are missing, or were guessed."""
     whole = track(height=130, start=(100, 480))
     for score in (0, 0.1):
         keypoints = whole.keypoints.copy()
         keypoints[:, 7:] = (*keypoints[0, 5, :2], score) if score else 0
-        cut = people(whole.frames, whole.ids, keypoints)
+        cut = make_people(whole.frames, whole.ids, keypoints)
         assert highest(usual, cut)[FAST] < 2
 
 
-def test_joints_may_be_missing(usual: UsualPersons) -> None:
+def test_joints_may_be_missing(usual: PersonBank) -> None:
     """Each joint is missing in a third of the frames, and the whole body for half a second."""
     found = track()
     keypoints = found.keypoints.copy()
     keypoints[np.random.default_rng(0).random(keypoints.shape[:2]) < 1 / 3] = 0
     keypoints[40:52] = 0
-    rarity = usual.rarity(measured(people(found.frames, found.ids, keypoints)))
+    rarity = usual.rarity(measured(make_people(found.frames, found.ids, keypoints)))
     assert np.isfinite(rarity).all()
     assert rarity[:, FAST].max() < 2
 
 
 @pytest.mark.parametrize("rate", [5, 12.5, 50])
-def test_speeds_are_per_second(usual: UsualPersons, rate: float) -> None:
+def test_speeds_are_per_second(usual: PersonBank, rate: float) -> None:
     sizes = measured(track(rate=rate), rate).sizes
     np.testing.assert_allclose(np.median(sizes[:, 0]), 70, rtol=0.1)
     assert usual.rarity(measured(track(rate=rate), rate)).max() < 2
     assert usual.rarity(measured(track(rate=rate, speed=2.5), rate))[:, FAST].min() > 5
 
 
-def test_a_frame_that_comes_late_is_no_leap(usual: UsualPersons) -> None:
+def test_a_frame_that_comes_late_is_no_leap(usual: PersonBank) -> None:
     """Half of the frames are lost, one here and many there; the others have their true times."""
     whole = track()
     kept = np.flatnonzero(np.random.default_rng(0).random(len(whole)) < 0.5)
-    found = people(np.arange(len(kept)), whole.ids[kept], whole.keypoints[kept])
-    assert usual.rarity(persons_of(found, kept / RATE))[:, FAST].max() < 2
+    found = make_people(np.arange(len(kept)), whole.ids[kept], whole.keypoints[kept])
+    assert usual.rarity(measure_kinematics(found, kept / RATE))[:, FAST].max() < 2
 
 
-def test_who_was_not_followed_is_not_judged(usual: UsualPersons) -> None:
+def test_who_was_not_followed_is_not_judged(usual: PersonBank) -> None:
     """A detector sees persons where there are none, for a frame or two."""
     runner = track(speed=2.5)
-    assert not highest(usual, people(runner.frames, np.full(len(runner), NOBODY), runner.keypoints)).any()
+    assert not highest(usual, make_people(runner.frames, np.full(len(runner), NO_TRACK_ID), runner.keypoints)).any()
     assert highest(usual, runner.only(runner.frames < 2)).max() < 1
-    lost = people(runner.frames, np.full(len(runner), NOBODY), runner.keypoints)
-    assert not len(UsualPersons.of([measured(lost)]).places)
+    lost = make_people(runner.frames, np.full(len(runner), NO_TRACK_ID), runner.keypoints)
+    assert not len(PersonBank.of([measured(lost)]).places)
 
 
-def test_nobody_at_all(usual: UsualPersons) -> None:
+def test_nobody_at_all(usual: PersonBank) -> None:
     nobody = measured(People.nobody())
-    for judge in (usual, UsualPersons.of([]), UsualPersons.of([nobody, nobody])):
+    for judge in (usual, PersonBank.of([]), PersonBank.of([nobody, nobody])):
         assert judge.rarity(nobody).shape == (0, 3)
         assert judge.rarity(nobody, 0).shape == (0, 3)
-    assert frame_rarity(usual.rarity(nobody), nobody.frames, 3).tolist() == [0, 0, 0]
+    assert max_person_score(usual.rarity(nobody), nobody.frames, 3).tolist() == [0, 0, 0]
 
 
 def test_without_normal_videos_a_runner_is_still_rare() -> None:
     """What is usual of persons anywhere is known."""
-    nothing = UsualPersons.of([])
+    nothing = PersonBank.of([])
     assert highest(nothing, track()).max() < 2
     assert highest(nothing, track(speed=2.5))[FAST] > 4
 
@@ -174,8 +174,8 @@ def test_without_normal_videos_a_runner_is_still_rare() -> None:
 def test_one_person_only() -> None:
     """A single walker, judged by himself, is usual; he becomes rare when he runs."""
     walk, run = track(seconds=30), track(speed=2.5, seconds=4, start=(2200, 300))
-    found = measured(together(walk, people(run.frames + 750, run.ids, run.keypoints)))
-    rarity = UsualPersons.of([found], normal=False).rarity(found, 0)
+    found = measured(together(walk, make_people(run.frames + 750, run.ids, run.keypoints)))
+    rarity = PersonBank.of([found], normal=False).rarity(found, 0)
     assert rarity[:700].max() < 2
     assert rarity[775:, FAST].min() > 4
 
@@ -183,24 +183,24 @@ def test_one_person_only() -> None:
 def test_a_video_does_not_judge_itself() -> None:
     """Where all run, running is usual; but the only runner does not make himself usual."""
     runners = measured(together(*(track(number, speed=2.5, start=(10 * number, 300)) for number in range(40))))
-    learned = UsualPersons.of([walkers(seed=1), runners, walkers(seed=2)])
+    learned = PersonBank.of([walkers(seed=1), runners, walkers(seed=2)])
     assert learned.rarity(runners, 1)[:, FAST].min() > 2 * learned.rarity(runners)[:, FAST].max()
 
 
 def test_later_videos_count_as_if_they_had_been_there(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(module, "REMEMBERED", 1000)
+    monkeypatch.setattr(person_cue, "MAX_BANK_SIZE", 1000)
     videos = [walkers(seed=seed) for seed in range(4)]
-    at_once, later = UsualPersons.of(iter(videos)), UsualPersons.of(videos[:1]).with_more(videos[1:])
+    at_once, later = PersonBank.of(iter(videos)), PersonBank.of(videos[:1]).with_more(videos[1:])
     for name, column in at_once.arrays().items():
         np.testing.assert_array_equal(column, later.arrays()[name])
     assert len(at_once.places) == 1000
     assert np.bincount(at_once.videos).min() > 200
 
 
-def test_arrays_hold_everything(usual: UsualPersons) -> None:
+def test_arrays_hold_everything(usual: PersonBank) -> None:
     arrays = usual.arrays()
     assert all(isinstance(column, np.ndarray) and column.dtype != object for column in arrays.values())
-    back = UsualPersons.from_arrays(arrays)
+    back = PersonBank.from_arrays(arrays)
     found = measured(track(speed=1.2))
     np.testing.assert_array_equal(back.rarity(found), usual.rarity(found))
     again = walkers(seed=99)
@@ -225,9 +225,9 @@ def test_rows_are_those_of_the_people() -> None:
 
 
 def test_long_videos_are_measured_in_parts(monkeypatch: pytest.MonkeyPatch) -> None:
-    from features.models.unusual import bodies
+    from features.models.unusual import kinematics
 
     found = together(*(track(number, seconds=2) for number in range(5)))
     whole = measured(found)
-    monkeypatch.setattr(bodies, "BLOCK", 60)
+    monkeypatch.setattr(kinematics, "BATCH_SIZE", 60)
     np.testing.assert_allclose(measured(found).sizes, whole.sizes, rtol=1e-4)

@@ -4,9 +4,10 @@ import cv2
 import numpy as np
 import pytest
 
-from features.models.unusual.memory import Camera, found
-from features.models.unusual.rarity import Rarity, by_second, threshold
-from features.models.unusual.speeds import Passages, own_pace, steadied, usual_speeds, window_speeds
+from features.models.unusual.camera_model import CameraSignature, match_camera
+from features.models.unusual.camera_motion import remove_camera_motion
+from features.models.unusual.return_period import ReturnPeriodModel, per_second_maxima, return_period_threshold
+from features.models.unusual.speeds import SpeedHistograms, relative_pace, usual_speeds, window_speeds
 
 ROWS, COLUMNS, FPS = 32, 48, 10
 
@@ -25,10 +26,10 @@ def speeds(motion: np.ndarray) -> np.ndarray:
     return found
 
 
-def learned(*motions: np.ndarray) -> Passages:
-    passages = Passages.none()
+def learned(*motions: np.ndarray) -> SpeedHistograms:
+    passages = SpeedHistograms.none()
     for motion in motions:
-        passages += Passages.of(speeds(motion), FPS)
+        passages += SpeedHistograms.of(speeds(motion), FPS)
     return passages
 
 
@@ -37,9 +38,9 @@ def test_the_motion_of_the_camera_is_taken_out(camera: str) -> None:
     y, x = np.mgrid[:ROWS, :COLUMNS] - np.array([ROWS - 1, COLUMNS - 1])[:, None, None] / 2
     own = {"shift": (x * 0 + 0.1, y * 0 - 0.05), "zoom": (x * 0.01, y * 0.01), "turn": (-y * 0.01, x * 0.01)}[camera]
     walker = passing(0.2)
-    found, moved = steadied(walker + np.stack(own).astype(np.float32))
+    found, moved = remove_camera_motion(walker + np.stack(own).astype(np.float32))
     np.testing.assert_allclose(found, walker, atol=1e-5)
-    assert moved.min() > 0.04 and steadied(walker)[1].max() == 0
+    assert moved.min() > 0.04 and remove_camera_motion(walker)[1].max() == 0
 
 
 def test_rain_moves_nothing() -> None:
@@ -76,7 +77,7 @@ def test_passages_add_up() -> None:
 
 def test_a_still_picture_is_as_fast_as_usual() -> None:
     still = learned(passing(0))
-    assert own_pace(still, usual_speeds(learned(passing(0.2)))) == 1 and np.isfinite(usual_speeds(still)).all()
+    assert relative_pace(still, usual_speeds(learned(passing(0.2)))) == 1 and np.isfinite(usual_speeds(still)).all()
 
 
 def place(seed: int) -> np.ndarray:
@@ -84,34 +85,38 @@ def place(seed: int) -> np.ndarray:
 
 
 def test_videos_of_one_camera_are_recognised_in_other_light_and_a_little_moved() -> None:
-    known = [Camera("", place(seed)[6:78, 6:102], (240, 360)) for seed in range(4)]
+    known = [CameraSignature("", place(seed)[6:78, 6:102], (240, 360)) for seed in range(4)]
     evening = (place(2)[9:81, 4:100] * 0.5 + 10).astype(np.uint8)
-    assert found(Camera("", evening, (240, 360)), known) == 2
-    assert found(Camera("", place(9)[6:78, 6:102], (240, 360)), known) is None
-    assert found(Camera("", known[2].view, (480, 640)), known) is None  # its places are others
+    assert match_camera(CameraSignature("", evening, (240, 360)), known) == 2
+    assert match_camera(CameraSignature("", place(9)[6:78, 6:102], (240, 360)), known) is None
+    assert match_camera(CameraSignature("", known[2].view, (480, 640)), known) is None  # its places are others
 
 
 def test_the_name_of_a_camera_counts_more_than_what_it_sees() -> None:
-    known = [Camera("a", place(0)[:72, :96], (1, 1)), Camera("b", None, (1, 1))]
-    assert found(Camera("b", place(0)[:72, :96], (1, 1)), known) == 1
-    assert found(Camera("", None, (1, 1)), [Camera("", None, (1, 1))]) == 0
+    known = [CameraSignature("a", place(0)[:72, :96], (1, 1)), CameraSignature("b", None, (1, 1))]
+    assert match_camera(CameraSignature("b", place(0)[:72, :96], (1, 1)), known) == 1
+    assert match_camera(CameraSignature("", None, (1, 1)), [CameraSignature("", None, (1, 1))]) == 0
 
 
 def test_rarity_is_the_time_in_which_there_is_as_much_once() -> None:
     amounts = np.random.default_rng(0).exponential(1, 36_000)  # ten hours
-    rarity = Rarity.of([amounts])
+    rarity = ReturnPeriodModel.of([amounts])
     once_an_hour = np.sort(amounts)[-10]
     assert np.exp(rarity(np.array(once_an_hour))) == pytest.approx(3600, rel=0.5)
-    assert threshold(1) == pytest.approx(np.log(3600))
+    assert return_period_threshold(1) == pytest.approx(np.log(3600))
     rising = rarity(np.linspace(0, 20, 100))
     assert (np.diff(rising) > 0).all() and rising[0] == 0
 
 
 def test_little_normal_video_promises_little() -> None:
     """Nothing above the usual in ten seconds says almost nothing of an hour."""
-    assert Rarity.of([np.full(10, 1.0)])(np.array(1.2)) < threshold(1) < Rarity.of([np.full(10, 1.0)])(np.array(3.0))
+    assert (
+        ReturnPeriodModel.of([np.full(10, 1.0)])(np.array(1.2))
+        < return_period_threshold(1)
+        < ReturnPeriodModel.of([np.full(10, 1.0)])(np.array(3.0))
+    )
 
 
 def test_each_second_counts_with_its_highest_frame() -> None:
-    assert by_second(np.array([1, 5, 2, 3]), 2).tolist() == [5, 3]
-    assert by_second(np.empty(0), 2).tolist() == []
+    assert per_second_maxima(np.array([1, 5, 2, 3]), 2).tolist() == [5, 3]
+    assert per_second_maxima(np.empty(0), 2).tolist() == []

@@ -8,18 +8,18 @@ import numpy as np
 import pytest
 from snakemake.settings.types import ResourceSettings
 
-from features.cli.plan import table_rows
+from features.cli.plan import plan_rows
 from features.cluster import resources
-from features.cluster.options import Sending, sending
+from features.cluster.options import SubmissionOptions, read_submission_options
 from features.cluster.resources import Resources, resources_of_run
 from features.config.schema import read_config
 from features.pipeline.checks import preflight
 from features.pipeline.estimates import footage
-from features.pipeline.estimates.measurements import Rates
-from features.pipeline.planner import Draft, draft_plan
+from features.pipeline.estimates.measurements import MeasuredRates
+from features.pipeline.planner import PlanDraft, draft_plan
 from features.pipeline.receipts import Receipt
 from features.pipeline.workflow import Workflow
-from features.video.header import Header
+from features.video.header import VideoHeader
 from tests.cluster.test_resources import ON_CLUSTER, cluster  # noqa: F401
 
 HOUR = 90_000
@@ -29,7 +29,7 @@ HOUR = 90_000
 def plan_for(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
     """Plans a folder of files with these headers; a file's size is proportional to its length."""
 
-    def plan(headers: list[Header], **config) -> Draft:
+    def plan(headers: list[VideoHeader], **config) -> PlanDraft:
         for number, header in enumerate(headers):
             (tmp_path / f"{number:03}.mp4").write_bytes(bytes(header.frames // 10))
         monkeypatch.setattr(footage, "read_header", lambda path: headers[int(path.stem)])
@@ -44,61 +44,61 @@ def plan_for(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
     ("height", "codec", "speed"), [(1080, "h264", 225), (1080, "hevc", 145), (2160, "h264", 59), (2160, "hevc", 31)]
 )
 def test_a_day_of_video_gets_a_job_for_each_hour_with_enough_time(plan_for, height, codec, speed) -> None:
-    draft = plan_for([Header(HOUR, height, height * 16 // 9, 25.0, codec)] * 24)
+    draft = plan_for([VideoHeader(HOUR, height, height * 16 // 9, 25.0, codec)] * 24)
     minutes = Workflow(draft.plan, Resources("cpu", 8, 4, 0)).minutes("index")
     asked = [minutes(SimpleNamespace(batch=batch.id), attempt=1) for batch in draft.plan.batches["index"]]
     assert len(asked) == 24
     assert all(1.5 <= each * 60 / (HOUR / speed) <= 6 for each in asked)
-    (row,) = table_rows(draft.run)
+    (row,) = plan_rows(draft.run)
     assert row["seconds"] == pytest.approx(sum(batch.seconds for batch in draft.plan.batches["motion"]))
 
 
 def test_long_files_among_many_short_ones_are_found_by_their_size(plan_for) -> None:
     lengths = [HOUR if number % 5 == 3 else 250 for number in range(400)]
-    draft = plan_for([Header(frames, 1080, 1920, 25.0, "h264") for frames in lengths], batch=1)
+    draft = plan_for([VideoHeader(frames, 1080, 1920, 25.0, "h264") for frames in lengths], batch=1)
     assert [batch.frames for batch in draft.plan.batches["index"]] == lengths
 
 
 def test_short_videos_share_a_job_if_networks_take_longer_to_load_than_to_run(plan_for) -> None:
-    config = plan_for([Header(48, 240, 428, 25.0, "h264")] * 3, features={"flow": "dis"}).plan.config
+    config = plan_for([VideoHeader(48, 240, 428, 25.0, "h264")] * 3, features={"flow": "dis"}).plan.config
     heavy = config.model_copy(update={"features": {"flow": "raft"}})
     small = config.model_copy(update={"features": {"flow": {"backend": "raft", "model": "small", "size": 64}}})
     assert [len(draft_plan(each, cores=8).plan.batches["flow"]) for each in (config, heavy, small)] == [3, 3, 1]
 
 
 def test_a_step_in_a_cpu_partition_is_estimated_for_a_cpu(plan_for) -> None:
-    config = plan_for([Header(250, 480, 856, 25.0, "h264")], features={"flow": "raft"}, device="cuda").plan.config
+    config = plan_for([VideoHeader(250, 480, 856, 25.0, "h264")], features={"flow": "raft"}, device="cuda").plan.config
     on_gpu, on_cpu = (draft_plan(config, 1, devices=own).plan.batches["flow"][0] for own in ({}, {"flow": "cpu"}))
     assert on_cpu.seconds > 10 * on_gpu.seconds
 
 
 def test_sizes_are_those_of_the_sampled_frames(plan_for) -> None:
     features = {"frames": {"codec": "lossless", "fps": 5, "max_side": 640}}
-    (row,) = table_rows(plan_for([Header(500, 2160, 3840, 50.0, "h264")], features=features).run)
+    (row,) = plan_rows(plan_for([VideoHeader(500, 2160, 3840, 50.0, "h264")], features=features).run)
     assert row["bytes"] == 50 * 360 * 640 * 1.5
 
 
 def test_a_rate_measured_on_small_frames_scales_to_large_ones() -> None:
-    rates = Rates([Receipt("flow", "b", frames=100, seconds=2.0, recipe="dis", frame_cost=0.01)])
+    rates = MeasuredRates([Receipt("flow", "b", frames=100, seconds=2.0, recipe="dis", frame_cost=0.01)])
     assert rates.corrected("dis", "cpu", np.array([100]), np.array([40.0])).tolist() == [80.0]
     assert rates.corrected("dis", "cuda", np.array([100]), np.array([40.0])).tolist() == [40.0]
 
 
 def test_raft_on_4k_frames_is_rejected_and_on_1080p_gets_its_memory(plan_for) -> None:
-    plan = plan_for([Header(250, 2160, 3840, 25.0, "h264")], features={"flow": "raft"}).plan
+    plan = plan_for([VideoHeader(250, 2160, 3840, 25.0, "h264")], features={"flow": "raft"}).plan
     assert preflight.memory_problem(plan, "flow", 24_000).startswith("flow needs 89.6 GB of memory for the frames of")
     assert "max_side" in preflight.memory_problem(plan, "flow", 24_000)
-    plan = plan_for([Header(250, 1080, 1920, 25.0, "h264")], features={"flow": "raft"}).plan
+    plan = plan_for([VideoHeader(250, 1080, 1920, 25.0, "h264")], features={"flow": "raft"}).plan
     assert preflight.memory_problem(plan, "flow", 24_000) == ""
     memory = Workflow(plan, Resources("cpu", 8, 4, 0)).memory(4000, "flow")
     assert memory(SimpleNamespace(batch=plan.batches["flow"][0].id), attempt=1, threads=1) == 4000 + 5598
 
 
 def test_cpu_builds_are_noticed_before_a_gpu_job_is_queued(plan_for, monkeypatch: pytest.MonkeyPatch) -> None:
-    plan = plan_for([Header(250, 240, 320, 25.0, "h264")], features={"flow": "raft", "boxes": "yolo"}).plan
+    plan = plan_for([VideoHeader(250, 240, 320, 25.0, "h264")], features={"flow": "raft", "boxes": "yolo"}).plan
     for installed, torch_cuda in (("onnxruntime", False), ("onnxruntime-gpu", True)):
         monkeypatch.setattr(preflight, "packages_distributions", lambda name=installed: {"onnxruntime": [name]})
-        monkeypatch.setattr(preflight, "torch_uses_gpus", lambda found=torch_cuda: found)
+        monkeypatch.setattr(preflight, "torch_has_cuda", lambda found=torch_cuda: found)
         assert ("onnxruntime here is built for CPUs" in preflight.software_problem(plan, "boxes")) != torch_cuda
         assert ("torch here is built for CPUs" in preflight.software_problem(plan, "flow")) != torch_cuda
 
@@ -110,19 +110,22 @@ def test_a_gpu_type_in_gres_is_pointed_to_gpu_model() -> None:
 
 def test_the_executor_is_read_from_a_real_command_line(project: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "argv", ["snakemake", "--profile", str(project / "profiles" / "slurm"), "-n"])
-    assert sending() == Sending("slurm")
+    assert read_submission_options() == SubmissionOptions("slurm")
     monkeypatch.setenv("SNAKEMAKE_SLURM_PARTITIONS", "partitions.yaml")
-    assert sending() == Sending("slurm", Path("partitions.yaml"))
+    assert read_submission_options() == SubmissionOptions("slurm", Path("partitions.yaml"))
 
 
 @pytest.mark.usefixtures("cluster")
 def test_a_default_partition_without_gpus_is_noticed_if_a_network_runs_there(plan_for, monkeypatch) -> None:
-    monkeypatch.setattr(resources, "torch_uses_gpus", lambda: True)
-    granted, header = resources_of_run("auto", ON_CLUSTER, Sending("slurm")), Header(250, 240, 320, 25.0, "h264")
+    monkeypatch.setattr(resources, "torch_has_cuda", lambda: True)
+    granted, header = (
+        resources_of_run("auto", ON_CLUSTER, SubmissionOptions("slurm")),
+        VideoHeader(250, 240, 320, 25.0, "h264"),
+    )
     assert Workflow(plan_for([header]).plan, granted).notes() == []
     plan = plan_for([header], features={"flow": "raft"}).plan
     (note,) = Workflow(plan, granted).notes()
     assert "partition cpu has no GPUs" in note and "slurm_partition: gpu" in note
     own = ResourceSettings(nodes=9, default_resources={"slurm_partition": "gpu"})
-    moved = Workflow(plan, granted, by_rule={"flow": resources_of_run("auto", own, Sending("slurm"))})
+    moved = Workflow(plan, granted, by_rule={"flow": resources_of_run("auto", own, SubmissionOptions("slurm"))})
     assert (moved.notes(), moved.environment("flow"), moved.environment("train")) == ([], "cuda", "torch")

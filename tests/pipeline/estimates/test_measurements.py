@@ -11,26 +11,27 @@ from features.config.schema import read_config
 from features.config.stages import Stages
 from features.datasets.base import Video
 from features.errors import NoSpace, SourceError
-from features.pipeline.estimates import footage
-from features.pipeline.estimates import measurements as estimate
+from features.pipeline.estimates import footage, measurements
 from features.pipeline.estimates.measurements import (
-    GUESSED_FRAMES,
-    GUESSED_RATE,
+    DEFAULT_RATE,
     READING_RATE,
-    Rates,
-    as_stated,
-    expected_frames,
-    feature_bytes,
+    MeasuredRates,
     measured_rates,
-    refuse_if_full,
     work_seconds,
 )
-from features.pipeline.plan import Plan, new_folder
-from features.pipeline.receipts import Receipt, receipts, write_receipt
+from features.pipeline.estimates.sizes import (
+    DEFAULT_FRAMES,
+    check_disk_space,
+    expected_frames,
+    feature_bytes,
+    with_header_estimates,
+)
+from features.pipeline.plan import Plan, new_plan_folder
+from features.pipeline.receipts import Receipt, read_receipts, write_receipt
 from features.pipeline.run import Run
-from features.pipeline.videos import Videos
+from features.pipeline.videos import RunVideos
 from features.store.store import Store
-from features.video.header import Header
+from features.video.header import VideoHeader
 from features.video.sampling import Sampling
 from tests.pipeline.planning.runs import run_of, videos_of
 
@@ -42,19 +43,19 @@ def stages() -> Stages:
     return resolve(CONFIG, "plaza")
 
 
-def long(frames: list[int], height: int = 240, width: int = 360) -> Videos:
+def long(frames: list[int], height: int = 240, width: int = 360) -> RunVideos:
     """Videos of these lengths; 0: never read."""
     listed = [Video(str(row), Path(str(row)), "test") for row in range(len(frames))]
     return videos_of(listed, ["ab" * 32 if count else "" for count in frames], (height, width), frames)
 
 
-def everything(asked: Videos) -> np.ndarray:
+def everything(asked: RunVideos) -> np.ndarray:
     return np.ones(len(asked), bool)
 
 
 def test_rates_come_from_the_receipts_of_earlier_plans(tmp_path: Path) -> None:
     for frames, seconds in ((100, 4.0), (300, 4.0)):
-        plan = Plan(new_folder(tmp_path), CONFIG, "plaza", {}, {}, {}, {}, "")
+        plan = Plan(new_plan_folder(tmp_path), CONFIG, "plaza", {}, {}, {}, {}, "")
         write_receipt(plan, Receipt("flow", "b", frames=frames, seconds=seconds, recipe="medium"))
     rates = measured_rates(tmp_path)
     assert rates.of("flow", "medium") == 50.0
@@ -62,14 +63,14 @@ def test_rates_come_from_the_receipts_of_earlier_plans(tmp_path: Path) -> None:
 
 
 def test_threads_that_compute_side_by_side_do_not_make_a_core_faster(tmp_path: Path) -> None:
-    plan = Plan(new_folder(tmp_path), CONFIG, "plaza", {}, {}, {}, {}, "")
+    plan = Plan(new_plan_folder(tmp_path), CONFIG, "plaza", {}, {}, {}, {}, "")
     write_receipt(plan, Receipt("flow", "b", frames=100, seconds=1.0, threads=4))
     assert measured_rates(tmp_path).of("flow", "") == 25.0
 
 
 def test_an_idle_gpu_asks_for_more_cores(tmp_path: Path) -> None:
     flow = resolve(read_config({"features": {"flow": "dis"}}), "plaza").feature("flow")
-    plan = Plan(new_folder(tmp_path), CONFIG, "plaza", {}, {}, {}, {}, "")
+    plan = Plan(new_plan_folder(tmp_path), CONFIG, "plaza", {}, {}, {}, {}, "")
     seen = {"frames": 100, "seconds": 10.0, "recipe": flow.digest}
     write_receipt(plan, Receipt("flow", "on a processor", **seen))
     assert measured_rates(tmp_path).cores(flow) == 0
@@ -78,7 +79,7 @@ def test_an_idle_gpu_asks_for_more_cores(tmp_path: Path) -> None:
 
 
 def test_rates_of_an_earlier_version_are_read_again(tmp_path: Path) -> None:
-    plan = Plan(new_folder(tmp_path), CONFIG, "plaza", {}, {}, {}, {}, "")
+    plan = Plan(new_plan_folder(tmp_path), CONFIG, "plaza", {}, {}, {}, {}, "")
     write_receipt(plan, Receipt("flow", "b", frames=100, seconds=4.0))
     old = {plan.folder.name: {"receipts": 1, "sums": [["flow", "", 100, 4.0]]}}
     (tmp_path / "rates.json").write_text(json.dumps(old))
@@ -87,7 +88,7 @@ def test_rates_of_an_earlier_version_are_read_again(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("known", ["[]", '{"a": 3}', '{"a": {"receipts": 1, "jobs": [[1]]}}', "\0"])
 def test_what_others_leave_in_the_work_folder_ends_no_planning(tmp_path: Path, known: str) -> None:
-    plan = Plan(new_folder(tmp_path), CONFIG, "plaza", {}, {}, {}, {}, "")
+    plan = Plan(new_plan_folder(tmp_path), CONFIG, "plaza", {}, {}, {}, {}, "")
     write_receipt(plan, Receipt("flow", "b", frames=100, seconds=4.0))
     for name in ("._b.json", "notes.json", "list.json"):
         (plan.folder / "receipts" / "flow" / name).write_bytes(b"[]" if name == "list.json" else b"\0\5")
@@ -97,42 +98,42 @@ def test_what_others_leave_in_the_work_folder_ends_no_planning(tmp_path: Path, k
 
 
 def test_receipts_of_a_finished_plan_are_read_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    plans = [Plan(new_folder(tmp_path), CONFIG, "plaza", {}, {}, {}, {}, "") for _ in range(2)]
+    plans = [Plan(new_plan_folder(tmp_path), CONFIG, "plaza", {}, {}, {}, {}, "") for _ in range(2)]
     for plan in plans:
         write_receipt(plan, Receipt("flow", "b", frames=100, seconds=4.0, recipe="medium"))
     assert measured_rates(tmp_path).of("flow", "medium") == 25.0
 
     write_receipt(plans[1], Receipt("flow", "c", frames=200, seconds=4.0, recipe="medium"))
     read = []
-    monkeypatch.setattr(estimate, "receipts", lambda folder: read.append(folder) or receipts(folder))
+    monkeypatch.setattr(measurements, "read_receipts", lambda folder: read.append(folder) or read_receipts(folder))
     assert measured_rates(tmp_path).of("flow", "medium") == pytest.approx(400 / 12)
     assert read == [plans[1].folder]
 
 
 def test_a_rate_holds_only_for_the_same_recipe_on_the_same_kind_of_device() -> None:
-    rates = Rates([Receipt("flow", "b", frames=80, seconds=2.0, recipe="medium")])
+    rates = MeasuredRates([Receipt("flow", "b", frames=80, seconds=2.0, recipe="medium")])
     assert rates.of("flow", "medium") == 40.0
-    assert rates.of("flow", "fast") == rates.of("flow", "medium", device="cuda") == GUESSED_RATE
-    assert rates.of("boxes", "motion") == GUESSED_RATE
+    assert rates.of("flow", "fast") == rates.of("flow", "medium", device="cuda") == DEFAULT_RATE
+    assert rates.of("boxes", "motion") == DEFAULT_RATE
     assert not rates.measured("boxes", "motion")
 
 
 def test_before_any_run_what_only_reads_is_thought_fast() -> None:
     features = {"flow": "dis", "clips": {"backend": "import"}}
     stages = resolve(read_config({"features": features}), "plaza")
-    assert Rates([]).of_feature(stages.feature("flow")) == GUESSED_RATE
-    assert Rates([]).of_feature(stages.feature("clips")) == Rates([]).of_index() == READING_RATE
+    assert MeasuredRates([]).of_feature(stages.feature("flow")) == DEFAULT_RATE
+    assert MeasuredRates([]).of_feature(stages.feature("clips")) == MeasuredRates([]).of_index() == READING_RATE
 
 
 @pytest.mark.parametrize("empty", [Receipt("survey", "b", frames=10_000), Receipt("flow", "b", recipe="medium")])
 def test_receipts_that_measured_nothing_count_for_nothing(empty: Receipt) -> None:
-    rates = Rates([Receipt("index", "b", frames=100, seconds=1.0), empty])
+    rates = MeasuredRates([Receipt("index", "b", frames=100, seconds=1.0), empty])
     assert rates.of("index", "") == 100.0
     assert not rates.measured(empty.rule, empty.recipe)
 
 
 def test_a_video_that_was_never_read_has_a_guessed_length(stages: Stages) -> None:
-    assert expected_frames(long([40, 0])).tolist() == [40, GUESSED_FRAMES]
+    assert expected_frames(long([40, 0])).tolist() == [40, DEFAULT_FRAMES]
     assert expected_frames(long([40, 0]), Sampling("every", every=3)).tolist() == [14, 84]
     assert expected_frames(long([40, 0]), Sampling("fps", fps=10)).tolist() == [16, 100]
 
@@ -140,15 +141,15 @@ def test_a_video_that_was_never_read_has_a_guessed_length(stages: Stages) -> Non
 def test_some_unread_videos_are_asked_how_long_they_are(monkeypatch: pytest.MonkeyPatch) -> None:
     asked: list[Path] = []
 
-    def read_header(path: Path) -> Header:
+    def read_header(path: Path) -> VideoHeader:
         asked.append(path)
         if path == Path("1"):
             raise SourceError("no video")
-        return Header(100 + 2 * len(asked), 480, 640, 25.0, "h264")
+        return VideoHeader(100 + 2 * len(asked), 480, 640, 25.0, "h264")
 
     monkeypatch.setattr(footage, "read_header", read_header)
     monkeypatch.setattr(footage, "MAX_HEADERS", 10)
-    found = as_stated(long([40] + [0] * 60))
+    found = with_header_estimates(long([40] + [0] * 60))
     assert len(asked) == 9
     assert found.frames[[0, 8, 15]].tolist() == [40, 104, 106]  # known, and asked
     assert found.frames[[2, 3, 4]].tolist() == [111] * 3  # the mean of those
@@ -182,7 +183,9 @@ def test_bytes_are_those_of_the_videos_that_are_asked_for(stages: Stages) -> Non
 
 def test_the_work_of_a_video_is_the_sum_of_what_it_lacks(stages: Stages) -> None:
     asked = long([100, 200])
-    rates = Rates([Receipt(k, "b", frames=100, seconds=1.0, recipe=r.digest) for k, r in stages.features.items()])
+    rates = MeasuredRates(
+        [Receipt(k, "b", frames=100, seconds=1.0, recipe=r.digest) for k, r in stages.features.items()]
+    )
     missing = {"flow": np.array([True, True]), "boxes": np.array([False, True]), "cubes": np.array([False, False])}
     assert work_seconds(stages, asked, missing, rates).tolist() == [1.0, 4.0]
 
@@ -197,6 +200,6 @@ def test_what_cannot_fit_is_refused_with_what_is_needed_and_what_is_free(
         return run_of(long(frames), keys, there=False, config=read_config(config), stages=stages, store=store)
 
     with pytest.raises(NoSpace, match=r"need about [\d,]+ MB, but .* has 2,000 MB free; .*force=true"):
-        refuse_if_full(asked([100_000]))
-    refuse_if_full(asked([100_000], force=True))
-    refuse_if_full(asked([10]))
+        check_disk_space(asked([100_000]))
+    check_disk_space(asked([100_000], force=True))
+    check_disk_space(asked([10]))

@@ -8,20 +8,20 @@ import numpy as np
 from features.config.schema import read_config
 from features.datasets.base import Video
 from features.pipeline.run import Run
-from features.pipeline.videos import Videos
+from features.pipeline.videos import RunVideos
 
 
 def videos_of(
     listed: Sequence[Video], digests: Sequence[str], size: tuple[int, int] = (9, 9), frames: Sequence[int] = ()
-) -> Videos:
+) -> RunVideos:
     """Videos that were read, or that were not where the digest is empty."""
     known = np.array([bool(digest) for digest in digests], bool)
     height, width = (np.where(known, side, 0) for side in size)
     counts = np.array(frames or np.where(known, 9, 0), np.int64)
-    return Videos(listed, list(digests), [""] * len(listed), counts, height, width, np.full(len(listed), 25.0))
+    return RunVideos(listed, list(digests), [""] * len(listed), counts, height, width, np.full(len(listed), 25.0))
 
 
-def run_of(videos: Videos, keys: Mapping[str, Sequence[str]], there: bool = True, **more: Any) -> Run:
+def run_of(videos: RunVideos, keys: Mapping[str, Sequence[str]], there: bool = True, **more: Any) -> Run:
     """A run with these keys, of which a store has everything or nothing."""
     present = {name: np.full(len(videos), there) for name in keys}
     given = {"config": read_config({}), "named": "", "dataset": None, "stages": None, "store": None, **more}

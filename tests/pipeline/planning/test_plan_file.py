@@ -20,9 +20,9 @@ from features.datasets.base import Annotation, Recording, Video
 from features.errors import ConfigError, WeightsError
 from features.extract.feature import Machine
 from features.extract.flow.dis import DisRecipe
-from features.pipeline.plan import PART, Batch, Plan, batch_id, freeze, load, new_folder
-from features.pipeline.planner import forget_old_plans
-from features.pipeline.workflow import LARGE_PAGES, PLAN_VARIABLE, Workflow, workflow_of
+from features.pipeline.plan import SHARD_SIZE, Batch, Plan, batch_id, load_plan, new_plan_folder, write_plan
+from features.pipeline.planner import delete_old_plans
+from features.pipeline.workflow import HUGE_PAGES_ENV, PLAN_VARIABLE, Workflow, load_workflow
 
 # Names as POSIX has them: any bytes, of which Python makes text with lone surrogates.
 file_names = st.binary(min_size=1, max_size=30).map(lambda name: name.replace(b"/", b"_").replace(b"\0", b"_"))
@@ -68,8 +68,8 @@ def test_videos_and_batches_come_back_as_they_were(
 ) -> None:
     rows = data.draw(st.lists(st.integers(0, len(all_videos) - 1), unique=True)) if all_videos else []
     plan = plan_in(tmp_path_factory.mktemp("plan"), batches={"flow": [batch("one", members=len(rows))]})
-    freeze(plan, all_videos, {("flow", "one"): rows})
-    again = load(plan.folder)
+    write_plan(plan, all_videos, {("flow", "one"): rows})
+    again = load_plan(plan.folder)
     assert again.videos() == all_videos
     assert again.members("flow", "one") == {row: all_videos[row] for row in rows}
     assert again.batches == plan.batches
@@ -80,8 +80,8 @@ def test_the_config_comes_back_with_its_paths(tmp_path_factory: pytest.TempPathF
     config = read_config({"dataset": {"name": "ucsd", "part": "ped2"}, "root": root, "weights": [root, "/w"],
                           "models": [{"name": "lbrspr", "blocks": [2, 2]}]})  # fmt: skip
     plan = plan_in(tmp_path_factory.mktemp("plan"), config, gpus={"flow": 6}, reads={"boxes": ["flow"]}, named="a.yaml")
-    freeze(plan, [], {})
-    again = load(plan.folder)
+    write_plan(plan, [], {})
+    again = load_plan(plan.folder)
     assert again.config == config
     assert (again.gpus, again.reads, again.dataset) == (plan.gpus, plan.reads, "plaza")
     assert again == plan
@@ -90,28 +90,30 @@ def test_the_config_comes_back_with_its_paths(tmp_path_factory: pytest.TempPathF
 def test_a_job_reads_its_own_batch_and_the_parts_that_its_videos_lie_in(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    everyone = listed(5 * PART)
-    members = {("flow", str(number)): [PART * number, PART * number + 1] for number in range(5)}
-    freeze(plan_in(tmp_path, batches={"flow": [batch(name) for _, name in members]}), everyone, members)
+    everyone = listed(5 * SHARD_SIZE)
+    members = {("flow", str(number)): [SHARD_SIZE * number, SHARD_SIZE * number + 1] for number in range(5)}
+    write_plan(plan_in(tmp_path, batches={"flow": [batch(name) for _, name in members]}), everyone, members)
     read: list[str] = []
     whole = zipfile.ZipFile.read
     monkeypatch.setattr(zipfile.ZipFile, "read", lambda file, name: (read.append(name), whole(file, name))[1])
-    found = load(tmp_path).members("flow", "3")
+    found = load_plan(tmp_path).members("flow", "3")
     assert {row: video.id for row, video in found.items()} == {3000: "test/3000", 3001: "test/3001"}
     assert read == ["plan.json", "batches/flow/3.json", "videos/3.json"]
 
 
 def test_a_plan_is_there_whole_or_not_at_all(tmp_path: Path) -> None:
     with pytest.raises(TypeError):
-        freeze(plan_in(tmp_path), listed(2), {("flow", "one"): [object()]})  # type: ignore[list-item]
+        write_plan(plan_in(tmp_path), listed(2), {("flow", "one"): [object()]})  # type: ignore[list-item]
     with pytest.raises(ConfigError, match="no plan in"):
-        load(tmp_path)
+        load_plan(tmp_path)
 
 
-@pytest.mark.parametrize("ask", [Plan.videos, lambda plan: plan.members("flow", "one"), lambda plan: load(plan.folder)])
+@pytest.mark.parametrize(
+    "ask", [Plan.videos, lambda plan: plan.members("flow", "one"), lambda plan: load_plan(plan.folder)]
+)
 def test_a_plan_folder_that_vanished_is_one_clear_line(tmp_path: Path, ask: object) -> None:
-    plan = plan_in(new_folder(tmp_path))
-    freeze(plan, listed(1), {("flow", "one"): [0]})
+    plan = plan_in(new_plan_folder(tmp_path))
+    write_plan(plan, listed(1), {("flow", "one"): [0]})
     shutil.rmtree(plan.folder)
     with pytest.raises(ConfigError, match="run snakemake again to create a new one") as caught:
         ask(plan)  # type: ignore[operator]
@@ -119,33 +121,33 @@ def test_a_plan_folder_that_vanished_is_one_clear_line(tmp_path: Path, ask: obje
 
 
 def test_a_job_without_its_plan_ends_in_one_line(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv(*LARGE_PAGES)
+    monkeypatch.setenv(*HUGE_PAGES_ENV)
     monkeypatch.setenv(PLAN_VARIABLE, str(tmp_path / "gone"))
     with pytest.raises(SystemExit, match=r"features: no plan in .*gone; run snakemake again"):
-        workflow_of({}, main=False)
+        load_workflow({}, main=False)
 
 
 def test_a_snakefile_in_a_folder_with_braces_is_refused_in_words() -> None:
     with pytest.raises(SystemExit, match=r"features: the Snakefile is in /home/\{lab\}, .* wildcard; rename it"):
-        workflow_of({}, main=True, folder="/home/{lab}")
+        load_workflow({}, main=True, folder="/home/{lab}")
 
 
 @pytest.mark.parametrize(("said", "expected"), [("", "glibc.malloc.hugetlb=1"), ("glibc.malloc.check=1",) * 2])
 def test_jobs_use_large_pages_unless_the_user_says_something_else(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, said: str, expected: str
 ) -> None:
-    name, _ = LARGE_PAGES
+    name, _ = HUGE_PAGES_ENV
     monkeypatch.setenv(name, said)
     if not said:
         monkeypatch.delenv(name)
     monkeypatch.setenv(PLAN_VARIABLE, str(tmp_path / "gone"))
     with pytest.raises(SystemExit):
-        workflow_of({}, main=False)
+        load_workflow({}, main=False)
     assert os.environ[name] == expected
 
 
 def test_plan_folders_are_never_used_twice(tmp_path: Path) -> None:
-    assert len({new_folder(tmp_path) for _ in range(20)}) == 20
+    assert len({new_plan_folder(tmp_path) for _ in range(20)}) == 20
 
 
 @given(st.lists(st.text(), max_size=5))
@@ -182,10 +184,10 @@ def test_weights_that_were_replaced_since_the_plan_stop_the_job_in_one_line(tmp_
     }
     (tmp_path / files[feature]).write_bytes(b"as trained")
     config = read_config({"weights": tmp_path, "features": {feature: choices[feature]}})
-    freeze(plan_in(tmp_path, config, frozen=resolve(config, "plaza").frozen()), [], {})
+    write_plan(plan_in(tmp_path, config, frozen=resolve(config, "plaza").frozen()), [], {})
     (tmp_path / files[feature]).write_bytes(b"trained for longer")
     with pytest.raises(WeightsError, match=f"{files[feature]} have changed since the plan was made") as caught:
-        load(tmp_path).stages.feature(feature).load(Machine())
+        load_plan(tmp_path).stages.feature(feature).load(Machine())
     assert "\n" not in str(caught.value)
 
 
@@ -193,8 +195,8 @@ def test_recipes_come_back_as_they_were(tmp_path: Path) -> None:
     features = {"flow": "dis", "boxes": "motion", "cubes": "lbrspr", "poses": "import", "tracks": "bytetrack"}
     config = read_config({"features": features, "models": ["lbrspr", {"name": "stgnf", "label": "skeletons"}]})
     stages = resolve(config, "plaza")
-    freeze(plan_in(tmp_path, config, frozen=stages.frozen()), [], {})
-    again = load(tmp_path).stages
+    write_plan(plan_in(tmp_path, config, frozen=stages.frozen()), [], {})
+    again = load_plan(tmp_path).stages
     assert again == stages
     assert again.features == stages.features
 
@@ -217,7 +219,7 @@ def test_plan_folders_go_when_nothing_has_happened_in_them_for_long(tmp_path: Pa
         for path in (folder / "logs" / "flow", folder):
             if path.exists():
                 os.utime(path, times=(time.time() - days * 86_400,) * 2)
-    forget_old_plans(tmp_path)
+    delete_old_plans(tmp_path)
     assert sorted(path.name for path in (tmp_path / "plans").iterdir()) == ["dry-new", "run"]
 
 
@@ -228,7 +230,7 @@ def test_a_page_that_is_current_is_made_anew_where_anything_it_stands_on_is_miss
     config = read_config({"work": tmp_path})
     page = tmp_path / "report.html"
     page.write_text('<meta name="features-shows" content="' + 64 * "a" + '">', encoding="utf-8")
-    plan = plan_in(new_folder(tmp_path), config, batches=missing, report=64 * "a")
+    plan = plan_in(new_plan_folder(tmp_path), config, batches=missing, report=64 * "a")
     assert [Path(name).name for name in Workflow(plan, ROOM).results()] == waits
 
 

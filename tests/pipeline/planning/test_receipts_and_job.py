@@ -12,9 +12,11 @@ from hypothesis import strategies as st
 
 from features.config.schema import read_config
 from features.errors import SourceError
-from features.pipeline.job import LOGGER, Job, Progress, logging_to, run
-from features.pipeline.plan import Batch, Plan, freeze
-from features.pipeline.receipts import Receipt, receipts, write_receipt
+from features.pipeline.job import Job, run_job
+from features.pipeline.job_logging import LOGGER, logging_to
+from features.pipeline.plan import Batch, Plan, write_plan
+from features.pipeline.progress import BatchProgress
+from features.pipeline.receipts import Receipt, read_receipts, write_receipt
 
 any_text = st.text(st.characters(), max_size=20)
 
@@ -22,7 +24,7 @@ any_text = st.text(st.characters(), max_size=20)
 def plan_in(folder: Path) -> Plan:
     """A plan with one batch of flow, frozen in a folder."""
     plan = Plan(folder, read_config({}), "plaza", {}, {}, {}, {"flow": [Batch("b", "", 0, 1, 10, 1.0)]}, "")
-    freeze(plan, [], {("flow", "b"): []})
+    write_plan(plan, [], {("flow", "b"): []})
     return plan
 
 
@@ -43,18 +45,18 @@ def log_of(plan: Plan) -> str:
 def test_a_receipt_comes_back_as_it_was(tmp_path_factory: pytest.TempPathFactory, receipt: Receipt) -> None:
     plan = Plan(tmp_path_factory.mktemp("plan"), read_config({}), "plaza", {}, {}, {}, {}, "")
     write_receipt(plan, receipt)
-    assert list(receipts(plan.folder)) == [receipt]
+    assert list(read_receipts(plan.folder)) == [receipt]
     assert [path.name for path in (plan.folder / "receipts" / "flow").iterdir()] == ["b.json"]
 
 
 def test_a_folder_without_receipts_has_none(tmp_path: Path) -> None:
-    assert list(receipts(tmp_path)) == []
+    assert list(read_receipts(tmp_path)) == []
 
 
 def test_a_job_that_ends_well_leaves_its_receipt(tmp_path: Path) -> None:
     plan = plan_in(tmp_path)
-    run(snakemake(plan), lambda job: job.receipt(computed=[f"{job.rule}/{job.batch} on {job.threads}"]))
-    (receipt,) = receipts(tmp_path)
+    run_job(snakemake(plan), lambda job: job.receipt(computed=[f"{job.rule}/{job.batch} on {job.threads}"]))
+    (receipt,) = read_receipts(tmp_path)
     assert (receipt.rule, receipt.batch, receipt.computed) == ("flow", "b", ["flow/b on 3"])
 
 
@@ -67,16 +69,16 @@ def test_a_mistake_ends_the_job_in_one_line_and_leaves_no_receipt(
         raise SourceError("the disk is gone; plug it in")
 
     with pytest.raises(SystemExit, match="1"):
-        run(snakemake(plan), fails)
+        run_job(snakemake(plan), fails)
     assert capsys.readouterr().err == "flow: the disk is gone; plug it in\n"
     assert log_of(plan).endswith("ERROR the disk is gone; plug it in\n")
-    assert list(receipts(tmp_path)) == []
+    assert list(read_receipts(tmp_path)) == []
 
 
 def test_a_defect_ends_the_job_with_its_trace_in_the_log(tmp_path: Path) -> None:
     plan = plan_in(tmp_path)
     with pytest.raises(SystemExit, match="1"):
-        run(snakemake(plan), lambda job: 1 // 0)  # type: ignore[arg-type,return-value]
+        run_job(snakemake(plan), lambda job: 1 // 0)  # type: ignore[arg-type,return-value]
     assert "internal error, not caused by your data" in log_of(plan)
     assert "ZeroDivisionError" in log_of(plan)
 
@@ -85,7 +87,7 @@ def test_a_job_whose_plan_vanished_ends_in_one_line(tmp_path: Path, capsys: pyte
     plan = plan_in(tmp_path)
     (tmp_path / "plan.zip").unlink()
     with pytest.raises(SystemExit, match="1"):
-        run(snakemake(plan), lambda job: None)
+        run_job(snakemake(plan), lambda job: None)
     assert capsys.readouterr().err == f"flow: no plan in {tmp_path}; run snakemake again to create a new one\n"
 
 
@@ -98,17 +100,17 @@ def test_a_log_takes_names_that_are_no_valid_unicode(tmp_path: Path, monkeypatch
 
 
 def test_progress_says_rate_and_time_left() -> None:
-    progress = Progress({"a": 300, "b": 200})
+    progress = BatchProgress({"a": 300, "b": 200})
     progress.count("a", 300, 100)
     assert progress.line(4.0) == "100 of 500 frames, 25.0/s, 16 s left"
 
 
 def test_progress_of_nothing_has_no_rate_to_say() -> None:
-    assert Progress({"a": 500}).line(1.0) == "0 of 500 frames, 0.0/s"
+    assert BatchProgress({"a": 500}).line(1.0) == "0 of 500 frames, 0.0/s"
 
 
 def test_videos_that_nobody_has_read_count_as_long_as_the_others() -> None:
-    progress = Progress({"a": 0, "b": 0, "c": 0})
+    progress = BatchProgress({"a": 0, "b": 0, "c": 0})
     progress.count("a", 4000, 4000)
     assert progress.line(10.0) == "4000 of 12000 frames, 400.0/s, 20 s left"
     progress.count("b", 2000, 2000)
@@ -117,14 +119,14 @@ def test_videos_that_nobody_has_read_count_as_long_as_the_others() -> None:
 
 
 def test_a_second_attempt_does_not_count_twice() -> None:
-    progress = Progress({"a": 100, "b": 100})
+    progress = BatchProgress({"a": 100, "b": 100})
     progress.count("a", 100, 90)
     progress.count("a", 100, 10)
     assert progress.line(1.0) == "10 of 200 frames, 10.0/s, 19 s left"
 
 
 def test_nothing_more_is_expected_of_a_video_that_was_there_or_failed() -> None:
-    progress = Progress({"there": 100, "failed": 100, "c": 100})
+    progress = BatchProgress({"there": 100, "failed": 100, "c": 100})
     progress.end("there")
     progress.count("failed", 100, 20)
     progress.end("failed")
@@ -138,7 +140,7 @@ def test_logs_have_a_line_a_minute_and_not_one_per_frame(
     monkeypatch.setattr("time.monotonic", lambda: now[0])
     monkeypatch.setattr("sys.stderr.isatty", lambda: False, raising=False)
     with caplog.at_level(logging.INFO, "features"):
-        progress = Progress({"a": 1800})
+        progress = BatchProgress({"a": 1800})
         for second in range(1, 181):
             now[0] += 1.0
             progress.count("a", 1800, 10 * second)
@@ -158,7 +160,7 @@ def test_on_a_terminal_one_line_renews_itself_and_the_log_has_a_line_a_minute(
     monkeypatch.setattr("time.monotonic", lambda: now[0])
     monkeypatch.setattr("sys.stderr", terminal)
     with logging_to(tmp_path / "a.log", "flow"):
-        progress = Progress({"a": 1800})
+        progress = BatchProgress({"a": 1800})
         for second in range(1, 91):
             now[0] += 1.0
             progress.count("a", 1800, 10 * second)

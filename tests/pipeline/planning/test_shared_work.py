@@ -13,9 +13,9 @@ from filelock import SoftFileLease  # noqa: F401  (other users may not read the 
 from features.config.schema import read_config
 from features.extract.pretrained.downloads import _note
 from features.pipeline.estimates.measurements import measured_rates
-from features.pipeline.plan import Plan, freeze, new_folder
+from features.pipeline.plan import Plan, new_plan_folder, write_plan
 from features.pipeline.receipts import Receipt, write_receipt
-from features.store.layout import SUMS
+from features.store.layout import CHECKSUM_FILE
 from features.utils.atomic import write_text
 
 ANN, BOB, GROUP = 4001, 4002, 4000
@@ -36,8 +36,8 @@ def work() -> Iterator[Path]:
 
 def use(work: Path, user: int) -> None:
     """Write what a run writes there."""
-    plan = Plan(new_folder(work), CONFIG, "plaza", {}, {}, {}, {}, "")
-    freeze(plan, [], {})
+    plan = Plan(new_plan_folder(work), CONFIG, "plaza", {}, {}, {}, {}, "")
+    write_plan(plan, [], {})
     write_receipt(plan, Receipt("flow", "b", frames=100 * (user - GROUP), seconds=1.0))
     write_text(work / "report.html", f"{user}")
     write_text(work / "weights" / "a", "the same")
@@ -54,7 +54,7 @@ def test_two_users_work_in_one_folder(work: Path, umask: int) -> None:
         os.umask(umask)
         use(work, user)
         assert measured_rates(work).of("flow", "") == (100 if user == ANN else 150)
-        assert (work / "weights" / SUMS).read_text().endswith("  a\n")
+        assert (work / "weights" / CHECKSUM_FILE).read_text().endswith("  a\n")
 
     for user in (ANN, BOB):
         process = multiprocessing.get_context("fork").Process(target=as_user, args=(user,))

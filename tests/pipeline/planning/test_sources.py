@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from features.datasets.base import Recording, Video
-from features.pipeline.sources import NO_FILE, file_digests, index_of, make_index_of, only, scan_of
+from features.pipeline.sources import NO_FILE_DIGEST, cached_index, file_digests, index_video, keep_roles, lookup_videos
 from features.video.scan import ScanCache
 
 RECORDED = Recording(frames=40, height=480, width=856, fps=24.0)
@@ -25,9 +25,9 @@ def poses_file(tmp_path: Path, name: str = "01_0014.json", text: str = "{}") -> 
 
 def test_a_recording_is_indexed_without_decoding(tmp_path: Path, scans: ScanCache) -> None:
     video = Video("test/01_0014", poses_file(tmp_path), "test", recording=RECORDED)
-    assert index_of(scans, video) is None
-    index = make_index_of(scans, video)
-    assert index == index_of(scans, video)
+    assert cached_index(scans, video) is None
+    index = index_video(scans, video)
+    assert index == cached_index(scans, video)
     assert (index.reader, index.frames, index.height, index.width) == ("none", 40, 480, 856)
     assert index.fps == pytest.approx(24)
 
@@ -35,16 +35,16 @@ def test_a_recording_is_indexed_without_decoding(tmp_path: Path, scans: ScanCach
 def test_a_recording_of_other_length_is_another_source(tmp_path: Path, scans: ScanCache) -> None:
     path = poses_file(tmp_path)
     longer = Recording(frames=41, height=480, width=856, fps=24.0)
-    digests = {make_index_of(scans, Video("a", path, "test", recording=each)).digest for each in (RECORDED, longer)}
+    digests = {index_video(scans, Video("a", path, "test", recording=each)).digest for each in (RECORDED, longer)}
     assert len(digests) == 2
 
 
 def test_a_recording_whose_file_changed_is_not_known(tmp_path: Path, scans: ScanCache) -> None:
     path = poses_file(tmp_path)
     video = Video("a", path, "test", recording=RECORDED)
-    make_index_of(scans, video)
+    index_video(scans, video)
     poses_file(tmp_path, text="other")
-    assert index_of(scans, video) is None
+    assert cached_index(scans, video) is None
 
 
 def test_a_folder_of_files_that_are_no_images_is_known_by_all_of_them(tmp_path: Path, scans: ScanCache) -> None:
@@ -63,11 +63,11 @@ def test_many_videos_are_looked_up_with_their_files(tmp_path: Path, scans: ScanC
     poses = poses_file(tmp_path)
     with_file = Video("a", tmp_path / "a.mp4", "test", files={"poses": poses})
     without = Video("b", tmp_path / "b.mp4", "test")
-    assert scan_of(scans, [with_file, without], ["poses"]).files == {"poses": ["", NO_FILE]}
+    assert lookup_videos(scans, [with_file, without], ["poses"]).files == {"poses": ["", NO_FILE_DIGEST]}
     digest = scans.make_digest(poses)
-    assert scan_of(scans, [with_file, without], ["poses"]).files == {"poses": [digest, NO_FILE]}
+    assert lookup_videos(scans, [with_file, without], ["poses"]).files == {"poses": [digest, NO_FILE_DIGEST]}
     assert file_digests(scans, with_file, ["poses"]) == {"poses": digest}
-    assert file_digests(scans, without, ["poses"]) == {"poses": NO_FILE}
+    assert file_digests(scans, without, ["poses"]) == {"poses": NO_FILE_DIGEST}
 
 
 def test_of_two_videos_of_one_content_with_other_files_the_second_is_refused(tmp_path: Path, scans: ScanCache) -> None:
@@ -78,12 +78,12 @@ def test_of_two_videos_of_one_content_with_other_files_the_second_is_refused(tmp
     videos = [
         Video(path.stem, path, "test", files={"poses": poses}) for path, poses in zip(paths, (one, other), strict=True)
     ]
-    first, second = scan_of(scans, videos, ["poses"]).problems
+    first, second = lookup_videos(scans, videos, ["poses"]).problems
     assert first == ""
     assert second == "d has the same content as c but different precomputed poses; keep one of the two videos"
-    assert scan_of(scans, videos, []).problems == ["", ""]
+    assert lookup_videos(scans, videos, []).problems == ["", ""]
 
 
 def test_files_that_nobody_reads_are_left_out(tmp_path: Path) -> None:
     video = Video("a", tmp_path / "a.mp4", "test", files={"poses": tmp_path / "a.json", "masks": tmp_path / "masks"})
-    assert [dict(each.files) for each in only([video], ["poses"])] == [{"poses": tmp_path / "a.json"}]
+    assert [dict(each.files) for each in keep_roles([video], ["poses"])] == [{"poses": tmp_path / "a.json"}]

@@ -8,7 +8,7 @@ import pytest
 from features.config.stages import ModelStage
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, Video
 from features.extract.feature import Machine
-from features.models.base import Model, ModelRecipe, Taught
+from features.models.base import Model, ModelRecipe, Supervision
 from features.pipeline.run import Run
 from tests.pipeline.planning.runs import run_of, videos_of
 
@@ -17,7 +17,7 @@ class AnyModel(ModelRecipe):
     """It is taught what its parameters say."""
 
     backend = "any"
-    told: Taught = ""
+    told: Supervision = ""
     splits: tuple[str, ...] = ("train",)
     second: tuple[str, ...] = ()
 
@@ -34,7 +34,7 @@ class AnyModel(ModelRecipe):
         return self.second
 
     @property
-    def taught(self) -> Taught:
+    def taught(self) -> Supervision:
         return self.told
 
     def load(self, machine: Machine) -> Model[Any]:
@@ -50,7 +50,7 @@ def with_clips(*videos: Video, sources: str = "abcdef") -> Run:
     return run_of(videos_of(videos, known), {"clips": [f"clips of {source}" for source in known]})
 
 
-def stage(taught: Taught = "", trains_on: tuple[str, ...] = ("train",)) -> ModelStage:
+def stage(taught: Supervision = "", trains_on: tuple[str, ...] = ("train",)) -> ModelStage:
     return ModelStage("any", AnyModel(told=taught, splits=trains_on))
 
 
@@ -58,7 +58,7 @@ FIGHT, CALM = Annotation("Fighting"), Annotation(NORMAL)
 
 
 @pytest.mark.parametrize(("taught", "rows"), [("", [1, 2]), ("videos", [0, 1, 2]), ("frames", [0, 1, 2])])
-def test_only_models_that_are_taught_see_abnormal_training_videos(taught: Taught, rows: list[int]) -> None:
+def test_only_models_that_are_taught_see_abnormal_training_videos(taught: Supervision, rows: list[int]) -> None:
     found = with_clips(video("a", annotation=FIGHT), video("b", annotation=CALM), video("c"), video("d", "test", FIGHT))
     assert found.trained_on(stage(taught)).used == rows
 
@@ -81,7 +81,7 @@ def test_a_second_choice_counts_only_where_no_normal_training_video_is(videos: l
     assert with_clips(*videos).trained_on(model).used == rows
 
 
-def key(taught: Taught, *annotations: Annotation | None) -> str:
+def key(taught: Supervision, *annotations: Annotation | None) -> str:
     videos = [video(str(number), annotation=each) for number, each in enumerate(annotations)]
     return with_clips(*videos).model_key(stage(taught))
 
@@ -95,7 +95,7 @@ def key(taught: Taught, *annotations: Annotation | None) -> str:
         ("frames", Annotation(NORMAL, ()), False),
     ],
 )
-def test_what_a_model_is_told_and_no_more_enters_its_key(taught: Taught, other: Annotation, same: bool) -> None:
+def test_what_a_model_is_told_and_no_more_enters_its_key(taught: Supervision, other: Annotation, same: bool) -> None:
     assert (key(taught, CALM, FIGHT) == key(taught, other, FIGHT)) is same
 
 
@@ -103,7 +103,7 @@ def test_what_a_model_is_told_and_no_more_enters_its_key(taught: Taught, other: 
     ("taught", "told"), [("", None), ("videos", FIGHT), ("frames", Annotation("Fighting", ((3, 7),)))]
 )
 def test_when_something_happens_is_told_to_models_that_are_taught_frames(
-    taught: Taught, told: Annotation | None
+    taught: Supervision, told: Annotation | None
 ) -> None:
     assert with_clips(video("a", annotation=Annotation("Fighting", ((3, 7),)))).annotation(stage(taught), 0) == told
 

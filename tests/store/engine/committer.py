@@ -2,7 +2,7 @@
 
 import sys
 
-from stand_ins import key_of, put
+from mocks import key_of, put
 
 from features.store.store import Store
 

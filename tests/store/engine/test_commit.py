@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from features.errors import NoSpace, StoreError
-from features.store.commit import Disk, new_file, replacing_file, sweep, temporary_name
+from features.store.commit import Disk, new_file, replacing_file, sweep_temporary_files, temporary_name
 from tests.store.engine.mocks import FailingDisk
 
 PUBLISHED = ["make_folder", "create", "write", "sync", "close", "link", "unlink", "sync_folder"]
@@ -146,5 +146,5 @@ def test_sweeping_removes_old_temporary_files_of_dead_writers_only(tmp_path: Pat
     young = aged(tmp_path / temporary_name("c").replace(f".{os.getpid()}.", ".999999999."), 1_000)
     elsewhere = aged(tmp_path / ".d.another-host.1.aabbcc.tmp", 100_000)
     artifact = aged(tmp_path / "artifact.zarr.zip", 100_000)
-    assert set(sweep(Disk(), tmp_path)) == {dead, elsewhere}
+    assert set(sweep_temporary_files(Disk(), tmp_path)) == {dead, elsewhere}
     assert set(tmp_path.iterdir()) == {mine, young, artifact}

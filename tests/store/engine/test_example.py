@@ -4,7 +4,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from features.store.manifest import Root
+from features.store.manifest import Manifest
 from features.store.store import Store
 from tests.store.engine.mocks import key_of, put
 
@@ -15,7 +15,7 @@ def test_the_example_prints_what_the_features_hold(project: Path, tmp_path: Path
     source = key_of("source")
     store.write_root(
         "mine",
-        Root("mine", "u", "/p", 0.0, {"ped2": {"Test/Test001": source}}, {"ped2": {"flow": {source: key_of(1)}}}),
+        Manifest("mine", "u", "/p", 0.0, {"ped2": {"Test/Test001": source}}, {"ped2": {"flow": {source: key_of(1)}}}),
     )
     words = [sys.executable, str(project / "examples" / "read_features.py"), str(tmp_path)]
     out = subprocess.run(words, capture_output=True, text=True, check=True).stdout

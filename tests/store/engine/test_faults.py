@@ -8,7 +8,7 @@ import pytest
 
 from features.errors import NoSpace, StoreError
 from features.store.store import Store
-from features.store.verify import check
+from features.store.verify import verify_artifact
 from tests.store.engine.mocks import FORMATS, Crash, FailingDisk, holds, key_of, put, temporaries
 
 KEY = key_of("artifact")
@@ -75,4 +75,4 @@ def test_an_error_at_any_call_is_reported_and_leaves_nothing_half_written(
 
 def assert_sound(store: Store) -> None:
     for stored in store.artifacts():
-        assert not list(check(stored.path)), stored.path
+        assert not list(verify_artifact(stored.path)), stored.path

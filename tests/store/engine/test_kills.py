@@ -16,7 +16,7 @@ import pytest
 
 from features.store import leases
 from features.store.store import Store
-from features.store.verify import check
+from features.store.verify import verify_artifact
 from tests.store.engine.mocks import FORMATS, holds, key_of, put, temporaries
 
 COMMITTER = Path(__file__).with_name("committer.py")
@@ -70,7 +70,7 @@ def test_a_kill_at_a_random_moment_tears_nothing(tmp_path: Path, form: str, kill
     for _ in range(kills):
         said |= commit_until_killed(store, rng.uniform(0.0, 0.03))
         new = [stored for stored in store.artifacts() if stored.key not in sound]
-        assert not [finding for stored in new for finding in check(stored.path)]
+        assert not [finding for stored in new for finding in verify_artifact(stored.path)]
         sound |= {stored.key for stored in new}
         assert sound >= {key_of(number) for number in said}
     wanted = {key_of(number) for number in range(max(said) + 3)}

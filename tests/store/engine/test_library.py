@@ -10,17 +10,19 @@ import pytest
 import features
 from features.errors import NotStored, StoreError
 from features.store.library import Library
-from features.store.manifest import Root
+from features.store.manifest import Manifest
 from features.store.store import Store
 from tests.store.engine.mocks import FORMATS, key_of, put, rows_of
 
 
-def root(project: str, time: float, config: str | None = None, **keys: str) -> Root:
+def root(project: str, time: float, config: str | None = None, **keys: str) -> Manifest:
     """A config of a project with one data set of two videos; `keys` are those of their flow."""
     videos = {"Test/Test001": key_of("source 1"), "Test/Test002": key_of("source 2")}
     flow = dict(zip(videos.values(), keys.values(), strict=False))
     named = {"model": {"ped2/lbrspr": key_of("model")}}
-    return Root(project, "user", f"/home/{project}", time, {"ped2": videos}, {"ped2": {"flow": flow}}, named, config)
+    return Manifest(
+        project, "user", f"/home/{project}", time, {"ped2": videos}, {"ped2": {"flow": flow}}, named, config
+    )
 
 
 @pytest.fixture(params=FORMATS)

@@ -12,7 +12,7 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, ru
 from features.errors import NotStored, StoreError
 from features.store.arrays import ArraySpec
 from features.store.store import Store
-from features.store.verify import check
+from features.store.verify import verify_artifact
 from tests.store.engine.mocks import FORMATS, Crash, FailingDisk, Smooth, holds, key_of, put, rows_of
 
 KEYS = st.integers(0, 5).map(key_of)
@@ -94,7 +94,7 @@ class StoreMachine(RuleBasedStateMachine):
     @rule()
     def verify(self) -> None:
         for stored in self.store.artifacts():
-            assert not list(check(stored.path))
+            assert not list(verify_artifact(stored.path))
 
     @rule(kind=KINDS, key=KEYS, reason=st.text(max_size=9))
     def fail(self, kind: str, key: str, reason: str) -> None:

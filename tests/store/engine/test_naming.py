@@ -11,7 +11,7 @@ import features
 from features.errors import NotStored, StoreError
 from features.store import naming
 from features.store.library import Library
-from features.store.manifest import Root, new_root
+from features.store.manifest import Manifest, new_manifest
 from features.store.naming import config_name
 from features.store.store import Store
 from tests.store.engine.mocks import Smooth, key_of, put
@@ -19,13 +19,13 @@ from tests.store.engine.mocks import Smooth, key_of, put
 VIDEO = ("lobby", "test/1", "flow")
 
 
-def root(folder: Path, config: str | None, flow: str, dataset: str = "lobby", source: str = "clip") -> Root:
+def root(folder: Path, config: str | None, flow: str, dataset: str = "lobby", source: str = "clip") -> Manifest:
     """What a config of the project in a folder refers to: the flow of one video."""
     video = key_of(source)
-    return new_root(folder, {dataset: {"test/1": video}}, {dataset: {"flow": {video: flow}}}, {}, config)
+    return new_manifest(folder, {dataset: {"test/1": video}}, {dataset: {"flow": {video: flow}}}, {}, config)
 
 
-def write(store: Store, *roots: Root) -> None:
+def write(store: Store, *roots: Manifest) -> None:
     for each in roots:
         store.write_root(each.name, each)
 
@@ -114,7 +114,9 @@ def test_two_cameras_of_one_name_are_never_mixed(store: Store, tmp_path: Path) -
     """Also where only one of them has the video: the other project may have been meant."""
     one = root(tmp_path / "one", None, key_of(1), "folder", "camera 1")
     source = key_of("camera 2")
-    other = new_root(tmp_path / "two", {"folder": {"test/2": source}}, {"folder": {"flow": {source: key_of(2)}}}, {})
+    other = new_manifest(
+        tmp_path / "two", {"folder": {"test/2": source}}, {"folder": {"flow": {source: key_of(2)}}}, {}
+    )
     write(store, one, other)
     for ask in (lambda: features.open(store.path).read("folder", "test/1", "flow"),
                 lambda: features.open(store.path).videos("folder")):  # fmt: skip

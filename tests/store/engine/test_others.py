@@ -7,8 +7,8 @@ import pytest
 
 from features.errors import NotStored, StoreError
 from features.store.library import Library
-from features.store.manifest import Root
-from features.store.recipe_diff import why
+from features.store.manifest import Manifest
+from features.store.recipe_diff import compare_with_nearest
 from features.store.store import Store
 from tests.store.engine.mocks import Smooth, holds, key_of, put
 
@@ -84,15 +84,15 @@ def test_failures_are_known_from_both_and_success_ends_them(store: Store, lab: S
 
 def test_names_come_from_both_and_the_first_root_of_a_name_counts(store: Store, lab: Store) -> None:
     for where, key, video in ((lab, THEIRS, "old"), (store, MINE, "new")):
-        where.write_root("same", Root("same", "ann", "/p", 1.0, {"ped2": {video: key}}, {"ped2": {}}, {}))
-    lab.write_root("more", Root("more", "bob", "/q", 1.0, {"avenue": {"01": key_of(1)}}, {"avenue": {}}, {}))
+        where.write_root("same", Manifest("same", "ann", "/p", 1.0, {"ped2": {video: key}}, {"ped2": {}}, {}))
+    lab.write_root("more", Manifest("more", "bob", "/q", 1.0, {"avenue": {"01": key_of(1)}}, {"avenue": {}}, {}))
     library = Library(store)
     assert (library.datasets(), library.videos("ped2")) == (["avenue", "ped2"], ["new"])
 
 
 def test_the_nearest_kin_may_lie_in_another_store(store: Store) -> None:
     put(store, NOWHERE, recipe=Smooth(iterations=20))
-    found = why(store, "flow", THEIRS)
+    found = compare_with_nearest(store, "flow", THEIRS)
     assert (found.others, found.kin is not None) == (2, True)
 
 

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from features.store.commit import share
-from features.store.manifest import Root
+from features.store.commit import inherit_permissions
+from features.store.manifest import Manifest
 from features.store.store import Store
 from features.video.scan_log import ScanLog
 from tests.store.engine.mocks import holds, key_of, put
@@ -42,7 +42,7 @@ def use(path: Path, number: int) -> None:
         assert ours
         put(store, key_of(number))
     store.fail("boxes", key_of("failed"), f"said by {number}", name="a")
-    store.write_root("same", Root("same", str(number), "/p", 1.0, {}, {}, {}))
+    store.write_root("same", Manifest("same", str(number), "/p", 1.0, {}, {}, {}))
     ScanLog(path / "sources").append({"signature": "00" * 16, "digest": "11" * 32, "settled": True, "time": number})
 
 
@@ -67,7 +67,7 @@ def test_a_store_of_ones_own_keeps_the_users_umask(folder: Path, umask: int) -> 
 def test_a_folder_in_a_place_for_everybody_is_not_shared(folder: Path) -> None:
     folder.chmod(0o1777)
     (folder / "mine").mkdir(0o700)
-    share(folder / "mine")
+    inherit_permissions(folder / "mine")
     assert rights(folder / "mine") == 0o700
 
 

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from features.recipe import Recipe, Weights
-from features.store.recipe_diff import Comparison, differences, why
+from features.store.recipe_diff import RecipeComparison, compare_with_nearest, diff_metadata
 from features.store.store import Store
 from tests.store.engine.mocks import Smooth, key_of, put
 
@@ -25,8 +25,8 @@ def store(tmp_path: Path) -> Store:
     return Store(tmp_path, create=True)
 
 
-def explain(store: Store, key: str, kind: str = "flow") -> Comparison:
-    return why(store, kind, key)
+def explain(store: Store, key: str, kind: str = "flow") -> RecipeComparison:
+    return compare_with_nearest(store, kind, key)
 
 
 def test_a_changed_parameter_is_named(store: Store) -> None:
@@ -70,7 +70,7 @@ def test_weights_and_nested_recipes_are_named_by_path() -> None:
     one = Network(weights=Weights(name="old.pth", sha256=key_of(1)))
     two = Network(weights=Weights(name="old.pth", sha256=key_of(2)), smooth=Smooth(iterations=3))
     before, after = ({"recipe": recipe.content(), "inputs": {}} for recipe in (one, two))
-    assert [difference.path for difference in differences(before, after)] == [
+    assert [difference.path for difference in diff_metadata(before, after)] == [
         "parameters.weights.sha256",
         "parameters.smooth.parameters.iterations",
     ]
@@ -79,8 +79,8 @@ def test_weights_and_nested_recipes_are_named_by_path() -> None:
 def test_the_order_of_inputs_is_no_difference() -> None:
     a, b, c = key_of("a"), key_of("b"), key_of("c")
     before = {"recipe": {}, "inputs": {"cubes": [a, b]}}
-    assert differences(before, {"recipe": {}, "inputs": {"cubes": [b, a]}}) == ()
-    added = differences(before, {"recipe": {}, "inputs": {"cubes": [b, a, c]}})
+    assert diff_metadata(before, {"recipe": {}, "inputs": {"cubes": [b, a]}}) == ()
+    added = diff_metadata(before, {"recipe": {}, "inputs": {"cubes": [b, a, c]}})
     assert [str(difference) for difference in added] == [f"inputs.cubes[{c[:12]}]: (absent) -> {c[:12]}"]
 
 

@@ -16,9 +16,8 @@ import pytest
 import features
 from features.cli import main
 from features.errors import NoSpace, NotStored, StoreError, Unreachable
-from features.store import ranges
-from features.store import retry as servers
-from features.store.manifest import Root
+from features.store import ranges, retry
+from features.store.manifest import Manifest
 from features.store.retry import retry_after
 from features.store.store import Store
 from tests.store.engine.mocks import FORMATS, key_of, put, rows_of
@@ -34,7 +33,7 @@ def published(folder: Path, form: str = "zarr") -> Path:
     flow = {source: key_of(name) for name, source in sources.items()}
     for name in "ab":
         put(store, key_of(name))
-    store.write_root("mine", Root("mine", "", "/p", 0.0, {"ped2": sources}, {"ped2": {"flow": flow}}))
+    store.write_root("mine", Manifest("mine", "", "/p", 0.0, {"ped2": sources}, {"ped2": {"flow": flow}}))
     files = {path: hashlib.sha256(path.read_bytes()).hexdigest() for path in folder.rglob("*") if path.is_file()}
     lines = [f"{digest}  {path.relative_to(folder)}\n" for path, digest in files.items()]
     (folder / "SHA256SUMS").write_text("".join(lines), encoding="utf-8")
@@ -43,7 +42,7 @@ def published(folder: Path, form: str = "zarr") -> Path:
 
 @pytest.fixture
 def web(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Web]:
-    monkeypatch.setattr(servers, "PAUSE", 0.001)
+    monkeypatch.setattr(retry, "INITIAL_BACKOFF", 0.001)
     with serving(published(tmp_path / "set")) as web:
         yield web
 
@@ -156,12 +155,12 @@ def test_what_is_gone_is_absent(web: Web, status: int) -> None:
 
 
 def test_a_silent_server_is_left(web: Web, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(servers, "TIMEOUT", 0.2)
-    servers.remote(web.address)[0].clear_instance_cache()
+    monkeypatch.setattr(retry, "TIMEOUT", 0.2)
+    retry.open_filesystem(web.address)[0].clear_instance_cache()
     web.fails = {"format": "silent"}
     with pytest.raises(Unreachable, match="timed out"):
         read(web)
-    servers.remote(web.address)[0].clear_instance_cache()
+    retry.open_filesystem(web.address)[0].clear_instance_cache()
 
 
 @pytest.mark.parametrize("behaviour", ["ranges", "lengths"])
@@ -191,7 +190,7 @@ def test_a_full_disk_here_is_no_fault_of_the_server(web: Web, monkeypatch: pytes
 
 
 def test_nobody_there_is_said_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(servers, "wait", None)
+    monkeypatch.setattr(retry, "wait_before_retry", None)
     with socket.socket() as deaf:
         deaf.bind(("127.0.0.1", 0))
         with pytest.raises(Unreachable, match=r"cannot be reached \(.*\); check the URL, credentials and network"):
@@ -207,7 +206,7 @@ def test_who_is_busy_is_asked_again(web: Web, how: int | str) -> None:
 @pytest.mark.parametrize("form", ["number", "date"])
 def test_a_server_says_when_to_come_back(web: Web, form: str, monkeypatch: pytest.MonkeyPatch) -> None:
     pauses: list[float] = []
-    monkeypatch.setattr(servers, "wait", lambda address, seconds: pauses.append(seconds))
+    monkeypatch.setattr(retry, "wait_before_retry", lambda address, seconds: pauses.append(seconds))
     asked = "60" if form == "number" else formatdate(time.time() + 60, usegmt=True)
     web.times, web.fails, web.headers = 1, {"format": 429}, {"Retry-After": asked}
     read(web)

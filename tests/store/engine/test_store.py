@@ -11,11 +11,11 @@ import numpy as np
 import pytest
 
 from features.errors import NotStored, StoreError
+from features.store.gc import find_unused
 from features.store.layout import failure_path
-from features.store.manifest import Root, as_json, new_root, project_id
+from features.store.manifest import Manifest, new_manifest, project_id, serialise_manifest
 from features.store.store import Store
-from features.store.usage import find_unused
-from features.store.verify import broken_records
+from features.store.verify import find_damaged_records
 from tests.store.engine.mocks import FORMATS, Smooth, holds, key_of, put, rows_of, temporaries
 
 
@@ -208,7 +208,7 @@ def test_a_broken_failed_outcome_is_named_and_stops_nobody(store: Store, caplog:
     assert store.failure("flow", key_of(1)) is None
     assert list(store.failures("flow", [key_of(1), key_of(2)])) == [key_of(2)]
     assert f"{path} is not a valid failure record" in caplog.messages[0]
-    assert [finding.path for finding in broken_records(store.path)] == [path]
+    assert [finding.path for finding in find_damaged_records(store.path)] == [path]
     put(store, key_of(1))
 
 
@@ -217,7 +217,7 @@ def test_a_broken_failed_outcome_is_named_and_stops_nobody(store: Store, caplog:
 
 def test_a_root_is_read_back_and_replaced(store: Store, tmp_path: Path) -> None:
     for source in ("one", "two"):
-        root = new_root(
+        root = new_manifest(
             tmp_path,
             {"ped2": {"Test/Test001": key_of(source)}},
             {"ped2": {"flow": {key_of(source): key_of(1)}}},
@@ -230,8 +230,8 @@ def test_a_root_is_read_back_and_replaced(store: Store, tmp_path: Path) -> None:
     assert sorted(root.keys()) == sorted([("flow", key_of(1)), ("model", key_of(2))])
 
 
-def root_of(videos: dict[str, str], flow: dict[str, str]) -> Root:
-    return Root("mine", "user", "/p", 1.0, {"ped2": videos}, {"ped2": {"flow": flow}}, {})
+def root_of(videos: dict[str, str], flow: dict[str, str]) -> Manifest:
+    return Manifest("mine", "user", "/p", 1.0, {"ped2": videos}, {"ped2": {"flow": flow}}, {})
 
 
 SAME = {"Test/Ä 1": key_of("s1"), "Test/2": key_of("s2"), "Test/copy of 1": key_of("s1")}
@@ -284,7 +284,7 @@ def test_a_root_stays_in_its_folder(store: Store) -> None:
 
 def changed_root(**change: object) -> str:
     """A root's file in which some fields are others."""
-    return json.dumps({**json.loads(as_json(root_of(SAME, {}))), **change})
+    return json.dumps({**json.loads(serialise_manifest(root_of(SAME, {}))), **change})
 
 
 # Valid JSON that another program, or a hand, may write.
@@ -328,7 +328,7 @@ def test_a_broken_root_is_named_and_stops_no_other_project(
         store.root("bad")
     [message] = caplog.messages
     assert f"{bad} is not a valid manifest" in message and "\n" not in message
-    assert [finding.path for finding in broken_records(store.path)] == [bad]
+    assert [finding.path for finding in find_damaged_records(store.path)] == [bad]
 
 
 def test_a_later_version_may_say_more(store: Store, caplog: pytest.LogCaptureFixture) -> None:
@@ -338,14 +338,14 @@ def test_a_later_version_may_say_more(store: Store, caplog: pytest.LogCaptureFix
     record = store.path / failure_path(key_of(1))
     record.write_text(json.dumps({**json.loads(record.read_bytes()), "later": 1}))
     assert len(store.roots()) == 2 and store.failure("flow", key_of(1))
-    assert broken_records(store.path) == [] and caplog.messages == []
+    assert find_damaged_records(store.path) == [] and caplog.messages == []
 
 
 def test_a_root_that_only_a_later_version_reads_is_not_called_damaged(
     store: Store, caplog: pytest.LogCaptureFixture
 ) -> None:
     (store.path / "roots" / "later.json").write_text(changed_root(version=2))
-    assert store.roots() == [] and broken_records(store.path) == []
+    assert store.roots() == [] and find_damaged_records(store.path) == []
     assert "later.json has version 2, but only 1 is supported; update vad-features" in caplog.text
     with pytest.raises(StoreError, match=r"nothing is deleted: .*later\.json has version 2"):
         find_unused(store)
@@ -355,4 +355,4 @@ def test_a_root_that_may_not_be_read_is_named(store: Store, caplog: pytest.LogCa
     (store.path / "roots" / "far.json").symlink_to(store.path / "gone")
     assert store.roots() == []
     assert "far.json cannot be read (No such file or directory)" in caplog.text
-    assert len(broken_records(store.path)) == 1
+    assert len(find_damaged_records(store.path)) == 1

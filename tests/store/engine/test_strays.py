@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from features.pipeline.steps.prepare import tidy
-from features.store.leases import lease
+from features.pipeline.steps.prepare import sweep_store
+from features.store.leases import acquire_lease
 from features.store.store import Store
 from features.utils.atomic import temporary_name
 
@@ -31,12 +31,12 @@ def test_a_temporary_file_with_an_odd_number_is_removed(tmp_path: Path, number: 
 def test_a_lease_of_no_process_is_taken_over(tmp_path: Path, number: str) -> None:
     (tmp_path / "leases").mkdir()
     (tmp_path / "leases" / "a").write_text(f"pid={number}\nhost={socket.gethostname()}\n", encoding="utf-8")
-    with lease(tmp_path, "a") as ours:
+    with acquire_lease(tmp_path, "a") as ours:
         assert ours
 
 
 def test_a_run_goes_on_if_the_store_cannot_be_tidied(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     store = Store(tmp_path / "store", create=True)
     (store.path / "trash" / "my notes").mkdir()
-    tidy(store, older=-1)
+    sweep_store(store, older=-1)
     assert caplog.messages == [f"{store.path}/trash/my notes cannot be deleted (Is a directory); delete it yourself"]

@@ -2,9 +2,9 @@
 
 from pathlib import Path
 
-from features.store.manifest import Root
+from features.store.manifest import Manifest
 from features.store.store import Store
-from features.store.usage import UNCLAIMED, other_bytes, usage
+from features.store.usage import UNCLAIMED, disk_usage, overhead_bytes
 from tests.store.engine.mocks import key_of, put
 
 
@@ -16,12 +16,12 @@ def test_every_artifact_is_counted_once_under_its_data_set_and_kind(tmp_path: Pa
         "avenue": {"flow": {"a": key_of(1)}, "boxes": {"a": key_of(3)}},
         "ped2": {"flow": {"a": key_of(1), "b": key_of(2), "c": key_of("not computed")}},
     }
-    root = Root("mine", "user", "/p", 0.0, {}, features, {"model": {"ped2/lbrspr": key_of("model")}})
-    other = Root(
+    root = Manifest("mine", "user", "/p", 0.0, {}, features, {"model": {"ped2/lbrspr": key_of("model")}})
+    other = Manifest(
         "other", "user", "/o", 1.0, {}, {"ped1": {"flow": {"a": key_of(1)}}, "ped2": {"flow": {"a": key_of(4)}}}
     )
     put(store, key_of(4))
-    rows = usage(store.path, [other, root])
+    rows = disk_usage(store.path, [other, root])
     assert [(row.dataset, row.kind, row.artifacts, row.project) for row in rows] == [
         (UNCLAIMED, "flow", 1, ""),
         ("avenue", "boxes", 1, "/p"),
@@ -38,6 +38,6 @@ def test_what_is_no_artifact_is_counted_aside(tmp_path: Path) -> None:
     put(store, key_of(1))
     store.fail("flow", key_of(2), "no frames", name="a")
     (tmp_path / "objects" / key_of(1)[:2] / ".half.host.1.aa.tmp").write_bytes(b"12345")
-    counted = other_bytes(store.path)
+    counted = overhead_bytes(store.path)
     assert counted["failed"] > 0
     assert (counted["temporary"], counted["trash"]) == (5, 0)

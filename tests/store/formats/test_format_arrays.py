@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from features.errors import StoreError
-from features.store.arrays import ArraySpec, ValueStatistics, as_physical, as_stored, chunk_shape
+from features.store.arrays import ArraySpec, ValueStatistics, chunk_shape, to_physical, to_stored
 
 STEP = 1 / 64
 FLOW: dict[str, Any] = {"dtype": "int16", "scale_factor": STEP, "fill_value": -32768}
@@ -46,15 +46,15 @@ def test_an_array_that_cannot_be_is_refused(fields: dict[str, Any], complaint: s
 @given(st.floats(-511.96875, 511.96875, width=32))
 def test_fixed_point_is_off_by_half_a_step_at_most(value: float) -> None:
     flow = spec(**FLOW)
-    stored = as_stored(flow, np.array([value], np.float32), ValueStatistics())
-    assert abs(as_physical(flow, stored)[0] - value) <= STEP / 2
+    stored = to_stored(flow, np.array([value], np.float32), ValueStatistics())
+    assert abs(to_physical(flow, stored)[0] - value) <= STEP / 2
 
 
 @given(st.integers(-32768, 32767), st.sampled_from([1 / 64, 0.1, 1.0, 3.7]), st.sampled_from([0.0, -2.5]))
 def test_fixed_point_values_stay_when_stored_again(stored: int, scale: float, offset: float) -> None:
     scaled = spec(dtype="int16", scale_factor=scale, add_offset=offset, fill_value=-32768)
     once = np.array([stored], np.int16)
-    assert as_stored(scaled, as_physical(scaled, once), ValueStatistics()) == once
+    assert to_stored(scaled, to_physical(scaled, once), ValueStatistics()) == once
 
 
 @pytest.mark.parametrize(
@@ -72,19 +72,19 @@ def test_fixed_point_values_stay_when_stored_again(stored: int, scale: float, of
 )
 def test_what_does_not_fit_is_clipped_and_counted(value: float, stored: int, clipped: int, non_finite: int) -> None:
     quality = ValueStatistics()
-    assert as_stored(spec(**FLOW), np.array([value], np.float32), quality).tolist() == [stored]
+    assert to_stored(spec(**FLOW), np.array([value], np.float32), quality).tolist() == [stored]
     assert (quality.clipped, quality.non_finite) == (clipped, non_finite)
 
 
 def test_the_fill_value_reads_as_nan() -> None:
-    values = as_physical(spec(**FLOW), np.array([-32768, 0, 64], np.int16))
+    values = to_physical(spec(**FLOW), np.array([-32768, 0, 64], np.int16))
     assert values.dtype == np.float32
     np.testing.assert_array_equal(values, np.array([np.nan, 0, 1], np.float32))
 
 
 def test_nan_needs_a_fill_value() -> None:
     with pytest.raises(StoreError, match="without a fill_value"):
-        as_stored(spec(dtype="int16", scale_factor=STEP), np.array([np.nan]), ValueStatistics())
+        to_stored(spec(dtype="int16", scale_factor=STEP), np.array([np.nan]), ValueStatistics())
 
 
 @pytest.mark.parametrize(
@@ -99,13 +99,13 @@ def test_nan_needs_a_fill_value() -> None:
 )
 def test_rows_that_would_lose_values_are_refused(dtype: str, rows: np.ndarray, complaint: str) -> None:
     with pytest.raises(StoreError, match=complaint):
-        as_stored(spec(dtype=dtype), rows, ValueStatistics())
+        to_stored(spec(dtype=dtype), rows, ValueStatistics())
 
 
 def test_ranges_and_counts_are_of_physical_finite_values() -> None:
     flow, floats = ValueStatistics(), ValueStatistics()
-    as_stored(spec(**FLOW), np.array([-1.5, np.nan, 2.25]), flow)
-    as_stored(spec(), np.array([7, -np.inf, np.nan, -3], np.float32), floats)
+    to_stored(spec(**FLOW), np.array([-1.5, np.nan, 2.25]), flow)
+    to_stored(spec(), np.array([7, -np.inf, np.nan, -3], np.float32), floats)
     assert flow.content() == {"clipped": 0, "non_finite": 1, "min": -1.5, "max": 2.25}
     assert floats.content() == {"clipped": 0, "non_finite": 2, "min": -3.0, "max": 7.0}
 

@@ -15,7 +15,7 @@ from features.store.arrays import DTYPES, ArraySpec
 from features.store.artifact import ArtifactWriter, open_writer, read_artifact
 from features.store.layout import SUFFIXES
 from features.store.table import TableWriter
-from features.store.verify import check
+from features.store.verify import verify_artifact
 from tests.store.formats.format_samples import HEADER, KEY, Write
 
 # pcodec and blosc warm up, and HDF5 files take milliseconds to make: deadlines would only measure the machine.
@@ -52,7 +52,7 @@ def test_what_is_read_is_what_was_written(form: str, given: tuple[ArraySpec, lis
             assert found.dtype == whole.dtype
             np.testing.assert_array_equal(found, whole)
             assert artifact["a"].spec.dtype == spec.dtype
-        assert check(path) == []
+        assert verify_artifact(path) == []
 
 
 @pytest.mark.parametrize("form", SUFFIXES)
@@ -124,14 +124,14 @@ def test_an_artifact_may_have_no_row_or_one(write: Write, flow_spec: ArraySpec, 
     path = write([(flow_spec, flow[:rows])])
     with read_artifact(path) as artifact:
         assert artifact["flow"].shape == artifact["flow"][:].shape == (rows, 2, 24, 32)
-    assert check(path) == []
+    assert verify_artifact(path) == []
 
 
 def test_an_artifact_may_have_no_array(write: Write) -> None:
     path = write()
     with read_artifact(path) as artifact:
         assert artifact.names == ()
-    assert check(path) == []
+    assert verify_artifact(path) == []
 
 
 def test_a_row_above_16_megabytes_is_split_and_reads_as_one(write: Write) -> None:
@@ -141,7 +141,7 @@ def test_a_row_above_16_megabytes_is_split_and_reads_as_one(write: Write) -> Non
     with read_artifact(path) as artifact:
         np.testing.assert_array_equal(artifact.raw("flow")[:], rows)
         np.testing.assert_array_equal(artifact.raw("flow")[0, 1, 1070:1090, 5], rows[0, 1, 1070:1090, 5])
-    assert check(path) == []
+    assert verify_artifact(path) == []
 
 
 def test_arrays_may_be_appended_in_turn(write: Write) -> None:

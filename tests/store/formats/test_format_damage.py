@@ -15,8 +15,8 @@ import numpy as np
 import pytest
 
 from features.store.arrays import DTYPES, ArraySpec
-from features.store.checksums import USER_BLOCK, digest_between, seal_of, user_block
-from features.store.verify import DEPTHS, Depth, check
+from features.store.checksums import USER_BLOCK_SIZE, format_seal, format_user_block, hash_file_range
+from features.store.verify import DEPTHS, Depth, verify_artifact
 from features.store.zipped import ZipWriter
 from tests.store.formats.format_samples import KEY, Write, chunk_place, flip_byte
 
@@ -24,7 +24,7 @@ TRIALS = 100
 
 
 def test_a_sound_artifact_has_no_findings(sound: Path) -> None:
-    assert [check(sound, depth) for depth in DEPTHS] == [[], [], []]
+    assert [verify_artifact(sound, depth) for depth in DEPTHS] == [[], [], []]
 
 
 def test_every_flipped_bit_is_found(sound: Path) -> None:
@@ -34,7 +34,7 @@ def test_every_flipped_bit_is_found(sound: Path) -> None:
     places = np.concatenate([rng.integers(0, len(whole), TRIALS // 2), *edges(len(whole), TRIALS // 4, rng)])
     for place in places.tolist():
         flip_byte(sound, place, 1 << int(rng.integers(8)))
-        assert check(sound), f"byte {place} of {len(whole)}"
+        assert verify_artifact(sound), f"byte {place} of {len(whole)}"
         sound.write_bytes(whole)
 
 
@@ -48,18 +48,18 @@ def test_every_truncation_is_found(sound: Path) -> None:
     for cut in {0, 1, 71, 512, 513, len(whole) - 1, *np.random.default_rng(2).integers(0, len(whole), 50).tolist()}:
         sound.write_bytes(whole[:cut])
         for depth in DEPTHS:
-            assert check(sound, depth), f"cut to {cut} of {len(whole)}, depth {depth}"
+            assert verify_artifact(sound, depth), f"cut to {cut} of {len(whole)}, depth {depth}"
 
 
 def test_bytes_after_the_end_are_found(sound: Path) -> None:
     with sound.open("ab") as file:
         file.write(b"\0")
-    assert check(sound)
+    assert verify_artifact(sound)
 
 
 def test_a_flipped_bit_is_found_where_it_is(sound: Path) -> None:
     flip_byte(sound, chunk_place(sound, "flow", 5))
-    findings = check(sound)
+    findings = verify_artifact(sound)
     assert [finding.where for finding in findings] == ["seal", "flow, rows 0 to 11"]
     assert all(str(finding).startswith(f"{sound}: ") and "\n" not in str(finding) for finding in findings)
 
@@ -76,20 +76,20 @@ def many_blocks(write: Write, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 def test_the_damaged_one_of_many_blocks_is_named(many_blocks: Path) -> None:
     for depth, share in (("everything", 0.0), ("share", 1.0)):
-        found = [finding.where for finding in check(many_blocks, depth, share)]  # type: ignore[arg-type]
+        found = [finding.where for finding in verify_artifact(many_blocks, depth, share)]  # type: ignore[arg-type]
         assert [where for where in found if where != "seal"] == ["a, rows 8 to 15"]
 
 
 @pytest.mark.parametrize("form", ["zarr"])
 def test_a_share_reads_only_a_share(many_blocks: Path) -> None:
-    found = [bool(check(many_blocks, "share", share=0.3)) for _ in range(40)]
+    found = [bool(verify_artifact(many_blocks, "share", share=0.3)) for _ in range(40)]
     assert 1 <= sum(found) <= 30, "about three times in ten"
-    assert check(many_blocks, "structure") == []
+    assert verify_artifact(many_blocks, "structure") == []
 
 
 @pytest.mark.parametrize("form", ["hdf5"])
 def test_the_seal_of_hdf5_is_checked_at_every_depth(many_blocks: Path) -> None:
-    assert [check(many_blocks, depth)[0].where for depth in DEPTHS] == ["seal"] * 3
+    assert [verify_artifact(many_blocks, depth)[0].where for depth in DEPTHS] == ["seal"] * 3
 
 
 @pytest.mark.parametrize("form", ["hdf5"])
@@ -101,7 +101,7 @@ def test_hdf5_may_hang_or_crash_on_a_damaged_file(
 ) -> None:
     monkeypatch.setattr("features.store.verify._inspect", mishap)
     monkeypatch.setattr("features.store.verify._SECONDS", 0.5)
-    findings = check(many_blocks)
+    findings = verify_artifact(many_blocks)
     assert [finding.where for finding in findings] == ["seal", "file"]
     assert said in findings[1].what
 
@@ -109,7 +109,7 @@ def test_hdf5_may_hang_or_crash_on_a_damaged_file(
 def reseal(path: Path) -> None:
     """A seal that fits, as if the damage had been committed."""
     with path.open("r+b") as file:
-        block = user_block(digest_between(file, USER_BLOCK))
+        block = format_user_block(hash_file_range(file, USER_BLOCK_SIZE))
         file.seek(0)
         file.write(block)
 
@@ -133,7 +133,7 @@ def test_every_dropped_entry_is_found_even_under_a_fitting_seal(sound: Path) -> 
         names = archive.namelist()
     for name in names:
         rewrite_zip(sound, lambda entries, name=name: entries.pop(name))  # type: ignore[misc]
-        findings = check(sound, "structure")
+        findings = verify_artifact(sound, "structure")
         assert any(name in str(finding) for finding in findings), name
         sound.write_bytes(whole)
 
@@ -151,7 +151,7 @@ def test_every_dropped_entry_is_found_even_under_a_fitting_seal(sound: Path) -> 
 )
 def test_changed_entries_are_found_even_under_a_fitting_seal(sound: Path, change: Any) -> None:
     rewrite_zip(sound, change)
-    assert check(sound)
+    assert verify_artifact(sound)
 
 
 @pytest.mark.parametrize("form", ["hdf5"])
@@ -167,7 +167,7 @@ def test_a_hole_is_found_even_under_a_fitting_seal(sound: Path) -> None:
         array.attrs.update(attributes)
         array[:5], array[6:] = rows[:5], rows[6:]
     reseal(sound)
-    assert [str(finding) for finding in check(sound, "structure")] == [
+    assert [str(finding) for finding in verify_artifact(sound, "structure")] == [
         f"{sound}: flow: missing from the file: flow: 1 of 12 chunks"
     ]
 
@@ -178,7 +178,7 @@ def test_changed_attributes_are_found_even_under_a_fitting_seal(sound: Path, nam
     with h5py.File(sound, "r+") as file:
         file["flow"].attrs[name] = value
     reseal(sound)
-    assert check(sound, "structure")
+    assert verify_artifact(sound, "structure")
 
 
 @pytest.mark.parametrize("change", ["key", "kind"])
@@ -191,7 +191,7 @@ def test_swapped_files_are_found(write: Write, flow_spec: ArraySpec, flow: np.nd
     second.rename(first)
     aside.rename(second)
     for path in (first, second):
-        findings = check(path, "structure")
+        findings = verify_artifact(path, "structure")
         assert len(findings) == 1
         assert "does not match its name" in findings[0].what
 
@@ -199,18 +199,18 @@ def test_swapped_files_are_found(write: Write, flow_spec: ArraySpec, flow: np.nd
 def test_an_artifact_under_a_free_name_is_sound(sound: Path) -> None:
     copy = sound.with_name(f"copy{''.join(sound.suffixes[1:])}")
     shutil.copy(sound, copy)
-    assert check(copy) == []
+    assert verify_artifact(copy) == []
 
 
 def test_a_missing_file_is_no_finding(tmp_path: Path, form: str) -> None:
     for depth in DEPTHS:
         with pytest.raises(FileNotFoundError):
-            check(tmp_path / "absent.h5", depth)
+            verify_artifact(tmp_path / "absent.h5", depth)
 
 
 def test_an_unknown_depth_is_refused(sound: Path) -> None:
     with pytest.raises(ValueError, match="'all' is not one of structure, share, everything"):
-        check(sound, "all")  # type: ignore[arg-type]
+        verify_artifact(sound, "all")  # type: ignore[arg-type]
 
 
 def random_arrays(rng: np.random.Generator) -> list[tuple[ArraySpec, np.ndarray]]:
@@ -231,7 +231,7 @@ def false_alarms(write: Write, count: int) -> list[object]:
     return [
         finding
         for number in range(count)
-        for finding in check(write(random_arrays(rng)), depths[-1 if number % 2 else number % 3])
+        for finding in verify_artifact(write(random_arrays(rng)), depths[-1 if number % 2 else number % 3])
     ]
 
 
@@ -246,7 +246,7 @@ def test_1000_sound_artifacts_raise_no_alarm(write: Write) -> None:
 
 def test_the_zip_seal_is_the_digest_of_all_before_it(write: Write, flow_spec: ArraySpec, flow: np.ndarray) -> None:
     whole = write([(flow_spec, flow)], form="zarr").read_bytes()
-    assert whole[-71:] == seal_of(hashlib.sha256(whole[:-71]))
+    assert whole[-71:] == format_seal(hashlib.sha256(whole[:-71]))
     with zipfile.ZipFile(write([(flow_spec, flow)], form="zarr")) as archive:
         assert archive.comment == whole[-71:]
         assert json.loads(archive.read("zarr.json"))["attributes"]["key"] == KEY

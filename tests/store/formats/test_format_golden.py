@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from features.store.artifact import FORMAT_VERSION, read_artifact
-from features.store.verify import check
+from features.store.verify import verify_artifact
 
 GOLDEN = Path(__file__).parents[2] / "golden" / "store"
 SAMPLES = sorted([*GOLDEN.glob("v*.zarr.zip"), *GOLDEN.glob("v*.h5")])
@@ -43,7 +43,7 @@ def test_a_stored_sample_reads_as_it_was_written(sample: Path, make: ModuleType)
         assert artifact.table("boxes").frame(3).tolist() == [[3, 0.75], [4, 1.0], [5, 1.25]]
         assert artifact.meta["names"] == ["Test/Läufer 01"]
         assert artifact.meta["digest"] == (GOLDEN / f"digest-{sample.name[:2]}.txt").read_text().strip()
-    assert check(sample) == []
+    assert verify_artifact(sample) == []
 
 
 @pytest.mark.parametrize("name", ["v1-portable.zarr.zip", "v1-plain.h5"])

@@ -12,7 +12,7 @@ from hypothesis.extra import numpy as hnp
 from features.errors import Damaged
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact, read_artifact
-from features.store.ranges import LocalRanges, merged
+from features.store.ranges import LocalRanges, merge_spans
 from tests.store.formats.format_samples import KEY, Write, chunk_place, flip_byte
 
 SHAPE = (11, 5, 7)
@@ -105,4 +105,4 @@ def test_a_window_costs_one_read_of_its_own_bytes(write: Write, monkeypatch: pyt
     ],
 )
 def test_near_ranges_are_read_as_one(spans: list[tuple[int, int]], expected: list[tuple[int, int]]) -> None:
-    assert merged(spans, gap=10) == expected
+    assert merge_spans(spans, gap=10) == expected

@@ -11,12 +11,12 @@ import torch
 from PIL import Image
 
 from features.errors import ConfigError, SourceError
-from features.extract.adapters import huggingface as hub_models
-from features.extract.clips.hub_view import READERS, picture_view
-from features.extract.clips.pictures import crops_of, resized
+from features.extract.adapters import huggingface
+from features.extract.clips.hub_view import PROCESSOR_DEFAULTS, image_view_fields
 from features.extract.clips.recipe import ClipsRecipe
-from features.extract.clips.table import joined
-from features.extract.clips.transformers import TransformersRecipe, seen_share
+from features.extract.clips.table import concatenate_rows
+from features.extract.clips.transformers import TransformersClipsRecipe, crop_coverage
+from features.extract.clips.transforms import make_crops, resize_image
 from features.extract.clips.view import View
 from features.extract.feature import Machine
 from features.store.store import Store
@@ -39,11 +39,11 @@ def made(folder: Path, name: str, **parameters: Any) -> ClipsRecipe:
 
 
 def features(found: ClipsRecipe, frames: np.ndarray = FRAMES) -> np.ndarray:
-    return joined(list(found.source.load(Machine()).clips(Film(frames), lambda frames: None))).features[:, 0]
+    return concatenate_rows(list(found.source.load(Machine()).clips(Film(frames), lambda frames: None))).features[:, 0]
 
 
 def theirs(place: Path, auto: str = "AutoModel") -> Any:
-    return getattr(hub_models.package(), auto).from_pretrained(place).eval()
+    return getattr(huggingface.import_transformers(), auto).from_pretrained(place).eval()
 
 
 @pytest.mark.parametrize("name", PICTURES)
@@ -51,7 +51,7 @@ def test_vectors_are_those_that_the_library_itself_gives(tmp_path: Path, name: s
     """The pooled vector, or that of the class token where a classifier is published without the layer that pools."""
     place = saved(tmp_path, name)
     network = theirs(place)
-    given = hub_models.package().AutoImageProcessor.from_pretrained(place, backend="pil")
+    given = huggingface.import_transformers().AutoImageProcessor.from_pretrained(place, backend="pil")
     with torch.inference_mode():
         pictures = given(images=[*FRAMES], return_tensors="pt")
         found = network.get_image_features(**pictures) if name == "siglip" else network(**pictures)
@@ -119,8 +119,8 @@ def test_other_frames_than_those_of_the_authors(tmp_path: Path) -> None:
 
 def prepared(view: View, frame: np.ndarray) -> np.ndarray:
     """float32 (3, height, width): what the network sees of a frame."""
-    picture = resized(frame, view.resize)
-    (crop,) = crops_of(view.crops, *picture.shape[:2], view.side)
+    picture = resize_image(frame, view.resize)
+    (crop,) = make_crops(view.crops, *picture.shape[:2], view.side)
     planes = crop.of(picture.transpose(2, 0, 1)).astype(np.float32)
     return (planes - np.float32(view.mean)[:, None, None]) / np.float32(view.std)[:, None, None]
 
@@ -134,14 +134,14 @@ SIZES: dict[str, list[dict[str, Any]]] = {
 }
 
 
-@pytest.mark.parametrize("kind", sorted(READERS))
+@pytest.mark.parametrize("kind", sorted(PROCESSOR_DEFAULTS))
 def test_pictures_are_those_of_the_librarys_own_reader(kind: str) -> None:
     """Also where a model's file has the form of earlier years, or says next to nothing."""
-    library = hub_models.package()
+    library = huggingface.import_transformers()
     name = f"{kind}VideoProcessor" if kind == "VJEPA2" else f"{kind}ImageProcessorPil"
     own = getattr(library, name, None) or getattr(library, f"{kind}ImageProcessor")
     for stated in SIZES.get(kind, [{}]):
-        view = View(**picture_view({**stated, "feature_extractor_type": f"{kind}FeatureExtractor"}, {}))
+        view = View(**image_view_fields({**stated, "feature_extractor_type": f"{kind}FeatureExtractor"}, {}))
         reader = own(**stated)
         given = reader(videos=[FRAMES]) if kind == "VJEPA2" else reader(images=FRAMES[0], return_tensors="pt")
         expected = np.asarray(next(iter(given.values()))).reshape(-1, *prepared(view, FRAMES[0]).shape)[0]
@@ -154,7 +154,7 @@ def test_the_same_view_whatever_is_installed(tmp_path: Path, monkeypatch: pytest
     """Planning asks the model's files, and not the library."""
     saved(tmp_path, "dinov2")
     before = made(tmp_path, "dinov2")
-    monkeypatch.setattr(hub_models, "package", lambda: pytest.fail("planning has imported transformers"))
+    monkeypatch.setattr(huggingface, "import_transformers", lambda: pytest.fail("planning has imported transformers"))
     assert made(tmp_path, "dinov2") == before
 
 
@@ -163,7 +163,7 @@ def test_whole_pictures_are_squeezed_to_the_size_that_the_network_sees(tmp_path:
         saved(tmp_path, name)
         view = made(tmp_path, name, crops="whole").source.view
         assert (view.resize.rule, view.resize.size, view.side) == ("exact", (32, 32), None)
-        assert seen_share(view, 480, 856) == 1
+        assert crop_coverage(view, 480, 856) == 1
 
 
 def test_the_artifact_and_the_log_say_how_much_a_crop_hides(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
@@ -228,7 +228,7 @@ def test_sentences_are_compared_with_pictures(tmp_path: Path) -> None:
     """All are padded to one length, with which SigLIP was trained: a shorter one has another vector."""
     place = saved(tmp_path, "siglip")
     source = made(tmp_path, "siglip").source
-    assert isinstance(source, TransformersRecipe)
+    assert isinstance(source, TransformersClipsRecipe)
     found = source.sentence_vectors(["a person", "a person runs"], "cpu")
     with torch.inference_mode():
         expected = theirs(place).get_text_features(torch.tensor([[2, 3, *[0] * 6], [2, 3, 4, *[0] * 5]])).pooler_output

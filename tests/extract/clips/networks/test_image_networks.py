@@ -12,29 +12,29 @@ import pytest
 import torch
 from PIL import Image
 
-from features.cli.weights import get_shown
-from features.config.stages import unfrozen
+from features.cli.weights import download_one
+from features.config.stages import unfreeze_recipe
 from features.errors import ConfigError, MissingWeights, WeightsError
 from features.extract.adapters import timm_models
 from features.extract.clips import timm as backend
 from features.extract.clips.recipe import ClipsRecipe
-from features.extract.clips.table import ClipRows, joined
+from features.extract.clips.table import ClipRows, concatenate_rows
 from features.extract.feature import Machine
-from features.extract.runtime.torchvision_shim import torchvision
+from features.extract.runtime.torchvision_shim import import_torchvision
 from tests.extract.clips.conftest import Film
 from tests.extract.clips.networks.closed_form import difference
 from tests.extract.clips.networks.test_network_backends import recipe, shown
 from tests.extract.conformance import panned
 from tests.support.model_hub import running_model_hub
 
-torchvision()
+import_torchvision()
 timm: Any = pytest.importorskip("timm")
 FRAMES = panned(4, 190, 251, (1, 1))
 
 
 def test_mobilenet_is_torchvisions_with_old_and_new_names(shared: Path, tmp_path: Path) -> None:
     file = shared / "weights" / "mobilenet_v2_imagenet.pt"
-    network = torchvision("torchvision.models").mobilenet_v2().eval()
+    network = import_torchvision("torchvision.models").mobilenet_v2().eval()
     old = torch.load(file, weights_only=True)
     renamed = dict(zip(network.state_dict(), old.values(), strict=False))
     network.load_state_dict(renamed, strict=False)
@@ -57,7 +57,7 @@ def saved(folder: Path, name: str, **stated: Any) -> Path:
 
 
 def features(made: ClipsRecipe) -> np.ndarray:
-    rows: ClipRows = joined(list(made.source.load(Machine()).clips(Film(FRAMES), lambda frames: None)))
+    rows: ClipRows = concatenate_rows(list(made.source.load(Machine()).clips(Film(FRAMES), lambda frames: None)))
     return rows.features[:, 0]
 
 
@@ -96,14 +96,14 @@ def test_the_file_the_rule_and_timms_release_are_the_identity(tmp_path: Path, mo
     place = saved(tmp_path, "test_vit")
     choice = {"backend": "timm", "model": "test_vit.mine"}
     made = recipe(choice, tmp_path)
-    assert unfrozen(json.loads(json.dumps(made.frozen()))) == made and not made.untrained
+    assert unfreeze_recipe(json.loads(json.dumps(made.frozen()))) == made and not made.untrained
     assert recipe({**choice, "model": str(place)}, tmp_path).digest == made.digest
     others = [recipe({**choice, "crops": "torchvision"}, tmp_path)]
     stated = json.loads((place / "config.json").read_text())
     stated["pretrained_cfg"]["crop_pct"] = 0.5
     (place / "config.json").write_text(json.dumps(stated))
     others.append(recipe(choice, tmp_path))
-    monkeypatch.setattr(timm_models, "release", lambda: "0.9")
+    monkeypatch.setattr(timm_models, "timm_version", lambda: "0.9")
     others.append(recipe(choice, tmp_path))
     assert len({made.digest, *(other.digest for other in others)}) == 4
     with pytest.raises(WeightsError, match=r"the recipe needs timm 1\..*, but 0\.9 is installed; start the run again"):
@@ -169,7 +169,7 @@ def test_the_rules_of_nearly_all_models_can_be_followed() -> None:
     for name in timm.list_models(pretrained=True):
         stated = {key: value for key, value in timm.get_pretrained_cfg(name).to_dict().items() if value is not None}
         try:
-            backend.picture_size(timm_models.USUAL | stated)
+            backend.size_fields(timm_models.DEFAULT_PREPROCESSING | stated)
         except ConfigError as error:
             assert "cannot reproduce this model's preprocessing" in str(error)
             refused.append(name)
@@ -192,7 +192,7 @@ def test_a_missing_model_is_had_by_the_name_that_its_message_says(tmp_path: Path
         if name == "test_vit":
             with pytest.raises(MissingWeights) as missing:
                 recipe(choice, weights)
-            assert get_shown(missing.value.name, weights) == weights / "timm" / "test_vit.r160_in1k"
+            assert download_one(missing.value.name, weights) == weights / "timm" / "test_vit.r160_in1k"
         assert features(recipe(choice, weights)).shape == (4, 64)
     with pytest.raises(WeightsError, match=r"/timm/nothing does not exist, or is private; check its name"):
-        get_shown("hf-hub:timm/nothing", weights)
+        download_one("hf-hub:timm/nothing", weights)

@@ -10,7 +10,7 @@ from torch import Tensor
 
 from features.errors import ConfigError, PackageMissing, SourceError, WeightsError
 from features.extract.clips import image_text
-from features.extract.clips.inception import Inception
+from features.extract.clips.inception import InceptionI3d
 from features.extract.clips.network import NetworkBackend, NetworkRecipe
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.feature import Machine
@@ -104,14 +104,14 @@ def saved(folder: Path, content: dict[str, Any], name: str = "i3d.pt") -> dict[s
 @pytest.fixture(scope="module")
 def parameters() -> dict[str, Tensor]:
     torch.manual_seed(0)
-    return Inception(3, "slash").state_dict()
+    return InceptionI3d(3, "slash").state_dict()
 
 
 @pytest.mark.parametrize("prefix", ["", "module."], ids=["plain", "from DataParallel"])
 def test_a_file_is_the_network(tmp_path: Path, parameters: dict[str, Tensor], prefix: str) -> None:
     choice = saved(tmp_path, {f"{prefix}{name}": value for name, value in parameters.items()})
     network = backend(choice, tmp_path)
-    plain = Inception(3, "port_head").eval()
+    plain = InceptionI3d(3, "port_head").eval()
     plain.load_state_dict(parameters)
     with torch.inference_mode():
         expected = plain(clip(3, 16, 32, 32)).mean((2, 3, 4))
@@ -133,7 +133,7 @@ def test_a_file_with_other_classes_gives_features_but_no_logits(tmp_path: Path, 
 
 
 def test_weights_of_flow_are_not_those_of_pictures(tmp_path: Path) -> None:
-    choice = saved(tmp_path, Inception(2, "slash").state_dict())
+    choice = saved(tmp_path, InceptionI3d(2, "slash").state_dict())
     with pytest.raises(WeightsError, match=r"i3d.pt is not an Inception I3D network for 3 channels.*size mismatch"):
         backend(choice, tmp_path)
 
@@ -147,7 +147,7 @@ def test_weights_of_another_network_are_refused(tmp_path: Path, parameters: dict
 
 @pytest.mark.slow
 def test_clip_reads_the_image_encoder_of_a_whole_network(tmp_path: Path) -> None:
-    encoder = image_text.clip_network("ViT-B-32-quickgelu").visual
+    encoder = image_text.build_clip("ViT-B-32-quickgelu").visual
     whole = {f"visual.{name}": value.half() for name, value in encoder.state_dict().items()}
     torch.save(whole | {"logit_scale": torch.ones(())}, tmp_path / "vit.pt")
     network = backend({"preset": "clip", "weights": "vit.pt"}, tmp_path)

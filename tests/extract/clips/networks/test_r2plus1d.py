@@ -3,14 +3,14 @@
 import torch
 
 from features.extract.clips.r2plus1d_network import R2Plus1d
-from features.extract.runtime.accelerate import accelerated
-from features.extract.runtime.networks import drawn
-from features.extract.runtime.torchvision_shim import torchvision
+from features.extract.runtime.accelerate import optimize_for_inference
+from features.extract.runtime.networks import init_random
+from features.extract.runtime.torchvision_shim import import_torchvision
 from tests.extract.clips.networks.closed_form import clip, difference
 
 
 def test_it_is_torchvisions_network() -> None:
-    theirs, ours = drawn(torchvision("torchvision.models.video").r2plus1d_18, 3), drawn(R2Plus1d, 3)
+    theirs, ours = init_random(import_torchvision("torchvision.models.video").r2plus1d_18, 3), init_random(R2Plus1d, 3)
     expected, found = theirs.state_dict(), ours.state_dict()
     assert list(found) == list(expected)
     assert all(torch.equal(found[name], expected[name]) for name in expected)
@@ -19,4 +19,4 @@ def test_it_is_torchvisions_network() -> None:
     with torch.inference_mode():
         vectors = theirs(shown)
         assert difference(ours(shown).mean((2, 3, 4)), vectors) < 1e-6
-        assert difference(accelerated(ours.layers())(shown).mean((2, 3, 4)), vectors) < 1e-5
+        assert difference(optimize_for_inference(ours.layers())(shown).mean((2, 3, 4)), vectors) < 1e-5

@@ -9,10 +9,11 @@ import pytest
 import torch
 
 from features.errors import WeightsError
-from features.extract.clips.resnet3d import ResNet3d, read_parameters, torch_names
+from features.extract.clips.resnet3d import ResNet3d
+from features.extract.clips.resnet3d_weights import read_parameters, to_torch_names
 from features.extract.pretrained.weights import find_weights
-from features.extract.runtime.accelerate import accelerated
-from features.extract.runtime.networks import drawn, filled
+from features.extract.runtime.accelerate import optimize_for_inference
+from features.extract.runtime.networks import init_random, load_parameters
 from tests.extract.clips.networks.closed_form import clip, difference, parameters, sampled
 from tests.support.paths import GOLDEN_DIR
 
@@ -24,7 +25,7 @@ LARGE = ["16x224x224", "32x224x224", "nl_32x224x224"]
 
 def network(name: str) -> ResNet3d:
     made = ResNet3d(non_local=name.startswith("nl_"))
-    return filled(made, parameters(made), "closed form", "a ResNet-50 I3D")
+    return load_parameters(made, parameters(made), "closed form", "a ResNet-50 I3D")
 
 
 def check(name: str, folder: Path) -> None:
@@ -39,7 +40,7 @@ def check(name: str, folder: Path) -> None:
                 assert difference(*sampled(maps, golden, layer.replace("relu", "conv1"))) < SAME
         assert difference(maps.mean((2, 3, 4))[0], golden["avgpool"]) < SAME
         assert np.abs(made.fc(maps.mean((2, 3, 4)))[0].numpy() - golden["logits"]).max() < 2e-3
-        fast = accelerated(made.layers())(shown)
+        fast = optimize_for_inference(made.layers())(shown)
     assert difference(*sampled(fast.contiguous(), golden, "layer4")) < SAME
     assert difference(fast.mean((2, 3, 4))[0], golden["avgpool"]) < SAME
 
@@ -58,11 +59,11 @@ def test_so_they_are_for_clips_of_224_pixels(shared: Path, name: str) -> None:
 
 @pytest.mark.parametrize("size", [(16, 32, 32), (10, 37, 50), (21, 64, 45)])
 def test_a_batch_of_odd_sizes_gives_what_its_clips_give_alone(size: tuple[int, int, int]) -> None:
-    plain = drawn(lambda: ResNet3d(non_local=True), 1)
+    plain = init_random(lambda: ResNet3d(non_local=True), 1)
     shown = torch.cat([clip(3, *size).roll(step, 3) for step in range(9)])
     with torch.inference_mode():
         expected = torch.cat([plain(some) for some in torch.split(shown, 1)])
-        assert difference(accelerated(plain.layers())(shown), expected) < SAME
+        assert difference(optimize_for_inference(plain.layers())(shown), expected) < SAME
 
 
 def test_non_local_blocks_add_exactly_the_published_parameters() -> None:
@@ -91,7 +92,7 @@ CAFFE2 = {
 
 @pytest.mark.parametrize(("blob", "name"), CAFFE2.items())
 def test_blobs_come_under_their_new_names(blob: str, name: str) -> None:
-    assert torch_names({blob: 1, f"{blob}_momentum": 2, "lr": 3, "model_iter": 4}) == {name: 1}
+    assert to_torch_names({blob: 1, f"{blob}_momentum": 2, "lr": 3, "model_iter": 4}) == {name: 1}
 
 
 def blob_name(name: str) -> str:
@@ -118,7 +119,7 @@ def test_a_caffe2_file_becomes_the_network(tmp_path: Path, non_local: bool, wrap
     (tmp_path / "i3d.pkl").write_bytes(pickle.dumps({"blobs": blobs} if wrapped else blobs, protocol=2))
     read = read_parameters(find_weights("i3d.pkl", [tmp_path]))
     assert set(read) == set(values)
-    loaded = filled(ResNet3d(non_local), read, "i3d.pkl", "a ResNet-50 I3D")
+    loaded = load_parameters(ResNet3d(non_local), read, "i3d.pkl", "a ResNet-50 I3D")
     assert all(torch.equal(loaded.state_dict()[name], value) for name, value in values.items())
 
 

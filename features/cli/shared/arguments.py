@@ -1,0 +1,73 @@
+"""Command-line options and value parsers that several commands share."""
+
+import argparse
+from pathlib import Path
+
+from features.installation import DEFAULT_CONFIG_FILE, find_config_file
+
+DEFAULT_CONFIG = DEFAULT_CONFIG_FILE
+
+
+def add_store(parser: argparse.ArgumentParser) -> None:
+    """Add the --store option."""
+    parser.add_argument(
+        "--store",
+        metavar="DIR",
+        help="feature store to use (default: $FEATURES_STORE, `store` in config.yaml, ./store)",
+    )
+
+
+def add_json(parser: argparse.ArgumentParser) -> None:
+    """Add the --json option."""
+    parser.add_argument("--json", action="store_true", help="print the result as JSON")
+
+
+def add_config(parser: argparse.ArgumentParser, use: str = "default: config.yaml") -> None:
+    """Add the --config-file and --config options. `use` ends the help text of --config-file."""
+    use = f"config file, or the name of a bundled config such as ucsdped2; {use}"
+    parser.add_argument("--config-file", type=find_config_file, default=DEFAULT_CONFIG, metavar="FILE", help=use)
+    parser.add_argument("--config", nargs="*", default=[], metavar="KEY=VALUE", help="override keys of the config file")
+
+
+def add_lookup_options(parser: argparse.ArgumentParser) -> None:
+    """Add the options that select the store, project and config in which names are resolved."""
+    parser.add_argument(
+        "--project",
+        metavar="DIR",
+        help="resolve names in this project folder, or in `all` projects (default: the current project)",
+    )
+    add_config(parser, "limits names to this config (default: all of the project; settings from config.yaml)")
+    add_store(parser)
+
+
+def add_artifact(parser: argparse.ArgumentParser) -> None:
+    """Add the ARTIFACT argument."""
+    parser.add_argument(
+        "artifact", metavar="ARTIFACT", help="artifact, given as a key prefix, DATASET/VIDEO/KIND or NAME/KIND"
+    )
+
+
+def add_source(parser: argparse.ArgumentParser) -> None:
+    """Add the --source option."""
+    parser.add_argument("--source", type=Path, metavar="PATH", help="path of the source video, if no config lists it")
+
+
+def natural(word: str) -> int:
+    """Parse a non-negative integer. Raises ValueError otherwise."""
+    if not word.isdecimal():
+        raise ValueError(word)
+    return int(word)
+
+
+def positive(word: str) -> int:
+    """Parse a positive integer. Raises ValueError otherwise."""
+    if natural(word) == 0:
+        raise ValueError(word)
+    return int(word)
+
+
+def above_zero(word: str) -> float:
+    """Parse a positive, finite number. Raises ValueError otherwise."""
+    if not 0 < float(word) < float("inf"):
+        raise ValueError(word)
+    return float(word)

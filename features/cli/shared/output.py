@@ -1,0 +1,55 @@
+"""Formatting of command output: JSON, tables and nested values."""
+
+import argparse
+import json
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, Any
+
+from features.utils.formatting import printable
+
+if TYPE_CHECKING:
+    from features.forensics.compare.finding import Finding
+
+
+def print_result(args: argparse.Namespace, result: Any, text: Callable[[], str]) -> None:
+    """Print `result` as JSON if --json is set, otherwise `text()`."""
+    print(json.dumps(result, ensure_ascii=False, indent=1, default=str) if args.json else text())
+
+
+def format_table(head: Sequence[str], rows: Sequence[Sequence[Any]]) -> str:
+    """Format rows as aligned columns, with numbers right-aligned and control characters escaped."""
+    cells = [[printable(str(cell)) for cell in row] for row in (head, *rows)]
+    lines = [""] * len(cells)
+    for column in zip(*cells, strict=True):
+        width = max(map(len, column))
+        right = bool(rows) and all(cell[:1].isdigit() for cell in column[1:])
+        lines = [
+            f"{line}{cell.rjust(width) if right else cell.ljust(width)}  "
+            for line, cell in zip(lines, column, strict=True)
+        ]
+    return "\n".join(line.rstrip() for line in lines)
+
+
+def format_findings(findings: Iterable["Finding"]) -> list[str]:
+    """Format one line per finding; `*` marks a difference."""
+    listed = list(findings)
+    width = max(len(finding.topic) for finding in listed)
+    return [f"{each.topic:{width}}  {' ' if each.alike else '*'} {printable(each.said)}" for each in listed]
+
+
+def format_source_names(meta: Mapping[str, Any]) -> str:
+    """Format the names of an artifact's source videos in parentheses, or "" if it has none."""
+    names = meta.get("names", [])
+    return f" ({', '.join(map(printable, names[:3]))}{', ...' if len(names) > 3 else ''})" if names else ""
+
+
+def format_nested(value: Mapping[str, Any], depth: int = 1) -> Iterator[str]:
+    """Format nested values as indented lines. A long list is reduced to its length and first entry."""
+    for name, entry in value.items():
+        if isinstance(entry, dict) and entry:
+            yield f"{'  ' * depth}{name}"
+            yield from format_nested(entry, depth + 1)
+        elif isinstance(entry, list) and len(entry) > 6:
+            yield f"{'  ' * depth}{name}: {len(entry)} entries, the first {json.dumps(entry[0], ensure_ascii=False)}"
+        else:
+            yield f"{'  ' * depth}{name}: {entry if isinstance(entry, str) else json.dumps(entry, ensure_ascii=False)}"

@@ -1,0 +1,123 @@
+"""Building the config of a run from command-line arguments."""
+
+import argparse
+import os
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from features.cli.shared import arguments, configs, stores
+from features.errors import ConfigError
+from features.utils.paths import escape_path
+
+DEFAULT_WEIGHT_DIRS = [Path("weights")]
+
+
+def uses_defaults(args: argparse.Namespace) -> bool:
+    """Return whether this runs the default detector on the user's videos, without a config file."""
+    return bool(args.videos or args.test) and args.config_file is arguments.DEFAULT_CONFIG
+
+
+def prepare_config(args: argparse.Namespace) -> tuple[Path, dict[str, Any] | None]:
+    """Return (config file, None) to run an existing file, or (new file, its keys) for VIDEOS or overrides."""
+    from features.config.defaults import default_model, read_marks, with_marks
+    from features.config.schema import expand_paths, read_config_keys
+
+    videos, changes = args.videos or args.test, configs.parse_overrides(args.config)
+    if videos is None and args.normal:
+        raise ConfigError("--normal only gives the training videos; also pass the videos to score: features run VIDEOS")
+    if args.search and not uses_defaults(args):
+        raise ConfigError(
+            "--search requires VIDEOS and no config file; in a config, add things: siglip under 'features'"
+        )
+    if args.weights != DEFAULT_WEIGHT_DIRS and not uses_defaults(args):
+        changes = {"weights": [escape_path(str(folder.absolute())) for folder in args.weights], **changes}
+    if videos is None and not changes:
+        file = configs.config_to_run(args)
+        if not file.exists() or _is_utf8(file):  # Snakemake reads only UTF-8
+            return file, None
+    if uses_defaults(args):
+        values = _default_config(args, videos)
+    else:
+        values = expand_paths(
+            configs.config_file_keys(args) if args.config else read_config_keys(configs.config_to_run(args))
+        )
+        values |= _videos_for_config(args, videos, values) if videos else {}
+    values |= expand_paths(changes)
+    file = Path(values.get("work", "work"), "config.yaml")
+    if uses_defaults(args) and "models" not in changes:
+        values["models"] = [default_model(values["features"])]
+        if not args.new_defaults:
+            values |= _kept_choices(values, expand_paths(configs.config_values(file)), "features" in changes)
+    if videos and values.get("models") and not read_marks(values):
+        values["models"] = with_marks(values["models"], read_marks(configs.config_values(file)))
+    return file, values
+
+
+def _kept_choices(values: Mapping[str, Any], previous: Mapping[str, Any], features_given: bool) -> dict[str, Any]:
+    """Return a project's existing features and models if the current defaults would replace them, with a notice."""
+    from features.config.defaults import choices_to_keep
+
+    kept = choices_to_keep(values, previous, features_given)
+    if kept:
+        models = [model["name"] if isinstance(model, Mapping) else model for model in kept["models"]]
+        print(
+            f"{values['dataset']['as']} keeps its features ({', '.join(kept['features'])}) and its model "
+            f"({', '.join(models) or 'none'}); to switch to the current defaults, add --new-defaults"
+        )
+    return kept
+
+
+def _videos_for_config(args: argparse.Namespace, videos: Path, config: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the keys that point a config file at VIDEOS, with a work folder apart from the default detector's."""
+    normal = {"normal": os.path.normpath(args.normal.absolute())} if args.normal else {}
+    keys = location_keys(args, videos, args.name, **normal)
+    dataset = config.get("dataset", {})
+    dataset = {"name": dataset} if isinstance(dataset, str) else dict(dataset)
+    if dataset.get("name", "folder") not in ("folder", "plaza"):  # VIDEOS is the root of a public dataset
+        keys["dataset"] = {**dataset, **({"as": args.name} if args.name else {}), **normal}
+    elif dataset.get("name") != "plaza":
+        keys["dataset"] = {**keys["dataset"], **dataset, **({"as": args.name} if args.name else {}), **normal}
+    folders = config.get("weights", "weights")
+    return {
+        **keys,
+        "work": config.get("work", f"{keys['work']}-{args.config_file.stem}"),
+        "weights": [str(Path(folder).absolute()) for folder in (folders if isinstance(folders, list) else [folders])],
+    }
+
+
+def _is_utf8(file: Path) -> bool:
+    try:
+        file.read_text(encoding="utf-8")
+    except UnicodeDecodeError:
+        return False
+    return True
+
+
+def _default_config(args: argparse.Namespace, videos: Path) -> dict[str, Any]:
+    """Build the default config for the user's videos. Paths are absolute, so it works from any folder."""
+    from features.config.defaults import default_features, search_features
+    from features.config.event_labeler import default_labeler_keys
+
+    normal = {"normal": os.path.normpath(args.normal.absolute())} if args.normal else {}
+    return {
+        **location_keys(args, videos, args.name, **normal),
+        "weights": [str(folder.absolute()) for folder in args.weights],
+        "features": default_features(args.weights) | (search_features(args.weights) if args.search else {}),
+        **default_labeler_keys(args.weights),
+    }
+
+
+def location_keys(args: argparse.Namespace, videos: Path, name: str | None, **options: Any) -> dict[str, Any]:
+    """Return the config keys that locate the videos, the store and the work folder. `options` go to the dataset."""
+    if not videos.exists():
+        raise ConfigError(f"{videos} is neither a folder nor a video; check the path")
+    root = os.path.normpath(videos.absolute())
+    name = name or Path(root).name
+    work = Path("work", name.replace("{", "(").replace("}", ")"))  # Snakemake treats braces as wildcards
+    return {
+        "dataset": {"name": "folder", "as": name, **options},
+        "root": root,
+        "store": [str(path.absolute()) for path in stores.store_paths(args)],
+        "work": str(work.absolute()),
+    }

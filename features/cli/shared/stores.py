@@ -1,0 +1,113 @@
+"""Opening the stores that the options select, and resolving names in them."""
+
+import argparse
+import os
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from features.cli.shared.arguments import DEFAULT_CONFIG
+from features.cli.shared.configs import config_values, load_config_from_args, parse_overrides
+from features.errors import ConfigError, NotStored
+from features.store.library import Library
+from features.store.linked import with_linked_stores
+from features.store.naming import RESULT_KEYS, config_name
+from features.store.ranges import is_remote
+from features.store.remote import RemoteStore
+from features.store.store import Store
+from features.utils.paths import expand_path
+from features.utils.quoting import quote_shell, shell_command
+
+if TYPE_CHECKING:
+    from features.datasets.base import Video
+
+
+def store_paths(args: argparse.Namespace) -> list[Path]:
+    """Return the store folders from --store, --config store=, $FEATURES_STORE, the config file, or ./store.
+
+    The first of these that is set wins; a config may list several stores. Raises ConfigError if a store is a URL or the
+    config file cannot be read.
+    """
+    explicit = args.store or parse_overrides(getattr(args, "config", [])).get("store")
+    configured = (
+        explicit
+        or os.environ.get("FEATURES_STORE")
+        or config_values(getattr(args, "config_file", DEFAULT_CONFIG)).get("store")
+    )
+    entries = configured if isinstance(configured, list) else [configured]
+    paths = [str(path) for path in entries if path] or ["store"]
+    if url := next(filter(is_remote, paths), ""):
+        raise ConfigError(
+            f"{url} is not a local folder; copy the features you need with: features pull {quote_shell(url)} NAME"
+        )
+    return [Path(expand_path(path)) for path in paths]
+
+
+def open_stores(args: argparse.Namespace) -> Store:
+    """Open the store. It also reads from the config's other stores, or else from those that earlier runs used."""
+    first, *others = store_paths(args)
+    if others and not first.exists():  # created by the first run
+        first, *others = others
+    return Store(first, others=others) if others else with_linked_stores(Store(first), named=False)
+
+
+def open_writable_store(args: argparse.Namespace) -> Store:
+    """Open only the store that runs write to."""
+    return Store(store_paths(args)[0])
+
+
+def open_library(args: argparse.Namespace, only: Store | RemoteStore | None = None) -> Library:
+    """Open the stores (or `only` one) as a library, with the names that --project and --config-file select."""
+    changes = parse_overrides(args.config)
+    # `is`, not `==`: an explicit `--config-file config.yaml` limits names to that config.
+    chosen = args.config_file is not DEFAULT_CONFIG or not changes.keys().isdisjoint(RESULT_KEYS)
+    return Library(
+        only or open_stores(args), args.project, config_name([args.config_file], changes) if chosen else None
+    )
+
+
+def split_video_name(library: Library, name: str) -> tuple[str, str]:
+    """Split `DATASET/VIDEO`. Both parts may contain slashes; the longest matching dataset wins.
+
+    Raises NotStored if no dataset matches.
+    """
+    name = library.called(name)
+    matches = [dataset for dataset in library.datasets() if name.startswith(f"{dataset}/")]
+    if not matches:
+        available = ", ".join(library.datasets()) or "none"
+        raise NotStored(f"{name!r} does not start with a dataset in {library.store}; available: {available}")
+    dataset = max(matches, key=len)
+    return dataset, name[len(dataset) + 1 :]
+
+
+def select_videos(library: Library, name: str) -> list[tuple[str, str]]:
+    """Return the (dataset, video) pairs for the name of a video, a folder of videos or a dataset.
+
+    Raises NotStored if no video matches.
+    """
+    name = library.called(name)
+    dataset, prefix = (name, "") if name in library.datasets() else split_video_name(library, name)
+    videos = library.videos(dataset)
+    matches = [video for video in videos if not prefix or video == prefix or video.startswith(f"{prefix}/")]
+    if not matches:
+        raise NotStored(
+            f"no video {prefix!r} in {dataset}; `{shell_command('features ls', dataset)}` lists {len(videos)}"
+        )
+    return [(dataset, video) for video in matches]
+
+
+def find_source_video(args: argparse.Namespace, dataset: str, video: str) -> "Video":
+    """Find the source video: from --source, or in the dataset of a config. Raises ConfigError otherwise."""
+    from features.config.schema import load_config
+    from features.datasets.base import Video
+    from features.exchange.view.videos import find_listed_video
+
+    if args.source:
+        return Video(video, args.source, "test")
+    if args.config_file.is_file() and (source := find_listed_video(load_config_from_args(args), dataset, video)):
+        return source
+    # The dataset may come from another config of this store, such as one that `features run` generated.
+    roots = [root for root in open_library(args).roots_of(dataset) if root.config]
+    for file in (Path(root.path, str(root.config)) for root in roots):
+        if file.is_file() and (source := find_listed_video(load_config(file), dataset, video)):
+            return source
+    raise ConfigError(f"cannot find the source video of {dataset}/{video}; pass --source PATH or --config-file FILE")

@@ -1,0 +1,75 @@
+"""Loading the recipes and trained models of an earlier run, to score new videos."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from features.config.stages import Stages
+from features.errors import ConfigError
+from features.extract.adapters.huggingface import find_recorded_weights
+from features.recipe import Weights
+from features.store.library import Library
+from features.store.manifest import Manifest
+
+SEARCH_FEATURE = "things"  # used only for text search; no model reads it
+
+
+def load_trained_stages(library: Library, learned: str, weights: Sequence[Path] = (Path("weights"),)) -> Stages:
+    """Load the recipes of the latest training run, with the keys of its trained models.
+
+    `learned` is a dataset name, or a config file if several configs trained on the same dataset. `weights` are the
+    folders to search for weight files that have moved since.
+
+    Raises StoreError if the store knows neither name, ConfigError if there is no trained model or it comes from an
+    incompatible version, and MissingWeights.
+    """
+    root = find_training_manifest(library, learned)
+    frozen = relocate_weights(root.frozen, weights)
+    try:
+        stages = Stages.unfrozen(frozen)
+    except ConfigError as error:
+        reason = str(error).partition("; ")[0]
+        raise ConfigError(
+            f"the model trained on {learned!r} cannot be used ({reason}); run that dataset again"
+        ) from None
+    by_label = {name.partition("/")[2]: key for name, key in root.named["model"].items()}
+    models = [replace(model, learned=by_label[model.label]) for model in stages.models]
+    # Scoring a new video does not include the search embeddings, which take far longer.
+    recipes = {name: recipe for name, recipe in stages.recipes.items() if recipe.kind != SEARCH_FEATURE}
+    return replace(stages, recipes=recipes, models=tuple(models), skipped={})
+
+
+def find_training_manifest(library: Library, learned: str) -> Manifest:
+    """Return the manifest of the latest training run. See `load_trained_stages` for `learned` and the errors."""
+    roots = [root for root in library.roots if root.config == learned] or library.roots_of(learned)
+
+    def rank(root: Manifest) -> tuple[bool, bool]:
+        """Sort training runs first. `run VIDEOS --config-file` does not displace the default detector."""
+        return bool(root.frozen.get("learned")), str(root.config).startswith(f"work/{learned}-")
+
+    for root in sorted(roots, key=rank):
+        keys = root.named.get("model", {})
+        if root.frozen and keys and all(library.store.has("model", key) for key in keys.values()):
+            return root
+    raise ConfigError(f"no model has been trained on {learned!r} yet; run that dataset with a model first")
+
+
+def relocate_weights(frozen: Any, folders: Sequence[Path]) -> Any:
+    """Update the weight file paths in frozen recipes, or recipe contents, to their current local paths."""
+    if isinstance(frozen, list):
+        return [relocate_weights(entry, folders) for entry in frozen]
+    if not isinstance(frozen, Mapping):
+        return frozen
+    if {"name", "sha256"} <= frozen.keys() <= {*Weights.model_fields}:
+        if frozen.get("path") and Path(frozen["path"]).exists():
+            return frozen
+        located = find_recorded_weights(frozen["name"], folders)
+        return {**frozen, "path": located.path} if located.sha256 == frozen["sha256"] else frozen
+    return {name: relocate_weights(entry, folders) for name, entry in frozen.items()}
+
+
+def trained_datasets(library: Library) -> list[str]:
+    """Return the datasets that models were trained on, excluding those that were only scored."""
+    roots = [root for root in library.roots if root.named.get("model") and not root.frozen.get("learned")]
+    return sorted({dataset for root in roots for dataset in root.datasets})

@@ -1,0 +1,39 @@
+"""Writing and recognizing generated config files."""
+
+import os
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from features.config.schema import expand_paths
+from features.installation import snakemake_command
+from features.utils.atomic import write_text
+from features.utils.paths import escape_path
+from features.utils.quoting import quote_shell
+
+# The first line identifies generated files (see `is_generated_config`), so it must not change.
+GENERATED_HEADER = """\
+# Written by a command of `features`, and written anew by the next one. To change it, copy it, and name the copy:
+#   features run --config-file COPY
+# To run it with Snakemake directly, locally or on a cluster:
+#   {local} --cores 4 --configfile {file}
+#   {cluster} --configfile {file}
+"""
+
+
+def write_config(file: Path, values: Mapping[str, Any]) -> None:
+    """Write a config file with a usage header. Its paths are literal, so any `$` in them is escaped."""
+    # Flow style puts each row of numbers in a mark on one line.
+    style: dict[str, Any] = {"default_flow_style": None, "width": 120, "sort_keys": False, "allow_unicode": True}
+    text = yaml.safe_dump(expand_paths(values, escape_path), **style)
+    header = GENERATED_HEADER.format(
+        file=quote_shell(os.path.relpath(file)), local=snakemake_command(), cluster=snakemake_command("slurm")
+    )
+    write_text(file, header + text)
+
+
+def is_generated_config(file: Path) -> bool:
+    """Return whether `write_config` generated this file. Any other config belongs to the user."""
+    return file.read_text(encoding="utf-8", errors="replace").startswith(GENERATED_HEADER.partition("\n")[0])

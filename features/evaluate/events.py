@@ -1,0 +1,116 @@
+"""The top events of scored videos, with their reasons and locations, for the report, the commands and alarms."""
+
+import math
+from dataclasses import dataclass, replace
+from itertools import islice
+
+import numpy as np
+
+from features.evaluate.descriptions import NOTHING_UNUSUAL, describe_frequency, describe_measurement, is_common
+from features.evaluate.scores import Scores, SpeedMeasures
+from features.models.events import AnomalyEvent, find_events, median_smooth
+
+MAX_EVENTS_PER_VIDEO = 10
+REASON_RADIUS_SECONDS = 0.25  # objects within this time of the peak determine the reason
+SPEED_WINDOW_SECONDS = 1.0  # the reported speed is averaged over this window around the peak
+SECOND_REASON_FRACTION = 0.5  # a second reason is named if it reaches this fraction of the first reason's score
+
+
+@dataclass(frozen=True)
+class DescribedEvent:
+    """An event, with its most anomalous object and a description.
+
+    reason  the model's reason, such as `too fast`; "" if the model gives none
+    box     x1, y1, x2, y2 in pixels, in frame `frame`; None if the model does not score objects
+    amount  the measurement in words, such as `too fast: 3.1 times the usual speed here`; "" if there is none
+    rarity  how often this occurs in normal video, in words; "" if unknown
+    common  whether it occurs too often in normal video to be called unusual
+    """
+
+    moment: AnomalyEvent
+    reason: str = ""
+    box: tuple[float, float, float, float] | None = None
+    frame: int = 0
+    amount: str = ""
+    rarity: str = ""
+    common: bool = False
+
+    @property
+    def told(self) -> str:
+        """The full description in one line; "" for models without measurements, whose score is more informative."""
+        return "; ".join(filter(None, (self.amount, self.rarity)))
+
+    def called(self, name: str) -> "DescribedEvent":
+        """Return a copy whose description starts with the object's name, such as `a bicycle`.
+
+        The event is unchanged if the name is empty or nothing is unusual.
+        """
+        if not name or self.amount == NOTHING_UNUSUAL:
+            return self
+        amount = self.amount and f"{name}, {self.amount}"
+        return replace(self, amount=amount, reason=", ".join(filter(None, (name, self.reason))))
+
+
+def top_events(scores: Scores, source: str, fps: float, most: int = MAX_EVENTS_PER_VIDEO) -> list[DescribedEvent]:
+    """Return up to `most` events of a video, highest first. `source` is its SHA-256, `fps` its scored frame rate."""
+    events = islice(find_events(median_smooth(scores.frames(source), fps), fps), most)
+    objects = scores.objects(source)
+    reasons = scores.object_reasons(source) if scores.reasons else objects[:, 5:]
+    measures = scores.measures(source)
+    return [describe_event(event, objects, reasons, scores.reasons, fps, measures) for event in events]
+
+
+def describe_event(
+    moment: AnomalyEvent,
+    objects: np.ndarray,
+    reasons: np.ndarray,
+    names: tuple[str, ...],
+    fps: float,
+    measures: SpeedMeasures | None = None,
+) -> DescribedEvent:
+    """Find an event's reasons and its most anomalous object.
+
+    objects   (n, 6): frame, x1, y1, x2, y2, score; sorted by frame
+    reasons   (n, r): each reason's contribution to each object's score; `names` (r,) is empty if the model gives none
+    measures  measurements of the same objects; None if the model has none
+    """
+    radius = max(1, round(REASON_RADIUS_SECONDS * fps))
+    near = slice(*np.searchsorted(objects[:, 0], (moment.peak - radius, moment.peak + radius + 1)).tolist())
+    if near.start == near.stop:
+        return DescribedEvent(moment)
+    maxima = reasons[near].max(axis=0)
+    first = int(maxima.argmax())
+    row = near.start + int(reasons[near][:, first].argmax())
+    frame, *box, _ = objects[row].tolist()
+    top_reasons = (
+        [names[each] for each in np.argsort(-maxima)[:2] if maxima[each] >= SECOND_REASON_FRACTION * maxima[first]]
+        if names
+        else []
+    )
+    event = DescribedEvent(moment, ", ".join(top_reasons), tuple(box), int(frame))
+    if measures is None:
+        return event
+    times = (
+        math.nan
+        if np.isnan(measures.times[row])
+        else _mean_speed_ratio(objects[:, 0], measures.times, moment.peak, fps)
+    )
+    compared = moment.score, measures.normal
+    return replace(
+        event,
+        amount=describe_measurement(top_reasons, times, *compared),
+        rarity=describe_frequency(*compared),
+        common=is_common(*compared),
+    )
+
+
+def _mean_speed_ratio(frames: np.ndarray, times: np.ndarray, peak: int, fps: float) -> float:
+    """Return the per-frame maximum speed ratio, averaged over the second around a peak.
+
+    A single frame's value may be a flow error. Scores are smoothed over a similar window, so the two rise together.
+    """
+    near = slice(
+        *np.searchsorted(frames, (peak - SPEED_WINDOW_SECONDS * fps / 2, peak + SPEED_WINDOW_SECONDS * fps / 2 + 1))
+    )
+    maxima = [np.fmax.reduce(ratios) for ratios in np.split(times[near], np.flatnonzero(np.diff(frames[near])) + 1)]
+    return float(np.nanmean(maxima))

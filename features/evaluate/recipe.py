@@ -1,0 +1,59 @@
+"""The recipe of an evaluation: its protocols, baselines and oracles, with their versions."""
+
+from collections.abc import Mapping, Sequence
+from typing import ClassVar
+
+from features.evaluate.baselines import BASELINES, available_baselines
+from features.evaluate.oracles import ORACLES
+from features.evaluate.protocols import find_protocols
+from features.extract.tracks.recipe import TracksRecipe
+from features.recipe import Recipe
+
+
+class EvaluationRecipe(Recipe):
+    """The recipe of an evaluation: its protocols, and the baselines and oracles that models are compared with.
+
+    protocols, baselines, oracles   name -> version
+    """
+
+    kind: ClassVar[str] = "evaluation"
+    backend: ClassVar[str] = "protocols"
+
+    version: ClassVar[int] = 6
+
+    protocols: dict[str, int]
+    baselines: dict[str, int]
+    oracles: dict[str, int]
+
+    @property
+    def beside(self) -> frozenset[str]:
+        """The names of the baselines and oracles, which models may not use."""
+        return frozenset((*self.baselines, *self.oracles))
+
+    @property
+    def reads(self) -> tuple[str, ...]:
+        """The features that the baselines need."""
+        return tuple(dict.fromkeys(kind for name in self.baselines for kind in BASELINES[name].reads))
+
+
+def evaluation_recipe(
+    protocols: Sequence[str], features: Mapping[str, Recipe], annotated: bool = False
+) -> EvaluationRecipe:
+    """Build the evaluation recipe for a config's protocols, with every baseline that its features allow.
+
+    features   feature name -> recipe
+    annotated  whether the dataset has video-level labels, which oracles require
+
+    Raises ConfigError for an unknown protocol.
+    """
+    # Baselines need pose tracks. Box tracks do not assign IDs to poses.
+    kinds = [kind for kind, recipe in features.items() if not _is_box_tracks(recipe)]
+    return EvaluationRecipe(
+        protocols={protocol.name: protocol.version for protocol in find_protocols(protocols)},
+        baselines={baseline.name: baseline.version for baseline in available_baselines(kinds, annotated)},
+        oracles={oracle.name: oracle.version for oracle in ORACLES.values()} if annotated else {},
+    )
+
+
+def _is_box_tracks(recipe: Recipe) -> bool:
+    return isinstance(recipe, TracksRecipe) and recipe.rows.kind == "boxes"

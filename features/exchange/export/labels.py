@@ -1,0 +1,77 @@
+"""Export of a dataset's frame labels in the layouts of pose-based trainers."""
+
+from dataclasses import dataclass
+from pathlib import Path
+
+import numpy as np
+
+from features.config.schema import Config
+from features.datasets.files import write_array
+from features.errors import ConfigError
+from features.exchange.export.cube_layouts import CUBE_TRAINERS
+from features.exchange.export.output import file_names, staged_export
+from features.pipeline.run_loader import open_dataset
+from features.registry import nearest
+
+
+@dataclass(frozen=True)
+class LabelLayout:
+    """The format in which a trainer stores a video's frame labels.
+
+    dtype     array dtype
+    abnormal  value of an abnormal frame, 1 or 0; normal frames get the other
+    name      file name, with `{}` for the clip name; the content is npy whatever the suffix
+    splits    the splits that have label files
+    """
+
+    dtype: str
+    abnormal: int
+    name: str
+    splits: tuple[str, ...]
+
+
+LABEL_LAYOUTS = {
+    # orhir/STG-NF @edb5f32: data/ShanghaiTech/gt/test_frame_mask, and the test files of data/UBnormal/gt.
+    "shanghaitech": LabelLayout("uint8", 1, "{}.npy", ("test",)),
+    "ubnormal": LabelLayout("float64", 0, "{}_tracks.txt", ("test",)),
+    # mininiii/STG-NF-AIHub @38f93f3, gen_gt.py: training and test labels share a folder.
+    "aihub": LabelLayout("float64", 1, "{}.npy", ("train", "test")),
+}
+
+
+def write_labels(folder: Path, clip: str, labels: np.ndarray, layout: LabelLayout) -> Path:
+    """Write one video's labels, int8 (frames,) with 1 for abnormal and 0 for normal, and return the path.
+
+    Raises ConfigError if a label is unknown (-1), which no layout can represent.
+    """
+    if (labels < 0).any():
+        frame = int(np.flatnonzero(labels < 0)[0])
+        raise ConfigError(f"{clip}: the label of frame {frame} is unknown, which the layout cannot represent")
+    path = folder / layout.name.format(clip)
+    write_array(path, np.where(labels == 1, layout.abnormal, 1 - layout.abnormal).astype(layout.dtype))
+    return path
+
+
+def export_labels(config: Config, out: Path, layout: str, replace: bool = False) -> str:
+    """Export the frame labels of each video of the config's dataset, and return a one-line summary.
+
+    Raises ConfigError if there are no labels, if a frame's label is unknown, or if an existing file would be
+    overwritten without `replace`.
+    """
+    if layout not in LABEL_LAYOUTS:
+        known = (*LABEL_LAYOUTS, *CUBE_TRAINERS)
+        raise ConfigError(f"unknown label layout {layout!r}{nearest(layout, known)}; choose from: {', '.join(known)}")
+    label_layout, dataset = LABEL_LAYOUTS[layout], open_dataset(config)
+    videos = [video.id for video in dataset.videos() if video.split in label_layout.splits]
+    names = file_names(videos)
+    files = frames = abnormal = 0
+    with staged_export(out, replace) as folder:
+        for video in videos:
+            labels = dataset.labels(video)
+            if labels is not None:
+                write_labels(folder, names[video], labels, label_layout)
+                files, frames, abnormal = files + 1, frames + len(labels), abnormal + int((labels == 1).sum())
+        if not files:
+            raise ConfigError(f"{dataset.name} has no frame labels for {' and '.join(label_layout.splits)} videos")
+    missing = f"; {len(videos) - files} videos have no labels" if files < len(videos) else ""
+    return f"{out}: {files} files, {frames} frames, {abnormal} abnormal{missing}"

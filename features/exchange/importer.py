@@ -1,0 +1,163 @@
+"""Import of precomputed poses, clip features or boxes, by running an import-only plan in this process."""
+
+import logging
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from itertools import compress, starmap
+from pathlib import Path
+from typing import Any
+
+from features.config.resolve import resolve
+from features.config.schema import Config, read_config
+from features.pipeline.ground_truth import video_metadata_json
+from features.pipeline.job import Job
+from features.pipeline.manifest import build_manifest, replace_manifest, stored_manifest
+from features.pipeline.plan import Plan
+from features.pipeline.planner import make_plan
+from features.pipeline.receipts import Receipt, write_receipt
+from features.pipeline.run import Run
+from features.pipeline.run_loader import open_dataset, open_job_run, open_run
+from features.pipeline.steps.extract import extract_batch
+from features.pipeline.steps.index import index_batch
+from features.pipeline.steps.prepare import prepare, validate_videos
+from features.store.commit import delete_file
+from features.store.manifest import Manifest, is_pin, is_superseded, manifest_path, project_of, read_manifests
+from features.store.store import Store
+
+
+@dataclass(frozen=True)
+class ImportResult:
+    """The result of importing one feature.
+
+    videos    number of videos
+    imported  number of artifacts that this import created
+    there     number of artifacts now in the store
+    failed    video ID -> reason for the failure
+    """
+
+    kind: str
+    videos: int
+    imported: int
+    there: int
+    failed: dict[str, str]
+
+
+class RemarkCollector(logging.Handler):
+    """A context manager that collects logged remarks about imported files. Failures are reported in `ImportResult`."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.lines: list[str] = []
+
+    def emit(self, record: logging.LogRecord) -> None:
+        """Record the message if it comes from a remarks logger."""
+        if record.name.endswith(".remarks"):
+            self.lines.append(record.getMessage())
+
+    def __enter__(self) -> "RemarkCollector":
+        logging.getLogger("features").addHandler(self)
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        logging.getLogger("features").removeHandler(self)
+
+
+def import_config(
+    config: Config, kind: str, folder: Path, parameters: Mapping[str, Any], tracks: str | None = None
+) -> tuple[Config, tuple[str, ...]]:
+    """Return the config that imports one feature from a folder, and the features that it produces.
+
+    `parameters` go to the `import` backend. Poses come with `tracks`, which are imported too by default; `off` disables
+    them.
+    """
+    previous = config.features.get(kind)
+    kept = (
+        previous
+        if isinstance(previous, dict) and previous.get("backend") == "import" and "files" not in previous
+        else {}
+    )
+    features: dict[str, Any] = {**config.features, kind: {**kept, "backend": "import", **parameters}}
+    published = {**config.published, kind: folder}
+    kinds: tuple[str, ...] = (kind,)
+    if kind == "poses":
+        features.pop("tracks", None)
+        if tracks != "off":
+            features["tracks"], kinds = tracks or "import", (kind, "tracks")
+    full_config = read_config({**config.model_dump(), "features": features, "published": published, "models": []})
+    return _restrict_config(full_config, kinds), kinds
+
+
+def _restrict_config(config: Config, kinds: Sequence[str]) -> Config:
+    """Restrict a config to these features and their dependencies."""
+    wanted, roles = resolve(config, open_dataset(config).name).to_make(kinds)
+    kept = {kind: choice for kind, choice in config.features.items() if kind in wanted}
+    published = {role: folder for role, folder in config.published.items() if role in roles}
+    return config.model_copy(update={"features": kept, "published": published})
+
+
+def import_all(config: Config, kinds: Sequence[str], named: str) -> list[ImportResult]:
+    """Plan the config, run its jobs and report the result per feature. `named` is the config's name in the store.
+
+    The manifest is written last, so an interrupted import leaves none.
+    """
+    plan = make_plan(config, cores=1, named=named)
+    work: dict[str, Callable[[Job], Receipt]] = {"prepare": prepare, "index": index_batch, "survey": _survey}
+    work |= {kind: partial(extract_batch, feature=kind) for kind in plan.stages.features}
+    computed = {
+        rule: sum(len(receipt.computed) for receipt in _run_batches(plan, rule, job)) for rule, job in work.items()
+    }
+    run = open_run(config)
+    _write_manifest(open_job_run(Job(plan, "survey", "", 1)))
+    return [
+        ImportResult(
+            kind,
+            len(run.videos),
+            computed[kind],
+            int(run.present[kind].sum()),
+            {run.videos[row].id: failure.reason for row, failure in run.failed[kind].items()},
+        )
+        for kind in kinds
+    ]
+
+
+def _survey(job: Job) -> Receipt:
+    return validate_videos(job)[1]
+
+
+def _run_batches(plan: Plan, rule: str, work: Callable[[Job], Receipt]) -> Iterator[Receipt]:
+    for batch in plan.batches.get(rule, ()):
+        receipt = work(Job(plan, rule, batch.id, 1))
+        write_receipt(plan, receipt)
+        yield receipt
+
+
+def _write_manifest(run: Run) -> None:
+    """Write the import's manifest, unless the project's other configs already list all of its artifacts.
+
+    A failed or redundant import therefore never makes a name ambiguous. For a video that failed, another config's
+    artifact remains the only one.
+    """
+    manifest, previous = build_manifest(run, ""), stored_manifest(run)
+    others = [other.features.get(run.called, {}) for other in _other_manifests(run.store, manifest)]
+    stored = {key for name, keys in run.keys.items() for key in compress(keys, run.present[name])}
+    kept: dict[str, dict[str, str]] = {}
+    has_new = False
+    for name, keys in manifest.features[run.called].items():
+        other_keys = [other[name] for other in others if name in other]
+        listed = {source: {other.get(source) for other in other_keys} - {None} for source in keys}
+        kept[name] = {source: key for source, key in keys.items() if key in stored or not listed[source]}
+        has_new = has_new or any(key in stored and key not in listed[source] for source, key in keys.items())
+    if has_new:
+        facts = {run.called: video_metadata_json(run)}
+        replace_manifest(run.store, previous, replace(manifest, features={run.called: kept}, facts=facts))
+    elif previous and (stored or not any(starmap(run.store.has, previous.keys()))):
+        if stored:  # archive the previous manifest, as for a changed config
+            run.store.write_root(previous.earlier_name, previous)
+        delete_file(run.store.path / manifest_path(previous.name))
+
+
+def _other_manifests(store: Store, manifest: Manifest) -> list[Manifest]:
+    """Return the current manifests of the project's other configs."""
+    names = [name for name in store.root_names() if project_of(name) == manifest.project and name != manifest.name]
+    return read_manifests(store.root, [name for name in names if not is_superseded(name) and not is_pin(name)])

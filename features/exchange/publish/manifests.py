@@ -1,0 +1,118 @@
+"""Public copies of manifests, restricted to the published artifacts and free of user names and local paths."""
+
+import json
+import re
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, get_args
+
+from features.config.stages import Stages
+from features.errors import ConfigError
+from features.registry import find
+from features.store.copying import ArtifactId
+from features.store.layout import kind_of
+from features.store.library import Library
+from features.store.manifest import Manifest
+from features.store.naming import RESULT_KEYS
+from features.store.selection import restrict_to_videos, select_by_names
+
+
+def public_manifests(
+    library: Library, names: Sequence[str], files: Collection[ArtifactId], title: str
+) -> list[Manifest]:
+    """Return public manifests for the stored artifacts that `names` select.
+
+    Manifests that merely share keys with the selection are excluded.
+    """
+    roots: dict[str, Manifest] = {}
+    for root in library.roots:
+        selection = select_by_names(root, names)
+        datasets = [name for name in root.datasets if name in selection.videos or selection.results_of(name)]
+        selected = replace(root, features=selection.features, named=selection.named)
+        public = public_manifest(
+            restrict_to_videos(selected, {name: selection.videos.get(name, ()) for name in datasets}), files, title
+        )
+        if any(public.keys()):
+            while public.name in roots:  # config names can collide once their private parts are removed
+                public = replace(public, config=f"{public.config}+")
+            roots[public.name] = public
+    return [*roots.values()]
+
+
+def public_manifest(root: Manifest, wanted: Collection[tuple[str, str]], title: str) -> Manifest:
+    """Restrict a manifest to the `wanted` (kind, key) artifacts and their videos, without its owner or local paths."""
+
+    def kept(feature: str, keys: Mapping[str, str]) -> dict[str, str]:
+        return {name: key for name, key in keys.items() if (kind_of(feature), key) in wanted}
+
+    features = {
+        dataset: {feature: part for feature, keys in listed.items() if (part := kept(feature, keys))}
+        for dataset, listed in root.features.items()
+    }
+    sources = {source for listed in features.values() for keys in listed.values() for source in keys}
+    videos = {
+        name: {video: source for video, source in sources_by_video.items() if source in sources}
+        for name, sources_by_video in root.datasets.items()
+    }
+    public = replace(
+        root,
+        owner="",
+        datasets=videos,
+        facts={name: _filter_facts(text, videos[name]) for name, text in root.facts.items()},
+        path=title,
+        place="",
+        frozen={},
+        config=None if root.config is None else _public_config_name(root.config),
+        features=features,
+        named={kind: kept(kind, keys) for kind, keys in root.named.items()},
+    )
+    return replace(
+        public,
+        asked=reproduction_config(root, {kind_of(feature) for listed in features.values() for feature in listed}),
+    )
+
+
+def _public_config_name(config: str) -> str:
+    """Strip folders from a config's name, and any `--config` overrides that may name other videos or datasets."""
+    files, *changes = re.split(f" (?=(?:{'|'.join(RESULT_KEYS)})=)", config)
+    kept = [change for change in changes if change.startswith(("features=", "protocols=")) and "/" not in change]
+    return " ".join([", ".join(Path(part).name for part in files.split(", ")), *kept])
+
+
+def _filter_facts(facts: str, videos: Collection[str]) -> str:
+    """Restrict the JSON video metadata to these videos."""
+    return json.dumps({video: row for video, row in json.loads(facts).items() if video in videos})
+
+
+def reproduction_config(root: Manifest, kinds: Collection[str]) -> Mapping[str, Any]:
+    """Return the minimal config that reproduces these features as the manifest lists them.
+
+    It is empty if unknown: the recipes come from a `learned` dataset or from another version of the package.
+    """
+    if not root.frozen:  # a published manifest already has a minimal config
+        return root.asked
+    if not kinds:
+        return {}
+    try:
+        needed, roles = Stages.unfrozen(root.frozen).to_make(kinds)
+    except ConfigError:
+        return {}
+    features = {kind: choice for kind, choice in root.asked.get("features", {}).items() if kind in needed}
+    published = {role: folder for role, folder in root.asked.get("published", {}).items() if role in roles}
+    dataset = _with_placeholders(root.asked.get("dataset"))
+    config = {**root.asked, "dataset": dataset, "published": published, "features": features}
+    return {name: value for name, value in config.items() if value} if features.keys() >= {*kinds} else {}
+
+
+def _with_placeholders(dataset: Any) -> Any:
+    """Replace each path option in a config's `dataset` with an upper-case placeholder: `normal: NORMAL`."""
+    if not isinstance(dataset, Mapping):
+        return dataset
+    try:
+        options = find("dataset", str(dataset.get("name"))).offers.model_fields
+    except ConfigError:  # the plug-in is not installed, so any string may be a path
+        paths = {name for name, value in dataset.items() if isinstance(value, str)} - {"name", "as"}
+    else:
+        paths = {name for name, option in options.items() if Path in (option.annotation, *get_args(option.annotation))}
+    return {name: name.upper() if name in paths and value else value for name, value in dataset.items()}

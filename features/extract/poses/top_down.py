@@ -1,0 +1,132 @@
+"""Box selection and cropping for top-down pose estimators."""
+
+from collections.abc import Callable, Iterator, Sequence
+from typing import Annotated, Literal, Protocol
+
+import cv2
+import numpy as np
+from pydantic import AfterValidator, BeforeValidator, Field
+
+from features.errors import ConfigError
+from features.extract.boxes.backend import COLUMNS, DETECTOR, IMPORTED, MOTION
+from features.extract.boxes.recipe import BoxesRecipe
+from features.extract.feature import VideoInput, frames_per_block
+from features.extract.poses.backend import FramePoses, pose_rows
+from features.recipe import Context
+
+# Crops are small, so a batch holds this many in place of each frame.
+CROPS_PER_FRAME = 4
+PERSON = 0
+Origin = Literal["detector", "motion", "imported"]
+ORIGINS: dict[Origin, int] = {"detector": DETECTOR, "motion": MOTION, "imported": IMPORTED}
+SCORE, LABEL, ORIGIN = (COLUMNS.index(name) for name in ("score", "label", "origin"))
+# One or more origins of person boxes, normalised to the order of ORIGINS.
+Origins = Annotated[
+    tuple[Origin, ...],
+    BeforeValidator(lambda value: (value,) if isinstance(value, str) else value),
+    AfterValidator(lambda value: tuple(sorted(set(value), key=ORIGINS.__getitem__))),
+    Field(min_length=1),
+]
+
+# Maps RGB frames (h, w, 3) and their boxes (k, 4 or more) to keypoints (k, 17, 3) in frame pixels.
+KeypointEstimator = Callable[[np.ndarray, Sequence[np.ndarray]], list[np.ndarray]]
+
+
+class TopDownSettings(Protocol):
+    """The box selection settings shared by the recipes of top-down networks."""
+
+    @property
+    def boxes(self) -> BoxesRecipe | None:
+        """The recipe of the boxes."""
+
+    @property
+    def origins(self) -> Origins:
+        """The origins of the boxes to use."""
+
+    @property
+    def min_score(self) -> float:
+        """The minimum score of a person box."""
+
+
+def estimate_in_boxes(
+    recipe: TopDownSettings, video: VideoInput, batch: int, persons: KeypointEstimator
+) -> Iterator[FramePoses]:
+    """Yield each frame's poses in the order of its boxes, keeping one block of frames in memory."""
+    detector = recipe.boxes and recipe.boxes.detector
+    label = detector.person if detector else None
+    table, first = video.upstream["boxes"].table("boxes"), 0
+    for frames in video.blocks(frames_per_block(video.height, video.width, batch)):
+        tables = [table.frame(first + offset) for offset in range(len(frames))]
+        boxes = [select_person_boxes(rows, recipe.origins, recipe.min_score, label) for rows in tables]
+        for rows, joints in zip(boxes, persons(frames, boxes), strict=True):
+            yield pose_rows(rows, joints), None
+        first += len(frames)
+
+
+def require_boxes(context: Context) -> BoxesRecipe:
+    """Return the config's `boxes` recipe. Raises ConfigError if there is none."""
+    boxes = context.recipes.get("boxes")
+    if not isinstance(boxes, BoxesRecipe):
+        raise ConfigError("poses needs boxes; add it under 'features' in the config")
+    return boxes
+
+
+def require_origins(origins: Origins, boxes: BoxesRecipe, backend: str) -> None:
+    """Raise ConfigError unless the boxes include each origin, and any detector used has a person class."""
+    codes = {part.origin for part in boxes.backends}
+    available = [origin for origin, code in ORIGINS.items() if code in codes]
+    if missing := [origin for origin in origins if origin not in available]:
+        raise ConfigError(
+            f"poses backend {backend!r}: origins: no boxes come from {', '.join(missing)}; "
+            f"available: {', '.join(available)}"
+        )
+    if "detector" in origins and boxes.detector and boxes.detector.person is None:
+        raise ConfigError(
+            f"poses backend {backend!r}: the box detector has no person class; use one that has, or name one of its "
+            "classes 'person'"
+        )
+
+
+def select_person_boxes(
+    boxes: np.ndarray, origins: Origins, min_score: float, label: int | None = PERSON
+) -> np.ndarray:
+    """Select the rows of a `boxes` table to estimate poses in, as float32 (k, 5) corners and score.
+
+    `label` is the detector's person label. Boxes with no area are dropped.
+    """
+    chosen = np.isin(boxes[:, ORIGIN], [ORIGINS[origin] for origin in origins])
+    person = (boxes[:, LABEL] == label) & (boxes[:, SCORE] >= min_score)
+    nonempty = (boxes[:, 2:4] > boxes[:, :2]).all(axis=1)
+    kept: np.ndarray = boxes[chosen & nonempty & (person | (boxes[:, ORIGIN] != DETECTOR)), : SCORE + 1]
+    return kept
+
+
+def crop_regions(boxes: np.ndarray, aspect: float, padding: float) -> np.ndarray:
+    """Return the float64 (k, 4) crop regions (left, top, width, height) of boxes (k, 4 or more: x1, y1, x2, y2).
+
+    Each box is scaled about its centre by `padding`, then extended until width / height equals `aspect`, as in
+    GetBBoxCenterScale and TopdownAffine of open-mmlab/mmpose 1.3.2.
+    """
+    corners = boxes[:, :4].astype(np.float64)
+    centres = (corners[:, :2] + corners[:, 2:]) / 2
+    width, height = ((corners[:, 2:] - corners[:, :2]) * padding).T
+    sides = np.stack([np.maximum(width, height * aspect), np.maximum(height, width / aspect)], axis=1)
+    return np.concatenate([centres - sides / 2, sides], axis=1)
+
+
+def warp_crop(frame: np.ndarray, region: np.ndarray, height: int, width: int) -> np.ndarray:
+    """Warp a region (4,) of a frame (h, w, 3) to uint8 (height, width, 3), bilinearly and without rotation.
+
+    As in mmpose, pixel centres have integer coordinates and the area outside the frame is black.
+    """
+    left, top, region_width, region_height = region
+    scale_x, scale_y = width / region_width, height / region_height
+    matrix = np.array([[scale_x, 0, -left * scale_x], [0, scale_y, -top * scale_y]])
+    return np.asarray(cv2.warpAffine(frame, matrix, (width, height), flags=cv2.INTER_LINEAR))
+
+
+def crop_to_frame(joints: np.ndarray, found_in: np.ndarray, height: int, width: int) -> np.ndarray:
+    """Map keypoints (k, joints, 3) from crop pixels to float64 frame pixels. `found_in` holds the crop regions."""
+    mapped = joints.astype(np.float64)
+    mapped[:, :, :2] = mapped[:, :, :2] / (width, height) * found_in[:, None, 2:] + found_in[:, None, :2]
+    return mapped

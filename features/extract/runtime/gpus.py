@@ -1,0 +1,128 @@
+"""GPU discovery, locking and monitoring without importing torch, which takes seconds."""
+
+import fcntl
+import os
+import re
+import subprocess
+from collections.abc import Sequence
+from contextlib import suppress
+from importlib.util import find_spec
+from itertools import takewhile
+from pathlib import Path
+from shutil import which
+
+from features.utils.system import NVIDIA_GPUS
+
+
+def acquire_gpu(count: int, files: Sequence[Path] | None = None) -> int:
+    """Lock the unlocked GPU with the most free memory until the process exits, and return its index.
+
+    Snakemake does not assign GPUs to local jobs. The GPU's device file is the lock, so no shared writable directory is
+    needed. If all GPUs are locked, jobs share them by process ID.
+    """
+    if count == 1:
+        return 0
+    candidates = list(enumerate((gpu_files() if files is None else files)[:count]))
+    for number, path in sorted(candidates, key=lambda candidate: -_free_memory(f"cuda:{candidate[0]}")):
+        with suppress(OSError):
+            handle = os.open(path, os.O_RDONLY)
+            try:
+                fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except OSError:
+                os.close(handle)
+                continue
+            return number
+    return os.getpid() % count
+
+
+def _free_memory(device: str) -> int:
+    """Return a GPU's free memory in MiB from `nvidia-smi`, which also sees other programs; 0 on failure."""
+    command = [
+        "nvidia-smi",
+        "--query-gpu=memory.free",
+        "--format=csv,noheader,nounits",
+        f"--id={_nvidia_smi_id(device)}",
+    ]
+    try:
+        output = subprocess.run(command, capture_output=True, text=True, timeout=30, check=False).stdout.strip()
+    except (OSError, subprocess.TimeoutExpired):
+        return 0
+    return int(output) if output.isdigit() else 0
+
+
+DEVICE_DIR = Path("/dev")
+DRIVER_GPUS = NVIDIA_GPUS
+
+
+def gpu_files(devices: Path = DEVICE_DIR) -> list[Path]:
+    """Return the device files of the GPUs visible to this process; [] if there are none or torch is CPU-only."""
+    if not torch_has_cuda():
+        return []
+    files = sorted(
+        (path for path in devices.glob("nvidia*") if re.fullmatch(r"nvidia\d+", path.name)),
+        key=lambda path: int(path.name.removeprefix("nvidia")),
+    )
+    # WSL has a single device file for all GPUs.
+    files = files or [path for path in [devices / "dxg"] if path.exists()]
+    allowed = os.environ.get("CUDA_VISIBLE_DEVICES")
+    if allowed is None:
+        return files
+    # CUDA ignores everything after an invalid entry; "-1" is the usual way to hide all GPUs.
+    names = [*takewhile(lambda name: name.strip() not in ("", "-1"), allowed.split(","))]
+    if all(name.strip().isdigit() and int(name) < len(files) for name in names):
+        return [files[int(name)] for name in names]
+    by_uuid = [_file_of_uuid(name.strip(), devices) for name in names]
+    # A MIG instance has no device file, and CUDA gives a process only one of them.
+    return [path for path in by_uuid if path] if all(by_uuid) else files[: len(names)]
+
+
+def _file_of_uuid(name: str, devices: Path) -> Path | None:
+    """Return the device file of the GPU whose UUID starts with `name`, according to the driver."""
+    for information in DRIVER_GPUS.glob("*/information") if name.startswith("GPU-") else ():
+        text = information.read_text(encoding="utf-8", errors="replace")
+        if name in text and (minor := re.search(r"Device Minor:\s*(\d+)", text)):
+            return devices / f"nvidia{minor[1]}"
+    return None
+
+
+def resolves_to_gpu(device: str) -> bool:
+    """Return whether a config's `device` selects a GPU, either explicitly or through `auto`."""
+    return device.startswith("cuda") or (device == "auto" and bool(gpu_files()))
+
+
+def torch_has_cuda() -> bool:
+    """Return whether the installed torch is a CUDA build."""
+    torch = find_spec("torch")
+    return bool(torch and torch.origin and (Path(torch.origin).parent / "lib" / "libtorch_cuda.so").exists())
+
+
+class GpuMonitor:
+    """A monitor of GPU utilisation that samples `nvidia-smi` once per second."""
+
+    def __init__(self, device: str) -> None:
+        self._process: subprocess.Popen[str] | None = None
+        if device.startswith("cuda") and which("nvidia-smi"):
+            command = ["nvidia-smi", "--query-gpu=utilization.gpu", "--format=csv,noheader,nounits", "--loop=1"]
+            # It writes to a pipe, so it exits by itself if this process is killed.
+            self._process = subprocess.Popen(
+                [*command, f"--id={_nvidia_smi_id(device)}"],
+                stdout=subprocess.PIPE,
+                stderr=subprocess.DEVNULL,
+                text=True,
+            )
+
+    def end(self) -> float | None:
+        """Stop monitoring and return the mean utilisation from 0 to 1, or None if it is unknown."""
+        if self._process is None:
+            return None
+        self._process.kill()
+        output, _ = self._process.communicate()
+        samples = [int(line) / 100 for line in output.split() if line.isdigit()]
+        return sum(samples) / len(samples) if samples else None
+
+
+def _nvidia_smi_id(device: str) -> str:
+    """Return the `nvidia-smi` ID of `cuda:N`. CUDA numbers only the GPUs that are visible to the process."""
+    number = int(device.partition(":")[2] or 0)
+    allowed = [name.strip() for name in os.environ.get("CUDA_VISIBLE_DEVICES", "").split(",")]
+    return allowed[number] if number < len(allowed) and allowed[number] else str(number)

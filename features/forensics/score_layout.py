@@ -1,0 +1,161 @@
+"""Inference of the score layout: one score per frame, or per 16-frame clip under some tail rule."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import PurePosixPath
+
+import numpy as np
+
+from features.datasets.annotations.clip_labels import CLIP_FRAMES, DISTINCT_TAIL_RULES, align_to_clips
+from features.datasets.benchmarks.ucf_crime import DEEPMIL_WHOLE
+from features.errors import DatasetError
+from features.utils.formatting import format_count
+from features.video.windows import TailPolicy, clip_count
+
+
+@dataclass(frozen=True)
+class ScoreLayout:
+    """A score layout, which determines the number of scores of a video.
+
+    tail   how the end of a video was cut into clips; None for one score per frame
+    each   scores per clip: 16 or 1
+    whole  videos that use the tail rule `drop` instead, as in DeepMIL's precomputed features
+    """
+
+    tail: TailPolicy | None = None
+    each: int = CLIP_FRAMES
+    whole: frozenset[str] = frozenset()
+
+    @property
+    def text(self) -> str:
+        """A description of the layout."""
+        if self.tail is None:
+            return "one score per frame"
+        exception = f" ('drop' in {len(self.whole)} videos, as in DeepMIL)" if self.whole else ""
+        scores = "one score" if self.each == 1 else "16 scores"
+        return f"{scores} per 16-frame clip with tail rule {self.tail!r}{exception}"
+
+    def count(self, video: str, frames: int) -> int:
+        """Return the expected number of scores for a video with this many frames."""
+        if self.tail is None:
+            return frames
+        tail = "drop" if PurePosixPath(video).name.partition("_x264")[0] in self.whole else self.tail
+        return self.each * clip_count(frames, CLIP_FRAMES, CLIP_FRAMES, tail)
+
+    def frames(self, scores: int) -> int:
+        """Return the number of frames covered by this many scores."""
+        return scores if self.tail is None else scores // self.each * CLIP_FRAMES
+
+    def meet(self, scores: np.ndarray, labels: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+        """Expand scores to frames and align the labels, repeating the last label to the end of the last clip."""
+        if self.tail is None:
+            return scores, labels
+        clips = len(scores) // self.each
+        return np.repeat(scores, CLIP_FRAMES // self.each), align_to_clips(labels, clips)
+
+
+SCORE_LAYOUTS = (
+    ScoreLayout(),
+    *(ScoreLayout(tail, each) for each in (CLIP_FRAMES, 1) for tail in DISTINCT_TAIL_RULES if tail != "long"),
+    *(ScoreLayout("drop-last", each, DEEPMIL_WHOLE) for each in (CLIP_FRAMES, 1)),
+)
+
+
+def infer_layout(scores: Mapping[str, int], frames: Mapping[str, int]) -> tuple[ScoreLayout, list[str]]:
+    """Return the layout that fits the most videos, and the videos that it does not fit."""
+    mismatched = {
+        fit: [video for video, count in scores.items() if fit.count(video, frames[video]) != count]
+        for fit in SCORE_LAYOUTS
+    }
+    best = min(SCORE_LAYOUTS, key=lambda fit: len(mismatched[fit]))
+    return best, mismatched[best]
+
+
+def align_scores(
+    scores: Mapping[str, np.ndarray], labels: Mapping[str, np.ndarray], first: int | None, numbered: bool = False
+) -> dict[str, np.ndarray]:
+    """Align each video's scores to start at frame 0, padding unscored leading and trailing frames with NaN.
+
+    first     zero-based frame that each video's first score belongs to; None if unspecified
+    numbered  whether the scores come from a table with frame numbers, which may be one-based
+
+    Raises DatasetError if the alignment is ambiguous.
+    """
+    labelled = {video: row for video, row in scores.items() if video in labels and len(row)}
+    if not labelled:
+        return dict(scores)
+    frames = {video: len(labels[video]) for video in labelled}
+    missing = min(int(np.isfinite(row).argmax()) for row in labelled.values())
+    fit, mismatched = infer_layout({video: len(row) for video, row in labelled.items()}, frames)
+    if first is not None and (first or missing or 2 * len(mismatched) >= len(labelled)):
+        return {
+            **scores,
+            **{video: _pad_to_frames(video, row[missing:], frames[video], first) for video, row in labelled.items()},
+        }
+    if numbered and missing:
+        one_based_fit, one_based_mismatched = infer_layout(
+            {video: len(row) - 1 for video, row in labelled.items()}, frames
+        )
+        if (len(one_based_mismatched), SCORE_LAYOUTS.index(one_based_fit)) < (
+            len(mismatched),
+            SCORE_LAYOUTS.index(fit),
+        ):
+            return {video: row[1:] for video, row in scores.items()}
+        if missing == 1 and fit.tail is None and not mismatched and first is None:
+            raise DatasetError(
+                "scores are numbered from 1, and each video has one score fewer than frames; pass --scores-from 1 if "
+                "frame 0 is unscored, or --scores-from 0 if frames are numbered from 1 and the last one is unscored"
+            )
+    shortfall, *others = {frames[video] - len(row) for video, row in labelled.items()}
+    # The same count could also be per-clip scores, but only if they are constant within each clip.
+    if (
+        first is None
+        and not others
+        and shortfall > 0
+        and (mismatched or (fit.each > 1 and not _constant_within_clips(labelled)))
+    ):
+        raise DatasetError(
+            f"each video has {format_count(shortfall, 'score')} fewer than frames; "
+            f"pass --scores-from {shortfall} if they "
+            "are missing at the start, or --scores-from 0 if at the end; scores at another frame rate need labels for "
+            "the same frames"
+        )
+    return dict(scores)
+
+
+def _pad_to_frames(video: str, scores: np.ndarray, frames: int, first: int) -> np.ndarray:
+    """Pad scores with NaN to cover all frames, with the first score at frame `first`."""
+    after = frames - first - len(scores)
+    if after < 0:
+        raise DatasetError(
+            f"{video} has {frames} frames and {len(scores)} scores, which run past its end if they start at frame "
+            f"{first}; pass a smaller --scores-from"
+        )
+    return np.concatenate([np.full(first, np.nan), scores, np.full(after, np.nan)])
+
+
+def _constant_within_clips(scores: Mapping[str, np.ndarray]) -> bool:
+    """Return whether the scores are constant within every 16-frame clip."""
+    return all(np.array_equal(row, np.repeat(row[::CLIP_FRAMES], CLIP_FRAMES)[: len(row)]) for row in scores.values())
+
+
+def infer_row_layout(total: int, frames: Mapping[str, int]) -> ScoreLayout:
+    """Return the layout under which all videos together have `total` values. Raises DatasetError if there is none."""
+    totals = {fit: sum(fit.count(video, count) for video, count in frames.items()) for fit in SCORE_LAYOUTS}
+    fitting = [fit for fit, count in totals.items() if count == total]
+    if fitting:
+        return fitting[0]
+    whole = [f"{fit.tail!r} {count:,}" for fit, count in totals.items() if fit.tail and fit.each > 1 and not fit.whole]
+    expected = (
+        f"they have {sum(frames.values()):,} frames; padded or cut to whole clips by tail rule: {', '.join(whole)}"
+    )
+    lacking, rest = divmod(sum(frames.values()) - total, len(frames))
+    offset_hint = (
+        f"--scores-from {lacking} if the first {lacking} frames of each are unscored, "
+        if lacking > 0 and not rest
+        else ""
+    )
+    raise DatasetError(
+        f"{total:,} values in one row do not fit {len(frames):,} videos ({expected}); pass {offset_hint}one array per "
+        "video, or the matching --ground-truth and a --list with each video's frame count"
+    )

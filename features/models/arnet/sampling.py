@@ -1,0 +1,85 @@
+"""Balanced batch sampling for AR-Net: videos of both classes, subsampled or padded to one length."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+import numpy as np
+
+from features.models.arnet.recipe import ArNetRecipe
+from features.models.bags import Bags, split_by_label
+
+# Samples random integers between two bounds, both inclusive.
+RandIntFn = Callable[[np.ndarray, np.ndarray], np.ndarray]
+
+
+@dataclass(frozen=True)
+class ArNetBatch:
+    """The videos of one training step, anomalous ones first.
+
+    clips     float32 (videos, clips, channels), zero-padded
+    lengths   int64 (videos,): number of clips in each video
+    abnormal  bool (videos,)
+    """
+
+    clips: np.ndarray
+    lengths: np.ndarray
+    abnormal: np.ndarray
+
+
+class ArNetSampler:
+    """Samples balanced batches of videos and their clips. A batch depends only on the seed and the step.
+
+    Source: wanboyang/Anomaly_AR_Net_ICME_2020 @82e18e1, utils.py and video_dataset_anomaly_balance_uni_sample.py.
+
+    Raises DatasetError if a class has too few videos for a batch.
+    """
+
+    def __init__(self, bags: Bags, recipe: ArNetRecipe) -> None:
+        self._bags, self._recipe = bags, recipe
+        self._groups = split_by_label(bags, recipe.sample_size)
+
+    def batch(self, step: int) -> ArNetBatch:
+        """Sample the batch for `step`, without replacement."""
+        generator = np.random.default_rng([self._recipe.seed, step])
+        videos = np.concatenate([generator.choice(group, self._recipe.sample_size, False) for group in self._groups])
+        abnormal = self._bags.abnormal[videos]
+        sampled = [
+            self._sample_clips(video, bool(label), generator) for video, label in zip(videos, abnormal, strict=True)
+        ]
+        lengths = np.array([len(clips) for clips in sampled])
+        clips = np.zeros((len(videos), lengths.max(), self._bags.channels), np.float32)
+        for row, video_clips in enumerate(sampled):
+            clips[row, : len(video_clips)] = video_clips
+        return ArNetBatch(clips, lengths, abnormal)
+
+    def _sample_clips(self, video: int, abnormal: bool, generator: np.random.Generator) -> np.ndarray:
+        clips, max_length = self._bags[video], self._recipe.max_seqlen
+
+        def draw(low: np.ndarray, high: np.ndarray) -> np.ndarray:
+            return np.asarray(generator.integers(low, high, endpoint=True))
+
+        if len(clips) <= max_length:
+            return clips
+        indices = (
+            sample_jittered(len(clips), max_length, draw) if abnormal else sample_window(len(clips), max_length, draw)
+        )
+        return np.asarray(clips[indices])
+
+
+def sample_jittered(clips: int, length: int, draw: RandIntFn) -> np.ndarray:
+    """Subsample a long anomalous video with jittered uniform sampling. Returns clip indices, int64 (length,).
+
+    One clip is drawn between each evenly spaced index and the next. Both bounds are inclusive, so a clip can be drawn
+    twice. The last evenly spaced index is always used.
+    """
+    even = (np.arange(length) * clips / length).astype(np.int64)
+    return np.append(draw(even[:-1], even[1:]), even[-1])
+
+
+def sample_window(clips: int, length: int, draw: RandIntFn) -> np.ndarray:
+    """Sample consecutive clips of a long normal video, int64 (length,).
+
+    Unlike in the reference code, the last clips can be sampled too.
+    """
+    first: np.ndarray = draw(np.array(0), np.array(clips - length))
+    return first + np.arange(length)

@@ -1,0 +1,96 @@
+"""Per-person pose tracks, and interpolation of their missing joints and frames."""
+
+from dataclasses import dataclass, replace
+
+import numpy as np
+
+from features.datasets.keypoints import bounding_boxes
+from features.datasets.people import NO_TRACK_ID, People
+from features.errors import SourceError
+
+
+@dataclass(frozen=True)
+class PoseTrack:
+    """The pose track of one person, over the n frames in which the person was detected.
+
+    id      track ID within the video
+    frames  int64 (n,), increasing
+    joints  float64 (n, 17, 3): x and y in pixels and confidence, in COCO order; confidence 0 marks a missing joint
+    boxes   float64 (n, 4): x1, y1, x2, y2; the bounding box of the joints if the source has no box
+    rows    int64 (n,): row indices in the poses table
+    """
+
+    id: int
+    frames: np.ndarray
+    joints: np.ndarray
+    boxes: np.ndarray
+    rows: np.ndarray
+
+    def __len__(self) -> int:
+        return len(self.frames)
+
+    def at(self, rows: np.ndarray) -> "PoseTrack":
+        """Return the track restricted to the indices `rows`."""
+        return replace(
+            self, frames=self.frames[rows], joints=self.joints[rows], boxes=self.boxes[rows], rows=self.rows[rows]
+        )
+
+    def boxes_at(self, frames: np.ndarray) -> np.ndarray:
+        """Return the boxes at `frames`, float64 (k, 4), interpolating linearly across gaps."""
+        return np.stack([np.interp(frames, self.frames, side) for side in self.boxes.T], axis=1)
+
+
+def split_into_tracks(people: People) -> list[PoseTrack]:
+    """Group a video's poses into tracks, sorted by ID. Poses without an ID are dropped.
+
+    Raises SourceError if an ID occurs twice in one frame.
+    """
+    order = np.lexsort((people.frames, people.ids))
+    order = order[people.ids[order] != NO_TRACK_ID]
+    ids, frames = people.ids[order], people.frames[order]
+    repeats = np.flatnonzero((np.diff(ids) == 0) & (np.diff(frames) == 0))
+    if len(repeats):
+        raise SourceError(f"person {ids[repeats[0]]} occurs twice in frame {frames[repeats[0]]}; recompute the tracks")
+    boxes = np.where(np.isfinite(people.boxes[:, :4]), people.boxes[:, :4], keypoint_boxes(people.keypoints))
+    parts = np.split(order, np.flatnonzero(np.diff(ids)) + 1) if len(order) else []
+    return [
+        PoseTrack(int(people.ids[rows[0]]), people.frames[rows], people.keypoints[rows], boxes[rows], rows)
+        for rows in parts
+    ]
+
+
+def keypoint_boxes(keypoints: np.ndarray) -> np.ndarray:
+    """Return the bounding boxes of the detected joints (n, j, 3), float64 (n, 4); zeros if there are none."""
+    return np.asarray(np.nan_to_num(bounding_boxes(keypoints[..., :2], keypoints[..., 2] != 0), posinf=0.0, neginf=0.0))
+
+
+def fill_missing_joints(person: PoseTrack) -> PoseTrack:
+    """Fill in missing joints, and drop frames without any joint.
+
+    A joint is interpolated linearly in time, and held constant before its first and after its last detection. A joint
+    that was never detected gets the mean of the detected joints in each frame.
+    """
+    track = person.at(np.flatnonzero((person.joints[..., 2] > 0).any(axis=1)))
+    detected = track.joints[..., 2] > 0
+    joints = track.joints.copy()
+    centre = (joints[..., :2] * detected[..., None]).sum(axis=1) / np.maximum(detected.sum(axis=1), 1)[:, None]
+    for joint in range(joints.shape[1]):
+        valid = detected[:, joint]
+        for axis in range(2):
+            values = joints[valid, joint, axis]
+            joints[:, joint, axis] = (
+                np.interp(track.frames, track.frames[valid], values) if valid.any() else centre[:, axis]
+            )
+    return replace(track, joints=joints)
+
+
+def interpolate_track(person: PoseTrack) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
+    """Resample a track to every frame from its first to its last, interpolating linearly.
+
+    Returns the frames, int64 (m,); the joint coordinates, float64 (m, 17, 2); and whether the person was detected in
+    each frame, bool (m,).
+    """
+    frames = np.arange(person.frames[0], person.frames[-1] + 1)
+    columns = person.joints[..., :2].reshape(len(person), -1)
+    interpolated = np.stack([np.interp(frames, person.frames, column) for column in columns.T], axis=1)
+    return frames, interpolated.reshape(len(frames), -1, 2), np.isin(frames, person.frames)

@@ -1,0 +1,84 @@
+"""Estimates of frame counts and artifact sizes, and the disk space check."""
+
+import shutil
+from pathlib import Path
+
+import numpy as np
+
+from features.errors import NoSpace
+from features.extract.feature import FeatureRecipe
+from features.pipeline.estimates.footage import estimate_footage
+from features.pipeline.run import Run
+from features.pipeline.videos import RunVideos
+from features.video.sampling import Sampling
+
+# Default length (ten seconds at 25 fps) and size of a video that was never scanned.
+DEFAULT_FRAMES, DEFAULT_FPS = 250, 25.0
+DEFAULT_SIZE = (360, 640)
+NATIVE_SAMPLING = Sampling()
+
+
+def expected_frames(videos: RunVideos, sampling: Sampling = NATIVE_SAMPLING) -> np.ndarray:
+    """Return int64 (videos,) sampled frame counts, with a default for videos that were never scanned."""
+    frames = np.where(videos.frames > 0, videos.frames, DEFAULT_FRAMES)
+    if sampling.fps:
+        return np.ceil(frames * (sampling.fps / np.where(videos.rates > 0, videos.rates, DEFAULT_FPS))).astype(np.int64)
+    return np.asarray(-(-frames // sampling.every))
+
+
+def with_header_estimates(videos: RunVideos) -> RunVideos:
+    """Fill in the length and frame size of unindexed videos from their headers."""
+    return estimate_footage(videos, ~videos.known).videos
+
+
+def feature_bytes(
+    recipe: FeatureRecipe, videos: RunVideos, rows: np.ndarray, sampling: Sampling = NATIVE_SAMPLING
+) -> int:
+    """Estimate the size in bytes of a feature's artifacts for these rows."""
+    frames = expected_frames(videos, sampling)
+    heights = np.where(videos.heights > 0, videos.heights, DEFAULT_SIZE[0])
+    widths = np.where(videos.widths > 0, videos.widths, DEFAULT_SIZE[1])
+    sizes, size_index = sampled_sizes(heights[rows], widths[rows], sampling)
+    counts = np.bincount(size_index, frames[rows], len(sizes))
+    return sum(
+        int(recipe.estimated_bytes(int(total), height, width))
+        for (height, width), total in zip(sizes.tolist(), counts, strict=True)
+    )
+
+
+def sampled_sizes(heights: np.ndarray, widths: np.ndarray, sampling: Sampling) -> tuple[np.ndarray, np.ndarray]:
+    """Return the distinct frame sizes after scaling, int64 (sizes, 2), and each video's row in that table.
+
+    Even a million videos have few distinct sizes.
+    """
+    # Pack both sides into one integer: rows of two take ten times as long to sort.
+    packed, size_index = np.unique(heights << 32 | widths, return_inverse=True)
+    sizes = np.stack([packed >> 32, packed & 0xFFFFFFFF], axis=1)
+    if sampling.max_side:
+        scale = np.minimum(1, sampling.max_side / np.maximum(1, sizes.max(axis=1, keepdims=True)))
+        sizes = np.maximum(1, (sizes * scale).round()).astype(np.int64)
+    return sizes, size_index
+
+
+def free_bytes(folder: Path) -> int:
+    """Return the free space on the disk that holds, or will hold, a folder."""
+    folder = folder.absolute()
+    return shutil.disk_usage(next(path for path in (folder, *folder.parents) if path.exists())).free
+
+
+def check_disk_space(run: Run) -> None:
+    """Check that the missing artifacts fit on the store's disk, not counting unindexed videos.
+
+    Raises NoSpace with the needed and the free bytes, unless the config sets `force`.
+    """
+    known = run.videos.known
+    needed = sum(
+        feature_bytes(recipe, run.videos, run.missing(name) & known, run.stages.sampling)
+        for name, recipe in run.stages.features.items()
+    )
+    store, free = run.config.store[0], free_bytes(run.config.store[0])
+    if needed > free and not run.config.force:
+        raise NoSpace(
+            f"the missing features need about {needed / 1e6:,.0f} MB, but {store} has {free / 1e6:,.0f} MB free; "
+            "free up disk space, request fewer features, or pass --config force=true"
+        )

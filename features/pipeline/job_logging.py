@@ -1,0 +1,61 @@
+"""Logging of a job to its log file and to the terminal."""
+
+import logging
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+LOGGER = logging.getLogger("features")
+
+# ANSI escape that clears the line from the cursor to its end.
+CLEAR_LINE = "\x1b[K"
+
+
+def logged_errors(log: Path) -> list[str]:
+    """Return the error messages in a job's log, in order. Empty if the job never started."""
+    lines = log.read_text(encoding="utf-8", errors="replace").splitlines() if log.exists() else []
+    return [line.partition(" ERROR ")[2] for line in lines if " ERROR " in line]
+
+
+class _EscapingFormatter(logging.Formatter):
+    """A formatter that escapes file names with invalid Unicode, so that any file or terminal can show them."""
+
+    def format(self, record: logging.LogRecord) -> str:
+        return super().format(record).encode("utf-8", "backslashreplace").decode()
+
+
+class _TerminalHandler(logging.StreamHandler[Any]):
+    """A stderr handler. On a terminal, each message overwrites the preceding progress line."""
+
+    def filter(self, record: logging.LogRecord) -> bool:
+        """Send in-place progress lines only to a terminal, and periodic ones only to a pipe or file."""
+        return getattr(record, "renewed", self.stream.isatty()) == self.stream.isatty() and bool(super().filter(record))
+
+    def emit(self, record: logging.LogRecord) -> None:
+        """Write one message. After a progress line, return the cursor to the start of the line."""
+        self.terminator = "\r" if getattr(record, "renewed", False) else "\n"
+        super().emit(record)
+
+    def format(self, record: logging.LogRecord) -> str:
+        """Format the message. On a terminal, clear the line first."""
+        return (CLEAR_LINE if self.stream.isatty() else "") + super().format(record)
+
+
+@contextmanager
+def logging_to(log: Path, rule: str) -> Iterator[None]:
+    """Send the package's log messages to a job's log file, and to stderr prefixed with the rule name."""
+    log.parent.mkdir(parents=True, exist_ok=True)
+    handlers: list[logging.Handler] = [logging.FileHandler(log, encoding="utf-8"), _TerminalHandler()]
+    handlers[0].addFilter(lambda record: not getattr(record, "renewed", False))
+    handlers[0].setFormatter(_EscapingFormatter("%(asctime)s %(levelname)s %(message)s"))
+    handlers[1].setFormatter(_EscapingFormatter(f"{rule}: %(message)s"))
+    LOGGER.setLevel(logging.INFO)
+    for handler in handlers:
+        LOGGER.addHandler(handler)
+    try:
+        yield
+    finally:
+        for handler in handlers:
+            LOGGER.removeHandler(handler)
+            handler.close()

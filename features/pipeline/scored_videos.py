@@ -1,0 +1,162 @@
+"""Look-up of scored videos and their alarms, using only the store."""
+
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass
+from itertools import islice
+
+import numpy as np
+
+from features.errors import ConfigError
+from features.evaluate.alarms import AlarmDetector
+from features.evaluate.events import MAX_EVENTS_PER_VIDEO
+from features.evaluate.scores import Scores
+from features.models.base import Features
+from features.models.events import MIN_EVENT_GAP_SECONDS, find_events, median_smooth
+from features.pipeline.source_frames import SourceFrames
+from features.registry import nearest
+from features.store.artifact import Artifact
+from features.store.library import Library
+from features.store.manifest import Manifest
+from features.store.video_metadata import VideoMetadata
+
+
+@dataclass(frozen=True)
+class ScoredVideo:
+    """A video that was scored by the model trained on the dataset `learned`."""
+
+    learned: str
+    dataset: str
+    video: str
+    root: Manifest
+
+    @property
+    def source(self) -> str:
+        """sha256 of the video."""
+        return self.root.datasets[self.dataset][self.video]
+
+
+@dataclass(frozen=True)
+class AlarmSpan:
+    """The frames `first` to `last` of a high-scoring event. `alarm` is the score that triggers an alarm."""
+
+    first: int
+    last: int
+    alarm: float
+
+
+def training_datasets(library: Library) -> dict[str, str]:
+    """Return model key -> the dataset that it was trained on."""
+    datasets: dict[str, str] = {}
+    for manifest in (
+        manifest for manifest in [*library.earlier_roots, *library.roots] if not manifest.frozen.get("learned")
+    ):
+        datasets |= _model_datasets(manifest)
+    return datasets
+
+
+def _model_datasets(root: Manifest) -> dict[str, str]:
+    """Return model key -> dataset name, for the models of one manifest."""
+    return {key: name.partition("/")[0] for name, key in root.named.get("model", {}).items()}
+
+
+def find_scored_video(library: Library, name: str, learned: str | None) -> ScoredVideo:
+    """Find a scored video by its ID, its file name, or `DATASET/VIDEO`.
+
+    `learned` restricts the search to the model trained on that dataset. Raises ConfigError unless exactly one video
+    matches.
+    """
+    candidates = [each for each in _scored_videos(library) if learned in (None, each.learned)]
+    matches = [each for each in candidates if name in (each.video, f"{each.dataset}/{each.video}")]
+    matches = matches or [each for each in candidates if name.rpartition(".")[0] == each.video]
+    if not matches:
+        available = list(dict.fromkeys(each.video for each in candidates))
+        listed = ", ".join(available[:8]) + (", ..." if len(available) > 8 else "")
+        raise ConfigError(f"no scored video is named {name!r}{nearest(name, available)}; available: {listed or 'none'}")
+    if len({each.learned for each in matches}) > 1:
+        models = ", ".join(sorted({each.learned for each in matches}))
+        raise ConfigError(f"{name} was scored by the models trained on {models}; choose one with --model NAME")
+    if len({each.source for each in matches}) > 1:
+        listed = ", ".join(f"{each.dataset}/{each.video}" for each in matches)
+        raise ConfigError(f"several videos are named {name}; choose one of: {listed}")
+    return matches[0]
+
+
+def _scored_videos(library: Library) -> Iterator[ScoredVideo]:
+    """Yield all scored videos, those of the newest run first."""
+    trained_on = training_datasets(library)
+    for manifest in library.roots:
+        # Two datasets with the same normal videos share one model. A dataset that trained its own is attributed to
+        # that.
+        own = {} if manifest.frozen.get("learned") else _model_datasets(manifest)
+        learned = next((name for key, name in (own or trained_on).items() if key in _model_datasets(manifest)), None)
+        scored = _scored_sources(library, manifest) if learned else ()
+        for dataset, videos in manifest.datasets.items():
+            yield from (
+                ScoredVideo(str(learned), dataset, video, manifest) for video in videos if videos[video] in scored
+            )
+
+
+def _scored_sources(library: Library, root: Manifest) -> Collection[str]:
+    """Return the sha256 of the videos that have scores. Normal training videos have none."""
+    for key in root.named.get("scores", {}).values():
+        if library.store.has("scores", key):
+            with library.store.open("scores", key) as scores:
+                return frozenset(scores.meta["statistics"]["sources"])
+    return ()
+
+
+def load_source_frames(library: Library, judged: ScoredVideo) -> SourceFrames:
+    """Look up the source frames of a scored video."""
+    return SourceFrames.from_store(library, judged.video, judged.source)
+
+
+def open_scored_features(library: Library, judged: ScoredVideo, label: str) -> tuple[VideoMetadata, Features]:
+    """Return a scored video's metadata, and its features for the model with this label."""
+    facts = library.dataset(judged.dataset)[judged.video]
+
+    def open_feature(kind: str) -> Artifact:
+        return library.read(judged.dataset, judged.video, judged.root.feature(label, kind))
+
+    size = (facts.frames, facts.height, facts.width)
+    return facts, Features(judged.source, *size, "test", open_feature, id=judged.video, clock=lambda: facts.seconds)
+
+
+def find_alarm_span(
+    library: Library, judged: ScoredVideo, label: str, facts: VideoMetadata, seconds: float
+) -> AlarmSpan:
+    """Find the alarm at a time in a video. If the model has no threshold, any prominent event counts.
+
+    Raises ConfigError if the video is shorter, or if there is no alarm at that time. The message then lists the video's
+    alarms.
+    """
+    end, clock = float(facts.seconds[-1]), load_source_frames(library, judged).describe
+    if seconds > end + MIN_EVENT_GAP_SECONDS:
+        raise ConfigError(f"{judged.video} ends at {clock(end)}; there is no {clock(seconds)}")
+    with library.read_named(f"{judged.dataset}/{label}", "scores") as artifact:
+        scores = Scores(artifact)
+        spans = _alarm_spans(
+            scores.frames(judged.source), facts.fps, scores.threshold.value if scores.threshold else None
+        )
+    times = [(float(facts.seconds[span.first]), float(facts.seconds[span.last])) for span in spans]
+    for span, (start, stop) in zip(spans, times, strict=True):
+        if start - MIN_EVENT_GAP_SECONDS <= seconds <= stop + MIN_EVENT_GAP_SECONDS:
+            return span
+    listed = ", ".join(f"{clock(start)} to {clock(stop)}" for start, stop in sorted(times))
+    raise ConfigError(
+        f"{judged.video} has no alarm at {clock(seconds)}; {f'its alarms are {listed}' if listed else 'it has none'}"
+    )
+
+
+def _alarm_spans(scores: np.ndarray, fps: float, threshold: float | None) -> list[AlarmSpan]:
+    """Return the events that the report shows, highest first, each extended to the alarm around it."""
+    events = list(islice(find_events(median_smooth(scores, fps), fps), MAX_EVENTS_PER_VIDEO))
+    if threshold is None:
+        return [AlarmSpan(event.first, event.last, event.score / 2) for event in events]
+    alarms = [alarm for alarm, over in AlarmDetector(threshold, fps).add(scores, last=True) if over]
+    spans = (
+        AlarmSpan(min(event.first, alarm.first), max(event.last, alarm.last), threshold)
+        for event in events
+        for alarm in alarms
+        if alarm.first <= event.peak <= alarm.last
+    )
+    return list(dict.fromkeys(spans))

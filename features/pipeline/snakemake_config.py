@@ -1,0 +1,54 @@
+"""Corrections to the config as Snakemake's YAML parser reads it."""
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from datetime import date
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from features.config.yaml_loader import PATH_KEYS, parse_yaml, read_yaml, restore_nulls
+from features.installation import default_config
+
+
+def reparse_config(config: Mapping[str, Any], files: Sequence[str | Path], words: Any) -> dict[str, Any]:
+    """Correct the config that Snakemake read from `files` and the `words` of --config.
+
+    Snakemake parses a folder named `01_0014` as a number and the end of `vids #1` as a comment. It silently drops the
+    first of two duplicate keys, and treats `null` in --config as a string. So everything is parsed again with this
+    package's YAML loader, which raises ConfigError for invalid input.
+
+    `root=DIR` alone replaces the demo dataset of the default config with the videos in DIR.
+    """
+    from snakemake.utils import update_config
+
+    typed: dict[str, Any] = {}
+    for file in files:
+        update_config(typed, read_yaml(Path(file)) or {})
+    words = words if isinstance(words, list) else []  # it is a string if there was no command line
+    for word in words:
+        with suppress(yaml.YAMLError, ValueError):  # Snakemake treats invalid YAML as a string
+            key, _, value = word.partition("=")
+            update_config(typed, {key: parse_yaml(value, key)})
+    values = {
+        key: _restore_spelling(value, typed.get(key)) if key in (*PATH_KEYS, "dataset") else value
+        for key, value in restore_nulls(dict(config), typed).items()
+    }
+    changed = {word.partition("=")[0] for word in words}
+    is_demo = values.get("dataset") == "plaza" and [Path(file).resolve() for file in files] == [
+        default_config().resolve()
+    ]
+    if is_demo and values.get("root") and "root" in changed and "dataset" not in changed:
+        values["dataset"] = "folder"
+    return values
+
+
+def _restore_spelling(read: Any, typed: Any) -> Any:
+    """Restore the `typed` spelling of names in a value that Snakemake `read`, unless another Snakefile changed it."""
+    if isinstance(read, Mapping) and isinstance(typed, Mapping):
+        return {name: _restore_spelling(value, typed.get(name)) for name, value in read.items()}
+    if isinstance(read, list) and isinstance(typed, list) and len(read) == len(typed):
+        return [*map(_restore_spelling, read, typed)]
+    cut = isinstance(read, str) and str(typed).removeprefix(read).lstrip().startswith("#")
+    return typed if isinstance(typed, str) and (cut or isinstance(read, int | float | date)) else read

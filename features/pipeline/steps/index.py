@@ -1,0 +1,67 @@
+"""The `index` step: hash each video of a batch, and read its frame count and timestamps."""
+
+import time
+
+from features.config.schema import open_store
+from features.datasets.base import Video
+from features.errors import SourceError
+from features.pipeline.job import Job
+from features.pipeline.job_logging import LOGGER
+from features.pipeline.progress import BatchProgress
+from features.pipeline.receipts import Receipt
+from features.pipeline.sources import cached_index, file_digests, index_video, scan_cache_for
+from features.pipeline.steps.worker_pool import process_videos
+from features.pipeline.videos import IndexResult, write_index_results
+from features.video.index import describe_defects, describe_gaps
+
+
+class IndexJob:
+    """One `index` job: a single pass over each video of a batch and over its precomputed files."""
+
+    def __init__(self, job: Job) -> None:
+        members = job.plan.members(job.rule, job.batch)
+        self.rows, self.videos = list(members), list(members.values())
+        self.scans = scan_cache_for(job.plan.config, open_store(job.plan.config))
+        self.receipt = job.receipt()
+        self.progress = BatchProgress(dict.fromkeys([video.id for video in self.videos], 0), file=job.progress)
+        self.found: dict[int, IndexResult] = {}
+
+    def work_on(self, number: int, last: bool) -> bool:
+        """Index one video."""
+        video, start = self.videos[number], time.perf_counter()
+        cached = cached_index(self.scans, video)
+        index = cached or index_video(self.scans, video)
+        files = file_digests(self.scans, video, _roles(video))
+        for remark in filter(None, (describe_defects(index), describe_gaps(index))):
+            LOGGER.warning("%s: %s", video.id, remark)
+        if index.correction and not cached and self.scans.former(video.path):
+            LOGGER.info("%s: in an earlier version %s; recomputing its features", video.id, index.correction)
+        self.found[self.rows[number]] = IndexResult(index.digest, index, files=files)
+        (self.receipt.reused if cached else self.receipt.computed).append(video.id)
+        if not cached:
+            self.receipt.frames += index.frames
+            self.receipt.seconds = round(self.receipt.seconds + time.perf_counter() - start, 3)
+            self.progress.count(video.id, index.frames, index.frames)
+        self.progress.end(video.id)
+        return True
+
+    def refuse(self, number: int, error: SourceError) -> None:
+        """Record that a video is unusable in this run."""
+        video = self.videos[number]
+        LOGGER.warning("%s: %s", video.id, error)
+        self.found[self.rows[number]] = IndexResult(self.scans.digest(video.path), None, str(error))
+        self.receipt.failed[video.id] = str(error)
+        self.progress.end(video.id)
+
+
+def _roles(video: Video) -> list[str]:
+    """Return the roles of a video's precomputed files."""
+    return list(dict.fromkeys(name.partition("/")[0] for name in video.files))
+
+
+def index_batch(job: Job) -> Receipt:
+    """Index every video of one batch, and save the results, or why decoding failed, for the rest of the run."""
+    work = IndexJob(job)
+    process_videos([video.id for video in work.videos], work.work_on, work.refuse)
+    write_index_results(job.plan, job.batch, work.found)
+    return work.receipt

@@ -1,0 +1,71 @@
+"""Recomputation of damaged artifacts when a job runs into them."""
+
+from collections.abc import Callable
+from functools import partial, wraps
+from typing import TypeVar
+
+from features.errors import Damaged, StoreError
+from features.pipeline.artifact_wait import artifact_lock
+from features.pipeline.job import Job
+from features.pipeline.job_logging import LOGGER
+from features.pipeline.receipts import Receipt
+from features.pipeline.run import Run
+from features.pipeline.run_loader import open_job_run
+from features.pipeline.steps.extract_video import Extraction
+from features.store.layout import kind_of
+
+Outcome = TypeVar("Outcome")
+
+
+def repairs_damaged(step: Callable[[Job], Outcome]) -> Callable[[Job], Outcome]:
+    """Decorate a dataset-wide step so that it repairs the damaged features that it reads, and then restarts."""
+
+    @wraps(step)
+    def run(job: Job) -> Outcome:
+        repaired: list[str] = []
+        outcome = with_repairs(partial(step, job), lambda: open_job_run(job), job.threads, repaired)
+        if isinstance(outcome, Receipt):
+            outcome.repaired += repaired
+        return outcome
+
+    return run
+
+
+def with_repairs(work: Callable[[], Outcome], look: Callable[[], Run], threads: int, repaired: list[str]) -> Outcome:
+    """Call `work`, repairing each damaged artifact that it hits and retrying. Appends their names to `repaired`.
+
+    Raises Damaged if the same artifact is damaged again.
+    """
+    while True:
+        try:
+            return work()
+        except Damaged as error:
+            name = repair_artifact(look(), error, threads)
+            if name in repaired:
+                raise
+            repaired.append(name)
+
+
+def repair_artifact(run: Run, damaged: Damaged, threads: int) -> str:
+    """Recompute a damaged feature and any damaged inputs. Returns its name, such as `flow of test/01`.
+
+    Raises StoreError for other artifacts, such as models, which the next run recomputes.
+    """
+    kind, key = damaged.kind, damaged.key
+    run.store.discard(kind, key, str(damaged))
+    name = next((name for name, keys in run.keys.items() if kind_of(name) == kind and key in keys), None)
+    if name is None:
+        raise StoreError(f"{kind} {key[:12]} was damaged and has been discarded; run snakemake again to recompute it")
+    row = run.keys[name].index(key)
+    label = f"{name} of {run.videos[row].id}"
+    LOGGER.warning("%s; recomputing %s", damaged, label)
+    with artifact_lock(run.store, kind, key) as must_compute:
+        if must_compute:
+            _recompute(run, name, row, threads)
+    return label
+
+
+def _recompute(run: Run, name: str, row: int, threads: int) -> None:
+    work = Extraction(run.config, run.stages, name, threads)
+    write = partial(work.write, run.videos[row], run.index(row), run.store)
+    with_repairs(write, lambda: run, threads, [])

@@ -1,0 +1,88 @@
+"""Concurrent processing of the videos of a batch, with one retry after a transient failure."""
+
+from collections.abc import Callable, Sequence
+from concurrent.futures import FIRST_EXCEPTION, ThreadPoolExecutor, wait
+from functools import partial
+
+from features.errors import Damaged, FeaturesError, NotStored, SourceError, Transient
+from features.pipeline.job import cancel_event
+from features.pipeline.job_logging import LOGGER
+
+# Processes one video, given its row and whether this is the last attempt. Returns False to defer a video that another
+# job holds; the last attempt waits instead.
+VideoWork = Callable[[int, bool], bool]
+RejectCallback = Callable[[int, SourceError], None]
+
+
+class WorkerPool:
+    """A thread pool that processes `at_once` videos concurrently."""
+
+    def __init__(self, at_once: int = 1) -> None:
+        self.at_once = at_once
+
+    def each(self, work: Callable[[int], bool], rows: Sequence[int]) -> list[bool]:
+        """Run `work` on all rows and return the results. An error or a signal cancels all threads.
+
+        They stop at their next call of `features.pipeline.job.raise_if_cancelled`.
+        """
+        if self.at_once == 1 or len(rows) < 2:
+            return [work(row) for row in rows]
+        with ThreadPoolExecutor(min(self.at_once, len(rows))) as pool:
+            cancel_event.clear()
+            try:
+                futures = [pool.submit(work, row) for row in rows]
+                for finished in wait(futures, return_when=FIRST_EXCEPTION).done:
+                    finished.result()
+                return [future.result() for future in futures]
+            except BaseException:
+                pool.shutdown(wait=False, cancel_futures=True)  # first, or a freed thread starts another row
+                cancel_event.set()
+                raise
+
+
+def process_videos(
+    names: Sequence[str], work: VideoWork, refuse: RejectCallback, workers: WorkerPool | None = None
+) -> None:
+    """Run `work` on each video, and call `refuse` for those that are unusable.
+
+    An error in one video does not stop the others. After a transient failure, the video is retried once at the end.
+    Only errors that affect all videos, such as a full disk or a missing package, stop the batch immediately.
+
+    Raises FeaturesError at the end if something failed that is not a video's fault.
+    """
+    faults: list[str] = []
+
+    def done(last: bool, row: int) -> bool:
+        """Return whether this video needs no further attempt."""
+        try:
+            return _attempt(row, names[row], last, work, refuse)
+        except (Damaged, NotStored) as error:
+            LOGGER.error("%s: %s", names[row], error)
+        except FeaturesError:
+            raise
+        except Exception:
+            LOGGER.exception("%s: internal error, not caused by your data", names[row])
+        faults.append(names[row])
+        return True
+
+    rows: Sequence[int] = range(len(names))
+    for last in (False, True):
+        results = (workers or WorkerPool()).each(partial(done, last), rows)
+        rows = [row for row, finished in zip(rows, results, strict=True) if not finished]
+    if faults:
+        others = f" and {len(faults) - 1} more" if len(faults) > 1 else ""
+        raise FeaturesError(f"{faults[0]}{others}: failed, see the error above; the rest of this batch is done")
+
+
+def _attempt(row: int, name: str, last: bool, work: VideoWork, refuse: RejectCallback) -> bool:
+    try:
+        return work(row, last)
+    except Transient as error:
+        if last:
+            refuse(row, error)
+        else:
+            LOGGER.warning("%s: %s; retrying after the other videos", name, error)
+        return last
+    except SourceError as error:
+        refuse(row, error)
+        return True

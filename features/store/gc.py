@@ -1,0 +1,73 @@
+"""Garbage collection: finding and deleting the artifacts that no manifest refers to."""
+
+import time
+from collections.abc import Collection
+from dataclasses import dataclass
+from pathlib import Path
+
+from features.errors import StoreError
+from features.store.commit import DAY, delete_file
+from features.store.layout import ArtifactFile
+from features.store.manifest import is_superseded, manifest_path
+from features.store.store import Store
+
+GRACE_PERIOD = 14 * DAY
+
+
+@dataclass(frozen=True)
+class UnusedFiles:
+    """The files that garbage collection can delete.
+
+    artifacts  unreferenced artifacts older than the grace period
+    young      number of unreferenced artifacts still within the grace period
+    roots      superseded manifests to delete, if requested
+    """
+
+    artifacts: list[ArtifactFile]
+    young: int
+    roots: list[Path]
+
+    def delete(self) -> None:
+        """Delete the files. Raises StoreError if the store is not writable."""
+        # Manifests go first: after an interruption, orphaned artifacts are found again, but dangling references would
+        # remain.
+        for path in [*self.roots, *(stored.path for stored in self.artifacts)]:
+            delete_file(path)
+
+
+def find_unused(store: Store, grace: float = GRACE_PERIOD, changed: bool = False) -> UnusedFiles:
+    """Find the artifacts that are in no manifest and have been stored for more than `grace` seconds.
+
+    With `changed`, manifests that were superseded more than `grace` seconds ago are collected too.
+
+    Raises StoreError if a manifest is damaged, since its references are then unknown.
+    """
+    names = store.root_names()
+    expired = {
+        name for name in names if changed and is_superseded(name) and _is_old(_manifest_file(store, name), grace)
+    }
+    used = _referenced_keys(store, [name for name in names if name not in expired])
+    unused = [stored for stored in store.artifacts() if stored.key not in used]
+    old = [stored for stored in unused if _is_old(stored.path, grace)]
+    return UnusedFiles(old, len(unused) - len(old), [_manifest_file(store, name) for name in sorted(expired)])
+
+
+def _manifest_file(store: Store, name: str) -> Path:
+    return store.path / manifest_path(name)
+
+
+def _referenced_keys(store: Store, names: Collection[str]) -> set[str]:
+    """Return the keys that the named manifests refer to."""
+    try:
+        used = (root.keys() for root in map(store.root, names))
+        return {key for keys in used for _, key in keys}
+    except (StoreError, OSError) as error:
+        raise StoreError(f"cannot tell which artifacts are in use, so nothing is deleted: {error}") from error
+
+
+def _is_old(path: Path, grace: float) -> bool:
+    """Return whether a file has been in the store for over `grace` seconds. Uses ctime: copies may keep mtime."""
+    try:
+        return time.time() - path.stat().st_ctime > grace
+    except FileNotFoundError:
+        return False

@@ -1,0 +1,133 @@
+"""Per-video metadata kept in the store, so that readers do not need the original dataset.
+
+Example:
+    library = features.open("store")
+    for video in library.dataset("plaza").videos:
+        print(video.id, video.split, video.fps, video.labels)
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+from importlib import import_module
+from typing import Any
+
+import numpy as np
+
+from features.errors import NotStored, PackageMissing
+from features.store.arrays import Array
+from features.utils.run_lengths import decode_runs
+
+
+@dataclass(frozen=True)
+class VideoMetadata:
+    """The metadata of one video. All values refer to the frames that its features were computed from.
+
+    Attributes:
+        id: Video ID.
+        split: "train" or "test".
+        category: "normal" or the name of the anomaly; "" if the dataset provides none.
+        frames: Number of frames.
+        height: Frame height in pixels.
+        width: Frame width in pixels.
+        time_base: Seconds per timestamp tick, as (numerator, denominator).
+    """
+
+    id: str
+    split: str
+    category: str
+    frames: int
+    height: int
+    width: int
+    time_base: tuple[int, int] = (1, 25)
+    _ticks: Sequence[Sequence[int]] = field(default=(), repr=False)
+    _labels: Sequence[Sequence[int]] | None = field(default=None, repr=False)
+
+    @classmethod
+    def from_row(cls, name: str, row: Sequence[Any]) -> "VideoMetadata":
+        """Build the metadata of video `name` from its row in a manifest."""
+        split, category, frames, height, width, base, ticks, labels = row
+        return cls(name, split, category, frames, height, width, (base[0], base[1]), ticks, labels)
+
+    @cached_property
+    def seconds(self) -> Array:
+        """The timestamp of each frame in seconds: float64 (frames,), read-only."""
+        return _read_only(np.array(decode_runs(self._ticks), np.float64) * self.time_base[0] / self.time_base[1])
+
+    @property
+    def fps(self) -> float:
+        """The mean frame rate; 25 for a single frame."""
+        seconds = self.seconds
+        span = float(seconds[-1] - seconds[0]) if len(seconds) else 0.0
+        return (self.frames - 1) / span if span > 0 else 25.0
+
+    @cached_property
+    def labels(self) -> Array | None:
+        """The frame labels (1 anomalous, 0 normal, -1 unknown): int8 (frames,), read-only. None if unlabelled."""
+        return None if self._labels is None else _read_only(np.array(decode_runs(self._labels), np.int8))
+
+
+def _read_only(values: Array) -> Array:
+    values.flags.writeable = False
+    return values
+
+
+class DatasetMetadata(Mapping[str, VideoMetadata]):
+    """A mapping from video ID to metadata, in dataset order. An unknown ID raises `NotStored`.
+
+    Attributes:
+        name: Dataset name.
+    """
+
+    def __init__(self, name: str, rows: Mapping[str, Sequence[Any]]) -> None:
+        self.name, self._rows = name, rows
+
+    def __repr__(self) -> str:
+        return f"DatasetFacts({self.name!r}, {len(self)} videos)"
+
+    def __getitem__(self, video: str) -> VideoMetadata:
+        if video not in self._rows:
+            raise NotStored(f"no video {video!r} in {self.name}; the ID is wrong or the video could not be read")
+        return VideoMetadata.from_row(video, self._rows[video])
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._rows)
+
+    def __len__(self) -> int:
+        return len(self._rows)
+
+    @cached_property
+    def videos(self) -> list[VideoMetadata]:
+        """The metadata of all videos."""
+        return [self[video] for video in self]
+
+    def split(self, name: str) -> list[VideoMetadata]:
+        """Select the videos of one split.
+
+        Args:
+            name: "train" or "test".
+
+        Returns:
+            The metadata of these videos, in dataset order.
+        """
+        return [video for video in self.videos if video.split == name]
+
+    def table(self) -> Any:
+        """Summarise the videos as a table.
+
+        Returns:
+            A pandas DataFrame indexed by video ID, with the columns split, category, frames, fps, height, width and
+                abnormal (the number of anomalous frames; NaN if unlabelled).
+
+        Raises:
+            PackageMissing: pandas is not installed.
+        """
+        try:
+            pandas: Any = import_module("pandas")
+        except ImportError:
+            raise PackageMissing("a table needs pandas: pip install pandas") from None
+        columns = ("split", "category", "frames", "fps", "height", "width")
+        rows = [[getattr(video, name) for name in columns] for video in self.videos]
+        table = pandas.DataFrame(rows, index=pandas.Index(list(self), name="video"), columns=list(columns))
+        labels = [video.labels for video in self.videos]
+        return table.assign(abnormal=[np.nan if row is None else int((row == 1).sum()) for row in labels])

@@ -1,0 +1,68 @@
+"""Conversion of PyAV frames to upright RGB arrays, as a video player would show them."""
+
+from typing import Any
+
+import numpy as np
+from av.sidedata.sidedata import Type
+from av.video.reformatter import VideoReformatter
+
+from features.errors import SourceError
+from features.video.colour import to_rgb24, to_uint16
+from features.video.display import Orientation, pixel_aspect
+from features.video.levels import apply_levels
+
+# Display matrices may be rounded. Beyond this relative tolerance, the rotation is not a multiple of 90 degrees.
+MATRIX_TOLERANCE = 0.01
+
+
+def read_orientation(frame: Any) -> Orientation:
+    """Read the orientation from the display matrix of a PyAV frame.
+
+    Avoid calling this for every frame: a frame whose matrix has been read lingers in memory. An all-zero matrix, which
+    some programs write, means no transform, as it does in video players.
+
+    Raises SourceError if the rotation is not a multiple of 90 degrees.
+    """
+    matrix = frame.side_data.get(Type.DISPLAYMATRIX)
+    if matrix is None:
+        return Orientation()
+    # A stored point (x, y) is displayed at (a * x + c * y, b * x + d * y).
+    a, b, _, c, d = np.frombuffer(matrix, np.int32)[:5].tolist()
+    diagonal, off_diagonal = abs(a) + abs(d), abs(b) + abs(c)
+    if min(diagonal, off_diagonal) > MATRIX_TOLERANCE * max(diagonal, off_diagonal):
+        raise SourceError(
+            f"the video is rotated by {-round(frame.rotation)} degrees, which is not a multiple of 90; re-encode it"
+        )
+    return Orientation(True, c < 0, b < 0) if off_diagonal > diagonal else Orientation(False, a < 0, d < 0)
+
+
+class FrameConverter:
+    """A converter from the frames of one stream to upright RGB arrays, as a video player would show them."""
+
+    def __init__(self, first: Any) -> None:
+        """`first` is any PyAV frame of the stream. Raises SourceError for an unsupported rotation."""
+        self.position = read_orientation(first)
+        # Reusing one converter is three times as fast as creating one per frame.
+        self._converter = VideoReformatter()
+
+    def rgb(self, frame: Any, levels: tuple[int, int] | None = None) -> np.ndarray:
+        """Convert a frame to uint8 (height, width, 3) RGB, applying its colour tags and orientation.
+
+        `levels` are the 16-bit values that map to 0 and 255.
+        """
+        pixels = apply_levels(self.deep(frame), levels) if levels else to_rgb24(frame, self._converter)
+        return self.position.orient(pixels)
+
+    def deep(self, frame: Any) -> np.ndarray:
+        """Return the 16-bit values of a frame in its stored orientation. See `to_uint16`."""
+        return to_uint16(frame, self._converter)
+
+    def aspect(self, stream: Any) -> tuple[int, int]:
+        """Return the pixel aspect ratio (width, height) of the upright frame."""
+        pixel_width, pixel_height = stream_pixel_aspect(stream)
+        return (pixel_height, pixel_width) if self.position.swapped else (pixel_width, pixel_height)
+
+
+def stream_pixel_aspect(stream: Any) -> tuple[int, int]:
+    """Return the stored pixel aspect ratio (width, height). The container's tag overrides the codec's."""
+    return pixel_aspect(stream.sample_aspect_ratio, stream.height, stream.width)
