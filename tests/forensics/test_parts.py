@@ -205,7 +205,7 @@ class TestCounts:
     ])  # fmt: skip
     def test_other_files_are_refused(self, name: str, text: str, tmp_path: Path) -> None:
         (tmp_path / name).write_text(text)
-        with pytest.raises(ConfigError, match="is no list of frames"):
+        with pytest.raises(ConfigError, match="is not a valid list of frames"):
             read_frame_counts(tmp_path / name)
 
 
