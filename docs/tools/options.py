@@ -1,4 +1,4 @@
-"""The tables of options in the pages: the fields of recipes, with what their docstrings say of them."""
+"""Option tables for the manual, built from the fields and docstrings of recipes."""
 
 import importlib
 import inspect
@@ -14,129 +14,135 @@ from pydantic_core import PydanticUndefined
 from features.recipe import Recipe, Weights
 from features.registry import BUILTIN, find
 
-# Parts of recipes that have a table of their own.
-PARTS = {
+# Selector -> class that is nested in a recipe and has its own table.
+NESTED_CLASSES = {
     "boxes kept": "features.extract.boxes.select:DetectionFilter",
     "clips view": "features.extract.clips.view:View",
     "clips resize": "features.extract.clips.view:Resize",
     "clips flow": "features.extract.clips.view:FlowView",
 }
-# What a recipe records, and no config says; and the parts above, whose options a config names without them.
-RECORDED = {"arguments", "checkout", "own", "release", "keep", "view"}
-# Defaults that the rest of a config decides, or that differ from what a recipe without this parameter means.
-CHOSEN = {("lbrspr", "use_flow"): "", ("stgnf", "fill"): "", ("cells", "by_place"): "`false`"}
-# `name, other  what they mean`, and the lines below it that are further to the right.
-DESCRIBED = re.compile(r"^(\w+(?:, \w+)*)(?: |\n) +(\S.*(?:\n {2,}.*)*)", re.MULTILINE)
-# A docstring speaks Python, a config YAML.
-YAML = {"None": "`null`", "True": "`true`", "False": "`false`"}
-LONGEST = 45  # characters of a default
+# Fields that a config does not set: recorded values, and nested classes whose options it sets directly.
+HIDDEN_FIELDS = {"arguments", "checkout", "own", "release", "keep", "view"}
+# Defaults that depend on the rest of the config, or that differ from the default of the recipe's field.
+DEFAULT_OVERRIDES = {("lbrspr", "use_flow"): "", ("stgnf", "fill"): "", ("cells", "by_place"): "`false`"}
+# A docstring line `name, other_name  description`, with its indented continuation lines.
+FIELD_DESCRIPTION = re.compile(r"^(\w+(?:, \w+)*)(?: |\n) +(\S.*(?:\n {2,}.*)*)", re.MULTILINE)
+# Docstrings use Python literals, but configs are YAML.
+YAML_LITERALS = {"None": "`null`", "True": "`true`", "False": "`false`"}
+MAX_DEFAULT_LENGTH = 45  # characters
 
 
-def table(words: str) -> Iterator[str]:
-    """The table for `flow`, `flow dis raft`, `clips but import` or a name of PARTS.
+def option_table(selector: str) -> Iterator[str]:
+    """Yield the Markdown table of the options of the selected classes (see `select_classes`).
 
-    An option that means the same for several backends has one row, with a default for each if they differ. Options with
-    one description have one row, too.
+    An option with the same description in several backends gets one row, which lists each default if they differ.
+    Options that share a description also share a row.
     """
-    kinds = named(words)
+    classes = select_classes(selector)
     rows: dict[tuple[str, tuple[str, ...], str], dict[str, str]] = {}
-    for (option, what), given in _defaults(kinds).items():
-        if len({*given.values()}) == 1:
-            rows.setdefault((what, tuple(given), ""), {})[option] = next(iter(given.values()))
+    for (option, description), defaults in _collect_defaults(classes).items():
+        if len({*defaults.values()}) == 1:
+            rows.setdefault((description, tuple(defaults), ""), {})[option] = next(iter(defaults.values()))
         else:
-            rows[what, tuple(given), option] = {option: ", ".join(usual or "-" for usual in given.values())}
-    several = len(kinds) > 1
-    yield f"| option |{' of |' * several} default | meaning |"
+            rows[description, tuple(defaults), option] = {option: ", ".join(each or "-" for each in defaults.values())}
+    several = len(classes) > 1
+    yield f"| option |{' applies to |' * several} default | description |"
     yield f"|---|{'---|' * several}---|---|"
-    for (what, owners, _), defaults in rows.items():
-        whose = "all" if len(owners) == len(kinds) else ", ".join(f"`{name}`" for name in owners)
-        usual, cell = ", ".join(filter(None, defaults.values())), what.replace("|", "\\|")
-        yield f"| {', '.join(f'`{name}`' for name in defaults)} |{f' {whose} |' * several} {usual} | {cell} |"
+    for (description, owners, _), defaults in rows.items():
+        applies_to = "all" if len(owners) == len(classes) else ", ".join(f"`{name}`" for name in owners)
+        default, escaped = ", ".join(filter(None, defaults.values())), description.replace("|", "\\|")
+        yield f"| {', '.join(f'`{name}`' for name in defaults)} |{f' {applies_to} |' * several} {default} | {escaped} |"
 
 
-def _defaults(kinds: Mapping[str, type[BaseModel]]) -> dict[tuple[str, str], dict[str, str]]:
-    """(option, meaning) -> whose it is, with the default there."""
-    found: dict[tuple[str, str], dict[str, str]] = {}
-    for name, kind in kinds.items():
-        for option, what in explained(kind).items():
-            usual = CHOSEN.get((name, option), default(kind.model_fields[option], what))
-            found.setdefault((option, what), {})[name] = usual
-    return found
+def _collect_defaults(classes: Mapping[str, type[BaseModel]]) -> dict[tuple[str, str], dict[str, str]]:
+    """Map (option, description) to the default in each class that has the option."""
+    defaults: dict[tuple[str, str], dict[str, str]] = {}
+    for name, cls in classes.items():
+        for option, description in describe_options(cls).items():
+            default = DEFAULT_OVERRIDES.get((name, option), _format_default(cls.model_fields[option], description))
+            defaults.setdefault((option, description), {})[name] = default
+    return defaults
 
 
-def named(words: str) -> Mapping[str, type[BaseModel]]:
-    """The classes whose options a table has, by name."""
-    if words in PARTS:
-        module, name = PARTS[words].split(":")
-        return {words: getattr(importlib.import_module(module), name)}
-    group, *chosen = words.split()
-    if chosen[:1] == ["but"]:
-        chosen = [name for name in BUILTIN[group] if name not in chosen]
-    found = {name: find(group, name) for name in chosen or BUILTIN[group]}
-    return {name: kind.offers if group == "dataset" else kind for name, kind in found.items()}
+def select_classes(selector: str) -> Mapping[str, type[BaseModel]]:
+    """Return the classes that a selector refers to, by name.
+
+    A selector is a registry group (`flow`), some of its entries (`flow dis raft`), all but some of them
+    (`clips but import`), or a key of `NESTED_CLASSES`.
+    """
+    if selector in NESTED_CLASSES:
+        module, name = NESTED_CLASSES[selector].split(":")
+        return {selector: getattr(importlib.import_module(module), name)}
+    group, *names = selector.split()
+    if names[:1] == ["but"]:
+        names = [name for name in BUILTIN[group] if name not in names]
+    classes = {name: find(group, name) for name in names or BUILTIN[group]}
+    return {name: cls.offers if group == "dataset" else cls for name, cls in classes.items()}
 
 
-def explained(kind: type[BaseModel]) -> dict[str, str]:
-    """Each option of a class, and what it means."""
-    said = descriptions(kind)
-    return {option: meaning(field, said[option]) for option, field in options(kind).items()}
+def describe_options(cls: type[BaseModel]) -> dict[str, str]:
+    """Map each option of a class to its description in the manual."""
+    descriptions = field_descriptions(cls)
+    return {option: _format_description(field, descriptions[option]) for option, field in option_fields(cls).items()}
 
 
-def options(kind: type[BaseModel]) -> dict[str, FieldInfo]:
-    """The fields that a config may set: no other feature's recipe, and nothing that has one value only."""
+def option_fields(cls: type[BaseModel]) -> dict[str, FieldInfo]:
+    """Return the fields that a config may set, which excludes input recipes and fields with only one possible value."""
     return {
         name: field
-        for name, field in kind.model_fields.items()
-        if name not in RECORDED and not _fixed(field.annotation) and not any(map(_other, _types(field.annotation)))
+        for name, field in cls.model_fields.items()
+        if name not in HIDDEN_FIELDS
+        and not _is_constant(field.annotation)
+        and not any(map(_is_recipe, _walk_types(field.annotation)))
     }
 
 
-def _types(annotation: Any) -> Iterator[Any]:
+def _walk_types(annotation: Any) -> Iterator[Any]:
     yield annotation
     for inner in get_args(annotation):
-        yield from _types(inner)
+        yield from _walk_types(inner)
 
 
-def _other(kind: Any) -> bool:
-    return isinstance(kind, type) and issubclass(kind, Recipe)
+def _is_recipe(annotation: Any) -> bool:
+    return isinstance(annotation, type) and issubclass(annotation, Recipe)
 
 
-def _fixed(annotation: Any) -> bool:
+def _is_constant(annotation: Any) -> bool:
     return annotation is NoneType or (get_origin(annotation) is Literal and len(get_args(annotation)) == 1)
 
 
-def descriptions(kind: type[BaseModel]) -> dict[str, str]:
-    """What the docstrings say of each field, that of the class before those of its bases; else the field itself."""
-    said = {name: field.description or "" for name, field in kind.model_fields.items()}
-    for base in reversed(kind.__mro__):
+def field_descriptions(cls: type[BaseModel]) -> dict[str, str]:
+    """Find each field's description in the class docstring, then in those of its bases, then in the field itself."""
+    descriptions = {name: field.description or "" for name, field in cls.model_fields.items()}
+    for base in reversed(cls.__mro__):
         if issubclass(base, BaseModel) and base is not BaseModel:
-            for names, text in DESCRIBED.findall(inspect.cleandoc(base.__doc__ or "")):
-                said |= dict.fromkeys(names.split(", "), " ".join(text.split()))
-    return said
+            for names, text in FIELD_DESCRIPTION.findall(inspect.cleandoc(base.__doc__ or "")):
+                descriptions |= dict.fromkeys(names.split(", "), " ".join(text.split()))
+    return descriptions
 
 
-def meaning(field: FieldInfo, text: str) -> str:
-    """The description for a config, with the values that neither it nor the default names."""
-    literals = [kind for kind in _types(field.annotation) if get_origin(kind) is Literal]
-    choices = [str(value) for kind in literals for value in get_args(kind)]
-    said = f"{field.default} {text}"
-    if not all(re.search(rf"(?<![\w-]){re.escape(choice)}(?![\w-])", said) for choice in choices):
+def _format_description(field: FieldInfo, text: str) -> str:
+    """Convert literals to YAML, and append the field's choices unless the text and the default cover them all."""
+    literals = [each for each in _walk_types(field.annotation) if get_origin(each) is Literal]
+    choices = [str(value) for literal in literals for value in get_args(literal)]
+    mentioned = f"{field.default} {text}"
+    if not all(re.search(rf"(?<![\w-]){re.escape(choice)}(?![\w-])", mentioned) for choice in choices):
         text += f" ({', '.join(f'`{choice}`' for choice in choices)})"
-    return re.sub(r"(?<!`)\b(None|True|False)\b(?!`)", lambda found: YAML[found[0]], text)
+    return re.sub(r"(?<!`)\b(None|True|False)\b(?!`)", lambda match: YAML_LITERALS[match[0]], text)
 
 
-def default(field: FieldInfo, what: str) -> str:
-    """The default as a config writes it; "" if there is none, or if it says nothing."""
+def _format_default(field: FieldInfo, description: str) -> str:
+    """Format the default as YAML. Return "" if it is missing, too long or uninformative."""
     value = field.get_default()
-    if value in (PydanticUndefined, (), "") or any(kind is Weights for kind in _types(field.annotation)):
+    if value in (PydanticUndefined, (), "") or any(each is Weights for each in _walk_types(field.annotation)):
         return ""
-    text = _yaml(value)
-    return f"`{text}`" if len(text) <= LONGEST and (value is not None or "`null`" in what) else ""
+    text = _to_yaml(value)
+    return f"`{text}`" if len(text) <= MAX_DEFAULT_LENGTH and (value is not None or "`null`" in description) else ""
 
 
-def _yaml(value: Any) -> str:
+def _to_yaml(value: Any) -> str:
     if isinstance(value, tuple):
-        return f"[{', '.join(map(_yaml, value))}]"
+        return f"[{', '.join(map(_to_yaml, value))}]"
     if value is None or isinstance(value, bool):
-        return YAML[str(value)].strip("`")
+        return YAML_LITERALS[str(value)].strip("`")
     return f"{value:g}" if isinstance(value, float) else str(value)

@@ -1,4 +1,4 @@
-"""The tables of the presets of clips in docs/features/clips.md."""
+"""The tables of clip feature presets in docs/features/clips.md."""
 
 from collections.abc import Iterator
 
@@ -6,7 +6,8 @@ from features.extract.clips.network import NetworkRecipe
 from features.extract.clips.presets import ALL_PRESETS, ClipPreset
 from features.extract.clips.view import CROP_COUNTS, FlowView, View
 
-CLIPS = {
+# Tail rule -> number of clips in a video of n frames.
+CLIP_COUNTS = {
     "drop": "⌊(n - {length}) / {stride}⌋ + 1",
     "repeat": "⌈n / {stride}⌉",
     "repeat-extra": "⌊n / {stride}⌋ + 1",
@@ -17,42 +18,44 @@ CLIPS = {
     "whole": "1",
     "long": "⌈n / 8⌉ - 1",
 }
-MIDDLE = {"torchvision": 4, "gowtham": 2, "centre-first": 0, "vadclip": 0, "centre-corners": 0}
-SEEN = {(127.5, 127.5): "2x/255 - 1", (0.0, 1.0): "x", (128.0, 128.0): "(x - 128)/128"}
+# Crop scheme -> index of the center crop.
+CENTER_CROP = {"torchvision": 4, "gowtham": 2, "centre-first": 0, "vadclip": 0, "centre-corners": 0}
+# (mean, std) -> the usual way to write this normalization.
+NORMALIZATIONS = {(127.5, 127.5): "2x/255 - 1", (0.0, 1.0): "x", (128.0, 128.0): "(x - 128)/128"}
 
 
-def _size(view: View) -> str:
+def _format_resize(view: View) -> str:
     sides, rule = view.resize.size, view.resize.rule
-    said = f"{sides[1]} x {sides[0]}" if isinstance(sides, tuple) else f"{rule} {sides}"
-    return f"{said}, {view.resize.filter}"
+    size = f"{sides[1]} x {sides[0]}" if isinstance(sides, tuple) else f"{rule} {sides}"
+    return f"{size}, {view.resize.filter}"
 
 
-def _crops(view: View) -> str:
+def _format_crops(view: View) -> str:
     if view.side is None:
-        return "whole picture"
-    where = f", centre at {MIDDLE[view.crops]}" if view.crops in MIDDLE else ""
-    return f"`{view.crops}`: {CROP_COUNTS[view.crops]} of {view.side}{where}"
+        return "whole frame"
+    center = f", center at index {CENTER_CROP[view.crops]}" if view.crops in CENTER_CROP else ""
+    return f"`{view.crops}`: {CROP_COUNTS[view.crops]} of {view.side}{center}"
 
 
-def _values(view: View) -> str:
+def _format_normalization(view: View) -> str:
     mean, std = view.mean, view.std
     if len(set(mean)) == 1:
-        return SEEN.get((mean[0], std[0]), f"(x - {mean[0]:g})/{std[0]:g}")
-    return "its mean and std"
+        return NORMALIZATIONS.get((mean[0], std[0]), f"(x - {mean[0]:g})/{std[0]:g}")
+    return "per-channel mean and std"
 
 
-def _flow(preset: ClipPreset) -> str:
+def _format_flow(preset: ClipPreset) -> str:
     if "flow" not in preset.view:
         return "-"
     view = FlowView(**preset.view["flow"])
-    whose, *settings = preset.vectors.values()
-    asked = f" ({', '.join(map(str, settings))})" if settings else ""
-    return f"{whose}{asked}, {view.at}, {view.levels}, {view.components}"
+    backend, *settings = preset.vectors.values()
+    details = f" ({', '.join(map(str, settings))})" if settings else ""
+    return f"{backend}{details}, {view.at}, {view.levels}, {view.components}"
 
 
-def rows() -> Iterator[str]:
-    """What each preset is."""
-    yield "| preset | network | fps | picture | crops | values | flow | clips of n frames | labels each |"
+def settings_table() -> Iterator[str]:
+    """Yield the table of each preset's network and preprocessing."""
+    yield "| preset | network | fps | resize | crops | normalization | flow | clips in n frames | labels per clip |"
     yield "|---|---|---|---|---|---|---|---|---|"
     for name, preset in ALL_PRESETS.items():
         if preset.missing:
@@ -60,19 +63,20 @@ def rows() -> Iterator[str]:
             continue
         view = View(**{**preset.view, "flow": preset.view.get("flow") if "stream" in preset.view else None})
         network = ", ".join([preset.backend, *(str(value) for value in preset.network.values())])
-        count = CLIPS[view.tail].format(length=view.length, stride=view.stride, half=(view.length or 0) // 2)
+        count = CLIP_COUNTS[view.tail].format(length=view.length, stride=view.stride, half=(view.length or 0) // 2)
         if view.shown:
             count += f"; only frame {', '.join(map(str, view.shown))} of each"
-        rate = "own" if view.fps is None else f"{view.fps:g}"
+        rate = "native" if view.fps is None else f"{view.fps:g}"
         whole = f"{NetworkRecipe.step}" if "steps" in preset.network.values() else "n"
         labels = whole if view.stride is None else str(view.stride)
-        cells = [network, rate, _size(view), _crops(view), _values(view), _flow(preset), count, labels]
+        preprocessing = [_format_resize(view), _format_crops(view), _format_normalization(view), _format_flow(preset)]
+        cells = [network, rate, *preprocessing, count, labels]
         yield f"| `{name}` | {' | '.join(cells)} |"
 
 
-def remarks() -> Iterator[str]:
-    """Where each comes from, and what one must know of it."""
-    yield "| preset | from | know this |"
+def source_table() -> Iterator[str]:
+    """Yield the table of each preset's source and caveats."""
+    yield "| preset | source | notes |"
     yield "|---|---|---|"
     for name, preset in ALL_PRESETS.items():
         yield f"| `{name}` | {preset.source} | {preset.remark} |"

@@ -8,8 +8,8 @@ import jsonschema
 import pytest
 import yaml
 
-from docs.tools.generate import generated
-from docs.tools.options import PARTS, descriptions, named, options
+from docs.tools.generate import generate_files
+from docs.tools.options import NESTED_CLASSES, field_descriptions, option_fields, select_classes
 from features.config.schema import Config
 from features.registry import BUILTIN
 from tests.support.paths import PROJECT
@@ -30,9 +30,9 @@ def anchors(page: Path) -> set[str]:
     return {re.sub(r"[^\w\- ]", "", title.lower()).replace(" ", "-") for title in titles}
 
 
-@pytest.mark.parametrize("path", generated(), ids=lambda path: path.name)
+@pytest.mark.parametrize("path", generate_files(), ids=lambda path: path.name)
 def test_generated_text_is_current(path: Path) -> None:
-    assert path.read_text(encoding="utf-8") == generated()[path], "run `make docs`"
+    assert path.read_text(encoding="utf-8") == generate_files()[path], "run `make docs`"
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)
@@ -76,19 +76,23 @@ def test_editors_find_a_schema_that_the_config_meets(path: Path) -> None:
 OPTIONS = [f"{group} {name}" for group, names in BUILTIN.items() if not group.endswith("format") for name in names]
 
 
-@pytest.mark.parametrize("words", [*OPTIONS, *PARTS])
+@pytest.mark.parametrize("words", [*OPTIONS, *NESTED_CLASSES])
 def test_every_option_has_a_description(words: str) -> None:
-    (kind,) = named(words).values()
-    said = descriptions(kind)
+    (kind,) = select_classes(words).values()
+    said = field_descriptions(kind)
     how = f"describe it in the docstring of {kind}, on a line of its own: name, two spaces, meaning"
-    assert [option for option in options(kind) if not said[option]] == [], how
+    assert [option for option in option_fields(kind) if not said[option]] == [], how
 
 
 def test_every_recipe_has_its_options_in_a_page() -> None:
     text = "".join(page.read_text(encoding="utf-8") for page in PAGES)
-    shown = [kind for words in re.findall(r"make docs, options of ([^>]+) -->", text) for kind in named(words).values()]
+    shown = [
+        kind
+        for words in re.findall(r"make docs, options of ([^>]+) -->", text)
+        for kind in select_classes(words).values()
+    ]
     for words in OPTIONS:
-        (kind,) = named(words).values()
+        (kind,) = select_classes(words).values()
         prose = words.startswith(("dataset ", "validation "))  # sections of data sets refer to each other
         how = f"put `<!-- generated: make docs, options of {words} -->` and `<!-- end -->` into a page; run `make docs`"
-        assert prose or not options(kind) or any(issubclass(each, kind) for each in shown), how
+        assert prose or not option_fields(kind) or any(issubclass(each, kind) for each in shown), how
