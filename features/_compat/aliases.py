@@ -1070,7 +1070,8 @@ NAMES: dict[str, dict[str, str]] = {
         "PIXEL_SHARE": "MIN_PIXEL_FRACTION",
         "Regions": "RegionBoxes",
         "drawable": "finite_objects",
-        "iou": "inclusive_iou",
+        "inclusive_iou": "features.utils.iou:inclusive_iou",
+        "iou": "features.utils.iou:inclusive_iou",
         "judge_places": "evaluate_localisation",
         "linked": "link_regions",
         "locate": "localisation_metrics",
@@ -1128,7 +1129,7 @@ NAMES: dict[str, dict[str, str]] = {
     "features.evaluate.tracking": {
         "LEAST": "MIN_IOU",
         "Tally": "TrackingCounts",
-        "overlaps": "pairwise_iou",
+        "overlaps": "features.utils.iou:box_iou",
         "tally": "count_tracking_errors",
     },
     "features.exchange.contents": {
@@ -1351,11 +1352,12 @@ NAMES: dict[str, dict[str, str]] = {
         "BINS": "NANODET_BINS",
         "GREY": "PAD_VALUE",
         "PLUS_BINS": "NANODET_PLUS_BINS",
+        "box_iou": "features.utils.iou:box_iou",
         "cells": "yolox_grid",
         "decode_raw": "decode_raw_yolox",
         "nanodet_cells": "nanodet_cell_counts",
         "network_input": "to_bgr_input",
-        "overlaps": "box_iou",
+        "overlaps": "features.utils.iou:box_iou",
         "suppressed": "non_max_suppression",
     },
     "features.extract.boxes.feature": {

@@ -11,6 +11,7 @@ from features.evaluate.cells import MIN_ABNORMAL_FRACTION, cell_metrics, evaluat
 from features.evaluate.evaluation import LocalisationResult, System
 from features.evaluate.metrics import LabelledFrames, MetricValue, auc, equal_error_rate
 from features.extract.cells.grid import Grid, pool_to_cells, upsample_cells
+from features.utils.iou import inclusive_iou
 
 # Street Scene (Ramachandra & Jones, WACV 2020): the IoU at which a region is detected, and the fraction of its regions
 # at which a track is detected.
@@ -35,15 +36,6 @@ class RegionBoxes:
     video: np.ndarray
     frame: np.ndarray
     boxes: np.ndarray
-
-
-def inclusive_iou(box: np.ndarray, boxes: np.ndarray) -> np.ndarray:
-    """Compute the IoU (n,) of one box (4,) with several (n, 4), using inclusive pixel coordinates."""
-    low, high = np.maximum(box[:2], boxes[:, :2]), np.minimum(box[2:], boxes[:, 2:])
-    intersection = np.clip(high - low + 1, 0, None).prod(axis=1)
-    area = (box[2:] - box[:2] + 1).prod()
-    areas = (boxes[:, 2:] - boxes[:, :2] + 1).prod(axis=1)
-    return np.asarray(intersection / (area + areas - intersection))
 
 
 def rbdc_tbdc(

@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from features.evaluate.tracking import pairwise_iou
+from features.utils.iou import box_iou
 
 # Classes that detectors find reliably. Small objects, such as benches or skateboards, give many false positives.
 NAMED_CLASSES = ("person", "bicycle", "car", "motorcycle", "bus", "truck", "train")
@@ -43,7 +43,7 @@ def name_object(box: Box, things: Sequence[NamedDetection]) -> str:
             detection.box,
             *(part for rider in riders[detection] for part in (rider.box, union_box(detection.box, rider.box))),
         ]
-        iou = float(pairwise_iou(np.array([box], np.float64), np.array(parts, np.float64)).max())
+        iou = float(box_iou(np.array([box], np.float64), np.array(parts, np.float64)).max())
         if iou >= best:
             best, name = iou, f"a {detection.name}"
     return name

@@ -10,6 +10,7 @@ from dataclasses import astuple, dataclass
 import numpy as np
 
 from features.evaluate.metrics import MetricValue
+from features.utils.iou import box_iou
 
 # Minimum IoU for a predicted box to match a ground-truth box, as in the MOT Challenge.
 MIN_IOU = 0.5
@@ -93,21 +94,11 @@ def count_tracking_errors(truth: Trajectories, found: Trajectories, least: float
     )
 
 
-def pairwise_iou(boxes: np.ndarray, others: np.ndarray) -> np.ndarray:
-    """Compute the pairwise IoU (n, m) of boxes (n, 4) and (m, 4) in continuous coordinates; 0 for empty boxes."""
-    low = np.maximum(boxes[:, None, :2], others[None, :, :2])
-    high = np.minimum(boxes[:, None, 2:], others[None, :, 2:])
-    intersection = np.clip(high - low, 0, None).prod(axis=2)
-    area, other = ((corners[:, 2:] - corners[:, :2]).prod(axis=1) for corners in (boxes, others))
-    union = area[:, None] + other[None, :] - intersection
-    return np.asarray(np.divide(intersection, union, out=np.zeros_like(intersection), where=union > 0))
-
-
 def _iter_frames(truth: Trajectories, predicted: Trajectories) -> Iterator[tuple[np.ndarray, np.ndarray, np.ndarray]]:
     """Yield the ground-truth IDs, the predicted IDs and their IoU matrix for each frame with boxes."""
     for number in np.unique(np.concatenate([truth.frames, predicted.frames])).tolist():
         (true_ids, boxes), (predicted_ids, others) = truth.frame(number), predicted.frame(number)
-        yield true_ids, predicted_ids, pairwise_iou(boxes, others)
+        yield true_ids, predicted_ids, box_iou(boxes, others)
 
 
 def _persistent_matches(

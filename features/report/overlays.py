@@ -12,9 +12,9 @@ import numpy as np
 from features.datasets.people import People
 from features.evaluate.cells import ScoreMaps
 from features.evaluate.events import DescribedEvent
-from features.evaluate.tracking import pairwise_iou
 from features.report.colours import Colour
 from features.report.drawing import draw_scores, people_at
+from features.utils.iou import box_iou
 
 HIGHLIGHT_COLOUR: Colour = (213, 94, 0)  # Okabe & Ito's vermillion
 DEFAULT_COLOUR: Colour = (86, 180, 233)  # Okabe & Ito's sky blue
@@ -111,7 +111,7 @@ def track_box(objects: np.ndarray, frame: int, box: np.ndarray) -> dict[int, np.
         while abs(number - last_seen) <= MAX_GAP_FRAMES:
             number += step
             candidates = _objects_at(objects, number)[:, 1:5]
-            iou = pairwise_iou(track[last_seen][None], candidates)[0] if len(candidates) else np.zeros(1)
+            iou = box_iou(track[last_seen][None], candidates)[0] if len(candidates) else np.zeros(1)
             if iou.max() >= MIN_IOU:
                 track |= dict.fromkeys(range(last_seen + step, number, step), track[last_seen])
                 track[number] = candidates[iou.argmax()]

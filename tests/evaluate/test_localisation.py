@@ -5,14 +5,9 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from features.evaluate.localisation import (
-    RegionBoxes,
-    inclusive_iou,
-    pixel_level_score,
-    rbdc_tbdc,
-    score_map,
-)
+from features.evaluate.localisation import RegionBoxes, pixel_level_score, rbdc_tbdc, score_map
 from features.evaluate.metrics import LabelledFrames, auc
+from features.utils.iou import inclusive_iou
 
 GOLDEN = np.load(Path(__file__).parents[1] / "golden/lbrspr/rbdc_tbdc.npz")
 

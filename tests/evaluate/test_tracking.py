@@ -5,7 +5,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from features.evaluate.tracking import TrackingCounts, Trajectories, count_tracking_errors, pairwise_iou
+from features.evaluate.tracking import TrackingCounts, Trajectories, count_tracking_errors
+from features.utils.iou import box_iou
 
 PLACES = {"a": 0, "b": 100, "c": 200, "nowhere": 300}
 
@@ -108,7 +109,7 @@ def test_tallies_of_videos_add_up():
 
 def test_overlap_is_that_of_areas_edge_to_edge():
     boxes = np.array([[0.0, 0, 10, 10], [20, 20, 20, 20]])
-    assert pairwise_iou(boxes, np.array([[5.0, 5, 15, 15], [0, 0, 10, 5]])).tolist() == [[25 / 175, 0.5], [0, 0]]
+    assert box_iou(boxes, np.array([[5.0, 5, 15, 15], [0, 0, 10, 5]])).tolist() == [[25 / 175, 0.5], [0, 0]]
 
 
 tracks = st.lists(

@@ -9,6 +9,8 @@ from collections.abc import Sequence
 import cv2
 import numpy as np
 
+from features.utils.iou import box_iou
+
 PAD_VALUE = 114
 STRIDES = (8, 16, 32)
 NANODET_STRIDES = (8, 16, 32, 64)
@@ -121,15 +123,6 @@ def _decode_bins(
     point = (np.stack([x, y], axis=1) + offset) * stride
     columns = [point - distances[:, :2], point + distances[:, 2:], scores[row, label][:, None], label[:, None]]
     return np.concatenate(columns, axis=1, dtype=np.float32)
-
-
-def box_iou(boxes: np.ndarray, others: np.ndarray) -> np.ndarray:
-    """Return the pairwise IoU (n, m) of `boxes` (n, 4 or more) and `others` (m, 4 or more)."""
-    low = np.maximum(boxes[:, None, :2], others[None, :, :2])
-    high = np.minimum(boxes[:, None, 2:4], others[None, :, 2:4])
-    intersection = np.maximum(0, high - low).prod(axis=2)
-    area, other_area = ((each[:, 2:4] - each[:, :2]).prod(axis=1) for each in (boxes, others))
-    return np.asarray(intersection / np.maximum(area[:, None] + other_area - intersection, np.finfo(np.float32).tiny))
 
 
 def non_max_suppression(boxes: np.ndarray, threshold: float, limit: int, candidates: int = 1000) -> np.ndarray:

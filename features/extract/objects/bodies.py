@@ -3,7 +3,7 @@
 import numpy as np
 
 from features.datasets.people import NO_TRACK_ID, People
-from features.extract.boxes.decode import box_iou
+from features.utils.iou import box_iou
 
 MIN_IOU = 0.3
 

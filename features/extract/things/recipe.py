@@ -23,7 +23,7 @@ from features.extract.boxes.backend import (
     blocks_with_neighbours,
     box_invariants,
 )
-from features.extract.boxes.decode import box_iou, non_max_suppression
+from features.extract.boxes.decode import non_max_suppression
 from features.extract.boxes.recipe import OFF_VALUES, BoxesRecipe
 from features.extract.boxes.transformers import DETR
 from features.extract.clips.network import NetworkRecipe
@@ -39,6 +39,7 @@ from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
 from features.store.invariants import Invariant
 from features.store.table import TableWriter
+from features.utils.iou import box_iou
 from features.validation import require_known
 from features.video.sampling import Sampling
 

@@ -6,10 +6,10 @@ from dataclasses import dataclass
 import numpy as np
 from scipy.optimize import linear_sum_assignment
 
-from features.evaluate.tracking import pairwise_iou
 from features.forensics.compare.finding import DiffMetrics, DiffResult, Finding, format_number
 from features.store.table import Table
 from features.utils.formatting import format_count
+from features.utils.iou import box_iou
 
 # Minimum IoU for two boxes to match.
 MIN_IOU = 0.5
@@ -123,7 +123,7 @@ def _match_at(
     for frame in range(first, after if limit is None else min(after, first + limit)):
         rows_a, rows_b = _rows(one, frame + shift), _rows(other, frame)
         rows[0], rows[1] = rows[0] + len(rows_a), rows[1] + len(rows_b)
-        iou = pairwise_iou(boxes[0][rows_a], boxes[1][rows_b])
+        iou = box_iou(boxes[0][rows_a], boxes[1][rows_b])
         chosen = linear_sum_assignment(np.where(iou >= MIN_IOU, iou, 0), maximize=True)
         pairs += [
             (rows_a[a], rows_b[b], float(iou[a, b])) for a, b in zip(*chosen, strict=True) if iou[a, b] >= MIN_IOU

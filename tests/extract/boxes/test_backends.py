@@ -5,7 +5,6 @@ import pytest
 
 from features.errors import PackageMissing, SourceError, WeightsError
 from features.extract.boxes.backend import blocks_with_neighbours
-from features.extract.boxes.decode import box_iou
 from features.extract.boxes.imported import BoxImportRecipe
 from features.extract.boxes.motion import FlowMotionRecipe, GradientRecipe
 from features.extract.boxes.onnx import OnnxDetectorRecipe
@@ -15,6 +14,7 @@ from features.extract.frames.recipe import FramesRecipe
 from features.extract.pretrained.weights import find_weights
 from features.extract.runtime.onnx_session import session_threads
 from features.recipe import Context
+from features.utils.iou import box_iou
 from features.utils.system import usable_cores
 from tests.extract.boxes.boxes_conformance import ArrayVideo, BoxesConformance, FlowOf, walkers
 from tests.extract.registered import backends, by_default

@@ -5,7 +5,6 @@ import pytest
 
 from features.extract.boxes import transformers
 from features.extract.boxes.backend import COLUMNS, blocks_with_neighbours
-from features.extract.boxes.decode import box_iou
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.boxes.select import DetectionFilter
 from features.extract.feature import Machine, frames_per_block
@@ -14,6 +13,7 @@ from features.recipe import Context
 from features.report.predictions import custom_classes
 from features.store.digest import artifact_key
 from features.store.store import Store
+from features.utils.iou import box_iou
 from tests.extract.boxes.boxes_conformance import ArrayVideo, walkers
 
 NOTHING = np.empty((0, 6), np.float32)

@@ -6,7 +6,6 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from features.extract.boxes.decode import (
-    box_iou,
     decode_nanodet,
     decode_raw_yolox,
     letterbox,
@@ -14,6 +13,7 @@ from features.extract.boxes.decode import (
     to_bgr_input,
     yolox_grid,
 )
+from features.utils.iou import box_iou
 
 
 @pytest.mark.parametrize(
