@@ -60,8 +60,8 @@ check: site ## check formatting, lint, types, import layers, the workflow and th
 format: $(READY) ## format the code
 	@$(BIN)/ruff format --quiet . && $(BIN)/ruff check --quiet --fix . && $(BIN)/snakefmt Snakefile rules workflow examples
 
-docs: $(READY) ## regenerate the tables in docs/, config/schema.json and envs/
-	@$(BIN)/python -m docs.tools.generate
+docs: $(READY) ## regenerate the tables and the rule graph in docs/, config/schema.json and envs/
+	@$(BIN)/python -m docs.tools.generate && $(BIN)/python -m docs.tools.rulegraph
 
 site: $(READY) ## build the manual into build/site, in strict mode
 	@$(BIN)/mkdocs build

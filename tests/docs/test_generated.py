@@ -10,6 +10,7 @@ import yaml
 
 from docs.tools.generate import generate_files
 from docs.tools.options import NESTED_CLASSES, field_descriptions, option_fields, select_classes
+from docs.tools.rulegraph import drawn_edges, workflow_edges
 from features.config.schema import Config
 from features.registry import BUILTIN
 from tests.support.paths import PROJECT
@@ -59,6 +60,11 @@ def test_every_page_that_the_code_refers_to_exists() -> None:
     assert len(references) > 10
     for page, anchor in references:
         assert (PROJECT / page).is_file() and (not anchor or anchor in anchors(PROJECT / page)), (page, anchor)
+
+
+@pytest.mark.integration
+def test_the_rule_graph_is_current() -> None:
+    assert ("motion_batch", "train_model") in drawn_edges() == workflow_edges(), "run `make docs`"
 
 
 def test_every_key_has_a_description() -> None:
