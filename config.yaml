@@ -1,12 +1,12 @@
 # yaml-language-server: $schema=config/schema.json
 # The demo: every stage of the pipeline on synthetic videos of a small square. It needs no weights and no downloads.
-# The same chain with pretrained networks: features run /my/videos --config-file chain
+# The same pipeline with pretrained networks: features run /my/videos --config-file chain
 dataset: plaza
 store: store
 work: work
 
 features:
-  flow: dis  # OpenCV's DIS in place of RAFT
+  flow: dis  # OpenCV's DIS instead of RAFT
   motion: dis  # flow averaged over a coarse grid
 
 models: unusual
@@ -15,12 +15,12 @@ only:
   plaza:
     features:
       frames: {fps: 12.5, codec: jpeg}
-      boxes: motion  # frame differences in place of YOLO
-      poses: import  # the renderer's ground truth in place of RTMPose: both models' AUCs rest on it
+      boxes: motion  # frame differences instead of YOLO
+      poses: import  # the renderer's ground truth instead of RTMPose; both models' AUCs depend on it
       tracks: bytetrack
       cubes: lbrspr
       objects: {look: off}  # velocity and pose of each box
-      # UNTRAINED: I3D with random weights, on small frames. It shows the stage; no model or baseline reads it.
+      # UNTRAINED: I3D with random weights, on small frames. It only demonstrates the stage; no model or baseline reads it.
       clips: {preset: mist, weights: random, resize: {size: [64, 96]}}
     models:
       # Short windows and a high learning rate for 26 seconds of training video; chosen on plaza's seeds 1 and 2.

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=schema.json
-# STG-NF's AIHub fork: its tree of poses and label files. Say the pictures' size where the videos are not there.
+# STG-NF on AIHub, with the poses and label files of the STG-NF fork. Set the frame size if you do not have the videos.
 #   snakemake --cores 2 --configfile config/aihub.yaml --config root=/data/AIHub 'dataset={name: aihub, size: 1920x1080}'
 dataset: aihub
 store: store

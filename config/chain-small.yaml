@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=schema.json
-# The whole chain with small networks and short trainings, for a laptop CPU. See docs/guides/chain.md.
+# The full pipeline with small networks and short training runs, for a laptop CPU. See docs/guides/chain.md.
 #   features run /my/videos --config-file chain-small
 #   snakemake --cores 4 --configfile config/chain-small.yaml --config root=/my/videos
 dataset: folder

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=schema.json
-# The whole chain with full-size networks, for a GPU or a cluster. See docs/guides/chain.md.
+# The full pipeline with full-size networks, for a GPU or a cluster. See docs/guides/chain.md.
 #   features run /my/videos --config-file chain
 #   snakemake --cores 4 --configfile config/chain.yaml --config root=/my/videos
 dataset: folder
@@ -9,7 +9,7 @@ features:
   flow: raft
   boxes: yolo
   poses: rtmpose
-  # ByteTrack's own thresholds leave many distant people without a track.
+  # ByteTrack's default thresholds leave many distant people untracked.
   tracks: {backend: bytetrack, track_activation_threshold: 0.5, high_conf_det_threshold: 0.4}
   cubes: lbrspr
   clips: i3d

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=schema.json
-# Your own videos by their people: boxes, poses, tracks, and STG-NF with the published ShanghaiTech checkpoint, which needs
-# no training videos of yours. The networks are the small ones of docs/features/poses.md; tracks follow boxes of a small detector.
+# Pose-based detection on your own videos: boxes, poses, tracks, and STG-NF with the pretrained ShanghaiTech checkpoint,
+# so no training videos are needed. The detector and pose estimator are small ONNX models (docs/features/poses.md).
 #   snakemake --cores 2 --configfile config/folder-poses.yaml --config root=/my/videos weights=/data/weights
 dataset: folder
 store: store

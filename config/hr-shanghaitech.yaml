@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=schema.json
-# STG-NF on the skeletons of HR-ShanghaiTech as CSV files (docs/reference/datasets.md, trajectories): both window rules with three
-# seeds each, and the published checkpoint, beside baselines that need no training.
+# STG-NF on the HR-ShanghaiTech skeleton CSV files (docs/reference/datasets.md#trajectories): corrected and reference
+# windowing with three seeds each, the pretrained checkpoint, and training-free baselines.
 #   snakemake --cores 2 --configfile config/hr-shanghaitech.yaml --config root=/data/HR-ShanghaiTech weights=/data/weights
 dataset: trajectories
 store: store

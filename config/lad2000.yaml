@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=schema.json
-# The network of LAD2000 on the tree of its code, told which frames of training videos are abnormal; windows in order and
-# as published (docs/reference/datasets.md, lad2000). The same tree holds other sets: dataset: {name: lad2000, part: shanghaitech}.
+# The LAD2000 model, trained with frame labels, with ordered and reference windowing (docs/reference/datasets.md#lad2000).
+# The same directory tree holds other datasets, e.g. dataset: {name: lad2000, part: shanghaitech}.
 #   snakemake --cores 2 --configfile config/lad2000.yaml --config root=/data/LAD2000
 dataset: {name: lad2000, part: LAD2000}
 store: store

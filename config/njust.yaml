@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=schema.json
-# STG-NF on NJUST-Anomaly: videos of drones with the poses that were published beside them.
+# STG-NF on the NJUST-Anomaly drone videos, with the dataset's precomputed poses.
 #   snakemake --cores 2 --configfile config/njust.yaml --config root=/data/NJUST-Anomaly
 dataset: njust
 store: store

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=schema.json
-# STG-NF on ShanghaiTech as published: its tree of skeletons and masks, seed 29, and its checkpoint; and with sound windows.
-# `shanghaitech` instead of `shanghaitech-hr` judges the six clips without persons too.
+# STG-NF on ShanghaiTech with the authors' skeletons, masks and seed (29): corrected windowing, reference windowing and
+# the pretrained checkpoint. Use `shanghaitech` instead of `shanghaitech-hr` to include the six clips without human anomalies.
 #   snakemake --cores 2 --configfile config/shanghaitech-poses.yaml --config root=/data/ShanghaiTech weights=/data/weights
 dataset: shanghaitech-hr
 store: store

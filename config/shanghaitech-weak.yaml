@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=schema.json
-# AR-Net and RTFM on ShanghaiTech's weak split, from published features of 32 segments a video, beside baselines that need
-# no training; and the network of LAD2000, which is told which frames of training videos are abnormal (docs/reference/datasets.md).
+# AR-Net, RTFM and training-free baselines on ShanghaiTech's weak split, from precomputed features with 32 segments per
+# video. The LAD2000 model also trains on frame labels (docs/reference/datasets.md#shanghaitech-weak).
 #   python examples/segments_from_npz.py shanghaitech-weak ARCHIVES /data/ShanghaiTech-I3D
 #   snakemake --cores 2 --configfile config/shanghaitech-weak.yaml --config root=/data/ShanghaiTech-I3D
 dataset: {name: shanghaitech-weak, supervised: true}

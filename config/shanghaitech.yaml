@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=schema.json
-# LBR-SPR on ShanghaiTech: the published settings, with what stands in for the weights that are not to be had.
+# LBR-SPR on ShanghaiTech with the reference settings, except that DIS replaces FlowNet2 and YOLOX-nano replaces YOLOv3.
 #   snakemake --profile profiles/slurm --configfile config/shanghaitech.yaml --config root=/data/shanghaitech weights=/data/weights
-# DETR instead of YOLOX-nano (docs/features/boxes.md#transformers), as large a detector as YOLOv3, and as slow:
+# To use DETR, which is as large and slow as YOLOv3, instead of YOLOX-nano (docs/features/boxes.md#transformers):
 #   boxes: {preset: lbrspr, score: 0.7, detector: {backend: transformers, model: facebook/detr-resnet-50, side: 480}}
 dataset: shanghaitech
 store: store

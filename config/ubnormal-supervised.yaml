@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=schema.json
-# STG-NF on UBnormal with labels: abnormal training videos too, persons marked by the masks of objects.
+# Supervised STG-NF on UBnormal: it also trains on abnormal videos, with person labels from the instance masks.
 #   snakemake --cores 2 --configfile config/ubnormal-supervised.yaml --config root=/data/UBnormal weights=/data/weights
 dataset: {name: ubnormal, supervised: true}
 store: store

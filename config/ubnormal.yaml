@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=schema.json
-# STG-NF on UBnormal without labels: trained on normal videos, and its published checkpoint.
+# One-class STG-NF on UBnormal: trained on normal videos, and the pretrained checkpoint.
 #   snakemake --cores 2 --configfile config/ubnormal.yaml --config root=/data/UBnormal weights=/data/weights
 dataset: ubnormal
 store: store

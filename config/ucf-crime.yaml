@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=schema.json
-# AR-Net and RTFM on UCF-Crime from published features of clips or segments, beside baselines that need no training. The
-# class of a video is known in training, when something happens is not (docs/reference/datasets.md).
+# AR-Net, RTFM and training-free baselines on UCF-Crime, from precomputed clip or segment features. Training uses only
+# video-level labels (docs/reference/datasets.md#ucf_crime).
 #   snakemake --cores 2 --configfile config/ucf-crime.yaml --config root=/data/UCF-Crime
-# Of I3D features of ten crops by RTFM, instead of C3D segments: features: {clips: {backend: import, provenance: rtfm-ucf}}
+# To use RTFM's ten-crop I3D features instead of C3D segments: features: {clips: {backend: import, provenance: rtfm-ucf}}
 dataset: ucf_crime
 store: store
 work: work/ucf-crime

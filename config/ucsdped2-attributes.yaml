@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=schema.json
-# A memory of normal objects on UCSD Ped2, with the boxes that VEC published (docs/models/attributes.md), each attribute and the sum.
+# AI-VAD on UCSD Ped2 with VEC's precomputed boxes: each attribute alone, and their sum (docs/models/attributes.md).
 #   snakemake --cores 2 --configfile config/ucsdped2-attributes.yaml --config root=/data/ucsdped2 weights=[/data/ucsdped2,/data/weights]
-# The figures in docs/models/attributes.md were measured with weights: mobilenet_v2_imagenet.pt.
+# The documented results were measured with weights: mobilenet_v2_imagenet.pt.
 dataset: {name: ucsd, part: ped2}
 store: store
 work: work/ucsdped2-attributes

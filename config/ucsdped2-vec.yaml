@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=schema.json
-# The same with the boxes that VEC published instead of a detector of our own, clip by clip in npz files, for a part of the
-# clips. The folder with vec_boxes_train.npz and vec_boxes_test.npz is one of the `weights` folders.
-# With all clips, VEC's own files will do: published: {boxes: FOLDER}, boxes: import (docs/features/boxes.md).
+# Like ucsdped2.yaml, but with VEC's precomputed boxes instead of a detector. They are stored per clip, so a subset of the
+# clips works. Put vec_boxes_train.npz and vec_boxes_test.npz in one of the `weights` folders.
+# With all clips, you can use VEC's original files: published: {boxes: FOLDER}, boxes: import (docs/features/boxes.md).
 #   snakemake --cores 2 --configfile config/ucsdped2-vec.yaml --config root=/data/ucsdped2 weights=/data/ucsdped2
 dataset: {name: ucsd, part: ped2}
 store: store

@@ -1,9 +1,8 @@
 # yaml-language-server: $schema=schema.json
-# LBR-SPR on UCSD Ped2: the published settings, with what stands in for the weights that are not to be had: DIS for
-# FlowNet2's flow, YOLOX-nano for YOLOv3's boxes.
+# LBR-SPR on UCSD Ped2 with the reference settings, except that DIS replaces FlowNet2 and YOLOX-nano replaces YOLOv3.
 #   snakemake --cores 2 --configfile config/ucsdped2.yaml --config root=/data/UCSD_Anomaly_Dataset.v1p2 weights=/data/weights
-# RAFT instead of DIS: flow: {preset: lbrspr, backend: raft, model: small, weights: raft_small_C_T_V2-01064c6d.pth}
-# DETR instead of YOLOX-nano (docs/features/boxes.md#transformers), as large a detector as YOLOv3, and as slow:
+# To use RAFT instead of DIS: flow: {preset: lbrspr, backend: raft, model: small, weights: raft_small_C_T_V2-01064c6d.pth}
+# To use DETR, which is as large and slow as YOLOv3, instead of YOLOX-nano (docs/features/boxes.md#transformers):
 #   boxes: {preset: lbrspr, score: 0.7, detector: {backend: transformers, model: facebook/detr-resnet-50, side: 480}}
 dataset: {name: ucsd, part: ped2}
 store: store

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=schema.json
-# AR-Net and RTFM on XD-Violence from its published I3D features, a file for each crop (docs/reference/datasets.md).
+# AR-Net and RTFM on XD-Violence, from the official I3D features with one file per crop (docs/reference/datasets.md#xd_violence).
 #   snakemake --cores 2 --configfile config/xd-violence.yaml --config root=/data/XD-Violence
 dataset: xd_violence
 store: store
