@@ -21,8 +21,8 @@ from features.pipeline.plan import new_plan_folder
 from features.pipeline.planner import draft_plan, make_plan
 from features.pipeline.receipts import write_receipt
 from features.pipeline.steps.prepare import survey
-from tests.cli.test_run import in_this_process
 from tests.support.commands import Run, commands
+from tests.support.in_process import in_this_process
 from tests.support.lab import do, write_video
 
 

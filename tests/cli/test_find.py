@@ -13,9 +13,9 @@ from features.config.trained import load_trained_stages
 from features.errors import MissingWeights
 from features.exchange.search import search
 from features.pipeline import launcher
-from tests.cli.test_run import in_this_process
 from tests.support.commands import Run, commands
 from tests.support.hub_folders import saved
+from tests.support.in_process import in_this_process
 from tests.support.lab import write_video
 
 

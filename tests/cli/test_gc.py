@@ -8,8 +8,8 @@ import pytest
 
 from features.store.library import Library
 from features.store.store import Store
-from tests.cli.conftest import FIRST, SECOND, Dis, put
 from tests.support.commands import Run
+from tests.support.sample_store import FIRST, SECOND, Dis, put
 
 UNUSED = "55" * 32
 NOW = ("--days", "0", "--delete")

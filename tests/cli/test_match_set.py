@@ -4,8 +4,8 @@ from features.recipe import Recipe
 from features.store.digest import artifact_key
 from features.store.manifest import Manifest
 from features.store.store import Store
-from tests.cli.conftest import Dis, put
 from tests.support.commands import Run
+from tests.support.sample_store import Dis, put
 
 
 def key_of(recipe: Recipe) -> str:

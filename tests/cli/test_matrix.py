@@ -8,8 +8,8 @@ import pytest
 import yaml
 
 from features.pipeline import launcher
-from tests.cli.test_run import in_this_process
 from tests.support.commands import Run, commands
+from tests.support.in_process import in_this_process
 from tests.support.lab import write_video
 
 MODEL = {"features": {"flow": "dis", "boxes": "motion", "objects": {"look": "off"}}, "models": "attributes"}

@@ -13,8 +13,8 @@ from features.cli import main
 from features.cli.normal import parse_video_and_time
 from features.config.defaults import read_marks, with_marks
 from features.pipeline import feedback, launcher
-from tests.cli.test_run import in_this_process
 from tests.support.commands import Run, commands
+from tests.support.in_process import in_this_process
 
 LEARN = ("run", "street", "--normal", "normal", "--name", "lobby", "--cores", "1")
 

@@ -6,8 +6,8 @@ import pytest
 
 from features.recipe import Recipe, Weights
 from features.store.store import Store
-from tests.cli.conftest import FIRST, MISSING, SECOND, Dis
 from tests.support.commands import Run
+from tests.support.sample_store import FIRST, MISSING, SECOND, Dis
 
 MODEL, SCORES, LABELS = "66" * 32, "77" * 32, "88" * 32
 

@@ -10,9 +10,9 @@ from features.store.copying import add_manifest, select_artifacts
 from features.store.manifest import Manifest, new_manifest
 from features.store.remote import RemoteStore
 from features.store.store import Store
-from tests.cli.conftest import FIRST, MISSING, SECOND
-from tests.cli.test_verify import flip
 from tests.support.commands import Run
+from tests.support.damage import flip
+from tests.support.sample_store import FIRST, MISSING, SECOND
 
 
 @pytest.fixture

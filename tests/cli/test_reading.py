@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from tests.cli.conftest import FIRST, SECOND
 from tests.support.commands import Run
+from tests.support.sample_store import FIRST, SECOND
 
 
 def test_ls_lists_data_sets_with_what_is_there(features: Run) -> None:

@@ -12,9 +12,9 @@ from features.config.schema import load_config
 from features.pipeline import launcher
 from features.pipeline.planner import make_plan
 from features.pipeline.receipts import Receipt, write_receipt
-from features.store.naming import config_name
 from tests.support.commands import Run, commands
-from tests.support.lab import Lab, do_all, write_video
+from tests.support.in_process import in_this_process
+from tests.support.lab import Lab, write_video
 
 
 @pytest.fixture
@@ -30,13 +30,6 @@ def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
 @pytest.fixture
 def features(capsys: pytest.CaptureFixture[str]) -> Run:
     return commands(capsys)
-
-
-def in_this_process(file: Path, folder: Path, cores: int) -> Iterator[list[launcher.RuleProgress]]:
-    """What `run_workflow` does, without Snakemake's start and that of each job."""
-    plan = make_plan(load_config(file), cores, config_name([file], {}), folder)
-    do_all(plan)
-    yield launcher.rule_progress(plan)
 
 
 def test_from_a_folder_to_the_page_and_then_one_new_file(

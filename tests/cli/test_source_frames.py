@@ -10,8 +10,8 @@ import pytest
 from features.pipeline import launcher
 from features.report.data import ReportVideo
 from features.report.framecharts import time_ticks
-from tests.cli.test_run import in_this_process
 from tests.support.commands import commands
+from tests.support.in_process import in_this_process
 
 VIDEO = "hall-2026-11-03"
 

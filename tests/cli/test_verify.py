@@ -9,18 +9,9 @@ from pathlib import Path
 import pytest
 
 from features.store.store import Store
-from tests.cli.conftest import FIRST, SECOND
 from tests.support.commands import Run
-
-
-def flip(store: Store, key: str, at: float = 0.4) -> Path:
-    """Flip one bit of an artifact's file."""
-    path = store.find("flow", key)
-    assert path is not None
-    content = bytearray(path.read_bytes())
-    content[int(at * len(content))] ^= 4
-    path.write_bytes(content)
-    return path
+from tests.support.damage import flip
+from tests.support.sample_store import FIRST, SECOND
 
 
 @pytest.mark.parametrize("words", [[], ["--depth", "structure"], ["--depth", "share", "--share", "50%"]])

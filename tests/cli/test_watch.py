@@ -27,8 +27,8 @@ from features.video.stream import LiveFrame
 from tests.extract.poses.nets import rtmo_net
 from tests.support.commands import Run, commands
 from tests.support.lab import Lab, write_video
+from tests.support.stream_server import serve
 from tests.support.web_server import serving
-from tests.video.test_reconnecting import serve
 
 ASKED = {
     "features": {

@@ -19,7 +19,7 @@ from features.config.resolve import resolve
 from features.config.schema import read_config
 from features.errors import ConfigError
 from features.pipeline.workflow import Workflow
-from tests.pipeline.planning.test_plan_file import batch, plan_in
+from tests.support.plans import batch, plan_in
 
 SINFO = """\
 cpu*|1-00:00:00|64|500000|(null)

@@ -47,3 +47,7 @@ def totals(labels: Iterable[np.ndarray | None]) -> tuple[int, int]:
     """Frames, and abnormal ones."""
     found: Sequence[np.ndarray] = [known for known in labels if known is not None]
     return sum(map(len, found)), sum(int((known == 1).sum()) for known in found)
+
+
+TRAIN = [{"name": "01_0014", "label": 1}, {"name": "01_002", "label": 0}]
+TEST = [{"name": "01_0015", "label": 1, "frames": 5}, {"name": "01_001", "label": 0, "frames": 40}]

@@ -27,9 +27,9 @@ from features.evaluate.scores import Scores
 from features.extract.pretrained.catalog import load_catalog
 from features.pipeline import launcher
 from features.pipeline.run_loader import open_run
-from tests.cli.test_run import in_this_process
 from tests.docs.documented import PROJECT, Example, commands, fenced
 from tests.docs.sample_project import make_project
+from tests.support.in_process import in_this_process
 from tests.support.lab import a_narrow_network
 
 # Pages warn of two things: other programs may not know pcodec, and a computer may have fewer cores than theirs.

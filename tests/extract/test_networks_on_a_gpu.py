@@ -20,8 +20,8 @@ from features.store.store import Store
 from tests.extract.boxes.boxes_conformance import ArrayVideo, FlowOf
 from tests.extract.poses.nets import constant_net, heatmap_net, rtmo_net
 from tests.extract.poses.poses_conformance import Boxes, around, spots
+from tests.extract.poses.samples import DETECTED, FRAMES
 from tests.extract.poses.test_alphapose import checkout, folder_video  # noqa: F401
-from tests.extract.poses.test_onnx import DETECTED, FRAMES
 from tests.support.hub_folders import saved
 from tests.support.mock_gpu import GPU, gpu
 

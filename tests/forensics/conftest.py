@@ -7,10 +7,8 @@ import pytest
 from features import registry
 from features.extract.clips import recipe
 from features.forensics import match_files, match_recipes
-from tests.forensics.small import known_presets, write_film, write_weights
+from tests.forensics.small import FRAMES, known_presets, write_film, write_weights
 from tests.support.commands import Run, commands
-
-FRAMES = {"a": 100, "b": 133, "c": 192}
 
 
 @pytest.fixture

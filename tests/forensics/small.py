@@ -91,3 +91,6 @@ def write_film(folder: Path, seed: int, frames: int) -> Path:
     for number, picture in enumerate(film(seed, frames)):
         Image.fromarray(picture).save(folder / f"{number:04}.png")
     return folder
+
+
+FRAMES = {"a": 100, "b": 133, "c": 192}

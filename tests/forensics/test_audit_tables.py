@@ -12,33 +12,18 @@ import pytest
 from features.datasets.files import write_array
 from features.datasets.folder import Folder
 from features.errors import DatasetError
-from features.forensics.audit import Audit, audit
 from features.forensics.audit_files import (
     ground_truth_from_dataset,
     ground_truth_from_file,
-    read_listed_videos,
     read_values,
-    scores_by_video,
 )
 from tests.datasets import layouts
+from tests.forensics.results import auc, judged
 
 FILES = Path(__file__).parent.parent / "golden/cases/files"
 # Two of them have the same rest by 16, and one is a whole number of clips.
 FRAMES = {"é 1": 40, "b": 56, "c": 64}
 Rows = Mapping[str, np.ndarray]
-
-
-def judged(scores: Path, truth: Path, listed: Path | None = None, first: int | None = None, column: str = "") -> Audit:
-    videos = read_listed_videos(listed) if listed else []
-    values = read_values(scores, column=column)
-    known = ground_truth_from_file(truth, values, videos)
-    return audit(scores_by_video(values, known, videos, first, scores.stem), known.labels)
-
-
-def auc(*words: Path, **options: object) -> float:
-    value = judged(*words, **options).figure("scores", "micro_auc")
-    assert value is not None
-    return round(100 * value, 2)
 
 
 @pytest.mark.parametrize(

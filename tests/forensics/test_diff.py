@@ -11,8 +11,8 @@ import pytest
 from features.extract.clips.table import ClipRows, ClipsWriter
 from features.store.manifest import Manifest
 from features.store.store import Store
-from tests.cli.conftest import Dis
 from tests.support.commands import Run
+from tests.support.sample_store import Dis
 
 Array = np.ndarray
 RANDOM = np.random.default_rng(0)

@@ -10,7 +10,7 @@ from features.datasets.annotations.folder_labels import LabelFile, read_interval
 from features.datasets.folder import Folder
 from features.errors import DatasetError
 from features.forensics.audit_files import match_video_names, read_values
-from tests.forensics.test_audit_tables import auc
+from tests.forensics.results import auc
 
 ROWS = [("a", 0, 199, 0.1, 0), ("a", 200, 259, 0.9, 1), ("a", 260, 269, 0.95, 0)]
 ROWS += [("b", 0, 9, 0.8, 0), ("b", 10, 59, 0.7, 1), ("b", 60, 299, 0.2, 0)]

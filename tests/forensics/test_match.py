@@ -1,7 +1,7 @@
 """features match: files described, videos computed again, recipes ranked, differences named."""
 
 import json
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -28,8 +28,8 @@ from features.forensics.match_recipes import (
     recipe_variations,
 )
 from features.video.reading import make_index
-from tests.forensics.conftest import FRAMES
-from tests.forensics.small import write_film, write_weights
+from tests.forensics.results import matched, recipes
+from tests.forensics.small import FRAMES, write_film, write_weights
 from tests.support.commands import Run
 
 pytestmark = pytest.mark.usefixtures("small")
@@ -60,17 +60,6 @@ def publish(tmp_path: Path, videos: Path, weights: Path) -> Publish:
         return folder
 
     return write
-
-
-def matched(features: Run, *words: str | Path) -> dict[str, Any]:
-    code, out, err = features("match", *words, "--json")
-    assert code == 0, err
-    found: dict[str, Any] = json.loads(out)
-    return found
-
-
-def recipes(ranking: list[Mapping[str, Any]]) -> list[str]:
-    return [each["recipe"] for each in ranking]
 
 
 def test_the_recipe_is_found_and_others_are_ranked_below(

@@ -19,10 +19,9 @@ from features.extract.flow.dis import DisBackend, DisRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.forensics import match_files, match_recipes
 from tests.extract.conformance import texture
-from tests.forensics.conftest import FRAMES
-from tests.forensics.small import MOVING, PLANES, write_weights
+from tests.forensics.results import matched, recipes
+from tests.forensics.small import FRAMES, MOVING, PLANES, write_weights
 from tests.forensics.synthetic import Network, Way
-from tests.forensics.test_match import matched, recipes
 from tests.support.commands import Run
 
 Publish = Callable[..., Path]

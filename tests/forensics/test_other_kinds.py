@@ -17,7 +17,7 @@ from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact
 from features.store.store import Store
 from features.store.table import Table
-from tests.cli.conftest import Dis
+from tests.support.sample_store import Dis
 
 Array = np.ndarray
 FRAMES = 30

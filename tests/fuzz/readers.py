@@ -40,13 +40,13 @@ from features.registry import find, names
 from features.video.reading import make_index
 from tests.datasets import layouts, posed_layouts, weak_layouts
 from tests.datasets.clip_formats.samples import clips, table
-from tests.datasets.discovery.test_start_time import SINCE_1904, mp4
 from tests.datasets.formats.box_files import frame_boxes, save_boxes
 from tests.datasets.formats.crowds import crowd
 from tests.extract.flow import test_flow_imported as flow
 from tests.extract.poses.nets import heatmap_net
-from tests.extract.pretrained.test_torchscript import write_program
-from tests.models.stgnf.test_weights import parameters, prior, write
+from tests.models.stgnf.checkpoints import parameters, prior, write
+from tests.support.mp4_boxes import SINCE_1904, mp4
+from tests.support.torchscript_files import write_program
 from tests.video.numbered import write_video
 
 PED2 = (240, 360)

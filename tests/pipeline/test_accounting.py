@@ -5,9 +5,7 @@ import shutil
 from collections.abc import Callable
 from pathlib import Path
 
-import av
 import pytest
-from PIL import Image
 
 from features.errors import FeaturesError, SourceError, StoreError, Transient
 from features.extract import feature
@@ -17,6 +15,7 @@ from features.pipeline.receipts import Receipt, write_receipt
 from features.pipeline.steps import evaluate
 from features.store.verify import verify_artifact
 from features.video import scan
+from tests.support.image_folders import image_folder
 from tests.support.lab import Lab, computed, do, order, write_video
 
 FLOW = {"features": {"flow": "dis"}, "models": []}
@@ -119,16 +118,6 @@ def test_a_run_in_which_no_video_can_be_used_fails(lab: Lab) -> None:
 
 
 # A key is a proof
-
-
-def image_folder(folder: Path, seed: int) -> None:
-    """Frames of a video as images, in place of those that were there."""
-    folder.mkdir(parents=True, exist_ok=True)
-    write_video(folder.parent / "frames.mp4", seed=seed)
-    with av.open(str(folder.parent / "frames.mp4")) as container:
-        for number, frame in enumerate(container.decode(video=0)):
-            Image.fromarray(frame.to_ndarray(format="rgb24")).save(folder / f"{number:03}.png")
-    (folder.parent / "frames.mp4").unlink()
 
 
 def test_frames_that_change_while_flow_is_computed_are_filed_under_no_key(

@@ -11,8 +11,8 @@ from features.pipeline.partial_report import only_models_failed, record_failures
 from features.pipeline.plan import Plan
 from features.pipeline.planner import draft_plan
 from features.pipeline.receipts import failed_models, write_receipt
-from tests.pipeline.test_snakemake import snakemake
 from tests.support.lab import Lab, do, order, write_video
+from tests.support.workflow import snakemake
 
 CHAIN = {
     "features": {"flow": "dis", "motion": "dis", "boxes": "motion", "cubes": "lbrspr"},

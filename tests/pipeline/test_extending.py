@@ -11,8 +11,8 @@ import yaml
 from features import registry
 from features.errors import DatasetError
 from features.registry import find
-from tests.pipeline.test_metrics import page_text
 from tests.support.lab import Lab, computed, write_video
+from tests.support.pages import page_text
 from tests.support.plugin_backends import install
 
 LIST = """path,split,frames,first,last

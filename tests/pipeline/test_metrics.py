@@ -7,12 +7,7 @@ import pytest
 
 from features.pipeline.progress import BatchProgress
 from tests.support.lab import Lab
-
-
-def page_text(lab: Lab) -> str:
-    """What a reader reads on the page, tags and pictures left out."""
-    html = (lab.folder / "work" / "report.html").read_text(encoding="utf-8").partition("<body>")[2]
-    return " ".join(re.sub(r"<[^>]*>", "", html).split())
+from tests.support.pages import page_text
 
 
 def write_labels(lab: Lab, **labels: str) -> None:

@@ -8,36 +8,14 @@ import signal
 import subprocess
 import sys
 import time
-from collections.abc import Mapping
 from pathlib import Path
-from types import MappingProxyType
-from typing import Any
 
 import pytest
 import yaml
 
 from features.pipeline.plan import load_plan
 from tests.support.lab import Lab
-
-NOTHING: Mapping[str, Any] = MappingProxyType({})
-
-
-def snakemake(
-    lab: Lab, *words: str, asked: Mapping[str, Any] = NOTHING, **config: str
-) -> subprocess.CompletedProcess[str]:
-    """Run Snakemake in the lab's folder, with its config as `config.yaml`; `asked` changes what is in the file."""
-    command = command_line(lab, *words, asked=asked, **config)
-    environment = {key: value for key, value in os.environ.items() if key != "FEATURES_PLAN"}
-    return subprocess.run(command, cwd=lab.folder, env=environment, capture_output=True, text=True, check=False)
-
-
-def command_line(lab: Lab, *words: str, asked: Mapping[str, Any] = NOTHING, **config: str) -> list[str]:
-    values = lab.config(**asked).model_dump(mode="json", exclude_defaults=True)
-    (lab.folder / "config.yaml").write_text(yaml.safe_dump(values, allow_unicode=True), encoding="utf-8")
-    project = Path(__file__).resolve().parents[2]
-    changes = ["--config", *(f"{key}={value}" for key, value in config.items())] if config else []
-    program = [sys.executable, "-m", "snakemake", "--snakefile", str(project / "Snakefile")]
-    return [*program, "--workflow-profile", str(project / "profiles" / "default"), *words, *changes]
+from tests.support.workflow import command_line, snakemake
 
 
 def test_a_run_and_a_second_one_that_has_nothing_to_do(lab: Lab) -> None:

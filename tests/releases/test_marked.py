@@ -8,10 +8,9 @@ import features as package
 from features.pipeline import launcher
 from features.store.store import Store
 from features.store.verify import verify_artifact
-from tests.cli.test_run import in_this_process
-from tests.releases.conftest import kept, put
-from tests.releases.test_own_videos import computed
+from tests.releases.samples import computed, kept, put
 from tests.support.commands import Run
+from tests.support.in_process import in_this_process
 
 
 @pytest.fixture(params=kept("marked"), autouse=True)

@@ -10,12 +10,11 @@ import features as package
 from features.config import defaults
 from features.models.attributes.recipe import AttributesRecipe
 from features.pipeline import launcher
-from features.pipeline.receipts import read_receipts
 from features.video import stream
-from tests.cli.test_run import in_this_process
-from tests.releases.conftest import kept, put
 from tests.releases.keep import LOBBY_ASKED
+from tests.releases.samples import computed, kept, put
 from tests.support.commands import Run
+from tests.support.in_process import in_this_process
 from tests.support.lab import write_video
 
 AGAIN = ("run", "lobby", "--normal", "normal", "--cores", 1)
@@ -28,11 +27,6 @@ def lobby(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.Mo
     monkeypatch.setattr(launcher, "run_workflow", in_this_process)
     monkeypatch.setattr(stream, "WAIT_SECONDS", 1.0)
     return tmp_path
-
-
-def computed(work: str) -> set[str]:
-    """The rules whose jobs computed something in the last run."""
-    return {receipt.rule for receipt in read_receipts(max(Path("work", work, "plans").iterdir())) if receipt.computed}
 
 
 def test_a_second_run_computes_only_what_was_wrong(lobby: Path, features: Run, request: pytest.FixtureRequest) -> None:

@@ -26,8 +26,8 @@ from features.datasets.benchmarks.shanghaitech_weak import ShanghaiTechWeak
 from features.datasets.benchmarks.trajectories import TrajectoryDataset
 from features.errors import MissingWeights, NotStored
 from features.pipeline.receipts import write_receipt
-from tests.datasets.benchmarks.test_shanghaitech_weak import TEST, TRAIN
-from tests.releases.conftest import RELEASES, kept
+from tests.datasets.weak_layouts import TEST, TRAIN
+from tests.releases.samples import RELEASES, kept
 from tests.support.hub_folders import saved
 from tests.support.lab import Lab, computed, do, order, write_video
 from tests.support.plugin_backends import install

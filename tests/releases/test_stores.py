@@ -14,8 +14,8 @@ from features.evaluate.scores import Scores
 from features.extract.poses.table import read_people
 from features.store.store import Store
 from features.store.verify import verify_artifact
-from tests.releases.conftest import RELEASES, kept, put
 from tests.releases.keep import VIDEOS_ASKED
+from tests.releases.samples import RELEASES, kept, put
 from tests.support.commands import Run
 from tests.support.lab import Lab, computed
 

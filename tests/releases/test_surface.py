@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from tests.releases.conftest import kept
 from tests.releases.keep import answers, surface
+from tests.releases.samples import kept
 from tests.releases.signatures import accepts_same_calls, broken_names
 
 NOW = surface()

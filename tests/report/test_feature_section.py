@@ -24,8 +24,8 @@ from features.report import feature_graph, feature_images
 from features.report.feature_data import FeatureNode
 from features.report.footage import Footage
 from features.store.library import Library
-from tests.report.test_report_page import Page
 from tests.support.lab import Lab, write_video
+from tests.support.pages import Page
 
 PLAZA = {"dataset": {"name": "plaza", "clips": 1, "frames": 18, "size": "160x120"}, "root": None, "models": []}
 CHAIN = {

@@ -17,7 +17,7 @@ from features.store import retry
 from features.utils.credentials import expand_camera_url, expand_login
 from features.video.sampling import Sampling
 from features.video.stream import live_frames
-from tests.store.engine.test_retry import published
+from tests.store.engine.mocks import published
 from tests.support.lab import write_video
 from tests.support.web_server import Handler, Web, serving
 

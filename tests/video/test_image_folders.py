@@ -15,15 +15,8 @@ from features.video.sampling import Sampling
 from features.video.scan import ScanCache
 from features.video.signature import signature_of
 from features.video.source import list_images, source_digest
+from tests.support.image_folders import write_images
 from tests.video.numbered import numbered, numbers_of
-
-
-def write_images(folder: Path, names: list[str], **options: int) -> Path:
-    """Numbered frames as images of these names."""
-    folder.mkdir(parents=True, exist_ok=True)
-    for number, name in enumerate(names):
-        Image.fromarray(numbered(number)).save(folder / name, **options)
-    return folder
 
 
 @pytest.mark.parametrize("suffix", ["jpg", "jpeg", "png", "tif", "tiff", "bmp", "JPG", "webp", "ppm"])

@@ -9,7 +9,7 @@ from features.errors import SourceError, WeightsError
 from features.extract.pretrained.weights import find_weights
 from features.utils.safe_read import reading, reject_lfs_pointer
 from features.video.scan import ScanCache
-from tests.video.test_image_folders import write_images
+from tests.support.image_folders import write_images
 
 POINTER = f"version https://git-lfs.github.com/spec/v1\noid sha256:{'4d' * 32}\nsize 12345\n"
 

@@ -1,10 +1,7 @@
 """A camera that breaks off is asked again. Films end."""
 
-import socket
 import threading
-import time
 from collections.abc import Iterator
-from contextlib import suppress
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
@@ -16,6 +13,7 @@ from features.video import stream as live
 from features.video.sampling import Sampling
 from features.video.stream import ConnectionEvent, LiveFrame, reconnecting_frames
 from tests.support.lab import write_video
+from tests.support.stream_server import serve
 
 TEN = Sampling("fps", fps=10)
 
@@ -78,24 +76,6 @@ def test_a_source_that_never_gave_a_frame_is_an_error(monkeypatch: pytest.Monkey
     with pytest.raises(SourceError, match="cannot be opened"):
         next(reconnecting_frames("x", TEN))
     assert clock.pauses == []
-
-
-def serve(data: bytes, times: int, silent: float = 0.0) -> str:
-    """The address of a camera that sends this so many times. Before it closes a connection, it is silent."""
-    server = socket.create_server(("127.0.0.1", 0))
-
-    def send(connection: socket.socket) -> None:
-        with connection, suppress(OSError):  # nobody listens any more
-            connection.sendall(data)
-            time.sleep(silent)
-
-    def accept() -> None:
-        with server:
-            for _ in range(times):
-                threading.Thread(target=send, args=(server.accept()[0],), daemon=True).start()
-
-    threading.Thread(target=accept, daemon=True).start()
-    return f"tcp://127.0.0.1:{server.getsockname()[1]}"
 
 
 @pytest.fixture

@@ -12,10 +12,8 @@ from features.datasets.base import ABNORMAL, NORMAL, Annotation, Recording
 from features.datasets.benchmarks.shanghaitech_weak import ShanghaiTechWeak
 from features.errors import ConfigError, DatasetError
 from tests.datasets import layouts, posed_layouts
-from tests.datasets.weak_layouts import by_id, features, ids, lines, of_split, totals
+from tests.datasets.weak_layouts import TEST, TRAIN, by_id, features, ids, lines, of_split, totals
 
-TRAIN = [{"name": "01_0014", "label": 1}, {"name": "01_002", "label": 0}]
-TEST = [{"name": "01_0015", "label": 1, "frames": 5}, {"name": "01_001", "label": 0, "frames": 40}]
 IDS = ["train/01_0014", "train/01_002", "test/01_0015", "test/01_001"]
 
 

@@ -1,6 +1,5 @@
 """When a video began: from the names that recorders give, and from the header of an mp4 file."""
 
-import struct
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -9,9 +8,9 @@ import pytest
 
 from features.datasets.discovery.start_time import read_start_time
 from features.datasets.folder import Folder
+from tests.support.mp4_boxes import SINCE_1904, mp4
 
 CHRISTMAS_EVE = "2026-12-24T08:53:00"
-SINCE_1904 = 3_881_292_780  # seconds to 2026-12-28 08:53:00 UTC
 
 
 @pytest.fixture(autouse=True)
@@ -108,17 +107,6 @@ def test_a_header_counts_only_if_it_agrees_with_the_folders(tmp_path: Path) -> N
     (folder := tmp_path / "2026-12-28/porch").mkdir(parents=True)
     assert read_start_time(mp4(folder / "09-52-58.mp4", SINCE_1904, 60)) == "2026-12-28T09:53:00"
     assert read_start_time(mp4(folder / "03-00-00.mp4", SINCE_1904, 60)) == "2026-12-28T03:00:00"
-
-
-def mp4(path: Path, created: int, seconds: int, open_for: int = 0, version: int = 0) -> Path:
-    """A file with the boxes that say when it was made, and no pictures."""
-    times = struct.pack(">QQIQ" if version else ">IIII", created, created + open_for, 1000, 1000 * seconds)
-    header = bytes([version, 0, 0, 0]) + times + bytes(80)
-    inner = struct.pack(">I4s", 8 + len(header), b"mvhd") + header
-    media = struct.pack(">I4sQ", 1, b"mdat", 16 + 999) + bytes(999)
-    path.write_bytes(struct.pack(">I4s", 16, b"ftyp") + b"isom\0\0\0\0" + media
-                     + struct.pack(">I4s", 8 + len(inner), b"moov") + inner)  # fmt: skip
-    return path
 
 
 @pytest.mark.parametrize("version", [0, 1])

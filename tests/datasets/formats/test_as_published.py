@@ -17,7 +17,7 @@ from features.extract.poses.recipe import PosesRecipe
 from features.extract.poses.table import read_people
 from features.recipe import Context
 from features.store.store import Store
-from tests.datasets.formats.test_import_backends import PublishedVideo
+from tests.datasets.formats.mock_video import PublishedVideo
 
 FRAMES, PERSONS = 5, (1, 12)
 SCORE = 2.25

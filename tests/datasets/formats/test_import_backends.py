@@ -2,8 +2,6 @@
 
 import json
 import logging
-from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -24,29 +22,7 @@ from features.store.artifact import Artifact
 from features.store.store import Store
 from features.video.index import VideoIndex
 from tests.datasets.formats.crowds import crowd, same, tracked
-
-
-@dataclass
-class PublishedVideo:
-    """A video of which only the published file is looked at."""
-
-    files: Mapping[str, Path]
-    numbers: np.ndarray = field(default_factory=lambda: np.arange(5))
-    height: int = 480
-    width: int = 856
-    reader: str = "pyav"
-    names: tuple[str, ...] = ("test/01_0014",)
-    path: Path = Path("01_0014.avi")
-    upstream: Mapping[str, Artifact] = field(default_factory=dict)
-
-    def __post_init__(self) -> None:
-        self.frames = len(self.numbers)
-        self.digest = "0" * 64
-        seconds = tuple(np.arange(5) / 25)
-        self.index = VideoIndex(self.digest, self.reader, 5, 480, 856, 0, seconds, (0,))
-
-    def blocks(self, rows: int) -> Iterator[np.ndarray]:
-        raise AssertionError("pictures were asked for")
+from tests.datasets.formats.mock_video import PublishedVideo
 
 
 def recipe(**parameters: Any) -> PosesRecipe:

@@ -4,7 +4,6 @@ import collections
 import io
 import os
 import pickle
-import pickletools
 from pathlib import Path
 from typing import Any
 
@@ -14,6 +13,7 @@ import pytest
 from features.datasets.formats.unpickle import read_plain_pickle
 from features.errors import SourceError
 from features.utils import subprocess_reader
+from tests.support.pickles import nested, opcodes
 
 PLAIN: list[Any] = [
     {1: {2: [np.arange(4.0), np.ones((17, 3), np.float32)]}},
@@ -126,11 +126,6 @@ def test_everything_else_is_refused_by_name(value: Any, wanted: str, protocol: i
         read_plain_pickle(pickled(tmp_path, value, protocol))
 
 
-def opcodes(*parts: Any) -> bytes:
-    codes = {opcode.name: opcode.code.encode("latin-1") for opcode in pickletools.opcodes}
-    return b"".join(part if isinstance(part, bytes) else codes[part] for part in parts)
-
-
 RECONSTRUCT = opcodes("GLOBAL", b"numpy.core.multiarray\n_reconstruct\n", "GLOBAL", b"numpy\nndarray\n")
 DTYPE = opcodes("GLOBAL", b"numpy\ndtype\n", "UNICODE", b"f8\n", "NEWFALSE", "NEWTRUE", "TUPLE3", "REDUCE")
 
@@ -161,12 +156,6 @@ def test_pickles_made_by_hand_are_one_line_too(data: bytes, tmp_path: Path) -> N
     with pytest.raises(SourceError, match=r"clip.pkl (was rejected|is not a complete pickle|is empty)") as error:
         read_plain_pickle(tmp_path / "clip.pkl")
     assert "\n" not in str(error.value)
-
-
-def nested(times: int, depth: int) -> bytes:
-    """A dict whose key is a tuple in a tuple in a tuple: to find its place, all of them are looked at."""
-    more = {1: opcodes("TUPLE1"), 2: opcodes("DUP", "TUPLE2")}[times]
-    return opcodes("EMPTY_DICT", "EMPTY_TUPLE") + more * depth + opcodes("NONE", "SETITEM", "STOP")
 
 
 @pytest.mark.parametrize(

@@ -23,7 +23,7 @@ from features.exchange.publish.card import PublicationMetadata
 from features.exchange.publish.publisher import publish
 from features.store.digest import file_digest
 from features.store.store import Store
-from tests.cli.test_verify import flip
+from tests.support.damage import flip
 from tests.support.lab import Lab
 
 

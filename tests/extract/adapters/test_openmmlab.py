@@ -12,7 +12,7 @@ from features.extract.boxes.mmdet import MmdetRecipe
 from features.extract.feature import Machine
 from features.extract.poses.mmpose import MmposeRecipe
 from features.recipe import Context
-from tests.extract.poses.test_onnx import DETECTED, FRAMES
+from tests.extract.poses.samples import DETECTED, FRAMES
 
 BACKENDS = {
     "mmdet": (MmdetRecipe, "yolox_nano_8xb8-300e_coco"),

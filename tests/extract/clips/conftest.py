@@ -17,9 +17,8 @@ from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact
 from features.store.digest import artifact_key
 from features.store.store import Store
-from features.video.index import VideoIndex
+from tests.extract.clips.mock_video import Film
 from tests.extract.clips.tiny import VIEW
-from tests.extract.conformance import ArrayVideo
 
 
 @pytest.fixture(autouse=True)
@@ -33,17 +32,6 @@ def context(tmp_path: Path) -> Context:
     """Frames as they are, and flow from each to the next, which any preset may be shown."""
     frames = FramesRecipe()
     return Context("plaza", (tmp_path,), {"frames": frames, "flow": ImportedFlowRecipe(frames=frames)})
-
-
-class Film(ArrayVideo):
-    """A video of given frames, at given times."""
-
-    def __init__(self, pixels: np.ndarray, seconds: np.ndarray | None = None) -> None:
-        super().__init__(pixels)
-        self.path = Path("film.mp4")
-        self.numbers = np.arange(self.frames)
-        if seconds is not None:
-            self.index = VideoIndex(**{**vars(self.index), "seconds": tuple(seconds.tolist())})
 
 
 @pytest.fixture

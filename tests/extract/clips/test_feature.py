@@ -12,7 +12,7 @@ from features.extract.clips.recipe import ClipsRecipe
 from features.extract.clips.table import read_clips
 from features.extract.feature import Machine
 from features.recipe import Weights
-from tests.extract.clips.conftest import Film
+from tests.extract.clips.mock_video import Film
 from tests.extract.clips.tiny import VIEW, Tiny
 
 RAW = {"mean": (0, 0, 0), "std": (1, 1, 1)}

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from tests.extract.clips.tiny import VIEW
-from tests.pipeline.test_memory import MB, Peak, watched, write_long_video
+from tests.support.memory import MB, Peak, watched, write_long_video
 
 SHORTER = {"rule": "shorter", "size": 256, "filter": "pil-bilinear"}
 SMALL = {"backend": "tiny", "weights": "random", **VIEW, "length": 16, "stride": 16, "resize": SHORTER, "side": 224}

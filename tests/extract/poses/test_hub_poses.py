@@ -19,7 +19,7 @@ from features.extract.poses.transformers import TransformersPoseRecipe, Transfor
 from features.recipe import Context
 from tests.extract.boxes.boxes_conformance import ArrayVideo
 from tests.extract.poses.poses_conformance import Boxes, PosesConformance, around, spots
-from tests.extract.poses.test_onnx import DETECTED, FRAMES, MOVED
+from tests.extract.poses.samples import DETECTED, FRAMES, MOVED
 from tests.support.hub_folders import saved
 
 # How published ones call the joints.

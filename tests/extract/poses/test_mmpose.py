@@ -12,7 +12,7 @@ from features.extract.poses.table import COLUMNS, JOINTS
 from features.recipe import Context
 from tests.extract.boxes.boxes_conformance import ArrayVideo
 from tests.extract.poses.poses_conformance import Boxes, PosesConformance, around, spots
-from tests.extract.poses.test_onnx import DETECTED, FRAMES, MOVED
+from tests.extract.poses.samples import DETECTED, FRAMES, MOVED
 
 RTMPOSE = "rtmpose-t_8xb256-420e_coco-256x192"
 # RTMO for small pictures, and few persons.

@@ -8,27 +8,17 @@ import numpy as np
 import pytest
 
 from features.errors import ConfigError, WeightsError
-from features.extract.boxes.motion import GradientRecipe
-from features.extract.boxes.onnx import OnnxDetectorRecipe
 from features.extract.boxes.recipe import BoxesRecipe, DetectionFilter
 from features.extract.feature import Machine
-from features.extract.frames.recipe import FramesRecipe
 from features.extract.poses.onnx import OnnxPoseRecipe, OnnxTopDown
 from features.extract.poses.table import COLUMNS, JOINTS
 from features.extract.poses.top_down import select_person_boxes
-from features.recipe import Context, Weights
+from features.recipe import Context
 from tests.extract.boxes.boxes_conformance import ArrayVideo
 from tests.extract.poses.nets import constant_net, heatmap_net, simcc_net
 from tests.extract.poses.poses_conformance import Boxes, PosesConformance, PosesThatPoint, around, place, spots
+from tests.extract.poses.samples import DETECTED, FRAMES, MOVED
 
-FRAMES = FramesRecipe()
-DETECTED = BoxesRecipe(
-    frames=FRAMES,
-    detector=OnnxDetectorRecipe(weights=Weights(name="x", sha256="0")),
-    motion=None,
-    keep=DetectionFilter(score=0, min_area=0),
-)
-MOVED = BoxesRecipe(frames=FRAMES, detector=None, motion=GradientRecipe(threshold=9, blur=3, min_area=1), keep=None)
 PLAIN = {"mean": (0, 0, 0), "std": (1, 1, 1)}
 
 

@@ -14,7 +14,7 @@ from features.errors import ConfigError, MissingWeights, WeightsError
 from features.extract.pretrained.weights import find_weights, load_state_dict, weights_path
 from features.extract.runtime.devices import configure_machine, inference
 from features.extract.runtime.networks import NumpyRunner
-from tests.datasets.formats.test_unpickle import nested, opcodes
+from tests.support.pickles import nested, opcodes
 
 
 def test_the_first_folder_that_has_the_file_counts(tmp_path):

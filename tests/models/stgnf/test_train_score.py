@@ -20,8 +20,8 @@ from features.models.stgnf.recipe import StgnfRecipe
 from features.models.stgnf.train import iter_batches, learning_rate
 from features.store.store import Store
 from tests.models import training
+from tests.models.stgnf.checkpoints import parameters, prior, write
 from tests.models.stgnf.conftest import MadeRecipe
-from tests.models.stgnf.test_weights import parameters, prior, write
 from tests.models.training import Stop, assert_equal
 
 Made = Callable[..., Features]

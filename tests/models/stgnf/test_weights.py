@@ -1,6 +1,5 @@
 """Checkpoints of others: read without running their code, refused in one line where they do not fit."""
 
-import argparse
 import pickle
 from pathlib import Path
 from typing import Any
@@ -11,10 +10,9 @@ import torch
 
 from features.errors import WeightsError
 from features.extract.pretrained.weights import find_weights
-from features.models.stgnf.network import NormalisingFlow
 from features.models.stgnf.recipe import StgnfRecipe
 from features.models.stgnf.weights import load_weights, read_checkpoint
-from tests.models.stgnf.closed_form import fill
+from tests.models.stgnf.checkpoints import parameters, prior, write
 
 RAN = []
 
@@ -22,27 +20,6 @@ RAN = []
 class Hostile:
     def __reduce__(self) -> Any:
         return RAN.append, (1,)
-
-
-def parameters(seg_len: int = 24) -> dict[str, torch.Tensor]:
-    flow = NormalisingFlow(seg_len)
-    fill(flow)
-    return flow.state_dict()
-
-
-def prior(centre: float, seg_len: int = 24) -> dict[str, torch.Tensor]:
-    mean_and_logs = torch.cat([torch.full((2, seg_len, 18), centre), torch.zeros(2, seg_len, 18)])
-    return {"prior_h": torch.zeros(1, 4, seg_len, 18), "prior_h_normal": mean_and_logs}
-
-
-def write(path: Path, state: dict[str, torch.Tensor]) -> Path:
-    if path.suffix == ".npz":
-        np.savez(path, **{name: value.numpy() for name, value in state.items()})
-    elif path.suffix == ".tar":
-        torch.save({"epoch": 8, "state_dict": state, "optimizer": {}, "args": argparse.Namespace(seg_len=24)}, path)
-    else:
-        torch.save(state, path)
-    return path
 
 
 @pytest.mark.parametrize("name", ["published.tar", "state_dict.pt", "state_dict.npz"])

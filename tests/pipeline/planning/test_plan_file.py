@@ -12,9 +12,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 from snakemake.settings.types import DAGSettings
 
-from features.cluster.resources import Resources
 from features.config.resolve import resolve
-from features.config.schema import Config, read_config
+from features.config.schema import read_config
 from features.config.stages import Stages
 from features.datasets.base import Annotation, Recording, Video
 from features.errors import ConfigError, WeightsError
@@ -23,6 +22,7 @@ from features.extract.flow.dis import DisRecipe
 from features.pipeline.plan import SHARD_SIZE, Batch, Plan, batch_id, load_plan, new_plan_folder, write_plan
 from features.pipeline.planner import delete_old_plans
 from features.pipeline.workflow import HUGE_PAGES_ENV, PLAN_VARIABLE, Workflow, load_workflow
+from tests.support.plans import ROOM, batch, plan_in
 
 # Names as POSIX has them: any bytes, of which Python makes text with lone surrogates.
 file_names = st.binary(min_size=1, max_size=30).map(lambda name: name.replace(b"/", b"_").replace(b"\0", b"_"))
@@ -43,19 +43,6 @@ videos = st.builds(
     camera=st.sampled_from(["", "01"]),
     began=st.sampled_from(["", "2026-12-24T08:53:00"]),
 )
-
-
-NOTHING = Stages({}, ()).frozen()
-ROOM = Resources("cpu", cores=2, feeding=1, gpus=0)
-
-
-def plan_in(folder: Path, config: Config | None = None, **facts: object) -> Plan:
-    values: dict = {"frozen": NOTHING, "gpus": {}, "reads": {}, "batches": {}, "report": "", **facts}
-    return Plan(folder, config or read_config({}), "plaza", **values)
-
-
-def batch(name: str, group: int = 0, members: int = 1, seconds: float = 1.5) -> Batch:
-    return Batch(name, "", group, members, 10 * members, seconds)
 
 
 def listed(count: int) -> list[Video]:

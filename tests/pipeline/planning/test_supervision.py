@@ -1,53 +1,11 @@
 """What a model is told of its training videos: it enters the model's key, and decides what the model may see."""
 
-from pathlib import Path
-from typing import Any
-
 import pytest
 
 from features.config.stages import ModelStage
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, Video
-from features.extract.feature import Machine
-from features.models.base import Model, ModelRecipe, Supervision
-from features.pipeline.run import Run
-from tests.pipeline.planning.runs import run_of, videos_of
-
-
-class AnyModel(ModelRecipe):
-    """It is taught what its parameters say."""
-
-    backend = "any"
-    told: Supervision = ""
-    splits: tuple[str, ...] = ("train",)
-    second: tuple[str, ...] = ()
-
-    @property
-    def reads(self) -> tuple[str, ...]:
-        return ("clips",)
-
-    @property
-    def trains_on(self) -> tuple[str, ...]:
-        return self.splits
-
-    @property
-    def else_trains_on(self) -> tuple[str, ...]:
-        return self.second
-
-    @property
-    def taught(self) -> Supervision:
-        return self.told
-
-    def load(self, machine: Machine) -> Model[Any]:
-        raise NotImplementedError
-
-
-def video(name: str, split: str = "train", annotation: Annotation | None = None) -> Video:
-    return Video(name, Path(name), split, annotation=annotation)  # type: ignore[arg-type]
-
-
-def with_clips(*videos: Video, sources: str = "abcdef") -> Run:
-    known = sources[: len(videos)]
-    return run_of(videos_of(videos, known), {"clips": [f"clips of {source}" for source in known]})
+from features.models.base import Supervision
+from tests.pipeline.planning.models import AnyModel, video, with_clips
 
 
 def stage(taught: Supervision = "", trains_on: tuple[str, ...] = ("train",)) -> ModelStage:

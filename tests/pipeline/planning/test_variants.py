@@ -10,7 +10,7 @@ from features.config.schema import read_config
 from features.config.stages import Stages
 from features.errors import ConfigError
 from features.pipeline.workflow import Workflow
-from tests.pipeline.planning.test_plan_file import ROOM, plan_in
+from tests.support.plans import ROOM, plan_in
 
 FAST = {"backend": "dis", "quality": "ultrafast", "label": "fast"}
 SOURCE = "ab" * 32

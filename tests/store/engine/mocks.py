@@ -10,6 +10,7 @@ import numpy as np
 from features.recipe import Recipe
 from features.store.arrays import ArraySpec
 from features.store.commit import Disk
+from features.store.manifest import Manifest
 from features.store.store import Store
 
 FORMATS = ("zarr", "hdf5")
@@ -127,3 +128,17 @@ def holds(store: Store, key: str, kind: str = "flow") -> bool:
 def temporaries(store: Store) -> list[Path]:
     """Files that writers left behind."""
     return sorted(store.path.rglob(".*.tmp"))
+
+
+def published(folder: Path, form: str = "zarr") -> Path:
+    """A store of three videos, the flow of the last is missing; with the checksums that `features publish` writes."""
+    store = Store(folder, form, create=True)
+    sources = {name: key_of(f"source {name}") for name in "abc"}
+    flow = {source: key_of(name) for name, source in sources.items()}
+    for name in "ab":
+        put(store, key_of(name))
+    store.write_root("mine", Manifest("mine", "", "/p", 0.0, {"ped2": sources}, {"ped2": {"flow": flow}}))
+    files = {path: hashlib.sha256(path.read_bytes()).hexdigest() for path in folder.rglob("*") if path.is_file()}
+    lines = [f"{digest}  {path.relative_to(folder)}\n" for path, digest in files.items()]
+    (folder / "SHA256SUMS").write_text("".join(lines), encoding="utf-8")
+    return folder

@@ -1,7 +1,6 @@
 """Published sets on web servers as they are: most list no folders, many are busy, some answer with pages for people."""
 
 import errno
-import hashlib
 import io
 import socket
 import time
@@ -17,27 +16,11 @@ import features
 from features.cli import main
 from features.errors import NoSpace, NotStored, StoreError, Unreachable
 from features.store import ranges, retry
-from features.store.manifest import Manifest
 from features.store.retry import retry_after
-from features.store.store import Store
-from tests.store.engine.mocks import FORMATS, key_of, put, rows_of
+from tests.store.engine.mocks import FORMATS, key_of, published, rows_of
 from tests.support.web_server import Web, serving
 
 pytest.importorskip("aiohttp", reason="needs fsspec[http]")
-
-
-def published(folder: Path, form: str = "zarr") -> Path:
-    """A store of three videos, the flow of the last is missing; with the checksums that `features publish` writes."""
-    store = Store(folder, form, create=True)
-    sources = {name: key_of(f"source {name}") for name in "abc"}
-    flow = {source: key_of(name) for name, source in sources.items()}
-    for name in "ab":
-        put(store, key_of(name))
-    store.write_root("mine", Manifest("mine", "", "/p", 0.0, {"ped2": sources}, {"ped2": {"flow": flow}}))
-    files = {path: hashlib.sha256(path.read_bytes()).hexdigest() for path in folder.rglob("*") if path.is_file()}
-    lines = [f"{digest}  {path.relative_to(folder)}\n" for path, digest in files.items()]
-    (folder / "SHA256SUMS").write_text("".join(lines), encoding="utf-8")
-    return folder
 
 
 @pytest.fixture

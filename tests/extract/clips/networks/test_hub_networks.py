@@ -20,10 +20,10 @@ from features.extract.clips.transforms import make_crops, resize_image
 from features.extract.clips.view import View
 from features.extract.feature import Machine
 from features.store.store import Store
-from tests.extract.clips.conftest import Film
+from tests.extract.clips.clips_conformance import keeps_what_all_have_to
+from tests.extract.clips.mock_video import Film
 from tests.extract.clips.networks.closed_form import difference
-from tests.extract.clips.networks.test_network_backends import recipe
-from tests.extract.clips.test_clip_backends import keeps_what_all_have_to
+from tests.extract.clips.networks.recipes import recipe
 from tests.extract.conformance import panned
 from tests.extract.hub_weights import real
 from tests.support.hub_folders import MODELS, saved

@@ -21,9 +21,9 @@ from features.extract.clips.recipe import ClipsRecipe
 from features.extract.clips.table import ClipRows, concatenate_rows
 from features.extract.feature import Machine
 from features.extract.runtime.torchvision_shim import import_torchvision
-from tests.extract.clips.conftest import Film
+from tests.extract.clips.mock_video import Film
 from tests.extract.clips.networks.closed_form import difference
-from tests.extract.clips.networks.test_network_backends import recipe, shown
+from tests.extract.clips.networks.recipes import recipe, shown
 from tests.extract.conformance import panned
 from tests.support.model_hub import running_model_hub
 

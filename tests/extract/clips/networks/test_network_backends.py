@@ -17,21 +17,7 @@ from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
 from features.recipe import Context
 from tests.extract.clips.networks.closed_form import clip, difference
-
-WIDTHS = {
-    "urdmu": ("i3d", 1024, (16, 224, 224)),
-    "deepmind": ("i3d", 400, (16, 224, 224)),
-    "mist": ("i3d", 1024, (16, 64, 85)),
-    "rtfm": ("resnet50-i3d", 2048, (16, 64, 64)),
-    "r2plus1d": ("r2plus1d", 512, (16, 48, 48)),
-    "s3d": ("s3d", 1024, (16, 224, 224)),
-    "clip": ("clip", 512, (1, 224, 224)),
-    "mobilenet": ("mobilenet", 1280, (1, 224, 224)),
-}
-
-
-def recipe(choice: Any, folder: Path | None = None) -> ClipsRecipe:
-    return ClipsRecipe.resolve(choice, Context("plaza", (folder,) if folder else (), {"frames": FramesRecipe()}))
+from tests.extract.clips.networks.recipes import WIDTHS, recipe, shown
 
 
 def backend(choice: Any, folder: Path | None = None) -> NetworkBackend:
@@ -40,10 +26,6 @@ def backend(choice: Any, folder: Path | None = None) -> NetworkBackend:
     made = recipe(entry if folder else {**entry, "weights": "random"}, folder)
     assert isinstance(made.source, NetworkRecipe)
     return made.source.load(Machine())
-
-
-def shown(size: tuple[int, int, int], channels: int = 3) -> np.ndarray:
-    return clip(channels, *size).numpy()
 
 
 @pytest.mark.parametrize("preset", WIDTHS)

@@ -1,0 +1,39 @@
+"""Runs `audit` and `match`, and extracts their results."""
+
+import json
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from features.forensics.audit import Audit, audit
+from features.forensics.audit_files import (
+    ground_truth_from_file,
+    read_listed_videos,
+    read_values,
+    scores_by_video,
+)
+from tests.support.commands import Run
+
+
+def judged(scores: Path, truth: Path, listed: Path | None = None, first: int | None = None, column: str = "") -> Audit:
+    videos = read_listed_videos(listed) if listed else []
+    values = read_values(scores, column=column)
+    known = ground_truth_from_file(truth, values, videos)
+    return audit(scores_by_video(values, known, videos, first, scores.stem), known.labels)
+
+
+def auc(*words: Path, **options: object) -> float:
+    value = judged(*words, **options).figure("scores", "micro_auc")
+    assert value is not None
+    return round(100 * value, 2)
+
+
+def matched(features: Run, *words: str | Path) -> dict[str, Any]:
+    code, out, err = features("match", *words, "--json")
+    assert code == 0, err
+    found: dict[str, Any] = json.loads(out)
+    return found
+
+
+def recipes(ranking: list[Mapping[str, Any]]) -> list[str]:
+    return [each["recipe"] for each in ranking]

@@ -1,0 +1,40 @@
+"""Finds and unpacks the recorded samples of each release."""
+
+import json
+import shutil
+from pathlib import Path
+
+import pytest
+
+from features.pipeline.receipts import read_receipts
+from features.store.manifest import project_id
+
+RELEASES = Path(__file__).parents[1] / "golden" / "releases"
+
+
+def kept(part: str) -> list[pytest.param]:
+    """This part of the sample of each version that has one."""
+    found = sorted(RELEASES.glob(f"*/{part}"))
+    return [
+        pytest.param(path, id=" ".join({path.relative_to(RELEASES).parts[0]: None, path.stem: None})) for path in found
+    ]
+
+
+def put(sample: Path, folder: Path) -> Path:
+    """Copy a sample, and name the folder in it as if it had been written there."""
+    shutil.copytree(sample, folder, dirs_exist_ok=True)
+    roots = sorted((folder / "store" / "roots").glob("*.json"))
+    former = json.loads(roots[0].read_bytes())
+    moved = {former["path"]: str(folder), former["project"]: project_id(folder)}
+    for file in [*roots, *folder.glob("work/*/config.yaml")]:
+        text = file.read_text(encoding="utf-8")
+        for there, here in moved.items():
+            text = text.replace(there, here)
+        file.write_text(text, encoding="utf-8")
+        file.rename(file.with_name(file.name.replace(former["project"], project_id(folder))))
+    return folder
+
+
+def computed(work: str) -> set[str]:
+    """The rules whose jobs computed something in the last run."""
+    return {receipt.rule for receipt in read_receipts(max(Path("work", work, "plans").iterdir())) if receipt.computed}

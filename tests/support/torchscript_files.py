@@ -1,0 +1,30 @@
+"""Writes small TorchScript files."""
+
+from pathlib import Path
+
+import torch
+from torch import Tensor, nn
+
+
+class Part(nn.Module):
+    """A network with parameters of its own, parts, and a buffer."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.layers = nn.Sequential(nn.Linear(3, 4), nn.Linear(4, 2))
+        self.proj = nn.Parameter(torch.randn(2, 5))
+        self.register_buffer("input_resolution", torch.tensor(224))
+
+    def forward(self, values: Tensor) -> Tensor:
+        """Any result will do."""
+        found: Tensor = self.layers(values) @ self.proj
+        return found
+
+
+def write_program(path: Path) -> nn.Module:
+    """Save a network as OpenAI does: traced, in half precision."""
+    torch.manual_seed(0)
+    network = Part()
+    traced = torch.jit.trace(network, torch.zeros(1, 3), check_trace=False)
+    traced.half().save(str(path))
+    return network.half()
