@@ -165,7 +165,7 @@ class TestNames:
         assert features("show", "videos/test/2/poses")[0] == 0
         code, _, refusal = features("show", "videos/train/1/poses")
         assert code == 2 and "differs between the configs" in refusal
-        configs = re.findall(r"'.*?'|config\.yaml(?=[,;])", refusal.split(" of: ")[1])
+        configs = re.findall(r"'.*?'|config\.yaml(?=[,;])", refusal.split("between the configs ")[1])
         assert len(configs) == 2
         for config in configs:
             assert features("show", "videos/train/1/poses", "--config-file", *shlex.split(config))[0] == 0

@@ -57,7 +57,7 @@ def test_two_data_sets_and_what_each_teaches_the_other(features: Run) -> None:
 def test_a_data_set_without_labels_is_named(features: Run) -> None:
     status, said, errors = features("matrix", config("lobby"), config("yard", labelled=False), "--json")
     assert status == 1
-    assert "no Micro AUC on yard for at least one model" in errors and "on lobby" not in errors
+    assert "no Micro AUC on yard for at least one model" in errors and "AUC on lobby" not in errors
     assert [(row["learned"], row["values"][1]) for row in json.loads(said)["rows"]] == [("lobby", None), ("yard", None)]
 
 

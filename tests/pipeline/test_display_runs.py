@@ -12,7 +12,7 @@ from PIL import Image
 import features
 from features.datasets.base import Video
 from features.datasets.folder import Folder
-from features.exchange.export.poses import _people
+from features.exchange.export.poses import _read_source_poses
 from features.extract.clips.presets import ALL_PRESETS
 from features.extract.clips.reference_pixels import input_for_view
 from features.extract.clips.view import View
@@ -56,7 +56,7 @@ def run_imports(lab: Lab, box: list[int], joint: list[int], flow_size: tuple[int
         assert not joints[16].any()
         found = boxes.table("boxes").frame(0)[0, :4].tolist(), joints[0, :2].tolist()
         vector = np.rint(flow["flow"][0][:, 0, 0]).tolist()
-    return *found, vector, _people(library, "videos", "test/clip", lambda: lab.config(**config))
+    return *found, vector, _read_source_poses(library, "videos", "test/clip", lambda: lab.config(**config))
 
 
 def test_imports_are_stretched_with_the_frames_and_exported_as_they_came(empty: Lab) -> None:

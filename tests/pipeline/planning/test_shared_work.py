@@ -11,7 +11,7 @@ import pytest
 from filelock import SoftFileLease  # noqa: F401  (other users may not read the packages that a test would still import)
 
 from features.config.schema import read_config
-from features.extract.pretrained.downloads import _note
+from features.extract.pretrained.downloads import _record_digest
 from features.pipeline.estimates.measurements import measured_rates
 from features.pipeline.plan import Plan, new_plan_folder, write_plan
 from features.pipeline.receipts import Receipt, write_receipt
@@ -41,7 +41,7 @@ def use(work: Path, user: int) -> None:
     write_receipt(plan, Receipt("flow", "b", frames=100 * (user - GROUP), seconds=1.0))
     write_text(work / "report.html", f"{user}")
     write_text(work / "weights" / "a", "the same")
-    _note(work / "weights" / "a", work / "weights" / "a")
+    _record_digest(work / "weights" / "a", work / "weights" / "a")
 
 
 @pytest.mark.skipif(os.getuid() != 0, reason="only root can become other users")
