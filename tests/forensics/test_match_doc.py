@@ -29,7 +29,7 @@ def test_every_kind_and_order_is_there(text: str) -> None:
 
 
 def test_every_change_that_is_tried_is_there(text: str) -> None:
-    table = text.split("| change | |")[1].split("\n\n")[0]
+    table = text.split("| setting | values tried |")[1].split("\n\n")[0]
     said = [
         words.removeprefix("crops in ").removesuffix("'s order").removesuffix(" frames per second")
         for words in COMMON_CHANGES
@@ -40,11 +40,11 @@ def test_every_change_that_is_tried_is_there(text: str) -> None:
 def test_the_figures_are_those_of_the_code(text: str) -> None:
     flat = " ".join(text.split())
     assert f"by more than {TOLERANCE:.0e} of the largest".replace("e-04", "e-4") in flat
-    assert f"centred cosine of {MIN_SHIFTED_COSINE}; {MIN_ALIGNED_COSINE} for no change" in flat
+    assert f"centered cosine of {MIN_SHIFTED_COSINE} ({MIN_ALIGNED_COSINE} for no change)" in flat
     assert f"1 in 100 reaches {MIN_SAME_VIDEO_CORRELATION}" in flat
     assert f"more than {MAX_COMPARED_CLIPS} clips" in flat
-    assert f"at a cosine of {MIN_MATCH_COSINE}, and of {MIN_MATCH_CENTRED_COSINE} without" in flat
-    assert f"at most {MAX_MATCH_ERROR} apart" in flat
+    assert f"at a cosine of {MIN_MATCH_COSINE} and a centered cosine of {MIN_MATCH_CENTRED_COSINE}." in flat
+    assert f"relative L2 error of at most {MAX_MATCH_ERROR}." in flat
     assert {3: "up to three changes"}[SEARCH_ROUNDS + 1] in flat
     assert {4: "four"}[SEARCH_CLIPS] + " clips of one video" in flat
 

@@ -91,7 +91,7 @@ class Noise:
     false: float = 0.0
 
 
-# What a fair detector does; stated in docs/features/poses.md.
+# The errors of the noisy boxes in docs/features/tracks.md.
 FAIR = Noise(missed=0.1, jitter=0.03, false=0.2)
 LEAST_VISIBLE = 0.3
 

@@ -1,7 +1,7 @@
 """Trackers against the plaza's truth: everybody of three test clips, by boxes as a detector might give them.
 
 The bound of MOTA under the camera at rest was set before any figure was seen; the others are rounded from what was
-measured, which docs/features/poses.md lists.
+measured, which docs/features/tracks.md lists.
 """
 
 from functools import cache
