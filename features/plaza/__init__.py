@@ -1,4 +1,4 @@
-"""The embedded data set: rendered videos of people on a square, with their exact truth."""
+"""The synthetic demo dataset: rendered videos of people on a square, with exact ground truth."""
 
 from features.plaza.dataset import Plaza, PlazaOptions
 from features.plaza.truth import Person, Truth

@@ -1,4 +1,4 @@
-"""A person as drawn: parts that hang on joints, each with its patch, and where they are in a frame."""
+"""The body model: rigid textured parts attached to joints, and their projection into a frame."""
 
 import math
 from dataclasses import dataclass
@@ -9,17 +9,17 @@ from features.plaza.camera import Camera
 from features.plaza.figure import ANKLE, HEAD, INDEX, WHEEL_METRES
 from features.plaza.wardrobe import RUBBER, STEEL, Look, Patch, capsule, head, wheel
 
-# Patches are drawn a little finer than they are seen at the person's mean distance.
+# Textures have a slightly higher resolution than they are displayed at, at the person's mean distance.
 FINENESS = 1.3
 SIDES = ("left", "right")
 
 
 @dataclass(frozen=True)
 class Part:
-    """One rigid part: from joint `start` to joint `end`; a wheel turns about `start` in the vertical plane of travel.
+    """A rigid part from joint `start` to joint `end`. A wheel rotates about `start` in the plane of travel.
 
-    radii     metres at both joints
-    nearer    metres by which the part is drawn nearer than its middle is, to settle which part covers which
+    radii     radius at each joint, in meters
+    nearer    depth bias toward the camera, in meters; decides which part occludes which
     """
 
     name: str
@@ -33,14 +33,14 @@ class Part:
 
 @dataclass(frozen=True)
 class Drawn:
-    """A part in one frame: `matrix` float64 (2, 3) takes points of the patch to points of the image."""
+    """A part in one frame. `matrix`, float64 (2, 3), is the affine map from patch to image coordinates."""
 
     part: Part
     matrix: np.ndarray
     depth: float
 
     def extent(self) -> np.ndarray:
-        """Smallest box x1, y1, x2, y2 in pixels around the part, not clipped."""
+        """Return the unclipped bounding box x1, y1, x2, y2 of the part, in pixels."""
         patch = self.part.patch
         lows, highs = [], []
         for along, across, offset in self.matrix.tolist():  # x, then y
@@ -52,7 +52,7 @@ class Drawn:
 
 
 class Wardrobe:
-    """Makes the parts of one person, at `fine` pixels of a patch per metre, for the given stature in metres."""
+    """A builder for the parts of one person. `stature` is in meters, `fine` in texture pixels per meter."""
 
     def __init__(self, look: Look, stature: float, fine: float, rng: np.random.Generator) -> None:
         self.look, self.stature, self.fine, self.rng = look, stature, fine, rng
@@ -61,7 +61,10 @@ class Wardrobe:
         self, name: str, ends: tuple[str, str], length: float, radii: tuple[float, float], colour: tuple[int, int, int],
         nearer: float = 0.0, pattern: str = "plain", cloth: float = 0.13,
     ) -> Part:  # fmt: skip
-        """A capsule between two joints; length in shares of the stature, radii in metres for a stature of 1.7 m."""
+        """Build a capsule between two joints.
+
+        `length` is a fraction of the stature; `radii` are in meters for a stature of 1.7 m.
+        """
         scaled = (radii[0] * self.stature / 1.7, radii[1] * self.stature / 1.7)
         pixels = (scaled[0] * self.fine, scaled[1] * self.fine)
         pixels_long = length * self.stature * self.fine
@@ -69,9 +72,9 @@ class Wardrobe:
         return Part(name, INDEX[ends[0]], INDEX[ends[1]], scaled, patch, nearer)
 
     def dressed(self, aside: float, ahead: float) -> list[Part]:
-        """Everything but a bicycle; `aside` and `ahead` as in `head`, 1 and 0 in profile."""
+        """Build all parts except the bicycle. `aside` and `ahead` give the gaze direction (1 and 0 in profile)."""
         look = self.look
-        # A torso is deeper than it looks from the side: half the width of the shoulders.
+        # The torso's radius grows from the side view to the front view.
         girth = 0.115 + 0.055 * abs(ahead)
         parts = [self.limb("neck", ("neck", "chin"), 0.06, (0.052, 0.05), look.skin, cloth=0.05)]
         parts.append(
@@ -103,7 +106,7 @@ class Wardrobe:
         ]
 
     def bicycle(self) -> list[Part]:
-        """Wheels, frame, saddle and handlebar."""
+        """Build the wheels, frame, saddle and handlebar."""
         tubes = (
             *(("bracket", "saddle"), ("bracket", "fork"), ("saddle", "fork"), ("rear_hub", "bracket")),
             *(("rear_hub", "saddle"), ("front_hub", "bars")),
@@ -118,7 +121,7 @@ class Wardrobe:
 
 
 def draw_part(part: Part, image: np.ndarray, depth: np.ndarray, camera: Camera) -> Drawn:
-    """Where a capsule is, given the image points (joints, 2) and depths (joints,) of its person."""
+    """Project a capsule into a frame, given its person's image points (joints, 2) and depths (joints,)."""
     # Plain floats: this runs 140 times per frame, and NumPy is several times slower on two values.
     (x1, y1), (x2, y2) = image[part.start].tolist(), image[part.end].tolist()
     middle = float(depth[part.start] + depth[part.end]) / 2
@@ -126,7 +129,7 @@ def draw_part(part: Part, image: np.ndarray, depth: np.ndarray, camera: Camera) 
     length = math.sqrt((x2 - x1) ** 2 + (y2 - y1) ** 2)
     along_x, along_y = ((x2 - x1) / length, (y2 - y1) / length) if length > 1e-9 else (1.0, 0.0)
     first, last = part.radii[0] * scale, part.radii[1] * scale
-    # The whole capsule, caps included, is stretched evenly: it stays a disc where a limb points at the camera.
+    # Stretch the whole capsule evenly, caps included, so that a limb pointing at the camera stays a disc.
     stretch = (length + (first + last)) / (patch.end - patch.start + sum(patch.radii))
     patch_centre = (patch.start - patch.radii[0] + patch.end + patch.radii[1]) / 2
     rows = []
@@ -138,7 +141,7 @@ def draw_part(part: Part, image: np.ndarray, depth: np.ndarray, camera: Camera) 
 
 
 def draw_wheel(part: Part, hub: np.ndarray, ahead: np.ndarray, turned: float, camera: Camera) -> Drawn:
-    """Where a wheel is: `hub` in world coordinates, rolling along the unit vector `ahead`, `turned` radians so far."""
+    """Project a wheel at `hub` (world coordinates) that has rolled `turned` radians along unit vector `ahead`."""
     up = np.array([0.0, 0.0, 1.0])
     radius, patch = part.radii[0], part.patch
     spoke = np.cos(turned) * ahead - np.sin(turned) * up

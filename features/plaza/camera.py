@@ -1,10 +1,10 @@
-"""The cameras of the plaza: a pinhole on a mast that looks down at the square, and a drone.
+"""The plaza's cameras: a pinhole camera on a mast that looks down at the square, and a drone.
 
-World coordinates are in metres: x to the right, y away from the camera, z up; the ground is z = 0 and the camera stands
-at x = y = 0. Image coordinates are in pixels: x to the right, y down, (0, 0) is the centre of the first pixel.
+World coordinates are in meters: x to the right, y away from the camera, z up. The ground is z = 0 and the camera is at
+x = y = 0. Image coordinates are in pixels: x to the right, y down, and (0, 0) is the center of the first pixel.
 
-A drone's film is a window that moves over the picture of a camera at rest, by whole pixels. So nothing is interpolated,
-and all that is true of the camera's picture stays exact.
+Drone footage is a crop that moves over the image of a static camera in whole pixels. Nothing is interpolated, so the
+ground truth stays exact.
 """
 
 from dataclasses import dataclass
@@ -13,13 +13,13 @@ import numpy as np
 
 MAST_METRES = 4.0
 PITCH = np.deg2rad(16.0)
-# Focal length in image heights: persons are 32 to 90 pixels tall at a height of 240.
+# Focal length as a multiple of the image height. People are 32 to 90 pixels tall in a 240-pixel image.
 FOCAL = 380 / 240
 
 
 @dataclass(frozen=True)
 class Camera:
-    """A camera whose frames are `width` x `height` pixels."""
+    """A pinhole camera with frames of `width` x `height` pixels."""
 
     width: int
     height: int
@@ -30,7 +30,7 @@ class Camera:
         return FOCAL * self.height
 
     def project(self, points: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
-        """World points (..., 3) as image points (..., 2) and their depths (...) along the optical axis, in metres."""
+        """Project world points (..., 3) to image points (..., 2) and depths (...) along the optical axis, in meters."""
         x, y, z = points[..., 0], points[..., 1], points[..., 2] - MAST_METRES
         depth = y * np.cos(PITCH) - z * np.sin(PITCH)
         up = y * np.sin(PITCH) + z * np.cos(PITCH)
@@ -39,7 +39,7 @@ class Camera:
         return image, depth
 
     def rays(self, oversampling: int) -> np.ndarray:
-        """Directions (h * k, w * k, 3) through the pixels of a frame, k by k rays in each."""
+        """Return ray directions (h * k, w * k, 3), with k x k rays per pixel for k = `oversampling`."""
         step = 1 / oversampling
         columns = (np.arange(self.width * oversampling) + 0.5) * step - self.width / 2
         rows = (np.arange(self.height * oversampling) + 0.5) * step - self.height / 2
@@ -49,21 +49,21 @@ class Camera:
         return np.stack([right, ahead, up], axis=-1)
 
     def half_width(self, y: float) -> float:
-        """Metres of ground that are seen to either side at the distance `y`."""
+        """Return half the width of the visible ground at distance `y`, in meters."""
         depth = y * np.cos(PITCH) + MAST_METRES * np.sin(PITCH)
         return float(self.width / 2 / self.focal * depth)
 
 
-# Width and height of the camera's picture, in widths and heights of the film. People appear larger by this factor.
+# Size of the camera image relative to the drone's crop. People appear larger by this factor.
 WIDER = 1.25
-# The drone drifts in seconds and shakes in fractions of one: shares of the spare picture, and ranges of periods.
+# Slow drift and fast shake of the drone: amplitude as a fraction of the margin, and range of periods.
 DRIFT, DRIFT_SECONDS = 0.65, (2.0, 3.0)
 SHAKE, SHAKE_SECONDS = 0.35, (0.4, 0.6)
 
 
 @dataclass(frozen=True)
 class Window:
-    """The part of the camera's picture that a frame shows; it begins at column `left` and row `top`."""
+    """The crop of the camera image that a frame shows, starting at column `left` and row `top`."""
 
     left: int
     top: int
@@ -71,26 +71,26 @@ class Window:
     height: int
 
     def of(self, picture: np.ndarray) -> np.ndarray:
-        """The part of a picture (h, w, ...) that is shown."""
-        shown = picture[self.top : self.top + self.height, self.left : self.left + self.width]
-        return np.ascontiguousarray(shown)
+        """Crop an image (h, w, ...) to this window."""
+        crop = picture[self.top : self.top + self.height, self.left : self.left + self.width]
+        return np.ascontiguousarray(crop)
 
 
 def camera_over(width: int, height: int) -> Camera:
-    """The camera whose picture a film of this size wanders over."""
+    """Return the larger static camera from which drone frames of this size are cropped."""
     return Camera(round(width * WIDER), round(height * WIDER))
 
 
 def hovering(camera: Camera, size: tuple[int, int], seconds: float, rng: np.random.Generator) -> Window:
-    """The drone's window after this number of seconds; the same generator gives the same flight."""
-    spare = np.array([camera.width, camera.height]) - size
-    drift = _swing(seconds, DRIFT_SECONDS, rng)
-    shake = _swing(seconds, SHAKE_SECONDS, rng)
-    left, top = np.rint(spare * (1 + DRIFT * drift + SHAKE * shake) / 2).astype(int).tolist()
+    """Return the drone's crop at time `seconds`. Equally seeded generators give the same flight path."""
+    margin = np.array([camera.width, camera.height]) - size
+    drift = _oscillation(seconds, DRIFT_SECONDS, rng)
+    shake = _oscillation(seconds, SHAKE_SECONDS, rng)
+    left, top = np.rint(margin * (1 + DRIFT * drift + SHAKE * shake) / 2).astype(int).tolist()
     return Window(left, top, *size)
 
 
-def _swing(seconds: float, periods: tuple[float, float], rng: np.random.Generator) -> np.ndarray:
-    """A number from -1 to 1 for each direction: a sine of its own period and phase."""
+def _oscillation(seconds: float, periods: tuple[float, float], rng: np.random.Generator) -> np.ndarray:
+    """Return an x and a y offset in [-1, 1], each a sine with a random period and phase."""
     period, phase = rng.uniform(*periods, 2), rng.uniform(0, 2 * np.pi, 2)
     return np.asarray(np.sin(2 * np.pi * seconds / period + phase))

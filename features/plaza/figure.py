@@ -1,7 +1,8 @@
-"""Poses of moving people, in metres, from a few joint angles: walking, running, cycling, falling.
+"""Forward kinematics: 3D poses for walking, running, cycling and falling, computed from joint angles.
 
-A pose is a float64 array (joints, 3) in body coordinates: forward, left, up. The ground below the body is at height 0.
-Proportions are from Winter, Biomechanics and Motor Control of Human Movement, fig. 4.1, as shares of the body height.
+A pose is a float64 array (joints, 3) in meters, in body coordinates: forward, left, up. The ground is at height 0.
+Segment lengths are fractions of the body height, from Winter, Biomechanics and Motor Control of Human Movement, fig.
+4.1.
 """
 
 from collections.abc import Sequence
@@ -14,7 +15,7 @@ from features.datasets.keypoints import COCO17
 
 Role = Literal["walker", "runner", "cyclist", "fall"]
 
-# COCO's keypoints in their order, then points that only the drawing needs.
+# The COCO keypoints in order, followed by points that only the renderer needs.
 JOINTS = (
     *COCO17,
     *("pelvis", "neck", "chin", "crown", "back", "left_hand", "right_hand", "left_toe", "right_toe"),
@@ -27,20 +28,22 @@ TORSO, NECK, HEAD = 0.288, 0.06, 0.125
 UPPER_ARM, FOREARM, HAND = 0.186, 0.146, 0.06
 HIPS, SHOULDERS = 0.052, 0.112
 WHEEL_METRES = 0.34
-# Metres that the bicycle moves in one turn of the pedals.
+# Distance that the bicycle travels per pedal revolution.
 GEAR_METRES = 4.6
 SIDES = (("left", 1.0), ("right", -1.0))
 
 
 @dataclass(frozen=True)
 class Gait:
-    """One way of walking or running. Angles are in radians.
+    """The parameters of a walking or running gait. Angles are in radians.
 
-    stride   length of a cycle of two steps, as a share of the body height
-    swing    how far the thigh swings; `lean` how far the torso leans forward
-    knee     how far the knee bends while the leg is in the air
-    arms     how far the upper arm swings; `elbow` how far the elbow is always bent
-    bounce   metres that the body is above the ground between two steps
+    stride   length of a two-step cycle, as a fraction of the body height
+    swing    swing amplitude of the thigh
+    knee     knee flexion during the swing phase
+    arms     swing amplitude of the upper arm
+    elbow    constant elbow flexion
+    lean     forward lean of the torso
+    bounce   height above the ground between two steps, in meters
     """
 
     stride: float
@@ -58,7 +61,7 @@ RUN = Gait(stride=1.45, swing=0.80, knee=1.85, arms=0.75, elbow=1.5, lean=0.20, 
 
 @dataclass(frozen=True)
 class Angles:
-    """Joint angles at one moment, (left, right) each. At 0 a limb hangs straight down; positive angles go forward."""
+    """Joint angles as (left, right) pairs. At 0 a limb hangs straight down; positive angles point forward."""
 
     thigh: Sequence[float]
     knee: Sequence[float]
@@ -68,7 +71,7 @@ class Angles:
 
 
 def gait_angles(gait: Gait, phase: float) -> Angles:
-    """The angles at a phase of the cycle, in radians. At phase 0 the left heel touches the ground."""
+    """Return the joint angles at a phase of the gait cycle, in radians. Phase 0 is the left heel strike."""
     phases = (phase, phase + np.pi)
     thigh = [gait.swing * np.cos(p) + 0.08 for p in phases]
     knee = [0.12 + 0.2 * _bump(p, 0.9, 0.5) + gait.knee * _bump(p, 4.5, 0.75) for p in phases]
@@ -83,14 +86,14 @@ def _bump(phase: float, centre: float, width: float) -> float:
 
 
 def on_foot(stature: float, gait: Gait, metres: float) -> np.ndarray:
-    """The pose after this many metres of walking or running. A foot is on the ground, or both are in the air."""
+    """Return the pose after walking or running the given distance."""
     phase = 2 * np.pi * metres / (gait.stride * stature)
     joints = assemble(stature, gait_angles(gait, phase))
     return grounded(joints, stature, gait.bounce * abs(np.sin(phase)) ** 2)
 
 
 def grounded(joints: np.ndarray, stature: float, height: float = 0.0) -> np.ndarray:
-    """Move the pose up or down until its lowest foot is at `height` metres."""
+    """Shift the pose vertically, in place, so that its lowest foot is at `height` meters."""
     ankles = min(joints[INDEX[f"{side}_ankle"], 2] for side, _ in SIDES) - ANKLE * stature
     toes = min(joints[INDEX[f"{side}_toe"], 2] for side, _ in SIDES) - 0.012 * stature
     joints[:, 2] += height - min(ankles, toes)
@@ -98,22 +101,22 @@ def grounded(joints: np.ndarray, stature: float, height: float = 0.0) -> np.ndar
 
 
 def assemble(stature: float, angles: Angles) -> np.ndarray:
-    """The pose for these angles, with its pelvis at the origin."""
+    """Compute the pose for the given joint angles, with the pelvis at the origin."""
     joints = np.zeros((len(JOINTS), 3))
     _upper_body(joints, stature, angles.lean)
     for side, (name, left) in enumerate(SIDES):
         hip = np.array([0.0, left * HIPS * stature, 0.0])
-        knee = hip + THIGH * stature * _hanging(angles.thigh[side])
-        ankle = knee + SHIN * stature * _hanging(angles.thigh[side] - angles.knee[side])
+        knee = hip + THIGH * stature * _limb_direction(angles.thigh[side])
+        ankle = knee + SHIN * stature * _limb_direction(angles.thigh[side] - angles.knee[side])
         _leg(joints, name, hip, knee, ankle, FOOT * stature, angles.thigh[side] - angles.knee[side])
         shoulder = joints[INDEX[f"{name}_shoulder"]]
-        elbow = shoulder + UPPER_ARM * stature * (_hanging(angles.arm[side]) + np.array([0.0, left * 0.12, 0.0]))
-        bent = _hanging(angles.arm[side] + angles.elbow[side])
+        elbow = shoulder + UPPER_ARM * stature * (_limb_direction(angles.arm[side]) + np.array([0.0, left * 0.12, 0.0]))
+        bent = _limb_direction(angles.arm[side] + angles.elbow[side])
         _arm(joints, name, elbow, elbow + FOREARM * stature * bent, bent, stature)
     return joints
 
 
-def _hanging(angle: float) -> np.ndarray:
+def _limb_direction(angle: float) -> np.ndarray:
     return np.array([np.sin(angle), 0.0, -np.cos(angle)])
 
 
@@ -155,7 +158,7 @@ def _arm(
 
 
 def falling(stature: float, metres: float, seconds: float) -> np.ndarray:
-    """The pose of a person `seconds` after tripping at `metres` of a walk: falling, or lying and moving a little."""
+    """Return the pose `seconds` after tripping at distance `metres`: first falling, then lying and stirring."""
     down = min(seconds / 0.85, 1.0) ** 1.8
     stir = np.sin(2 * np.pi * 0.8 * seconds) * min(max(seconds - 0.9, 0.0), 1.0)
     walk = gait_angles(WALK, 2 * np.pi * metres / (WALK.stride * stature))
@@ -174,13 +177,13 @@ def falling(stature: float, metres: float, seconds: float) -> np.ndarray:
     turned = joints.copy()
     turned[:, 0] = joints[:, 0] * np.cos(tilt) + joints[:, 2] * np.sin(tilt)
     turned[:, 2] = joints[:, 2] * np.cos(tilt) - joints[:, 0] * np.sin(tilt)
-    # A lying body is as high as a standing one is deep.
+    # Raise a lying body by its thickness, so that it rests on the ground.
     turned[:, 2] = np.maximum(turned[:, 2] + 0.1 * down, 0.05)
     return turned
 
 
 def cycling(stature: float, metres: float) -> np.ndarray:
-    """The pose of a cyclist with the bicycle, after this many metres."""
+    """Return the pose of a cyclist and the bicycle after the given distance."""
     joints = assemble(stature, Angles((0.0, 0.0), (0.0, 0.0), (0.0, 0.0), (0.0, 0.0), lean=0.62))
     saddle = np.array([-0.22, 0.0, 0.93])
     joints += saddle + np.array([0.0, 0.0, 0.05])
@@ -193,17 +196,20 @@ def cycling(stature: float, metres: float) -> np.ndarray:
         turn = crank + np.pi * side
         pedal = joints[INDEX["bracket"]] + [0.17 * np.cos(turn), left * 0.10, 0.17 * np.sin(turn) + 0.06]
         hip = joints[INDEX[f"{name}_hip"]]
-        knee = _bend(hip, pedal, THIGH * stature, SHIN * stature, np.array([1.0, 0.0, 0.3]))
+        knee = _solve_middle_joint(hip, pedal, THIGH * stature, SHIN * stature, np.array([1.0, 0.0, 0.3]))
         _leg(joints, name, hip, knee, pedal, FOOT * stature, 0.0)
         grip = joints[INDEX["bars"]] + [0.04, left * 0.22, 0.02]
         shoulder = joints[INDEX[f"{name}_shoulder"]]
-        elbow = _bend(shoulder, grip, UPPER_ARM * stature, FOREARM * stature, np.array([0, 0, -1.0]))
+        elbow = _solve_middle_joint(shoulder, grip, UPPER_ARM * stature, FOREARM * stature, np.array([0, 0, -1.0]))
         _arm(joints, name, elbow, grip, np.array([0.6, 0.0, -0.2]), stature)
     return joints
 
 
-def _bend(start: np.ndarray, end: np.ndarray, upper: float, lower: float, towards: np.ndarray) -> np.ndarray:
-    """The joint between two bones of a limb, bent in the direction `towards`. If it is too short, it is straight."""
+def _solve_middle_joint(start: np.ndarray, end: np.ndarray, upper: float, lower: float, towards: np.ndarray) -> np.ndarray:
+    """Solve two-bone inverse kinematics: return the middle joint, bent in the direction `towards`.
+
+    The limb is straight if `end` is out of reach.
+    """
     reach = end - start
     distance = float(np.linalg.norm(reach))
     along = reach / distance
@@ -215,7 +221,7 @@ def _bend(start: np.ndarray, end: np.ndarray, upper: float, lower: float, toward
 
 
 def placed(joints: np.ndarray, x: float, y: float, heading: float) -> np.ndarray:
-    """A pose in world coordinates, at (x, y), facing `heading`: radians, counter-clockwise from the x axis."""
+    """Transform a pose to world coordinates at (x, y). `heading` is in radians, counterclockwise from the x axis."""
     cos, sin = np.cos(heading), np.sin(heading)
     ahead, left, up = joints.T
     return np.stack([x + ahead * cos - left * sin, y + ahead * sin + left * cos, up], axis=1)

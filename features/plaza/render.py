@@ -1,4 +1,4 @@
-"""Draws frames of the plaza: people and furniture from far to near over the paving, with shadows and sensor noise."""
+"""The frame renderer: people and street furniture drawn back to front, with shadows and sensor noise."""
 
 import math
 from collections.abc import Mapping
@@ -13,10 +13,10 @@ from features.plaza.camera import Window
 from features.plaza.cast import SPLITS, Actor, PlazaClip
 from features.plaza.scene import SUN, Occluder, scene
 
-# Identity of a pixel: 0 the square, FURNITURE a piece of furniture, else PARTS * track + number of the part.
+# Values in the ID map: 0 for the background, FURNITURE for furniture, otherwise PARTS * track + part index.
 PARTS = 64
 FURNITURE = 1
-# Standard deviation of the sensor noise in grey levels.
+# Standard deviation of the sensor noise, in gray levels.
 NOISE = 2.0
 NOISE_TILE = 512
 
@@ -26,13 +26,13 @@ Upright = tuple[Actor, list[Drawn]] | Occluder
 
 @dataclass(frozen=True)
 class Frame:
-    """A drawn frame and who is in it.
+    """A rendered frame and the people in it.
 
-    people    all persons of the clip, with their drawn parts in the camera's picture
+    people    every person in the clip, with their parts projected into the camera image
     image     uint8 (h, w, 3) RGB
-    identity  int32 (h, w): what is seen in each pixel
-    whole     bool (h, w) of each person in the frame, by track number: its pixels before anything covered them
-    window    which part of the camera's picture the frame is
+    identity  int32 (h, w): the ID map, which tells what is visible at each pixel
+    whole     track ID -> bool (h, w): the amodal mask (before occlusion) of each person in the frame
+    window    the crop of the camera image that the frame shows
     """
 
     people: tuple[tuple[Actor, list[Drawn]], ...]
@@ -43,7 +43,7 @@ class Frame:
 
 
 def layers(clip: PlazaClip, frame: int) -> tuple[list[Upright], tuple[tuple[Actor, list[Drawn]], ...]]:
-    """Persons and furniture in a frame from far to near; and the persons alone, by track number."""
+    """Return people and furniture sorted back to front, and separately the people sorted by track ID."""
     people = tuple((actor, actor.drawn(frame)) for actor in clip.actors)
     upright: list[tuple[float, Upright]] = [(piece.y, piece) for piece in scene(clip.camera, clip.seed).occluders]
     upright += [(float(actor.positions(np.asarray(frame))[1]), (actor, parts)) for actor, parts in people]
@@ -52,28 +52,28 @@ def layers(clip: PlazaClip, frame: int) -> tuple[list[Upright], tuple[tuple[Acto
 
 
 def draw(clip: PlazaClip, frame: int) -> Frame:
-    """One frame without sensor noise."""
+    """Render one frame, without sensor noise."""
     window = clip.window(frame)
-    image = _shadowed(clip, frame)
+    image = _background_with_shadows(clip, frame)
     identity = np.zeros(image.shape[:2], np.int32)
-    whole = {}
+    amodal_masks = {}
     order, people = layers(clip, frame)
     for entry in order:
-        _lay(entry, identity, image)
+        _draw_layer(entry, identity, image)
         if not isinstance(entry, Occluder):
-            own = pixels_of(window.of(identity), entry[0].track)
-            if own.any():
-                whole[entry[0].track] = own
-    return Frame(people, window.of(image), window.of(identity), whole, window)
+            mask = pixels_of(window.of(identity), entry[0].track)
+            if mask.any():
+                amodal_masks[entry[0].track] = mask
+    return Frame(people, window.of(image), window.of(identity), amodal_masks, window)
 
 
 def pixels_of(identity: np.ndarray, track: int) -> np.ndarray:
-    """bool (h, w): the pixels of one person."""
+    """Return the bool (h, w) mask of one person in an ID map."""
     return np.asarray((identity >= PARTS * track) & (identity < PARTS * (track + 1)))
 
 
 def anomaly_mask(clip: PlazaClip, frame: int) -> np.ndarray:
-    """bool (h, w): visible pixels of abnormal persons; no image is drawn."""
+    """Return the bool (h, w) mask of the visible anomalous people, without rendering colors."""
     identity, window = np.zeros((clip.camera.height, clip.camera.width), np.int32), clip.window(frame)
     abnormal = [actor for actor in clip.actors if actor.abnormal(frame)]
     if not abnormal:
@@ -81,59 +81,59 @@ def anomaly_mask(clip: PlazaClip, frame: int) -> np.ndarray:
     order, _ = layers(clip, frame)
     first = next(n for n, entry in enumerate(order) if not isinstance(entry, Occluder) and entry[0] in abnormal)
     for entry in order[first:]:
-        _lay(entry, identity, None)
+        _draw_layer(entry, identity, None)
     return np.asarray(np.any([pixels_of(window.of(identity), actor.track) for actor in abnormal], axis=0))
 
 
-def _lay(entry: Upright, identity: np.ndarray, image: np.ndarray | None) -> None:
-    """Draw a person or a piece of furniture over what is there; only identities where there is no image."""
+def _draw_layer(entry: Upright, identity: np.ndarray, image: np.ndarray | None) -> None:
+    """Draw a person or a piece of furniture on top. If `image` is None, update only the ID map."""
     if isinstance(entry, Occluder):
-        _cover(image, identity, entry.picture, entry.x0, entry.y0, FURNITURE)
+        _composite(image, identity, entry.picture, entry.x0, entry.y0, FURNITURE)
         return
     actor, parts = entry
     for number in sorted(range(len(parts)), key=lambda part: -parts[part].depth):
         _draw_part(image, identity, parts[number], PARTS * actor.track + number)
 
 
-def _draw_part(image: np.ndarray | None, identity: np.ndarray, drawn: Drawn, number: int) -> None:
+def _draw_part(image: np.ndarray | None, identity: np.ndarray, projected: Drawn, number: int) -> None:
     height, width = identity.shape
-    x1, y1, x2, y2 = drawn.extent().tolist()
+    x1, y1, x2, y2 = projected.extent().tolist()
     left, top = max(math.floor(x1) - 1, 0), max(math.floor(y1) - 1, 0)
     right, bottom = min(math.ceil(x2) + 2, width), min(math.ceil(y2) + 2, height)
     if left >= right or top >= bottom:
         return
-    matrix = drawn.matrix - [[0, 0, left], [0, 0, top]]
+    matrix = projected.matrix - [[0, 0, left], [0, 0, top]]
     size = (right - left, bottom - top)
-    picture = cv2.warpAffine(drawn.part.patch.picture, matrix, size, flags=cv2.INTER_LINEAR)
-    _cover(image, identity, picture, left, top, number)
+    warped = cv2.warpAffine(projected.part.patch.picture, matrix, size, flags=cv2.INTER_LINEAR)
+    _composite(image, identity, warped, left, top, number)
 
 
-def _cover(
-    image: np.ndarray | None, identity: np.ndarray, picture: np.ndarray, left: int, top: int, number: int
+def _composite(
+    image: np.ndarray | None, identity: np.ndarray, sprite: np.ndarray, left: int, top: int, number: int
 ) -> None:
-    """Lay a picture with alpha over a region; a pixel belongs to what covers at least half of it."""
-    region = np.s_[top : top + picture.shape[0], left : left + picture.shape[1]]
-    alpha = picture[..., 3:]
+    """Alpha-composite a premultiplied sprite. A pixel takes the sprite's ID if it is at least half covered."""
+    region = np.s_[top : top + sprite.shape[0], left : left + sprite.shape[1]]
+    alpha = sprite[..., 3:]
     if image is not None:
         behind = image[region].astype(np.uint16) * (255 - alpha.astype(np.uint16))
-        image[region] = picture[..., :3] + ((behind + 127) // 255).astype(np.uint8)
+        image[region] = sprite[..., :3] + ((behind + 127) // 255).astype(np.uint8)
     identity[region][alpha[..., 0] >= 128] = number
 
 
-def _shadowed(clip: PlazaClip, frame: int) -> np.ndarray:
-    """The empty plaza with the shadows of all persons, uint8 (h, w, 3)."""
-    place = scene(clip.camera, clip.seed)
-    shade = np.zeros_like(place.shade)
+def _background_with_shadows(clip: PlazaClip, frame: int) -> np.ndarray:
+    """Return the background with everyone's shadows, uint8 (h, w, 3)."""
+    background = scene(clip.camera, clip.seed)
+    shade = np.zeros_like(background.shade)
     for actor in clip.actors:
         _cast_shadow(shade, actor, frame)
-    shade = cv2.max(cv2.GaussianBlur(shade, (3, 3), 0), place.shade)
+    shade = cv2.max(cv2.GaussianBlur(shade, (3, 3), 0), background.shade)
     weight = cv2.merge([shade, shade, shade]).astype(np.uint16)
-    mixed: np.ndarray = place.lit * (255 - weight) + place.shaded * weight
+    mixed: np.ndarray = background.lit * (255 - weight) + background.shaded * weight
     return ((mixed + 127) // 255).astype(np.uint8)
 
 
 def _cast_shadow(shade: np.ndarray, actor: Actor, frame: int) -> None:
-    """Every part leaves the shadow of its capsule on the ground, along the sun's rays."""
+    """Project each body part onto the ground along the sun's rays and add it to `shade`."""
     joints = actor.pose(frame)
     ground = joints.copy()
     ground[:, :2] += joints[:, 2:] * SUN
@@ -146,14 +146,14 @@ def _cast_shadow(shade: np.ndarray, actor: Actor, frame: int) -> None:
             axes = (round(radius * 0.8 * 16), round(radius * 0.35 * 16))
             cv2.ellipse(shade, points[part.start], axes, 0, 0, 360, 255, 2, cv2.LINE_AA, shift=4)
             continue
-        # Seen at a low angle, a round shadow is half as tall as it is wide.
+        # At this low viewing angle, a round shadow is half as tall as it is wide.
         thickness = max(round(1.5 * radius), 1)
         cv2.line(shade, points[part.start], points[part.end], 255, thickness, cv2.LINE_AA, shift=4)
 
 
 @lru_cache(maxsize=1)
 def _noise_tile(seed: int) -> np.ndarray:
-    """Sensor noise int8 (tile, tile, 3), partly the same in all colours."""
+    """Return a tile of sensor noise, int8 (tile, tile, 3), partly correlated across color channels."""
     rng = np.random.default_rng([seed, 3])
     size = (NOISE_TILE, NOISE_TILE)
     grey = rng.standard_normal((*size, 1), np.float32)
@@ -162,12 +162,12 @@ def _noise_tile(seed: int) -> np.ndarray:
 
 
 def noisy(image: np.ndarray, clip: PlazaClip, frame: int) -> np.ndarray:
-    """A frame as the sensor gives it: with noise that is new in every frame."""
+    """Add sensor noise, which differs from frame to frame."""
     tile = _noise_tile(clip.seed)
     rng = np.random.default_rng([clip.seed, SPLITS[clip.split], clip.number, frame, 4])
     rows, columns = (
         np.arange(size) + offset for size, offset in zip(image.shape, rng.integers(NOISE_TILE, size=2), strict=False)
     )
     noise = tile.take(rows, axis=0, mode="wrap").take(columns, axis=1, mode="wrap")
-    filmed: np.ndarray = cv2.add(image, noise, dtype=cv2.CV_8U)
-    return filmed
+    result: np.ndarray = cv2.add(image, noise, dtype=cv2.CV_8U)
+    return result

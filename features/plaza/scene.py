@@ -1,8 +1,7 @@
-"""The empty plaza as the camera sees it: ground, houses, furniture and its shadows. It is drawn once for each size.
+"""The static scene: ground, houses, street furniture and its shadows, rendered once per camera and seed.
 
-Each ray through the picture is followed to the ground or to the houses, several rays a pixel, and coloured there by a
-formula in metres. So the texture is rich near and far, and nothing flickers. People pass before and behind a kiosk,
-lamps, a tree and planters.
+The background is ray cast with several rays per pixel and colored by procedural textures in world coordinates, so it is
+detailed at every distance and does not flicker. People pass in front of and behind a kiosk, lamps, a tree and planters.
 """
 
 from dataclasses import dataclass
@@ -14,15 +13,15 @@ import numpy as np
 from features.plaza.camera import MAST_METRES, Camera
 from features.plaza.wardrobe import HOUSES_METRES, as_bytes, clouds, houses, paint, paving
 
-# Furniture is painted this many times finer than the frame.
+# Supersampling factor for furniture.
 FINER = 4
-# Where the sun's rays go while they fall by one metre: to the right, and a little away from the camera.
+# Horizontal travel of a sun ray per meter of descent: to the right and slightly away from the camera.
 SUN = (0.72, 0.16)
 
 
 @dataclass(frozen=True)
 class Piece:
-    """A piece of street furniture: what stands at (x, y), and the radius of ground it takes, metres."""
+    """A piece of street furniture at (x, y) and the radius of its footprint, in meters."""
 
     kind: str
     x: float
@@ -42,9 +41,9 @@ FURNITURE = (
 
 @dataclass(frozen=True)
 class Occluder:
-    """A piece of furniture as seen: people farther away than `y` pass behind it.
+    """A rendered piece of furniture. People farther away than `y` pass behind it.
 
-    picture   uint8 (h, w, 4) of the region that begins at column `x0`, row `y0`; colour times alpha, and alpha
+    picture   uint8 (h, w, 4) premultiplied RGBA, starting at column `x0` and row `y0`
     """
 
     y: float
@@ -54,7 +53,7 @@ class Occluder:
 
 
 def cast_shadow(shade: np.ndarray, piece: Piece, camera: Camera) -> None:
-    """Add the shadow of a piece of furniture: its blocks, swept along the sun's rays."""
+    """Add the shadow of a piece of furniture to `shade` by sweeping its blocks along the sun's rays."""
     blocks = {
         "kiosk": ((0.0, 2.5, 1.0),),
         "lamp": ((0.0, 3.4, 0.07), (3.0, 3.5, 0.22)),
@@ -71,9 +70,9 @@ def cast_shadow(shade: np.ndarray, piece: Piece, camera: Camera) -> None:
 
 
 class Canvas:
-    """A canvas for one piece of furniture, finer than the frame.
+    """A supersampled canvas for one piece of furniture.
 
-    Paint in metres from the piece's foot, parallel to the picture; colours are darkened towards one side by hand.
+    Coordinates are in meters from the base of the piece. There is no lighting model: callers shade the colors.
     """
 
     def __init__(self, camera: Camera, piece: Piece) -> None:
@@ -82,7 +81,7 @@ class Canvas:
         self.alpha = np.zeros(self.colour.shape[:2], np.uint8)
 
     def polygon(self, points: list[tuple[float, float, float]], colour: tuple[float, ...]) -> None:
-        """Fill a polygon; points are metres right of, behind and above the foot of the piece."""
+        """Fill a polygon. Points are meters to the right of, behind and above the base of the piece."""
         world = np.add(points, [self.piece.x, self.piece.y, 0.0])
         image, _ = self.camera.project(world)
         corners = np.rint((image + 0.5) * FINER).astype(np.int32)
@@ -90,7 +89,7 @@ class Canvas:
         cv2.fillPoly(self.alpha, [corners], 255, cv2.LINE_8)
 
     def blob(self, point: tuple[float, float, float], radius: float, colour: tuple[float, ...]) -> None:
-        """Fill a ball of `radius` metres."""
+        """Fill a sphere of `radius` meters."""
         image, depth = self.camera.project(np.add(point, [self.piece.x, self.piece.y, 0.0]))
         centre = tuple(int(value) for value in np.rint((image + 0.5) * FINER))
         pixels = max(round(radius * self.camera.focal / float(depth) * FINER), 1)
@@ -98,7 +97,7 @@ class Canvas:
         cv2.circle(self.alpha, centre, pixels, 255, cv2.FILLED)
 
     def occluder(self, rng: np.random.Generator) -> Occluder:
-        """What was painted, at the size of the frame, with a little grain."""
+        """Add slight grain and downsample the canvas to the frame's resolution."""
         size = (self.camera.width, self.camera.height)
         grained = self.colour * (1 + 0.04 * clouds(self.alpha.shape, rng, 3.0))[..., None]
         weight = (self.alpha > 0)[..., None]
@@ -108,16 +107,16 @@ class Canvas:
         if not rows.size:
             return Occluder(self.piece.y, 0, 0, np.zeros((0, 0, 4), np.uint8))
         inside = np.s_[rows[0] : rows[-1] + 1, columns[0] : columns[-1] + 1]
-        picture = as_bytes(np.dstack([colour, alpha])[inside])
-        return Occluder(self.piece.y, int(columns[0]), int(rows[0]), picture)
+        sprite = as_bytes(np.dstack([colour, alpha])[inside])
+        return Occluder(self.piece.y, int(columns[0]), int(rows[0]), sprite)
 
 
 def _box(canvas: Canvas, half: float, low: float, high: float, colour: tuple[int, int, int]) -> None:
-    """A block: front, the side that is seen, and top."""
+    """Draw a box: the visible side, the front and the top."""
     front, back = -half, half
-    seen = half if canvas.piece.x < 0 else -half
-    side = np.multiply(colour, 0.66 if seen > 0 else 1.1).clip(0, 255)
-    canvas.polygon([(seen, front, low), (seen, back, low), (seen, back, high), (seen, front, high)], tuple(side))
+    side_x = half if canvas.piece.x < 0 else -half
+    side = np.multiply(colour, 0.66 if side_x > 0 else 1.1).clip(0, 255)
+    canvas.polygon([(side_x, front, low), (side_x, back, low), (side_x, back, high), (side_x, front, high)], tuple(side))
     canvas.polygon([(-half, front, low), (half, front, low), (half, front, high), (-half, front, high)], colour)
     top = tuple(np.multiply(colour, 1.2).clip(0, 255))
     canvas.polygon([(-half, front, high), (half, front, high), (half, back, high), (-half, back, high)], top)
@@ -166,7 +165,7 @@ def _planter(canvas: Canvas, rng: np.random.Generator) -> None:
 def _leaves(
     canvas: Canvas, rng: np.random.Generator, count: int, low: float, high: float, spread: float, size: float
 ) -> None:
-    """Blobs in a ball, dark ones first, brighter towards the sun on the upper left."""
+    """Draw foliage as a ball of blobs, dark ones first and brighter toward the sun at the upper left."""
     middle, tall = (low + high) / 2, (high - low) / 2
     for number in range(count):
         angle, reach = 2 * np.pi * rng.random(), np.sqrt(rng.random())
@@ -179,13 +178,13 @@ def _leaves(
 
 
 RAYS = 4
-# Brightness in the shade: a little bluer than in the sun.
+# RGB gain in the shade, which is slightly bluer than sunlight.
 SHADE = (0.52, 0.535, 0.57)
 
 
 @dataclass(frozen=True)
 class Scene:
-    """The empty plaza: `lit` and `shaded` uint8 (h, w, 3), `shade` uint8 (h, w) of the furniture's shadows."""
+    """The empty plaza: `lit` and `shaded` uint8 (h, w, 3), and the furniture's shadows `shade` uint8 (h, w)."""
 
     lit: np.ndarray
     shaded: np.ndarray
@@ -195,7 +194,7 @@ class Scene:
 
 @lru_cache(maxsize=4)
 def scene(camera: Camera, seed: int) -> Scene:
-    """The plaza of a seed, as the camera sees it."""
+    """Render the empty plaza for a camera and a seed."""
     rng = np.random.default_rng([seed, 2])
     lit, ground = _surfaces(camera, rng)
     shaded = np.where(ground[..., None], lit * paint(SHADE), lit)
@@ -212,7 +211,7 @@ def scene(camera: Camera, seed: int) -> Scene:
 
 
 def _surfaces(camera: Camera, rng: np.random.Generator) -> tuple[np.ndarray, np.ndarray]:
-    """Colours float32 (h, w, 3) of ground and houses, and bool (h, w): the ground."""
+    """Ray cast the ground and houses. Return their colors, float32 (h, w, 3), and a bool (h, w) ground mask."""
     rays = camera.rays(RAYS)
     right, ahead, up = rays[..., 0], rays[..., 1], rays[..., 2]
     with np.errstate(divide="ignore"):
@@ -226,6 +225,6 @@ def _surfaces(camera: Camera, rng: np.random.Generator) -> tuple[np.ndarray, np.
     colours[~is_ground] = houses(x[~is_ground], height[~is_ground], rng)
     colours *= (1 + 0.05 * clouds(colours.shape[:2], rng))[..., None]
     size = (camera.width, camera.height)
-    seen = cv2.resize(colours, size, interpolation=cv2.INTER_AREA)
-    seen *= (1 + 0.035 * clouds(seen.shape[:2], rng, 0.8))[..., None]
-    return seen, cv2.resize(is_ground.astype(np.float32), size, interpolation=cv2.INTER_AREA) > 0.5
+    image = cv2.resize(colours, size, interpolation=cv2.INTER_AREA)
+    image *= (1 + 0.035 * clouds(image.shape[:2], rng, 0.8))[..., None]
+    return image, cv2.resize(is_ground.astype(np.float32), size, interpolation=cv2.INTER_AREA) > 0.5

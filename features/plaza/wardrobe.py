@@ -1,7 +1,7 @@
-"""What people look like: textured patches for limbs, clothes, heads and bicycles.
+"""The appearance of people: textured patches for limbs, clothes, heads and bicycles.
 
-A patch is drawn once for each person and carried by its limb from then on: frame after frame the same texture, moved
-by an affine map. That is why the motion of every pixel of a person is known exactly.
+Each patch is generated once per person and then moved with its limb by an affine map, so the motion of every pixel is
+known exactly.
 """
 
 from collections.abc import Sequence
@@ -10,29 +10,28 @@ from dataclasses import dataclass
 import cv2
 import numpy as np
 
-# Random textures, and the surfaces of the plaza as formulas: ground at (x, y), row of houses at (x, z), in metres.
 
 
 def paint(colour: Sequence[float] | Sequence[Sequence[float]]) -> np.ndarray:
-    """Red, green, blue as float32 (3,), or a palette of them as (n, 3)."""
+    """Convert an RGB color to float32 (3,), or a palette to (n, 3)."""
     return np.array(colour, np.float32)
 
 
 def as_bytes(picture: np.ndarray) -> np.ndarray:
-    """Rounded and clipped to uint8."""
+    """Round and clip an image to uint8."""
     rounded: np.ndarray = np.rint(np.clip(picture, 0, 255)).astype(np.uint8)
     return rounded
 
 
 def clouds(shape: tuple[int, ...], rng: np.random.Generator, sigma: float = 9.0) -> np.ndarray:
-    """Random texture float32 of a shape, mean 0, deviation 1, smooth over `sigma` pixels."""
+    """Return float32 Gaussian noise, smoothed over `sigma` pixels, with mean 0 and standard deviation 1."""
     blurred: np.ndarray = cv2.GaussianBlur(rng.standard_normal(shape).astype(np.float32), (0, 0), sigma)
     blurred /= blurred.std() + 1e-6
     return blurred
 
 
 def by_cell(rng: np.random.Generator, *cells: np.ndarray) -> np.ndarray:
-    """A number from 0 to 1 for each cell of a grid, the same for all points of a cell."""
+    """Return a random value in [0, 1) for each point, constant within a grid cell."""
     table = rng.random((256, 256)).astype(np.float32)
     first, second = (cell.astype(np.int64) % 256 for cell in cells)
     picked: np.ndarray = table[first, second]
@@ -46,7 +45,7 @@ AWNINGS = ((176, 52, 48), (46, 96, 84), (210, 152, 54), (60, 84, 136))
 
 
 def paving(x: np.ndarray, y: np.ndarray, rng: np.random.Generator) -> np.ndarray:
-    """Slabs in running bond, a round mosaic in the middle, darker bands across; colours (n, 3)."""
+    """Return the colors (n, 3) of the ground at (x, y): slabs in running bond, dark bands and a round mosaic."""
     row = np.floor(y / 0.55)
     shifted = x / 0.9 + 0.5 * (row % 2)
     column = np.floor(shifted)
@@ -74,7 +73,7 @@ def _mosaic(stone: np.ndarray, x: np.ndarray, y: np.ndarray, rng: np.random.Gene
 
 
 def houses(x: np.ndarray, z: np.ndarray, rng: np.random.Generator) -> np.ndarray:
-    """A row of houses with doors, shop windows under awnings, and shuttered windows above; colours (n, 3)."""
+    """Return the colors (n, 3) of the facades at (x, z): doors, shop windows, awnings and shuttered windows."""
     width = 3.6
     house = np.floor((x + 60) / width)
     across = (x + 60) / width - house
@@ -108,12 +107,12 @@ def _ground_floor(
 
 def _upper_floor(colours: np.ndarray, across: np.ndarray, z: np.ndarray, house: np.ndarray) -> np.ndarray:
     for centre in (0.27, 0.73):
-        beside = np.abs(across - centre)
+        offset = np.abs(across - centre)
         tall = (z > 3.45) & (z < 5.0)
-        shutter = (beside < 0.135) & tall
+        shutter = (offset < 0.135) & tall
         louvre = (0.86 + 0.14 * np.sign(np.sin(z * 40)))[:, None]
         colours = np.where(shutter[:, None], paint(SHUTTERS)[(house % 4).astype(int)] * louvre, colours)
-        colours = np.where(((beside < 0.07) & tall)[:, None], paint((70, 82, 94)), colours)
+        colours = np.where(((offset < 0.07) & tall)[:, None], paint((70, 82, 94)), colours)
     return colours
 
 
@@ -134,10 +133,10 @@ Colour = tuple[int, int, int]
 
 @dataclass(frozen=True)
 class Patch:
-    """A picture of one rigid part: a capsule from `start` to `end`, both on the row `axis`, or a wheel (start = end).
+    """The texture of a rigid part: a capsule from `start` to `end` on row `axis`, or a wheel (start = end).
 
-    picture   uint8 (h, w, 4): red, green, blue times alpha, and alpha
-    radii     pixels of the patch, at the start and at the end
+    picture   uint8 (h, w, 4) premultiplied RGBA
+    radii     radius at the start and at the end, in patch pixels
     """
 
     picture: np.ndarray
@@ -149,7 +148,7 @@ class Patch:
 
 @dataclass(frozen=True)
 class Look:
-    """What a person wears, drawn from the palettes."""
+    """A person's colors and clothing, sampled from the palettes."""
 
     skin: Colour
     hair: Colour
@@ -165,7 +164,7 @@ class Look:
 
     @classmethod
     def draw(cls, rng: np.random.Generator, sporty: bool = False) -> "Look":
-        """A look by chance; `sporty` ones have short sleeves and carry nothing."""
+        """Sample a random appearance. A `sporty` person has short sleeves, and no coat or bag."""
 
         def one_of(palette: tuple[Colour, ...]) -> Colour:
             return palette[int(rng.integers(len(palette)))]
@@ -190,15 +189,15 @@ def capsule(
     length: float, radii: tuple[float, float], colour: Colour, rng: np.random.Generator,
     pattern: str, second: Colour, cloth: float,
 ) -> Patch:  # fmt: skip
-    """A limb of `length` pixels, rounded like a cylinder, with the grain of cloth; `cloth` is the grain's contrast."""
+    """Create the patch of a limb `length` pixels long, shaded as a cylinder. `cloth` is the grain's contrast."""
     patch, along, across = _outline(length, radii)
     colours = np.broadcast_to(paint(colour), (*along.shape, 3)).copy()
     colours[_pattern(pattern, along, across)] = second
-    return _painted(patch, colours, _cylinder(across), rng, cloth)
+    return _fill_patch(patch, colours, _cylinder(across), rng, cloth)
 
 
 def _outline(length: float, radii: tuple[float, float]) -> tuple[Patch, np.ndarray, np.ndarray]:
-    """A patch that only has its alpha; and for each pixel where it lies along (0 to 1) and across (-1 to 1)."""
+    """Return an alpha-only patch, and each pixel's position along it (0 to 1) and across it (-1 to 1)."""
     pad, widest = 2.0, max(radii)
     start, axis = pad + radii[0], pad + widest
     shape = int(np.ceil(2 * axis)) + 1, int(np.ceil(length + sum(radii) + 2 * pad)) + 1
@@ -209,20 +208,20 @@ def _outline(length: float, radii: tuple[float, float]) -> tuple[Patch, np.ndarr
     across = (rows - axis) / radius
     outside = np.hypot(beyond - along * length, rows - axis) - radius
     alpha = np.clip(0.5 - outside, 0, 1)
-    picture = np.zeros((*shape, 4), np.uint8)
-    picture[..., 3] = np.rint(alpha * 255)
-    return Patch(picture, start, start + length, axis, radii), along, across
+    rgba = np.zeros((*shape, 4), np.uint8)
+    rgba[..., 3] = np.rint(alpha * 255)
+    return Patch(rgba, start, start + length, axis, radii), along, across
 
 
 def _cylinder(across: np.ndarray) -> np.ndarray:
-    """Brightness of a rounded body lit from the front, a little from one side."""
+    """Return the shading of a cylinder lit from the front and slightly from one side."""
     facing = np.sqrt(np.clip(1 - across**2, 0, 1))
     light: np.ndarray = 0.62 + 0.42 * facing - 0.08 * across
     return light
 
 
 def _pattern(pattern: str, along: np.ndarray, across: np.ndarray) -> np.ndarray:
-    """Where the second colour goes, bool."""
+    """Return a bool mask of the pixels that take the second color."""
     second: np.ndarray = np.zeros(along.shape, bool)
     if pattern == "stripes":
         second = np.sin(2 * np.pi * along * 4.5) > 0.45
@@ -233,7 +232,7 @@ def _pattern(pattern: str, along: np.ndarray, across: np.ndarray) -> np.ndarray:
     return second
 
 
-def _painted(patch: Patch, colours: np.ndarray, light: np.ndarray, rng: np.random.Generator, grain: float) -> Patch:
+def _fill_patch(patch: Patch, colours: np.ndarray, light: np.ndarray, rng: np.random.Generator, grain: float) -> Patch:
     cloth = _grain(light.shape, rng)
     lit = np.clip(colours * (light * (1 + grain * cloth))[..., None], 0, 255)
     patch.picture[..., :3] = np.rint(lit * (patch.picture[..., 3:] / 255.0))
@@ -241,7 +240,7 @@ def _painted(patch: Patch, colours: np.ndarray, light: np.ndarray, rng: np.rando
 
 
 def _grain(shape: tuple[int, ...], rng: np.random.Generator) -> np.ndarray:
-    """Cloud-like texture at two scales, mean 0, deviation 1: what optical flow holds on to."""
+    """Return two-scale noise with mean 0 and standard deviation 1, which gives optical flow texture to track."""
     fine, coarse = (
         cv2.GaussianBlur(rng.standard_normal(shape).astype(np.float32), (0, 0), sigma, borderType=cv2.BORDER_REFLECT)
         for sigma in (0.9, 2.6)
@@ -251,9 +250,9 @@ def _grain(shape: tuple[int, ...], rng: np.random.Generator) -> np.ndarray:
 
 
 def head(size: float, look: Look, aside: float, ahead: float, rng: np.random.Generator) -> Patch:
-    """A head from chin to crown, `size` pixels high.
+    """Create the patch of a head, `size` pixels from chin to crown.
 
-    `aside` and `ahead` are the parts of the gaze that go to the right in the image and towards the camera.
+    `aside` and `ahead` are the components of the gaze direction toward the image's right and toward the camera.
     """
     radius = 0.37 * size
     patch, along, across = _outline(size - 2 * radius, (radius * 0.92, radius))
@@ -266,11 +265,11 @@ def head(size: float, look: Look, aside: float, ahead: float, rng: np.random.Gen
         colours[height > 0.66] = look.second
     neck = (height < 0.1) & (np.abs(across) < 0.6)
     colours[neck] = look.skin
-    return _painted(patch, colours, _cylinder(across), rng, 0.05)
+    return _fill_patch(patch, colours, _cylinder(across), rng, 0.05)
 
 
 def wheel(radius: float, rng: np.random.Generator) -> Patch:
-    """A bicycle's wheel seen from the side, `radius` in pixels: tyre, rim, spokes, and a reflector."""
+    """Create the side view of a bicycle wheel of `radius` pixels: tire, rim, spokes and reflector."""
     size = int(np.ceil(2 * (radius + 2))) + 1
     centre = (size - 1) / 2
     rows, columns = np.indices((size, size), dtype=np.float32) - centre
@@ -282,7 +281,7 @@ def wheel(radius: float, rng: np.random.Generator) -> Patch:
     colours = np.where((tyre > 0.3)[..., None], paint(RUBBER), paint((176, 178, 182))).astype(np.float32)
     reflector = (np.hypot(rows - 0.45 * radius, columns) < max(0.11 * radius, 0.9)) & (distance < radius * 0.8)
     colours[reflector], alpha[reflector] = (240, 150, 40), 1
-    picture = np.zeros((size, size, 4), np.uint8)
-    picture[..., 3] = np.rint(alpha * 255)
-    patch = Patch(picture, centre, centre, centre, (radius, radius))
-    return _painted(patch, colours, np.ones_like(distance), rng, 0.08)
+    rgba = np.zeros((size, size, 4), np.uint8)
+    rgba[..., 3] = np.rint(alpha * 255)
+    patch = Patch(rgba, centre, centre, centre, (radius, radius))
+    return _fill_patch(patch, colours, np.ones_like(distance), rng, 0.08)

@@ -312,7 +312,7 @@ def test_json_with_tabs_is_a_config_as_it_is_to_snakemake() -> None:
 
 def test_the_demo_is_not_rendered_among_the_user_s_videos(tmp_path: Path) -> None:
     write_video(tmp_path / "mine/a/b.mp4")
-    with pytest.raises(ConfigError, match=r"mine/a/b\.mp4 is yours, .*say dataset: folder"):
+    with pytest.raises(ConfigError, match=r"your own file .*mine/a/b\.mp4, .*set dataset: folder"):
         open_dataset(read_config({"dataset": "plaza", "root": "mine"}))
     shutil.rmtree("mine")
     write_video(tmp_path / "mine/plaza-v1-1x52/train/videos/1.mp4")
