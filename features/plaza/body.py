@@ -5,17 +5,17 @@ from dataclasses import dataclass
 
 import numpy as np
 
+from features.plaza.appearance import RUBBER, STEEL, Appearance, TexturePatch, capsule_patch, head_patch, wheel_patch
 from features.plaza.camera import Camera
-from features.plaza.figure import ANKLE, HEAD, INDEX, WHEEL_METRES
-from features.plaza.wardrobe import RUBBER, STEEL, Look, Patch, capsule, head, wheel
+from features.plaza.kinematics import ANKLE, HEAD, JOINT_INDEX, WHEEL_METRES
 
 # Textures have a slightly higher resolution than they are displayed at, at the person's mean distance.
-FINENESS = 1.3
+TEXTURE_OVERSAMPLING = 1.3
 SIDES = ("left", "right")
 
 
 @dataclass(frozen=True)
-class Part:
+class BodyPart:
     """A rigid part from joint `start` to joint `end`. A wheel rotates about `start` in the plane of travel.
 
     radii     radius at each joint, in meters
@@ -26,16 +26,16 @@ class Part:
     start: int
     end: int
     radii: tuple[float, float]
-    patch: Patch
+    patch: TexturePatch
     nearer: float = 0.0
     wheel: bool = False
 
 
 @dataclass(frozen=True)
-class Drawn:
+class ProjectedPart:
     """A part in one frame. `matrix`, float64 (2, 3), is the affine map from patch to image coordinates."""
 
-    part: Part
+    part: BodyPart
     matrix: np.ndarray
     depth: float
 
@@ -51,16 +51,16 @@ class Drawn:
         return np.array(lows + highs)
 
 
-class Wardrobe:
+class BodyBuilder:
     """A builder for the parts of one person. `stature` is in meters, `fine` in texture pixels per meter."""
 
-    def __init__(self, look: Look, stature: float, fine: float, rng: np.random.Generator) -> None:
+    def __init__(self, look: Appearance, stature: float, fine: float, rng: np.random.Generator) -> None:
         self.look, self.stature, self.fine, self.rng = look, stature, fine, rng
 
     def limb(
         self, name: str, ends: tuple[str, str], length: float, radii: tuple[float, float], colour: tuple[int, int, int],
         nearer: float = 0.0, pattern: str = "plain", cloth: float = 0.13,
-    ) -> Part:  # fmt: skip
+    ) -> BodyPart:  # fmt: skip
         """Build a capsule between two joints.
 
         `length` is a fraction of the stature; `radii` are in meters for a stature of 1.7 m.
@@ -68,10 +68,10 @@ class Wardrobe:
         scaled = (radii[0] * self.stature / 1.7, radii[1] * self.stature / 1.7)
         pixels = (scaled[0] * self.fine, scaled[1] * self.fine)
         pixels_long = length * self.stature * self.fine
-        patch = capsule(pixels_long, pixels, colour, self.rng, pattern, self.look.second, cloth)
-        return Part(name, INDEX[ends[0]], INDEX[ends[1]], scaled, patch, nearer)
+        patch = capsule_patch(pixels_long, pixels, colour, self.rng, pattern, self.look.second, cloth)
+        return BodyPart(name, JOINT_INDEX[ends[0]], JOINT_INDEX[ends[1]], scaled, patch, nearer)
 
-    def dressed(self, aside: float, ahead: float) -> list[Part]:
+    def dressed(self, aside: float, ahead: float) -> list[BodyPart]:
         """Build all parts except the bicycle. `aside` and `ahead` give the gaze direction (1 and 0 in profile)."""
         look = self.look
         # The torso's radius grows from the side view to the front view.
@@ -89,11 +89,13 @@ class Wardrobe:
         for side in SIDES:
             parts += self._side(side)
         tall = HEAD * self.stature
-        face = head(tall * 1.12 * self.fine, look, aside, ahead, self.rng)
-        parts.append(Part("head", INDEX["chin"], INDEX["crown"], (tall * 0.37, tall * 0.40), face, 0.03))
+        face = head_patch(tall * 1.12 * self.fine, look, aside, ahead, self.rng)
+        parts.append(
+            BodyPart("head", JOINT_INDEX["chin"], JOINT_INDEX["crown"], (tall * 0.37, tall * 0.40), face, 0.03)
+        )
         return parts
 
-    def _side(self, side: str) -> list[Part]:
+    def _side(self, side: str) -> list[BodyPart]:
         look = self.look
         lower_sleeve = look.top if look.sleeves else look.skin
         return [
@@ -105,7 +107,7 @@ class Wardrobe:
             self.limb(f"{side}_hand", (f"{side}_wrist", f"{side}_hand"), 0.05, (0.038, 0.034), look.skin, 0.05),
         ]
 
-    def bicycle(self) -> list[Part]:
+    def bicycle(self) -> list[BodyPart]:
         """Build the wheels, frame, saddle and handlebar."""
         tubes = (
             *(("bracket", "saddle"), ("bracket", "fork"), ("saddle", "fork"), ("rear_hub", "bracket")),
@@ -113,14 +115,16 @@ class Wardrobe:
         )
         parts = []
         for hub in ("rear_hub", "front_hub"):
-            patch = wheel(WHEEL_METRES * self.fine, self.rng)
-            parts.append(Part(f"{hub}_wheel", INDEX[hub], INDEX[hub], (WHEEL_METRES,) * 2, patch, -0.05, True))
+            patch = wheel_patch(WHEEL_METRES * self.fine, self.rng)
+            parts.append(
+                BodyPart(f"{hub}_wheel", JOINT_INDEX[hub], JOINT_INDEX[hub], (WHEEL_METRES,) * 2, patch, -0.05, True)
+            )
         parts += [self.limb(f"{a}_{b}", (a, b), 0.4, (0.026, 0.026), STEEL) for a, b in tubes]
         parts += [self.limb(f"{s}_bar", ("bars", f"{s}_wrist"), 0.13, (0.024, 0.024), RUBBER) for s in SIDES]
         return [*parts, self.limb("seat", ("saddle", "pelvis"), 0.03, (0.075, 0.06), RUBBER, 0.02)]
 
 
-def draw_part(part: Part, image: np.ndarray, depth: np.ndarray, camera: Camera) -> Drawn:
+def project_part(part: BodyPart, image: np.ndarray, depth: np.ndarray, camera: Camera) -> ProjectedPart:
     """Project a capsule into a frame, given its person's image points (joints, 2) and depths (joints,)."""
     # Plain floats: this runs 140 times per frame, and NumPy is several times slower on two values.
     (x1, y1), (x2, y2) = image[part.start].tolist(), image[part.end].tolist()
@@ -137,10 +141,10 @@ def draw_part(part: Part, image: np.ndarray, depth: np.ndarray, camera: Camera) 
         centre = (start - along * first + end + along * last) / 2
         long_axis, short_axis = along * stretch, across * max(first, last) / max(patch.radii)
         rows.append((long_axis, short_axis, centre - (long_axis * patch_centre + short_axis * patch.axis)))
-    return Drawn(part, np.array(rows), middle - part.nearer)
+    return ProjectedPart(part, np.array(rows), middle - part.nearer)
 
 
-def draw_wheel(part: Part, hub: np.ndarray, ahead: np.ndarray, turned: float, camera: Camera) -> Drawn:
+def project_wheel(part: BodyPart, hub: np.ndarray, ahead: np.ndarray, turned: float, camera: Camera) -> ProjectedPart:
     """Project a wheel at `hub` (world coordinates) that has rolled `turned` radians along unit vector `ahead`."""
     up = np.array([0.0, 0.0, 1.0])
     radius, patch = part.radii[0], part.patch
@@ -149,4 +153,4 @@ def draw_wheel(part: Part, hub: np.ndarray, ahead: np.ndarray, turned: float, ca
     image, depth = camera.project(np.stack([hub, hub + radius * spoke, hub + radius * second]))
     axes = np.stack([image[1] - image[0], image[2] - image[0]], axis=1) / patch.radii[0]
     offset = image[0] - axes @ [patch.start, patch.axis]
-    return Drawn(part, np.column_stack([axes, offset]), float(depth[0]) - part.nearer)
+    return ProjectedPart(part, np.column_stack([axes, offset]), float(depth[0]) - part.nearer)

@@ -55,14 +55,14 @@ class Camera:
 
 
 # Size of the camera image relative to the drone's crop. People appear larger by this factor.
-WIDER = 1.25
+DRONE_IMAGE_SCALE = 1.25
 # Slow drift and fast shake of the drone: amplitude as a fraction of the margin, and range of periods.
 DRIFT, DRIFT_SECONDS = 0.65, (2.0, 3.0)
 SHAKE, SHAKE_SECONDS = 0.35, (0.4, 0.6)
 
 
 @dataclass(frozen=True)
-class Window:
+class CropWindow:
     """The crop of the camera image that a frame shows, starting at column `left` and row `top`."""
 
     left: int
@@ -76,18 +76,18 @@ class Window:
         return np.ascontiguousarray(crop)
 
 
-def camera_over(width: int, height: int) -> Camera:
+def drone_camera(width: int, height: int) -> Camera:
     """Return the larger static camera from which drone frames of this size are cropped."""
-    return Camera(round(width * WIDER), round(height * WIDER))
+    return Camera(round(width * DRONE_IMAGE_SCALE), round(height * DRONE_IMAGE_SCALE))
 
 
-def hovering(camera: Camera, size: tuple[int, int], seconds: float, rng: np.random.Generator) -> Window:
+def drone_window(camera: Camera, size: tuple[int, int], seconds: float, rng: np.random.Generator) -> CropWindow:
     """Return the drone's crop at time `seconds`. Equally seeded generators give the same flight path."""
     margin = np.array([camera.width, camera.height]) - size
     drift = _oscillation(seconds, DRIFT_SECONDS, rng)
     shake = _oscillation(seconds, SHAKE_SECONDS, rng)
     left, top = np.rint(margin * (1 + DRIFT * drift + SHAKE * shake) / 2).astype(int).tolist()
-    return Window(left, top, *size)
+    return CropWindow(left, top, *size)
 
 
 def _oscillation(seconds: float, periods: tuple[float, float], rng: np.random.Generator) -> np.ndarray:

@@ -1,22 +1,20 @@
 """The `plaza` dataset and its options."""
 
-import json
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from itertools import islice
 from mimetypes import guess_type
 from pathlib import Path
 from typing import Any, Literal
 
-import av
 import numpy as np
 from pydantic import Field, field_validator
 
 from features.datasets.base import NORMAL, Annotation, Dataset, DatasetOptions, Size, Split, Video
 from features.errors import ConfigError
-from features.plaza.camera import Camera, Window, camera_over
-from features.plaza.cast import FPS, PlazaClip
-from features.plaza.render import draw, noisy
-from features.plaza.truth import ABSENT, HIDDEN, VISIBLE, Person, Truth, people_of
+from features.plaza.actors import FPS, PlazaClip
+from features.plaza.camera import Camera, drone_camera
+from features.plaza.truth import Truth
+from features.plaza.writer import write_clip
 from features.utils.atomic import atomic_folder, fsync_file
 
 # Increment when the same options would render different frames.
@@ -108,7 +106,7 @@ class Plaza(Dataset):
     def _clip(self, split: Split, number: int) -> PlazaClip:
         frames, seed, size = self.options.frames, self.options.seed, self.options.size
         is_drone = self.options.camera == "drone"
-        camera = camera_over(*size) if is_drone else Camera(*size)
+        camera = drone_camera(*size) if is_drone else Camera(*size)
         abnormal = split == "train" and number > self.options.clips
         return PlazaClip(split, number, frames, seed, camera, size if is_drone else None, abnormal)
 
@@ -145,7 +143,7 @@ class Plaza(Dataset):
                 for name in LAYOUT:
                     (folder / name).mkdir(parents=True)
                 for truth in self._truths.values():
-                    film(truth.clip, folder)
+                    write_clip(truth.clip, folder)
                 for path in (*folder.rglob("*"), folder):
                     fsync_file(path)
         except ConfigError:
@@ -175,9 +173,7 @@ class Plaza(Dataset):
         if truth.clip.split == "train":
             return Annotation(truth.clip.anomaly or NORMAL).labels(truth.frames)
         if self.ready():
-            stored: np.ndarray = np.load(
-                self.folder / "test" / "mask" / f"{truth.clip.number}.npy", allow_pickle=False
-            )
+            stored: np.ndarray = np.load(self.folder / "test" / "mask" / f"{truth.clip.number}.npy", allow_pickle=False)
             return stored.astype(np.int8)
         return truth.labels()
 
@@ -194,76 +190,3 @@ class Plaza(Dataset):
         """Return a line with the number of clips and frames."""
         train, test = self._count("train"), self._count("test")
         return [f"plaza is synthetic: {train} training and {test} test clips of {self.options.frames} frames"]
-
-
-# Closed one-second GOPs with few B-frames, which every decoder reads correctly. Macroblock tree rate control is off
-# because re-rendering must preserve the digests: combined with B-frames it gave different bytes for equal frames in 21
-# of 60 encodings, even on one thread, and without it in none.
-X264 = {
-    "preset": "veryfast",
-    "crf": "20",
-    "g": str(FPS),
-    "bf": "2",
-    "x264-params": "open-gop=0:threads=1:mbtree=0:log-level=none",
-}
-# COCO visibility flag -> confidence. Readers of this layout treat a joint as visible above 0.6.
-CONFIDENCE = {ABSENT: 0.0, HIDDEN: 0.3, VISIBLE: 0.95}
-# Minimum visible fraction for a person to appear in the pose file.
-LEAST_VISIBLE = 0.1
-
-
-def film(clip: PlazaClip, folder: Path) -> None:
-    """Render a clip to `<split>/videos/<n>.mp4`, `<split>/pose/<n>.json` and `test/mask/<n>.npy` in `folder`."""
-    split_folder = folder / clip.split
-    poses: list[dict[str, Any]] = []
-    labels = np.zeros(clip.frames, np.int64)
-
-    def render_frames() -> Iterator[np.ndarray]:
-        for frame in range(clip.frames):
-            rendered = draw(clip, frame)
-            people = people_of(rendered, frame)
-            poses.extend(pose_record(person, frame) for person in people if person.visible >= LEAST_VISIBLE)
-            labels[frame] = any(person.abnormal and person.visible > 0 for person in people)
-            yield noisy(rendered.image, clip, frame)
-
-    write_video(split_folder / "videos" / f"{clip.number}.mp4", render_frames(), clip.window(0))
-    (split_folder / "pose" / f"{clip.number}.json").write_text(json.dumps(poses), encoding="utf-8")
-    if clip.split == "test":
-        np.save(split_folder / "mask" / f"{clip.number}.npy", labels)
-
-
-def write_video(path: Path, images: Iterable[np.ndarray], view: Camera | Window) -> None:
-    """Encode uint8 (h, w, 3) RGB images of the view's size as H.264. Equal images give equal bytes."""
-    with av.open(str(path), "w", options={"fflags": "+bitexact"}) as container:
-        stream = container.add_stream("libx264", rate=FPS, options=X264)
-        stream.width, stream.height, stream.pix_fmt = view.width, view.height, "yuv420p"
-        stream.codec_context.thread_count = 1
-        for image in images:
-            container.mux(stream.encode(av.VideoFrame.from_ndarray(image, format="rgb24")))
-        container.mux(stream.encode(None))
-
-
-def pose_record(person: Person, frame: int) -> dict[str, Any]:
-    """Return the NJUST-Anomaly record of one person in one frame. `image_id` is 0-based; coordinates are pixels.
-
-    The score grows with the visible fraction, so the usual threshold of 0.6 drops people who are less than 20% visible.
-    The reference point for motion decomposition, `point_x` and `point_y`, is the midpoint of the hips.
-    """
-    x1, y1, x2, y2 = (round(float(value), 3) for value in person.box)
-    # Use the hips that are inside the frame, or else the center of the box.
-    inside = [joint[:2] for joint in person.keypoints[11:13] if joint[2] != ABSENT]
-    hips = np.mean(inside or [person.box[:2], person.box[2:]], axis=0)
-    keypoints = [(x, y, CONFIDENCE[int(mark)]) for x, y, mark in person.keypoints]
-    return {
-        "image_id": frame,
-        "track_id": person.track,
-        "category_id": 1,
-        "score": round(0.5 + 0.5 * person.visible, 4),
-        "keypoints": [round(float(value), 3) for joint in keypoints for value in joint],
-        "point_x": round(float(hips[0]), 3),
-        "point_y": round(float(hips[1]), 3),
-        "center": [round((x1 + x2) / 2, 3), round((y1 + y2) / 2, 3)],
-        "w": round(x2 - x1, 3),
-        "h": round(y2 - y1, 3),
-        "s_area": round((x2 - x1) * (y2 - y1)),
-    }

@@ -8,10 +8,10 @@ from functools import lru_cache
 import cv2
 import numpy as np
 
-from features.plaza.body import Drawn
-from features.plaza.camera import Window
-from features.plaza.cast import SPLITS, Actor, PlazaClip
-from features.plaza.scene import SUN, Occluder, scene
+from features.plaza.actors import SPLITS, Actor, PlazaClip
+from features.plaza.body import ProjectedPart
+from features.plaza.camera import CropWindow
+from features.plaza.scene import SUN, Occluder, render_scene
 
 # Values in the ID map: 0 for the background, FURNITURE for furniture, otherwise PARTS * track + part index.
 PARTS = 64
@@ -21,11 +21,11 @@ NOISE = 2.0
 NOISE_TILE = 512
 
 
-Upright = tuple[Actor, list[Drawn]] | Occluder
+Layer = tuple[Actor, list[ProjectedPart]] | Occluder
 
 
 @dataclass(frozen=True)
-class Frame:
+class RenderedFrame:
     """A rendered frame and the people in it.
 
     people    every person in the clip, with their parts projected into the camera image
@@ -35,39 +35,39 @@ class Frame:
     window    the crop of the camera image that the frame shows
     """
 
-    people: tuple[tuple[Actor, list[Drawn]], ...]
+    people: tuple[tuple[Actor, list[ProjectedPart]], ...]
     image: np.ndarray
     identity: np.ndarray
     whole: Mapping[int, np.ndarray]
-    window: Window
+    window: CropWindow
 
 
-def layers(clip: PlazaClip, frame: int) -> tuple[list[Upright], tuple[tuple[Actor, list[Drawn]], ...]]:
+def sort_layers(clip: PlazaClip, frame: int) -> tuple[list[Layer], tuple[tuple[Actor, list[ProjectedPart]], ...]]:
     """Return people and furniture sorted back to front, and separately the people sorted by track ID."""
     people = tuple((actor, actor.drawn(frame)) for actor in clip.actors)
-    upright: list[tuple[float, Upright]] = [(piece.y, piece) for piece in scene(clip.camera, clip.seed).occluders]
+    upright: list[tuple[float, Layer]] = [(piece.y, piece) for piece in render_scene(clip.camera, clip.seed).occluders]
     upright += [(float(actor.positions(np.asarray(frame))[1]), (actor, parts)) for actor, parts in people]
     upright.sort(key=lambda entry: -entry[0])
     return [entry for _, entry in upright], people
 
 
-def draw(clip: PlazaClip, frame: int) -> Frame:
+def render_frame(clip: PlazaClip, frame: int) -> RenderedFrame:
     """Render one frame, without sensor noise."""
     window = clip.window(frame)
     image = _background_with_shadows(clip, frame)
     identity = np.zeros(image.shape[:2], np.int32)
     amodal_masks = {}
-    order, people = layers(clip, frame)
+    order, people = sort_layers(clip, frame)
     for entry in order:
         _draw_layer(entry, identity, image)
         if not isinstance(entry, Occluder):
-            mask = pixels_of(window.of(identity), entry[0].track)
+            mask = person_mask(window.of(identity), entry[0].track)
             if mask.any():
                 amodal_masks[entry[0].track] = mask
-    return Frame(people, window.of(image), window.of(identity), amodal_masks, window)
+    return RenderedFrame(people, window.of(image), window.of(identity), amodal_masks, window)
 
 
-def pixels_of(identity: np.ndarray, track: int) -> np.ndarray:
+def person_mask(identity: np.ndarray, track: int) -> np.ndarray:
     """Return the bool (h, w) mask of one person in an ID map."""
     return np.asarray((identity >= PARTS * track) & (identity < PARTS * (track + 1)))
 
@@ -78,14 +78,14 @@ def anomaly_mask(clip: PlazaClip, frame: int) -> np.ndarray:
     abnormal = [actor for actor in clip.actors if actor.abnormal(frame)]
     if not abnormal:
         return window.of(identity).astype(bool)
-    order, _ = layers(clip, frame)
+    order, _ = sort_layers(clip, frame)
     first = next(n for n, entry in enumerate(order) if not isinstance(entry, Occluder) and entry[0] in abnormal)
     for entry in order[first:]:
         _draw_layer(entry, identity, None)
-    return np.asarray(np.any([pixels_of(window.of(identity), actor.track) for actor in abnormal], axis=0))
+    return np.asarray(np.any([person_mask(window.of(identity), actor.track) for actor in abnormal], axis=0))
 
 
-def _draw_layer(entry: Upright, identity: np.ndarray, image: np.ndarray | None) -> None:
+def _draw_layer(entry: Layer, identity: np.ndarray, image: np.ndarray | None) -> None:
     """Draw a person or a piece of furniture on top. If `image` is None, update only the ID map."""
     if isinstance(entry, Occluder):
         _composite(image, identity, entry.picture, entry.x0, entry.y0, FURNITURE)
@@ -95,7 +95,7 @@ def _draw_layer(entry: Upright, identity: np.ndarray, image: np.ndarray | None) 
         _draw_part(image, identity, parts[number], PARTS * actor.track + number)
 
 
-def _draw_part(image: np.ndarray | None, identity: np.ndarray, projected: Drawn, number: int) -> None:
+def _draw_part(image: np.ndarray | None, identity: np.ndarray, projected: ProjectedPart, number: int) -> None:
     height, width = identity.shape
     x1, y1, x2, y2 = projected.extent().tolist()
     left, top = max(math.floor(x1) - 1, 0), max(math.floor(y1) - 1, 0)
@@ -122,7 +122,7 @@ def _composite(
 
 def _background_with_shadows(clip: PlazaClip, frame: int) -> np.ndarray:
     """Return the background with everyone's shadows, uint8 (h, w, 3)."""
-    background = scene(clip.camera, clip.seed)
+    background = render_scene(clip.camera, clip.seed)
     shade = np.zeros_like(background.shade)
     for actor in clip.actors:
         _cast_shadow(shade, actor, frame)
@@ -161,7 +161,7 @@ def _noise_tile(seed: int) -> np.ndarray:
     return np.rint(np.clip(NOISE * (0.8 * grey + 0.6 * colour), -100, 100)).astype(np.int8)
 
 
-def noisy(image: np.ndarray, clip: PlazaClip, frame: int) -> np.ndarray:
+def add_sensor_noise(image: np.ndarray, clip: PlazaClip, frame: int) -> np.ndarray:
     """Add sensor noise, which differs from frame to frame."""
     tile = _noise_tile(clip.seed)
     rng = np.random.default_rng([clip.seed, SPLITS[clip.split], clip.number, frame, 4])

@@ -6,16 +6,16 @@ from functools import lru_cache
 import numpy as np
 
 from features.datasets.keypoints import COCO17
-from features.plaza.body import Drawn
-from features.plaza.cast import Actor, PlazaClip
-from features.plaza.figure import INDEX, Role
-from features.plaza.render import PARTS, Frame, anomaly_mask, draw, pixels_of
+from features.plaza.actors import Actor, PlazaClip
+from features.plaza.body import ProjectedPart
+from features.plaza.kinematics import JOINT_INDEX, Role
+from features.plaza.render import PARTS, RenderedFrame, anomaly_mask, person_mask, render_frame
 
 # COCO keypoint visibility flags.
 ABSENT, HIDDEN, VISIBLE = 0, 1, 2
 HEAD = ("nose", "left_eye", "right_eye", "left_ear", "right_ear")
 # The body parts that meet at each joint. A joint is visible if its pixel shows one of them.
-SEEN_IN = {
+JOINT_PARTS = {
     "shoulder": ("torso", "upper_arm"),
     "elbow": ("upper_arm", "forearm"),
     "wrist": ("forearm", "hand"),
@@ -61,7 +61,7 @@ class Truth:
 
     def people(self, frame: int) -> tuple[Person, ...]:
         """Return everyone who is at least partly inside the frame, ordered by track ID."""
-        return people_of(_render_cached(self.clip, frame), frame)
+        return people_in_frame(_render_cached(self.clip, frame), frame)
 
     def boxes(self, frame: int) -> np.ndarray:
         """Return the boxes, float32 (people, 4): x1, y1, x2, y2 in pixels."""
@@ -111,19 +111,19 @@ def _frame_labels(clip: PlazaClip) -> tuple[bool, ...]:
 
 
 @lru_cache(maxsize=4)
-def _render_cached(clip: PlazaClip, frame: int) -> Frame:
-    rendered = draw(clip, frame)
+def _render_cached(clip: PlazaClip, frame: int) -> RenderedFrame:
+    rendered = render_frame(clip, frame)
     rendered.image.flags.writeable = rendered.identity.flags.writeable = False
     return rendered
 
 
-def people_of(found: Frame, frame: int) -> tuple[Person, ...]:
+def people_in_frame(found: RenderedFrame, frame: int) -> tuple[Person, ...]:
     """Return everyone who is at least partly inside a rendered frame, ordered by track ID."""
     people = (_person(actor, parts, found, frame) for actor, parts in found.people)
     return tuple(person for person in people if person is not None)
 
 
-def _person(actor: Actor, parts: list[Drawn], rendered: Frame, frame: int) -> Person | None:
+def _person(actor: Actor, parts: list[ProjectedPart], rendered: RenderedFrame, frame: int) -> Person | None:
     amodal_mask = rendered.whole.get(actor.track)
     if amodal_mask is None:
         return None
@@ -132,17 +132,17 @@ def _person(actor: Actor, parts: list[Drawn], rendered: Frame, frame: int) -> Pe
         track=actor.track,
         role=actor.role,
         box=np.array([columns[0], rows[0], columns[-1] + 1, rows[-1] + 1], np.float64),
-        visible=float(np.count_nonzero(pixels_of(rendered.identity, actor.track))) / np.count_nonzero(amodal_mask),
+        visible=float(np.count_nonzero(person_mask(rendered.identity, actor.track))) / np.count_nonzero(amodal_mask),
         keypoints=_keypoints(actor, parts, rendered, frame),
         abnormal=actor.abnormal(frame),
     )
 
 
-def _keypoints(actor: Actor, parts: list[Drawn], rendered: Frame, frame: int) -> np.ndarray:
+def _keypoints(actor: Actor, parts: list[ProjectedPart], rendered: RenderedFrame, frame: int) -> np.ndarray:
     joints, identity = actor.pose(frame), rendered.identity
     points, depth = actor.camera.project(joints[: len(COCO17)])
     points = points - [rendered.window.left, rendered.window.top]
-    head = (depth[INDEX["left_ear"]] + depth[INDEX["right_ear"]]) / 2
+    head = (depth[JOINT_INDEX["left_ear"]] + depth[JOINT_INDEX["right_ear"]]) / 2
     names = [part.part.name for part in parts]
     keypoints = np.zeros((len(COCO17), 3))
     for number, (joint, (column, row)) in enumerate(zip(COCO17, np.rint(points).astype(int).tolist(), strict=True)):
@@ -161,10 +161,10 @@ def _parts_at_joint(joint: str) -> tuple[str, ...]:
     if joint in HEAD:
         return ("head",)
     side, kind = joint.split("_")
-    return tuple(name if name == "torso" else f"{side}_{name}" for name in SEEN_IN[kind])
+    return tuple(name if name == "torso" else f"{side}_{name}" for name in JOINT_PARTS[kind])
 
 
-def _compute_flow(current: Frame, following: Frame) -> np.ndarray:
+def _compute_flow(current: RenderedFrame, following: RenderedFrame) -> np.ndarray:
     """Compute the flow, float32 (2, h, w), from each part's affine motion and the camera's drift."""
     window, next_window = current.window, following.window
     drift = np.array([[window.left - next_window.left], [window.top - next_window.top]])

@@ -14,8 +14,8 @@ import pytest
 from features.datasets.keypoints import COCO17
 from features.errors import ConfigError
 from features.plaza import Plaza, Truth
-from features.plaza.dataset import write_video
-from features.plaza.render import PARTS, draw, noisy
+from features.plaza.render import PARTS, add_sensor_noise, render_frame
+from features.plaza.writer import write_video
 
 SMALL = {"clips": 3, "frames": 12, "size": [160, 120]}
 ROLES = {"test/1": "cyclist", "test/2": "runner", "test/3": "fall"}
@@ -82,7 +82,7 @@ def test_rendering_twice_gives_the_same_bytes(small: Plaza, tmp_path: Path) -> N
 def test_the_encoder_gives_the_same_bytes_every_time(tmp_path: Path) -> None:
     """One rendering proves little: with macroblock trees 8 % of the encodings of these frames were different."""
     clip = Plaza(None, tmp_path, **SMALL).truth("test/1").clip
-    images = [noisy(draw(clip, frame).image, clip, frame) for frame in range(clip.frames)]
+    images = [add_sensor_noise(render_frame(clip, frame).image, clip, frame) for frame in range(clip.frames)]
     found = set()
     for _ in range(80):
         write_video(tmp_path / "a.mp4", images, clip.camera)
@@ -101,7 +101,7 @@ def test_an_interrupted_rendering_leaves_nothing(tmp_path: Path, monkeypatch: py
     def stop(*_: object) -> None:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr("features.plaza.dataset.film", stop)
+    monkeypatch.setattr("features.plaza.dataset.write_clip", stop)
     plaza = Plaza(None, tmp_path, **SMALL)
     with pytest.raises(KeyboardInterrupt):
         plaza.prepare()
@@ -150,7 +150,7 @@ def test_labels_have_as_many_frames_as_videos(small: Plaza) -> None:
 
 def test_masks_cover_the_abnormal_person_and_nobody_else(full: Plaza) -> None:
     truth = full.truth("test/1")
-    identity = draw(truth.clip, 60).identity
+    identity = render_frame(truth.clip, 60).identity
     np.testing.assert_array_equal(truth.mask(60), identity // PARTS == 1)
 
 
@@ -158,7 +158,7 @@ def test_masks_cover_the_abnormal_person_and_nobody_else(full: Plaza) -> None:
 def test_boxes_are_tight_around_the_drawn_pixels(full: Plaza, video: str) -> None:
     truth = full.truth(video)
     for frame in (20, 55, 90):
-        identity = draw(truth.clip, frame).identity // PARTS
+        identity = render_frame(truth.clip, frame).identity // PARTS
         for person in truth.people(frame):
             if person.visible < 1:
                 continue
@@ -185,7 +185,7 @@ def test_visible_share_falls_behind_others_and_furniture(full: Plaza) -> None:
 def test_keypoints_lie_on_their_person(full: Plaza, video: str) -> None:
     truth = full.truth(video)
     for frame in (10, 70):
-        identity = draw(truth.clip, frame).identity // PARTS
+        identity = render_frame(truth.clip, frame).identity // PARTS
         for person in truth.people(frame):
             x, y, mark = person.keypoints.T
             inside = mark > 0
@@ -233,7 +233,7 @@ def test_flow_carries_each_frame_into_the_next(full: Plaza, video: str, frame: i
 def test_flow_is_zero_where_nobody_is_and_unknown_where_somebody_comes(full: Plaza) -> None:
     truth = full.truth("test/1")
     flow, valid = truth.flow(60)
-    now, then = (draw(truth.clip, frame).identity for frame in (60, 61))
+    now, then = (render_frame(truth.clip, frame).identity for frame in (60, 61))
     assert flow.dtype == np.float32 and flow.shape == (2, 240, 320) and valid.dtype == bool
     assert not flow[:, now < PARTS].any()
     assert not valid[(now < PARTS) & (then >= PARTS)].any()
@@ -251,7 +251,7 @@ def test_speeds_tell_the_roles_apart(full: Plaza) -> None:
     def fastest(video: str, track: int, frame: int) -> float:
         truth = full.truth(video)
         flow, _ = truth.flow(frame)
-        own = draw(truth.clip, frame).identity // PARTS == track
+        own = render_frame(truth.clip, frame).identity // PARTS == track
         return float(np.median(np.hypot(*flow)[own]))
 
     walkers = [
@@ -321,7 +321,7 @@ def test_a_person_is_drawn_inside_the_box_and_nowhere_else(full: Plaza) -> None:
     person = next(person for person in truth.people(50) if person.visible == 1)
     without = replace(truth.clip)
     without.__dict__["actors"] = tuple(actor for actor in truth.clip.actors if actor.track != person.track)
-    difference = truth.image(50).astype(int) - draw(without, 50).image
+    difference = truth.image(50).astype(int) - render_frame(without, 50).image
     x1, y1, x2, y2 = person.box.astype(int)
     assert np.abs(difference[y1:y2, x1:x2]).max() > 60
     difference[y1 - 1 : y2 + 1, x1 - 1 : x2 + 1] = 0

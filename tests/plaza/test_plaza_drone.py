@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from features.plaza import Plaza
-from features.plaza.render import PARTS, draw
+from features.plaza.render import PARTS, render_frame
 
 OPTIONS = {"clips": 1, "frames": 30, "size": "160x120", "camera": "drone"}
 
@@ -82,7 +82,7 @@ def test_boxes_and_keypoints_move_with_the_window(truth, still):
         assert (person.box[:2] >= moved[:2]).all() and (person.box[2:] <= moved[2:]).all()
         inside = person.keypoints[:, 2] > 0
         np.testing.assert_allclose(person.keypoints[inside, :2], wide.keypoints[inside, :2] - shift)
-        identity = draw(truth.clip, 50).identity
+        identity = render_frame(truth.clip, 50).identity
         columns, rows = np.rint(person.keypoints[person.keypoints[:, 2] == 2, :2]).astype(int).T
         assert (identity[rows, columns] // PARTS == person.track).all()
 
@@ -91,7 +91,7 @@ def test_boxes_and_keypoints_move_with_the_window(truth, still):
 def test_flow_carries_each_frame_into_the_next_the_ground_too(truth, frame):
     flow, valid = truth.flow(frame)
     shift = corner(truth, frame) - corner(truth, frame + 1)
-    ground = draw(truth.clip, frame).identity < PARTS
+    ground = render_frame(truth.clip, frame).identity < PARTS
     assert shift.any() and (flow[:, ground] == shift[:, None]).all()
     rows, columns = np.indices(valid.shape, dtype=np.float32)
     warped = cv2.remap(truth.image(frame + 1), columns + flow[0], rows + flow[1], cv2.INTER_LINEAR)

@@ -90,7 +90,7 @@ def test_a_star_import_includes_renamed_names():
 
 
 def test_a_submodule_of_a_moved_package_is_loaded_once():
-    program = "import features.datasets.plaza.cast as old, features.plaza.cast as new; print(old is new)"
+    program = "import features.datasets.plaza.cast as old, features.plaza.actors as new; print(old is new)"
     assert run_python("-c", program) == "True\n"
 
 

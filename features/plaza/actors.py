@@ -9,11 +9,11 @@ from typing import Literal
 
 import numpy as np
 
-from features.plaza.body import FINENESS, Drawn, Part, Wardrobe, draw_part, draw_wheel
-from features.plaza.camera import Camera, Window, hovering
-from features.plaza.figure import RUN, WALK, WHEEL_METRES, Role, cycling, falling, on_foot, placed
+from features.plaza.appearance import Appearance
+from features.plaza.body import TEXTURE_OVERSAMPLING, BodyBuilder, BodyPart, ProjectedPart, project_part, project_wheel
+from features.plaza.camera import Camera, CropWindow, drone_window
+from features.plaza.kinematics import RUN, WALK, WHEEL_METRES, Role, cycling_pose, falling_pose, gait_pose, to_world
 from features.plaza.scene import FURNITURE
-from features.plaza.wardrobe import Look
 
 FPS = 25
 SPLITS = {"train": 0, "test": 1}
@@ -21,12 +21,12 @@ ANOMALIES: tuple[Role, ...] = ("cyclist", "runner", "fall")
 SPEED = {"runner": 3.7, "cyclist": 4.6, "fall": 1.35}
 # Range of the walkable ground, in meters from the camera.
 NEAREST, FARTHEST = 8.0, 18.5
-ELBOW_ROOM = 0.75
-ATTEMPTS = 200
+MIN_SPACING_METRES = 0.75
+MAX_PATH_ATTEMPTS = 200
 
 
 @dataclass(frozen=True)
-class Walk:
+class StraightPath:
     """A straight path at constant speed: at (x, y) at time 0, with `heading` in radians from the x axis."""
 
     x: float
@@ -50,9 +50,9 @@ class Actor:
 
     track: int
     role: Role
-    path: Walk
+    path: StraightPath
     stature: float
-    look: Look
+    look: Appearance
     phase: float
     onset: int | None
     seed: tuple[int, ...]
@@ -76,7 +76,7 @@ class Actor:
         if (joints := self._last_pose.get(frame)) is None:
             metres = float(self.metres(frame))
             x, y = self.path.at(np.asarray(metres))
-            joints = placed(self._body_pose(frame, metres + self.phase), float(x), float(y), self.path.heading)
+            joints = to_world(self._body_pose(frame, metres + self.phase), float(x), float(y), self.path.heading)
             self._last_pose.clear()
             self._last_pose[frame] = joints
         return joints.copy()
@@ -88,18 +88,18 @@ class Actor:
 
     def _body_pose(self, frame: int, metres: float) -> np.ndarray:
         if self.role == "cyclist":
-            return cycling(self.stature, metres)
+            return cycling_pose(self.stature, metres)
         if self.role == "fall" and self.onset is not None and frame > self.onset:
-            return falling(self.stature, metres, (frame - self.onset) / FPS)
-        return on_foot(self.stature, RUN if self.role == "runner" else WALK, metres)
+            return falling_pose(self.stature, metres, (frame - self.onset) / FPS)
+        return gait_pose(self.stature, RUN if self.role == "runner" else WALK, metres)
 
     @cached_property
-    def parts(self) -> list[Part]:
+    def parts(self) -> list[BodyPart]:
         """The person's textured body parts."""
         trajectory = self.positions(np.arange(self.frames))
         rng = np.random.default_rng(self.seed)
         depth = float(np.clip(np.median(trajectory[:, 1]), NEAREST, FARTHEST)) + 1.0
-        builder = Wardrobe(self.look, self.stature, FINENESS * self.camera.focal / depth, rng)
+        builder = BodyBuilder(self.look, self.stature, TEXTURE_OVERSAMPLING * self.camera.focal / depth, rng)
         towards = -trajectory[len(trajectory) // 2]
         towards /= np.linalg.norm(towards)
         gaze = np.array([np.cos(self.path.heading), np.sin(self.path.heading)])
@@ -107,16 +107,16 @@ class Actor:
         body = builder.dressed(aside, float(gaze @ towards))
         return body + (builder.bicycle() if self.role == "cyclist" else [])
 
-    def drawn(self, frame: int) -> list[Drawn]:
+    def drawn(self, frame: int) -> list[ProjectedPart]:
         """Project all parts into a frame, in the order of `parts`."""
         joints = self.pose(frame)
         image, depth = self.camera.project(joints)
         ahead = np.array([np.cos(self.path.heading), np.sin(self.path.heading), 0.0])
         rolled = (float(self.metres(frame)) + self.phase) / WHEEL_METRES
         return [
-            draw_wheel(part, joints[part.start], ahead, rolled, self.camera)
+            project_wheel(part, joints[part.start], ahead, rolled, self.camera)
             if part.wheel
-            else draw_part(part, image, depth, self.camera)
+            else project_part(part, image, depth, self.camera)
             for part in self.parts
         ]
 
@@ -148,12 +148,12 @@ class PlazaClip:
             return ANOMALIES[(self.number - 1) % len(ANOMALIES)]
         return None
 
-    def window(self, frame: int) -> Window:
+    def window(self, frame: int) -> CropWindow:
         """Return the crop of the camera image that a frame shows."""
         if self.film is None:
-            return Window(0, 0, self.camera.width, self.camera.height)
+            return CropWindow(0, 0, self.camera.width, self.camera.height)
         rng = np.random.default_rng([self.seed, SPLITS[self.split], self.number, 5])
-        return hovering(self.camera, self.film, frame / FPS, rng)
+        return drone_window(self.camera, self.film, frame / FPS, rng)
 
     @cached_property
     def actors(self) -> tuple[Actor, ...]:
@@ -166,10 +166,12 @@ class PlazaClip:
             self._add_walkers(cast, rng)
         return tuple(cast)
 
-    def _actor(self, cast: list[Actor], role: Role, path: Walk, rng: np.random.Generator, onset: int | None) -> Actor:
+    def _actor(
+        self, cast: list[Actor], role: Role, path: StraightPath, rng: np.random.Generator, onset: int | None
+    ) -> Actor:
         track = len(cast) + 1
         stature = float(1.58 + 0.30 * rng.random())
-        look = Look.draw(rng, sporty=role == "runner")
+        look = Appearance.draw(rng, sporty=role == "runner")
         phase = float(3 * rng.random())
         seed = (self.seed, SPLITS[self.split], self.number, track)
         return Actor(track, role, path, stature, look, phase, onset, seed, self.camera, self.frames)
@@ -182,13 +184,13 @@ class PlazaClip:
         """
         fraction = 0.3 + 0.4 * rng.random() if role == "fall" else -0.3 + 0.8 * rng.random()
         onset = int(self.frames * fraction)
-        for _ in range(ATTEMPTS):
+        for _ in range(MAX_PATH_ATTEMPTS):
             path = self._anomalous_path(role, onset, rng)
             if not _hits_furniture(path.at(path.speed * np.arange(-1.0, self.frames / FPS, 0.1))):
                 break
         return self._actor([], role, path, rng, onset)
 
-    def _anomalous_path(self, role: Role, onset: int, rng: np.random.Generator) -> Walk:
+    def _anomalous_path(self, role: Role, onset: int, rng: np.random.Generator) -> StraightPath:
         y = float(9.5 + 4.5 * rng.random())
         rightwards = bool(rng.random() < 0.5)
         heading = (0.0 if rightwards else np.pi) + 0.12 * (rng.random() - 0.5)
@@ -196,11 +198,13 @@ class PlazaClip:
         edge = self.camera.half_width(y) + (1.1 if role == "cyclist" else 0.5)
         inside = 0.5 * edge * (rng.random() - 0.5)
         onset_x = inside if role == "fall" else (-edge if rightwards else edge)
-        return Walk(onset_x - travelled * np.cos(heading), y - travelled * np.sin(heading), heading, SPEED[role])
+        return StraightPath(
+            onset_x - travelled * np.cos(heading), y - travelled * np.sin(heading), heading, SPEED[role]
+        )
 
     def _add_walkers(self, cast: list[Actor], rng: np.random.Generator) -> None:
         """Add a walker, or a pair side by side, on a collision-free path. Add nobody if no such path is found."""
-        for _ in range(ATTEMPTS):
+        for _ in range(MAX_PATH_ATTEMPTS):
             path = self._sample_path(rng)
             if self._is_free(path, cast):
                 cast.append(self._actor(cast, "walker", path, rng, None))
@@ -210,7 +214,7 @@ class PlazaClip:
                     cast.append(self._actor(cast, "walker", companion, rng, None))
                 return
 
-    def _sample_path(self, rng: np.random.Generator) -> Walk:
+    def _sample_path(self, rng: np.random.Generator) -> StraightPath:
         """Sample a path. Most people cross sideways; some walk toward or away from the camera."""
         y = float(NEAREST + (FARTHEST - NEAREST) * rng.random() ** 1.3)
         speed = float(1.05 + 0.5 * rng.random())
@@ -221,18 +225,21 @@ class PlazaClip:
             heading = (np.pi / 2 if rng.random() < 0.5 else -np.pi / 2) + 0.6 * (rng.random() - 0.5)
             middle = 1.2 * self.camera.half_width(y) * (rng.random() - 0.5)
         half = speed * self.frames / FPS / 2
-        return Walk(float(middle - half * np.cos(heading)), float(y - half * np.sin(heading)), float(heading), speed)
+        return StraightPath(
+            float(middle - half * np.cos(heading)), float(y - half * np.sin(heading)), float(heading), speed
+        )
 
-    def _is_free(self, path: Walk, cast: list[Actor]) -> bool:
+    def _is_free(self, path: StraightPath, cast: list[Actor]) -> bool:
         frames = np.arange(0, self.frames, 3)
         positions = path.at(path.speed * frames / FPS)
         if positions[:, 1].min() < NEAREST - 1 or positions[:, 1].max() > FARTHEST + 1 or _hits_furniture(positions):
             return False
         others = (actor.positions(frames) for actor in cast)
-        return all(np.linalg.norm(positions - other, axis=1).min() > ELBOW_ROOM for other in others)
+        return all(np.linalg.norm(positions - other, axis=1).min() > MIN_SPACING_METRES for other in others)
 
 
 def _hits_furniture(positions: np.ndarray) -> bool:
     return any(
-        bool((np.linalg.norm(positions - [piece.x, piece.y], axis=1) < piece.radius + 0.45).any()) for piece in FURNITURE
+        bool((np.linalg.norm(positions - [piece.x, piece.y], axis=1) < piece.radius + 0.45).any())
+        for piece in FURNITURE
     )

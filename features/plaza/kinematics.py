@@ -21,7 +21,7 @@ JOINTS = (
     *("pelvis", "neck", "chin", "crown", "back", "left_hand", "right_hand", "left_toe", "right_toe"),
     *("rear_hub", "front_hub", "bracket", "saddle", "bars", "fork"),
 )
-INDEX = {name: number for number, name in enumerate(JOINTS)}
+JOINT_INDEX = {name: number for number, name in enumerate(JOINTS)}
 
 THIGH, SHIN, FOOT, ANKLE = 0.245, 0.246, 0.11, 0.039
 TORSO, NECK, HEAD = 0.288, 0.06, 0.125
@@ -60,7 +60,7 @@ RUN = Gait(stride=1.45, swing=0.80, knee=1.85, arms=0.75, elbow=1.5, lean=0.20, 
 
 
 @dataclass(frozen=True)
-class Angles:
+class JointAngles:
     """Joint angles as (left, right) pairs. At 0 a limb hangs straight down; positive angles point forward."""
 
     thigh: Sequence[float]
@@ -70,14 +70,14 @@ class Angles:
     lean: float
 
 
-def gait_angles(gait: Gait, phase: float) -> Angles:
+def gait_angles(gait: Gait, phase: float) -> JointAngles:
     """Return the joint angles at a phase of the gait cycle, in radians. Phase 0 is the left heel strike."""
     phases = (phase, phase + np.pi)
     thigh = [gait.swing * np.cos(p) + 0.08 for p in phases]
     knee = [0.12 + 0.2 * _bump(p, 0.9, 0.5) + gait.knee * _bump(p, 4.5, 0.75) for p in phases]
     arm = [-gait.arms * np.cos(p) for p in phases]
     elbow = [gait.elbow + 0.3 * max(0.0, -np.cos(p)) for p in phases]
-    return Angles(thigh, knee, arm, elbow, gait.lean)
+    return JointAngles(thigh, knee, arm, elbow, gait.lean)
 
 
 def _bump(phase: float, centre: float, width: float) -> float:
@@ -85,22 +85,22 @@ def _bump(phase: float, centre: float, width: float) -> float:
     return float(np.exp(-0.5 * (apart / width) ** 2))
 
 
-def on_foot(stature: float, gait: Gait, metres: float) -> np.ndarray:
+def gait_pose(stature: float, gait: Gait, metres: float) -> np.ndarray:
     """Return the pose after walking or running the given distance."""
     phase = 2 * np.pi * metres / (gait.stride * stature)
-    joints = assemble(stature, gait_angles(gait, phase))
-    return grounded(joints, stature, gait.bounce * abs(np.sin(phase)) ** 2)
+    joints = pose_from_angles(stature, gait_angles(gait, phase))
+    return place_on_ground(joints, stature, gait.bounce * abs(np.sin(phase)) ** 2)
 
 
-def grounded(joints: np.ndarray, stature: float, height: float = 0.0) -> np.ndarray:
+def place_on_ground(joints: np.ndarray, stature: float, height: float = 0.0) -> np.ndarray:
     """Shift the pose vertically, in place, so that its lowest foot is at `height` meters."""
-    ankles = min(joints[INDEX[f"{side}_ankle"], 2] for side, _ in SIDES) - ANKLE * stature
-    toes = min(joints[INDEX[f"{side}_toe"], 2] for side, _ in SIDES) - 0.012 * stature
+    ankles = min(joints[JOINT_INDEX[f"{side}_ankle"], 2] for side, _ in SIDES) - ANKLE * stature
+    toes = min(joints[JOINT_INDEX[f"{side}_toe"], 2] for side, _ in SIDES) - 0.012 * stature
     joints[:, 2] += height - min(ankles, toes)
     return joints
 
 
-def assemble(stature: float, angles: Angles) -> np.ndarray:
+def pose_from_angles(stature: float, angles: JointAngles) -> np.ndarray:
     """Compute the pose for the given joint angles, with the pelvis at the origin."""
     joints = np.zeros((len(JOINTS), 3))
     _upper_body(joints, stature, angles.lean)
@@ -109,7 +109,7 @@ def assemble(stature: float, angles: Angles) -> np.ndarray:
         knee = hip + THIGH * stature * _limb_direction(angles.thigh[side])
         ankle = knee + SHIN * stature * _limb_direction(angles.thigh[side] - angles.knee[side])
         _leg(joints, name, hip, knee, ankle, FOOT * stature, angles.thigh[side] - angles.knee[side])
-        shoulder = joints[INDEX[f"{name}_shoulder"]]
+        shoulder = joints[JOINT_INDEX[f"{name}_shoulder"]]
         elbow = shoulder + UPPER_ARM * stature * (_limb_direction(angles.arm[side]) + np.array([0.0, left * 0.12, 0.0]))
         bent = _limb_direction(angles.arm[side] + angles.elbow[side])
         _arm(joints, name, elbow, elbow + FOREARM * stature * bent, bent, stature)
@@ -136,33 +136,33 @@ def _upper_body(joints: np.ndarray, stature: float, lean: float) -> None:
         points[f"{name}_ear"] = head + stature * (sign * 0.042 * left)
         points[f"{name}_shoulder"] = neck * 0.97 + sign * SHOULDERS * stature * left
     for name, point in points.items():
-        joints[INDEX[name]] = point
+        joints[JOINT_INDEX[name]] = point
 
 
 def _leg(
     joints: np.ndarray, name: str, hip: np.ndarray, knee: np.ndarray, ankle: np.ndarray, foot: float, tilt: float
 ) -> None:
     for joint, point in (("hip", hip), ("knee", knee), ("ankle", ankle)):
-        joints[INDEX[f"{name}_{joint}"]] = point
+        joints[JOINT_INDEX[f"{name}_{joint}"]] = point
     # A foot on the ground is level. A foot in the air behind the body points down.
     down = np.clip(-tilt - 0.25, 0.0, 1.1)
-    joints[INDEX[f"{name}_toe"]] = ankle + foot * np.array([np.cos(down), 0.0, -0.25 - np.sin(down)])
+    joints[JOINT_INDEX[f"{name}_toe"]] = ankle + foot * np.array([np.cos(down), 0.0, -0.25 - np.sin(down)])
 
 
 def _arm(
     joints: np.ndarray, name: str, elbow: np.ndarray, wrist: np.ndarray, along: np.ndarray, stature: float
 ) -> None:
-    joints[INDEX[f"{name}_elbow"]] = elbow
-    joints[INDEX[f"{name}_wrist"]] = wrist
-    joints[INDEX[f"{name}_hand"]] = wrist + HAND * stature * along
+    joints[JOINT_INDEX[f"{name}_elbow"]] = elbow
+    joints[JOINT_INDEX[f"{name}_wrist"]] = wrist
+    joints[JOINT_INDEX[f"{name}_hand"]] = wrist + HAND * stature * along
 
 
-def falling(stature: float, metres: float, seconds: float) -> np.ndarray:
+def falling_pose(stature: float, metres: float, seconds: float) -> np.ndarray:
     """Return the pose `seconds` after tripping at distance `metres`: first falling, then lying and stirring."""
     down = min(seconds / 0.85, 1.0) ** 1.8
     stir = np.sin(2 * np.pi * 0.8 * seconds) * min(max(seconds - 0.9, 0.0), 1.0)
     walk = gait_angles(WALK, 2 * np.pi * metres / (WALK.stride * stature))
-    angles = Angles(
+    angles = JointAngles(
         thigh=(walk.thigh[0] * (1 - down) + 0.35 * stir + 0.5 * down, walk.thigh[1] * (1 - down) - 0.25 * stir),
         knee=(walk.knee[0] + 0.55 * down + 0.4 * stir, walk.knee[1] + 0.25 * down - 0.2 * stir),
         arm=(
@@ -172,7 +172,7 @@ def falling(stature: float, metres: float, seconds: float) -> np.ndarray:
         elbow=(walk.elbow[0] + 0.5 * down, walk.elbow[1] + 0.3 * down - 0.3 * stir),
         lean=walk.lean + 0.3 * np.sin(np.pi * down),
     )
-    joints = grounded(assemble(stature, angles), stature)
+    joints = place_on_ground(pose_from_angles(stature, angles), stature)
     tilt = down * np.deg2rad(86)
     turned = joints.copy()
     turned[:, 0] = joints[:, 0] * np.cos(tilt) + joints[:, 2] * np.sin(tilt)
@@ -182,30 +182,32 @@ def falling(stature: float, metres: float, seconds: float) -> np.ndarray:
     return turned
 
 
-def cycling(stature: float, metres: float) -> np.ndarray:
+def cycling_pose(stature: float, metres: float) -> np.ndarray:
     """Return the pose of a cyclist and the bicycle after the given distance."""
-    joints = assemble(stature, Angles((0.0, 0.0), (0.0, 0.0), (0.0, 0.0), (0.0, 0.0), lean=0.62))
+    joints = pose_from_angles(stature, JointAngles((0.0, 0.0), (0.0, 0.0), (0.0, 0.0), (0.0, 0.0), lean=0.62))
     saddle = np.array([-0.22, 0.0, 0.93])
     joints += saddle + np.array([0.0, 0.0, 0.05])
     bicycle = {"rear_hub": (-0.50, WHEEL_METRES), "front_hub": (0.56, WHEEL_METRES), "bracket": (-0.04, 0.29)}
     bicycle |= {"saddle": (-0.20, 0.90), "bars": (0.38, 1.02), "fork": (0.42, 0.82)}
     for name, (ahead, up) in bicycle.items():
-        joints[INDEX[name]] = (ahead, 0.0, up)
+        joints[JOINT_INDEX[name]] = (ahead, 0.0, up)
     crank = -2 * np.pi * metres / GEAR_METRES
     for side, (name, left) in enumerate(SIDES):
         turn = crank + np.pi * side
-        pedal = joints[INDEX["bracket"]] + [0.17 * np.cos(turn), left * 0.10, 0.17 * np.sin(turn) + 0.06]
-        hip = joints[INDEX[f"{name}_hip"]]
+        pedal = joints[JOINT_INDEX["bracket"]] + [0.17 * np.cos(turn), left * 0.10, 0.17 * np.sin(turn) + 0.06]
+        hip = joints[JOINT_INDEX[f"{name}_hip"]]
         knee = _solve_middle_joint(hip, pedal, THIGH * stature, SHIN * stature, np.array([1.0, 0.0, 0.3]))
         _leg(joints, name, hip, knee, pedal, FOOT * stature, 0.0)
-        grip = joints[INDEX["bars"]] + [0.04, left * 0.22, 0.02]
-        shoulder = joints[INDEX[f"{name}_shoulder"]]
+        grip = joints[JOINT_INDEX["bars"]] + [0.04, left * 0.22, 0.02]
+        shoulder = joints[JOINT_INDEX[f"{name}_shoulder"]]
         elbow = _solve_middle_joint(shoulder, grip, UPPER_ARM * stature, FOREARM * stature, np.array([0, 0, -1.0]))
         _arm(joints, name, elbow, grip, np.array([0.6, 0.0, -0.2]), stature)
     return joints
 
 
-def _solve_middle_joint(start: np.ndarray, end: np.ndarray, upper: float, lower: float, towards: np.ndarray) -> np.ndarray:
+def _solve_middle_joint(
+    start: np.ndarray, end: np.ndarray, upper: float, lower: float, towards: np.ndarray
+) -> np.ndarray:
     """Solve two-bone inverse kinematics: return the middle joint, bent in the direction `towards`.
 
     The limb is straight if `end` is out of reach.
@@ -220,7 +222,7 @@ def _solve_middle_joint(start: np.ndarray, end: np.ndarray, upper: float, lower:
     return middle
 
 
-def placed(joints: np.ndarray, x: float, y: float, heading: float) -> np.ndarray:
+def to_world(joints: np.ndarray, x: float, y: float, heading: float) -> np.ndarray:
     """Transform a pose to world coordinates at (x, y). `heading` is in radians, counterclockwise from the x axis."""
     cos, sin = np.cos(heading), np.sin(heading)
     ahead, left, up = joints.T
