@@ -353,7 +353,7 @@ def planned(example: Example) -> str:
 # Blocks that cannot run here, by a part of them -> why.
 BLOCKS_LEFT_OUT = {
     '"farneback": ': "it is a line of a dictionary",
-    "search(library, ": "it needs real networks; tests/cli/test_find.py has small ones",
+    "search(store, ": "it needs real networks; tests/cli/test_find.py has small ones",
     "scores.snapshots(digest)": "no model has all of these; tests/evaluate/test_scores.py makes such scores",
     "<key>.flow.h5": "this store has no HDF5; tests/store/formats reads some",
 }
