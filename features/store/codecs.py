@@ -18,7 +18,7 @@ _BytesToBytes = Callable[[Any], Any]
 
 
 def codecs_for(spec: ArraySpec) -> list[dict[str, Any]]:
-    """Return the `codecs` entry of an array's zarr.json. See docs/benchmarks/accuracy.md for benchmarks."""
+    """Return the `codecs` entry of an array's zarr.json. See docs/benchmarks/performance.md for benchmarks."""
     itemsize = np.dtype(spec.dtype).itemsize
     fixed_point = spec.scale_factor is not None and itemsize > 1
     if spec.codec == "pcodec" or (spec.codec == "default" and fixed_point):
