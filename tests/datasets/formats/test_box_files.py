@@ -80,11 +80,11 @@ def test_arrays_of_numbers_that_are_no_boxes_are_refused(array: np.ndarray, mess
 def test_a_file_that_is_cut_short_is_refused(kept: int, tmp_path: Path) -> None:
     whole = save_boxes(tmp_path / "bboxes_test.npy", FRAMES).read_bytes()
     (tmp_path / "bboxes_test.npy").write_bytes(whole[:kept])
-    with pytest.raises(SourceError, match=r"bboxes_test\.npy is (no npy file|not a complete pickle)"):
+    with pytest.raises(SourceError, match=r"bboxes_test\.npy is (not a valid npy file|not a complete pickle)"):
         read_box_file(tmp_path / "bboxes_test.npy")
     np.save(tmp_path / "bboxes_test.npy", np.zeros((3, 2, 4)))
     (tmp_path / "bboxes_test.npy").write_bytes((tmp_path / "bboxes_test.npy").read_bytes()[:-1])
-    with pytest.raises(SourceError, match=r"bboxes_test\.npy is (cut short|no npy file)"):
+    with pytest.raises(SourceError, match=r"bboxes_test\.npy is (cut short|not a valid npy file)"):
         read_box_file(tmp_path / "bboxes_test.npy")
 
 
