@@ -1,4 +1,4 @@
-"""Commands, run as a user runs them."""
+"""Runs CLI commands in this process."""
 
 from collections.abc import Callable
 
@@ -10,7 +10,7 @@ Run = Callable[..., tuple[int, str, str]]
 
 
 def commands(capsys: pytest.CaptureFixture[str]) -> Run:
-    """Run a command by its words: its exit code, its output, its errors."""
+    """Return a function that runs a command and returns its exit code, stdout and stderr."""
 
     def run(*words: object) -> tuple[int, str, str]:
         code = main([str(word) for word in words])

@@ -1,4 +1,4 @@
-"""A stand-in for the Hugging Face hub on loopback: the endpoints that its client uses for data sets."""
+"""A mock Hugging Face Hub on loopback, with the endpoints that the client uses for datasets."""
 
 import base64
 import hashlib
@@ -16,7 +16,7 @@ import yaml
 
 from features.exchange.publish.licences import HUB_LICENCES
 
-# What the hub takes in the header of a card; from its documentation and its messages.
+# Values that the Hub accepts in a card's YAML header, according to its documentation and error messages.
 SIZES = {"n<1K", "1K<n<10K", "10K<n<100K", "100K<n<1M", "1M<n<10M", "10M<n<100M", "100M<n<1B", "n>1T"}
 RULES: dict[str, Callable[[Any], bool]] = {
     "license": lambda value: value in HUB_LICENCES or value == "other",
@@ -29,24 +29,24 @@ RULES: dict[str, Callable[[Any], bool]] = {
 }
 
 
-def objections(card: str) -> list[str]:
-    """What the hub says of the header of a card."""
+def card_errors(card: str) -> list[str]:
+    """Return the Hub's validation errors for a card's YAML header."""
     header = yaml.safe_load(card.split("---\n")[1])
-    wrong = [
+    errors = [
         f'"{name}" with value "{value}" is not allowed' for name, value in header.items() if not RULES[name](value)
     ]
-    nameless = header.get("license") == "other" and "license_name" not in header
-    return wrong + ['"license_name" is missing'] * nameless
+    lacks_license_name = header.get("license") == "other" and "license_name" not in header
+    return errors + ['"license_name" is missing'] * lacks_license_name
 
 
 class Hub(BaseHTTPRequestHandler):
-    """Repositories with their files, and what was sent.
+    """A request handler that holds repositories and records uploads.
 
     repositories  name -> path -> content
-    private       name -> whether only its owner sees it
-    blobs         sha256 -> content of the large files that were uploaded
-    commits       the paths of each commit
-    refused       so many commits are refused from now on
+    private       name -> whether the repository is private
+    blobs         sha256 -> content of each uploaded LFS file
+    commits       paths in each commit
+    refused       number of upcoming commits to reject
     """
 
     repositories: ClassVar[dict[str, dict[str, bytes]]]
@@ -59,9 +59,9 @@ class Hub(BaseHTTPRequestHandler):
     def log_message(self, *_: object) -> None: ...
 
     def do_GET(self) -> None:
-        place = unquote(self.path.partition("?")[0]).removeprefix("/api").removeprefix("/datasets/")
-        name, files = self._files(place)
-        rest = place[len(name) + 1 :]
+        path = unquote(self.path.partition("?")[0]).removeprefix("/api").removeprefix("/datasets/")
+        name, files = self._files(path)
+        rest = path[len(name) + 1 :]
         if files is None:
             self._json({"error": "not found"}, 404, "RepoNotFound")
         elif rest.startswith("resolve/main/"):
@@ -78,31 +78,31 @@ class Hub(BaseHTTPRequestHandler):
         self._json({})
 
     def do_POST(self) -> None:
-        place, body = self.path.partition("?")[0], self._body()
-        name, _ = self._files(place.removeprefix("/api").removeprefix("/datasets/").replace(".git/", "/"))
-        if place == "/api/repos/create":
-            asked = json.loads(body)
-            made = f"{asked['organization']}/{asked['name']}"
-            self.repositories[made], self.private[made] = {}, asked["visibility"] == "private"
-            self._json({"url": f"http://{self.headers['Host']}/datasets/{made}"})
-        elif place == "/api/validate-yaml":
-            errors = [{"message": text} for text in objections(json.loads(body)["content"])]
+        path, body = self.path.partition("?")[0], self._body()
+        name, _ = self._files(path.removeprefix("/api").removeprefix("/datasets/").replace(".git/", "/"))
+        if path == "/api/repos/create":
+            request = json.loads(body)
+            repo_id = f"{request['organization']}/{request['name']}"
+            self.repositories[repo_id], self.private[repo_id] = {}, request["visibility"] == "private"
+            self._json({"url": f"http://{self.headers['Host']}/datasets/{repo_id}"})
+        elif path == "/api/validate-yaml":
+            errors = [{"message": text} for text in card_errors(json.loads(body)["content"])]
             self._json({"errors": errors, "warnings": []}, 400 if errors else 200)
-        elif "/preupload/" in place:
+        elif "/preupload/" in path:
             files = json.loads(body)["files"]
             modes = {file["path"]: "lfs" if file["path"].endswith(".zip") else "regular" for file in files}
             self._json({"files": [{"path": p, "uploadMode": m, "shouldIgnore": False} for p, m in modes.items()]})
-        elif place.endswith("/info/lfs/objects/batch"):
-            self._json({"objects": [self._wanted(each) for each in json.loads(body)["objects"]]})
+        elif path.endswith("/info/lfs/objects/batch"):
+            self._json({"objects": [self._lfs_object(each) for each in json.loads(body)["objects"]]})
         else:
             self._commit(name, [json.loads(line) for line in body.splitlines()])
 
-    def _files(self, place: str) -> tuple[str, dict[str, bytes] | None]:
-        name = "/".join(place.split("/")[:2])
+    def _files(self, path: str) -> tuple[str, dict[str, bytes] | None]:
+        name = "/".join(path.split("/")[:2])
         return name, self.repositories.get(name)
 
-    def _wanted(self, blob: dict[str, Any]) -> dict[str, Any]:
-        """An upload link for what is not there."""
+    def _lfs_object(self, blob: dict[str, Any]) -> dict[str, Any]:
+        """Return the LFS batch entry for a blob, with an upload link if the blob is missing."""
         link = {"href": f"http://{self.headers['Host']}/blobs/{blob['oid']}"}
         return blob if blob["oid"] in self.blobs else {**blob, "actions": {"upload": link}}
 
@@ -120,15 +120,15 @@ class Hub(BaseHTTPRequestHandler):
         return self._json({"commitUrl": url, "commitOid": "1" * 40})
 
     def _tree(self, files: dict[str, bytes], folder: str) -> None:
-        """What lies directly in a folder."""
-        begin, found = f"{folder}/" if folder else "", dict[str, dict[str, Any]]()
+        """Send the direct children of a folder."""
+        prefix, entries = f"{folder}/" if folder else "", dict[str, dict[str, Any]]()
         for path, content in files.items():
-            if path.startswith(begin):
-                head, _, below = path[len(begin) :].partition("/")
+            if path.startswith(prefix):
+                head, _, below = path[len(prefix) :].partition("/")
                 kind = {"type": "directory"} if below else {"type": "file"}
                 oid = hashlib.sha1(content, usedforsecurity=False).hexdigest()
-                found[head] = {**kind, "path": begin + head, "size": len(content), "oid": oid}
-        self._json([*found.values()], 200 if found or not folder else 404, "EntryNotFound")
+                entries[head] = {**kind, "path": prefix + head, "size": len(content), "oid": oid}
+        self._json([*entries.values()], 200 if entries or not folder else 404, "EntryNotFound")
 
     def _body(self) -> bytes:
         return self.rfile.read(int(self.headers.get("Content-Length", 0)))
@@ -150,7 +150,7 @@ class Hub(BaseHTTPRequestHandler):
 
 @contextmanager
 def running_hub() -> Iterator[type[Hub]]:
-    """The hub's client speaks with the stand-in while the context lasts."""
+    """Point the Hub client at a mock hub for the duration of the context."""
     empty: dict[str, Any] = {"repositories": {}, "private": {}, "blobs": {}, "uploads": [], "commits": [], "refused": 0}
     hub = type("Running", (Hub,), empty)
     with served(hub):
@@ -159,15 +159,15 @@ def running_hub() -> Iterator[type[Hub]]:
 
 @contextmanager
 def served(handler: type[BaseHTTPRequestHandler]) -> Iterator[str]:
-    """The address of a server that the hub's client takes for the hub while the context lasts."""
+    """Serve `handler`, point the Hub client at it, and yield its URL."""
     client = pytest.importorskip("huggingface_hub.constants", reason="the hub's client is not installed")
     with ThreadingHTTPServer(("127.0.0.1", 0), handler) as server, pytest.MonkeyPatch.context() as patch:
         threading.Thread(target=server.serve_forever, args=[0.02], daemon=True).start()
-        address = f"http://127.0.0.1:{server.server_port}"
-        patch.setattr(client, "ENDPOINT", address)
-        patch.setattr(client, "HUGGINGFACE_CO_URL_TEMPLATE", address + "/{repo_id}/resolve/{revision}/{filename}")
-        patch.setattr(client, "HF_HUB_DISABLE_XET", True)  # its storage has a protocol of its own
+        url = f"http://127.0.0.1:{server.server_port}"
+        patch.setattr(client, "ENDPOINT", url)
+        patch.setattr(client, "HUGGINGFACE_CO_URL_TEMPLATE", url + "/{repo_id}/resolve/{revision}/{filename}")
+        patch.setattr(client, "HF_HUB_DISABLE_XET", True)  # Xet storage uses a separate protocol
         patch.setenv("HF_TOKEN", "hf_of_nobody")
-        patch.setenv("HF_ENDPOINT", address)
-        yield address
+        patch.setenv("HF_ENDPOINT", url)
+        yield url
         server.shutdown()

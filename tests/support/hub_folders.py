@@ -1,4 +1,4 @@
-"""Small random models in folders, as Hugging Face's hub has them. `transformers` makes and writes them."""
+"""Small, randomly initialized models, saved by `transformers` in the Hugging Face Hub's folder layout."""
 
 from collections.abc import Callable, Mapping
 from pathlib import Path
@@ -19,21 +19,21 @@ WORDS = ("<pad>", "<unk>", "a", "person", "runs", "riding", "bicycle", "red", "c
 
 
 def saved(folder: Path, name: str, seed: int = 0, **changed: Any) -> Path:
-    """The model `tiny/NAME` below a folder, drawn from a seed. `changed` are other settings of its network."""
-    place = folder / "tiny" / name
+    """Save the model `tiny/NAME` under `folder` and return its path. `changed` overrides its config."""
+    path = folder / "tiny" / name
     library: Any = huggingface.import_transformers()
     with torch.random.fork_rng(devices=[]):
         torch.manual_seed(seed)
         for part in MODELS[name](library, changed):
-            part.save_pretrained(place)
-    return place
+            part.save_pretrained(path)
+    return path
 
 
 def _detr(library: Any, changed: Mapping[str, Any]) -> list[Any]:
     backbone = library.ResNetConfig(
         embedding_size=8, hidden_sizes=[8, 8], depths=[1, 1], layer_type="basic", out_features=["stage2"]
     )
-    layers = {f"{part}_{what}": size for part in ("encoder", "decoder") for what, size in PARTS.items()}
+    layers = {f"{part}_{option}": size for part in ("encoder", "decoder") for option, size in PARTS.items()}
     config = library.DetrConfig(
         backbone_config=backbone, use_timm_backbone=False, backbone=None, use_pretrained_backbone=False, d_model=16,
         num_queries=8, **{"id2label": COCO, **layers, **changed},
@@ -43,10 +43,10 @@ def _detr(library: Any, changed: Mapping[str, Any]) -> list[Any]:
 
 
 def _yolos(library: Any, changed: Mapping[str, Any]) -> list[Any]:
-    """A detector that is sure to see persons, at five places that mean nothing."""
-    seen = {"image_size": [64, 64], "patch_size": 16, "num_detection_tokens": 5}
+    """Build a detector that confidently predicts five persons at arbitrary locations."""
+    sizes = {"image_size": [64, 64], "patch_size": 16, "num_detection_tokens": 5}
     names = {"id2label": {0: "N/A", 1: "person", 2: "bench"}}
-    network = library.AutoModelForObjectDetection.from_config(library.YolosConfig(**SMALL, **seen, **names, **changed))
+    network = library.AutoModelForObjectDetection.from_config(library.YolosConfig(**SMALL, **sizes, **names, **changed))
     with torch.no_grad():
         network.class_labels_classifier.layers[-1].bias[1] = 9
     return [network, library.YolosImageProcessorPil(size={"shortest_edge": 64, "longest_edge": 64})]
@@ -63,50 +63,50 @@ def _vitpose(library: Any, changed: Mapping[str, Any]) -> list[Any]:
 
 
 def _siglip(library: Any, changed: Mapping[str, Any]) -> list[Any]:
-    """It reads sentences of `WORDS`."""
+    """Build a SigLIP model whose vocabulary is `WORDS`."""
     text = {**SMALL, "vocab_size": len(WORDS), "max_position_embeddings": 8, "projection_size": 16}
     config = library.SiglipConfig(
         text_config=text, vision_config={**SMALL, "image_size": 32, "patch_size": 16, **changed}
     )
     words = Tokenizer(WordLevel({word: number for number, word in enumerate(WORDS)}, unk_token="<unk>"))
     words.pre_tokenizer = Whitespace()
-    reader = library.PreTrainedTokenizerFast(
+    tokenizer = library.PreTrainedTokenizerFast(
         tokenizer_object=words, pad_token="<pad>", unk_token="<unk>", model_max_length=8
     )
-    return [library.AutoModel.from_config(config), library.SiglipImageProcessorPil(size=SIDES), reader]
+    return [library.AutoModel.from_config(config), library.SiglipImageProcessorPil(size=SIDES), tokenizer]
 
 
 def _vit(library: Any, changed: Mapping[str, Any]) -> list[Any]:
-    """A classifier: it is published without the layer that makes the pooled vector."""
+    """Build a ViT classifier, whose checkpoint has no pooling layer."""
     config = library.ViTConfig(**SMALL, image_size=32, patch_size=16, **changed)
     return [library.AutoModelForImageClassification.from_config(config), library.ViTImageProcessorPil(size=SIDES)]
 
 
 def _dinov2(library: Any, changed: Mapping[str, Any]) -> list[Any]:
     config = library.Dinov2Config(**{**SMALL, "mlp_ratio": 1}, image_size=32, patch_size=8, **changed)
-    reader = library.BitImageProcessorPil(size={"shortest_edge": 40}, crop_size=SIDES)
-    return [library.AutoModel.from_config(config), reader]
+    processor = library.BitImageProcessorPil(size={"shortest_edge": 40}, crop_size=SIDES)
+    return [library.AutoModel.from_config(config), processor]
 
 
 def _resnet(library: Any, changed: Mapping[str, Any]) -> list[Any]:
     config = library.ResNetConfig(embedding_size=8, hidden_sizes=[8, 8], depths=[1, 1], layer_type="basic", **changed)
-    reader = library.ConvNextImageProcessorPil(size={"shortest_edge": 32}, crop_pct=0.875)
-    return [library.AutoModelForImageClassification.from_config(config), reader]
+    processor = library.ConvNextImageProcessorPil(size={"shortest_edge": 32}, crop_pct=0.875)
+    return [library.AutoModelForImageClassification.from_config(config), processor]
 
 
 def _vjepa2(library: Any, changed: Mapping[str, Any]) -> list[Any]:
-    guess = {"pred_hidden_size": 24, "pred_num_attention_heads": 2, "pred_num_hidden_layers": 1}
+    predictor = {"pred_hidden_size": 24, "pred_num_attention_heads": 2, "pred_num_hidden_layers": 1}
     config = library.VJEPA2Config(
         hidden_size=32, num_hidden_layers=1, num_attention_heads=2, mlp_ratio=1, crop_size=32, num_pooler_layers=1,
-        **{**guess, **changed},
+        **{**predictor, **changed},
     )  # fmt: skip
     kind = library.AutoModelForVideoClassification if "num_labels" in changed else library.AutoModel
     return [kind.from_config(config), library.VJEPA2VideoProcessor(crop_size=32)]
 
 
 def _videomae(library: Any, changed: Mapping[str, Any]) -> list[Any]:
-    guess = {f"decoder_{name}": size for name, size in SMALL.items()}
-    config = library.VideoMAEConfig(**SMALL, **guess, image_size=32, **changed)
+    decoder = {f"decoder_{name}": size for name, size in SMALL.items()}
+    config = library.VideoMAEConfig(**SMALL, **decoder, image_size=32, **changed)
     kind = library.AutoModelForVideoClassification if "num_labels" in changed else library.AutoModelForPreTraining
     return [kind.from_config(config), library.VideoMAEImageProcessorPil(size={"shortest_edge": 32}, crop_size=SIDES)]
 

@@ -10,7 +10,7 @@ from tests.video.numbered import numbered
 
 
 def image_folder(folder: Path, seed: int) -> None:
-    """Frames of a video as images, in place of those that were there."""
+    """Write the frames of a synthetic video as images, overwriting existing ones."""
     folder.mkdir(parents=True, exist_ok=True)
     write_video(folder.parent / "frames.mp4", seed=seed)
     with av.open(str(folder.parent / "frames.mp4")) as container:
@@ -20,7 +20,7 @@ def image_folder(folder: Path, seed: int) -> None:
 
 
 def write_images(folder: Path, names: list[str], **options: int) -> Path:
-    """Numbered frames as images of these names."""
+    """Write numbered frames as images with the given names."""
     folder.mkdir(parents=True, exist_ok=True)
     for number, name in enumerate(names):
         Image.fromarray(numbered(number)).save(folder / name, **options)

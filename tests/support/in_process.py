@@ -11,7 +11,7 @@ from tests.support.lab import do_all
 
 
 def in_this_process(file: Path, folder: Path, cores: int) -> Iterator[list[launcher.RuleProgress]]:
-    """What `run_workflow` does, without Snakemake's start and that of each job."""
+    """Mimic `run_workflow` without the start-up cost of Snakemake and of each job."""
     plan = make_plan(load_config(file), cores, config_name([file], {}), folder)
     do_all(plan)
     yield launcher.rule_progress(plan)

@@ -1,4 +1,4 @@
-"""A small data set of real videos, and a run of the whole pipeline without Snakemake's start-up between the jobs."""
+"""A small dataset of encoded videos, and helpers that run the whole pipeline without Snakemake."""
 
 import shutil
 from collections.abc import Callable, Iterator, Sequence
@@ -36,21 +36,21 @@ STEPS: dict[str, Callable[[Job], Receipt]] = {
 
 
 def order(plan: Plan) -> tuple[str, ...]:
-    """All rules but the report's, in the order in which they run."""
+    """Return all rules except `report`, in execution order."""
     return ("prepare", "index", "survey", *plan.stages.features, "train", "score", "evaluate")
 
 
 def write_video(
     path: Path, frames: int = 14, speed: float = 3.0, seed: int = 0, size: tuple[int, int] = (96, 72)
 ) -> None:
-    """A square that crosses a textured ground: H.264, 25 fps; `size` is width and height."""
+    """Write a square crossing a textured background as H.264 at 25 fps. `size` is (width, height)."""
     path.parent.mkdir(parents=True, exist_ok=True)
-    ground = np.random.default_rng(seed).integers(60, 160, (size[1], size[0], 3), np.uint8)
+    background = np.random.default_rng(seed).integers(60, 160, (size[1], size[0], 3), np.uint8)
     with av.open(str(path), "w") as container:
         stream = container.add_stream("libx264", rate=25, options={"crf": "12", "g": "10"})
         stream.width, stream.height, stream.pix_fmt = *size, "yuv420p"
         for number in range(frames):
-            image = ground.copy()
+            image = background.copy()
             left = int(8 + speed * number) % 70
             image[24:50, left : left + 22] = (230, 40, 40)
             container.mux(stream.encode(av.VideoFrame.from_ndarray(image, format="rgb24")))
@@ -58,13 +58,13 @@ def write_video(
 
 
 def do(plan: Plan, rule: str, batch: str) -> Receipt:
-    """Do one job."""
+    """Run one job."""
     job = Job(plan, rule, batch, 1)
     return STEPS[rule](job) if rule in STEPS else extract_batch(job, rule)
 
 
 def do_all(plan: Plan) -> None:
-    """Do every job of a plan in order."""
+    """Run every job of a plan in order."""
     for rule in order(plan):
         for batch in plan.batches.get(rule, ()):
             write_receipt(plan, do(plan, rule, batch.id))
@@ -73,14 +73,14 @@ def do_all(plan: Plan) -> None:
 
 
 class Lab:
-    """A folder with videos, a store and a work folder, as a user would have them."""
+    """A user's project folder, with videos, a store and a work folder."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self.videos = folder / "videos"
 
     def film(self) -> "Lab":
-        """Make the videos."""
+        """Write the videos."""
         for number in range(2):
             write_video(self.videos / "train" / f"walk {number}.mp4", seed=number)
         write_video(self.videos / "test" / "fußgänger.mp4", speed=3, seed=7)
@@ -103,31 +103,31 @@ class Lab:
         return make_plan(self.config(**changes), cores=2, named=named)
 
     def run(self, named: str = "config.yaml", **changes: Any) -> Plan:
-        """Plan the config that is `named` so, then do every job of the plan in order; the plan that was made."""
+        """Plan the config under the name `named`, run every job in order, and return the plan."""
         plan = self.plan(named, **changes)
         do_all(plan)
         return plan
 
 
 def planned(plan: Plan) -> dict[str, int]:
-    """Feature or step -> how many videos (or models) it has to work on; the survey is no work."""
+    """Return the number of planned videos (or models) per rule, excluding `survey`."""
     counts = {rule: sum(max(1, b.videos) for b in batches) for rule, batches in plan.batches.items()}
     counts.pop("survey", None)
     return counts
 
 
 def computed(plan: Plan) -> dict[str, Sequence[str]]:
-    """Rule -> what its jobs computed."""
-    found: dict[str, list[str]] = {}
+    """Return the names that each rule's jobs computed."""
+    by_rule: dict[str, list[str]] = {}
     for receipt in read_receipts(plan.folder):
         if receipt.computed and receipt.rule != "survey":
-            found.setdefault(receipt.rule, []).extend(receipt.computed)
-    return {rule: sorted(names) for rule, names in found.items()}
+            by_rule.setdefault(receipt.rule, []).extend(receipt.computed)
+    return {rule: sorted(names) for rule, names in by_rule.items()}
 
 
 @contextmanager
 def a_narrow_network() -> Iterator[None]:
-    """LBR-SPR with 4 channels in place of 32: a run needs any model, and this one trains in a moment."""
+    """Shrink LBR-SPR from 32 channels to 4, so that a run has a model that trains quickly."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(network.build_autoencoder, "__defaults__", (4,))
         yield
@@ -148,7 +148,7 @@ def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
 
 @pytest.fixture(scope="session")
 def template(tmp_path_factory: pytest.TempPathFactory) -> Lab:
-    """A lab after a whole run, made once; tests work on copies."""
+    """A lab after a full run, built once. Tests work on copies."""
     return _finished_lab(tmp_path_factory.getbasetemp() / "template")
 
 
@@ -162,7 +162,7 @@ def _finished_lab(folder: Path) -> Lab:
 
 @pytest.fixture
 def finished(template: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
-    """A lab after a whole run; its copied videos have been read again, since copies are other files."""
+    """A copy of the lab after a full run. Its videos are re-indexed, because the copies are new files."""
     shutil.copytree(template.folder, tmp_path, dirs_exist_ok=True)
     monkeypatch.chdir(tmp_path)
     copy = Lab(tmp_path)

@@ -19,14 +19,14 @@ HEIGHT, WIDTH = 120, 160
 
 
 def write_long_video(path: Path, frames: int) -> None:
-    """A textured ground with noise, and a square that crosses it again and again."""
+    """Write a square repeatedly crossing a noisy, textured background."""
     path.parent.mkdir(parents=True)
-    grounds = np.random.default_rng(0).integers(90, 110, (8, HEIGHT, WIDTH, 3), np.uint8)
+    backgrounds = np.random.default_rng(0).integers(90, 110, (8, HEIGHT, WIDTH, 3), np.uint8)
     with av.open(str(path), "w") as container:
         stream = container.add_stream("libx264", rate=25, options={"preset": "ultrafast", "crf": "20", "g": "50"})
         stream.width, stream.height, stream.pix_fmt = WIDTH, HEIGHT, "yuv420p"
         for number in range(frames):
-            image = grounds[number % len(grounds)].copy()
+            image = backgrounds[number % len(backgrounds)].copy()
             left = 8 * number % (WIDTH - 30)
             image[40:80, left : left + 30] = (230, 40, 40)
             container.mux(stream.encode(av.VideoFrame.from_ndarray(image, format="rgb24")))
@@ -35,30 +35,30 @@ def write_long_video(path: Path, frames: int) -> None:
 
 @dataclass(frozen=True)
 class Peak:
-    """Most bytes that were resident: of the process that computes, and of it together with its children."""
+    """Peak resident bytes of the main process (`own`), and including its children (`total`)."""
 
     own: int = 0
     total: int = 0
 
 
 def watched(project: Path, program: str, *arguments: str) -> tuple[Peak, str]:
-    """The peak of a Python program that is started as jobs are, and what it printed."""
+    """Run a Python program in a job's environment, and return its peak memory and stdout."""
     command = [sys.executable, "-c", program, *arguments]
     environment = {**os.environ, **dict([HUGE_PAGES_ENV])}
     pipe = subprocess.PIPE
     with subprocess.Popen(command, cwd=project, env=environment, stdout=pipe, stderr=pipe, text=True) as jobs:
         peak = Peak()
-        for seen in resident(jobs):
-            peak = Peak(max(peak.own, seen.own), max(peak.total, seen.total))
+        for sample in resident(jobs):
+            peak = Peak(max(peak.own, sample.own), max(peak.total, sample.total))
         output, errors = jobs.communicate()
     assert jobs.returncode == 0, errors
     return peak, output
 
 
 def resident(process: subprocess.Popen[str]) -> Iterator[Peak]:
-    """Resident bytes of a process and its children, looked at fifty times a second until it ends.
+    """Sample the resident bytes of a process and its children at 50 Hz until it exits.
 
-    Memory that both hold (the ring of decoded frames) counts twice in the total.
+    Shared memory (the ring buffer of decoded frames) counts twice in the total.
     """
     root = psutil.Process(process.pid)
     while process.poll() is None:

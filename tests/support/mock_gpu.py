@@ -1,6 +1,6 @@
-"""A stand-in for a GPU on machines without one: torch's device `meta`, whose tensors have shapes but no numbers.
+"""A mock GPU based on torch's `meta` device, whose tensors have shapes but no values.
 
-A tensor that was left on the CPU fails at its line, as on a GPU. Pinned memory and half precision are not tried.
+A tensor left on the CPU raises where it is used, as on a real GPU. Pinned memory and half precision are not covered.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -18,20 +18,21 @@ from features.extract.feature import Machine
 
 GPU = Machine("meta", batch=2)
 aten = torch.ops.aten
-# Their second argument, the rows, may be on the CPU.
-INDEXING = (aten.index, aten.index_put, aten.index_put_, aten._index_put_impl_)
-# On a GPU they keep fewer bits if nobody forbids it.
-PRODUCTS = (aten.convolution, aten.mm, aten.addmm, aten.bmm, aten.baddbmm)
-# Random parameters take seconds, and the GPU forgets them.
-DRAWING = (aten.normal_.default, aten.uniform_.default)
+# The second argument of these operations, the indices, may be on the CPU.
+INDEXING_OPS = (aten.index, aten.index_put, aten.index_put_, aten._index_put_impl_)
+# On a GPU, these run in reduced precision unless TF32 is disabled.
+MATMUL_OPS = (aten.convolution, aten.mm, aten.addmm, aten.bmm, aten.baddbmm)
+# Random initialization takes seconds, and the meta device discards the values anyway.
+RANDOM_INIT_OPS = (aten.normal_.default, aten.uniform_.default)
 
 
 class Gpu(TorchDispatchMode):
-    """Refuses what a GPU refuses; `meta` alone lets many operations pass. What is copied to the CPU becomes zeros.
+    """A dispatch mode that rejects what a GPU rejects; `meta` alone is too permissive.
 
-    It also refuses products in TF32. Single numbers may be on the CPU, as with a GPU.
+    It also rejects matrix products in TF32. Scalars may be on the CPU, as with a real GPU. Tensors copied to the CPU
+    become zeros.
 
-    steps  number of operations on the GPU
+    steps  number of operations run on the GPU
     """
 
     def __init__(self) -> None:
@@ -41,38 +42,40 @@ class Gpu(TorchDispatchMode):
     def __torch_dispatch__(
         self, func: Any, types: Sequence[type], args: Sequence[Any] = (), kwargs: Mapping[str, Any] | None = None
     ) -> Any:
-        named, given = kwargs or {}, tensors(args, kwargs)
-        if not any(tensor.is_meta for tensor in given):
-            return args[0] if func in DRAWING else func(*args, **named)
-        with self:  # an operation that consists of others comes back as these
-            found = func.decompose(*args, **named)
-        if found is not NotImplemented:
-            return found
+        keywords, inputs = kwargs or {}, tensors(args, kwargs)
+        if not any(tensor.is_meta for tensor in inputs):
+            return args[0] if func in RANDOM_INIT_OPS else func(*args, **keywords)
+        with self:  # the parts of a composite operation are dispatched here again
+            result = func.decompose(*args, **keywords)
+        if result is not NotImplemented:
+            return result
         self.steps += 1
-        if func.overloadpacket in PRODUCTS and torch.backends.cudnn.allow_tf32:
+        if func.overloadpacket in MATMUL_OPS and torch.backends.cudnn.allow_tf32:
             raise RuntimeError(f"{func} is called in TF32, so a GPU gives other numbers than a CPU; see devices.exact")
-        if func in MOVING:
-            return MOVING[func](*args, **named)
-        if func.overloadpacket in INDEXING and args[0].is_meta:
-            given = tensors(args[0], args[2:])
-        if left := [tuple(tensor.shape) for tensor in given if not tensor.is_meta and tensor.ndim]:
-            raise RuntimeError(f"{func} is called on the GPU with tensors that are on the CPU, of the shapes {left}")
-        return func(*args, **named)
+        if func in TRANSFER_OPS:
+            return TRANSFER_OPS[func](*args, **keywords)
+        if func.overloadpacket in INDEXING_OPS and args[0].is_meta:
+            inputs = tensors(args[0], args[2:])
+        if cpu_shapes := [tuple(tensor.shape) for tensor in inputs if not tensor.is_meta and tensor.ndim]:
+            raise RuntimeError(
+                f"{func} is called on the GPU with tensors that are on the CPU, of the shapes {cpu_shapes}"
+            )
+        return func(*args, **keywords)
 
 
 def tensors(*values: Any) -> list[Tensor]:
     return [value for value in tree_leaves(values) if isinstance(value, Tensor)]
 
 
-def copied(tensor: Tensor, device: torch.device | None = None, **named: Any) -> Tensor:
+def copy_tensor(tensor: Tensor, device: torch.device | None = None, **named: Any) -> Tensor:
     if device == torch.device("cpu"):
         return torch.zeros_like(tensor, device=device, dtype=named.get("dtype"))
     return aten._to_copy(tensor, device=device, **named)
 
 
-# What moves numbers between the devices.
-MOVING: dict[Any, Callable[..., Any]] = {
-    aten._to_copy.default: copied,
+# Operations that move values between devices.
+TRANSFER_OPS: dict[Any, Callable[..., Any]] = {
+    aten._to_copy.default: copy_tensor,
     aten.copy_.default: lambda target, source, non_blocking=False: target,
     aten._local_scalar_dense.default: lambda tensor: torch.zeros((), dtype=tensor.dtype).item(),
 }
@@ -80,11 +83,11 @@ MOVING: dict[Any, Callable[..., Any]] = {
 
 @contextmanager
 def gpu() -> Iterator[Gpu]:
-    """Torch with this GPU, for code that runs on the machine `GPU`. Every mask chooses everything."""
+    """Enable the mock GPU for code that runs on the machine `GPU`. Boolean masks select every element."""
     with (
         patch("torch.autocast", lambda *_, **__: nullcontext()),
         patch("torch.optim.optimizer._get_fused_kernels_supported_devices", lambda: ["meta"]),
         shapes.patch(meta_nonzero_assume_all_nonzero=True),
-        Gpu() as found,
+        Gpu() as mode,
     ):
-        yield found
+        yield mode

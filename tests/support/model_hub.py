@@ -1,4 +1,4 @@
-"""A stand-in for the Hugging Face hub on loopback: the endpoints that its client uses for models."""
+"""A mock Hugging Face Hub on loopback, with the endpoints that the client uses for models."""
 
 import hashlib
 import json
@@ -14,12 +14,12 @@ Files = dict[str, bytes]
 
 
 class ModelHub(BaseHTTPRequestHandler):
-    """Models with their files.
+    """A request handler that serves model repositories.
 
     commits  name -> commit -> path -> content; the last commit is `main`
-    gated    names of models whose files need consent
-    broken   how many answers break off in the middle
-    down     every answer is 503
+    gated    names of gated models
+    broken   number of responses to truncate
+    down     whether every response is a 503
     """
 
     commits: ClassVar[dict[str, dict[str, Files]]]
@@ -29,7 +29,7 @@ class ModelHub(BaseHTTPRequestHandler):
 
     @classmethod
     def add(cls, name: str, folder: Path, **changed: bytes) -> str:
-        """A commit with the files of a folder, and `changed` ones."""
+        """Add a commit with a folder's files, overridden by `changed`, and return its hash."""
         files = {path.name: path.read_bytes() for path in sorted(folder.iterdir()) if path.is_file()}
         files |= {name.replace("__", "."): content for name, content in changed.items()}
         commit = hashlib.sha1(b"".join(files.values()), usedforsecurity=False).hexdigest()
@@ -45,22 +45,24 @@ class ModelHub(BaseHTTPRequestHandler):
         if self.down:
             return self._send(b"", 503)
         path = self.path.partition("?")[0].removeprefix("/api/models").strip("/")
-        owner, model, what, *rest = [*path.split("/"), "", ""]
+        owner, model, endpoint, *rest = [*path.split("/"), "", ""]
         name = f"{owner}/{model}"
-        known = self.commits.get(name)
-        if known is None:
+        history = self.commits.get(name)
+        if history is None:
             return self._send(b"", 401, {"X-Error-Code": "RepoNotFound"})
-        wanted = rest[0] if rest and rest[0] else "main"
-        commit = [*known][-1] if wanted == "main" else next((each for each in known if each.startswith(wanted)), "")
+        revision = rest[0] if rest and rest[0] else "main"
+        commit = (
+            [*history][-1] if revision == "main" else next((each for each in history if each.startswith(revision)), "")
+        )
         if not commit:
             return self._send(b"", 404, {"X-Error-Code": "RevisionNotFound"})
-        files = known[commit]
-        if what == "tree":
-            found = [
+        files = history[commit]
+        if endpoint == "tree":
+            entries = [
                 {"type": "file", "path": path, "size": len(files[path]), "oid": _tag(files[path])} for path in files
             ]
-            return self._send(json.dumps(found).encode())
-        if what != "resolve":
+            return self._send(json.dumps(entries).encode())
+        if endpoint != "resolve":
             return self._send(json.dumps({"id": name, "sha": commit, "siblings": [], "tags": []}).encode())
         if name in self.gated:
             return self._send(b"", 403, {"X-Error-Code": "GatedRepo"})
@@ -84,7 +86,7 @@ def _tag(content: bytes) -> str:
 
 @contextmanager
 def running_model_hub() -> Iterator[type[ModelHub]]:
-    """The hub's client speaks with the stand-in while the context lasts."""
+    """Point the Hub client at a mock hub for the duration of the context."""
     hub = type("Running", (ModelHub,), {"commits": {}, "gated": set(), "broken": 0})
     with served(hub):
         yield hub

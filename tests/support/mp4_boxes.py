@@ -7,7 +7,7 @@ SINCE_1904 = 3_881_292_780  # seconds to 2026-12-28 08:53:00 UTC
 
 
 def mp4(path: Path, created: int, seconds: int, open_for: int = 0, version: int = 0) -> Path:
-    """A file with the boxes that say when it was made, and no pictures."""
+    """Write an MP4 file that has a creation time but no frames."""
     times = struct.pack(">QQIQ" if version else ">IIII", created, created + open_for, 1000, 1000 * seconds)
     header = bytes([version, 0, 0, 0]) + times + bytes(80)
     inner = struct.pack(">I4s", 8 + len(header), b"mvhd") + header

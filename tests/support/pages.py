@@ -7,7 +7,7 @@ from tests.support.lab import Lab
 
 
 def page_text(lab: Lab) -> str:
-    """What a reader reads on the page, tags and pictures left out."""
+    """Return the visible text of the report, without tags and images."""
     html = (lab.folder / "work" / "report.html").read_text(encoding="utf-8").partition("<body>")[2]
     return " ".join(re.sub(r"<[^>]*>", "", html).split())
 
@@ -16,7 +16,7 @@ VOID = {"meta", "link", "img", "br", "hr", "input"}
 
 
 class Page(HTMLParser):
-    """What a page holds; fails where tags are not closed in order."""
+    """The tags and text of a page. Parsing fails if tags are not properly nested."""
 
     def __init__(self, html: str) -> None:
         super().__init__()

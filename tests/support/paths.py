@@ -1,4 +1,4 @@
-"""Where tests find the repository and their data."""
+"""Paths of the repository and of the test data."""
 
 import os
 from pathlib import Path

@@ -10,6 +10,6 @@ def opcodes(*parts: Any) -> bytes:
 
 
 def nested(times: int, depth: int) -> bytes:
-    """A dict whose key is a tuple in a tuple in a tuple: to find its place, all of them are looked at."""
+    """Return a pickled dict whose key is a deeply nested tuple, so hashing it visits every level."""
     more = {1: opcodes("TUPLE1"), 2: opcodes("DUP", "TUPLE2")}[times]
     return opcodes("EMPTY_DICT", "EMPTY_TUPLE") + more * depth + opcodes("NONE", "SETITEM", "STOP")

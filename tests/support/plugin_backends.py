@@ -1,4 +1,4 @@
-"""A package with a backend for each feature, of which no conformance test knows."""
+"""A plugin package with a backend for each feature, unknown to the conformance tests."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
@@ -27,13 +27,13 @@ BACKENDS = {
 
 
 def install(folder: Path, groups: Mapping[str, Mapping[str, str]]) -> Path:
-    """Write what `pip install` leaves of a package with these entry points; `folder` belongs on Python's path."""
+    """Write the dist-info of a package with these entry points. `folder` must be on `sys.path`."""
     package = folder / "newcomers-1.0.dist-info"
     package.mkdir(parents=True)
     (package / "METADATA").write_text("Metadata-Version: 2.1\nName: newcomers\nVersion: 1.0\n")
     with (package / "entry_points.txt").open("w") as file:
-        for group, found in groups.items():
-            file.writelines([f"[{group}]\n", *(f"{name} = {value}\n" for name, value in found.items())])
+        for group, entries in groups.items():
+            file.writelines([f"[{group}]\n", *(f"{name} = {value}\n" for name, value in entries.items())])
     return folder
 
 
@@ -46,7 +46,7 @@ class BrightRecipe(BoxBackendRecipe):
 
 
 class Bright(BoxBackend):
-    """One box around all that is bright."""
+    """A detector that returns one box around all bright pixels."""
 
     def boxes(self, block: FrameBlock, found: Sequence[np.ndarray]) -> list[np.ndarray]:
         return [unscored_rows(corners(frame.max(axis=2) > 100)) for frame in block.frames]
@@ -65,7 +65,7 @@ class BrightestRecipe(PoseBackendRecipe):
 
 
 class Brightest(PoseBackend):
-    """A person whose joints all lie at the brightest pixel."""
+    """A pose estimator that puts all joints of one person at the brightest pixel."""
 
     def poses(self, video: VideoInput) -> Iterator[FramePoses]:
         for block in video.blocks(4):
@@ -84,7 +84,7 @@ class RankedRecipe(TrackBackendRecipe):
 
 
 class Ranked(TrackBackend):
-    """The leftmost is 0 in every frame, the next is 1."""
+    """A tracker that numbers the detections of each frame from left to right."""
 
     def track(self, video: VideoInput, detections: Detections, progress: Progress) -> TrackingResult:
         order = canonical_order(detections)
@@ -105,7 +105,7 @@ class ColourRecipe(ClipBackendRecipe):
 
 
 class Colour(ClipBackend):
-    """The mean colour of sixteen frames."""
+    """A clip feature: the mean color of 16 frames."""
 
     def clips(self, video: VideoInput, progress: Progress) -> Iterator[ClipRows]:
         first = 0

@@ -1,4 +1,4 @@
-"""A small store with flow of two videos, for tests of commands."""
+"""A small store with the flow of two videos, for CLI tests."""
 
 import numpy as np
 

@@ -7,11 +7,11 @@ from contextlib import suppress
 
 
 def serve(data: bytes, times: int, silent: float = 0.0) -> str:
-    """The address of a camera that sends this so many times. Before it closes a connection, it is silent."""
+    """Serve `data` to `times` connections and return the URL. Each stalls for `silent` seconds before closing."""
     server = socket.create_server(("127.0.0.1", 0))
 
     def send(connection: socket.socket) -> None:
-        with connection, suppress(OSError):  # nobody listens any more
+        with connection, suppress(OSError):  # the client has disconnected
             connection.sendall(data)
             time.sleep(silent)
 

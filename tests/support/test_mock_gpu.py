@@ -1,4 +1,4 @@
-"""The stand-in for a GPU finds tensors that were left on the CPU, and nothing else."""
+"""The mock GPU detects tensors left on the CPU, without false positives."""
 
 from collections.abc import Callable
 
@@ -13,7 +13,7 @@ from tests.support.mock_gpu import gpu
 
 
 class Shifted(nn.Module):
-    """A network whose `shift` is no buffer, unless it is `registered`: it does not move with the network."""
+    """A network whose `shift` follows it to another device only if `registered` as a buffer."""
 
     def __init__(self, registered: bool) -> None:
         super().__init__()
@@ -22,23 +22,23 @@ class Shifted(nn.Module):
             del self.shift
             self.register_buffer("shift", torch.ones(3))
 
-    def forward(self, given: Tensor) -> Tensor:
-        return given + self.shift
+    def forward(self, x: Tensor) -> Tensor:
+        return x + self.shift
 
 
 MISTAKES: dict[str, Callable[[Tensor], Tensor]] = {
-    "a new tensor without its device": lambda given: given * torch.ones(3),
+    "a new tensor without its device": lambda x: x * torch.ones(3),
     "a tensor that is no buffer": Shifted(registered=False).to("meta"),
     "a layer that was not moved": nn.Linear(3, 3),
-    "a table that was not moved": lambda given: functional.embedding(given.argmax(1), torch.ones(9, 3)),
-    "places that were not moved": lambda given: given.gather(1, torch.zeros(2, 1, dtype=torch.int64)),
-    "a target that was not moved": lambda given: functional.cross_entropy(given, torch.zeros(2, dtype=torch.int64)),
+    "a table that was not moved": lambda x: functional.embedding(x.argmax(1), torch.ones(9, 3)),
+    "places that were not moved": lambda x: x.gather(1, torch.zeros(2, 1, dtype=torch.int64)),
+    "a target that was not moved": lambda x: functional.cross_entropy(x, torch.zeros(2, dtype=torch.int64)),
 }
-SOUND: dict[str, Callable[[Tensor], Tensor]] = {
+CORRECT: dict[str, Callable[[Tensor], Tensor]] = {
     "a buffer": Shifted(registered=True).to("meta"),
-    "a number": lambda given: given * torch.tensor(2.0) + given.sum().item(),
-    "rows": lambda given: given[torch.tensor([1, 0])],
-    "a mask": lambda given: given[given.sum(1) > 0],
+    "a number": lambda x: x * torch.tensor(2.0) + x.sum().item(),
+    "rows": lambda x: x[torch.tensor([1, 0])],
+    "a mask": lambda x: x[x.sum(1) > 0],
 }
 
 
@@ -48,11 +48,11 @@ def run(function: Callable[[Tensor], Tensor]) -> np.ndarray:
 
 
 @pytest.mark.parametrize("mistake", MISTAKES)
-def test_a_mistake_is_found(mistake: str) -> None:
+def test_tensor_left_on_cpu_raises(mistake: str) -> None:
     with pytest.raises(RuntimeError, match="tensors that are on the CPU"):
         run(MISTAKES[mistake])
 
 
-@pytest.mark.parametrize("code", SOUND)
-def test_sound_code_runs_to_its_end(code: str) -> None:
-    assert run(SOUND[code]).shape == (2, 3)
+@pytest.mark.parametrize("code", CORRECT)
+def test_correct_code_runs(code: str) -> None:
+    assert run(CORRECT[code]).shape == (2, 3)

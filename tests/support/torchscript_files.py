@@ -7,7 +7,7 @@ from torch import Tensor, nn
 
 
 class Part(nn.Module):
-    """A network with parameters of its own, parts, and a buffer."""
+    """A network with a parameter, submodules and a buffer."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -16,9 +16,9 @@ class Part(nn.Module):
         self.register_buffer("input_resolution", torch.tensor(224))
 
     def forward(self, values: Tensor) -> Tensor:
-        """Any result will do."""
-        found: Tensor = self.layers(values) @ self.proj
-        return found
+        """Return an arbitrary result."""
+        output: Tensor = self.layers(values) @ self.proj
+        return output
 
 
 def write_program(path: Path) -> nn.Module:

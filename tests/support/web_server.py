@@ -1,4 +1,4 @@
-"""A web server on loopback that serves a folder, and fails as real ones do."""
+"""A loopback web server that serves a folder and can simulate failures."""
 
 import re
 import threading
@@ -14,17 +14,17 @@ from pathlib import Path
 
 @dataclass
 class Web:
-    """How the server behaves.
+    """The server's settings and request log.
 
-    lists    it has index pages of its folders
-    absent   the status of what is not there
-    heads    it answers HEAD
-    lengths  it tells the size of its answers
-    ranges   it sends parts of files
-    fails    pattern of a path -> the status of its answers; `cut` ends one in the middle, `drop` ends the connection at
-             once, `silent` later, and `page` sends a page for people
-    times    so many requests fail, and the others are answered
-    headers  sent with each failure
+    lists    whether folders have index pages
+    absent   status code for missing files
+    heads    whether HEAD is supported
+    lengths  whether responses have a Content-Length
+    ranges   whether range requests are supported
+    fails    path pattern -> status code or failure mode: `cut` truncates the response, `drop` closes the connection
+             immediately, `silent` closes it after a delay, and `page` sends an HTML sign-in page
+    times    number of requests that fail before the server recovers
+    headers  headers sent with each failure
     asked    method and path of each request
     """
 
@@ -41,12 +41,12 @@ class Web:
     asked: list[tuple[str, str]] = field(default_factory=list)
 
     def failure(self, path: str) -> int | str | None:
-        """How this request fails, if it does."""
-        found = next((how for part, how in self.fails.items() if re.search(part, path)), None)
-        if found is None or self.times == 0:
+        """Return the failure mode for this request, or None."""
+        failure = next((mode for pattern, mode in self.fails.items() if re.search(pattern, path)), None)
+        if failure is None or self.times == 0:
             return None
         self.times -= 1
-        return found
+        return failure
 
 
 class Handler(SimpleHTTPRequestHandler):
@@ -86,19 +86,19 @@ class Handler(SimpleHTTPRequestHandler):
         elif path.is_file():
             self._file(path.read_bytes(), cut=failure == "cut")
         else:
-            # As object storage says it, whose owner may allow to get files and not to list them.
+            # Mimic object storage, which may permit reading files but not listing them.
             code = "NoSuchKey" if self.web.absent == 404 else "AccessDenied"
             text = f"<Error><Code>{code}</Code><Message>{code}</Message></Error>"
             self._send(self.web.absent, text.encode(), {"Content-Type": "application/xml"})
 
     def _file(self, content: bytes, cut: bool) -> None:
-        asked = re.fullmatch(r"bytes=(\d+)-(\d*)", self.headers.get("Range", "")) if self.web.ranges else None
-        if asked is None:
+        byte_range = re.fullmatch(r"bytes=(\d+)-(\d*)", self.headers.get("Range", "")) if self.web.ranges else None
+        if byte_range is None:
             return self._send(200, content, cut=cut)
-        first, last = int(asked[1]), int(asked[2] or len(content))
+        first, last = int(byte_range[1]), int(byte_range[2] or len(content))
         part = content[first : last + 1]
-        where = {"Content-Range": f"bytes {first}-{first + len(part) - 1}/{len(content)}"}
-        return self._send(206, part, where, cut)
+        headers = {"Content-Range": f"bytes {first}-{first + len(part) - 1}/{len(content)}"}
+        return self._send(206, part, headers, cut)
 
     def _send(self, status: int, content: bytes, headers: dict[str, str] | None = None, cut: bool = False) -> None:
         self.send_response(status)
@@ -117,7 +117,7 @@ class Handler(SimpleHTTPRequestHandler):
 
 @contextmanager
 def serving(folder: Path) -> Iterator[Web]:
-    """A server of this folder. Change its attributes to make it misbehave."""
+    """Serve a folder. Set attributes of the yielded `Web` to simulate failures."""
     web = Web(folder)
     with ThreadingHTTPServer(("127.0.0.1", 0), partial(Handler, web)) as server:
         server.daemon_threads = True

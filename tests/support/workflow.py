@@ -18,7 +18,7 @@ NOTHING: Mapping[str, Any] = MappingProxyType({})
 def snakemake(
     lab: Lab, *words: str, asked: Mapping[str, Any] = NOTHING, **config: str
 ) -> subprocess.CompletedProcess[str]:
-    """Run Snakemake in the lab's folder, with its config as `config.yaml`; `asked` changes what is in the file."""
+    """Run Snakemake in the lab's folder with its config as `config.yaml`. `asked` overrides values in the file."""
     command = command_line(lab, *words, asked=asked, **config)
     environment = {key: value for key, value in os.environ.items() if key != "FEATURES_PLAN"}
     return subprocess.run(command, cwd=lab.folder, env=environment, capture_output=True, text=True, check=False)
