@@ -1,4 +1,4 @@
-"""Writes sources that need a display adjustment."""
+"""Helpers that write sources that need a display adjustment."""
 
 from collections.abc import Sequence
 from fractions import Fraction
@@ -94,6 +94,6 @@ def frames_of(path: Path, index: VideoIndex | None = None, **options: Any) -> np
     return np.concatenate(list(read_blocks(path, index or make_index(path), Sampling(), 8, **options)))
 
 
-def error(found: np.ndarray, expected: np.ndarray) -> float:
+def error(actual: np.ndarray, expected: np.ndarray) -> float:
     """The mean absolute difference of two images."""
-    return float(np.abs(found.astype(float) - expected).mean())
+    return float(np.abs(actual.astype(float) - expected).mean())

@@ -1,4 +1,4 @@
-"""A decoding process that does what the name of the video says: crash, hang, eat memory."""
+"""A decoder process that crashes, hangs or exhausts memory, depending on the video's name."""
 
 import os
 import signal
@@ -9,11 +9,11 @@ from typing import Any
 
 from features.video import worker
 
-honest_probe, honest_decord = worker.probe_source, worker.read_decord
+real_probe, real_decord = worker.probe_source, worker.read_decord
 
 
 def misbehave(path: Path, beat: Any) -> Any:
-    """Index a video, or fail as its name says."""
+    """Index a video, or fail in the way that its name selects."""
     if "crash" in path.name:
         os.kill(os.getpid(), signal.SIGSEGV)
     if "hang" in path.name:
@@ -24,12 +24,12 @@ def misbehave(path: Path, beat: Any) -> Any:
             hoard.append(bytearray(1 << 26))
     if "babble" in path.name:
         print("a library that prints", flush=True)
-    return honest_probe(path, beat)
+    return real_probe(path, beat)
 
 
 def misread(path: Path, *more: Any) -> Iterator[Any]:
-    """Decode with decord, or crash or hang in the middle of the video if its name says so."""
-    for number, frame in enumerate(honest_decord(path, *more)):
+    """Decode with decord, but crash or hang mid-video if the name selects that."""
+    for number, frame in enumerate(real_decord(path, *more)):
         if number == 13 and "segfault" in path.name:
             os.kill(os.getpid(), signal.SIGSEGV)
         if number == 13 and "stall" in path.name:
@@ -38,6 +38,6 @@ def misread(path: Path, *more: Any) -> Iterator[Any]:
 
 
 def main(shared: int, memory: int, threads: int) -> None:
-    """The honest worker with a dishonest decoder."""
+    """Run the real worker with the faulty decoder functions."""
     worker.probe_source, worker.read_decord = misbehave, misread
     worker.main(shared, memory, threads)

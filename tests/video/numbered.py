@@ -1,7 +1,7 @@
-"""Videos whose frames carry their own number, so that a test sees which frame it was given.
+"""Videos whose frames encode their own number, so that a test can identify each frame.
 
-Bit b of the number is a block in the rows 8 to 39 and the columns 8 + 18 b to 25 + 18 b: bright is 1, dark is 0. Below
-it a texture moves. (The code of ../shared/data/neutral/decode.)
+Bit b of the number is a block in rows 8 to 39 and columns 8 + 18 b to 25 + 18 b: bright is 1, dark is 0. A texture
+moves below it. The videos of the decoding test set use the same encoding.
 """
 
 from collections.abc import Iterable, Sequence
@@ -27,13 +27,13 @@ def numbered(number: int, width: int = WIDTH, height: int = HEIGHT) -> np.ndarra
 
 
 def number_of(frame: np.ndarray) -> int:
-    """The number that a frame carries."""
+    """Return the number encoded in a frame."""
     bright = [frame[14:34, 13 + 18 * bit : 21 + 18 * bit, 1].mean() > 128 for bit in range(BITS)]
     return sum(1 << bit for bit, one in enumerate(bright) if one)
 
 
 def numbers_of(blocks: Iterable[np.ndarray]) -> list[int]:
-    """The numbers of all frames of some blocks."""
+    """Return the numbers of all frames in the blocks."""
     return [number_of(frame) for block in blocks for frame in block]
 
 
@@ -74,7 +74,7 @@ def write_video(
 
 
 def copy_stream(source: Path, target: Path, first_packet: int = 0, shift_seconds: float = 0.0, **options: str) -> Path:
-    """The packets of a video from one on, not encoded again, each `shift_seconds` later."""
+    """Remux a video from `first_packet` on, shifting its timestamps by `shift_seconds`."""
     with av.open(str(source)) as old, av.open(str(target), "w", options=options) as new:
         stream: Any = new.add_stream_from_template(old.streams.video[0])
         packets = [packet for packet in old.demux(old.streams.video[0]) if packet.dts is not None]
@@ -87,7 +87,7 @@ def copy_stream(source: Path, target: Path, first_packet: int = 0, shift_seconds
 
 
 def cut_bytes(source: Path, target: Path, share: float) -> Path:
-    """The first part of a file."""
+    """Copy the first fraction of a file."""
     data = source.read_bytes()
     target.write_bytes(data[: int(len(data) * share)])
     return target

@@ -1,4 +1,4 @@
-"""A decoder that crashes, hangs or eats memory costs its video, and nothing else."""
+"""A decoder that crashes, hangs or exhausts memory fails only its own video."""
 
 import gc
 import os
@@ -21,7 +21,7 @@ from tests.video.numbered import numbers_of, write_video
 
 @pytest.fixture(autouse=True)
 def no_decoders_left():
-    """Each test starts and ends without decoding processes."""
+    """Start and end each test without decoder processes."""
     stop_idle_decoders()
     yield
     stop_idle_decoders()
@@ -29,7 +29,7 @@ def no_decoders_left():
 
 
 def decoders() -> list[psutil.Process]:
-    """The decoding processes of this process; other tests may have left children of other kinds."""
+    """Return the decoder processes among our children; other tests may have left other children."""
     return [child for child in psutil.Process().children() if "import main; main(" in command_of(child)]
 
 
@@ -48,7 +48,7 @@ def command_of(child: psutil.Process) -> str:
         ("eat.mp4", 60.0, "needs more memory than is allowed"),
     ],
 )
-def test_the_video_fails_with_the_reason_and_the_batch_goes_on(
+def test_video_fails_with_the_reason_and_the_batch_continues(
     tmp_path: Path, name: str, silence: float, reason: str
 ) -> None:
     limits = DecoderLimits(silence, GIB, "tests.video.faulty")
@@ -59,7 +59,7 @@ def test_the_video_fails_with_the_reason_and_the_batch_goes_on(
     assert make_index(after, limits).frames == 5
 
 
-def test_what_a_library_prints_is_no_answer(tmp_path: Path) -> None:
+def test_library_output_does_not_corrupt_the_protocol(tmp_path: Path) -> None:
     assert make_index(write_video(tmp_path / "babble.mp4", 5), DecoderLimits(worker="tests.video.faulty")).frames == 5
 
 
@@ -74,9 +74,7 @@ def test_one_process_serves_many_videos(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("signal_, reason", [(signal.SIGKILL, "SIGKILL"), (signal.SIGSTOP, "no frame for 2 s")])
-def test_a_decoder_lost_in_the_middle_of_a_video_is_replaced(
-    tmp_path: Path, signal_: signal.Signals, reason: str
-) -> None:
+def test_decoder_lost_mid_video_is_replaced(tmp_path: Path, signal_: signal.Signals, reason: str) -> None:
     video = write_video(tmp_path / "a.mp4", 300)
     limits = DecoderLimits(silence=2.0)
     index = make_index(video, limits)
@@ -88,7 +86,7 @@ def test_a_decoder_lost_in_the_middle_of_a_video_is_replaced(
     assert numbers_of(read_blocks(video, index, Sampling(), 64, limits=limits)) == list(range(300))
 
 
-def test_a_reader_left_in_the_middle_ends_its_process(tmp_path: Path) -> None:
+def test_closing_a_reader_mid_video_stops_its_process(tmp_path: Path) -> None:
     video = write_video(tmp_path / "a.mp4", 300)
     blocks = read_blocks(video, make_index(video), Sampling(), 4)
     next(blocks)
@@ -96,19 +94,19 @@ def test_a_reader_left_in_the_middle_ends_its_process(tmp_path: Path) -> None:
     assert decoders() == []
 
 
-def test_a_reader_forgotten_in_the_middle_ends_its_process(tmp_path: Path) -> None:
-    """As after a failed test, whose frames refer to each other: Python finds them later, and ends them in any order."""
+def test_garbage_collected_reader_stops_its_process(tmp_path: Path) -> None:
+    """A failed test leaves such reference cycles, which Python finalises later and in any order."""
     video = write_video(tmp_path / "a.mp4", 300)
-    circle: list[object] = [read_blocks(video, make_index(video), Sampling(), 4)]
-    circle.append(circle)
-    next(circle[0])
-    del circle
-    with warnings.catch_warnings(record=True, action="always") as said:
+    cycle: list[object] = [read_blocks(video, make_index(video), Sampling(), 4)]
+    cycle.append(cycle)
+    next(cycle[0])
+    del cycle
+    with warnings.catch_warnings(record=True, action="always") as caught:
         gc.collect()
-    assert decoders() == [] and [str(each.message) for each in said] == []
+    assert decoders() == [] and [str(each.message) for each in caught] == []
 
 
-def test_a_reader_that_has_all_frames_leaves_its_process_to_the_next_video(tmp_path: Path) -> None:
+def test_exhausted_reader_releases_its_process_for_reuse(tmp_path: Path) -> None:
     video = write_video(tmp_path / "a.mp4", 20)
     index = make_index(video)
     (process,) = decoders()
@@ -127,10 +125,10 @@ def test_a_decoder_does_not_outlive_its_parent(tmp_path: Path) -> None:
         "path = Path(sys.argv[1]); blocks = read_blocks(path, make_index(path), Sampling(), 4); next(blocks)\n"
         "print(psutil.Process().children()[0].pid, flush=True); os.kill(os.getpid(), 9)"
     )
-    answer = subprocess.run([sys.executable, "-c", code, str(video)], capture_output=True, text=True, check=False)
+    result = subprocess.run([sys.executable, "-c", code, str(video)], capture_output=True, text=True, check=False)
     with pytest.raises(psutil.NoSuchProcess):
-        psutil.Process(int(answer.stdout)).wait(60)
-        psutil.Process(int(answer.stdout))
+        psutil.Process(int(result.stdout)).wait(60)
+        psutil.Process(int(result.stdout))
 
 
 def test_processes_are_not_shared_with_a_fork(tmp_path: Path) -> None:
@@ -146,7 +144,7 @@ def test_processes_are_not_shared_with_a_fork(tmp_path: Path) -> None:
     assert decoders() == [mine]
 
 
-def test_a_worker_that_does_not_start_is_no_fault_of_the_video() -> None:
+def test_worker_startup_failure_is_not_a_source_error() -> None:
     with (
         pytest.raises(FeaturesError, match=r"cannot start the decoder process .*No module named 'absent'") as failure,
         borrow_decoder(DecoderLimits(worker="absent")),
@@ -155,8 +153,8 @@ def test_a_worker_that_does_not_start_is_no_fault_of_the_video() -> None:
     assert not isinstance(failure.value, SourceError)
 
 
-def test_the_decoding_process_is_light() -> None:
+def test_decoder_process_imports_no_heavy_packages() -> None:
     heavy = ("torch", "pydantic", "zarr")
     code = f"import sys, features.video.worker; print([name for name in {heavy} if name in sys.modules])"
-    answer = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
-    assert answer.stdout.strip() == "[]"
+    result = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
+    assert result.stdout.strip() == "[]"

@@ -1,4 +1,4 @@
-"""`reader: decord` returns PyAV's pixels for every frame, and the log tells which decoder produced them."""
+"""`reader: decord` returns PyAV's pixels for every frame, and the log names the decoder that was used."""
 
 import logging
 from dataclasses import replace
@@ -21,7 +21,7 @@ Log = pytest.LogCaptureFixture
 
 
 def compare_readers(video: Path, caplog: Log, sampling: Sampling | None = None) -> str:
-    """Assert that both readers return the same blocks. Return the one line of the log."""
+    """Assert that both readers return the same blocks, and return the single log line."""
     caplog.set_level(logging.INFO, "features")
     caplog.clear()
     index, sampling = make_index(video), sampling or Sampling()
@@ -102,11 +102,11 @@ def test_the_decoder_samples_have_the_same_pixels(shared: Path, caplog: Log) -> 
 
 
 @needs_decord
-def test_cached_checksums_spare_pyav_and_one_wrong_frame_is_noticed(
+def test_cached_checksums_skip_pyav_and_detect_a_wrong_frame(
     tmp_path: Path, caplog: Log, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     video = write_video(tmp_path / "a.mp4")
-    index = replace(make_index(video), reader="decord")  # as old stores have it
+    index = replace(make_index(video), reader="decord")  # as in old stores
 
     def read() -> list[int]:
         return numbers_of(read_blocks(video, index, Sampling(), 8, reader="decord", checksum_cache=tmp_path / "cache"))
@@ -132,7 +132,7 @@ def test_pyav_continues_after_a_crash(name: str, silence: float, reason: str, tm
     assert reason in caplog.text
 
 
-def test_a_missing_package_is_one_line(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_decord_gives_an_install_hint(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(reading, "find_spec", lambda name: None)
     require_reader("pyav")
     with pytest.raises(PackageMissing, match=r"pip install decord .* or set reader: pyav"):

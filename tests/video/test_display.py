@@ -1,4 +1,4 @@
-"""Frames look as the camera meant them, and only sources that need an adjustment get another digest."""
+"""Frames are displayed as the camera intended, and only sources that need an adjustment change digest."""
 
 import json
 import shutil
@@ -40,7 +40,7 @@ def test_all_exif_orientations_are_applied(tmp_path: Path, suffix: str) -> None:
     assert (index.digest == source_digest(folder)) == (suffix == "tif")  # Pillow has always oriented TIFF
 
 
-def test_images_whose_orientations_give_two_sizes_are_refused(tmp_path: Path) -> None:
+def test_orientations_that_give_different_sizes_are_rejected(tmp_path: Path) -> None:
     folder = oriented(tmp_path / "clip", [1, 1])
     data = bytearray((oriented(tmp_path / "other", [3], "jpg") / "0.jpg").read_bytes())
     data[data.index(b"\x01\x12\x00\x03") + 9] = 6
@@ -68,7 +68,7 @@ def test_a_thermal_video_gets_one_range_for_all_frames(tmp_path: Path, suffix: s
 
 
 @pytest.mark.parametrize("suffix", ["png", "tif", "ppm", "mkv"])
-def test_twelve_of_sixteen_bits_of_colour_are_spread(tmp_path: Path, suffix: str) -> None:
+def test_twelve_bit_colour_is_stretched_to_full_range(tmp_path: Path, suffix: str) -> None:
     frames = [scene().astype(np.uint16) * 16] * 2
     if suffix == "mkv":
         path = encode(tmp_path / "clip.mkv", frames, "rgb48le", "gbrp16le", "ffv1")
@@ -104,7 +104,7 @@ def test_pixels_become_square(tmp_path: Path, name: str, stored: Any, aspect: Fr
     assert sorted(next(read_blocks(path, index, Sampling(max_side=32), 1)).shape[1:3]) == [24, 32]
 
 
-def test_sources_that_were_right_keep_their_digest(tmp_path: Path) -> None:
+def test_sources_without_an_adjustment_keep_their_digest(tmp_path: Path) -> None:
     paths = [
         anamorphic(tmp_path / "rounded.mp4", aspect=Fraction(1280, 1281)),
         anamorphic(tmp_path / "garbage.mp4", aspect=Fraction(200)),
@@ -136,7 +136,7 @@ def test_previews_watch_and_decord_show_the_same_frames(
 
 
 @pytest.mark.parametrize("matrix, nearest", [(10, 9), (14, 9), (11, 6), (12, 6), (13, 6)])
-def test_a_rare_matrix_is_converted_like_the_nearest_usual_one(tmp_path: Path, matrix: int, nearest: int) -> None:
+def test_rare_colour_matrix_is_converted_like_the_nearest_common_one(tmp_path: Path, matrix: int, nearest: int) -> None:
     rare, usual = (encode(tmp_path / f"{tag}.mp4", [scene()], colorspace=tag) for tag in (matrix, nearest))
     np.testing.assert_array_equal(frames_of(rare), frames_of(usual))
 
@@ -180,7 +180,7 @@ def sources(tmp_path: Path) -> list[Path]:
     ]
 
 
-def test_the_scan_cache_serves_both_readings_and_earlier_versions(
+def test_scan_cache_serves_adjusted_and_stored_indexes_and_older_versions(
     tmp_path: Path, sources: list[Path], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(scan_log, "COMPACT_BYTES", 0)
@@ -199,27 +199,27 @@ def test_the_scan_cache_serves_both_readings_and_earlier_versions(
             == expected
         )
     assert ScanCache(folder).index(Path(shutil.copy(sources[2], tmp_path / "copy.mp4"))) == indexes[2]
-    # What earlier versions read of the cache is what they would have written.
+    # The fields that older versions read hold what they would have written.
     assert {line["digest"] for line in lines_in(folder)} == set(map(source_digest, sources))
     assert not any({"display", "stored", "correction"} & line["index"].keys() for line in lines_in(folder))
     with np.load(folder / "snapshot.npz") as snapshot:
         assert snapshot["rows"].dtype.names[-1] == "length"
 
 
-def test_an_earlier_scan_cache_is_trusted_for_unaffected_sources_only(
+def test_older_scan_cache_is_trusted_only_for_unaffected_sources(
     tmp_path: Path, sources: list[Path], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    refused, folder = encode(tmp_path / "matrix.mp4", [scene()], colorspace=10), tmp_path / "sources"
+    rejected, folder = encode(tmp_path / "matrix.mp4", [scene()], colorspace=10), tmp_path / "sources"
     cache = ScanCache(tmp_path / "current")
     for path in sources:
         cache.add(path, make_index(path), time.time_ns() + LATER)
-    cache.add_problem(refused, "Operation not supported", time.time_ns() + LATER)
+    cache.add_problem(rejected, "Operation not supported", time.time_ns() + LATER)
     folder.mkdir()
     earlier = (
         {name: value for name, value in line.items() if name != "display"} for line in lines_in(tmp_path / "current")
     )
     (folder / "earlier.jsonl").write_text("".join(f"{json.dumps(line)}\n" for line in earlier))
-    paths, known = [*sources, refused], [True] * 2 + [False] * 4
+    paths, known = [*sources, rejected], [True] * 2 + [False] * 4
 
     assert ScanCache(folder, as_stored=True).lookup(paths).known.tolist() == [True] * 5 + [False]
     assert ScanCache(folder).lookup(paths).known.tolist() == known
@@ -228,6 +228,6 @@ def test_an_earlier_scan_cache_is_trusted_for_unaffected_sources_only(
     assert cache.index(Path(shutil.copy(sources[2], tmp_path / "copy.mp4"))) is None
     for path in sources[2:]:
         assert cache.make_index(path).correction and cache.former(path)
-    assert not cache.problem(refused) and cache.make_index(refused).frames == 1
+    assert not cache.problem(rejected) and cache.make_index(rejected).frames == 1
     monkeypatch.delattr(scan_lines, "borrow_decoder")  # no header is read twice
     assert ScanCache(folder).lookup(paths).known.all()

@@ -1,4 +1,4 @@
-"""Names say which images of a folder are frames, and which frames are missing."""
+"""File names determine which images in a folder are frames, and which frames are missing."""
 
 from datetime import datetime, timedelta
 
@@ -22,15 +22,15 @@ FRAMES = named("", ".png")
     named("", "_gt.png"), named("gt", ".png"), named("mask_", ".png"), named("depth-", ".png"), named("", "_x2.png"),
     ["img_1.jpg", "img_2.jpg"],
 ], ids=lambda names: names[0])  # fmt: skip
-def test_what_is_no_frame_is_left_out(others: list[str]) -> None:
-    found = select_frames([*others, *FRAMES])
-    assert found.names == FRAMES and sorted(found.others) == sorted(others) and not found.missing
+def test_non_frame_images_are_excluded(others: list[str]) -> None:
+    selection = select_frames([*others, *FRAMES])
+    assert selection.names == FRAMES and sorted(selection.others) == sorted(others) and not selection.missing
 
 
-def test_one_count_through_several_names_is_one_series() -> None:
+def test_continuous_numbering_across_prefixes_is_one_series() -> None:
     names = [f"{'abnormal' if 4 <= number < 7 else 'normal'}_{number:02d}.jpg" for number in range(12)]
-    found = select_frames(names)
-    assert (found.names, found.others, found.moved) == (names, (), True)
+    selection = select_frames(names)
+    assert (selection.names, selection.others, selection.moved) == (names, (), True)
 
 
 @pytest.mark.parametrize("begin", ["frame_", "img_", "image", "", "cam_"])
@@ -39,10 +39,10 @@ def test_one_count_through_several_names_is_one_series() -> None:
     [f"det{number}.png" for number in range(1, 11)],
     named("boxes_", ".jpg") + named("depth_", ".png"), named("result", ".jpg", range(1, 11, 3)),
 ], ids=lambda names: names[0])  # fmt: skip
-def test_results_beside_frames_are_left_out(begin: str, others: list[str]) -> None:
+def test_result_images_next_to_frames_are_excluded(begin: str, others: list[str]) -> None:
     frames = named(begin, ".jpg")
-    found = select_frames(frames + others)
-    assert found.names == frames and sorted(found.others) == sorted(others) and not found.series
+    selection = select_frames(frames + others)
+    assert selection.names == frames and sorted(selection.others) == sorted(others) and not selection.series
 
 
 @pytest.mark.parametrize("series", [
@@ -50,17 +50,17 @@ def test_results_beside_frames_are_left_out(begin: str, others: list[str]) -> No
     [named("", "_left.jpg"), named("", "_right.jpg")], [named("", ".jpg"), named("", ".png")],
     [["f3a9.jpg", "b7c.jpg", "lobby.jpg"], ["f3a9.png", "b7c.png", "lobby.png"]],
 ], ids=lambda series: series[0][0])  # fmt: skip
-def test_series_that_names_do_not_tell_apart_are_given(series: list[list[str]]) -> None:
-    found = select_frames([*series[0], *series[1]]).series
-    assert [sorted(names.values()) for names in found] == list(map(sorted, series))
+def test_ambiguous_series_are_all_returned(series: list[list[str]]) -> None:
+    candidates = select_frames([*series[0], *series[1]]).series
+    assert [sorted(names.values()) for names in candidates] == list(map(sorted, series))
 
 
-def test_two_pictures_of_flow_are_one_series() -> None:
+def test_flow_x_and_y_images_are_one_series() -> None:
     names = [f"clip-{number:06d}{component}.jpg" for number in range(9) for component in "xy"]
     assert select_frames(names) == (names, (), [], (), False)
 
 
-def test_the_original_is_preferred_to_what_was_made_of_it() -> None:
+def test_original_is_preferred_to_a_converted_copy() -> None:
     assert select_frames(named("", ".jpg") + named("", ".tif")).names == named("", ".tif")
 
 
@@ -81,10 +81,10 @@ def test_the_original_is_preferred_to_what_was_made_of_it() -> None:
     [f"IMG_20240105_12{minute}30_BURST{number}.jpg" for minute in range(10, 30) for number in range(1, 6)],
     ["1.png"],
 ], ids=lambda names: names[0])  # fmt: skip
-def test_other_names_of_frames_are_taken_whole(names: list[str]) -> None:
-    found = select_frames(names[::-1])
-    assert found.names == names and not found.missing and not found.others
-    assert not found.series or names[0] == "a_001.png"
+def test_other_naming_schemes_keep_all_frames(names: list[str]) -> None:
+    selection = select_frames(names[::-1])
+    assert selection.names == names and not selection.missing and not selection.others
+    assert not selection.series or names[0] == "a_001.png"
 
 
 @pytest.mark.parametrize("numbers, missing", [
@@ -99,25 +99,25 @@ def test_missing_numbers_are_gaps(numbers: list[int], missing: list[int]) -> Non
     ("%Y%m%d_%H%M%S", 1), ("%Y%m%d%H%M%S", 1), ("cam3_%y%m%d-%H%M%S_x", 1), ("%H%M%S", 1), ("%Y%m%d%H%M%S%f", 0.5),
     ("IMG_%Y%m%d_%H%M", 60), ("%Y%m%d%H%M", 60), ("%Y%m%d", 86400), ("%Y-%m-%d %H.%M.%S", 1), ("%Y%m%d_%H%M%S", 5),
 ])  # fmt: skip
-def test_times_in_names_are_read_as_times(name: str, step: float) -> None:
+def test_timestamps_in_names_are_parsed(name: str, step: float) -> None:
     start = datetime(2024, 1, 5, 22, 58, 50)
     names = [f"{(start + timedelta(seconds=step * number)).strftime(name)}.jpg" for number in range(200)]
-    found = select_frames(names)
-    assert found.names == names and not found.missing
+    selection = select_frames(names)
+    assert selection.names == names and not selection.missing
     if "%d_%H%M%S" in name:
         assert select_frames(names[:9] + names[11:]).missing == [9, 10]
 
 
-def test_a_gap_is_seen_beside_other_images() -> None:
-    found = select_frames([name for name in FRAMES if name != "007.png"] + ["folder.jpg"])
-    assert (len(found.names), found.missing, found.others) == (9, [6], ["folder.jpg"])
+def test_gap_is_detected_despite_other_images() -> None:
+    selection = select_frames([name for name in FRAMES if name != "007.png"] + ["folder.jpg"])
+    assert (len(selection.names), selection.missing, selection.others) == (9, [6], ["folder.jpg"])
 
 
-def test_nothing_has_no_frames() -> None:
+def test_empty_list_has_no_frames() -> None:
     assert select_frames([]).names == []
 
 
-def test_names_that_count_anew_may_be_of_several_videos() -> None:
+def test_restarted_numbering_suggests_several_videos() -> None:
     names = [f"Abuse{video:03d}_x264_{frame}.png" for video in (1, 2) for frame in range(0, 50, 10)]
     assert find_video_prefixes(names) == ["Abuse001_x264_", "Abuse002_x264_"]
     assert find_video_prefixes(FRAMES) == []

@@ -1,4 +1,4 @@
-"""Regions that are left out: what they may look like, and what can be meant in two ways."""
+"""Ignore regions: accepted formats, and rejection of ambiguous ones."""
 
 from pathlib import Path
 
@@ -18,24 +18,24 @@ from features.video.ignore_regions import (
 
 
 @pytest.mark.parametrize("text", ["0,0 50,0 50,40 0,40", "0%,0% 50%,0 50%,100% 0%,100%", "0,0  50%,0 50.0,40 0,100%"])
-def test_a_polygon_in_pixels_or_per_cent(text: str) -> None:
+def test_polygon_in_pixels_or_percent(text: str) -> None:
     mask = ignored_pixels([parse_region(text)], 40, 100)
     assert mask is not None and mask[:, :50].all() and not mask[:, 51:].any()
 
 
-def test_models_see_nothing_there_and_people_see_it_paler() -> None:
+def test_region_is_filled_for_models_and_faded_for_display() -> None:
     mask = ignored_pixels([parse_region("0,0 20,0 20,80 0,80"), parse_region("80,0 100,0 100,80 80,80")], 80, 100)
-    pictures = np.random.default_rng(0).integers(0, 256, (3, 40, 50, 3), np.uint8)
-    seen, shown = fill_ignored(pictures, mask), outline_ignored(pictures, mask)
-    assert (seen[:, :, :10] == FILL_GRAY).all() and (seen[:, :, 40:] == FILL_GRAY).all()
-    np.testing.assert_array_equal(seen[:, :, 12:38], pictures[:, :, 12:38])
-    np.testing.assert_array_equal(shown[:, :, 12:38], pictures[:, :, 12:38])
-    assert np.corrcoef(shown[:, 1:-1, 1:9].ravel(), pictures[:, 1:-1, 1:9].ravel())[0, 1] > 0.99
-    assert fill_ignored(pictures, None) is pictures and outline_ignored(pictures, None) is pictures
+    frames = np.random.default_rng(0).integers(0, 256, (3, 40, 50, 3), np.uint8)
+    filled, outlined = fill_ignored(frames, mask), outline_ignored(frames, mask)
+    assert (filled[:, :, :10] == FILL_GRAY).all() and (filled[:, :, 40:] == FILL_GRAY).all()
+    np.testing.assert_array_equal(filled[:, :, 12:38], frames[:, :, 12:38])
+    np.testing.assert_array_equal(outlined[:, :, 12:38], frames[:, :, 12:38])
+    assert np.corrcoef(outlined[:, 1:-1, 1:9].ravel(), frames[:, 1:-1, 1:9].ravel())[0, 1] > 0.99
+    assert fill_ignored(frames, None) is frames and outline_ignored(frames, None) is frames
 
 
 def paint(path: Path, left: tuple[int, ...], right: tuple[int, ...], size: tuple[int, int] = (100, 40)) -> str:
-    """A picture with two halves."""
+    """Write an image with two differently coloured halves."""
     image = Image.new("RGBA" if len(left) == 4 else "RGB", size, right)
     image.paste(left, (0, 0, size[0] // 2, size[1]))
     image.save(path)
@@ -46,29 +46,29 @@ BLACK, WHITE, GREEN, CLEAR = (0, 0, 0), (255, 255, 255), (0, 200, 0), (0, 0, 0, 
 
 
 @pytest.mark.parametrize(("left", "right"), [(BLACK, WHITE), (CLEAR, (*WHITE, 255)), ((*BLACK, 255), (*WHITE, 255))])
-def test_black_or_transparent_is_left_out(tmp_path: Path, left: tuple[int, ...], right: tuple[int, ...]) -> None:
+def test_black_or_transparent_pixels_are_ignored(tmp_path: Path, left: tuple[int, ...], right: tuple[int, ...]) -> None:
     mask = ignored_pixels([parse_region(paint(tmp_path / "mask.png", left, right))], 400, 1000)
     assert mask is not None and mask[:, :500].all() and not mask[:, 505:].any()
     assert resize_mask(mask, 40, 100)[:, :50].all()
 
 
 @pytest.mark.parametrize(
-    ("left", "right", "said"),
+    ("left", "right", "message"),
     [
         (GREEN, WHITE, "colours other than black"),
         (WHITE, WHITE, "nothing is ignored"),
         ((*BLACK, 255), CLEAR, "nothing is monitored"),
     ],
 )
-def test_a_mask_that_can_be_read_in_two_ways_is_refused(
-    tmp_path: Path, left: tuple[int, ...], right: tuple[int, ...], said: str
+def test_ambiguous_mask_is_rejected(
+    tmp_path: Path, left: tuple[int, ...], right: tuple[int, ...], message: str
 ) -> None:
-    with pytest.raises(ConfigError, match=said):
+    with pytest.raises(ConfigError, match=message):
         parse_region(paint(tmp_path / "mask.png", left, right))
 
 
 @pytest.mark.parametrize(
-    ("text", "said"),
+    ("text", "message"),
     [
         ("0,0 10,10", "expected 'x,y"),
         ("0 0 10 10 20 20", "expected 'x,y"),
@@ -82,9 +82,9 @@ def test_a_mask_that_can_be_read_in_two_ways_is_refused(
         ("square.png", "the mask is 40 x 40 pixels, but the frame is 100 x 40"),
     ],
 )
-def test_mistakes_are_one_line(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, text: str, said: str) -> None:
+def test_invalid_region_is_rejected(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, text: str, message: str) -> None:
     monkeypatch.chdir(tmp_path)
     Path("text.png").write_text("not a valid image")
     paint(Path("square.png"), BLACK, WHITE, (40, 40))
-    with pytest.raises(ConfigError, match=said):
+    with pytest.raises(ConfigError, match=message):
         ignored_pixels([parse_region(text)], 40, 100)

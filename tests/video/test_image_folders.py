@@ -1,4 +1,4 @@
-"""A folder of images is a video: in natural order, without litter, of one size."""
+"""A folder of images is a video: natural order, stray files ignored, one frame size."""
 
 import struct
 from pathlib import Path
@@ -34,7 +34,7 @@ def test_order_is_natural(tmp_path: Path) -> None:
     assert numbers_of(read_blocks(folder, make_index(folder), Sampling("every", every=2), 9)) == [0, 2, 4]
 
 
-def test_litter_is_ignored(tmp_path: Path) -> None:
+def test_stray_files_are_ignored(tmp_path: Path) -> None:
     folder = write_images(tmp_path / "clip", ["1.tif", "2.tif"])
     for name in ("._1.tif", ".DS_Store", "Thumbs.db", "notes.txt", "1.mat"):
         (folder / name).write_bytes(b"litter")
@@ -51,14 +51,14 @@ def test_a_missing_frame_leaves_a_gap(tmp_path: Path) -> None:
     assert numbers_of(read_blocks(folder, index, Sampling(), 4)) == list(range(6))
 
 
-def test_a_folder_with_a_gap_is_known_when_it_was_read(tmp_path: Path) -> None:
-    """Also if it is so young that its content is compared: its index has another digest than its content."""
+def test_folder_with_a_gap_is_cached(tmp_path: Path) -> None:
+    """This includes a folder so recent that it is rehashed, although its index and content digests differ."""
     folder, cache = write_images(tmp_path / "clip", ["1.png", "2.png", "4.png"]), ScanCache(tmp_path / "sources")
     index = cache.make_index(folder)
     assert cache.digest(folder) == index.digest == cache.lookup([folder]).digests[0]
 
 
-def test_what_is_no_file_is_a_missing_frame(tmp_path: Path) -> None:
+def test_broken_symlink_or_directory_is_a_missing_frame(tmp_path: Path) -> None:
     folder = write_images(tmp_path / "clip", [f"{number}.png" for number in range(9)])
     for number in (3, 6):
         (folder / f"{number}.png").unlink()
@@ -72,14 +72,14 @@ def test_what_is_no_file_is_a_missing_frame(tmp_path: Path) -> None:
         make_index(folder)
 
 
-def test_types_of_images_that_are_new_count_alone(tmp_path: Path) -> None:
+def test_webp_images_are_ignored_next_to_png_frames(tmp_path: Path) -> None:
     folder = write_images(tmp_path / "clip", ["1.png", "2.png"])
     before = signature_of(folder), make_index(folder)
     write_images(folder, ["1.webp", "2.webp", "3.webp"])
     assert (signature_of(folder), make_index(folder)) == before
 
 
-def test_numbers_in_steps_have_no_gap(tmp_path: Path) -> None:
+def test_strided_numbering_has_no_gap(tmp_path: Path) -> None:
     folder = write_images(tmp_path / "clip", ["0005.png", "0010.png", "0015.png"])
     index = make_index(folder)
     assert (index.missing, index.seconds, index.digest) == ((), (0, 1 / 25, 2 / 25), source_digest(folder))
@@ -96,23 +96,23 @@ def test_copies_and_covers_change_nothing(tmp_path: Path) -> None:
 
 
 def paint(folder: Path, series: str, what: str) -> None:
-    """Four images named like `series`: the frames, masks, frames with a box drawn on them, or of another camera."""
+    """Write four images named like `series`: frames, masks, frames with a box, or another camera's frames."""
     for number in range(4):
-        picture = numbered(number)
+        image = numbered(number)
         if what == "mask":
-            picture = np.where(picture[..., :1] > 128, np.uint8(255), np.uint8(0)).repeat(3, axis=2)
+            image = np.where(image[..., :1] > 128, np.uint8(255), np.uint8(0)).repeat(3, axis=2)
         elif what == "box":
-            cv2.rectangle(picture, (100, 20), (200, 70), (255, 255, 0), 2)
+            cv2.rectangle(image, (100, 20), (200, 70), (255, 255, 0), 2)
         elif what == "other":
-            picture = numbered(number + 100)
-        Image.fromarray(picture).save(folder / series.replace("#", f"{number:03d}"))
+            image = numbered(number + 100)
+        Image.fromarray(image).save(folder / series.replace("#", f"{number:03d}"))
 
 
 @pytest.mark.parametrize("frames, others, what", [
     ("#.jpg", "#.png", "mask"), ("img_#.jpg", "#.png", "mask"), ("#_x.png", "#_y.png", "mask"),
     ("frame_#.jpg", "det_#.png", "box"), ("#_raw.jpg", "#_ann.jpg", "box"),
 ])  # fmt: skip
-def test_masks_and_results_beside_the_frames_are_not_read(tmp_path: Path, frames: str, others: str, what: str) -> None:
+def test_masks_and_results_next_to_frames_are_not_read(tmp_path: Path, frames: str, others: str, what: str) -> None:
     paint(tmp_path, frames, "frame")
     before = make_index(tmp_path)
     paint(tmp_path, others, what)
@@ -123,7 +123,7 @@ def test_masks_and_results_beside_the_frames_are_not_read(tmp_path: Path, frames
 @pytest.mark.parametrize("one, another, what", [
     ("#.png", "#.jpg", "box"), ("#_cam1.jpg", "#_cam2.jpg", "other"), ("#_left.jpg", "#_right.jpg", "other"),
 ])  # fmt: skip
-def test_two_series_of_images_are_refused_and_named(tmp_path: Path, one: str, another: str, what: str) -> None:
+def test_two_image_series_are_rejected_and_named(tmp_path: Path, one: str, another: str, what: str) -> None:
     paint(tmp_path, one, "frame")
     paint(tmp_path, another, what)
     cache, names = ScanCache(tmp_path / "sources"), [series.replace("#", "000") for series in (one, another)]
@@ -135,8 +135,8 @@ def test_two_series_of_images_are_refused_and_named(tmp_path: Path, one: str, an
     assert not cache.problem(tmp_path) and cache.make_index(tmp_path).frames == 4
 
 
-def test_the_signature_covers_the_frames_alone(tmp_path: Path) -> None:
-    """So the scan cache forgets what earlier versions read, which took other images for frames."""
+def test_signature_covers_only_the_frames(tmp_path: Path) -> None:
+    """This invalidates scan cache entries of older versions, which treated other images as frames."""
     folder = write_images(tmp_path / "clip", ["1.png", "2.png"])
     before = signature_of(folder)
     write_images(folder, ["folder.jpg"])
@@ -171,20 +171,20 @@ def test_other_pixel_types_become_rgb(tmp_path: Path, mode: str) -> None:
     np.testing.assert_array_equal(pixels_of(tmp_path), np.asarray(image.convert("RGB")))
 
 
-def test_thirty_two_bits_are_refused(tmp_path: Path) -> None:
+def test_thirty_two_bit_images_are_rejected(tmp_path: Path) -> None:
     Image.fromarray(np.zeros((32, 32), np.float32)).save(tmp_path / "1.tif")
     with pytest.raises(SourceError, match=r"no frames, 1\.tif cannot be decoded: unsupported pixel mode F"):
         make_index(tmp_path)
 
 
-def test_an_image_that_claims_to_be_huge_is_refused_and_not_made(tmp_path: Path) -> None:
-    head = struct.pack("<2sIHHIIiiHHIIiiII", b"BM", 54, 0, 0, 54, 40, 60_000, 60_000, 1, 24, 0, 0, 0, 0, 0, 0)
-    (tmp_path / "1.bmp").write_bytes(head)
+def test_oversized_image_is_rejected_before_allocation(tmp_path: Path) -> None:
+    header = struct.pack("<2sIHHIIiiHHIIiiII", b"BM", 54, 0, 0, 54, 40, 60_000, 60_000, 1, 24, 0, 0, 0, 0, 0, 0)
+    (tmp_path / "1.bmp").write_bytes(header)
     with pytest.raises(SourceError, match=r"1.bmp cannot be decoded: the image exceeds the limit of 134 megapixels"):
         make_index(tmp_path)
 
 
-def test_images_of_unequal_size_are_refused_by_name(tmp_path: Path) -> None:
+def test_images_of_unequal_size_are_rejected_by_name(tmp_path: Path) -> None:
     folder = write_images(tmp_path / "clip", ["1.png", "2.png"])
     Image.fromarray(numbered(2, 352, 96)).save(folder / "3.png")
     with pytest.raises(SourceError, match=r"3\.png: 352x96 pixels, but the previous images are 320x96"):
@@ -205,13 +205,13 @@ def test_images_that_cannot_be_decoded_are_missing_frames(
     assert [round(25 * second) + good[0] for second in index.seconds] == good
 
 
-def test_a_folder_without_images_is_refused(tmp_path: Path) -> None:
+def test_folder_without_images_is_rejected(tmp_path: Path) -> None:
     (tmp_path / "Thumbs.db").write_bytes(b"litter")
     with pytest.raises(SourceError, match="no frames, the folder has no"):
         make_index(tmp_path)
 
 
-def test_an_image_that_vanished_since_the_index_is_noticed(tmp_path: Path) -> None:
+def test_image_deleted_after_indexing_is_detected(tmp_path: Path) -> None:
     folder = write_images(tmp_path / "clip", [f"{number}.png" for number in range(4)])
     index = make_index(folder)
     (folder / "3.png").unlink()

@@ -1,4 +1,4 @@
-"""An index says what decoding every frame once has shown; an unusable source says why, in one line."""
+"""An index records the result of decoding every frame once; an unusable source gives a one-line reason."""
 
 import json
 from pathlib import Path
@@ -18,7 +18,7 @@ NATIVE = Sampling()
 OPEN_X265 = {"x265-params": "log-level=none:open-gop=1:keyint=20:bframes=3"}
 CLOSED_X265 = {"x265-params": "log-level=none:open-gop=0:keyint=20"}
 OPEN_X264 = {"x264-params": "open-gop=1:keyint=20:min-keyint=20"}
-DISGUISES = {
+NON_VIDEOS = {
     "empty.mp4": b"",
     "noise.mp4": bytes(range(256)) * 40,
     "notes.txt": b"hello world\n" * 200,
@@ -58,14 +58,14 @@ def test_every_frame_of_every_format_is_counted_and_read(tmp_path: Path, name: s
     np.testing.assert_allclose(index.seconds, np.arange(index.frames) / 25, atol=1e-3)
 
 
-def test_timestamps_are_the_true_ones(tmp_path: Path) -> None:
+def test_variable_frame_rate_timestamps_are_kept(tmp_path: Path) -> None:
     stamps = [position * 40 + position % 3 * 7 + (2000 if position >= 20 else 0) for position in range(40)]
     index = make_index(write_video(tmp_path / "vfr.mp4", 40, stamps=stamps))
     assert index.clock == "timestamps"
     np.testing.assert_allclose(index.seconds, np.array(stamps) / 1000, atol=1e-4)
 
 
-def test_without_timestamps_frames_follow_at_the_stream_s_rate_and_the_index_says_so(tmp_path: Path) -> None:
+def test_missing_timestamps_fall_back_to_the_stream_frame_rate(tmp_path: Path) -> None:
     index = make_index(write_video(tmp_path / "h264-b.avi", 30, bframes=3, rate=10))
     assert index.clock == "frame rate"
     np.testing.assert_allclose(index.seconds, np.arange(30) / 10)
@@ -81,7 +81,7 @@ def test_key_frames_are_where_decoding_can_start(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("turn, clockwise", [(90, 270), (-90, 90), (180, 180)])
-def test_rotation_is_applied_and_said(tmp_path: Path, turn: int, clockwise: int) -> None:
+def test_rotation_is_applied_and_recorded(tmp_path: Path, turn: int, clockwise: int) -> None:
     video = write_video(tmp_path / "turned.mp4", 5, rotation=turn)
     index = make_index(video)
     assert (index.rotation, index.reader) == (clockwise, "pyav")
@@ -108,7 +108,7 @@ def test_an_edit_list_hides_frames(tmp_path: Path) -> None:
     assert numbers_of(read_blocks(edited, index, NATIVE, 16)) == list(range(25, 60))
 
 
-def test_the_good_frames_before_a_cut_are_kept_with_the_reason(tmp_path: Path) -> None:
+def test_truncated_video_keeps_its_good_frames_and_the_reason(tmp_path: Path) -> None:
     whole = copy_stream(write_video(tmp_path / "a.mp4", 60), tmp_path / "index-first.mp4", movflags="faststart")
     video = cut_bytes(whole, tmp_path / "cut.mp4", 0.6)
     index = make_index(video)
@@ -118,19 +118,17 @@ def test_the_good_frames_before_a_cut_are_kept_with_the_reason(tmp_path: Path) -
 
 
 @pytest.mark.parametrize("name, codec", [("a.avi", "mpeg4"), ("a.ts", "libx264")])
-def test_streams_that_end_early_without_an_error_have_the_frames_that_are_there(
-    tmp_path: Path, name: str, codec: str
-) -> None:
+def test_silently_truncated_stream_keeps_its_remaining_frames(tmp_path: Path, name: str, codec: str) -> None:
     video = cut_bytes(write_video(tmp_path / name, 60, codec), tmp_path / f"cut-{name}", 0.6)
     index = make_index(video)
     assert 20 < index.frames < 60
     assert numbers_of(read_blocks(video, index, NATIVE, 16))[:-1] == list(range(index.frames - 1))
 
 
-def test_frames_patched_up_by_the_decoder_are_named_and_left_to_pyav(tmp_path: Path) -> None:
+def test_error_concealed_frames_are_recorded_and_read_by_pyav(tmp_path: Path) -> None:
     data = bytearray(write_video(tmp_path / "a.mp4", 60).read_bytes())
-    for place in range(len(data) // 2, len(data) // 2 + 2000, 100):
-        data[place] ^= 0x55
+    for offset in range(len(data) // 2, len(data) // 2 + 2000, 100):
+        data[offset] ^= 0x55
     video = tmp_path / "corrupt.mp4"
     video.write_bytes(data)
     index = make_index(video)
@@ -139,22 +137,22 @@ def test_frames_patched_up_by_the_decoder_are_named_and_left_to_pyav(tmp_path: P
     assert numbers_of(read_blocks(video, index, NATIVE, 16))[:20] == list(range(20))
 
 
-@pytest.mark.parametrize("name", DISGUISES)
-def test_what_is_not_a_video_is_refused_in_one_line(tmp_path: Path, name: str) -> None:
-    (tmp_path / name).write_bytes(DISGUISES[name])
+@pytest.mark.parametrize("name", NON_VIDEOS)
+def test_non_video_is_rejected_in_one_line(tmp_path: Path, name: str) -> None:
+    (tmp_path / name).write_bytes(NON_VIDEOS[name])
     write_video(tmp_path / "other.mp4", 3)
-    with pytest.raises(SourceError, match="not a video that can be read") as refusal:
+    with pytest.raises(SourceError, match="not a video that can be read") as error:
         make_index(tmp_path / name)
-    assert name in str(refusal.value)
-    assert "\n" not in str(refusal.value)
+    assert name in str(error.value)
+    assert "\n" not in str(error.value)
 
 
-def test_a_missing_path_is_refused(tmp_path: Path) -> None:
+def test_missing_path_is_rejected(tmp_path: Path) -> None:
     with pytest.raises(SourceError, match="no such file or folder"):
         make_index(tmp_path / "missing.mp4")
 
 
-def test_a_video_without_frames_is_refused(tmp_path: Path) -> None:
+def test_video_without_frames_is_rejected(tmp_path: Path) -> None:
     whole = copy_stream(write_video(tmp_path / "a.mp4", 60), tmp_path / "index-first.mp4", movflags="faststart")
     header = whole.read_bytes().index(b"mdat") + 4
     video = tmp_path / "hollow.mp4"
@@ -163,7 +161,7 @@ def test_a_video_without_frames_is_refused(tmp_path: Path) -> None:
         make_index(video)
 
 
-def test_an_index_survives_json_to_the_last_bit(tmp_path: Path) -> None:
+def test_index_round_trips_through_json_exactly(tmp_path: Path) -> None:
     index = make_index(write_video(tmp_path / "a.mkv", 40, rate=30))
     text = json.dumps(index.to_json())
     assert VideoIndex.from_json(json.loads(text)) == index
@@ -171,13 +169,13 @@ def test_an_index_survives_json_to_the_last_bit(tmp_path: Path) -> None:
 
 
 @given(st.lists(st.floats(0, 1e6), min_size=1, max_size=30))
-def test_any_times_survive_json(seconds: list[float]) -> None:
+def test_any_timestamps_round_trip_through_json(seconds: list[float]) -> None:
     index = VideoIndex("ab" * 32, "pyav", len(seconds), 4, 4, 0, tuple(seconds), (0,))
     assert VideoIndex.from_json(json.loads(json.dumps(index.to_json()))) == index
 
 
 @given(st.lists(st.integers(-(2**40), 2**40)))
-def test_runs_say_every_number(values: list[int]) -> None:
+def test_run_length_encoding_round_trips(values: list[int]) -> None:
     assert decode_runs(encode_runs(values)) == values
 
 
@@ -185,7 +183,7 @@ def test_equal_steps_make_one_run() -> None:
     assert encode_runs(range(0, 300 * 512, 512)) == [[0, 512, 300]]
 
 
-def test_a_live_recording_that_says_no_duration_is_read(tmp_path: Path) -> None:
+def test_live_recording_without_a_duration_is_read(tmp_path: Path) -> None:
     live = copy_stream(write_video(tmp_path / "a.mkv", 30), tmp_path / "live.mkv", live="1")
     index = make_index(live)
     assert (index.frames, index.reader, index.problem) == (30, "pyav", "")
@@ -201,26 +199,26 @@ DECODING_SET = [
 
 @pytest.mark.shared
 @pytest.mark.parametrize("name", DECODING_SET)
-def test_each_frame_of_the_published_decoding_set_is_right(shared: Path, name: str) -> None:
+def test_every_frame_of_the_decoding_test_set_is_correct(shared: Path, name: str) -> None:
     folder = shared / "data" / "neutral" / "decode"
     expected = json.loads((folder / "expected.json").read_text(encoding="utf-8"))[name]
     index = make_index(folder / name)
-    found = [
+    decoded = [
         number_of(np.rot90(frame, index.rotation // 90))
         for block in read_blocks(folder / name, index, NATIVE, 64)
         for frame in block
     ]
     numbers = [number for first, last in expected["code_runs"] for number in range(first, last + 1)]
-    if expected["error_at_end"]:  # other readers end at the first damage
-        assert found[: len(numbers)] == numbers and index.frames > len(numbers)
+    if expected["error_at_end"]:  # other readers stop at the first error
+        assert decoded[: len(numbers)] == numbers and index.frames > len(numbers)
     else:
-        assert (index.frames, found) == (expected["frames"], numbers)
+        assert (index.frames, decoded) == (expected["frames"], numbers)
     assert ("Invalid data" in index.problem) == (name == "trunc_fs.mp4")
     assert bool(index.missing) == (name == "corrupt.mp4")
     assert bool(index.damaged) == (name in ("trunc.avi", "trunc.ts", "corrupt.mp4"))
 
 
 @pytest.mark.shared
-def test_a_file_that_lost_its_index_is_refused(shared: Path) -> None:
+def test_file_without_its_moov_atom_is_rejected(shared: Path) -> None:
     with pytest.raises(SourceError, match="not a video that can be read"):
         make_index(shared / "data" / "neutral" / "decode" / "trunc_moovend.mp4")

@@ -1,4 +1,4 @@
-"""Blocks of frames: the sampled ones, equal by every reader, counted, in bounded memory."""
+"""Reading blocks of frames: sampling, agreement between readers, frame counts and bounded memory."""
 
 import hashlib
 import json
@@ -33,7 +33,7 @@ def video(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(scope="module")
 def index(video: Path) -> VideoIndex:
-    """Its index."""
+    """The index of `video`."""
     return make_index(video)
 
 
@@ -53,14 +53,12 @@ def test_only_the_last_block_is_shorter(video: Path, index: VideoIndex, rows: in
         (Sampling("fps", fps=50), [number // 2 for number in range(119)]),
     ],
 )
-def test_the_sampled_frames_are_handed_out(
-    video: Path, index: VideoIndex, sampling: Sampling, numbers: list[int]
-) -> None:
+def test_sampled_frames_are_returned(video: Path, index: VideoIndex, sampling: Sampling, numbers: list[int]) -> None:
     assert sampled_frames(index, sampling).tolist() == list(numbers)
     assert numbers_of(read_blocks(video, index, sampling, 8)) == list(numbers)
 
 
-def test_an_index_of_an_earlier_version_may_name_another_reader(video: Path, index: VideoIndex) -> None:
+def test_index_from_an_older_version_may_name_another_reader(video: Path, index: VideoIndex) -> None:
     assert numbers_of(read_blocks(video, replace(index, reader="decord"), Sampling(), 16)) == list(range(60))
 
 
@@ -82,7 +80,7 @@ def test_gray_is_the_luma_in_all_three_channels(tmp_path: Path, name: str, optio
 
 @pytest.mark.shared
 @pytest.mark.parametrize("clip", ["Test003.mkv", "Train001.mkv"])
-def test_ped2_comes_out_as_its_luma(shared: Path, clip: str) -> None:
+def test_ped2_decodes_to_its_luma(shared: Path, clip: str) -> None:
     folder = shared / "data" / "ucsdped2"
     manifest = json.dumps(json.loads((folder / "manifest_frames.json").read_text(encoding="utf-8")))
     index = make_index(folder / "clips" / clip)
@@ -102,34 +100,34 @@ def test_scaled_frames_map_back_by_one_scale(video: Path, index: VideoIndex) -> 
 
 
 @pytest.mark.parametrize("stated", [55, 65])
-def test_another_number_of_frames_than_the_index_says_is_refused(video: Path, index: VideoIndex, stated: int) -> None:
+def test_frame_count_that_differs_from_the_index_is_rejected(video: Path, index: VideoIndex, stated: int) -> None:
     wrong = replace(index, frames=stated, seconds=tuple(number / 25 for number in range(stated)))
     with pytest.raises(SourceError, match=rf"frames, but the index has {stated}"):
         list(read_blocks(video, wrong, Sampling(), 16))
 
 
-def test_a_file_of_another_size_than_the_index_says_is_refused(tmp_path: Path, index: VideoIndex) -> None:
+def test_frame_size_that_differs_from_the_index_is_rejected(tmp_path: Path, index: VideoIndex) -> None:
     other = write_video(tmp_path / "b.mp4", 60, size=(352, 96))
     with pytest.raises(SourceError, match="frame 0 is 352x96 pixels, but the index has 320x96"):
         list(read_blocks(other, index, Sampling(), 16))
 
 
-def test_decoding_goes_on_while_a_block_is_used(
+def test_decoding_continues_while_a_block_is_in_use(
     video: Path, index: VideoIndex, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     used = []
 
     @contextmanager
-    def noted(limits: DecoderLimits) -> Iterator[Decoder]:
+    def recording_borrow(limits: DecoderLimits) -> Iterator[Decoder]:
         with borrow_decoder(limits) as decoder:
             used.append(decoder)
             yield decoder
 
-    monkeypatch.setattr(reading, "borrow_decoder", noted)
+    monkeypatch.setattr(reading, "borrow_decoder", recording_borrow)
     blocks = read_blocks(video, index, Sampling(), 20)
     next(blocks)
     (decoder,) = used
-    # It says that it has filled the next slot, though nobody has asked for the next block.
+    # The decoder reports the next slot as filled before the next block is requested.
     assert decoder._received or select.select([decoder._process.stdout], [], [], decoder._limits.silence)[0]
     assert numbers_of(blocks) == list(range(20, 60))
 
@@ -140,10 +138,10 @@ def test_two_videos_can_be_read_at_once(video: Path, index: VideoIndex) -> None:
         np.testing.assert_array_equal(first, second)
 
 
-def test_a_relative_path_is_that_of_the_folder_one_is_in_now(
+def test_relative_path_is_resolved_against_the_current_directory(
     tmp_path: Path, video: Path, index: VideoIndex, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    # The decoding process was started in another folder, and is kept.
+    # The decoder process was started in another directory, and is reused.
     assert numbers_of(read_blocks(video, index, Sampling(), 60)) == list(range(60))
     (tmp_path / "here.mp4").write_bytes(video.read_bytes())
     monkeypatch.chdir(tmp_path)
@@ -152,16 +150,16 @@ def test_a_relative_path_is_that_of_the_folder_one_is_in_now(
 
 
 @pytest.mark.parametrize("rows, size", [(16, (240, 360)), (64, (1080, 1920)), (4, (2160, 3840)), (1, (4320, 7680))])
-def test_frames_under_way_are_bounded(rows: int, size: tuple[int, int]) -> None:
+def test_ring_buffer_size_is_bounded(rows: int, size: tuple[int, int]) -> None:
     ring = ring_shape(rows, *size)
     assert ring[0] >= 2
     assert math.prod(ring) <= max(RING_BYTES, 2 * size[0] * size[1] * 3)
 
 
 def long_video(path: Path, frames: int) -> Path:
-    """A video of many small frames that is quickly made: a short one, its packets repeated."""
-    piece = write_video(path.with_name("piece.mp4"), 250, size=(320, 96), gop=50)
-    with av.open(str(piece)) as old, av.open(str(path), "w") as new:
+    """Write a long video quickly by repeating the packets of a short one."""
+    short = write_video(path.with_name("piece.mp4"), 250, size=(320, 96), gop=50)
+    with av.open(str(short)) as old, av.open(str(path), "w") as new:
         stream = new.add_stream_from_template(old.streams.video[0])
         packets = [(bytes(packet), packet.is_keyframe) for packet in old.demux(video=0) if packet.size]
         step = round(1 / 25 / old.streams.video[0].time_base)

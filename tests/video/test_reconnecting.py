@@ -1,4 +1,4 @@
-"""A camera that breaks off is asked again. Films end."""
+"""A camera that disconnects is reconnected; a video file simply ends."""
 
 import threading
 from collections.abc import Iterator
@@ -19,7 +19,7 @@ TEN = Sampling("fps", fps=10)
 
 
 class Clock:
-    """Time that passes in pauses alone."""
+    """A mock clock that advances only by sleeping."""
 
     def __init__(self) -> None:
         self.now, self.pauses = 100.0, list[float]()
@@ -39,40 +39,42 @@ def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
     return clock
 
 
-def scripted(monkeypatch: pytest.MonkeyPatch, clock: Clock, *lengths: int | None) -> None:
-    """Each connection gives a frame a second, so many of them. None: it fails. The last one is a film that ends."""
-    left = list(lengths)
+def mock_connections(monkeypatch: pytest.MonkeyPatch, clock: Clock, *lengths: int | None) -> None:
+    """Mock connections that each yield `length` frames at 1 fps, or fail for None. The last one ends normally."""
+    remaining = list(lengths)
 
     def frames(*_: object) -> Iterator[LiveFrame]:
-        length = left.pop(0)
+        length = remaining.pop(0)
         if length is None:
             raise SourceError("cannot be opened")
         for second in range(length):
             yield LiveFrame(float(second), np.zeros((2, 2, 3), np.uint8), (2, 2))
             clock.now += 1
-        if left:
+        if remaining:
             raise Transient("no pictures")
 
     monkeypatch.setattr(live, "live_frames", frames)
 
 
-def test_times_go_on_by_the_clock_and_a_break_is_told_once(monkeypatch: pytest.MonkeyPatch, clock: Clock) -> None:
-    scripted(monkeypatch, clock, 3, None, None, 0, 2)
-    found = [part if isinstance(part, ConnectionEvent) else part.seconds for part in reconnecting_frames("x", TEN)]
-    # The pauses are 1, 2, 4 and 8 s. The last frame was a second before the break.
-    assert found == [0, 1, 2, ConnectionEvent(), ConnectionEvent(16), 18, 19]
-
-
-def test_pauses_grow_to_a_minute_and_begin_anew_after_a_good_connection(
+def test_timestamps_follow_the_clock_and_an_outage_is_reported_once(
     monkeypatch: pytest.MonkeyPatch, clock: Clock
 ) -> None:
-    scripted(monkeypatch, clock, 1, *[None] * 7, 100, None, 1)
+    mock_connections(monkeypatch, clock, 3, None, None, 0, 2)
+    items = [part if isinstance(part, ConnectionEvent) else part.seconds for part in reconnecting_frames("x", TEN)]
+    # The delays are 1, 2, 4 and 8 s. The last frame came one second before the outage.
+    assert items == [0, 1, 2, ConnectionEvent(), ConnectionEvent(16), 18, 19]
+
+
+def test_backoff_grows_to_a_minute_and_resets_after_a_good_connection(
+    monkeypatch: pytest.MonkeyPatch, clock: Clock
+) -> None:
+    mock_connections(monkeypatch, clock, 1, *[None] * 7, 100, None, 1)
     list(reconnecting_frames("x", TEN))
     assert clock.pauses == [1, 2, 4, 8, 16, 32, 60, 60, 1, 2]
 
 
 def test_a_source_that_never_gave_a_frame_is_an_error(monkeypatch: pytest.MonkeyPatch, clock: Clock) -> None:
-    scripted(monkeypatch, clock, None, 5)
+    mock_connections(monkeypatch, clock, None, 5)
     with pytest.raises(SourceError, match="cannot be opened"):
         next(reconnecting_frames("x", TEN))
     assert clock.pauses == []
@@ -80,7 +82,7 @@ def test_a_source_that_never_gave_a_frame_is_an_error(monkeypatch: pytest.Monkey
 
 @pytest.fixture
 def stream(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> bytes:
-    """Two seconds of a film, as a camera would send them."""
+    """Two seconds of video, as a camera would send them."""
     monkeypatch.setattr(live, "WAIT_SECONDS", 1.0)
     monkeypatch.setattr(live, "INITIAL_BACKOFF", 0.01)
     monkeypatch.setattr(live, "MAX_BACKOFF", 0.1)
@@ -89,16 +91,16 @@ def stream(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> bytes:
 
 
 @pytest.mark.parametrize("silent", [0, 3])
-def test_a_camera_that_is_cut_twice(stream: bytes, silent: float) -> None:
+def test_camera_that_disconnects_twice(stream: bytes, silent: float) -> None:
     frames = reconnecting_frames(serve(stream, 3, silent), TEN)
-    found = [next(frames) for _ in range(3 * 20 + 4)]
-    breaks = [number for number, part in enumerate(found) if isinstance(part, ConnectionEvent)]
+    items = [next(frames) for _ in range(3 * 20 + 4)]
+    breaks = [number for number, part in enumerate(items) if isinstance(part, ConnectionEvent)]
     assert breaks == [20, 21, 42, 43]
-    seconds = [part.seconds for part in found if isinstance(part, LiveFrame)]
+    seconds = [part.seconds for part in items if isinstance(part, LiveFrame)]
     assert seconds == sorted(set(seconds))
 
 
-def test_a_film_behind_an_address_ends(stream: bytes, tmp_path: Path) -> None:
+def test_video_file_at_a_url_ends(stream: bytes, tmp_path: Path) -> None:
     class Quiet(SimpleHTTPRequestHandler):
         def __init__(self, *args: object) -> None:
             super().__init__(*args, directory=str(tmp_path))  # type: ignore[arg-type]
@@ -107,6 +109,6 @@ def test_a_film_behind_an_address_ends(stream: bytes, tmp_path: Path) -> None:
 
     with ThreadingHTTPServer(("127.0.0.1", 0), Quiet) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
-        found = list(reconnecting_frames(f"http://127.0.0.1:{server.server_port}/a.ts", TEN))
+        frames = list(reconnecting_frames(f"http://127.0.0.1:{server.server_port}/a.ts", TEN))
         server.shutdown()
-    assert len(found) == 20
+    assert len(frames) == 20

@@ -1,4 +1,4 @@
-"""Which frames a policy keeps, and how large they are."""
+"""Which frames a sampling policy keeps, and their size."""
 
 import numpy as np
 import pytest
@@ -10,7 +10,7 @@ from features.video.sampling import Sampling, frame_size, sampled_frames
 
 
 def index_of(seconds: list[float], height: int = 96, width: int = 320) -> VideoIndex:
-    """An index with these times."""
+    """Return an index with these timestamps."""
     return VideoIndex("ab" * 32, "pyav", len(seconds), height, width, 0, tuple(seconds), (0,))
 
 
@@ -26,7 +26,7 @@ def index_of(seconds: list[float], height: int = 96, width: int = 320) -> VideoI
     ],
     ids=["same rate", "half", "rounded stamps", "a hole", "a slower source", "one frame"],
 )
-def test_fps_takes_the_frame_shown_at_each_moment(seconds: list[float], fps: float, numbers: list[int]) -> None:
+def test_fps_takes_the_frame_shown_at_each_sample_time(seconds: list[float], fps: float, numbers: list[int]) -> None:
     assert sampled_frames(index_of(seconds), Sampling("fps", fps=fps)).tolist() == numbers
 
 
@@ -34,10 +34,10 @@ def test_fps_takes_the_frame_shown_at_each_moment(seconds: list[float], fps: flo
 def test_fps_never_shows_a_frame_before_its_time(steps: list[float], fps: float) -> None:
     seconds = np.concatenate([[0.0], np.cumsum(steps)])
     numbers = sampled_frames(index_of(seconds.tolist()), Sampling("fps", fps=fps))
-    moments = np.arange(len(numbers)) / fps
-    assert (seconds[numbers] <= moments + 2e-6).all()
+    sample_times = np.arange(len(numbers)) / fps
+    assert (seconds[numbers] <= sample_times + 2e-6).all()
     later = numbers < len(seconds) - 1
-    assert (seconds[numbers[later] + 1] > moments[later]).all()
+    assert (seconds[numbers[later] + 1] > sample_times[later]).all()
     assert (np.diff(numbers) >= 0).all()
 
 
@@ -60,6 +60,6 @@ def test_the_longer_side_is_at_most_max_side(size: tuple[int, int], max_side: in
     "parameters",
     [{"policy": "some"}, {"every": 0}, {"policy": "fps"}, {"policy": "fps", "fps": -1}, {"max_side": 0}],
 )
-def test_parameters_that_say_nothing_are_refused(parameters: dict) -> None:
+def test_invalid_parameters_are_rejected(parameters: dict) -> None:
     with pytest.raises(ValueError, match=r"sampl|expected"):
         Sampling(**parameters)

@@ -36,21 +36,21 @@ def video(tmp_path: Path) -> Path:
 
 
 def sources(folder: Path, count: int) -> list[Path]:
-    """Files that nobody reads."""
+    """Write dummy source files that are never decoded."""
     paths = [folder / f"{number}.mp4" for number in range(count)]
     for path in paths:
         path.write_bytes(path.name.encode())
     return paths
 
 
-def remember(cache: ScanCache, path: Path, **changes: object) -> VideoIndex:
-    """Add an index of a file as if it had been made some seconds later."""
+def add_index(cache: ScanCache, path: Path, **changes: object) -> VideoIndex:
+    """Add an index for a file, timestamped a few seconds in the future."""
     index = replace(INDEX, digest=source_digest(path), **changes)
     cache.add(path, index, time.time_ns() + LATER)
     return index
 
 
-def test_what_was_made_is_known_to_the_next_process(tmp_path: Path, video: Path) -> None:
+def test_index_is_available_to_the_next_process(tmp_path: Path, video: Path) -> None:
     index = ScanCache(tmp_path / "sources").make_index(video)
     cache = ScanCache(tmp_path / "sources")
     scan = cache.lookup([video, tmp_path / "missing.mp4"])
@@ -61,23 +61,23 @@ def test_what_was_made_is_known_to_the_next_process(tmp_path: Path, video: Path)
     assert cache.index(tmp_path / "missing.mp4") is None
 
 
-def test_it_is_known_at_once_to_the_process_that_made_it(tmp_path: Path, video: Path) -> None:
+def test_index_is_immediately_available_to_its_own_process(tmp_path: Path, video: Path) -> None:
     cache = ScanCache(tmp_path / "sources")
     assert cache.index(video) is None
     assert cache.make_index(video) == cache.index(video)
     assert cache.lookup([video]).known.all()
 
 
-def test_what_cannot_be_decoded_is_known_with_its_reason(tmp_path: Path) -> None:
+def test_undecodable_source_is_cached_with_its_reason(tmp_path: Path) -> None:
     broken = tmp_path / "broken.mp4"
     broken.write_bytes(b"no video")
     cache = ScanCache(tmp_path / "sources")
-    with pytest.raises(SourceError, match="not a video") as refusal:
+    with pytest.raises(SourceError, match="not a video") as error:
         cache.make_index(broken)
     for each in (cache, ScanCache(tmp_path / "sources")):
         scan = each.lookup([broken])
         assert (scan.known.tolist(), list(scan.digests)) == ([True], [source_digest(broken)])
-        assert list(scan.problems) == [str(refusal.value)] == [each.problem(broken)]
+        assert list(scan.problems) == [str(error.value)] == [each.problem(broken)]
         assert each.unusable() == {source_digest(broken)}
         assert each.index(broken) is None
 
@@ -86,12 +86,12 @@ def test_a_later_success_replaces_a_failure(tmp_path: Path) -> None:
     (path,) = sources(tmp_path, 1)
     cache = ScanCache(tmp_path / "sources")
     cache.add_problem(path, "the decoder died", time.time_ns() + LATER)
-    index = remember(ScanCache(tmp_path / "sources"), path)
+    index = add_index(ScanCache(tmp_path / "sources"), path)
     fresh = ScanCache(tmp_path / "sources")
     assert (fresh.problem(path), fresh.index(path)) == ("", index)
 
 
-def test_a_source_that_was_usable_anywhere_is_not_refused(tmp_path: Path, video: Path) -> None:
+def test_source_that_was_usable_at_any_path_is_not_unusable(tmp_path: Path, video: Path) -> None:
     cache = ScanCache(tmp_path / "sources")
     assert cache.unusable() == set()
     cache.add_problem(video, "the disk was gone")
@@ -99,7 +99,7 @@ def test_a_source_that_was_usable_anywhere_is_not_refused(tmp_path: Path, video:
     assert cache.unusable() == set()
 
 
-def test_a_missing_source_is_not_remembered(tmp_path: Path) -> None:
+def test_missing_source_is_not_cached(tmp_path: Path) -> None:
     cache = ScanCache(tmp_path / "sources")
     with pytest.raises(SourceError, match="no such file"):
         cache.make_index(tmp_path / "missing.mp4")
@@ -107,10 +107,10 @@ def test_a_missing_source_is_not_remembered(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("change", ["bytes", "touch", "replace", "move"])
-def test_a_change_that_the_file_system_shows_makes_it_unknown(tmp_path: Path, change: str) -> None:
+def test_file_metadata_change_invalidates_the_entry(tmp_path: Path, change: str) -> None:
     (path,) = sources(tmp_path, 1)
     cache = ScanCache(tmp_path / "sources")
-    remember(cache, path)
+    add_index(cache, path)
     assert cache.lookup([path]).known.all()
     if change == "bytes":
         path.write_bytes(b"another")
@@ -125,16 +125,16 @@ def test_a_change_that_the_file_system_shows_makes_it_unknown(tmp_path: Path, ch
     assert not cache.lookup([path]).known.any()
 
 
-def test_a_change_of_bytes_makes_the_index_unknown(tmp_path: Path) -> None:
+def test_content_change_invalidates_the_index(tmp_path: Path) -> None:
     (path,) = sources(tmp_path, 1)
-    remember(ScanCache(tmp_path / "sources"), path)
+    add_index(ScanCache(tmp_path / "sources"), path)
     path.write_bytes(b"another")
     assert ScanCache(tmp_path / "sources").index(path) is None
 
 
-def test_a_source_whose_content_is_known_is_hashed_and_not_decoded(tmp_path: Path) -> None:
+def test_cached_content_at_a_new_path_is_hashed_but_not_decoded(tmp_path: Path) -> None:
     (path,) = sources(tmp_path, 1)
-    index = remember(ScanCache(tmp_path / "sources"), path)
+    index = add_index(ScanCache(tmp_path / "sources"), path)
     other = path.rename(tmp_path / "elsewhere.mp4")
     other.chmod(0o640)
     cache = ScanCache(tmp_path / "sources")
@@ -142,7 +142,7 @@ def test_a_source_whose_content_is_known_is_hashed_and_not_decoded(tmp_path: Pat
     assert cache.lookup([other]).known.all()
 
 
-def test_a_change_inside_an_image_folder_makes_it_unknown(tmp_path: Path) -> None:
+def test_change_inside_an_image_folder_invalidates_the_entry(tmp_path: Path) -> None:
     folder = tmp_path / "clip"
     folder.mkdir()
     for number in range(3):
@@ -155,9 +155,7 @@ def test_a_change_inside_an_image_folder_makes_it_unknown(tmp_path: Path) -> Non
     assert not cache.lookup([folder]).known.any()
 
 
-def test_a_file_too_young_to_trust_is_hashed_again_and_then_trusted(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_recently_modified_file_is_rehashed_and_then_trusted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (path,) = sources(tmp_path, 1)
     ScanCache(tmp_path / "sources").add(path, replace(INDEX, digest=source_digest(path)))
     hashed = count_hashes(monkeypatch)
@@ -171,18 +169,18 @@ def test_a_file_too_young_to_trust_is_hashed_again_and_then_trusted(
     assert len(hashed) == 2
 
 
-def test_a_young_file_whose_bytes_differ_is_unknown(tmp_path: Path) -> None:
+def test_recently_modified_file_with_different_bytes_is_unknown(tmp_path: Path) -> None:
     (path,) = sources(tmp_path, 1)
     ScanCache(tmp_path / "sources").add(path, replace(INDEX, digest="cd" * 32))
     assert not ScanCache(tmp_path / "sources").lookup([path]).known.any()
     assert ScanCache(tmp_path / "sources").index(path) is None
 
 
-def test_a_share_is_hashed_again_on_request(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_recheck_rehashes_a_fraction_of_the_sources(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     paths = sources(tmp_path, 50)
     cache = ScanCache(tmp_path / "sources")
     for path in paths:
-        remember(cache, path)
+        add_index(cache, path)
     cache.add(paths[0], replace(INDEX, digest="cd" * 32), time.time_ns() + LATER)
     hashed = count_hashes(monkeypatch)
     assert cache.lookup(paths).known.all()
@@ -193,7 +191,7 @@ def test_a_share_is_hashed_again_on_request(tmp_path: Path, monkeypatch: pytest.
 
 
 def count_hashes(monkeypatch: pytest.MonkeyPatch) -> list[Path]:
-    """The sources that get hashed from now on."""
+    """Return a list that records every source hashed from now on."""
     hashed: list[Path] = []
 
     def counted(path: Path) -> str:
@@ -204,11 +202,11 @@ def count_hashes(monkeypatch: pytest.MonkeyPatch) -> list[Path]:
     return hashed
 
 
-def test_torn_and_strange_lines_are_left_out(tmp_path: Path) -> None:
+def test_truncated_and_malformed_lines_are_skipped(tmp_path: Path) -> None:
     one, other = sources(tmp_path, 2)
     cache = ScanCache(tmp_path / "sources")
-    remember(cache, one)
-    remember(cache, other)
+    add_index(cache, one)
+    add_index(cache, other)
     (segment,) = (tmp_path / "sources").glob("*.jsonl")
     segment.write_bytes(b"\xff{]\n[]\n7\n" + segment.read_bytes()[:-20])
     segment.with_name("other.jsonl").symlink_to(tmp_path / "gone")
@@ -218,14 +216,14 @@ def test_torn_and_strange_lines_are_left_out(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     "harm", ["none", "snapshot cut", "snapshot gone", "line after it", "segment gone", "half a copy"]
 )
-def test_a_snapshot_is_derived(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, harm: str) -> None:
+def test_snapshot_is_derived_from_the_log(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, harm: str) -> None:
     monkeypatch.setattr(scan_log, "COMPACT_BYTES", 1000)
     paths = sources(tmp_path, 20)
     folder = tmp_path / "sources"
     for part in (paths[:10], paths[10:]):
         cache = ScanCache(folder)
         for path in part:
-            remember(cache, path, frames=int(path.stem) + 1)
+            add_index(cache, path, frames=int(path.stem) + 1)
     known = ScanCache(folder).lookup(paths)
     snapshot = folder / "snapshot.npz"
     assert snapshot.exists() and known.known.all()
@@ -234,10 +232,10 @@ def test_a_snapshot_is_derived(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, 
     elif harm == "snapshot gone":
         snapshot.unlink()
     elif harm == "line after it":
-        remember(ScanCache(folder), paths[3], frames=77)
+        add_index(ScanCache(folder), paths[3], frames=77)
     elif harm == "segment gone":
         min(folder.glob("*.jsonl")).unlink()
-    elif harm == "half a copy":  # with all times, as `rsync -a` makes it, but stopped within a segment
+    elif harm == "half a copy":  # with timestamps preserved, as by `rsync -a`, but interrupted within a segment
         folder = Path(shutil.copytree(folder, tmp_path / "copy"))
         segment = min(folder.glob("*.jsonl"))
         times = segment.stat()
@@ -251,7 +249,7 @@ def test_a_snapshot_is_derived(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, 
     np.testing.assert_array_equal(scan.frames[scan.known], expected[scan.known])
 
 
-def test_a_source_that_changes_while_it_is_read_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_source_that_changes_while_being_read_is_rejected(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (path,) = sources(tmp_path, 1)
 
     def slow(path: Path, limits: object) -> VideoIndex:
@@ -265,7 +263,7 @@ def test_a_source_that_changes_while_it_is_read_is_refused(tmp_path: Path, monke
     assert not cache.lookup([path]).known.any()
 
 
-def test_a_slow_file_server_is_asked_for_many_files_at_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_slow_file_server_is_queried_concurrently(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     paths = [*sources(tmp_path, 300), tmp_path / "gone"]
     signatures, exists = video_signature.signatures_of(paths)
     monkeypatch.setattr(video_signature, "SLOW_SECONDS", 0.0)
@@ -274,47 +272,49 @@ def test_a_slow_file_server_is_asked_for_many_files_at_once(tmp_path: Path, monk
     assert again[1].tolist() == exists.tolist() == [True] * 300 + [False]
 
 
-def test_nothing_is_asked_of_an_empty_list(tmp_path: Path) -> None:
+def test_lookup_of_an_empty_list(tmp_path: Path) -> None:
     assert list(ScanCache(tmp_path / "sources").lookup([]).digests) == []
 
 
-def of_an_earlier_version(path: Path) -> str:
-    """The signature of a file, as versions until 968d828 wrote it: with the device number."""
-    found = path.stat()
-    facts = f"{path}\0{found.st_size} {found.st_mtime_ns} {found.st_ctime_ns} {found.st_ino} {found.st_dev}"
-    return hashlib.blake2b(facts.encode(), digest_size=16).hexdigest()
+def legacy_signature(path: Path) -> str:
+    """Return a file's signature as versions up to 968d828 computed it, including the device number."""
+    stat = path.stat()
+    fields = f"{path}\0{stat.st_size} {stat.st_mtime_ns} {stat.st_ctime_ns} {stat.st_ino} {stat.st_dev}"
+    return hashlib.blake2b(fields.encode(), digest_size=16).hexdigest()
 
 
-def test_what_an_earlier_version_read_is_not_read_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_sources_scanned_by_an_older_version_are_not_read_again(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     paths = sources(tmp_path, 3)
     for path in paths[:2]:
-        remember(ScanCache(tmp_path / "sources"), path)
+        add_index(ScanCache(tmp_path / "sources"), path)
     for segment in (tmp_path / "sources").glob("*.jsonl"):
         line = json.loads(segment.read_text())
         (path,) = (path for path in paths if source_digest(path) == line["digest"])
-        segment.write_text(json.dumps({**line, "signature": of_an_earlier_version(path)}) + "\n")
-    monkeypatch.setattr("features.video.scan.source_digest", unread)
+        segment.write_text(json.dumps({**line, "signature": legacy_signature(path)}) + "\n")
+    monkeypatch.setattr("features.video.scan.source_digest", fail_if_read)
     cache = ScanCache(tmp_path / "sources")
     assert cache.index(paths[0]) is not None
     assert cache.lookup(paths).known.tolist() == [True, True, False]
-    # From then on it is known by the signature of today, also after the device has got another number.
+    # From then on the current signature identifies it, even if the device number changes.
     monkeypatch.setattr(video_signature, "_hash", partial(without_device, video_signature._hash))
     assert ScanCache(tmp_path / "sources").lookup(paths).known.tolist() == [True, True, False]
 
 
-def unread(path: Path) -> str:
+def fail_if_read(path: Path) -> str:
     raise AssertionError(f"{path} was read")
 
 
-def without_device(signed: Callable[..., bytes], name: str, found: os.stat_result, edition: str) -> bytes:
-    return bytes(16) if edition else signed(name, found, edition)
+def without_device(signed: Callable[..., bytes], name: str, stat: os.stat_result, edition: str) -> bytes:
+    return bytes(16) if edition else signed(name, stat, edition)
 
 
 CASES = Path(__file__).parents[1] / "golden" / "cases" / "videos"
 
 
-def read_by_the_release(folder: Path, path: Path, **wrong: object) -> None:
-    """Put a line into the scan cache as version 3f63f9d did, with what it got wrong."""
+def add_legacy_entry(folder: Path, path: Path, **wrong: object) -> None:
+    """Add a line to the scan cache as version 3f63f9d wrote it, including its errors."""
     index = replace(make_index(path), digest=source_digest(path), correction="", mirrored=False).to_json()
     signature = signature_of(path, "release")
     assert signature is not None
@@ -324,34 +324,36 @@ def read_by_the_release(folder: Path, path: Path, **wrong: object) -> None:
         file.write(json.dumps({**line, "index": {**index, **wrong}}) + "\n")
 
 
-def test_only_what_an_earlier_version_may_have_read_wrongly_is_read_again(tmp_path: Path) -> None:
+def test_only_sources_an_older_version_may_have_misread_are_read_again(tmp_path: Path) -> None:
     names = ["plain.mp4", "rot90.mp4", "vfr.mkv", "bframes.avi", "mirror.mp4", "preview_first.mp4", "preview_first.mkv"]
     paths = [Path(shutil.copy(CASES / name, tmp_path)) for name in names]
     for path in paths:
         clock = "frame rate" if path.suffix == ".avi" else "timestamps"
-        read_by_the_release(tmp_path / "sources", path, clock=clock, rotation=0)
+        add_legacy_entry(tmp_path / "sources", path, clock=clock, rotation=0)
     cache = ScanCache(tmp_path / "sources")
     assert cache.lookup(paths).known.tolist() == [True] * 3 + [False] * 4
     for path in paths[3:]:
         assert cache.former(path) and cache.index(path) is None
         assert cache.make_index(path).correction
-    found = ScanCache(tmp_path / "sources").lookup(paths)
-    assert found.known.all() and found.rates.tolist() == [25, 25, 0, 25, 25, 25, 25]
+    scan = ScanCache(tmp_path / "sources").lookup(paths)
+    assert scan.known.all() and scan.rates.tolist() == [25, 25, 0, 25, 25, 25, 25]
 
 
 @pytest.mark.parametrize("types, known", [(["png"], True), (["png", "jpg"], False)])
-def test_a_folder_of_which_earlier_versions_read_all_images(tmp_path: Path, types: list[str], known: bool) -> None:
+def test_older_folder_entry_is_valid_only_if_all_images_are_frames(
+    tmp_path: Path, types: list[str], known: bool
+) -> None:
     folder = tmp_path / "clip"
     folder.mkdir()
     for number in range(3):
         for suffix in types:
             Image.fromarray(numbered(number)).save(folder / f"{number}.{suffix}")
-    read_by_the_release(tmp_path / "sources", folder, frames=3 * len(types))
+    add_legacy_entry(tmp_path / "sources", folder, frames=3 * len(types))
     assert ScanCache(tmp_path / "sources").lookup([folder]).known.tolist() == [known]
 
 
 @pytest.mark.parametrize("settled", [True, False])
-def test_a_line_for_a_path_as_it_was_spelled_is_taken_over(tmp_path: Path, settled: bool) -> None:
+def test_entry_for_an_unnormalised_path_is_adopted(tmp_path: Path, settled: bool) -> None:
     (path,) = sources(tmp_path, 1)
     (tmp_path / "sources").mkdir()
     spelled = tmp_path / "sources" / ".." / path.relative_to(tmp_path)
@@ -364,7 +366,7 @@ def test_a_line_for_a_path_as_it_was_spelled_is_taken_over(tmp_path: Path, settl
     assert cache.lookup([path]).known[0] or not settled
 
 
-def test_one_path_and_many_have_the_same_signatures(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_single_and_batched_signatures_agree(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "a/b").mkdir(parents=True)
     (tmp_path / "a/b/1.png").write_bytes(b"image")
     (tmp_path / "link").symlink_to("a/b")

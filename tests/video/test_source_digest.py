@@ -1,4 +1,4 @@
-"""The identity of a source is its content."""
+"""A source is identified by its content."""
 
 import hashlib
 import os
@@ -13,7 +13,7 @@ from features.video.source import source_digest
 
 @pytest.fixture
 def folder(tmp_path: Path) -> Path:
-    """Three images, by name."""
+    """A folder of three fake images, each containing its own name."""
     folder = tmp_path / "clip"
     folder.mkdir()
     for name in ("1.tif", "2.tif", "10.tif"):
@@ -21,13 +21,13 @@ def folder(tmp_path: Path) -> Path:
     return folder
 
 
-def test_a_file_is_known_by_its_bytes(tmp_path: Path) -> None:
+def test_file_digest_covers_its_bytes(tmp_path: Path) -> None:
     path = tmp_path / "a.mp4"
     path.write_bytes(b"bytes" * 10**6)
     assert source_digest(path) == hashlib.sha256(path.read_bytes()).hexdigest()
 
 
-def test_a_folder_is_known_by_names_sizes_and_bytes(folder: Path) -> None:
+def test_folder_digest_covers_names_sizes_and_bytes(folder: Path) -> None:
     lines = b"".join(
         b"%s\0%d\0%s\n" % (name, len(name), hashlib.sha256(name).hexdigest().encode())
         for name in (b"1.tif", b"10.tif", b"2.tif")
@@ -35,7 +35,7 @@ def test_a_folder_is_known_by_names_sizes_and_bytes(folder: Path) -> None:
     assert source_digest(folder) == hashlib.sha256(b"folder\0" + lines).hexdigest()
 
 
-def test_renaming_the_folder_and_litter_change_nothing(folder: Path) -> None:
+def test_digest_ignores_the_folder_name_and_stray_files(folder: Path) -> None:
     before = source_digest(folder)
     (folder / "._1.tif").write_bytes(b"litter")
     (folder / "Thumbs.db").write_bytes(b"litter")
@@ -43,7 +43,7 @@ def test_renaming_the_folder_and_litter_change_nothing(folder: Path) -> None:
 
 
 @pytest.mark.parametrize("change", ["rename", "bytes", "remove"])
-def test_changing_a_frame_changes_it(folder: Path, change: str) -> None:
+def test_changing_a_frame_changes_the_digest(folder: Path, change: str) -> None:
     before = source_digest(folder)
     frame = folder / "2.tif"
     if change == "rename":
@@ -57,13 +57,13 @@ def test_changing_a_frame_changes_it(folder: Path, change: str) -> None:
 
 @pytest.mark.parametrize("inside", [False, True])
 @pytest.mark.parametrize("make", [os.mkfifo, lambda path: path.symlink_to("/dev/zero")], ids=["pipe", "device"])
-def test_what_never_ends_is_refused(folder: Path, make: Callable[[Path], None], inside: bool) -> None:
+def test_pipes_and_devices_are_rejected(folder: Path, make: Callable[[Path], None], inside: bool) -> None:
     path = folder / "3.tif"
     make(path)
     with pytest.raises(SourceError, match=r"3\.tif is a pipe or a device, not a regular file; remove it"):
         source_digest(folder if inside else path)
 
 
-def test_nothing_has_no_digest(tmp_path: Path) -> None:
+def test_missing_source_has_no_digest(tmp_path: Path) -> None:
     with pytest.raises(SourceError, match="no such file or folder"):
         source_digest(tmp_path / "missing")

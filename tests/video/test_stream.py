@@ -1,4 +1,4 @@
-"""Frames of a source that is still running are those of the finished video."""
+"""A live source yields the same frames as the finished video."""
 
 import threading
 import time
@@ -24,22 +24,22 @@ def a_short_wait(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @given(st.lists(st.floats(0.001, 3.0), max_size=40), st.sampled_from([None, 0.7, 10.0, 25.0]), st.integers(1, 3))
-def test_the_same_frames_are_kept_as_of_a_whole_video(steps: list[float], fps: float | None, every: int) -> None:
+def test_stream_sampling_matches_whole_video_sampling(steps: list[float], fps: float | None, every: int) -> None:
     sampling = Sampling("fps", fps=fps) if fps else Sampling("every", every=every)
     seconds = np.concatenate([[0.0], np.cumsum(steps)]).tolist()
     index = VideoIndex("ab" * 32, "pyav", len(seconds), 72, 96, 0, tuple(seconds), (0,))
-    found = [number for _, number in sample_stream(zip(seconds, range(len(seconds)), strict=True), sampling)]
-    assert found == sampled_frames(index, sampling).tolist()
+    numbers = [number for _, number in sample_stream(zip(seconds, range(len(seconds)), strict=True), sampling)]
+    assert numbers == sampled_frames(index, sampling).tolist()
 
 
-def test_a_file_gives_all_its_frames_in_the_size_of_the_sampling(tmp_path: Path) -> None:
+def test_file_yields_all_sampled_frames_at_the_sampled_size(tmp_path: Path) -> None:
     write_video(tmp_path / "a.mp4", frames=30)
-    found = list(live_frames(str(tmp_path / "a.mp4"), Sampling("fps", fps=5, max_side=48)))
-    assert [round(seconds, 3) for seconds, _, _ in found] == [0, 0.2, 0.4, 0.6, 0.8, 1.0]
-    assert {picture.shape for _, picture, _ in found} == {(36, 48, 3)}
+    frames = list(live_frames(str(tmp_path / "a.mp4"), Sampling("fps", fps=5, max_side=48)))
+    assert [round(seconds, 3) for seconds, _, _ in frames] == [0, 0.2, 0.4, 0.6, 0.8, 1.0]
+    assert {frame.shape for _, frame, _ in frames} == {(36, 48, 3)}
 
 
-def test_a_file_is_read_on_while_it_grows(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_growing_file_is_read_to_its_end(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(stream, "WAIT_SECONDS", 2.0)
     write_video(tmp_path / "whole.ts", frames=100)
     data, growing = (tmp_path / "whole.ts").read_bytes(), tmp_path / "growing.ts"
@@ -56,15 +56,15 @@ def test_a_file_is_read_on_while_it_grows(tmp_path: Path, monkeypatch: pytest.Mo
 
 
 def position(path: Path) -> int:
-    """How far this process has read a file; 0 if it is not open."""
+    """Return this process's read offset in a file, or 0 if it is not open."""
     for handle in Path("/proc/self/fd").iterdir():
-        with suppress(FileNotFoundError):  # closed meanwhile
+        with suppress(FileNotFoundError):  # closed in the meantime
             if handle.readlink() == path:
                 return int(Path("/proc/self/fdinfo", handle.name).read_text().split()[1])
     return 0
 
 
-def test_a_file_can_be_read_at_its_own_speed(tmp_path: Path) -> None:
+def test_file_can_be_read_in_real_time(tmp_path: Path) -> None:
     write_video(tmp_path / "a.mp4", frames=25)
     start = time.monotonic()
     frames = live_frames(str(tmp_path / "a.mp4"), Sampling(), paced=True)
@@ -72,7 +72,7 @@ def test_a_file_can_be_read_at_its_own_speed(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["nowhere.mp4", "text.mp4", "rtsp://localhost:1/nothing"])
-def test_what_is_no_video_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str) -> None:
+def test_unopenable_source_is_rejected(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str) -> None:
     monkeypatch.chdir(tmp_path)
     Path("text.mp4").write_text("no video")
     with pytest.raises(SourceError, match="cannot be opened as a video"):

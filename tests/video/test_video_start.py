@@ -1,4 +1,4 @@
-"""A video is known by its first bytes, whatever the file is called."""
+"""A video is recognised by its first bytes, regardless of the file name."""
 
 from pathlib import Path
 
@@ -9,7 +9,7 @@ import pytest
 from features.datasets.discovery.file_types import has_video_signature, is_video_signature
 from tests.video.numbered import numbered
 
-# Each format that docs/features/frames.md names, with a codec that it holds.
+# Each format listed in docs/features/frames.md, with a codec that it supports.
 FORMATS = {
     **{"mp4": "mpeg4", "mov": "mpeg4", "matroska": "mpeg4", "webm": "libvpx", "avi": "mpeg4", "asf": "mpeg4"},
     **{"mpeg": "mpeg2video", "vob": "mpeg2video", "mpegts": "mpeg2video", "mxf": "mpeg2video", "flv": "flv"},
@@ -18,8 +18,8 @@ FORMATS = {
 }
 
 
-def written(path: Path, form: str, codec: str) -> Path:
-    """A video of a few frames in this format."""
+def write_format(path: Path, form: str, codec: str) -> Path:
+    """Write a video of a few frames in this format."""
     with av.open(str(path), "w", format=form) as file:
         stream = file.add_stream(codec, rate=25)
         stream.width, stream.height, stream.pix_fmt = 320, 96, "yuv420p"
@@ -30,12 +30,12 @@ def written(path: Path, form: str, codec: str) -> Path:
 
 
 @pytest.mark.parametrize("form, codec", FORMATS.items())
-def test_each_format_is_known(tmp_path: Path, form: str, codec: str) -> None:
-    assert has_video_signature(written(tmp_path / "camera", form, codec))
+def test_each_format_is_recognised(tmp_path: Path, form: str, codec: str) -> None:
+    assert has_video_signature(write_format(tmp_path / "camera", form, codec))
 
 
-def test_a_stream_that_begins_inside_a_packet_is_known(tmp_path: Path) -> None:
-    data = written(tmp_path / "whole", "mpegts", "mpeg2video").read_bytes()
+def test_stream_that_starts_mid_packet_is_recognised(tmp_path: Path) -> None:
+    data = write_format(tmp_path / "whole", "mpegts", "mpeg2video").read_bytes()
     assert is_video_signature(data[100:4196])
 
 
@@ -44,9 +44,9 @@ def test_a_stream_that_begins_inside_a_packet_is_known(tmp_path: Path) -> None:
     b"\0\0\0\x1cftypM4A ", b"\0\0\0\x1cftypheic", b"\0\0\x01\0\x01\0\x10\x10", b"\xff\xd8\xff\xe0", b"\x89PNG\r\n",
     b"PK\x03\x04", b"\x93NUMPY", b"\x7fELF",
 ], ids=repr)  # fmt: skip
-def test_other_files_are_not(head: bytes) -> None:
+def test_other_files_are_not_recognised(head: bytes) -> None:
     assert not is_video_signature(head)
 
 
-def test_what_cannot_be_read_is_none(tmp_path: Path) -> None:
+def test_unreadable_file_is_not_a_video(tmp_path: Path) -> None:
     assert not has_video_signature(tmp_path / "missing")
