@@ -1,4 +1,4 @@
-"""features audit: anyone's scores against a data set or a file of labels."""
+"""`features audit`: evaluating external scores against a dataset or a label file."""
 
 import json
 import re
@@ -23,7 +23,7 @@ def labels() -> dict[str, np.ndarray]:
 
 
 def good() -> dict[str, np.ndarray]:
-    """Higher where abnormal, and never the same twice."""
+    """Return scores that are higher on abnormal frames and have no ties."""
     random = np.random.default_rng(0)
     return {video: 0.4 * row + 0.5 * random.random(len(row)) for video, row in labels().items()}
 
@@ -34,7 +34,7 @@ def save(name: str, values: Mapping[str, np.ndarray]) -> None:
 
 @pytest.fixture
 def audit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Audit:
-    """The command in a folder that holds labels, scores and a list."""
+    """Run the command in a folder with labels, scores and a video list."""
     monkeypatch.chdir(tmp_path)
     save("labels.npz", labels())
     save("scores.npz", good())
@@ -61,7 +61,7 @@ def audit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.Captur
         ("scores.npz", "--ground-truth", "labels.npy", "--list", "names.txt"),
     ],
 )
-def test_scores_and_labels_meet_in_any_form(audit: Audit, words: tuple[str, ...]) -> None:
+def test_scores_and_labels_are_matched_in_any_format(audit: Audit, words: tuple[str, ...]) -> None:
     code, out, err = audit(*words, "--json")
     found = json.loads(out)
     assert (code, err) == (0, "") and found["passed"]
@@ -69,14 +69,14 @@ def test_scores_and_labels_meet_in_any_form(audit: Audit, words: tuple[str, ...]
     assert found["scorers"][0]["figures"]["micro_auc"]["value"] > 0.9
 
 
-def test_scores_of_clips_meet_a_row_of_sixteen_labels_for_each(audit: Audit) -> None:
+def test_clip_scores_match_a_flat_array_with_16_labels_per_clip(audit: Audit) -> None:
     save("scores.npz", {video: row[::16] for video, row in good().items()})
     np.save("labels.npy", np.concatenate([np.resize(row, 16 * -(-len(row) // 16)) for row in labels().values()]))
     _, out, err = audit("scores.npz", "--ground-truth", "labels.npy", "--list", "names.txt", "--json")
     assert err == "" and json.loads(out)["frames"] == 16 * (3 + 3 + 5)
 
 
-def test_a_list_says_the_order_of_a_row(audit: Audit) -> None:
+def test_list_gives_the_video_order_of_a_flat_array(audit: Audit) -> None:
     back = dict(reversed(good().items()))
     np.save("scores.npy", np.concatenate(list(back.values())))
     Path("names.txt").write_text("".join(f"{video}\n" for video in back))
@@ -84,7 +84,7 @@ def test_a_list_says_the_order_of_a_row(audit: Audit) -> None:
     assert audit("scores.npy", "--ground-truth", "labels.npz")[0] == 1
 
 
-def test_the_table_names_what_needs_no_look_and_what_uses_labels(audit: Audit) -> None:
+def test_table_shows_baselines_and_oracles(audit: Audit) -> None:
     _, out, _ = audit("scores.npz", "--ground-truth", "labels.npz", "--name", "mine")
     assert out.startswith("mine on labels.npz: 3 videos (2 abnormal), 143 frames (28 abnormal)\n")
     for line in ("minus video length", r"perfect video label \*", "pass +every frame +one score per frame"):
@@ -92,14 +92,14 @@ def test_the_table_names_what_needs_no_look_and_what_uses_labels(audit: Audit) -
     assert out.endswith("\npassed\n")
 
 
-def test_failing_scores_end_with_1_and_the_reasons(audit: Audit) -> None:
+def test_failing_scores_exit_with_1_and_give_reasons(audit: Audit) -> None:
     save("label.npz", {video: np.full(len(row), row.max()) for video, row in labels().items()})
     code, out, _ = audit("label.npz", "--ground-truth", "labels.npz")
     assert code == 1 and out.endswith("\nfailed\n")
     assert re.search(r"FAIL +found within videos +AUC on abnormal videos 50.00", out)
 
 
-def test_an_undefined_figure_says_why(audit: Audit) -> None:
+def test_undefined_metric_gives_a_reason(audit: Audit) -> None:
     save("normal.npz", {video: np.zeros(frames, np.int8) for video, frames in FRAMES.items()})
     _, out, _ = audit("scores.npz", "--ground-truth", "normal.npz", "--html", "audit.html")
     page = Path("audit.html").read_text(encoding="utf-8")
@@ -107,14 +107,14 @@ def test_an_undefined_figure_says_why(audit: Audit) -> None:
         assert f"\n- {said}\n" in out and f"<li>{said}</li>" in page
 
 
-def test_a_row_for_latex_with_its_columns_named(audit: Audit) -> None:
+def test_latex_row_names_its_columns(audit: Audit) -> None:
     _, out, _ = audit("scores.npz", "--ground-truth", "labels.npz", "--latex", "--name", "my_net 50%")
     comment, row = out.splitlines()
     assert comment.startswith("% labels.npz, passed: name & AUC & ")
     assert row.startswith(r"my\_net 50\% & 9") and row.endswith(r"\\") and row.count(" & ") == comment.count(" & ") == 6
 
 
-def test_the_page_holds_all_and_loads_nothing(audit: Audit) -> None:
+def test_page_is_complete_and_self_contained(audit: Audit) -> None:
     audit("scores.npz", "--ground-truth", "labels.npz", "--name", "<script>", "--html", "out/audit.html")
     page = Path("out/audit.html").read_text(encoding="utf-8")
     assert "&lt;script&gt;" in page and "<script>" not in page and "http" not in page.replace("http-equiv", "")
@@ -132,7 +132,7 @@ def test_the_page_holds_all_and_loads_nothing(audit: Audit) -> None:
         (("scores.npy", "--ground-truth", "labels.npz", "--list", "other.txt"), "--list names d, which has no ground"),
     ],
 )
-def test_mistakes_are_one_line(audit: Audit, capsys: pytest.CaptureFixture[str], words: list[str], says: str) -> None:
+def test_errors_are_one_line(audit: Audit, capsys: pytest.CaptureFixture[str], words: list[str], says: str) -> None:
     np.save("short.npy", np.zeros(140))
     Path("other.txt").write_text("d\n")
     try:
@@ -142,7 +142,7 @@ def test_mistakes_are_one_line(audit: Audit, capsys: pytest.CaptureFixture[str],
     assert code == 2 and says in err
 
 
-def test_labels_of_a_data_set(audit: Audit) -> None:
+def test_labels_from_a_dataset(audit: Audit) -> None:
     Path("videos/labels/test").mkdir(parents=True)
     for number, (video, row) in enumerate(labels().items()):
         write_video(Path("videos/test") / f"{video}.mp4", len(row), seed=number)
@@ -154,7 +154,7 @@ def test_labels_of_a_data_set(audit: Audit) -> None:
 
 
 def test_annotation_alone_is_enough(audit: Audit) -> None:
-    """Scores of UCF-Crime are judged by its annotation file: neither videos nor features have to be there."""
+    """UCF-Crime scores are evaluated from the annotation file, without videos or features."""
     listed = [("Arson011_x264", "Arson", [[10, 30]], 60), ("Normal_Videos_003_x264", "Normal", [], 100)]
     fields = ("name", "class", "intervals", "frames")
     Path("ucf").mkdir()

@@ -28,7 +28,7 @@ from tests.support.lab import do, write_video
 
 @pytest.fixture
 def features(tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> Run:
-    """Commands in a folder with one video in `vids`."""
+    """Run commands in a folder with one video in `vids`."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(launcher, "run_workflow", in_this_process)
     write_video(tmp_path / "vids" / "a.mp4", frames=30)
@@ -68,7 +68,7 @@ def test_weights_are_downloaded_after_one_prompt_or_with_the_flag(features: Run,
     assert (status, len(asked), errors.count("[y/N]")) == (2, files, int(not flags))
 
 
-def test_a_second_project_needs_no_weights_for_what_it_reuses(features: Run, shared: Path, monkeypatch) -> None:
+def test_second_project_needs_no_weights_for_reused_artifacts(features: Run, shared: Path, monkeypatch) -> None:
     file = shared / "weights" / "onnx" / "rtmdet_nano.onnx"
     assert load_catalog()[file.name].sha256 == hashlib.sha256(file.read_bytes()).hexdigest()
     Path("boxes.yaml").write_text(f"features: {{boxes: {file.name}}}")
@@ -85,7 +85,7 @@ def test_a_second_project_needs_no_weights_for_what_it_reuses(features: Run, sha
     write_video(Path("copies/new.mp4"), seed=5)
     plan = make_plan(load_config(Path("work/copies-boxes/config.yaml")), cores=1)
     write_receipt(plan, do(plan, "index", plan.batches["index"][0].id))
-    with pytest.raises(WeightsUnavailable, match=file.name):  # before any job of a feature
+    with pytest.raises(WeightsUnavailable, match=file.name):  # before any extraction job starts
         survey(Job(plan, "survey", plan.batches["survey"][0].id, 1))
     write_video(Path("copies/newer.mp4"), seed=6)
     Path("copies/new.mp4").unlink()
@@ -103,7 +103,7 @@ def test_a_config_run_does_not_replace_the_model_that_scores_new_videos(features
         assert package.open("store").named_key(f"{label}/{label}", "scores")
 
 
-def test_all_errors_of_a_config_come_in_one_pass(features: Run) -> None:
+def test_all_config_errors_are_reported_at_once(features: Run) -> None:
     wrong = {
         "stor": "x",
         "format": "h5",
@@ -146,7 +146,7 @@ def test_a_project_keeps_its_model_when_the_defaults_change(features: Run, monke
     assert choices()[1] == ["unusual"]
 
 
-def test_networks_that_were_downloaded_since_are_added_to_a_project() -> None:
+def test_newly_downloaded_networks_are_added_to_a_project() -> None:
     former = {"features": {"motion": "dis"}, "models": [{"name": "unusual", "normal": [1]}]}
     new = {"features": {"motion": "dis", "boxes": "yolo"}, "models": ["unusual"]}
     assert defaults.choices_to_keep(new, former, features_given=False) == {}

@@ -1,4 +1,4 @@
-"""features doctor: what works here."""
+"""`features doctor`: checks of the installation and the machine."""
 
 import json
 import re
@@ -18,11 +18,11 @@ from tests.support.commands import Run
 
 @pytest.fixture(autouse=True)
 def _without_torch(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Looking at devices imports torch, which takes seconds."""
+    """Skip the device checks, which take seconds to import torch."""
     monkeypatch.setattr(doctor, "run_guarded", lambda name, look: doctor.DoctorCheck(name, "ok", "not looked at"))
 
 
-def test_the_disk_is_looked_at_and_left_as_it_was(features: Run, tmp_path: Path) -> None:
+def test_disk_checks_leave_no_files(features: Run, tmp_path: Path) -> None:
     before = sorted(tmp_path.rglob("*"))
     found = {row["what"]: row for row in json.loads(features("doctor", "--json")[1])}
     assert {"free space", "store writable", "hard links", "store layout", "python"} <= found.keys()
@@ -36,7 +36,7 @@ def test_a_missing_package_is_broken_and_an_optional_one_a_note() -> None:
     assert doctor.check_package("no-such-package", "makes coffee").state == "note"
 
 
-def test_every_package_that_is_asked_for_is_looked_at(project: Path) -> None:
+def test_every_declared_dependency_is_checked(project: Path) -> None:
     asked = tomllib.loads((project / "pyproject.toml").read_text(encoding="utf-8"))["project"]
     extras = [name for extra in asked["optional-dependencies"].values() for name in extra]
     names = {re.split(r"[^A-Za-z0-9-]", text)[0].lower() for text in [*asked["dependencies"], *extras]}
@@ -45,18 +45,18 @@ def test_every_package_that_is_asked_for_is_looked_at(project: Path) -> None:
     }
 
 
-def test_broken_findings_make_exit_code_1(features: Run, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_broken_check_exits_with_1(features: Run, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(doctor, "READER_PACKAGES", ("no-such-package",))
     assert features("doctor")[0] == 1
 
 
-def test_a_store_of_another_layout_is_broken(tmp_path: Path) -> None:
+def test_store_with_another_layout_is_broken(tmp_path: Path) -> None:
     (tmp_path / "format").write_text("other 7")
     assert doctor.check_store_layout(tmp_path).state == "broken"
 
 
 @pytest.mark.parametrize("name", ["folder/notes.txt", "file"])
-def test_a_place_that_holds_something_else_is_broken(features: Run, tmp_path: Path, name: str) -> None:
+def test_store_path_with_unrelated_content_is_broken(features: Run, tmp_path: Path, name: str) -> None:
     (tmp_path / name).parent.mkdir(exist_ok=True)
     (tmp_path / name).write_text("not a store")
     code, out, _ = features("doctor", "--store", str(tmp_path / name.partition("/")[0]))
@@ -64,7 +64,7 @@ def test_a_place_that_holds_something_else_is_broken(features: Run, tmp_path: Pa
     assert "contains unrelated files; use a separate folder for the store" in out
 
 
-def test_it_says_what_a_cluster_grants_and_what_becomes_of_preempted_jobs(
+def test_reports_partition_limits_and_preemption_modes(
     features: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     says = {
@@ -89,7 +89,7 @@ def test_a_real_frame_is_decoded(monkeypatch: pytest.MonkeyPatch) -> None:
     assert check.state == "broken" and "cannot start the decoder process" in check.says
 
 
-def test_openmmlab_is_found_or_its_installation_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_openmmlab_is_found_or_the_install_command_is_shown(monkeypatch: pytest.MonkeyPatch) -> None:
     assert [(check.what, check.state) for check in doctor.check_openmmlab()] == [("mmdet", "ok"), ("mmpose", "ok")]
     monkeypatch.setattr(doctor.importlib.util, "find_spec", lambda name: None)
     assert [check.says.endswith(INSTALL_COMMAND) for check in doctor.check_openmmlab() if check.state == "note"] == [
@@ -98,7 +98,7 @@ def test_openmmlab_is_found_or_its_installation_is_named(monkeypatch: pytest.Mon
     ]
 
 
-def test_each_gpu_has_to_compute(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_each_gpu_is_tested(monkeypatch: pytest.MonkeyPatch) -> None:
     def check_device(device: str) -> None:
         if device == "cuda:1":
             raise ConfigError("cuda:1 is too old; install CUDA 12")
@@ -117,7 +117,7 @@ def test_an_old_driver_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     assert doctor.check_devices() == doctor.DoctorCheck("devices", "broken", "the driver is too old")
 
 
-def test_onnxruntime_without_cuda_is_broken_only_beside_a_gpu(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_onnxruntime_without_cuda_is_broken_only_with_a_gpu(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("onnxruntime.get_available_providers", lambda: ["CPUExecutionProvider"])
     monkeypatch.setattr(devices, "gpu_count", lambda: 0)
     assert doctor.check_onnxruntime().says == "a test model ran on cpu"

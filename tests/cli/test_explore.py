@@ -23,7 +23,7 @@ def explore(place: Path, *words: str) -> int:
     return main(["explore", "square/walk", "--store", str(place / "store"), "--source", f"{place}/walk.mp4", *words])
 
 
-def test_without_the_viewer_one_line_says_what_to_install(
+def test_missing_viewer_gives_a_one_line_install_hint(
     place: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(importlib.util, "find_spec", lambda name: None)
@@ -62,13 +62,13 @@ def test_the_file_can_be_read_back(
 
 
 @NEEDS_RERUN
-def test_a_folder_that_is_not_there_is_named(place: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_missing_output_folder_is_named(place: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert explore(place, "--save", str(tmp_path / "nowhere" / "walk.rrd")) == 2
     assert f"no folder {tmp_path / 'nowhere'} for walk.rrd" in capsys.readouterr().err
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="other systems always have a screen")
-def test_without_a_screen_a_file_is_proposed(
+def test_saving_is_suggested_without_a_display(
     place: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(importlib.util, "find_spec", lambda name: name)

@@ -1,4 +1,4 @@
-"""From a folder of videos to an answer in words."""
+"""`features find`: text search in a folder of videos."""
 
 import json
 from pathlib import Path
@@ -21,7 +21,7 @@ from tests.support.lab import write_video
 
 @pytest.fixture
 def features(tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> Run:
-    """Commands in a folder with two videos, of three and two seconds."""
+    """Run commands in a folder with two videos of three and two seconds."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(installation, "SHARED_WEIGHTS_DIR", Path("nowhere"))
     monkeypatch.setattr(launcher, "run_workflow", in_this_process)
@@ -30,7 +30,7 @@ def features(tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: py
     return commands(capsys)
 
 
-def test_without_networks_one_command_gets_all(features: Run) -> None:
+def test_missing_weights_give_one_download_command(features: Run) -> None:
     status, _, errors = features("run", "lobby", "--search")
     assert status == 2
     assert (
@@ -39,14 +39,14 @@ def test_without_networks_one_command_gets_all(features: Run) -> None:
     ) in errors
 
 
-def test_before_there_is_anything_to_search_it_says_what_to_do(features: Run) -> None:
+def test_search_without_an_index_says_what_to_run(features: Run) -> None:
     features("run", "lobby", "--cores", 1)
     for names in ((), ("lobby",)):
         status, _, errors = features("find", "a dog", *names)
         assert status == 2 and "run features run VIDEOS --search" in errors
 
 
-def test_a_search_ranks_moments_and_shows_them(features: Run, tmp_path: Path) -> None:
+def test_search_ranks_and_shows_events(features: Run, tmp_path: Path) -> None:
     for small, name in zip(("yolos", "siglip"), defaults.SEARCH_MODELS, strict=True):
         (tmp_path / "weights" / name).parent.mkdir(parents=True)
         saved(tmp_path, small).rename(tmp_path / "weights" / name)

@@ -1,4 +1,4 @@
-"""features gc deletes what nobody refers to, and nothing else. features pin keeps results."""
+"""`features gc` deletes only unreferenced artifacts, and `features pin` protects results."""
 
 import json
 from dataclasses import replace
@@ -17,7 +17,7 @@ NOW = ("--days", "0", "--delete")
 
 @pytest.fixture
 def garbage(store: Store) -> Store:
-    """The store with one more artifact, which no root names."""
+    """The store with an extra artifact that no manifest references."""
     put(store, UNUSED, Dis(), "e")
     return store
 
@@ -26,7 +26,7 @@ def there(store: Store) -> set[str]:
     return {stored.key for stored in store.artifacts()}
 
 
-def test_only_what_no_root_names_is_deleted_and_only_on_request(features: Run, garbage: Store) -> None:
+def test_only_unreferenced_artifacts_are_deleted_and_only_on_request(features: Run, garbage: Store) -> None:
     _, out, _ = features("gc", "--days", "0")
     assert "nothing was deleted" in out and there(garbage) == {FIRST, SECOND, UNUSED}
     size = garbage.size("flow", UNUSED)
@@ -35,13 +35,13 @@ def test_only_what_no_root_names_is_deleted_and_only_on_request(features: Run, g
     assert there(garbage) == {FIRST, SECOND}
 
 
-def test_what_is_new_is_kept(features: Run, garbage: Store) -> None:
+def test_recent_artifacts_are_kept(features: Run, garbage: Store) -> None:
     _, out, _ = features("gc", "--delete")
     assert out.startswith("kept: 1 unused artifact from the last 14 days\nnothing to delete")
     assert UNUSED in there(garbage)
 
 
-def test_a_damaged_root_stops_it(features: Run, garbage: Store) -> None:
+def test_corrupt_manifest_aborts_gc(features: Run, garbage: Store) -> None:
     (garbage.path / "roots" / "theirs.json").write_text('{"version": 1, "proj')
     code, _, err = features("gc", *NOW)
     assert (code, err.count("\n")) == (2, 1)
@@ -50,7 +50,7 @@ def test_a_damaged_root_stops_it(features: Run, garbage: Store) -> None:
 
 
 def changed(store: Store) -> None:
-    """Let the config ask for the second artifact alone, as a run does after its config was changed."""
+    """Simulate a run of a changed config that references only the second artifact."""
     root = replace(store.root("mine"), project="11" * 8, config="config.yaml", recipes="22" * 32)
     (store.path / "roots" / "mine.json").unlink()
     store.write_root(root.earlier_name, root)
@@ -59,12 +59,12 @@ def changed(store: Store) -> None:
     store.write_root(root.name, replace(root, time=1.0, recipes="33" * 32, features=features))
 
 
-def test_what_a_config_named_before_is_kept_until_it_is_forgotten(features: Run, store: Store) -> None:
+def test_earlier_results_of_a_config_are_kept_without_the_changed_flag(features: Run, store: Store) -> None:
     changed(store)
     features("gc", *NOW)
     assert there(store) == {FIRST, SECOND}
     features("gc", "--changed", "--delete")
-    assert there(store) == {FIRST, SECOND}  # the change is new
+    assert there(store) == {FIRST, SECOND}  # the change is recent
     features("gc", "--changed", *NOW)
     assert (there(store), len(store.root_names())) == ({SECOND}, 1)
 
@@ -80,7 +80,7 @@ def test_a_pin_keeps_results_and_their_names_when_the_config_is_gone(features: R
     assert there(store) == set()
 
 
-def test_a_pin_is_no_second_meaning_beside_a_changed_config(features: Run, store: Store) -> None:
+def test_pin_does_not_make_names_of_a_changed_config_ambiguous(features: Run, store: Store) -> None:
     changed(store)
     before = Library(store).roots
     features("pin", "ped2")
@@ -88,7 +88,7 @@ def test_a_pin_is_no_second_meaning_beside_a_changed_config(features: Run, store
 
 
 @pytest.mark.parametrize("words", [["nowhere"], ["--remove", "ped2"]])
-def test_a_name_that_cannot_be_pinned_or_removed_is_one_line(features: Run, words: list[str]) -> None:
+def test_invalid_pin_name_is_a_one_line_error(features: Run, words: list[str]) -> None:
     code, _, err = features("pin", *words)
     assert (code, err.count("\n")) == (2, 1)
 

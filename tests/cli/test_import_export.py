@@ -1,4 +1,4 @@
-"""Published poses into a store and out of it again, by the commands a user would say."""
+"""Importing and exporting precomputed poses on the command line."""
 
 import json
 import re
@@ -24,7 +24,7 @@ CONFIG = "{dataset: folder, root: videos, store: store, work: work, device: cpu}
 
 
 def walkers(seed: int, frames: int = FRAMES) -> People:
-    """Two persons within 96 x 72 pixels."""
+    """Return two persons in a 96 x 72 frame."""
     found = crowd(persons=2, frames=frames)
     found.keypoints[..., :2] = found.keypoints[..., :2] % 60 + seed
     return found
@@ -32,7 +32,7 @@ def walkers(seed: int, frames: int = FRAMES) -> People:
 
 @pytest.fixture
 def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Three videos, and published poses of two of them."""
+    """Three videos, two of which have precomputed poses."""
     monkeypatch.chdir(tmp_path)
     (tmp_path / "config.yaml").write_text(CONFIG)
     for number, name in enumerate(("train/1", "test/2", "test/3")):
@@ -48,7 +48,7 @@ def features(project: Path, capsys: pytest.CaptureFixture[str]) -> Run:
 
 
 class TestImport:
-    def test_files_are_matched_by_name_and_the_rest_is_told(self, features: Run) -> None:
+    def test_files_are_matched_by_name_and_missing_ones_are_reported(self, features: Run) -> None:
         code, out, _ = features("import", "poses", "published", "--json")
         assert code == 1
         poses, tracks = json.loads(out)["imported"]
@@ -70,7 +70,7 @@ class TestImport:
         ]
         assert "remarks\n  test/3: 3.json has no poses in any of the 14 frames" in out
 
-    def test_it_makes_what_a_run_with_such_a_config_makes(self, project: Path, features: Run) -> None:
+    def test_import_produces_the_same_artifacts_as_a_run(self, project: Path, features: Run) -> None:
         features("import", "poses", "published", "--provenance", "njust")
         config = load_config(
             project / "config.yaml",
@@ -81,7 +81,7 @@ class TestImport:
         assert state.present["poses"].sum() == state.present["tracks"].sum() == 2
         assert not make_plan(config, 1).batches.get("poses")
 
-    def test_what_is_there_is_not_imported_again(self, features: Run) -> None:
+    def test_stored_artifacts_are_not_imported_again(self, features: Run) -> None:
         features("import", "poses", "published")
         poses = json.loads(features("import", "poses", "published", "--json")[1])["imported"][0]
         assert (poses["imported"], poses["there"], len(poses["failed"])) == (0, 2, 1)
@@ -92,7 +92,7 @@ class TestImport:
         poses = json.loads(features("import", "poses", "published", "--json")[1])["imported"][0]
         assert (poses["imported"], poses["there"]) == (1, 2)
 
-    def test_a_file_that_counts_from_one(self, project: Path, features: Run) -> None:
+    def test_one_based_frame_numbers(self, project: Path, features: Run) -> None:
         found = walkers(1)
         late = make_people(found.frames + 1, found.ids, found.keypoints, found.scores)
         pose_format("tracked-person").write(late, project / "published" / "1.json")
@@ -113,12 +113,12 @@ class TestImport:
         assert code == 2
         assert "bboxes.npy has entries for 14 frames, but the 1 train and 2 test videos have 42" in err
 
-    def test_a_missing_folder_is_one_line(self, features: Run) -> None:
+    def test_missing_folder_is_a_one_line_error(self, features: Run) -> None:
         code, _, err = features("import", "poses", "nowhere")
         assert code == 2
         assert err.startswith("features import: published: nowhere, the folder of poses, does not exist")
 
-    def test_an_import_names_what_it_imports_and_nothing_else(self, project: Path, features: Run) -> None:
+    def test_manifest_lists_only_the_imported_features(self, project: Path, features: Run) -> None:
         (project / "config.yaml").write_text(CONFIG.replace("}", ", features: {boxes: motion}}"))
         features("import", "poses", "published")
         out = features("ls", "videos", "--config-file", "config.yaml")[1]
@@ -126,11 +126,11 @@ class TestImport:
 
 
 class TestNames:
-    """What `features show` finds after an import: nothing that a run has named gets a second meaning by accident."""
+    """An import does not accidentally make the names of a run ambiguous for `features show`."""
 
     @pytest.fixture(autouse=True)
     def _run(self, project: Path) -> None:
-        """A run with the published poses of two of the videos."""
+        """Run the pipeline with the precomputed poses of two videos."""
         asked = "features: {poses: import, tracks: import}, published: {poses: published}"
         (project / "config.yaml").write_text(CONFIG.replace("}", f", {asked}}}"))
         do_all(make_plan(load_config(project / "config.yaml"), 1, "config.yaml"))
@@ -138,7 +138,7 @@ class TestNames:
     def roots(self) -> list[bytes]:
         return sorted(path.read_bytes() for path in Path("store/roots").iterdir())
 
-    def test_a_failed_import_and_an_equal_one_leave_nothing(self, project: Path, features: Run) -> None:
+    def test_failed_or_identical_import_leaves_manifests_unchanged(self, project: Path, features: Run) -> None:
         before = self.roots()
         pose_format("tracked-person").write(walkers(5, frames=99), project / "longer" / "1.json")
         assert features("import", "poses", "longer", "--provenance", "njust")[0] == 1
@@ -146,7 +146,7 @@ class TestNames:
         assert self.roots() == before
         assert features("show", "videos/test/2/poses")[0] == 0
 
-    def test_an_interrupted_import_leaves_nothing(
+    def test_interrupted_import_leaves_manifests_unchanged(
         self, project: Path, features: Run, monkeypatch: pytest.MonkeyPatch
     ) -> None:
         def interrupted(job: object, feature: str) -> None:
@@ -158,10 +158,10 @@ class TestNames:
             assert features("import", "poses", "published", "--provenance", "njust")[0] == 130
         assert self.roots() == before
 
-    def test_other_poses_are_another_meaning_until_they_are_replaced(self, project: Path, features: Run) -> None:
+    def test_different_poses_are_ambiguous_until_replaced(self, project: Path, features: Run) -> None:
         pose_format("tracked-person").write(walkers(5), project / "others" / "1.json")
         assert features("import", "poses", "others", "--config", "published={}")[0] == 1
-        # Of the videos that the import lacks, the run's poses are the only ones.
+        # Videos that are missing from the import have only the run's poses.
         assert features("show", "videos/test/2/poses")[0] == 0
         code, _, refusal = features("show", "videos/train/1/poses")
         assert code == 2 and "differs between the configs" in refusal
@@ -179,25 +179,25 @@ class TestExportPoses:
         features("import", "poses", "published")
 
     @pytest.mark.parametrize("name", ["tracked-person", "alphapose", "coco"])
-    def test_what_was_imported_comes_out_again(self, name: str, project: Path, features: Run) -> None:
+    def test_import_export_round_trip(self, name: str, project: Path, features: Run) -> None:
         code, out, _ = features("export", "poses", "videos/test/2", "--format", name, "--out", "out")
         path = Path("out") / pose_format(name).file_name("2")
         assert (code, out) == (0, f"{path}: 28 poses\n")
         same(pose_format(name).read(path), walkers(2))
 
-    def test_a_whole_part_is_exported_and_what_has_no_poses_is_told(self, features: Run) -> None:
+    def test_exporting_a_dataset_reports_videos_without_poses(self, features: Run) -> None:
         code, out, _ = features("export", "poses", "videos", "--out", "out")
         assert code == 1
         assert {path.name for path in Path("out").iterdir()} == {f"{n}_alphapose_tracked_person.json" for n in (1, 2)}
         assert "not exported\n  no videos/test/3/poses in store; it failed: test/3 has no precomputed poses" in out
 
-    def test_what_is_lost_is_told(self, features: Run) -> None:
+    def test_dropped_information_is_reported(self, features: Run) -> None:
         code, out, _ = features("export", "poses", "videos/test/2", "--format", "trajectories", "--out", "out")
         assert code == 0
         assert "joint scores were dropped" in out
         assert {path.name for path in Path("out/2").iterdir()} == {"0001.csv", "0002.csv"}
 
-    def test_sampled_and_scaled_poses_are_exported_in_frames_and_pixels_of_the_source(
+    def test_export_uses_source_frames_and_pixels(
         self, project: Path, features: Run
     ) -> None:
         frames = "features: {frames: {every: 2, max_side: 48}}"
@@ -209,7 +209,7 @@ class TestExportPoses:
         assert found.frames.tolist() == [frame for frame in range(0, FRAMES, 2) for _ in range(2)]
         np.testing.assert_allclose(found.keypoints, whole.keypoints[whole.frames % 2 == 0])
 
-    def test_poses_without_tracks_are_not_written_where_ids_are_needed(self, project: Path, features: Run) -> None:
+    def test_formats_that_need_ids_reject_poses_without_tracks(self, project: Path, features: Run) -> None:
         found = walkers(2)
         nameless = make_people(found.frames, np.full(len(found), -1), found.keypoints, found.scores)
         pose_format("alphapose").write(nameless, project / "published" / "2.json")
@@ -229,14 +229,14 @@ class TestExportPoses:
             (["poses", "videos", "--format", "njustt"], "did you mean 'njust'"),
         ],
     )
-    def test_mistakes_are_one_line(self, words: list[str], message: str, features: Run) -> None:
+    def test_errors_are_one_line(self, words: list[str], message: str, features: Run) -> None:
         code, _, err = features("export", *words, "--out", "out")
         assert code == 2
         assert message in err
         assert err.count("\n") == 1
 
 
-def test_videos_that_would_be_one_file_are_refused(project: Path, features: Run) -> None:
+def test_colliding_file_names_are_rejected(project: Path, features: Run) -> None:
     write_video(project / "videos" / "test" / "1.mp4", FRAMES, seed=9)
     pose_format("tracked-person").write(walkers(1), project / "published" / "train" / "1.json")
     (project / "published" / "1.json").rename(project / "published" / "test.json")
@@ -249,7 +249,7 @@ def test_videos_that_would_be_one_file_are_refused(project: Path, features: Run)
 class TestExportLabels:
     @pytest.fixture
     def labels(self, project: Path) -> dict[str, np.ndarray]:
-        """Frame labels of the two test videos, 1 abnormal."""
+        """Frame labels of the two test videos (1 = abnormal)."""
         found = {"2": np.repeat([0, 1], FRAMES // 2), "3": np.zeros(FRAMES, int)}
         folder = project / "videos" / "labels" / "test"
         folder.mkdir(parents=True)
@@ -260,7 +260,7 @@ class TestExportLabels:
     @pytest.mark.parametrize(
         ("layout", "ending", "abnormal"), [("shanghaitech", ".npy", 1), ("ubnormal", "_tracks.txt", 0)]
     )
-    def test_labels_of_the_test_videos_in_a_trainers_words(
+    def test_exported_labels_follow_the_layout_convention(
         self, layout: str, ending: str, abnormal: int, labels: dict[str, np.ndarray], features: Run
     ) -> None:
         code, out, _ = features("export", "labels", "--layout", layout, "--out", "gt/test_frame_mask")
@@ -273,7 +273,7 @@ class TestExportLabels:
         Path("videos/labels/test/3.npy").unlink()
         assert features("export", "labels", "--out", "gt")[1].endswith("; 1 videos have no labels\n")
 
-    def test_a_data_set_without_labels_is_told(self, features: Run) -> None:
+    def test_dataset_without_labels_is_an_error(self, features: Run) -> None:
         code, _, err = features("export", "labels", "--out", "gt")
         assert code == 2
         assert "folder has no frame labels for test videos" in err

@@ -1,4 +1,4 @@
-"""The command line: found by name, explained by --help, wrong in one line, quick to start."""
+"""The command line: dispatch, help, one-line errors and start-up time."""
 
 import os
 import subprocess
@@ -30,7 +30,7 @@ def test_help_groups_the_commands(features: Run) -> None:
 
 
 @pytest.mark.parametrize("name", COMMANDS)
-def test_every_command_explains_itself_with_an_example(
+def test_every_command_has_help_with_an_example(
     name: str, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("COLUMNS", "200")
@@ -41,18 +41,18 @@ def test_every_command_explains_itself_with_an_example(
     assert "--debug" in out
 
 
-def test_every_file_of_the_folder_is_in_the_table() -> None:
+def test_every_command_module_is_registered() -> None:
     files = {path.stem for path in Path(cli.__file__).parent.glob("*.py")} - {"__init__"}
     assert {name.rstrip("_") for name in files} == COMMANDS.keys()
 
 
-def test_an_unknown_command_gets_the_nearest_known_one(features: Run) -> None:
+def test_unknown_command_suggests_the_closest(features: Run) -> None:
     code, out, err = features("verfy")
     assert (code, out) == (2, "")
     assert "did you mean 'verify'" in err
 
 
-def test_a_mistake_is_one_line_and_exit_code_2(features: Run, tmp_path: Path) -> None:
+def test_error_is_one_line_with_exit_code_2(features: Run, tmp_path: Path) -> None:
     code, out, err = features("ls", "--store", str(tmp_path / "nowhere"))
     assert (code, out) == (2, "")
     assert err.startswith("features ls: no feature store at") and err.count("\n") == 1
@@ -68,14 +68,14 @@ def test_a_mistake_is_one_line_and_exit_code_2(features: Run, tmp_path: Path) ->
         ("weights lits", "invalid choice: 'lits'"),
     ],
 )
-def test_a_wrong_option_is_one_line_too(words: str, message: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_invalid_option_is_a_one_line_error(words: str, message: str, capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit, match="2"):
         cli.main(words.split())
     err = capsys.readouterr().err
     assert message in err and err.startswith(f"features {words.split()[0]}") and err.count("\n") == 1
 
 
-def test_debug_shows_where_an_error_comes_from(features: Run, tmp_path: Path) -> None:
+def test_debug_raises_the_exception(features: Run, tmp_path: Path) -> None:
     with pytest.raises(Exception, match="no feature store"):
         features("ls", "--store", str(tmp_path / "nowhere"), "--debug")
 
@@ -104,15 +104,15 @@ def test_the_store_comes_from_the_config_in_the_folder(
     assert message in err
 
 
-def test_output_that_nobody_reads_to_the_end_is_no_error(store: Store) -> None:
+def test_broken_pipe_is_not_an_error(store: Store) -> None:
     command = f"{sys.executable} -c 'import features.cli, sys; sys.exit(features.cli.main())' ls --store {store.path}"
     done = subprocess.run(["bash", "-c", f"set -o pipefail; {command} | true"], capture_output=True, text=True)
     assert "Traceback" not in done.stderr and "BrokenPipe" not in done.stderr
 
 
 @pytest.mark.parametrize("words", [["--help"], ["ls"]])
-def test_it_starts_at_once_and_loads_nothing_heavy(store: Store, words: list[str]) -> None:
-    """Under one CPU second; the bound leaves room for a slow machine."""
+def test_startup_is_fast_and_imports_nothing_heavy(store: Store, words: list[str]) -> None:
+    """Start-up takes under one CPU second; the bound allows for a slow machine."""
     code = (
         "import sys; from features.cli import main; main(sys.argv[1:])\n"
         f"print([name for name in {HEAVY} if name in sys.modules], file=sys.stderr)"
@@ -126,10 +126,10 @@ def test_it_starts_at_once_and_loads_nothing_heavy(store: Store, words: list[str
 
 
 @pytest.mark.parametrize("words", [["plan"], ["view", "ped2/Test/a"], ["import", "poses", "."], ["doctor"], ["ls"]])
-def test_without_the_pipeline_s_packages_a_command_works_or_says_what_to_install(
+def test_without_pipeline_packages_a_command_works_or_says_what_to_install(
     store: Store, tmp_path: Path, words: list[str]
 ) -> None:
-    """As after `pip install .`, which brings what reading needs and no more."""
+    """Simulate `pip install .`, which installs only the dependencies for reading."""
     code = (
         "import importlib.machinery as m, sys\n"
         f"absent, find = {(*HEAVY, 'yaml', 'PIL', 'scipy')}, m.PathFinder.find_spec\n"
@@ -149,5 +149,5 @@ def test_without_the_pipeline_s_packages_a_command_works_or_says_what_to_install
         assert done.stderr.endswith(f"is not installed; {pipeline_install_command()}\n")
 
 
-def test_a_name_can_neither_break_a_line_nor_colour_the_terminal() -> None:
+def test_control_characters_in_names_are_escaped() -> None:
     assert format_table(("video",), [("two\nlines",), ("\x1b[31mred",)]) == "video\ntwo\\nlines\n\\x1b[31mred"

@@ -1,4 +1,4 @@
-"""features match does not believe a set: key and values must fit the recipe that it states."""
+"""`features match` verifies that the keys and values of a feature set match its stated recipe."""
 
 from features.recipe import Recipe
 from features.store.digest import artifact_key
@@ -12,12 +12,12 @@ def key_of(recipe: Recipe) -> str:
     return artifact_key(recipe.digest, ["a"])
 
 
-def test_a_set_that_states_another_recipe_is_found_out(features: Run, store: Store) -> None:
+def test_set_with_a_wrong_recipe_is_detected(features: Run, store: Store) -> None:
     code, out, _ = features("match", store.path)
     assert (code, out.count("the key does not match the recipe and inputs")) == (1, 2)
 
 
-def test_a_set_that_states_its_own_recipe_is_right(features: Run, store: Store) -> None:
+def test_set_with_the_correct_recipe_passes(features: Run, store: Store) -> None:
     put(store, key_of(Dis()), Dis(), "a")
     source = "a" * 64
     store.write_root(

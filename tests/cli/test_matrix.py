@@ -1,4 +1,4 @@
-"""`features matrix`: what was learned from one data set is tried on all others."""
+"""`features matrix`: cross-dataset evaluation."""
 
 import json
 from pathlib import Path
@@ -16,7 +16,7 @@ MODEL = {"features": {"flow": "dis", "boxes": "motion", "objects": {"look": "off
 
 
 def config(name: str, labelled: bool = True, **changes: Any) -> str:
-    """Write the config of a folder with a normal video and two others, which may be labelled."""
+    """Write a config for a folder with one normal video and two optionally labelled test videos."""
     for number, part in enumerate(("train", "test", "test")):
         write_video(Path(name, part, f"{number}.mp4"), frames=30, speed=3 + 4 * number, seed=number)
     for number in (1, 2) if labelled else ():
@@ -35,7 +35,7 @@ def features(capsys: pytest.CaptureFixture[str], tmp_path: Path, monkeypatch: py
     return commands(capsys)
 
 
-def test_two_data_sets_and_what_each_teaches_the_other(features: Run) -> None:
+def test_two_datasets_are_cross_evaluated(features: Run) -> None:
     files = config("lobby"), config("yard")
     status, said, errors = features("matrix", *files, "--json")
     assert status == 0, errors
@@ -54,7 +54,7 @@ def test_two_data_sets_and_what_each_teaches_the_other(features: Run) -> None:
     assert "best baseline" in said
 
 
-def test_a_data_set_without_labels_is_named(features: Run) -> None:
+def test_dataset_without_labels_is_named(features: Run) -> None:
     status, said, errors = features("matrix", config("lobby"), config("yard", labelled=False), "--json")
     assert status == 1
     assert "no Micro AUC on yard for at least one model" in errors and "AUC on lobby" not in errors
@@ -69,7 +69,7 @@ def test_a_data_set_without_labels_is_named(features: Run) -> None:
         ({"dataset": {"name": "folder", "as": "lobby"}}, "both name their dataset 'lobby'"),
     ],
 )
-def test_configs_that_make_no_matrix(features: Run, changes: dict[str, Any], message: str) -> None:
+def test_incompatible_configs_are_rejected(features: Run, changes: dict[str, Any], message: str) -> None:
     status, _, errors = features("matrix", config("lobby"), config("yard", **changes))
     assert status == 2
     assert message in errors

@@ -1,4 +1,4 @@
-"""`features normal`: an alarm that was nothing unusual is none from then on."""
+"""`features normal`: marking false alarms as normal."""
 
 import json
 from collections.abc import Iterator
@@ -20,7 +20,7 @@ LEARN = ("run", "street", "--normal", "normal", "--name", "lobby", "--cores", "1
 
 
 def film(path: Path, speed: float, top: int, seconds: float = 6) -> None:
-    """Something goes to and fro on a textured ground, `speed` pixels per frame, `top` pixels below the upper edge."""
+    """Write a video of an object moving back and forth at `speed` pixels per frame, `top` pixels from the top."""
     path.parent.mkdir(parents=True, exist_ok=True)
     ground = cv2.resize(np.random.default_rng(0).integers(60, 160, (15, 20, 3), np.uint8), (160, 120))
     thing = cv2.resize(np.random.default_rng(1).integers(0, 256, (5, 4, 3), np.uint8), (20, 28))
@@ -36,7 +36,7 @@ def film(path: Path, speed: float, top: int, seconds: float = 6) -> None:
 
 @pytest.fixture(scope="module")
 def learned(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """What was learned from slow things, and two fast ones: one above, and a faster one below."""
+    """A model trained on a slow object, and two test videos: a fast object above and a faster one below."""
     folder = tmp_path_factory.mktemp("normal")
     film(folder / "normal" / "walk.mp4", 1, 50, seconds=20)
     film(folder / "street" / "bike.mp4", 5, 10)
@@ -58,12 +58,12 @@ def features(learned: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.Capt
 
 
 def alarms(summary: str) -> set[str]:
-    """The videos of whose moments a run says that they are alarms."""
+    """Return the videos that have an alarm in a run's summary."""
     lines = summary.partition("Most unusual events:")[2].partition("\n\n")[0].splitlines()
     return {line.split()[0] for line in lines if "  alarm  " in line}
 
 
-def test_the_next_run_has_no_such_alarm_and_learns_nothing(features: Run) -> None:
+def test_next_run_drops_the_alarm_without_retraining(features: Run) -> None:
     status, said, errors = features("normal", "bike", "0:04")
     assert (status, errors) == (0, "") and said.startswith("bike  0:00")
     assert "normal from now on: up to" in said and "times the usual speed" in said
@@ -77,7 +77,7 @@ def test_the_next_run_has_no_such_alarm_and_learns_nothing(features: Run) -> Non
     assert alarms(features(*LEARN)[1]) == {"car", "bike"}
 
 
-def test_an_alarm_of_a_camera_is_named_by_its_picture(features: Run, tmp_path: Path) -> None:
+def test_live_alarm_is_identified_by_its_image(features: Run, tmp_path: Path) -> None:
     watch = ("watch", "street/car.mp4", "--out", tmp_path)
     _, said, errors = features(*watch)
     picture = Path(json.loads(said.splitlines()[0])["picture"])
@@ -87,14 +87,14 @@ def test_an_alarm_of_a_camera_is_named_by_its_picture(features: Run, tmp_path: P
     assert features(*watch)[1] != ""
 
 
-def test_a_model_that_nobody_can_tell_what_is_normal(features: Run, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_model_without_feedback_support_is_rejected(features: Run, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(feedback, "DEFAULT_MODEL", "another")
     _, _, errors = features("normal", "bike", "0:04")
     assert "the model unusual of lobby does not accept feedback, only the model another" in errors
     assert "nothing is marked as normal yet" in features("normal")[1]
 
 
-def test_a_config_of_the_user_stays_as_it_is(features: Run, learned: Path) -> None:
+def test_user_written_config_is_not_modified(features: Run, learned: Path) -> None:
     file = learned / "work" / "lobby" / "config.yaml"
     written = file.read_text(encoding="utf-8")
     try:
@@ -119,13 +119,13 @@ def test_a_config_of_the_user_stays_as_it_is(features: Run, learned: Path) -> No
         (("--undo", "bike", "0:04"), "bike 0:04 is not marked as normal"),
     ],
 )
-def test_mistakes_are_one_line(features: Run, moment: tuple[str, ...], expected: str) -> None:
+def test_errors_are_one_line(features: Run, moment: tuple[str, ...], expected: str) -> None:
     status, said, errors = features("normal", *moment)
     assert (status, said) == (2, "") and expected in errors and errors.count("\n") == 1
 
 
 @pytest.mark.parametrize("models", ["unusual", ["unusual"], [{"name": "unusual", "normal": ["old"]}]])
-def test_marks_are_written_in_any_form_of_a_config(models: object) -> None:
+def test_marks_are_written_for_every_config_form(models: object) -> None:
     assert with_marks(models, ["new"]) == [{"name": "unusual", "normal": ["new"]}]
     assert with_marks(models, []) == ["unusual"] and read_marks({"models": with_marks(models, ["new"])}) == ["new"]
 
@@ -140,5 +140,5 @@ def test_marks_are_written_in_any_form_of_a_config(models: object) -> None:
         (["2026-12-24 10", "7"], ("2026-12-24 10", 7)),
     ],
 )
-def test_a_moment_may_be_copied_as_it_was_shown(words: list[str], moment: tuple[str, float]) -> None:
+def test_event_can_be_pasted_as_displayed(words: list[str], moment: tuple[str, float]) -> None:
     assert parse_video_and_time(words) == moment

@@ -1,4 +1,4 @@
-"""features plan: what a run would compute, before anything runs."""
+"""`features plan`: a preview of the work of a run."""
 
 import json
 from pathlib import Path
@@ -12,7 +12,7 @@ from tests.support.lab import Lab
 
 
 class Asked:
-    """A lab with a config.yaml, and the command in its folder."""
+    """Runs `features plan` in a lab folder with a config.yaml."""
 
     def __init__(self, lab: Lab, capsys: pytest.CaptureFixture[str]) -> None:
         self.lab = lab
@@ -26,7 +26,7 @@ class Asked:
         return code, captured.out, captured.err
 
     def rows(self, *words: str) -> dict[str, dict[str, Any]]:
-        """Feature -> its row of the JSON result."""
+        """Return the rows of the JSON output by feature."""
         code, out, _ = self("--json", *words)
         assert code == 0
         return {row["feature"]: row for row in json.loads(out)["features"]}
@@ -38,7 +38,7 @@ def plan(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.Capture
     return Asked(Lab(tmp_path).film(), capsys)
 
 
-def test_before_any_scan_everything_is_to_do_and_files_say_how_long_they_are(plan: Asked) -> None:
+def test_before_indexing_everything_is_pending_and_lengths_come_from_the_files(plan: Asked) -> None:
     rows = plan.rows()
     assert list(rows) == ["flow", "boxes", "cubes"]
     for row in rows.values():
@@ -49,7 +49,7 @@ def test_before_any_scan_everything_is_to_do_and_files_say_how_long_they_are(pla
         assert row["bytes"] > 0
 
 
-def test_the_table_says_what_is_guessed_what_is_needed_and_what_is_free(plan: Asked) -> None:
+def test_table_shows_estimates_and_disk_space(plan: Asked) -> None:
     code, out, _ = plan()
     assert code == 0
     lines = out.splitlines()
@@ -61,13 +61,13 @@ def test_the_table_says_what_is_guessed_what_is_needed_and_what_is_free(plan: As
     assert "~ estimated from frame size and codec; this recipe has not been timed" in out
 
 
-def test_looking_at_a_plan_computes_nothing_and_freezes_none(plan: Asked) -> None:
+def test_planning_computes_nothing_and_saves_no_plan(plan: Asked) -> None:
     plan()
     assert not list((plan.lab.folder / "store" / "objects").glob("*/*"))
     assert not list((plan.lab.folder / "work").glob("plans/*"))
 
 
-def test_after_a_run_everything_is_there_and_nothing_guessed(plan: Asked) -> None:
+def test_after_a_run_everything_is_stored_and_measured(plan: Asked) -> None:
     plan.lab.run(models=[])
     for row in plan.rows().values():
         assert (row["there"], row["to_do"], row["frames"], row["seconds"], row["bytes"]) == (4, 0, 0, 0, 0)
@@ -77,7 +77,7 @@ def test_after_a_run_everything_is_there_and_nothing_guessed(plan: Asked) -> Non
     assert "0 B needed" in out
 
 
-def test_what_a_single_key_changes_is_to_do_again(plan: Asked) -> None:
+def test_changed_key_recomputes_only_the_affected_feature(plan: Asked) -> None:
     plan.lab.run(models=[])
     rows = plan.rows("--config", "features={flow: {backend: dis, quality: fast}, boxes: motion}", "protocols=[raw]")
     assert {name: row["to_do"] for name, row in rows.items()} == {"flow": 4, "boxes": 0}
@@ -85,13 +85,13 @@ def test_what_a_single_key_changes_is_to_do_again(plan: Asked) -> None:
     assert not rows["flow"]["measured"], "the rate of another recipe says nothing about this one"
 
 
-def test_an_undecodable_video_is_failed_and_not_to_do(plan: Asked) -> None:
+def test_undecodable_video_is_failed_and_not_pending(plan: Asked) -> None:
     (plan.lab.videos / "test" / "broken.mp4").write_bytes(b"this is no video")
     plan.lab.run(models=[])
     assert {(row["videos"], row["failed"], row["to_do"]) for row in plan.rows().values()} == {(5, 1, 0)}
 
 
-def test_without_a_config_file_the_keys_alone_are_the_config(plan: Asked) -> None:
+def test_overrides_work_without_a_config_file(plan: Asked) -> None:
     (plan.lab.folder / "config.yaml").unlink()
     assert plan.rows("--config", f"root={plan.lab.videos}", "features={flow: dis}")["flow"]["videos"] == 4
 
@@ -108,7 +108,7 @@ def test_without_a_config_file_the_keys_alone_are_the_config(plan: Asked) -> Non
         (["--config-file", "other.yaml"], "no config file at other.yaml"),
     ],
 )
-def test_a_word_that_makes_no_sense_is_one_line(plan: Asked, words: list[str], message: str) -> None:
+def test_invalid_argument_is_a_one_line_error(plan: Asked, words: list[str], message: str) -> None:
     code, out, err = plan(*words)
     assert (code, out) == (2, "")
     assert message in err

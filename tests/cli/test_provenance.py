@@ -1,4 +1,4 @@
-"""features provenance follows an artifact back to the videos and the weights."""
+"""`features provenance` traces an artifact back to its videos and weights."""
 
 import json
 
@@ -13,7 +13,7 @@ MODEL, SCORES, LABELS = "66" * 32, "77" * 32, "88" * 32
 
 
 class Trained(Recipe):
-    """A model that reads flow, and begins with published weights."""
+    """A model that reads flow and starts from pretrained weights."""
 
     kind = "model"
     backend = "tiny"
@@ -25,7 +25,7 @@ class Trained(Recipe):
 
 @pytest.fixture(autouse=True)
 def chained(store: Store) -> Store:
-    """Scores by a model that was trained on the flow of two videos."""
+    """Scores from a model trained on the flow of two videos."""
     inputs = {"annotations": LABELS, "flow": [FIRST, SECOND, MISSING]}
     with store.create("model", MODEL, recipe=Trained(), inputs=inputs):
         pass
@@ -52,7 +52,7 @@ def test_the_tree_leads_to_the_video_and_the_weights(features: Run) -> None:
     ]
 
 
-def test_json_has_every_artifact_once_with_whole_digests(features: Run) -> None:
+def test_json_lists_each_artifact_once_with_full_digests(features: Run) -> None:
     found = json.loads(features("provenance", SCORES[:8], "--json")[1])
     assert found["artifact"] == SCORES
     assert found["made"].keys() == {SCORES, MODEL, FIRST, SECOND}
@@ -60,7 +60,7 @@ def test_json_has_every_artifact_once_with_whole_digests(features: Run) -> None:
     assert found["made"][FIRST]["recipe"]["parameters"] == {"iterations": 12}
 
 
-def test_the_chain_goes_on_in_another_store(features: Run, store: Store) -> None:
+def test_provenance_continues_in_another_store(features: Run, store: Store) -> None:
     mine = Store(store.path.parent / "mine", create=True, others=[store.path])
     with mine.create("scores", "99" * 32, recipe=Trained(), inputs={"model": MODEL}):
         pass

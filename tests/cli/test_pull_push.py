@@ -1,4 +1,4 @@
-"""features pull and push copy what is named and absent, check it, and take the names along."""
+"""`features pull` and `features push` copy and verify missing artifacts, along with their manifests."""
 
 import json
 from pathlib import Path
@@ -26,7 +26,7 @@ def there(folder: Path) -> set[str]:
     return {stored.key for stored in Store(folder).artifacts()}
 
 
-def test_a_data_set_is_pushed_with_its_names(features: Run, store: Store, other: Path) -> None:
+def test_dataset_is_pushed_with_its_manifest(features: Run, store: Store, other: Path) -> None:
     code, out, _ = features("push", other, "ped2")
     size = store.size("flow", FIRST) + store.size("flow", SECOND)
     assert (code, out.splitlines()[0]) == (0, f"2 artifacts copied to {other}, {size / 1000:.1f} kB")
@@ -35,14 +35,14 @@ def test_a_data_set_is_pushed_with_its_names(features: Run, store: Store, other:
     assert features("verify", "--store", other)[0] == 0
 
 
-def test_only_what_is_named_and_absent_is_pulled(features: Run, store: Store, other: Path) -> None:
+def test_only_selected_missing_artifacts_are_pulled(features: Run, store: Store, other: Path) -> None:
     for number, words in enumerate((["ped2/Test/a"], ["ped2/flow"], ["ped2"])):
         found = json.loads(features("pull", store.path, *words, "--store", other, "--json")[1])
         assert (found["there"], found["copied"]) == ((0, 1), (1, 1), (2, 0))[number]
     assert there(other) == {FIRST, SECOND}
 
 
-def test_what_an_interruption_left_out_is_copied_next_time(
+def test_interrupted_copy_resumes(
     features: Run, store: Store, other: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     checked: list[object] = []
@@ -77,7 +77,7 @@ def test_a_swapped_file_is_not_copied(features: Run, store: Store, other: Path) 
     assert there(other) == {SECOND}
 
 
-def test_an_object_store_gets_and_gives_the_same(features: Run, store: Store, other: Path, tmp_path: Path) -> None:
+def test_object_store_round_trip(features: Run, store: Store, other: Path, tmp_path: Path) -> None:
     address = f"memory://{tmp_path.name}"
     assert "2 artifacts copied" in features("push", address, "ped2")[1]
     assert "2 were already present" in features("push", address, "ped2")[1]
@@ -93,7 +93,7 @@ def test_a_damaged_file_never_reaches_an_object_store(features: Run, store: Stor
     assert not RemoteStore(f"memory://{tmp_path.name}").has("flow", FIRST)
 
 
-def test_names_of_another_project_are_not_lost_from_sight(
+def test_pull_explains_how_to_list_another_project(
     features: Run, store: Store, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     mine = Store(tmp_path / "mine", create=True)
@@ -113,7 +113,7 @@ def test_names_of_another_project_are_not_lost_from_sight(
         ("push", ".", "ped3"),
     ],
 )
-def test_a_wrong_store_or_name_is_one_line_and_makes_nothing(
+def test_invalid_store_or_name_is_a_one_line_error_and_creates_nothing(
     features: Run, other: Path, words: tuple[str, ...], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(other)
@@ -147,12 +147,12 @@ ROOT = Manifest(
         ("flow", set()),
     ],
 )
-def test_a_name_means_what_ls_shows_below_it(name: str, numbers: set[int]) -> None:
+def test_name_selects_the_artifacts_that_ls_lists_under_it(name: str, numbers: set[int]) -> None:
     assert {int(key[:2], 16) for _, key in select_artifacts(ROOT, name)} == numbers
 
 
 @pytest.mark.parametrize("age", [0.0, 9.0])
-def test_the_newer_root_of_a_config_keeps_the_names_and_the_other_one_protects(store: Store, age: float) -> None:
+def test_newer_manifest_becomes_current_and_the_older_is_kept(store: Store, age: float) -> None:
     now = Manifest("p", "ann", "/p", 5.0, {"a": {}}, {"a": {}}, {}, "config.yaml", recipes="now")
     copied = Manifest(
         "p", "ann", "/p", age, {"a": {}}, {"a": {}}, {"model": {"a/x": MISSING}}, "config.yaml", recipes="x"

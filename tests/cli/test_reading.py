@@ -1,4 +1,4 @@
-"""The commands that read: ls, show, why, du."""
+"""The read-only commands: ls, show, why and du."""
 
 import json
 
@@ -8,14 +8,14 @@ from tests.support.commands import Run
 from tests.support.sample_store import FIRST, SECOND
 
 
-def test_ls_lists_data_sets_with_what_is_there(features: Run) -> None:
+def test_ls_lists_datasets_and_their_features(features: Run) -> None:
     code, out, _ = features("ls")
     assert code == 0
     assert out.split("\n")[1].split() == ["ped2", "4", "flow", "2"]
     assert "ped2/x" in out
 
 
-def test_ls_of_a_data_set_lists_its_videos(features: Run) -> None:
+def test_ls_of_a_dataset_lists_its_videos(features: Run) -> None:
     _, out, _ = features("ls", "ped2")
     assert [line.split() for line in out.split("\n")[1:5]] == [
         ["Test/a", "yes"],
@@ -39,14 +39,14 @@ def test_show_prints_recipe_inputs_and_arrays(features: Run, reference: str) -> 
         assert part in out
 
 
-def test_show_as_json_holds_everything(features: Run) -> None:
+def test_show_as_json_is_complete(features: Run) -> None:
     shown = json.loads(features("show", FIRST[:8], "--json")[1])
     assert shown["key"] == FIRST
     assert shown["arrays"]["flow"]["shape"] == [3, 2, 4, 4]
     assert shown["bytes"] > 0 and shown["leaves"]
 
 
-def test_show_of_a_failed_artifact_says_why_there_is_none(features: Run) -> None:
+def test_show_of_a_failed_artifact_gives_the_reason(features: Run) -> None:
     code, _, err = features("show", "ped2/Test/d/flow")
     assert code == 2
     assert "it failed: no frame could be decoded" in err

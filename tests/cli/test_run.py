@@ -1,4 +1,4 @@
-"""`features run` and `features score`, as somebody uses them who has only a folder of videos."""
+"""`features run` and `features score` on a plain folder of videos."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -32,7 +32,7 @@ def features(capsys: pytest.CaptureFixture[str]) -> Run:
     return commands(capsys)
 
 
-def test_from_a_folder_to_the_page_and_then_one_new_file(
+def test_run_a_folder_then_score_a_new_file(
     lab: Lab, features: Run, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     status, said, progress = features("run", "lobby", "--normal", "normal", "--cores", 2)
@@ -60,7 +60,7 @@ def test_from_a_folder_to_the_page_and_then_one_new_file(
     assert (lab.folder / "work" / "(b).mp4" / "clip.mp4").is_file()
 
 
-def test_in_a_folder_without_a_config_the_keys_alone_are_the_config(
+def test_overrides_work_without_a_config_file(
     lab: Lab, features: Run, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(launcher, "run_workflow", in_this_process)
@@ -69,7 +69,7 @@ def test_in_a_folder_without_a_config_the_keys_alone_are_the_config(
     assert written == {"dataset": "folder", "root": "lobby", "features": {"flow": "dis"}}
 
 
-def test_two_runs_of_one_name_at_the_same_moment_do_not_mix_up(
+def test_concurrent_runs_with_the_same_name_do_not_interfere(
     lab: Lab, features: Run, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def beside_another(file: Path, folder: Path, cores: int) -> Iterator[list[launcher.RuleProgress]]:
@@ -81,7 +81,7 @@ def test_two_runs_of_one_name_at_the_same_moment_do_not_mix_up(
     assert features("run", "lobby", "--cores", 1)[0] == 0
 
 
-def test_a_run_that_fails_says_why(lab: Lab, features: Run) -> None:
+def test_failed_run_gives_the_reason(lab: Lab, features: Run) -> None:
     (lab.folder / "broken").mkdir()
     (lab.folder / "broken" / "a.mp4").write_bytes(b"no video")
     status, _, errors = features("run", "broken", "--cores", 1)
@@ -89,14 +89,14 @@ def test_a_run_that_fails_says_why(lab: Lab, features: Run) -> None:
     assert "none of 1 video can be used" in errors and "run.log" in errors
 
 
-def test_a_run_without_one_of_its_videos_is_not_all_right(
+def test_run_with_a_failed_video_exits_with_1(
     lab: Lab, features: Run, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(launcher, "run_workflow", in_this_process)
     (lab.folder / "normal" / "broken.mp4").write_bytes(b"no video")
     (lab.folder / "normal" / "deeper").mkdir()
     monkeypatch.chdir(lab.folder / "normal" / "deeper")
-    for _ in range(2):  # the second run finds the first one's films below the folder
+    for _ in range(2):  # the second run sees the first run's previews inside the folder
         status, said, _ = features("run", "..", "--cores", 1)
         assert status == 1
         assert "dataset normal" in said and "1 of 2" in said
@@ -110,12 +110,12 @@ def test_a_run_without_one_of_its_videos_is_not_all_right(
         (("score", "lobby"), "no feature store at"),
     ],
 )
-def test_mistakes(lab: Lab, features: Run, words: tuple[str, ...], reason: str) -> None:
+def test_invalid_arguments(lab: Lab, features: Run, words: tuple[str, ...], reason: str) -> None:
     status, _, errors = features(*words)
     assert status == 2 and reason in errors
 
 
-def test_what_is_not_looked_for_is_said_with_the_command_that_changes_it(
+def test_skipped_person_checks_are_reported_with_the_download_command(
     lab: Lab, features: Run, shared: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(installation, "SHARED_WEIGHTS_DIR", Path("nowhere"))
@@ -128,7 +128,7 @@ def test_what_is_not_looked_for_is_said_with_the_command_that_changes_it(
     assert missing_optional_weights([shared / "weights"]) == {}
 
 
-def test_where_nothing_moved_the_page_says_how_to_find_people(shared: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_person_detection_advice_names_the_missing_weights(shared: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(installation, "SHARED_WEIGHTS_DIR", Path("nowhere"))
     assert person_detection_advice([Path("nowhere")]) == (
         "to detect people who stand or lie still, download pretrained weights (3.7 MB and 2.4 MB) and rerun: "
@@ -137,12 +137,12 @@ def test_where_nothing_moved_the_page_says_how_to_find_people(shared: Path, monk
     assert person_detection_advice([shared / "weights"]) == ""
 
 
-def test_it_takes_the_networks_that_are_there(shared: Path) -> None:
+def test_default_features_use_the_available_weights(shared: Path) -> None:
     assert set(default_features([Path("nowhere")])) == {"frames", "motion"}
     found = default_features([shared / "weights"])
     assert found["boxes"]["weights"] == "onnx/yolox_nano.onnx" and {"motion", "poses", "tracks"} <= set(found)
 
 
-def test_features_of_earlier_versions_have_the_model_that_they_were_made_for() -> None:
+def test_legacy_features_get_their_original_default_model() -> None:
     assert default_model({"motion": "dis"}) == "unusual"
     assert default_model({"flow": "dis", "boxes": "motion", "objects": "corrected"}) == "attributes"

@@ -1,4 +1,4 @@
-"""features runs: the table of all runs, its filters and its page; two runs compared."""
+"""`features runs`: the table of runs, its filters, its HTML page and run comparison."""
 
 import json
 import re
@@ -27,7 +27,7 @@ from tests.support.commands import Run, commands
 
 LABELS = {"a": np.array([0, 0, 1, 1, 0]), "b": np.array([0, 1, 1, 0, 0])}
 GOOD = {"a": [1, 0, 3, 2, 1], "b": [0, 3, 2, 1, 1]}
-POOR = {"a": [3, 0, 2, 1, 0], "b": [0, 3, 2, 1, 1]}  # worse in video a alone
+POOR = {"a": [3, 0, 2, 1, 0], "b": [0, 3, 2, 1, 1]}  # worse only in video a
 BASELINE = {"a": [0, 1, 1, 0, 0], "b": [1, 1, 1, 0, 0]}
 NEVER = datetime(2026, 1, 1).timestamp()
 
@@ -56,7 +56,7 @@ def add(
     dataset: str = "ped2",
     day: int = 0,
 ) -> Manifest:
-    """Store a run: its evaluation, and its root."""
+    """Store the evaluation and the manifest of a run."""
     listed = systems({**scored, "width": BASELINE})
     result = evaluate(listed, LABELS, find_protocols(["raw", "per-video-minmax"]))
     key = digest("evaluation", [config, dataset, flow, sorted(made)])
@@ -79,7 +79,7 @@ def add(
 
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Three configs. The first has two seeds, and had a model of fewer epochs before it was changed."""
+    """Three configs. The first has two seeds and an earlier version with fewer epochs."""
     folder = tmp_path_factory.mktemp("runs")
     store = Store(folder / "store", create=True)
     before = add(store, "one.yaml", {"net 0": POOR}, models(2, 0), day=1)
@@ -88,20 +88,20 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     two = add(
         store, "two.yaml", {"sharp": GOOD}, {"sharp": recipe("model", "net", epochs=9, seed=0)}, flow="fine", day=3
     )
-    store.write_root(two.pin_name, two)  # a copy is no further run
+    store.write_root(two.pin_name, two)  # a pin does not count as another run
     add(store, "other.yaml", {"net 0": GOOD}, models(9, 0), dataset="avenue", day=4)
     return folder
 
 
 @pytest.fixture
 def runs(folder: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Run:
-    """Commands in that folder."""
+    """Run commands in that folder."""
     monkeypatch.chdir(folder)
     return commands(capsys)
 
 
 def shown(run: Run, *words: str) -> list[tuple[str, str]]:
-    """(config, model) of the rows."""
+    """Return the (config, model) of each row."""
     return [(row["config"], row["model"]) for row in json.loads(run("runs", *words, "--json")[1])]
 
 
@@ -111,7 +111,7 @@ ONE, TWO, OTHER, EARLIER = ("one.yaml", "net"), ("two.yaml", "sharp"), ("other.y
 @pytest.mark.parametrize(
     ("words", "rows"),
     [
-        ((), [OTHER, TWO, ONE]),  # by data set, and there the best first
+        ((), [OTHER, TWO, ONE]),  # by dataset, then best first
         (("ped2",), [TWO, ONE]),
         (("--model", "NET"), [OTHER, ONE]),
         (("--since", "2026-01-04"), [OTHER, TWO]),
@@ -126,7 +126,7 @@ def test_runs_are_sorted_and_filtered(runs: Run, words: tuple[str, ...], rows: l
     assert shown(runs, *words) == rows
 
 
-def test_seeds_are_one_row_with_mean_and_deviation_beside_the_best_baseline(runs: Run) -> None:
+def test_seeds_are_one_row_with_mean_deviation_and_best_baseline(runs: Run) -> None:
     code, out, _ = runs("runs", "ped2", "--protocol", "per-video-minmax")
     (line,) = [line for line in out.splitlines() if "one.yaml" in line]
     assert code == 0 and re.search(
@@ -134,7 +134,7 @@ def test_seeds_are_one_row_with_mean_and_deviation_beside_the_best_baseline(runs
     )
 
 
-def test_the_page_has_a_row_for_each_run_and_all_figures(runs: Run) -> None:
+def test_page_has_a_row_per_run_and_all_metrics(runs: Run) -> None:
     runs("runs", "--earlier", "--html", "runs.html")
     page = Path("runs.html").read_text(encoding="utf-8")
     body = page[page.index("<tbody>") : page.index("</tbody>")]
@@ -144,23 +144,23 @@ def test_the_page_has_a_row_for_each_run_and_all_figures(runs: Run) -> None:
     )
 
 
-def test_two_runs_are_compared_by_figures_recipe_and_video(runs: Run) -> None:
+def test_two_runs_are_compared_by_metric_recipe_and_video(runs: Run) -> None:
     code, out, _ = runs("runs", "--compare", "one.yaml", "sharp", "--html", "compare.html")
     page = Path("compare.html").read_text(encoding="utf-8")
     assert code == 0 and out.count("best baseline") == 2  # protocols
     recipe = out[out.index("\nrecipe") : out.index("\nvideos")].split("\n")[2:-1]
-    assert recipe == ["  flow  quality: medium -> fine"]  # neither its path, nor the objects made from it
+    assert recipe == ["  flow  quality: medium -> fine"]  # omits the weights path and the derived objects
     assert re.search(r"\n  \+\d+.\d\d  a$", out)  # video b did not change
     assert "<td>medium</td><td>fine</td>" in page and page.count('<svg class="curves"') == 1
 
 
-def test_a_run_is_compared_with_what_its_config_gave_before(runs: Run) -> None:
+def test_run_is_compared_with_an_earlier_version_of_its_config(runs: Run) -> None:
     rows = json.loads(runs("runs", "ped2", "--earlier", "--sort", "newest", "--json")[1])
     found = json.loads(runs("runs", "--compare", rows[2]["run"][:9], rows[1]["run"][:9], "--json")[1])
     assert [each["path"] for each in found["recipes"]["model"]] == ["epochs"] and found["recipes"].keys() == {"model"}
 
 
-def test_runs_without_figures_are_compared_by_their_recipes() -> None:
+def test_runs_without_metrics_can_be_compared() -> None:
     row = ResultRow("net", "model", "raw", {"micro_auc": MetricValue(None, "only normal frames")})
     run = StoredRun("", "ped2", "", Evaluation(), {"raw": SeedFamily((row,))}, Manifest("p", "u", "/p", 0.0))
     (step,) = RunComparison(run, run).figures("raw")
@@ -178,6 +178,6 @@ def test_runs_without_figures_are_compared_by_their_recipes() -> None:
         (("--protocol", "raww"), "the table has no protocol 'raww'"),
     ],
 )
-def test_mistakes_are_one_line(runs: Run, words: tuple[str, ...], says: str) -> None:
+def test_errors_are_one_line(runs: Run, words: tuple[str, ...], says: str) -> None:
     code, _, err = runs("runs", *words)
     assert (code, says in err) == (2 if says else 0, True)

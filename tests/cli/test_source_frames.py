@@ -17,7 +17,7 @@ VIDEO = "hall-2026-11-03"
 
 
 def write_frames(folder: Path) -> None:
-    """125 images of two slow objects, and of a fast one in frames 85 to 110."""
+    """Write 125 images of two slow objects, plus a fast one in frames 85 to 110."""
     folder.mkdir(parents=True)
     noise = cv2.GaussianBlur(np.random.default_rng(0).random((120, 128)), (0, 0), 1.5)
     texture = cv2.normalize(noise, None, 30, 220, cv2.NORM_MINMAX).astype(np.uint8)

@@ -1,4 +1,4 @@
-"""features verify: says which file is damaged, where, and what to do; silent about sound ones."""
+"""`features verify` reports which files are damaged, where, and how to fix them."""
 
 import errno
 import json
@@ -15,7 +15,7 @@ from tests.support.sample_store import FIRST, SECOND
 
 
 @pytest.mark.parametrize("words", [[], ["--depth", "structure"], ["--depth", "share", "--share", "50%"]])
-def test_a_sound_store_is_all_sound(features: Run, words: list[str]) -> None:
+def test_intact_store_passes(features: Run, words: list[str]) -> None:
     code, out, _ = features("verify", *words)
     assert code == 0
     assert out.startswith("2 artifacts, ") and out.endswith("no damage found\n")
@@ -31,7 +31,7 @@ def test_a_flipped_bit_is_found_and_the_file_named(features: Run, store: Store, 
     assert {found["file"] for found in findings} == {str(path)}
 
 
-def test_a_broken_root_and_a_dead_link_are_named(features: Run, store: Store) -> None:
+def test_corrupt_manifest_and_broken_link_are_named(features: Run, store: Store) -> None:
     path = store.find("flow", FIRST)
     assert path is not None
     path.unlink()
@@ -54,7 +54,7 @@ def test_two_swapped_files_are_both_found(features: Run, store: Store) -> None:
     assert str(one) in out and str(two) in out
 
 
-def test_a_cut_file_is_found_at_any_depth(features: Run, store: Store) -> None:
+def test_truncated_file_is_found_at_any_depth(features: Run, store: Store) -> None:
     path = store.find("flow", FIRST)
     assert path is not None
     path.write_bytes(path.read_bytes()[:-30])
@@ -62,7 +62,7 @@ def test_a_cut_file_is_found_at_any_depth(features: Run, store: Store) -> None:
         assert features("verify", "--depth", depth)[0] == 1
 
 
-def test_one_artifact_can_be_looked_at_alone(features: Run, store: Store) -> None:
+def test_single_artifact_can_be_verified(features: Run, store: Store) -> None:
     flip(store, FIRST)
     assert features("verify", SECOND[:8])[0] == 0
     assert features("verify", FIRST[:8])[0] == 1
@@ -77,7 +77,7 @@ def test_a_misplaced_file_is_found(features: Run, store: Store) -> None:
     assert "not a valid artifact name" in out
 
 
-def test_deleting_what_was_named_makes_the_store_sound(features: Run, store: Store) -> None:
+def test_deleting_the_damaged_file_repairs_the_store(features: Run, store: Store) -> None:
     flip(store, FIRST).unlink()
     code, out, _ = features("verify")
     assert (code, out.split(",")[0]) == (0, "1 artifacts")
@@ -91,13 +91,13 @@ def test_deleting_what_was_named_makes_the_store_sound(features: Run, store: Sto
         (["--recompute", "x"], "--recompute 'x' is not a valid fraction"),
     ],
 )
-def test_a_share_that_makes_no_sense_is_refused(features: Run, words: list[str], message: str) -> None:
+def test_invalid_fraction_is_rejected(features: Run, words: list[str], message: str) -> None:
     code, _, err = features("verify", *words)
     assert code == 2
     assert message in err
 
 
-def test_a_store_that_may_not_be_listed_is_not_sound(features: Run, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unreadable_store_is_an_error(features: Run, monkeypatch: pytest.MonkeyPatch) -> None:
     def refuse(folder: Path) -> Iterator[Path]:
         raise PermissionError(errno.EACCES, os.strerror(errno.EACCES), str(folder))
 

@@ -1,4 +1,4 @@
-"""`features watch` says of a running source what a run says of the finished video."""
+"""`features watch` scores a live source like a run scores the recorded video."""
 
 import json
 import time
@@ -45,7 +45,7 @@ ASKED = {
 
 @pytest.fixture(scope="module")
 def lobby(tmp_path_factory: pytest.TempPathFactory) -> Lab:
-    """What was learned from slow walkers, and the scores of a fast one."""
+    """A model trained on slow walkers, and its scores for a fast one."""
     lab = Lab(tmp_path_factory.mktemp("watch")).film()
     for number in range(2):
         write_video(lab.videos / "train" / f"walk {number}.mp4", frames=100, seed=number)
@@ -67,7 +67,7 @@ def features(lobby: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys
 
 
 @pytest.mark.parametrize("seconds", [0.7, 10])
-def test_the_scores_are_those_of_the_finished_video(lobby: Lab, features: Run, seconds: float) -> None:
+def test_live_scores_match_offline_scores(lobby: Lab, features: Run, seconds: float) -> None:
     stages = load_trained_stages(Library(lobby.folder / "store"), "lobby")
     watcher = LiveScorer(stages, Store(lobby.folder / "store"), configure_machine("cpu", 1))
     parts = read_chunks(str(lobby.folder / "run.mp4"), stages.sampling, seconds, live=False, paced=False)
@@ -75,11 +75,11 @@ def test_the_scores_are_those_of_the_finished_video(lobby: Lab, features: Run, s
     with package.open(lobby.folder / "store").read_named("new/attributes", "scores") as artifact:
         scores = Scores(artifact)
         expected = scores.frames(scores.sources[0])
-    # The rate of the frames that were kept of the finished video is 10.05, not 10, since it ends between two of them.
+    # The sampled rate of the recorded video is 10.05 fps, not 10, because it ends between two sampled frames.
     np.testing.assert_allclose(found, expected[1:-1], rtol=0.05, atol=1e-4)
 
 
-def test_a_piece_is_long_enough_for_the_windows_of_the_model(lobby: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_chunk_is_long_enough_for_the_model_window(lobby: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     stages = load_trained_stages(Library(lobby.folder / "store"), "lobby")
     store, machine = Store(lobby.folder / "store"), configure_machine("cpu", 1)
     assert LiveScorer(stages, store, machine).shortest == 0.2
@@ -87,7 +87,7 @@ def test_a_piece_is_long_enough_for_the_windows_of_the_model(lobby: Lab, monkeyp
     assert LiveScorer(stages, store, machine).shortest == 4.8
 
 
-def test_pieces_overlap_by_two_frames_and_a_new_size_begins_a_new_one() -> None:
+def test_chunks_overlap_by_two_frames_and_split_at_a_size_change() -> None:
     small, large = np.zeros((4, 6, 3), np.uint8), np.zeros((8, 12, 3), np.uint8)
     frames = [LiveFrame(number / 20, small if number < 50 else large, (8, 12)) for number in range(90)]
     found = list(split_into_chunks(iter(frames), None, seconds=1.0))
@@ -101,7 +101,7 @@ def test_pieces_overlap_by_two_frames_and_a_new_size_begins_a_new_one() -> None:
     assert found[0].fps == pytest.approx(20)
 
 
-def test_an_alarm_is_two_lines_a_picture_and_a_clip(lobby: Lab, features: Run) -> None:
+def test_alarm_produces_two_lines_an_image_and_a_clip(lobby: Lab, features: Run) -> None:
     store = lobby.folder / "store"
     run = "cat > said; cp $ALARM_PICTURE first.jpg"
     status, said, progress = features(
@@ -120,20 +120,20 @@ def test_an_alarm_is_two_lines_a_picture_and_a_clip(lobby: Lab, features: Run) -
     assert json.loads(Path("said").read_text()) == first and Path("first.jpg").exists()
 
 
-def test_what_is_ignored_gives_no_alarm(lobby: Lab, features: Run) -> None:
+def test_ignored_region_raises_no_alarm(lobby: Lab, features: Run) -> None:
     words = ("watch", lobby.folder / "run.mp4", "--store", lobby.folder / "store", "--threshold", 0.05)
     status, said, progress = features(*words, "--ignore", "0,20 96,20 96,54 0,54")
     assert (status, said) == (0, ""), progress
 
 
-def test_a_camera_is_watched_over_a_break_until_somebody_stops_it(
+def test_camera_reconnects_until_interrupted(
     lobby: Lab, features: Run, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def sleep(seconds: float) -> None:
-        if seconds > 0.05:  # the camera is gone for good
+        if seconds > 0.05:  # the camera is permanently gone
             raise KeyboardInterrupt
 
-    monkeypatch.setattr("features.live.chunks.MAX_QUEUED_CHUNKS", 9)  # this camera sends faster than others
+    monkeypatch.setattr("features.live.chunks.MAX_QUEUED_CHUNKS", 9)  # the mock camera sends faster than real time
     monkeypatch.setattr(stream, "INITIAL_BACKOFF", 0.01)
     monkeypatch.setattr(stream, "time", SimpleNamespace(monotonic=time.monotonic, sleep=sleep))
     write_video(Path("run.ts"), frames=100, speed=9, seed=3)
@@ -158,7 +158,7 @@ def test_a_camera_is_watched_over_a_break_until_somebody_stops_it(
         (["--ignore", "0,0 500,0 500,500"], "extends beyond the frame, which is 96 x 72 pixels"),
     ],
 )
-def test_mistakes_in_options(lobby: Lab, features: Run, words: list[str], said: str) -> None:
+def test_invalid_options(lobby: Lab, features: Run, words: list[str], said: str) -> None:
     try:
         status, _, errors = features("watch", lobby.folder / "run.mp4", "--store", lobby.folder / "store", *words)
     except SystemExit as end:
@@ -166,12 +166,12 @@ def test_mistakes_in_options(lobby: Lab, features: Run, words: list[str], said: 
     assert status == 2 and said in errors and errors.count("\n") <= 1
 
 
-def test_mistakes(lobby: Lab, features: Run) -> None:
+def test_missing_source_is_an_error(lobby: Lab, features: Run) -> None:
     status, _, errors = features("watch", "nowhere.mp4", "--store", lobby.folder / "store", "--model", "lobby")
     assert status == 2 and "nowhere.mp4: cannot be opened as a video" in errors
 
 
-def test_a_camera_has_begun_when_its_first_frame_was_shown(tmp_path: Path) -> None:
+def test_camera_start_time_is_that_of_its_first_frame(tmp_path: Path) -> None:
     piece = Chunk(1, 0.0, 10.0, np.empty((0, 1, 1, 3), np.uint8), np.array([3600.0, 3602.0]), (1, 1))
     began = datetime.fromisoformat(source_start_time("rtsp://camera.local/stream", piece))
     assert abs((datetime.now() - began).total_seconds() - 3602) < 60

@@ -1,4 +1,4 @@
-"""`features weights`: what is published, getting it, and whether files are what was published."""
+"""`features weights`: listing, downloading and verifying pretrained weights."""
 
 import json
 import shlex
@@ -15,7 +15,7 @@ from features.extract.pretrained.weights import find_weights
 
 @pytest.fixture
 def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """An empty working folder. Downloading writes the file's name into the file."""
+    """An empty working folder. The mock download writes the file's name as its content."""
 
     def get(name: str, folder: Path, progress: downloads.DownloadProgress) -> Path:
         folder.mkdir(parents=True, exist_ok=True)
@@ -27,14 +27,14 @@ def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path
 
 
-def test_published_files_are_listed_with_size_and_licence(capsys: pytest.CaptureFixture[str]) -> None:
+def test_catalog_is_listed_with_size_and_licence(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["weights", "ls", "Raft-Small"]) == 0
     head, line = capsys.readouterr().out.splitlines()
     assert head.split() == ["file", "size", "licence", "from"]
     assert line.split()[:4] == ["raft-small.pth", "4.0", "MB", "BSD-3-Clause"]
 
 
-def test_all_that_a_config_needs_is_downloaded(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_all_weights_of_a_config_are_downloaded(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (here / "config.yaml").write_text("features: {flow: raft, boxes: {detector: onnx/yolox_nano.onnx}, clips: rtfm}")
     assert main(["weights", "get", "--for", "config.yaml", "--json"]) == 0
     got = json.loads(capsys.readouterr().out)
@@ -48,7 +48,7 @@ def test_all_that_a_config_needs_is_downloaded(here: Path, capsys: pytest.Captur
 
 
 @pytest.mark.parametrize("folder", ["weights", "my weights"])
-def test_the_command_that_a_refusal_advises_mends_it(here: Path, folder: str) -> None:
+def test_command_suggested_by_the_error_fixes_it(here: Path, folder: str) -> None:
     for name in ("onnx/yolox_nano.onnx", str(here / "elsewhere" / "raft-small.pth")):
         with pytest.raises(MissingWeights) as refused:
             find_weights(name, [Path(folder), Path("others")])
@@ -57,7 +57,7 @@ def test_the_command_that_a_refusal_advises_mends_it(here: Path, folder: str) ->
         assert find_weights(name, [Path(folder), Path("others")]).path
 
 
-def test_a_changed_file_is_found(
+def test_modified_file_is_detected(
     here: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     (here / "weights").mkdir()
@@ -72,6 +72,6 @@ def test_a_changed_file_is_found(
     assert f"expected {digest[:16]}..." in lines[2]
 
 
-def test_without_a_name_it_asks_for_one(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_get_requires_a_name(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["weights", "get"]) == 2
     assert "specify which weights" in capsys.readouterr().err
