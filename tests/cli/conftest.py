@@ -29,7 +29,7 @@ def store(tmp_path: Path) -> Store:
 
 @pytest.fixture
 def features(store: Store, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> Run:
-    """Run a command on that store: its exit code, its output, its errors."""
+    """Run a command on the store and return its exit code, stdout and stderr."""
     monkeypatch.setenv("FEATURES_STORE", str(store.path))
 
     return commands(capsys)

@@ -197,9 +197,7 @@ class TestExportPoses:
         assert "joint scores were dropped" in out
         assert {path.name for path in Path("out/2").iterdir()} == {"0001.csv", "0002.csv"}
 
-    def test_export_uses_source_frames_and_pixels(
-        self, project: Path, features: Run
-    ) -> None:
+    def test_export_uses_source_frames_and_pixels(self, project: Path, features: Run) -> None:
         frames = "features: {frames: {every: 2, max_side: 48}}"
         (project / "config.yaml").write_text(CONFIG.replace("}", f", {frames}}}"))
         features("import", "poses", "published")

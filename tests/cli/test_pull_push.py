@@ -42,9 +42,7 @@ def test_only_selected_missing_artifacts_are_pulled(features: Run, store: Store,
     assert there(other) == {FIRST, SECOND}
 
 
-def test_interrupted_copy_resumes(
-    features: Run, store: Store, other: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_interrupted_copy_resumes(features: Run, store: Store, other: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     checked: list[object] = []
 
     def interrupted(file: BinaryIO, address: str) -> None:

@@ -32,9 +32,7 @@ def features(capsys: pytest.CaptureFixture[str]) -> Run:
     return commands(capsys)
 
 
-def test_run_a_folder_then_score_a_new_file(
-    lab: Lab, features: Run, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_run_a_folder_then_score_a_new_file(lab: Lab, features: Run, monkeypatch: pytest.MonkeyPatch) -> None:
     status, said, progress = features("run", "lobby", "--normal", "normal", "--cores", 2)
     assert status == 0, progress
     assert "training: done" in progress
@@ -60,9 +58,7 @@ def test_run_a_folder_then_score_a_new_file(
     assert (lab.folder / "work" / "(b).mp4" / "clip.mp4").is_file()
 
 
-def test_overrides_work_without_a_config_file(
-    lab: Lab, features: Run, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_overrides_work_without_a_config_file(lab: Lab, features: Run, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(launcher, "run_workflow", in_this_process)
     assert features("run", "--config", "dataset=folder", "root=lobby", "features={flow: dis}", "--cores", 1)[0] == 0
     written = yaml.safe_load((lab.folder / "work" / "config.yaml").read_text(encoding="utf-8"))
@@ -89,9 +85,7 @@ def test_failed_run_gives_the_reason(lab: Lab, features: Run) -> None:
     assert "none of 1 video can be used" in errors and "run.log" in errors
 
 
-def test_run_with_a_failed_video_exits_with_1(
-    lab: Lab, features: Run, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_run_with_a_failed_video_exits_with_1(lab: Lab, features: Run, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(launcher, "run_workflow", in_this_process)
     (lab.folder / "normal" / "broken.mp4").write_bytes(b"no video")
     (lab.folder / "normal" / "deeper").mkdir()

@@ -126,9 +126,7 @@ def test_ignored_region_raises_no_alarm(lobby: Lab, features: Run) -> None:
     assert (status, said) == (0, ""), progress
 
 
-def test_camera_reconnects_until_interrupted(
-    lobby: Lab, features: Run, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_camera_reconnects_until_interrupted(lobby: Lab, features: Run, monkeypatch: pytest.MonkeyPatch) -> None:
     def sleep(seconds: float) -> None:
         if seconds > 0.05:  # the camera is permanently gone
             raise KeyboardInterrupt

@@ -1,4 +1,4 @@
-"""Videos of clips, made here: of abnormal ones some clips stand out in their first number."""
+"""Synthetic clip features, in which abnormal clips have a high first channel."""
 
 from collections.abc import Callable, Sequence
 from hashlib import sha256
@@ -34,7 +34,7 @@ def clips_video(
     split: str = "train",
     timed: bool = True,
 ) -> Features:
-    """A video of 16 frames for each clip, of which the `odd` are abnormal; `timed`: and it is said when."""
+    """Create a video with 16 frames per clip. Clips in `odd` are abnormal; `timed` adds frame labels."""
     source = sha256(name.encode()).hexdigest()
     features = np.random.default_rng(int(source[:8], 16)).random((clips, crops, channels), np.float32)
     features[list(odd), :, 0] += 3
@@ -47,7 +47,7 @@ def clips_video(
 
 
 def write_clips(store: Store, key: str, features: np.ndarray) -> None:
-    """Clips of 16 frames, one after the other."""
+    """Write consecutive clips of 16 frames."""
     start = np.arange(len(features)) * 16
     with store.create("clips", key, recipe=MadeRecipe(), inputs={"source": key}) as out:
         rows = ClipRows(features, start, start + 16, np.full(len(features), 16))
@@ -55,6 +55,6 @@ def write_clips(store: Store, key: str, features: np.ndarray) -> None:
 
 
 def some(store: Store, each: int = 3, **more: object) -> list[Features]:
-    """So many abnormal videos, each with two odd clips, and so many normal ones."""
+    """Create `each` abnormal videos with two abnormal clips, and `each` normal videos."""
     abnormal = [clips_video(store, f"abnormal {n}", 6 + n, (n, n + 1), **more) for n in range(each)]  # type: ignore[arg-type]
     return abnormal + [clips_video(store, f"normal {n}", 5 + n, **more) for n in range(each)]  # type: ignore[arg-type]

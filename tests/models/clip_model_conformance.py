@@ -1,4 +1,4 @@
-"""What every model of clips that is taught has to keep. A test class for a model inherits `ClipModelConformance`."""
+"""Conformance tests for supervised clip models. A model's test class inherits `ClipModelConformance`."""
 
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -23,7 +23,7 @@ from tests.models.training import Stop, assert_equal
 
 @dataclass(frozen=True)
 class Taught:
-    """A trained model, and what it was trained by."""
+    """A trained model with its store, videos and recipe."""
 
     store: Store
     videos: list[Features]
@@ -32,7 +32,7 @@ class Taught:
 
 
 class ClipModelConformance:
-    """A subclass names the model's recipe, and parameters with which training takes about a second."""
+    """Subclasses set the recipe class, and parameters with which training takes about a second."""
 
     recipe: ClassVar[type[ModelRecipe]]
     tiny: ClassVar[dict[str, Any]]
@@ -45,13 +45,13 @@ class ClipModelConformance:
 
     @pytest.fixture(scope="class")
     def taught(self, tmp_path_factory: pytest.TempPathFactory) -> Taught:
-        """A model that was trained in one go, with two snapshots."""
+        """A model trained without interruption, with two snapshots."""
         folder = tmp_path_factory.mktemp("taught")
         store = Store(folder / "store", create=True)
         videos, recipe = some(store), self.made(snapshots=2)
         return Taught(store, videos, recipe, self.train(store, "a", recipe, videos, folder / "resume"))
 
-    def test_training_that_was_stopped_gives_the_same_bits(
+    def test_resumed_training_is_bit_identical(
         self, taught: Taught, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
     ) -> None:
         monkeypatch.setattr(steps, "SAVE_SECONDS", 0)
@@ -61,7 +61,7 @@ class ClipModelConformance:
         assert (tmp_path / "training.safetensors").exists()
         assert_equal(taught.model, self.train(taught.store, "b", taught.recipe, taught.videos, tmp_path))
 
-    def test_the_order_in_which_videos_come_changes_nothing(self, taught: Taught, tmp_path: Path) -> None:
+    def test_training_is_independent_of_video_order(self, taught: Taught, tmp_path: Path) -> None:
         backwards = self.train(taught.store, "c", taught.recipe, taught.videos[::-1], tmp_path)
         assert_equal(taught.model, backwards)
 
@@ -70,15 +70,13 @@ class ClipModelConformance:
         one = taught.model
         assert not any(np.array_equal(one[name][:], other[name][:]) for name in other.names if one[name].ndim > 1)
 
-    def test_what_it_learns_tells_abnormal_clips_of_new_videos(self, taught: Taught) -> None:
+    def test_model_detects_abnormal_clips_of_new_videos(self, taught: Taught) -> None:
         new = clips_video(taught.store, "new", 9, (4, 5), split="test")
         scores = self.score(taught.store, "1", taught.model, taught.recipe, [new])
         found = Scores(scores).frames(new.source)
         assert found[64:96].min() > np.concatenate([found[:48], found[112:]]).max()
 
-    def test_snapshots_are_scored_beside_the_model_which_is_the_last_of_them(
-        self, taught: Taught, tmp_path: Path
-    ) -> None:
+    def test_snapshots_are_scored_and_the_last_equals_the_model(self, taught: Taught, tmp_path: Path) -> None:
         store, tests = taught.store, [clips_video(taught.store, name, 7, (3,), split="test") for name in "xy"]
         plain = self.train(store, "e", self.made(), taught.videos, tmp_path)
         once = self.score(store, "2", plain, self.made(), tests)
@@ -98,7 +96,7 @@ class ClipModelConformance:
         assert not np.array_equal(whole, half)
         np.testing.assert_allclose(half, whole, atol=0.03)
 
-    def test_a_checkpoint_of_other_videos_or_labels_is_refused(
+    def test_checkpoint_of_other_videos_or_labels_is_rejected(
         self, store: Store, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
     ) -> None:
         monkeypatch.setattr(steps, "SAVE_SECONDS", 0)
@@ -110,26 +108,26 @@ class ClipModelConformance:
             with pytest.raises(FeaturesError, match="belongs to another training"):
                 self.train(store, "a", self.made(), others, tmp_path / "one")
 
-    def test_too_few_videos_of_one_kind_are_refused(self, store: Store, tmp_path: Path) -> None:
+    def test_too_few_videos_of_one_class_are_rejected(self, store: Store, tmp_path: Path) -> None:
         videos = some(store)
         with pytest.raises(DatasetError, match="1 of 4 training videos are abnormal, but each step samples 2 of them"):
             self.train(store, "a", self.made(), [videos[0], *videos[3:]], tmp_path / "resume")
 
-    def test_videos_of_which_nothing_is_known_are_refused(self, store: Store, tmp_path: Path) -> None:
+    def test_unlabelled_videos_are_rejected(self, store: Store, tmp_path: Path) -> None:
         unknown = replace(some(store)[0], annotation=None)
         with pytest.raises(
             DatasetError, match=f"training video {unknown.source[:12]} is not labelled as normal or abnormal"
         ):
             self.train(store, "a", self.made(), [unknown], tmp_path / "resume")
 
-    def test_features_of_another_recipe_among_the_others_are_refused(self, store: Store, tmp_path: Path) -> None:
+    def test_mismatched_feature_shapes_are_rejected(self, store: Store, tmp_path: Path) -> None:
         wide = clips_video(store, "wide", channels=32)
         with pytest.raises(
             DatasetError, match=r"features of training video .* have shape .* use the same clips recipe"
         ):
             self.train(store, "a", self.made(), [*some(store), wide], tmp_path / "resume")
 
-    def test_features_that_are_no_numbers_are_refused(self, taught: Taught, tmp_path: Path) -> None:
+    def test_non_finite_features_are_rejected(self, taught: Taught, tmp_path: Path) -> None:
         store, new = taught.store, clips_video(taught.store, "odd", 4)
         odd = replace(new, open=lambda kind: store.open(kind, "f" * 64))
         write_clips(store, "f" * 64, np.full((4, 1, 16), np.nan, np.float32))
@@ -138,14 +136,14 @@ class ClipModelConformance:
         with pytest.raises(SourceError, match=f"video {odd.source[:12]}: scores are not finite"):
             self.score(store, "6", taught.model, self.made(), [odd])
 
-    def test_it_is_told_of_training_videos_and_scores_test_videos(self) -> None:
+    def test_trains_on_labelled_training_videos_and_scores_test_videos(self) -> None:
         recipe = self.made()
         assert (recipe.trains_on, recipe.scores_on) == (("train",), ("test",))
         assert recipe.reads == ("clips",) and recipe.taught
 
     @pytest.mark.gpu
     @pytest.mark.skipif(not torch.cuda.is_available(), reason="no CUDA device")
-    def test_a_gpu_trains_a_model_that_a_cpu_scores_alike(self, taught: Taught, tmp_path: Path) -> None:
+    def test_gpu_trained_model_scores_the_same_on_the_cpu(self, taught: Taught, tmp_path: Path) -> None:
         new = clips_video(taught.store, "new", 9, (4, 5), split="test")
         with taught.store.create("model", "9" * 64, recipe=taught.recipe, inputs={}) as out:
             taught.recipe.load(Machine("cuda:0")).train(taught.videos, out, tmp_path, lambda line: None)

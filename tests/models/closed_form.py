@@ -1,4 +1,4 @@
-"""Parameters and features of the golden files of clip models, by the closed forms of their README."""
+"""Closed-form parameters and features for the clip models' golden files, as defined in their README."""
 
 import zlib
 from pathlib import Path
@@ -17,7 +17,7 @@ def golden(name: str) -> dict[str, np.ndarray]:
 
 
 def uniform(name: str, shape: tuple[int, ...]) -> np.ndarray:
-    """float64 in 0..1: a hash of the name and the flat index."""
+    """Return float64 values in 0..1, hashed from the name and the flat index."""
     x = (np.arange(np.prod(shape, dtype=np.int64), dtype=np.uint64) * 2654435761 + zlib.crc32(name.encode())) & MASK
     x ^= x >> 15
     x = (x * 2246822519) & MASK
@@ -41,14 +41,14 @@ def values(name: str, shape: tuple[int, ...]) -> np.ndarray:
 
 
 def fill(network: nn.Module) -> None:
-    """Set every parameter by its name and shape."""
+    """Set every parameter from its name and shape."""
     for name, tensor in network.state_dict().items():
         if not name.endswith("num_batches_tracked"):
             tensor.copy_(torch.from_numpy(values(name, tuple(tensor.shape)).astype(np.float32)))
 
 
 def gradients(network: nn.Module, loss: Tensor) -> dict[str, np.ndarray]:
-    """L2 norm, sum and largest absolute value of the gradient of every parameter."""
+    """Return the L2 norm, sum and maximum absolute value of each parameter's gradient."""
     network.zero_grad()
     loss.backward()
     found = {}

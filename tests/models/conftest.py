@@ -1,4 +1,4 @@
-"""What the tests of all models share."""
+"""Fixtures shared by the model tests."""
 
 from pathlib import Path
 

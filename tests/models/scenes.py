@@ -1,4 +1,4 @@
-"""Videos with maps, cells and masks, made here: something crosses the scene, and in some frames a faster thing."""
+"""Synthetic videos with maps, cells and masks: an object crosses the scene, with a faster one in some frames."""
 
 from hashlib import sha256
 
@@ -11,7 +11,7 @@ from features.store.arrays import ArraySpec
 from features.store.store import Store
 
 ROWS, COLUMNS_OF_CELLS, FRAMES, CHANNELS = 6, 8, 24, 4
-SIDE = 10  # pixels of a cell
+SIDE = 10  # cell size in pixels
 
 
 class MadeMaps(Recipe):
@@ -25,7 +25,7 @@ class MadeCells(Recipe):
 
 
 def scene(store: Store, name: str, odd: range = range(0), split: str = "test") -> Features:
-    """A video. In the frames `odd` there is a fast thing, which fills two cells."""
+    """Create a video with a fast object, two cells wide, in the frames `odd`."""
     source = sha256(name.encode()).hexdigest()
     rng = np.random.default_rng(int(source[:8], 16))
     cells = np.zeros((FRAMES, ROWS, COLUMNS_OF_CELLS, len(COLUMNS)), np.float32)
@@ -60,5 +60,5 @@ def _write(store: Store, source: str, maps: np.ndarray, cells: np.ndarray) -> No
 
 
 def some(store: Store) -> list[Features]:
-    """Four videos, each with and without the fast thing."""
+    """Create four videos, each with frames with and without the fast object."""
     return [scene(store, f"scene {number}", range(6, 14 + 2 * number)) for number in range(4)]

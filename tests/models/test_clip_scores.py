@@ -1,4 +1,4 @@
-"""From scores of clips to scores of frames."""
+"""Converting clip scores to frame scores."""
 
 from collections.abc import Sequence
 
@@ -37,7 +37,7 @@ def spread_of(*clips: tuple[float, int, int], frames: int) -> list[float]:
         "any order",
     ],
 )
-def test_a_frame_has_the_mean_of_its_clips_or_the_score_of_the_nearest(
+def test_frame_score_is_the_mean_of_its_clips_or_the_nearest_clip(
     clips: Sequence[tuple[float, int, int]], expected: list[float]
 ) -> None:
     assert spread_of(*clips, frames=7) == expected
@@ -47,23 +47,23 @@ ROWS = st.lists(st.tuples(st.floats(0, 1), st.integers(0, 30), st.integers(1, 9)
 
 
 @given(ROWS, st.integers(0, 9))
-def test_it_is_what_a_frame_by_frame_search_gives(rows: list[tuple[float, int, int]], beyond: int) -> None:
+def test_matches_a_brute_force_search(rows: list[tuple[float, int, int]], beyond: int) -> None:
     clips = [(score, start, start + length) for score, start, length in rows]
     frames = max(stop for _, _, stop in clips) + beyond
     found = spread_of(*clips, frames=frames)
     for frame in range(frames):
         shown = [score for score, start, stop in clips if start <= frame < stop]
         distance = [max(start - frame, frame - stop + 1) for _, start, stop in clips]
-        # Of two as near, the earlier in time; of two that end or begin together, the earlier in the list.
+        # Ties go to the earlier clip in time, then to the earlier one in the list.
         nearest = min(range(len(clips)), key=lambda clip: (distance[clip], clips[clip][1] > frame, clip))
         assert found[frame] == pytest.approx(np.mean(shown) if shown else clips[nearest][0])
 
 
-def test_clips_beyond_the_video_are_refused() -> None:
+def test_clips_beyond_the_video_are_rejected() -> None:
     with pytest.raises(SourceError, match="a clip ends at frame 4, but there are only 3 frames; recompute the clips"):
         spread_of((1.0, 0, 4), frames=3)
 
 
-def test_a_video_without_clips_is_refused() -> None:
+def test_video_without_clips_is_rejected() -> None:
     with pytest.raises(SourceError, match="no clips to score"):
         clip_to_frame_scores(np.empty(0), np.empty(0, int), np.empty(0, int), 3)

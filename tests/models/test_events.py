@@ -1,4 +1,4 @@
-"""Moments: where a score is high, for how long, and the threshold that gives few of them in normal videos."""
+"""Event detection in score curves, and the alarm threshold for a target false alarm rate."""
 
 import numpy as np
 import pytest
@@ -9,19 +9,19 @@ FPS = 10.0
 
 
 def curve(length: int = 600, **bumps: tuple[int, int, float]) -> np.ndarray:
-    """Zeros with bumps: (first frame, frames, height)."""
+    """Return zeros with bumps, each given as (first frame, length, height)."""
     scores = np.zeros(length)
     for first, frames, height in bumps.values():
         scores[first : first + frames] = height
     return scores
 
 
-def test_moments_come_highest_first_and_end_where_the_score_falls() -> None:
+def test_events_are_sorted_by_score_and_end_where_it_falls() -> None:
     found = list(find_events(curve(a=(100, 30, 1.0), b=(300, 20, 2.0)), FPS))
     assert found == [AnomalyEvent(300, 319, 300, 2.0), AnomalyEvent(100, 129, 100, 1.0)]
 
 
-def test_a_short_pause_does_not_cut_a_moment_in_two() -> None:
+def test_short_pause_does_not_split_an_event() -> None:
     (found,) = find_events(curve(a=(100, 10, 1.0), b=(115, 10, 0.9)), FPS)
     assert (found.first, found.last) == (100, 124)
 
@@ -31,7 +31,7 @@ def test_a_peak_within_a_longer_event_does_not_hide_the_rest_of_it() -> None:
     assert [(moment.first, moment.last) for moment in found] == [(120, 129), (100, 109), (140, 199)]
 
 
-def test_a_flicker_is_no_moment() -> None:
+def test_flicker_is_not_an_event() -> None:
     assert list(find_events(median_smooth(curve(a=(100, 2, 9.0)), FPS), FPS)) == []
 
 
@@ -46,9 +46,9 @@ def test_unknown_scores_are_low() -> None:
     assert [moment.peak for moment in find_events(median_smooth(scores, FPS), FPS)] == [100]
 
 
-def test_the_threshold_allows_as_many_false_alarms_as_asked_for() -> None:
+def test_threshold_allows_the_requested_false_alarm_rate() -> None:
     hour = curve(36_000, a=(1000, 20, 3.0), b=(9000, 20, 2.0), c=(20_000, 20, 1.0))
     assert alarm_threshold([hour], [FPS], per_hour=1) == 2.0
     assert alarm_threshold([hour, hour], [FPS] * 2, per_hour=1) == 2.0
-    assert alarm_threshold([hour[:18_000]], [FPS], per_hour=1) == 3.0  # half an hour may have none
-    assert alarm_threshold([hour], [FPS], per_hour=10) == 1.0  # it has fewer moments than that
+    assert alarm_threshold([hour[:18_000]], [FPS], per_hour=1) == 3.0  # half an hour allows no false alarm
+    assert alarm_threshold([hour], [FPS], per_hour=10) == 1.0  # there are fewer than ten events

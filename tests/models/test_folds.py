@@ -37,7 +37,7 @@ class Remembers(ModelRecipe):
 
 
 class Memory(Model[Remembers]):
-    """Scores 1 for a video that it has learned from, and 0 for others."""
+    """Scores 1 for its training videos and 0 for others."""
 
     def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: ProgressCallback) -> None:
         out.add(ArraySpec("lengths", "int64", ()))
@@ -81,7 +81,7 @@ def test_a_video_is_scored_by_a_model_that_has_not_seen_it(
     assert scores.remarks == ("it remembers",) and scores.threshold is None
 
 
-def test_folds_are_the_same_in_any_order_and_differ_by_one_video_at_most() -> None:
+def test_folds_are_order_independent_and_balanced() -> None:
     names = [f"{number:064x}" for number in range(10)]
     folds = split_into_folds(names, 4)
     assert folds == split_into_folds(names[::-1], 4)
@@ -91,7 +91,7 @@ def test_folds_are_the_same_in_any_order_and_differ_by_one_video_at_most() -> No
 
 
 @pytest.mark.parametrize("folds", [1, "three", 0.5, None])
-def test_other_numbers_of_folds_are_refused(folds: Any) -> None:
+def test_invalid_fold_count_is_rejected(folds: Any) -> None:
     with pytest.raises(ConfigError, match="folds"):
         FoldsRecipe.around(Remembers(), folds)
 
@@ -108,7 +108,7 @@ def test_seeds_of_a_model_are_one_family() -> None:
 
 
 @pytest.mark.parametrize("name", ["arnet", "rtfm", "lad"])
-def test_every_model_that_learns_from_labels_can_be_cross_validated(name: str, store: Store, tmp_path: Path) -> None:
+def test_every_supervised_model_can_be_cross_validated(name: str, store: Store, tmp_path: Path) -> None:
     short = {"steps": 2, "max_steps": 2, "epochs": 1, "sample_size": 1, "K": 1}
     entry = {key: value for key, value in short.items() if key in find("model", name).model_fields}
     features = {"clips": {"preset": "vadclip", "weights": "random"}}

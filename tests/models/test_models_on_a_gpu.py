@@ -1,4 +1,4 @@
-"""Every model that computes with torch trains and scores on a GPU, and leaves no tensor on the CPU."""
+"""Every torch model trains and scores on a GPU without leaving tensors on the CPU."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -19,15 +19,15 @@ from tests.models.stgnf.conftest import video as video_with_poses  # noqa: F401
 from tests.models.training import Stop, score, train
 from tests.support.mock_gpu import GPU, gpu
 
-# These compute with numpy and scikit-learn.
+# These models use NumPy and scikit-learn.
 LEFT_OUT = {"attributes", "cells", "unusual"}
 FEATURES: dict[str, Any] = {
     **{"flow": "dis", "boxes": "motion", "cubes": "lbrspr", "poses": "import", "tracks": "import"},
     **{"clips": {"preset": "vadclip", "weights": "random"}, "maps": {"weights": "random"}},
 }
-# Short trainings, which are stopped after two of three steps or epochs. LBR-SPR weighs cubes from its second epoch on.
+# Short training runs, interrupted after two of three steps or epochs. LBR-SPR weights cubes from its second epoch.
 SHORT = {"steps": 3, "max_steps": 3, "epochs": 3, "warmup": 1, "sample_size": 2, "K": 2, "trees": 3}
-# What the makers of videos are told of each, by the first feature that a model reads.
+# Arguments for the video fixtures, by the first feature that a model reads.
 VIDEOS: dict[str, list[tuple[Any, ...]]] = {
     "cubes": [("a", [2, 0, 1]), ("b", [1])],
     "poses": [("a", {1: range(30)}), ("b", {1: range(40)})],
@@ -41,7 +41,7 @@ def short(name: str) -> ModelRecipe:
 
 @pytest.fixture
 def videos(request: pytest.FixtureRequest, store: Store) -> Callable[[str], list[Features]]:
-    """Videos that have a feature."""
+    """A factory for videos with a given feature."""
 
     def make(kind: str) -> list[Features]:
         if kind == "clips":
@@ -56,7 +56,7 @@ def videos(request: pytest.FixtureRequest, store: Store) -> Callable[[str], list
 
 @pytest.mark.filterwarnings("ignore:.*copying from a non-meta parameter")
 @pytest.mark.parametrize("name", sorted(names("model").keys() - LEFT_OUT))
-def test_a_model_trains_and_scores_on_the_gpu_even_after_a_stop(
+def test_model_trains_resumes_and_scores_on_the_gpu(
     name: str,
     videos: Callable[[str], list[Features]],
     store: Store,
@@ -76,5 +76,5 @@ def test_a_model_trains_and_scores_on_the_gpu_even_after_a_stop(
     assert found.steps
 
 
-def test_all_that_are_left_out_are_registered() -> None:
+def test_excluded_models_are_registered() -> None:
     assert names("model").keys() >= LEFT_OUT

@@ -1,4 +1,4 @@
-"""The models `cells` and `gru` find when and where a planted anomaly is, in a video that they have not seen."""
+"""The `cells` and `gru` models localise a synthetic anomaly in time and space in an unseen video."""
 
 from pathlib import Path
 from typing import Any
@@ -31,7 +31,7 @@ SHORT: dict[str, ModelRecipe] = {
 
 
 @pytest.mark.parametrize("name", SHORT)
-def test_a_model_finds_the_fast_thing_in_another_video(name: str, store: Store, tmp_path: Path) -> None:
+def test_model_detects_the_fast_object_in_an_unseen_video(name: str, store: Store, tmp_path: Path) -> None:
     *seen, new = some(store)
     learned = train(store, "a", SHORT[name], seen, tmp_path / "resume")
     scores = Scores(score(store, "b", learned, SHORT[name], [new]))
@@ -52,7 +52,7 @@ def assert_looks_at_it(maps: ScoreMaps, there: np.ndarray, abnormal: np.ndarray)
 
 
 @pytest.mark.parametrize("name", SHORT)
-def test_without_an_anomaly_there_is_nothing_to_learn(name: str, store: Store, tmp_path: Path) -> None:
+def test_training_without_anomalies_is_rejected(name: str, store: Store, tmp_path: Path) -> None:
     calm = [video for video in some(store) if video.truth]
     for video in calm:
         object.__setattr__(
@@ -62,14 +62,14 @@ def test_without_an_anomaly_there_is_nothing_to_learn(name: str, store: Store, t
         train(store, "a", SHORT[name], calm, tmp_path / "resume")
 
 
-def test_a_new_config_is_not_by_place_and_a_stored_recipe_still_is() -> None:
+def test_by_place_is_off_for_new_configs_and_kept_for_stored_recipes() -> None:
     context = Context("plaza", (), {})
     assert not CellsModelRecipe.resolve({"name": "cells"}, context).by_place
     stored = CellsModelRecipe.resolve({"name": "cells", "by_place": True}, context)
     assert stored == CellsModelRecipe() and "by_place" not in stored.content()["parameters"]
 
 
-def test_a_normal_video_teaches_without_masks(store: Store, tmp_path: Path) -> None:
+def test_normal_videos_need_no_masks(store: Store, tmp_path: Path) -> None:
     first, second, *_ = some(store)
     calm = scene(store, "calm")
     object.__setattr__(calm, "truth", FrameTruth(np.zeros(calm.frames, np.int8)))
@@ -80,7 +80,7 @@ def test_a_normal_video_teaches_without_masks(store: Store, tmp_path: Path) -> N
 
 
 @pytest.mark.parametrize("by_place", [False, True])
-def test_stored_trees_say_what_scikit_learn_says(by_place: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_stored_trees_match_scikit_learn(by_place: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     rng = np.random.default_rng(0)
     cells = rng.random((4, 6, 8, 11), np.float32)
     seen = boosting.cell_features(cells, by_place).reshape(4 * 6 * 8, -1)
@@ -104,7 +104,7 @@ def test_regions_are_connected_cells_with_their_highest_score() -> None:
     ]
 
 
-def test_a_cell_is_abnormal_from_a_share_of_its_pixels_on() -> None:
+def test_cell_is_abnormal_above_a_pixel_fraction() -> None:
     mask = np.zeros((20, 20), bool)
     mask[:5, :10], mask[10:14, 10:] = True, True  # one half, and two fifths
     truth = FrameTruth(np.ones(1, np.int8), lambda: iter([mask]))
@@ -113,7 +113,7 @@ def test_a_cell_is_abnormal_from_a_share_of_its_pixels_on() -> None:
     assert not label_cells(FrameTruth(np.ones(3, np.int8)), (2, 2), 0.4).any()
 
 
-def test_a_batch_has_maps_of_one_size_and_short_videos_are_filled_up() -> None:
+def test_batch_has_one_map_size_and_pads_short_videos() -> None:
     def lesson(frames: int, rows: int) -> LabelledMaps:
         maps = np.ones((frames, 3, rows, 4), np.int8)
         artifact: Any = {"maps": maps, "peaks": np.ones(frames, np.float32)}

@@ -1,4 +1,4 @@
-"""The scorer that compares clips with sentences: its arithmetic on real text vectors, and which clips it takes."""
+"""The zero-shot `sentences` model: its scores on real text embeddings, and the clip features that it accepts."""
 
 from hashlib import sha256
 from pathlib import Path
@@ -35,7 +35,7 @@ def model_of(store: Store, found: np.ndarray) -> Artifact:
 
 
 def video_of(store: Store, features: np.ndarray) -> Features:
-    """A test video with these clips (clips, crops, channels), of 16 frames each."""
+    """Create a test video from features (clips, crops, channels), with 16 frames per clip."""
     source = sha256(features.tobytes()).hexdigest()
     write_clips(store, source, features)
     return Features(source, 16 * len(features), 240, 320, "test", lambda kind: store.open(kind, source))
@@ -47,9 +47,9 @@ def context(clips: Any, *folders: Path) -> Context:
 
 
 @pytest.mark.shared
-def test_real_vectors_of_anomalies_score_above_that_of_normal_scenes(shared: Path, store: Store) -> None:
-    # Two sets of text vectors of UCF-Crime's 14 classes, each by other sentences; the first class is normal.
-    # Those of one set stand for pictures.
+def test_real_anomaly_embeddings_score_above_the_normal_embedding(shared: Path, store: Store) -> None:
+    # Two sets of text embeddings of UCF-Crime's 14 classes, from different prompts; the first class is normal. One set
+    # serves as the image embeddings.
     folder = shared / "data" / "clip_lists"
     known = np.load(folder / "plovad_ucf_text_vitb16.npy")
     seen = np.load(folder / "pel4vad_ucf_text.npy")
@@ -78,18 +78,18 @@ def test_scores_follow_the_formula(store: Store) -> None:
     np.testing.assert_allclose(found["scores"][::16], expected, atol=1e-4)
 
 
-def test_smoothing_takes_neighbours_that_are_there() -> None:
+def test_smoothing_shrinks_the_window_at_the_edges() -> None:
     assert moving_average(np.array([0.0, 0, 6, 0, 0, 0]), 3).tolist() == [0, 2, 2, 2, 0, 0]
     assert moving_average(np.array([4.0, 0]), 5).tolist() == [2, 2]
 
 
-def test_clips_of_another_width_are_refused(store: Store) -> None:
+def test_mismatched_clip_dimension_is_rejected(store: Store) -> None:
     model = model_of(store, np.eye(2, 8, dtype=np.float32))
     with pytest.raises(SourceError, match="clips have 9 dimensions, but the text has 8"):
         score(store, "b", model, RECIPE, [video_of(store, np.ones((2, 1, 9), np.float32))])
 
 
-def test_sentences_are_read_with_the_weights_of_the_whole_network(
+def test_text_encoder_is_loaded_from_the_full_checkpoint(
     store: Store, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def small(_: str) -> Any:
@@ -98,7 +98,7 @@ def test_sentences_are_read_with_the_weights_of_the_whole_network(
 
     torch.manual_seed(1)
     network = small("").eval()
-    # OpenAI's files are in half precision, and hold settings and a mask beside the parameters.
+    # OpenAI's checkpoints are in half precision and contain settings and a mask besides the parameters.
     settings = dict.fromkeys(image_text.NON_PARAMETER_KEYS, torch.tensor(1))
     torch.save({**{name: value.half() for name, value in network.state_dict().items()}, **settings}, tmp_path / "w.pt")
     monkeypatch.setattr(image_text, "build_clip", small)
@@ -111,18 +111,18 @@ def test_sentences_are_read_with_the_weights_of_the_whole_network(
     np.testing.assert_allclose(model[DIRECTIONS][:], mean_text_embeddings(vectors[:1], vectors[1:]), atol=2e-3)
 
 
-class TestWhichClips:
-    def test_the_text_is_read_by_the_network_that_has_seen_the_clips(self) -> None:
+class TestSupportedClips:
+    def test_text_is_encoded_by_the_network_that_embedded_the_clips(self) -> None:
         found = SentencesRecipe.resolve({"name": "sentences"}, context({"preset": "clip", "weights": "random"}))
         assert (found.network, found.untrained) == ("ViT-B-32-quickgelu", True)
         with pytest.raises(ConfigError, match="uses the network that embedded the clips; remove network"):
             SentencesRecipe.resolve({"network": "ViT-B-16"}, context({"preset": "clip", "weights": "random"}))
 
-    def test_clips_of_other_networks_are_refused(self) -> None:
+    def test_clips_of_other_networks_are_rejected(self) -> None:
         with pytest.raises(ConfigError, match="the clips use 'i3d'; set clips: vadclip"):
             SentencesRecipe.resolve({}, context({"preset": "urdmu", "weights": "random"}))
 
-    def test_a_network_of_the_hub_reads_them_if_it_reads_text(self, tmp_path: Path, store: Store) -> None:
+    def test_hub_model_needs_a_text_encoder(self, tmp_path: Path, store: Store) -> None:
         saved(tmp_path, "siglip")
         saved(tmp_path, "dinov2")
         choice = {"backend": "transformers", "model": "tiny/siglip"}
@@ -139,7 +139,7 @@ class TestWhichClips:
         found = SentencesRecipe.resolve({}, context({"preset": "clip", "weights": "random"}))
         assert found.content()["parameters"].keys() == {"network", "weights", "abnormal", "normal", "scale", "smooth"}
 
-    def test_imported_clips_say_by_which_network_they_are(self, tmp_path: Path) -> None:
+    def test_imported_clips_must_identify_their_network(self, tmp_path: Path) -> None:
         vadclip = context({"backend": "import", "provenance": "vadclip"}, tmp_path)
         with pytest.raises(MissingWeights, match=r"ViT-B-16\.pt"):
             SentencesRecipe.resolve({}, vadclip)
@@ -150,6 +150,6 @@ class TestWhichClips:
         named = {"network": "ViT-B-16-quickgelu"}
         assert not SentencesRecipe.resolve(named, context("import", tmp_path)).untrained
 
-    def test_an_even_width_has_no_middle(self) -> None:
+    def test_even_smoothing_width_is_rejected(self) -> None:
         with pytest.raises(ConfigError, match="smooth is 4, expected an odd number"):
             SentencesRecipe.resolve({"smooth": 4}, context({"preset": "clip", "weights": "random"}))

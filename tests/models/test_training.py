@@ -1,4 +1,4 @@
-"""Training step by step, whatever the network."""
+"""The training loop shared by the neural models."""
 
 import os
 from pathlib import Path
@@ -17,7 +17,7 @@ def schedule(steps: int, snapshots: int = 0) -> TrainingSchedule:
 
 
 def noisy(network: nn.Module, step: int) -> Tensor:
-    """A loss that is lower where the network answers 1, and that chance disturbs."""
+    """Return a stochastic loss that is lowest when the network outputs 1."""
     loss = (network(torch.rand(4, 3)) - 1).square().mean()
     return torch.stack([loss, loss * 2])
 
@@ -26,7 +26,7 @@ def line() -> nn.Linear:
     return build_seeded(0, lambda: nn.Linear(3, 1))
 
 
-def test_losses_are_means_over_a_hundred_steps_with_their_parts(tmp_path: Path) -> None:
+def test_losses_and_their_terms_are_averaged_over_100_steps(tmp_path: Path) -> None:
     network, said = line(), []
     trained = train_steps(
         network, lambda step: noisy(network, step), schedule(250), CheckpointPaths(tmp_path, "x"), said.append
@@ -37,7 +37,7 @@ def test_losses_are_means_over_a_hundred_steps_with_their_parts(tmp_path: Path) 
     assert totals[2] < totals[1] < totals[0]
 
 
-def test_chance_is_seeded_by_the_step_and_left_alone_outside(tmp_path: Path) -> None:
+def test_rng_is_seeded_per_step_and_restored_afterwards(tmp_path: Path) -> None:
     drawn: list[list[float]] = []
     for _ in range(2):
         network = line()
@@ -59,12 +59,12 @@ def test_snapshots_are_equally_spaced_and_the_last_is_the_model(steps: int, snap
     assert schedule(steps, snapshots).early == early
 
 
-def test_more_snapshots_than_steps_are_refused() -> None:
+def test_more_snapshots_than_steps_are_rejected() -> None:
     with pytest.raises(ConfigError, match="cannot take 6 snapshots in 5 training steps; lower snapshots"):
         schedule(5, 6)
 
 
-def test_a_loss_that_is_no_number_ends_the_training(tmp_path: Path) -> None:
+def test_non_finite_loss_stops_training(tmp_path: Path) -> None:
     network = line()
     with pytest.raises(FeaturesError, match="the loss before step 5 is not finite; lower learning_rate"):
         train_steps(
@@ -76,17 +76,15 @@ def test_a_loss_that_is_no_number_ends_the_training(tmp_path: Path) -> None:
         )
 
 
-def test_a_damaged_state_is_refused(tmp_path: Path) -> None:
+def test_corrupt_checkpoint_is_rejected(tmp_path: Path) -> None:
     state, network = CheckpointPaths(tmp_path, "x"), line()
     state.file.write_bytes(b"no tensors")
     with pytest.raises(FeaturesError, match="damaged"):
         train_steps(network, lambda step: noisy(network, step), schedule(5), state, lambda text: None)
 
 
-@pytest.mark.parametrize(("device", "mode"), [("cpu", 0), ("cuda:0", 1)])  # 1: PyTorch warns, 2: it ends the training
-def test_a_training_on_a_gpu_takes_algorithms_that_always_give_the_same_bits(
-    device: str, mode: int, monkeypatch: pytest.MonkeyPatch
-) -> None:
+@pytest.mark.parametrize(("device", "mode"), [("cpu", 0), ("cuda:0", 1)])  # mode 1 warns, mode 2 would raise
+def test_gpu_training_uses_deterministic_algorithms(device: str, mode: int, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("CUBLAS_WORKSPACE_CONFIG", ":16:8")
     monkeypatch.delenv("CUBLAS_WORKSPACE_CONFIG")
     with deterministic_mode(torch.device(device)):

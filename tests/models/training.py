@@ -1,4 +1,4 @@
-"""Training and scoring into a store, as the tests of every model do it."""
+"""Helpers that train and score a model into a store."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -14,7 +14,7 @@ CPU = Machine()
 
 
 class Stop(Exception):
-    """A training that was stopped."""
+    """Raised to interrupt training."""
 
 
 def train(
@@ -26,7 +26,7 @@ def train(
     stop_after: int | None = None,
     machine: Machine = CPU,
 ) -> Artifact:
-    """Train under a key of 64 times the letter `key`; raises Stop once `stop_after` epochs, or steps, were told of."""
+    """Train under the key `key * 64`. Raises Stop once `stop_after` epochs or steps have been reported."""
     resume.mkdir(exist_ok=True)
     said: list[str] = []
 
@@ -43,7 +43,7 @@ def train(
 def score(
     store: Store, key: str, trained: Artifact, recipe: ModelRecipe, videos: Sequence[Features], machine: Machine = CPU
 ) -> Artifact:
-    """Score under a key of 64 times the letter `key`."""
+    """Score under the key `key * 64`."""
     with store.create("scores", key * 64, recipe=recipe, inputs={}) as out:
         recipe.load(machine).score(trained, videos, out, lambda line: None)
     return store.open("scores", key * 64)

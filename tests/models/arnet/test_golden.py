@@ -1,4 +1,4 @@
-"""Against the published networks and losses, run with closed-form parameters: tests/golden/clip_models."""
+"""AR-Net against the reference networks and losses, with closed-form parameters (tests/golden/clip_models)."""
 
 import numpy as np
 import pytest
@@ -21,7 +21,7 @@ def network(name: str) -> ArNetwork:
 
 @pytest.mark.parametrize("name", ["single", "mean", "sequence"])
 @torch.no_grad()
-def test_each_network_scores_as_published(name: str) -> None:
+def test_scores_match_the_reference(name: str) -> None:
     clips = features("arnet_test", (1, 21, 2048))
     net = network(name)
     np.testing.assert_allclose(net(clips)[0], GOLDEN[f"model_{name}/test_scores"], rtol=1e-5)
@@ -36,7 +36,7 @@ def batch() -> tuple[torch.Tensor, torch.Tensor, torch.Tensor]:
     return clips, torch.from_numpy(lengths), torch.tensor([True] * 3 + [False] * 3)
 
 
-def test_losses_and_gradients_are_as_published() -> None:
+def test_losses_and_gradients_match_the_reference() -> None:
     clips, lengths, abnormal = batch()
     recipe, net = ArNetRecipe(), network("single")
     scores = net(clips)
@@ -48,7 +48,7 @@ def test_losses_and_gradients_are_as_published() -> None:
         np.testing.assert_allclose(gradient, GOLDEN[f"single/grad/{name}"], rtol=1e-4, err_msg=name)
 
 
-def test_the_mean_square_form_of_the_loss_is_as_published() -> None:
+def test_mse_loss_matches_the_reference() -> None:
     scores = torch.from_numpy(GOLDEN["single/scores"])
     _, lengths, abnormal = batch()
     found = dynamic_mil_loss(scores, lengths, abnormal, ArNetRecipe(loss="mse"))
@@ -56,18 +56,18 @@ def test_the_mean_square_form_of_the_loss_is_as_published() -> None:
     assert centre_loss(scores, abnormal).item() == pytest.approx(float(GOLDEN["single/centre_loss"]), rel=1e-5)
 
 
-def test_abnormal_videos_are_sampled_as_published() -> None:
+def test_abnormal_sampling_matches_the_reference() -> None:
     stream = np.random.RandomState(0)
 
     def draw(low: np.ndarray, high: np.ndarray) -> np.ndarray:
-        """One number after the other, none where there is no choice, as the published loop does."""
+        """Draw one value at a time and skip ranges of a single value, like the reference loop."""
         return np.array([stream.choice(range(a, b + 1)) if a != b else a for a, b in zip(low, high, strict=True)])
 
     for clips in (301, 450, 1000):
         np.testing.assert_array_equal(sample_jittered(clips, 300, draw), GOLDEN[f"process_feat_sample/seed0_n{clips}"])
 
 
-def test_normal_videos_are_cut_as_published_when_the_last_window_is_left_out() -> None:
+def test_normal_sampling_matches_the_reference_without_the_last_window() -> None:
     stream = np.random.RandomState(0)
     for clips in (301, 450):
         start = int(GOLDEN[f"process_feat/seed0_n{clips}_start"])

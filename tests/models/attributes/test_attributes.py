@@ -1,4 +1,4 @@
-"""The model `attributes` on made-up objects: who is found, the reason, and what it says of what it cannot know."""
+"""The `attributes` model on synthetic objects: detections, reasons and reported limitations."""
 
 from collections.abc import Callable, Sequence
 from functools import partial
@@ -32,7 +32,7 @@ def recipe(use: Sequence[str] = ALL, **parameters: Any) -> AttributesRecipe:
 
 
 def odd(name: str, values: Any) -> Change:
-    """Changes the first object of frame 20."""
+    """Return a function that modifies the first object of frame 20."""
 
     def change(arrays: dict[str, np.ndarray]) -> None:
         arrays[name][20 * PERSONS] = values
@@ -42,7 +42,7 @@ def odd(name: str, values: Any) -> Change:
 
 @pytest.fixture
 def video(store: Store) -> Callable[..., Features]:
-    """A video of three walkers, 100 px high, who go half their height to the right in a second."""
+    """A video of three walkers, 100 px tall, moving right at half their height per second."""
 
     def make(
         number: int,
@@ -63,7 +63,7 @@ def video(store: Store) -> Callable[..., Features]:
         key = f"{number:02x}" * 32
         with store.create("objects", key, recipe=recipe(), inputs={}) as out:
             table = TableWriter(out, "boxes", COLUMNS)
-            for frame in range(FRAMES + 1):  # nobody is in the last frame
+            for frame in range(FRAMES + 1):  # the last frame is empty
                 table.frame(to_box_rows(np.tile([10, 10, 40, 110], (PERSONS if frame in seen else 0, 1))))
             table.close()
             for name in use if count else ():
@@ -91,7 +91,7 @@ def judged(
         ("look", np.full(16, 3), "unfamiliar thing"),
     ],
 )
-def test_the_odd_one_is_found_with_the_reason(
+def test_outlier_is_detected_with_its_reason(
     store: Store, tmp_path: Path, video: Callable[..., Features], name: str, values: Any, reason: str
 ) -> None:
     new = video(9, "test", odd(name, values))
@@ -102,11 +102,11 @@ def test_the_odd_one_is_found_with_the_reason(
     assert objects[:, 5].argmax() == 20 * PERSONS
     assert REASONS[found.object_reasons(new.source)[20 * PERSONS].argmax()] == reason
     np.testing.assert_allclose(found.object_reasons(new.source).sum(axis=1), objects[:, 5], rtol=1e-5)
-    assert frames[-1] == 0  # nobody is there
+    assert frames[-1] == 0  # empty frame
     assert found.threshold is not None and frames[20] > found.threshold.value
 
 
-def test_without_poses_it_works_and_says_so(store: Store, tmp_path: Path, video: Callable[..., Features]) -> None:
+def test_missing_attributes_are_reported(store: Store, tmp_path: Path, video: Callable[..., Features]) -> None:
     new = video(9, "test", odd("look", np.full(16, 3)), use=("look",))
     normal = [video(number, use=("look",)) for number in range(3)]
     found = judged(store, tmp_path, recipe(["look"]), normal, [new])
@@ -115,7 +115,7 @@ def test_without_poses_it_works_and_says_so(store: Store, tmp_path: Path, video:
     assert "detect 'unusual posture': the training objects have no posture; this needs poses" in found.remarks[1]
 
 
-def test_where_nobody_was_found_a_posture_cannot_be_judged(
+def test_posture_is_not_scored_without_detected_poses(
     store: Store, tmp_path: Path, video: Callable[..., Features]
 ) -> None:
     def nobody(arrays: dict[str, np.ndarray]) -> None:
@@ -126,10 +126,10 @@ def test_where_nobody_was_found_a_posture_cannot_be_judged(
 
 
 @pytest.mark.parametrize("count", [1, 4])
-def test_without_normal_videos_each_is_judged_by_the_others(
+def test_without_normal_videos_scoring_is_leave_one_out(
     store: Store, tmp_path: Path, video: Callable[..., Features], count: int
 ) -> None:
-    """Were a video judged by itself, its odd object would be as near as can be."""
+    """If a video were in its own memory bank, its outlier would be at distance zero."""
     videos = [video(number, "test", odd("look", np.full(16, 3)) if number == 0 else None) for number in range(count)]
     found = judged(store, tmp_path, recipe(percentiles={"look": 99}), videos, videos)
     assert found.frames(videos[0].source).argmax() == 20
@@ -137,7 +137,7 @@ def test_without_normal_videos_each_is_judged_by_the_others(
     assert found.threshold is None
 
 
-def test_if_something_moves_in_one_video_only_its_parts_judge_each_other(
+def test_single_video_with_objects_is_split_into_parts(
     store: Store, tmp_path: Path, video: Callable[..., Features]
 ) -> None:
     videos = [video(0, "test", seen=range(25, 35)), *(video(number, "test", seen=range(0)) for number in (1, 2))]
@@ -146,12 +146,12 @@ def test_if_something_moves_in_one_video_only_its_parts_judge_each_other(
     assert np.flatnonzero(found.frames(videos[0].source)).tolist() == list(range(25, 35))
 
 
-def test_a_single_velocity_is_a_mixture_of_its_own() -> None:
+def test_gmm_fits_a_single_velocity() -> None:
     one = VelocityGmm.of(np.ones((1, 8), np.float32), components=5, regularisation=0.001, seed=0)
     assert one.unlikely(np.ones((1, 8))) < one.unlikely(np.zeros((1, 8)))
 
 
-def test_the_memory_is_bounded_and_the_same_whatever_the_order(
+def test_memory_bank_is_bounded_and_order_independent(
     store: Store, tmp_path: Path, video: Callable[..., Features]
 ) -> None:
     chosen, videos = recipe(memory=100), [video(number) for number in range(4)]

@@ -1,4 +1,4 @@
-"""The published rules, against what the published code of AI-VAD returned for closed-form inputs."""
+"""The `published` preset against the outputs of the AI-VAD reference code for closed-form inputs."""
 
 import sys
 from collections.abc import Iterator
@@ -38,20 +38,20 @@ def forms(shared: Path) -> Iterator[ModuleType]:
 
 @pytest.fixture(scope="module", params=list(SIGMA))
 def case(request: pytest.FixtureRequest, shared: Path) -> tuple[str, dict[str, Any], AttributesRecipe]:
-    golden = dict(np.load(shared / "golden/aivad/ped2.npz"))  # the looks of all three are in this file
+    golden = dict(np.load(shared / "golden/aivad/ped2.npz"))  # holds the appearance embeddings of all three datasets
     golden |= np.load(shared / f"golden/aivad/{request.param}.npz")
     settings = {"use": ("velocity", "posture", "look"), **reference_settings(NAMES[request.param])}
     return request.param, golden, AttributesRecipe(**settings)
 
 
 def clips(rows: np.ndarray, forms: ModuleType, split: str) -> tuple[np.ndarray, np.ndarray]:
-    """Of each object the frame, counted through all clips, and the clip, from the objects of each frame."""
+    """Return each object's global frame index and clip index, given the object count per frame."""
     clip = np.repeat(np.arange(len(forms.CLIPS[split])), forms.CLIPS[split])
     return np.repeat(np.arange(len(rows)), rows), np.repeat(clip, rows)
 
 
 def postures(forms: ModuleType, split: str) -> tuple[np.ndarray, np.ndarray]:
-    """Poses (n, 34) and how many each frame has."""
+    """Return the poses (n, 34) and their count per frame."""
     found = [
         forms.pose(clip + forms.SHIFT[split], frame)
         for clip, frames in enumerate(forms.CLIPS[split])
@@ -117,7 +117,7 @@ def test_velocities(case: tuple[str, dict[str, Any], AttributesRecipe], forms: M
     np.testing.assert_allclose(every, golden["test_velocity"][: len(every)], rtol=1e-6, atol=1e-6)
 
 
-def test_what_the_network_sees(forms: ModuleType, shared: Path) -> None:
+def test_network_input_matches_the_reference(forms: ModuleType, shared: Path) -> None:
     golden = np.load(shared / "golden/aivad/ped2.npz")
     whole = {"resize": Resize(rule="exact", size=(224, 224)), "crops": "whole", "side": None, "colour": "bgr"}
     view = View(**{**PRESETS["clip"].view, **whole})

@@ -1,4 +1,4 @@
-"""Against the published network, losses and scoring, run with closed-form parameters: tests/golden/clip_models."""
+"""LAD against the reference network, losses and scoring, with closed-form parameters (tests/golden/clip_models)."""
 
 import numpy as np
 import pytest
@@ -20,7 +20,7 @@ def network(steps: int, channels: int, classes: int) -> LadNetwork:
 
 
 @pytest.mark.parametrize(("steps", "channels", "classes"), [(5, 2048, 14), (5, 1024, 14), (10, 2048, 2)])
-def test_answers_losses_and_gradients_are_as_published(steps: int, channels: int, classes: int) -> None:
+def test_outputs_losses_and_gradients_match_the_reference(steps: int, channels: int, classes: int) -> None:
     tag = f"AED_T_{steps}_{channels}_{classes}"
     net = network(steps, channels, classes)
     logits, scores = net(features(f"lad_{tag}", (4, steps, channels)))
@@ -32,16 +32,14 @@ def test_answers_losses_and_gradients_are_as_published(steps: int, channels: int
     found = compute_losses(logits, scores, *targets, LadRecipe())
     np.testing.assert_allclose(found[1:].detach(), [GOLDEN[f"{tag}/loss_cls"], GOLDEN[f"{tag}/loss_reg"]], rtol=1e-5)
     for name, gradient in gradients(net, found[0]).items():
-        # A sum of what cancels is known no better than its largest terms.
+        # The sum suffers from cancellation, so the tolerance scales with the norm.
         norm = GOLDEN[f"{tag}/grad/{name}"][0]
         np.testing.assert_allclose(gradient, GOLDEN[f"{tag}/grad/{name}"], rtol=1e-3, atol=1e-4 * norm, err_msg=name)
 
 
 @pytest.mark.parametrize(("rule", "name"), [("ordered", "ordered"), ("published", "released")])
 @pytest.mark.parametrize("clips", [4, 5, 13, 15])
-def test_windows_of_a_video_are_scored_as_the_released_code_does_and_as_it_should(
-    rule: WindowRule, name: str, clips: int
-) -> None:
+def test_window_scores_match_the_reference_for_both_rules(rule: WindowRule, name: str, clips: int) -> None:
     net, video = network(5, 2048, 14), features(f"lad_test_{clips}", (clips, 2048)).numpy()
     classes, scores = score_windows(net, video, window_clips(clips, 5, rule))
     expected = GOLDEN[f"AED_T_5_2048_14/test_{name}_n{clips}"]

@@ -1,4 +1,4 @@
-"""LAD2000's network from clips to a model artifact and to scores, and what a training step of it sees."""
+"""The LAD2000 model: training, scoring, sampling and windowing."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -32,14 +32,14 @@ class TestLad(ClipModelConformance):
     recipe = LadRecipe
     tiny: ClassVar[dict[str, Any]] = {"max_seqlen": 2, "sample_size": 2, "max_epoch": 4, "learning_rate": 2e-3}
 
-    def test_it_notes_the_class_that_it_gives_each_video(self, store: Store, tmp_path: Path) -> None:
+    def test_predicted_class_of_each_video_is_recorded(self, store: Store, tmp_path: Path) -> None:
         model = self.train(store, "a", self.made(), some(store, category="Fighting"), tmp_path / "resume")
         new = [clips_video(store, "new", 6, range(6), split="test"), clips_video(store, "calm", 6, split="test")]
         scores = self.score(store, "b", model, self.made(), new)
         assert model.meta["statistics"]["classes"] == ["Fighting", NORMAL]
         assert scores.meta["statistics"]["categories"] == ["Fighting", NORMAL]
 
-    def test_windows_as_published_give_other_scores(self, taught: Taught) -> None:
+    def test_published_window_rule_gives_different_scores(self, taught: Taught) -> None:
         new = [clips_video(taught.store, "seven", 7, (2, 3), split="test")]
         ordered, mixed = (
             self.score(taught.store, key, taught.model, self.made(windows=windows), new)["scores"][:]
@@ -47,7 +47,7 @@ class TestLad(ClipModelConformance):
         )
         assert not np.array_equal(ordered, mixed)
 
-    def test_abnormal_videos_of_which_nobody_says_when_are_refused_or_abnormal_throughout(
+    def test_abnormal_videos_without_frame_labels_are_rejected_or_fully_abnormal(
         self, store: Store, tmp_path: Path
     ) -> None:
         videos = some(store, timed=False)
@@ -56,13 +56,13 @@ class TestLad(ClipModelConformance):
         model = self.train(store, "a", self.made(unknown="abnormal"), videos, tmp_path / "resume")
         assert model.meta["statistics"]["abnormal_share"] == pytest.approx((6 + 7 + 8) / (6 + 7 + 8 + 5 + 6 + 7))
 
-    def test_features_that_make_no_maps_are_refused(self, store: Store, tmp_path: Path) -> None:
+    def test_dimension_not_divisible_by_16_is_rejected(self, store: Store, tmp_path: Path) -> None:
         with pytest.raises(
             DatasetError, match="lad: features have 24 dimensions, but the network needs a multiple of 16"
         ):
             self.train(store, "a", self.made(), some(store, channels=24), tmp_path / "resume")
 
-    def test_where_no_video_is_normal_every_video_is_drawn_as_both_kinds(self, store: Store, tmp_path: Path) -> None:
+    def test_without_normal_videos_both_halves_of_a_batch_use_all_videos(self, store: Store, tmp_path: Path) -> None:
         videos = some(store)[:3]
         recipe = LadRecipe(max_seqlen=2, sample_size=3)
         batch = LadSampler(load_bags(videos, mean_over_crops, tmp_path), read_labels(videos, recipe), recipe).batch(0)
@@ -80,13 +80,13 @@ class TestLad(ClipModelConformance):
         ("folder", (5, 30, 100, 1e-4)),
     ],
 )
-def test_a_data_set_has_its_published_settings(dataset: str, settings: tuple) -> None:
+def test_dataset_selects_the_reference_settings(dataset: str, settings: tuple) -> None:
     recipe = LadRecipe.resolve({"name": "lad"}, Context(dataset, (), {}))
     assert isinstance(recipe, LadRecipe) and (recipe.class_weight, recipe.score_weight) == (1, 10)
     assert (recipe.max_seqlen, recipe.sample_size, recipe.max_epoch, recipe.learning_rate) == settings
 
 
-def test_an_entry_may_name_a_preset_and_differ_from_it() -> None:
+def test_entry_can_override_a_preset() -> None:
     recipe = LadRecipe.resolve({"name": "lad", "preset": "avenue", "sample_size": 3}, Context("folder", (), {}))
     assert (recipe.max_seqlen, recipe.sample_size) == (10, 3)
     with pytest.raises(ConfigError, match=r"no preset 'avenu' \(did you mean 'avenue'\?\); available: shanghaitech"):
@@ -94,7 +94,7 @@ def test_an_entry_may_name_a_preset_and_differ_from_it() -> None:
 
 
 @pytest.mark.parametrize(("clips", "windows"), [(1, 1), (5, 1), (6, 6), (10, 6), (11, 11)])
-def test_the_last_clip_is_repeated_until_windows_fill(clips: int, windows: int) -> None:
+def test_last_clip_is_repeated_to_fill_windows(clips: int, windows: int) -> None:
     found = window_clips(clips, 5, "ordered")
     assert found.shape == (windows, 5) and found[0, 0] == 0 and found[-1, -1] == clips - 1
     assert (np.diff(found, axis=1) <= 1).all()
@@ -105,7 +105,7 @@ def test_the_published_windows_mix_clips_of_different_windows() -> None:
     np.testing.assert_array_equal(window_clips(2, 2, "published"), window_clips(2, 2, "ordered"))
 
 
-def test_a_clip_has_the_highest_score_of_the_windows_that_hold_it() -> None:
+def test_clip_score_is_the_maximum_over_its_windows() -> None:
     scores = np.array([[[1.0], [2.0]], [[5.0], [3.0]], [[4.0], [0.5]]])
     np.testing.assert_array_equal(max_over_windows(scores, 3), [[1.0], [5.0], [4.0]])
 
@@ -120,13 +120,13 @@ def test_a_clip_has_the_highest_score_of_the_windows_that_hold_it() -> None:
     ],
     ids=["as published", "short", "twice as long", "uneven"],
 )
-def test_each_score_of_a_clip_stands_for_its_own_frames(start: int, stop: int, first: Any, after: Any) -> None:
+def test_each_score_of_a_clip_covers_its_own_frames(start: int, stop: int, first: Any, after: Any) -> None:
     found = score_frame_ranges(np.array([start]), np.array([stop]))
     np.testing.assert_array_equal(found[0][0], first)
     np.testing.assert_array_equal(found[1][0], [*first[1:], stop] if after is None else after)
 
 
-def test_labels_are_those_of_the_frames_that_scores_stand_for() -> None:
+def test_clip_labels_come_from_the_scored_frames() -> None:
     labels = np.arange(40)
     found = clip_labels(labels, np.array([0, 16, 0]), np.array([16, 20, 32]))
     np.testing.assert_array_equal(found[0], np.arange(16))
@@ -134,7 +134,7 @@ def test_labels_are_those_of_the_frames_that_scores_stand_for() -> None:
     np.testing.assert_array_equal(found[2], np.arange(0, 32, 2))
 
 
-def test_windows_of_abnormal_videos_show_something_abnormal(store: Store, tmp_path: Path) -> None:
+def test_windows_of_abnormal_videos_contain_an_anomaly(store: Store, tmp_path: Path) -> None:
     videos = [clips_video(store, f"long {n}", 12, (n,)) for n in range(4)] + some(store)[3:]
     recipe = LadRecipe(max_seqlen=3, sample_size=2, tries=99)
     sampler = LadSampler(load_bags(videos, mean_over_crops, tmp_path), read_labels(videos, recipe), recipe)
@@ -145,7 +145,7 @@ def test_windows_of_abnormal_videos_show_something_abnormal(store: Store, tmp_pa
         np.testing.assert_array_equal(batch.labels.any(axis=2), odd)
 
 
-def test_classes_are_those_of_anomalies_in_order_then_normal() -> None:
+def test_classes_are_sorted_anomalies_then_normal() -> None:
     found = class_names([Annotation(name) for name in ("Fire", NORMAL, "Crash", "Fire")])
     assert found == ["Crash", "Fire", NORMAL]
     assert class_names([Annotation("Fire")]) == ["Fire"]
@@ -157,7 +157,7 @@ def test_unknown_frames_of_normal_videos_are_normal(store: Store) -> None:
 
 
 @torch.no_grad()
-def test_layer_by_layer_and_step_by_step_give_the_same() -> None:
+def test_layerwise_and_stepwise_evaluation_agree() -> None:
     recipe = LadRecipe(max_seqlen=3)
     network, windows = LadNetwork(32, 2, recipe), torch.rand(2, 3, 32)
     first, second = network.convlstm1, network.convlstm2

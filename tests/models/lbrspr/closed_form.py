@@ -1,4 +1,4 @@
-"""Parameters and inputs of golden/lbrspr/network.npz by the closed forms of its README."""
+"""Closed-form parameters and inputs of golden/lbrspr/network.npz, as defined in its README."""
 
 import numpy as np
 import torch
@@ -10,7 +10,7 @@ MASK = 0xFFFFFFFF
 
 
 def noise(entry: int, size: int) -> np.ndarray:
-    """float64 (size,) in -0.5..0.5: a hash of the entry's number and the flat index."""
+    """Return float64 (size,) in -0.5..0.5, hashed from the entry index and the flat index."""
     h = (np.arange(size, dtype=np.uint64) * 2654435761 + (entry + 1) * 2246822519) & MASK
     h ^= h >> 15
     h = (h * 2246822519) & MASK

@@ -1,4 +1,4 @@
-"""A small store with cubes of videos made here."""
+"""A small store with synthetic cubes."""
 
 from collections.abc import Callable
 from hashlib import sha256

@@ -1,4 +1,4 @@
-"""The network gives the published numbers."""
+"""The LBR-SPR network against the reference outputs."""
 
 from pathlib import Path
 
@@ -26,7 +26,7 @@ def engine_of(network: AutoEncoders, precision: str = "float32") -> AutoEncoderR
 
 
 @both
-def test_entries_have_the_published_names_shapes_and_order(use_flow: bool) -> None:
+def test_state_dict_matches_the_reference_names_shapes_and_order(use_flow: bool) -> None:
     state = AutoEncoders(use_flow).state_dict()
     assert list(state) == [str(name) for name in golden(use_flow, "names")]
     assert [",".join(map(str, value.shape)) for value in state.values()] == [
@@ -36,7 +36,7 @@ def test_entries_have_the_published_names_shapes_and_order(use_flow: bool) -> No
 
 
 @both
-def test_outputs_equal_the_published_ones(use_flow: bool) -> None:
+def test_outputs_match_the_reference(use_flow: bool) -> None:
     with torch.no_grad():
         raw, of = closed_form.network(use_flow).eval()(closed_form.frames())
     np.testing.assert_allclose(raw.numpy(), golden(use_flow, "eval_output_raw"), atol=1e-4)
@@ -47,7 +47,7 @@ def test_outputs_equal_the_published_ones(use_flow: bool) -> None:
 
 
 @both
-def test_scores_equal_the_published_ones(use_flow: bool) -> None:
+def test_scores_match_the_reference(use_flow: bool) -> None:
     engine = engine_of(closed_form.network(use_flow))
     flow = closed_form.flow() if use_flow else None
     raw, of = engine.eval_errors(closed_form.frames(), flow)
@@ -56,10 +56,10 @@ def test_scores_equal_the_published_ones(use_flow: bool) -> None:
         np.testing.assert_allclose(of.numpy(), golden(use_flow, "eval_score_of"), rtol=1e-4)
 
 
-# Five Adam steps amplify rounding. The published float32 gradients are themselves wrong by 3e-3 here (against float64),
-# so no other order of summation follows them more closely.
+# Five Adam steps amplify rounding errors. The reference float32 gradients are themselves off by 3e-3 from float64, so a
+# different summation order cannot match them more closely.
 @both
-def test_five_steps_follow_the_published_ones(use_flow: bool) -> None:
+def test_five_training_steps_match_the_reference(use_flow: bool) -> None:
     engine, frames = engine_of(closed_form.network(use_flow)), closed_form.frames()
     flow = closed_form.flow() if use_flow else None
     recipe = LbrsprRecipe(use_flow=use_flow, shrink_rate=0.005)
@@ -77,12 +77,12 @@ def test_five_steps_follow_the_published_ones(use_flow: bool) -> None:
 
 
 def check_gradient_norms(network: nn.Module, expected: np.ndarray) -> None:
-    """Biases before a batch norm have no gradient but rounding: an absolute tolerance for those."""
+    """Compare gradient norms. Biases before a batch norm have only rounding noise, hence the absolute tolerance."""
     norms = [float(parameter.grad.norm()) for parameter in network.parameters() if parameter.grad is not None]
     np.testing.assert_allclose(norms, expected, rtol=1e-2, atol=2e-6)
 
 
-def test_half_precision_gives_other_numbers_that_are_near() -> None:
+def test_half_precision_is_close_but_not_identical() -> None:
     frames = closed_form.frames()
     full = engine_of(closed_form.network(False))
     half = engine_of(closed_form.network(False), "bfloat16")

@@ -32,7 +32,7 @@ def over(cubes: Recipe, dataset: str) -> Context:
         ("plaza", 0.005, (1, 1), 0.5),
     ],
 )
-def test_each_data_set_has_its_published_settings(
+def test_dataset_selects_the_reference_settings(
     dataset: str, shrink_rate: float, blocks: tuple[int, int], w_raw: float
 ) -> None:
     recipe = LbrsprRecipe.resolve({"name": "lbrspr"}, over(CubesWithFlow(), dataset))
@@ -40,7 +40,7 @@ def test_each_data_set_has_its_published_settings(
     assert (recipe.epochs, recipe.batch, recipe.warmup, recipe.self_paced) == (30, 256, 5, "mixture")
 
 
-def test_what_the_config_says_wins() -> None:
+def test_config_overrides_the_preset() -> None:
     recipe = LbrsprRecipe.resolve(
         {"name": "lbrspr", "label": "mine", "blocks": [2, 2]}, over(CubesWithFlow(), "ucsdped1")
     )
@@ -62,22 +62,22 @@ def test_flow_is_used_where_the_cubes_have_it() -> None:
         ({}, CubesWithFlow(patch=64), "cubes of 5 frames and 32x32 pixels"),
     ],
 )
-def test_wrong_entries_are_refused_in_one_line(entry: dict[str, Any], cubes: Recipe, message: str) -> None:
+def test_invalid_entries_are_rejected(entry: dict[str, Any], cubes: Recipe, message: str) -> None:
     with pytest.raises(ConfigError, match=message):
         LbrsprRecipe.resolve(entry, over(cubes, "ucsdped2"))
 
 
 @pytest.mark.parametrize(("mode", "splits"), [("test", ("test",)), ("merge", ("train", "test"))])
-def test_modes_say_what_is_trained_on_and_scored(mode: str, splits: tuple[str, ...]) -> None:
+def test_mode_selects_the_training_and_scoring_splits(mode: str, splits: tuple[str, ...]) -> None:
     recipe = LbrsprRecipe.model_validate({"mode": mode})
     assert recipe.trains_on == recipe.scores_on == splits
     assert recipe.reads == ("cubes",)
 
 
-def test_modes_have_keys_of_their_own() -> None:
+def test_modes_have_different_keys() -> None:
     assert LbrsprRecipe(mode="test").digest != LbrsprRecipe(mode="merge").digest
 
 
-def test_device_and_threads_are_no_part_of_the_recipe() -> None:
+def test_device_and_threads_are_not_part_of_the_recipe() -> None:
     recipe = LbrsprRecipe()
     assert recipe.load(Machine("cpu")).recipe.digest == recipe.digest

@@ -1,4 +1,4 @@
-"""Cubes become the published samples, and stay small."""
+"""Loading cubes as training samples: equivalence to the reference loader, and bounded memory."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -17,11 +17,11 @@ CPU = torch.device("cpu")
 
 
 def published_frames(cube: np.ndarray) -> np.ndarray:
-    """(5, 32, 32, 3) RGB as the published loader gives it: channel t * 3 + c of blue, green, red."""
+    """Convert (5, 32, 32, 3) RGB to the reference loader's layout: channel t * 3 + c, in BGR order."""
     return (cube[..., ::-1].transpose(1, 2, 0, 3).reshape(32, 32, 15).astype(np.float32) / 255).transpose(2, 0, 1)
 
 
-def test_a_batch_is_what_the_published_loader_makes(video: Made, tmp_path: Path) -> None:
+def test_batch_matches_the_reference_loader(video: Made, tmp_path: Path) -> None:
     made = video("a", [2, 0, 3])
     samples = load_samples([made], LbrsprRecipe(), tmp_path)
     frames, flow = samples.batch(np.array([4, 0]), CPU)
@@ -34,7 +34,7 @@ def test_a_batch_is_what_the_published_loader_makes(video: Made, tmp_path: Path)
 
 def test_rows_of_the_golden_sample() -> None:
     golden = np.load(Path(__file__).parents[2] / "golden/lbrspr/stc_ped2.npz")
-    cube = golden["sample_in"][None, ..., ::-1]  # the golden cube is in OpenCV's order
+    cube = golden["sample_in"][None, ..., ::-1]  # the golden cube is BGR
     rows = stack_frame_channels(cube).astype(np.float32) / 255
     np.testing.assert_allclose(rows[0].transpose(2, 0, 1), golden["sample_raw"], atol=1e-7)
     fields = np.round(golden["flow_stc_0099"][:1] * 64).astype(np.int16)
@@ -43,7 +43,7 @@ def test_rows_of_the_golden_sample() -> None:
     )
 
 
-def test_cubes_beyond_the_bound_lie_in_a_file_and_are_equal(video: Made, tmp_path: Path) -> None:
+def test_cubes_over_the_memory_limit_are_memory_mapped(video: Made, tmp_path: Path) -> None:
     videos = [video("a", [2, 1]), video("b", [0, 4])]
     in_memory = load_samples(videos, LbrsprRecipe(), tmp_path)
     mapped = load_samples(videos, LbrsprRecipe(), tmp_path, memory=1000)
@@ -61,11 +61,11 @@ def test_cubes_beyond_the_bound_lie_in_a_file_and_are_equal(video: Made, tmp_pat
         ([0, 150, 10, 170], (3, 0)),  # centre below the frame
     ],
 )
-def test_a_cube_belongs_to_the_block_of_its_boxs_centre(box: list[float], block: tuple[int, int]) -> None:
+def test_cube_belongs_to_the_block_of_its_box_centre(box: list[float], block: tuple[int, int]) -> None:
     assert tuple(assign_blocks(np.array([box], np.float32), 158, 238, (4, 1))[0]) == block
 
 
-def test_flow_without_numbers_is_refused(video: Made, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_flow_with_missing_values_is_rejected(video: Made, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     made = video("a", [1])
     monkeypatch.setattr(
         "features.models.lbrspr.samples.MISSING_FLOW", int(made.open("cubes").raw("flow_cubes")[0, 0, 0, 0, 0])

@@ -1,4 +1,4 @@
-"""From cubes to a model artifact and to scores."""
+"""Training and scoring LBR-SPR on cubes."""
 
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -38,9 +38,7 @@ def score(store: Store, key: str, model: Artifact, recipe: LbrsprRecipe, videos:
 
 
 @pytest.mark.parametrize("use_flow", [False, True], ids=["frames", "frames and flow"])
-def test_training_that_was_stopped_gives_the_same_bits(
-    store: Store, video: Made, tmp_path: Path, use_flow: bool
-) -> None:
+def test_resumed_training_is_bit_identical(store: Store, video: Made, tmp_path: Path, use_flow: bool) -> None:
     recipe, videos = LbrsprRecipe(use_flow=use_flow, **TINY), [video("a", [3, 2]), video("b", [4])]
     whole = train(store, "a", recipe, videos, tmp_path / "one")
     with pytest.raises(Stop):
@@ -50,7 +48,7 @@ def test_training_that_was_stopped_gives_the_same_bits(
     assert whole.meta["statistics"]["blocks"] == resumed.meta["statistics"]["blocks"]
 
 
-def test_the_order_in_which_videos_come_changes_nothing(store: Store, video: Made, tmp_path: Path) -> None:
+def test_training_is_independent_of_video_order(store: Store, video: Made, tmp_path: Path) -> None:
     recipe, videos = LbrsprRecipe(use_flow=False, **TINY), [video("a", [3]), video("b", [4])]
     forwards = train(store, "a", recipe, videos, tmp_path / "one")
     assert_equal(forwards, train(store, "b", recipe, videos[::-1], tmp_path / "two"))
@@ -64,7 +62,7 @@ def test_another_seed_gives_another_model(store: Store, video: Made, tmp_path: P
     assert not np.array_equal(one[name][:], other[name][:])
 
 
-def test_a_checkpoint_of_another_training_is_refused(store: Store, video: Made, tmp_path: Path) -> None:
+def test_checkpoint_of_another_training_is_rejected(store: Store, video: Made, tmp_path: Path) -> None:
     videos = [video("a", [3])]
     with pytest.raises(Stop):
         train(store, "a", LbrsprRecipe(use_flow=False, **TINY), videos, tmp_path / "one", stop_after=1)
@@ -72,13 +70,13 @@ def test_a_checkpoint_of_another_training_is_refused(store: Store, video: Made, 
         train(store, "a", LbrsprRecipe(use_flow=False, seed=1, **TINY), videos, tmp_path / "one")
 
 
-def test_a_damaged_checkpoint_is_refused(store: Store, video: Made, tmp_path: Path) -> None:
+def test_corrupt_checkpoint_is_rejected(store: Store, video: Made, tmp_path: Path) -> None:
     (tmp_path / "block_0_0.safetensors").write_bytes(b"no tensors")
     with pytest.raises(FeaturesError, match="damaged"):
         train(store, "a", LbrsprRecipe(use_flow=False, **TINY), [video("a", [3])], tmp_path)
 
 
-def test_videos_without_any_cube_are_refused(store: Store, video: Made, tmp_path: Path) -> None:
+def test_videos_without_cubes_are_rejected(store: Store, video: Made, tmp_path: Path) -> None:
     with pytest.raises(DatasetError, match="none of 1 videos has a cube"):
         train(store, "a", LbrsprRecipe(use_flow=False), [video("a", [0, 0])], tmp_path)
 
@@ -91,7 +89,7 @@ def test_every_epoch_sees_every_cube_once_and_keeps_the_short_batch() -> None:
     assert not np.array_equal(np.concatenate(first), np.concatenate(second))
 
 
-def test_losses_divide_by_the_size_of_the_batch_not_by_the_weights() -> None:
+def test_losses_are_normalised_by_batch_size_not_by_weights() -> None:
     errors = torch.tensor([100.0, 300.0]), torch.tensor([10.0, 20.0])
     recipe = LbrsprRecipe(lambda_raw=2.0, lambda_of=3.0)
     raw, of, total = batch_losses(errors, torch.tensor([1.0, 0.0]), recipe).tolist()
@@ -121,7 +119,7 @@ def test_without_flow_the_weights_are_not_applied(store: Store, video: Made, tmp
     np.testing.assert_allclose(found, (raw - raw.mean()) / raw.std(), rtol=1e-3, atol=1e-3)
 
 
-def test_cubes_of_a_block_without_model_get_the_big_number(store: Store, video: Made, tmp_path: Path) -> None:
+def test_cubes_of_an_untrained_block_get_the_maximum_score(store: Store, video: Made, tmp_path: Path) -> None:
     recipe = LbrsprRecipe(use_flow=False, blocks=(4, 1), **TINY)
     trained, other = video("a", [1]), video("b", [12])
     model = train(store, "a", recipe, [trained], tmp_path)
@@ -132,7 +130,7 @@ def test_cubes_of_a_block_without_model_get_the_big_number(store: Store, video: 
     assert elsewhere.any() and (objects[elsewhere, 5] == 20).all() and (objects[~elsewhere, 5] != 20).all()
 
 
-def test_zero_dimensional_parameters_come_back(store: Store, video: Made, tmp_path: Path) -> None:
+def test_scalar_parameters_round_trip(store: Store, video: Made, tmp_path: Path) -> None:
     model = train(store, "a", LbrsprRecipe(use_flow=False, **TINY), [video("a", [3])], tmp_path)
     assert model["block_0_0.raw_ae.0.conv.conv.1.num_batches_tracked"][:].tolist() == [2]
 

@@ -1,4 +1,4 @@
-"""Against the published network and losses, run with closed-form parameters: tests/golden/clip_models."""
+"""RTFM against the reference network and losses, with closed-form parameters (tests/golden/clip_models)."""
 
 import numpy as np
 import pytest
@@ -20,7 +20,7 @@ def network() -> RtfmNetwork:
 
 
 @torch.no_grad()
-def test_a_video_is_scored_as_published(network: RtfmNetwork) -> None:
+def test_scores_match_the_reference(network: RtfmNetwork) -> None:
     video = features("rtfm_test", (1, 10, 13, 2048))
     answers = network(video)
     np.testing.assert_allclose(answers.scores[0], GOLDEN["test/scores"], rtol=1e-4)
@@ -33,7 +33,7 @@ def test_a_video_is_scored_as_published(network: RtfmNetwork) -> None:
     )
 
 
-def test_losses_and_gradients_are_as_published(network: RtfmNetwork) -> None:
+def test_losses_and_gradients_match_the_reference(network: RtfmNetwork) -> None:
     answers = network(features("rtfm_train", (4, 10, 32, 2048)))
     np.testing.assert_allclose(answers.scores.detach(), GOLDEN["pair/scores"], rtol=1e-4)
     np.testing.assert_allclose(answers.magnitudes.detach(), GOLDEN["pair/feat_magnitudes"], rtol=1e-4)
@@ -45,17 +45,17 @@ def test_losses_and_gradients_are_as_published(network: RtfmNetwork) -> None:
     assert smooth == pytest.approx(GOLDEN["loss/smooth"].item(), rel=1e-4)
     assert sparsity == pytest.approx(GOLDEN["loss/sparsity"].item(), rel=1e-5)
     for name, gradient in gradients(network, found[0]).items():
-        # A sum of what cancels is known no better than its largest terms.
+        # The sum suffers from cancellation, so the tolerance scales with the norm.
         allowed = 1e-3 * GOLDEN[f"grad/{name}"][0]
         np.testing.assert_allclose(gradient, GOLDEN[f"grad/{name}"], rtol=1e-3, atol=allowed, err_msg=name)
 
 
 @torch.no_grad()
-def test_the_segments_that_stand_for_a_video_are_as_published(network: RtfmNetwork) -> None:
+def test_top_k_selection_matches_the_reference(network: RtfmNetwork) -> None:
     answers = network(features("rtfm_train", (4, 10, 32, 2048)))
     scores, magnitudes = select_top_k(answers, RtfmRecipe(), training=False)
     expected = np.concatenate([GOLDEN["pair/score_normal"], GOLDEN["pair/score_abnormal"]])[:, 0]
     np.testing.assert_allclose(scores, expected, rtol=1e-4)
-    # Published norms come crop by crop: crop 0 of all videos, crop 1 of all videos, ...
+    # The reference norms are crop-major: crop 0 of all videos, crop 1 of all videos, ...
     norms = [GOLDEN[f"pair/feat_select_{kind}_norm_of_mean"].reshape(10, 2).T for kind in ("nor", "abn")]
     np.testing.assert_allclose(magnitudes, np.concatenate(norms), rtol=1e-4)

@@ -1,4 +1,4 @@
-"""RTFM from clips to a model artifact and to scores, and what a training step of it sees."""
+"""RTFM: training, scoring, sampling and losses."""
 
 from pathlib import Path
 from typing import Any, ClassVar
@@ -26,12 +26,12 @@ class TestRtfm(ClipModelConformance):
         **{"segments": 6, "k": 2, "margin": 10.0, "magnitude_weight": 1e-2, "dropout": 0.0},
     }
 
-    def test_a_video_of_ten_crops_is_trained_on_and_scored(self, store: Store, tmp_path: Path) -> None:
+    def test_ten_crop_features_train_and_score(self, store: Store, tmp_path: Path) -> None:
         model = self.train(store, "a", self.made(), some(store, crops=10), tmp_path / "resume")
         new = clips_video(store, "new", 9, (4,), crops=10, split="test")
         assert self.score(store, "b", model, self.made(), [new])["scores"].shape == (9 * 16,)
 
-    def test_features_that_cannot_be_divided_are_refused(self, store: Store, tmp_path: Path) -> None:
+    def test_dimension_not_divisible_by_8_is_rejected(self, store: Store, tmp_path: Path) -> None:
         with pytest.raises(
             DatasetError, match="rtfm: features have 12 dimensions, but the network needs a multiple of 8"
         ):
@@ -45,12 +45,12 @@ def test_defaults_are_the_published_settings() -> None:
     assert (recipe.magnitude_weight, recipe.smooth_weight, recipe.sparsity_weight) == (1e-4, 8e-4, 8e-3)
 
 
-def test_more_segments_chosen_than_there_are_is_refused() -> None:
+def test_k_above_the_segment_count_is_rejected() -> None:
     with pytest.raises(ConfigError, match="model rtfm: k: cannot select 5 of 4 segments; lower k"):
         RtfmRecipe.resolve({"name": "rtfm", "segments": 4, "k": 5}, CONTEXT)
 
 
-def test_a_round_shows_every_video_at_most_once_and_leaves_out_what_fills_no_step() -> None:
+def test_epoch_samples_without_replacement_and_drops_the_last_batch() -> None:
     group, recipe = np.arange(100, 107), RtfmRecipe(sample_size=3)
     first, second, again = (sample_videos(group, 0, recipe, step) for step in range(3))
     assert len({*first, *second}) == 6 and {*first, *second, *again} <= set(group)
@@ -59,14 +59,14 @@ def test_a_round_shows_every_video_at_most_once_and_leaves_out_what_fills_no_ste
 
 
 @torch.no_grad()
-def test_before_training_the_non_local_block_adds_nothing() -> None:
+def test_non_local_block_starts_as_the_identity() -> None:
     block = init_random(32, RtfmRecipe()).Aggregate.non_local
     clips = torch.rand(2, 8, 5)
     torch.testing.assert_close(block(clips), clips)
 
 
 @torch.no_grad()
-def test_the_products_of_the_non_local_block_may_change_places() -> None:
+def test_reordered_non_local_products_match_the_reference() -> None:
     block = RtfmNetwork(64, RtfmRecipe()).Aggregate.non_local.eval()
     torch.nn.init.ones_(block.W[1].weight)
     clips = torch.rand(2, 16, 7)
@@ -75,7 +75,7 @@ def test_the_products_of_the_non_local_block_may_change_places() -> None:
     torch.testing.assert_close(block(clips), as_published)
 
 
-def test_the_longest_segments_stand_for_a_video() -> None:
+def test_top_k_selects_the_largest_magnitudes() -> None:
     magnitudes, scores = torch.tensor([[1.0, 9.0, 5.0, 7.0]]), torch.tensor([[0.1, 0.2, 0.3, 0.6]])
     features = torch.arange(8.0).reshape(1, 1, 4, 2)
     score, norm = select_top_k(RtfmOutput(features, magnitudes, scores), RtfmRecipe(k=2), training=False)
@@ -83,7 +83,7 @@ def test_the_longest_segments_stand_for_a_video() -> None:
     assert norm.item() == pytest.approx(np.hypot(4, 5))
 
 
-def test_in_training_segments_are_chosen_out_of_those_that_dropout_leaves() -> None:
+def test_dropout_masks_top_k_candidates_in_training() -> None:
     answers = RtfmOutput(torch.ones(1, 1, 8, 2), torch.arange(8.0)[None] + 1, torch.arange(8.0)[None])
     with torch.random.fork_rng():
         torch.manual_seed(0)
@@ -91,10 +91,10 @@ def test_in_training_segments_are_chosen_out_of_those_that_dropout_leaves() -> N
     assert {7.0} < found
 
 
-def test_magnitudes_are_drawn_to_the_margin_and_to_nothing() -> None:
+def test_magnitude_loss_targets_the_margin_and_zero() -> None:
     assert magnitude_loss(torch.tensor([[100.0]]), torch.tensor([[0.0]]), 100).item() == 0
     assert magnitude_loss(torch.tensor([[97.0]]), torch.tensor([[2.0]]), 100).item() == 25
 
 
-def test_the_last_segment_of_a_video_and_the_first_of_the_next_are_neighbours() -> None:
+def test_smoothness_loss_spans_video_boundaries() -> None:
     assert smoothness_loss(torch.tensor([[0.0, 1.0], [3.0, 3.0]])).item() == 1 + 4

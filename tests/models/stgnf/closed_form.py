@@ -1,4 +1,4 @@
-"""Inputs, parameters and persons of the golden files of STG-NF, by their closed forms."""
+"""Closed-form inputs, parameters and persons of the STG-NF golden files."""
 
 import numpy as np
 import torch
@@ -14,7 +14,7 @@ def windows(count: int, seg_len: int, phase: float = 0.0) -> Tensor:
 
 
 def fill(module: nn.Module) -> list[str]:
-    """Set every parameter by its place; the names in the order in which they were set."""
+    """Set every parameter from its index, and return the names in that order."""
     filled = []
     for name, tensor in module.state_dict().items():
         if name.endswith("num_batches_tracked"):
@@ -45,7 +45,7 @@ TEMPLATE = np.array(
 
 
 def walking(person: int, frames: np.ndarray, scene: int = 1) -> np.ndarray:
-    """float64 (n, 17, 3): a person of the golden scenes, unrounded, every joint seen with score 0.9."""
+    """Return a person of the golden scenes as float64 (n, 17, 3), unrounded, with all joint scores 0.9."""
     j, f, p, c = np.arange(17), np.asarray(frames)[:, None], person, scene
     size = 1 + 0.2 * p
     sway = 6 * np.sin(2 * np.pi * f / (14 + 2 * p) + 0.4 * j), 4 * np.cos(2 * np.pi * f / (11 + p) + 0.3 * j)

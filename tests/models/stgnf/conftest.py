@@ -1,4 +1,4 @@
-"""A small store with poses, tracks and labels of videos made here."""
+"""A small store with synthetic poses, tracks and labels."""
 
 from collections.abc import Callable, Mapping, Sequence
 from hashlib import sha256

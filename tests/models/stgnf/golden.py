@@ -17,7 +17,7 @@ def arrays(name: str, folder: Path = HERE) -> dict[str, np.ndarray]:
 
 
 def clips(archive: str, below: str, folder: Path = HERE) -> dict[str, People]:
-    """File name -> persons, of every pose file whose path in the archive has `below` in it."""
+    """Return the persons by file name, for each pose file whose path in the archive contains `below`."""
     with ZipFile(folder / archive) as file:
         names = sorted(name for name in file.namelist() if below in name and name.endswith(".json"))
         return {Path(name).name: read(json.loads(file.read(name))) for name in names}

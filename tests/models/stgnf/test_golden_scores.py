@@ -1,4 +1,4 @@
-"""Scores, frame scores and labels against those of the published code with the published checkpoints."""
+"""Window scores, frame scores and labels against the reference code with its pretrained checkpoints."""
 
 from collections.abc import Mapping
 from pathlib import Path
@@ -38,7 +38,7 @@ def recipe_of(clip: str, settings: Mapping[str, float]) -> StgnfRecipe:
         ("synthetic_aihub_pipeline", SHANGHAITECH, "aihub_inputs.zip", "pose/test/"),
     ],
 )
-def test_published_scores(shared: Path, golden: str, weights: str, archive: str, below: str) -> None:
+def test_scores_match_the_reference(shared: Path, golden: str, weights: str, archive: str, below: str) -> None:
     folder = shared / "golden/stgnf"
     expected, videos = arrays(f"{golden}.npz", folder), clips(archive, below, folder)
     checkpoint = read_checkpoint(shared / "weights/stgnf" / weights)
@@ -46,7 +46,7 @@ def test_published_scores(shared: Path, golden: str, weights: str, archive: str,
     flow.load(checkpoint.parameters)
     flow.eval()
     windows = [window_bits(flow, video, recipe_of(clip, checkpoint.settings)) for clip, video in videos.items()]
-    # Float32 through eight steps: 2e-4 bits are what two orders of the same sums differ by.
+    # After eight float32 flow steps, different summation orders differ by 2e-4 bits.
     np.testing.assert_allclose(-np.concatenate(windows), expected["loglik_bits"], atol=2e-4)
     lengths = expected.get("frame_counts", np.full(len(videos), 60)).tolist()
     raw = [
@@ -65,7 +65,7 @@ def window_bits(flow: NormalisingFlow, video: People, recipe: StgnfRecipe) -> np
     return window_scores(flow, rule.normalised(joints, 480), recipe.R)
 
 
-# Of the golden clips: the object that holds a pixel by its column, in rows 100 to 419; and who is abnormal when.
+# Masks of the golden clips: each object's column range (in rows 100 to 419), and when each is abnormal.
 OBJECTS = ((200, 420, 1), (420, 620, 2), (620, 856, 3))
 ABNORMAL = {"scene_1": [(1, 10, 30)], "scene_2": [(2, 0, 25), (3, 5, 40)]}
 
@@ -81,8 +81,8 @@ def joints_on_abnormal_objects(video: People, tracks: list[tuple[int, int, int]]
     return counts
 
 
-def test_windows_of_abnormal_persons_are_labelled_and_the_published_code_forgets_some() -> None:
-    """Its defect: persons of a frame are looked up by numbers of the clip's windows in the windows of all clips."""
+def test_abnormal_windows_are_labelled_and_the_reference_misses_some() -> None:
+    """The reference code looks up a frame's persons with per-clip window indices in the windows of all clips."""
     expected = arrays("synthetic_ubnormal_pipeline.npz")["train_labels"]
     normal = windows_of(clips("ubn_inputs.zip", "pose/train/"))
     abnormal = windows_of(clips("ubn_inputs.zip", "pose/abnormal_train/"))
@@ -97,7 +97,7 @@ FORGOTTEN = 4
 
 
 def windows_of(videos: Mapping[str, People]) -> list[tuple[np.ndarray, np.ndarray, np.ndarray]]:
-    """Of each clip: person, start and label of each window."""
+    """Return the person, start and label of each window, per clip."""
     found = []
     for name, video in videos.items():
         tracks = next((tracks for scene, tracks in ABNORMAL.items() if f"abnormal_{scene}_" in name), [])
@@ -117,5 +117,5 @@ def as_published(ids: np.ndarray, starts: np.ndarray, labels: np.ndarray, everyo
     )
 
 
-def test_the_golden_folder_tells_where_it_is_from() -> None:
+def test_golden_folder_names_its_source() -> None:
     assert "STG-NF" in (HERE / "README.md").read_text(encoding="utf-8")

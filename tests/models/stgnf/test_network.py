@@ -1,4 +1,4 @@
-"""The network against arrays of the published code."""
+"""The STG-NF network against arrays from the reference code."""
 
 import numpy as np
 import pytest
@@ -37,7 +37,7 @@ def test_act_norm_initialises_itself_on_its_first_batch() -> None:
 
 
 @pytest.mark.parametrize("residual", [False, True], ids=["without residual", "with residual"])
-def test_the_mean_over_joints_is_the_published_graph_convolution(residual: bool) -> None:
+def test_mean_over_joints_matches_the_reference_graph_convolution(residual: bool) -> None:
     block = CouplingNetwork(13, residual)
     fill(block)
     shift, raw = block.eval()(windows(3, 24)[:, 0])
@@ -57,7 +57,7 @@ def test_one_step_and_its_inverse() -> None:
 
 
 @pytest.mark.parametrize(("seg_len", "centre"), [(24, 3.0), (16, 10.0)])
-def test_the_whole_flow_with_labels_and_without(seg_len: int, centre: float) -> None:
+def test_full_flow_with_and_without_labels(seg_len: int, centre: float) -> None:
     flow, x = filled(seg_len), windows(5, seg_len)
     with torch.no_grad():
         flowed = flow(x)
@@ -73,15 +73,15 @@ def test_the_log_determinant_is_that_of_the_jacobian() -> None:
     assert flow(x)[1].item() == pytest.approx(torch.linalg.slogdet(jacobian).logabsdet.item(), abs=1e-9)
 
 
-def test_names_and_number_of_parameters_are_the_published_ones() -> None:
+def test_parameter_names_and_count_match_the_reference() -> None:
     flow = NormalisingFlow(24)
     assert fill(flow) == GOLDEN["model_param_order"].tolist()
     assert sum(parameter.numel() for parameter in flow.parameters()) == 616
     assert sum(parameter.numel() for parameter in NormalisingFlow(16).parameters()) == 488
 
 
-def test_four_training_steps_from_the_published_start() -> None:
-    """The convolutions' biases stand before batch norm: they have no gradient, and their published values are noise."""
+def test_four_training_steps_match_the_reference() -> None:
+    """Convolution biases precede batch norm, so they have no gradient and their reference values are noise."""
     flow = NormalisingFlow(24).train()
     fill(flow)
     optimiser = FlatAdamax(flow)
@@ -100,7 +100,7 @@ def test_four_training_steps_from_the_published_start() -> None:
             np.testing.assert_allclose(found.flatten(), expected, atol=2e-5, err_msg=name)
 
 
-def test_adamax_over_one_vector_is_adamax_over_each_parameter() -> None:
+def test_flat_adamax_matches_per_parameter_adamax() -> None:
     flat, plain = NormalisingFlow(8, steps=2).train(), NormalisingFlow(8, steps=2).train()
     fill(flat)
     plain.load_state_dict(flat.state_dict())
@@ -116,6 +116,6 @@ def test_adamax_over_one_vector_is_adamax_over_each_parameter() -> None:
         torch.testing.assert_close(found, expected, msg=name)
 
 
-def test_a_flow_that_was_never_trained_refuses_to_score() -> None:
+def test_untrained_flow_cannot_score() -> None:
     with pytest.raises(AssertionError, match="first training batch"):
         NormalisingFlow(8).eval()(windows(1, 8))

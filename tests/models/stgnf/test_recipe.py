@@ -33,7 +33,7 @@ def recipe(entry: dict[str, Any], dataset: str = "folder", weights: Path | None 
         ("folder", "ubnormal", 16, 3, False),
     ],
 )
-def test_each_data_set_has_its_published_settings(
+def test_dataset_selects_the_reference_settings(
     dataset: str, preset: str | None, seg_len: int, centre: float, supervised: bool
 ) -> None:
     found = recipe({"preset": preset} if preset else {}, dataset)
@@ -42,7 +42,7 @@ def test_each_data_set_has_its_published_settings(
     assert (found.seg_stride, found.num_transform, found.K) == (6, 2, 8)
 
 
-def test_what_the_config_says_wins_and_presets_only_fill_in() -> None:
+def test_config_overrides_the_preset() -> None:
     found = recipe({"label": "mine", "preset": "ubnormal", "R": 5, "seed": 29})
     assert (found.seg_len, found.R, found.seed) == (16, 5, 29)
 
@@ -51,7 +51,7 @@ def test_what_the_config_says_wins_and_presets_only_fill_in() -> None:
     ("entry", "fill"),
     [({}, True), ({"windows": "published"}, False), ({"windows": "published", "fill": True}, True)],
 )
-def test_published_windows_leave_missing_joints_unless_told(entry: dict[str, Any], fill: bool) -> None:
+def test_published_windows_do_not_fill_joints_by_default(entry: dict[str, Any], fill: bool) -> None:
     assert recipe(entry).fill is fill
 
 
@@ -71,22 +71,22 @@ def test_published_windows_leave_missing_joints_unless_told(entry: dict[str, Any
         ({"num_transform": 9}, "num_transform"),
     ],
 )
-def test_what_cannot_be_is_refused_by_name(entry: dict[str, Any], message: str) -> None:
+def test_invalid_option_is_rejected_by_name(entry: dict[str, Any], message: str) -> None:
     with pytest.raises(ConfigError, match=message):
         recipe(entry)
 
 
-def test_fixed_options_may_be_written_out() -> None:
+def test_fixed_options_may_be_set_explicitly() -> None:
     assert recipe({"L": 1, "hidden_dim": 0}).digest == recipe({}).digest
 
 
-def test_tracks_of_boxes_say_nothing_of_poses() -> None:
+def test_tracks_of_boxes_are_rejected() -> None:
     context = Context("folder", (), {"tracks": TracksRecipe(rows=Boxes(), tracker=ByteTrackRecipe())})
     with pytest.raises(ConfigError, match="needs tracks of poses, not of boxes"):
         StgnfRecipe.resolve({"name": "stgnf"}, context)
 
 
-def test_a_checkpoint_needs_no_training_videos_and_its_key_knows_nothing_of_training(tmp_path: Path) -> None:
+def test_checkpoint_needs_no_training_videos_or_training_options(tmp_path: Path) -> None:
     (tmp_path / "some.tar").write_bytes(b"weights")
     found = recipe({"weights": "some.tar"}, weights=tmp_path)
     assert (found.windows, found.fill, found.supervised) == ("published", False, False)
@@ -105,19 +105,19 @@ def test_a_checkpoint_needs_no_training_videos_and_its_key_knows_nothing_of_trai
         ({"windows": "sound"}, "need windows 'published'"),
     ],
 )
-def test_a_checkpoint_leaves_nothing_to_train(tmp_path: Path, entry: dict[str, Any], message: str) -> None:
+def test_training_options_are_rejected_with_a_checkpoint(tmp_path: Path, entry: dict[str, Any], message: str) -> None:
     (tmp_path / "some.tar").write_bytes(b"weights")
     with pytest.raises(ConfigError, match=message):
         recipe({"weights": "some.tar", **entry}, weights=tmp_path)
 
 
-def test_a_checkpoint_that_is_not_there_is_refused(tmp_path: Path) -> None:
+def test_missing_checkpoint_is_rejected(tmp_path: Path) -> None:
     with pytest.raises(WeightsError, match="not found in"):
         recipe({"weights": "none.tar"}, weights=tmp_path)
 
 
 @pytest.mark.parametrize("weights", [None, 3])
-def test_weights_without_a_name_are_refused(tmp_path: Path, weights: Any) -> None:
+def test_weights_must_be_a_file_name(tmp_path: Path, weights: Any) -> None:
     with pytest.raises(ConfigError, match=f"weights is {weights}, expected a file name"):
         recipe({"weights": weights}, weights=tmp_path)
 

@@ -1,4 +1,4 @@
-"""From poses and tracks to a model artifact and to scores."""
+"""Training and scoring STG-NF on poses and tracks."""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -32,7 +32,7 @@ train, score = training.train, training.score
 
 
 @pytest.mark.parametrize("windows", ["published", "sound"])
-def test_training_that_was_stopped_gives_the_same_bits(store: Store, video: Made, tmp_path: Path, windows: Any) -> None:
+def test_resumed_training_is_bit_identical(store: Store, video: Made, tmp_path: Path, windows: Any) -> None:
     recipe, videos = StgnfRecipe(windows=windows, **TINY), [video("a", {1: range(60)}), video("b", {1: range(40)})]
     whole = train(store, "a", recipe, videos, tmp_path / "one")
     with pytest.raises(Stop):
@@ -42,7 +42,7 @@ def test_training_that_was_stopped_gives_the_same_bits(store: Store, video: Made
     assert whole.meta["statistics"]["losses"] == resumed.meta["statistics"]["losses"]
 
 
-def test_the_order_in_which_videos_come_changes_nothing(store: Store, video: Made, tmp_path: Path) -> None:
+def test_training_is_independent_of_video_order(store: Store, video: Made, tmp_path: Path) -> None:
     recipe, videos = StgnfRecipe(**TINY), [video("a", {1: range(60)}), video("b", {1: range(40)})]
     forwards = train(store, "a", recipe, videos, tmp_path / "one")
     assert_equal(forwards, train(store, "b", recipe, videos[::-1], tmp_path / "two"))
@@ -64,7 +64,7 @@ def test_training_lowers_the_loss(store: Store, video: Made, tmp_path: Path) -> 
     assert len(losses) == 6 and losses == sorted(losses, reverse=True)
 
 
-def test_a_checkpoint_of_another_training_is_refused(store: Store, video: Made, tmp_path: Path) -> None:
+def test_checkpoint_of_another_training_is_rejected(store: Store, video: Made, tmp_path: Path) -> None:
     videos = [video("a", {1: range(60)})]
     with pytest.raises(Stop):
         train(store, "a", StgnfRecipe(**TINY), videos, tmp_path / "one", stop_after=1)
@@ -72,19 +72,19 @@ def test_a_checkpoint_of_another_training_is_refused(store: Store, video: Made, 
         train(store, "a", StgnfRecipe(**TINY, seed=1), videos, tmp_path / "one")
 
 
-def test_a_damaged_checkpoint_is_refused(store: Store, video: Made, tmp_path: Path) -> None:
+def test_corrupt_checkpoint_is_rejected(store: Store, video: Made, tmp_path: Path) -> None:
     (tmp_path / "stgnf.safetensors").write_bytes(b"no tensors")
     with pytest.raises(FeaturesError, match="damaged"):
         train(store, "a", StgnfRecipe(**TINY), [video("a", {1: range(60)})], tmp_path)
 
 
 @pytest.mark.parametrize("tracks", [{}, {1: range(7)}], ids=["nobody", "too short"])
-def test_videos_without_any_window_are_refused(store: Store, video: Made, tmp_path: Path, tracks: Any) -> None:
+def test_videos_without_windows_are_rejected(store: Store, video: Made, tmp_path: Path, tracks: Any) -> None:
     with pytest.raises(DatasetError, match="no person in 1 videos is tracked for 8 frames"):
         train(store, "a", StgnfRecipe(**TINY), [video("a", tracks)], tmp_path)
 
 
-def test_supervised_training_knows_abnormal_windows_and_calibrates_without_them(
+def test_supervised_training_counts_abnormal_windows_and_calibrates_without_them(
     store: Store, video: Made, tmp_path: Path
 ) -> None:
     normal, abnormal = video("a", {1: range(60)}), video("b", {1: range(40), 2: range(60)}, abnormal=[2])
@@ -96,7 +96,7 @@ def test_supervised_training_knows_abnormal_windows_and_calibrates_without_them(
     assert facts["threshold"]["value"] == pytest.approx(np.quantile(scored.frames(normal.source), 0.99), rel=1e-6)
 
 
-def test_supervised_training_without_anything_abnormal_is_refused(store: Store, video: Made, tmp_path: Path) -> None:
+def test_supervised_training_without_abnormal_windows_is_rejected(store: Store, video: Made, tmp_path: Path) -> None:
     with pytest.raises(DatasetError, match=r"abnormal windows, but 1 videos have none.*\(dataset option supervised\)"):
         train(store, "a", StgnfRecipe(supervised=True, **TINY), [video("a", {1: range(60)})], tmp_path)
 
@@ -105,7 +105,7 @@ def test_supervised_training_without_anything_abnormal_is_refused(store: Store, 
     ("windows", "value"),
     [("published", np.nan), ("published", np.inf), ("published", 1e30), ("sound", np.nan), ("sound", np.inf)],
 )
-def test_joints_that_are_nowhere_are_blamed_on_their_video_before_training(
+def test_invalid_joints_are_reported_with_their_video_before_training(
     store: Store, video: Made, tmp_path: Path, windows: Any, value: float
 ) -> None:
     fine, odd = video("a", {1: range(60)}), video("b", {1: range(60)})
@@ -119,7 +119,7 @@ def test_joints_that_are_nowhere_are_blamed_on_their_video_before_training(
 
 
 def moved(store: Store, video: Features, x: float) -> Features:
-    """The video with one joint of its first person at this x, in one frame."""
+    """Return the video with one joint of its first person moved to `x` in one frame."""
     key = video.source[::-1]
     with video.open("poses") as poses:
         table = poses.table("poses")
@@ -138,9 +138,7 @@ def moved(store: Store, video: Features, x: float) -> Features:
     return replace(video, open=lambda kind: store.open(kind, key))
 
 
-def test_the_threshold_is_the_quantile_of_training_frames_with_somebody_in_them(
-    store: Store, video: Made, tmp_path: Path
-) -> None:
+def test_threshold_is_a_quantile_of_training_frames_with_persons(store: Store, video: Made, tmp_path: Path) -> None:
     recipe, trained = StgnfRecipe(quantile=0.9, **TINY), video("a", {1: range(10, 40)})
     model = train(store, "a", recipe, [trained], tmp_path)
     scored = Scores(score(store, "b", model, recipe, [trained]))
@@ -156,7 +154,7 @@ def test_every_epoch_sees_every_window_once_and_keeps_the_short_batch() -> None:
     assert not np.array_equal(np.concatenate(first), np.concatenate(second))
 
 
-def test_the_learning_rate_falls_from_the_third_epoch_on() -> None:
+def test_learning_rate_decays_from_the_third_epoch() -> None:
     rates = [learning_rate(StgnfRecipe(), epoch) for epoch in range(8)]
     assert rates[:3] == [5e-4, 5e-4, 5e-4 * 0.99]
     assert rates[7] * 0.99 == pytest.approx(4.6603e-4, rel=1e-4)
@@ -164,7 +162,7 @@ def test_the_learning_rate_falls_from_the_third_epoch_on() -> None:
 
 
 @pytest.mark.parametrize(("windows", "scored"), [("published", range(9, 31)), ("sound", range(5, 35))])
-def test_a_frame_has_its_highest_score_and_frames_of_nobody_the_lowest_of_all(
+def test_frame_score_is_the_maximum_and_empty_frames_get_the_minimum(
     store: Store, video: Made, tmp_path: Path, windows: Any, scored: range
 ) -> None:
     recipe = StgnfRecipe(windows=windows, **TINY)
@@ -190,12 +188,12 @@ def test_objects_are_persons_with_their_boxes_and_ids(store: Store, video: Made,
     assert (objects[:, 3] > objects[:, 1]).all() and (objects[:, 4] > objects[:, 2]).all()
 
 
-def test_where_nobody_is_scored_every_frame_is_0() -> None:
+def test_all_frames_score_0_without_persons() -> None:
     told, lowest = fill_empty_frames([np.full(3, np.nan), np.full(2, np.nan)])
     assert lowest == 0 and np.concatenate(told).tolist() == [0] * 5
 
 
-def test_poses_beyond_the_end_of_a_video_are_refused(store: Store, video: Made, tmp_path: Path) -> None:
+def test_poses_beyond_the_end_of_a_video_are_rejected(store: Store, video: Made, tmp_path: Path) -> None:
     with pytest.raises(SourceError, match="poses reach frame 59, but there are only 50 frames"):
         train(store, "a", StgnfRecipe(**TINY), [shorter(video("a", {1: range(60)}))], tmp_path)
 
@@ -216,9 +214,7 @@ def test_a_checkpoint_becomes_the_model_without_training(store: Store, video: Ma
 
 
 @pytest.mark.parametrize("windows", ["published", "sound"])
-def test_a_model_notes_its_window_rule_and_what_sets_it_off(
-    store: Store, video: Made, tmp_path: Path, windows: Any
-) -> None:
+def test_model_records_its_window_rule_and_deviations(store: Store, video: Made, tmp_path: Path, windows: Any) -> None:
     recipe = StgnfRecipe(windows=windows, **TINY)
     facts = train(store, "a", recipe, [video("a", {1: range(60)})], tmp_path).meta["statistics"]
     assert facts["rule"] == windows

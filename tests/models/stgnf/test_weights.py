@@ -1,4 +1,4 @@
-"""Checkpoints of others: read without running their code, refused in one line where they do not fit."""
+"""Third-party checkpoints are read without executing code, and rejected in one line if they do not fit."""
 
 import pickle
 from pathlib import Path
@@ -23,7 +23,7 @@ class Hostile:
 
 
 @pytest.mark.parametrize("name", ["published.tar", "state_dict.pt", "state_dict.npz"])
-def test_every_published_form_is_read(tmp_path: Path, name: str) -> None:
+def test_every_checkpoint_format_is_read(tmp_path: Path, name: str) -> None:
     checkpoint = read_checkpoint(write(tmp_path / name, {**parameters(), **prior(3.0)}))
     assert checkpoint.settings == {"K": 8, "seg_len": 24, "R": 3.0}
     assert {key: value.tolist() for key, value in checkpoint.parameters.items()} == {
@@ -31,7 +31,7 @@ def test_every_published_form_is_read(tmp_path: Path, name: str) -> None:
     }
 
 
-def test_a_file_without_prior_does_not_tell_r(tmp_path: Path) -> None:
+def test_file_without_a_prior_has_no_r(tmp_path: Path) -> None:
     assert read_checkpoint(write(tmp_path / "some.pt", parameters(16))).settings == {"K": 8, "seg_len": 16}
 
 
@@ -39,7 +39,7 @@ def test_a_file_without_prior_does_not_tell_r(tmp_path: Path) -> None:
     ("changed", "message"),
     [({"seg_len": 16}, "seg_len 24, but the config has 16"), ({"R": 10.0}, "R 3, .* has 10; set .*seg_len: 24, R: 3")],
 )
-def test_a_checkpoint_of_other_settings_is_refused(tmp_path: Path, changed: dict[str, Any], message: str) -> None:
+def test_checkpoint_with_other_settings_is_rejected(tmp_path: Path, changed: dict[str, Any], message: str) -> None:
     write(tmp_path / "some.tar", {**parameters(), **prior(3.0)})
     weights = find_weights("some.tar", [tmp_path])
     load_weights(StgnfRecipe(windows="published", weights=weights))
@@ -65,7 +65,7 @@ WRONG = {
 
 
 @pytest.mark.parametrize("name", WRONG)
-def test_a_file_that_is_no_checkpoint_is_refused_in_one_line_and_never_run(tmp_path: Path, name: str) -> None:
+def test_invalid_checkpoint_is_rejected_in_one_line_and_never_executed(tmp_path: Path, name: str) -> None:
     make, message = WRONG[name]
     make(tmp_path / name)
     with pytest.raises(WeightsError, match=message) as refusal:
@@ -82,7 +82,7 @@ def test_a_file_that_is_no_checkpoint_is_refused_in_one_line_and_never_run(tmp_p
         ({"flow.layers.0.actnorm.bias": torch.full((1, 2, 1, 1), np.nan)}, "non-finite"),
     ],
 )
-def test_a_network_of_another_shape_is_refused(tmp_path: Path, change: dict[str, Any], message: str) -> None:
+def test_mismatched_network_is_rejected(tmp_path: Path, change: dict[str, Any], message: str) -> None:
     with pytest.raises(WeightsError, match=message):
         read_checkpoint(write(tmp_path / "some.pt", {**parameters(), **change}))
 
@@ -92,9 +92,7 @@ def test_a_network_of_another_shape_is_refused(tmp_path: Path, change: dict[str,
     ("name", "seg_len", "centre"),
     [("ShanghaiTech_85_9", 24, 3.0), ("UBnormal_unsupervised_71_8", 16, 3.0), ("UBnormal_supervised_79_2", 16, 10.0)],
 )
-def test_the_published_files_hold_one_network_in_three_forms(
-    shared: Path, name: str, seg_len: int, centre: float
-) -> None:
+def test_three_formats_of_a_pretrained_checkpoint_agree(shared: Path, name: str, seg_len: int, centre: float) -> None:
     forms = [
         read_checkpoint(shared / "weights/stgnf" / f"{name}{end}")
         for end in (".tar", "_state_dict.pt", "_state_dict.npz")

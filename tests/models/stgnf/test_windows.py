@@ -1,4 +1,4 @@
-"""The two window rules: which windows there are, how they look, on which frames their scores stand."""
+"""The two window rules: window selection, normalisation, and the mapping of scores to frames."""
 
 from itertools import pairwise
 
@@ -41,17 +41,17 @@ def starts(rule: PoseWindowRule, frames: list[int], seg_len: int = 4, stride: in
     ],
     ids=["too short", "just long enough", "no gap", "two missing", "three missing", "alone before a gap"],
 )
-def test_which_windows_there_are(frames: list[int], published: list[int], sound: list[int]) -> None:
+def test_window_starts(frames: list[int], published: list[int], sound: list[int]) -> None:
     assert starts(PUBLISHED, frames) == published
     assert starts(SOUND, frames) == sound
 
 
 @pytest.mark.parametrize(("rule", "expected"), [(PUBLISHED, [0, 3]), (SOUND, [0, 3, 6])])
-def test_training_takes_every_so_many_windows(rule: PoseWindowRule, expected: list[int]) -> None:
+def test_windows_follow_the_stride(rule: PoseWindowRule, expected: list[int]) -> None:
     assert starts(rule, list(range(10)), stride=3) == expected
 
 
-def test_rows_of_a_published_window_skip_a_gap_and_sound_ones_are_one_frame_apart() -> None:
+def test_published_windows_skip_gaps_and_sound_windows_interpolate() -> None:
     gap = person([0, 1, 3, 4, 5, 6])
     whole = to_openpose18(walking(1, np.arange(7)))[..., :2].astype(np.float32)
     np.testing.assert_array_equal(PUBLISHED.cut(gap, 4, 1).joints[0].transpose(1, 2, 0), whole[[0, 1, 3, 4]])
@@ -61,12 +61,12 @@ def test_rows_of_a_published_window_skip_a_gap_and_sound_ones_are_one_frame_apar
 
 
 @pytest.mark.parametrize(("rule", "rows"), [(PUBLISHED, [0, 1]), (SOUND, [0, 1, 2])])
-def test_a_window_names_the_first_pose_it_is_from(rule: PoseWindowRule, rows: list[int]) -> None:
+def test_window_records_its_first_pose_row(rule: PoseWindowRule, rows: list[int]) -> None:
     assert rule.cut(person([0, 1, 3, 4, 5, 6]), 4, 1).rows.tolist() == rows
 
 
 @given(st.sets(st.integers(0, 40), min_size=1), st.integers(1, 8))
-def test_every_sound_window_has_its_frames_but_two(frames: set[int], stride: int) -> None:
+def test_sound_window_misses_at_most_two_frames(frames: set[int], stride: int) -> None:
     found = starts(SOUND, sorted(frames), seg_len=8, stride=stride)
     assert all(len(frames & set(range(start, start + 8))) >= 6 for start in found)
     assert all(later - start >= stride for start, later in pairwise(found))
@@ -79,10 +79,10 @@ def test_every_sound_window_has_its_frames_but_two(frames: set[int], stride: int
     ("golden", "seg_len"),
     [("synthetic_shanghaitech.npz", 24), ("synthetic_ubnormal_sup.npz", 16)],
 )
-def test_published_windows_are_the_published_ones_to_the_bit(golden: str, seg_len: int) -> None:
+def test_published_windows_match_the_reference_exactly(golden: str, seg_len: int) -> None:
     expected, found, joints = arrays(golden), [], []
     for name, video in SYNTHETIC.items():
-        # This clip's file has unpadded frame numbers, which the published code sorts as text.
+        # This clip's file has unpadded frame numbers, which the reference code sorts as strings.
         rule = PublishedRule(frame_order="string" if "0904" in name else "integer")
         for someone in split_into_tracks(video):
             windows = rule.cut(someone, seg_len, 1)
@@ -124,8 +124,8 @@ def test_augmentations_are_shears_and_then_flips(rule: PoseWindowRule, transform
     np.testing.assert_allclose(rule.augmented(joints, transform), expected, rtol=1e-6)
 
 
-def test_a_sound_flip_shows_a_body_that_exists() -> None:
-    """Nose, neck, right arm, left arm, right leg, left leg, eyes, ears: a person walking towards us, mirrored."""
+def test_sound_flip_swaps_left_and_right_joints() -> None:
+    """Joint order: nose, neck, right arm, left arm, right leg, left leg, eyes, ears. The person faces the camera."""
     joints = SOUND.cut(person(np.arange(4)), 4, 1).joints
     left_of_right = joints[0, 0, 0, 5] > joints[0, 0, 0, 2]
     flipped = SOUND.augmented(joints, 1)
@@ -133,7 +133,7 @@ def test_a_sound_flip_shows_a_body_that_exists() -> None:
 
 
 @given(st.floats(0.2, 5), st.floats(-500, 500), st.floats(-500, 500))
-def test_sound_windows_know_neither_place_nor_size(size: float, x: float, y: float) -> None:
+def test_sound_windows_are_translation_and_scale_invariant(size: float, x: float, y: float) -> None:
     joints = SOUND.cut(person(np.arange(30)), 24, 1).joints
     moved = joints * np.float32(size) + np.array([x, y], np.float32)[:, None, None]
     np.testing.assert_allclose(SOUND.normalised(moved, 480), SOUND.normalised(joints, 480), atol=1e-3)
@@ -155,35 +155,35 @@ def test_motion_does_not_change_the_size_of_a_body() -> None:
     assert widths[0] == pytest.approx(widths[1], rel=1e-5)
 
 
-def test_joints_in_one_point_have_no_size_and_stay_numbers_in_sound_windows() -> None:
+def test_sound_normalisation_of_coincident_joints_is_finite() -> None:
     assert (SOUND.normalised(np.full((1, 2, 4, 18), 7, np.float32), 480) == 0).all()
 
 
-def test_joints_at_one_height_cannot_be_normalised_as_published() -> None:
+def test_published_normalisation_rejects_joints_at_one_height() -> None:
     flat = np.zeros((1, 2, 4, 18), np.float32)
     flat[:, 0] = np.arange(18)
     with pytest.raises(SourceError, match="have the same y"):
         PUBLISHED.normalised(flat, 480)
 
 
-def test_a_published_score_stands_in_the_middle_of_its_window() -> None:
+def test_published_score_is_assigned_to_the_middle_frame() -> None:
     frames, scores = PUBLISHED.on_frames(np.array([0, 1, 9]), np.array([5.0, 6.0, 7.0]), 4)
     assert (frames.tolist(), scores.tolist()) == ([2, 3, 11], [5, 6, 7])
 
 
-def test_a_frame_has_the_mean_of_the_sound_windows_that_hold_it() -> None:
+def test_frame_score_is_the_mean_of_its_sound_windows() -> None:
     frames, scores = SOUND.on_frames(np.array([0, 1, 9]), np.array([5.0, 6.0, 7.0]), 4)
     assert frames.tolist() == [0, 1, 2, 3, 4, 9, 10, 11, 12]
     assert scores.tolist() == [5, 5.5, 5.5, 5.5, 6, 7, 7, 7, 7]
 
 
 @pytest.mark.parametrize("rule", [PUBLISHED, SOUND], ids=["published", "sound"])
-def test_nobody_has_no_scores(rule: PoseWindowRule) -> None:
+def test_no_windows_give_no_scores(rule: PoseWindowRule) -> None:
     frames, scores = rule.on_frames(np.empty(0, np.int64), np.empty(0), 24)
     assert len(frames) == len(scores) == 0
 
 
-def test_filling_is_a_choice_of_the_published_rule() -> None:
+def test_filling_is_optional_for_the_published_rule() -> None:
     frames = np.arange(6)
     poses = walking(1, frames)
     poses[:, 9] = 0

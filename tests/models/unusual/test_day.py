@@ -1,4 +1,4 @@
-"""The hour at which something moves: what is learned of it, and what changes if too little is known."""
+"""The time-of-day cue: what it learns, and its behaviour with too little data."""
 
 from collections.abc import Callable, Sequence
 from functools import partial
@@ -31,7 +31,7 @@ class MadeMotion(Recipe):
 
 @pytest.fixture
 def film(tmp_path: Path) -> Film:
-    """Makes short videos in which somebody passes every minute, or nobody at all."""
+    """A factory for short videos that are empty, or in which a person passes every minute."""
     store = Store(tmp_path / "store", create=True)
 
     def made(
@@ -55,11 +55,11 @@ def film(tmp_path: Path) -> Film:
 
 
 def a_day(film: Film, hours: range) -> list[Features]:
-    """Somebody passes from 7 to 22 o'clock."""
+    """Create one video per hour, with activity from 7:00 to 22:00."""
     return [film(f"2026-12-21T{hour:02}:10:00", 7 <= hour < 22) for hour in hours]
 
 
-def test_somebody_at_night_is_unusual_and_at_noon_is_not(film: Film, tmp_path: Path) -> None:
+def test_motion_is_unusual_at_night_but_not_at_noon(film: Film, tmp_path: Path) -> None:
     store = Store(tmp_path / "models", create=True)
     model = train(store, "a", RECIPE, a_day(film, range(24)), tmp_path / "resume")
     night, noon = (film(f"2026-12-24T{hour}:10:00", True, "test", [120]) for hour in ("03", "12"))
@@ -77,7 +77,7 @@ def test_somebody_at_night_is_unusual_and_at_noon_is_not(film: Film, tmp_path: P
     assert [hour for hour, way in enumerate(day["dates"]["2026-12-24"]) if way is not None] == [3, 12]
 
 
-def test_with_less_than_a_day_nothing_changes(film: Film, tmp_path: Path) -> None:
+def test_less_than_a_day_of_video_has_no_effect(film: Film, tmp_path: Path) -> None:
     store = Store(tmp_path / "models", create=True)
     videos, judged = a_day(film, range(19)), film("2026-12-24T03:10:00", True, "test")
     dated = train(store, "a", RECIPE, videos, tmp_path / "resume")
@@ -89,7 +89,7 @@ def test_with_less_than_a_day_nothing_changes(film: Film, tmp_path: Path) -> Non
     assert one.meta["statistics"] == other.meta["statistics"]
 
 
-def test_where_nothing_ever_moves_somebody_is_unusual_at_any_hour(film: Film, tmp_path: Path) -> None:
+def test_motion_in_a_static_scene_is_unusual_at_any_hour(film: Film, tmp_path: Path) -> None:
     store = Store(tmp_path / "models", create=True)
     still = [film(f"2026-12-21T{hour:02}:10:00", False) for hour in range(24)]
     noon = film("2026-12-24T12:10:00", True, "test", [120])
@@ -98,12 +98,12 @@ def test_where_nothing_ever_moves_somebody_is_unusual_at_any_hour(film: Film, tm
 
 
 def without(video: Features) -> Features:
-    """The same video, of which nobody knows when it began."""
+    """Return the same video without its start time."""
     return Features(video.source, video.frames, video.height, video.width, video.split, video.open, clock=video.clock)
 
 
 def usual_day(moving: dict[int, float], seen: float = 3600.0) -> HourlyActivity:
-    """Somebody moves for half of each hour from 7 to 22 o'clock, and for so many seconds of others."""
+    """Return a day with motion for half of each hour from 7:00 to 22:00, and `moving` seconds in other hours."""
     busy = np.array([1800.0 if 7 <= hour < 22 else moving.get(hour, 0.0) for hour in range(24)])
     return HourlyActivity(np.full(24, seen), busy, busy)
 
@@ -112,14 +112,14 @@ def at(hour: float) -> np.ndarray:
     return np.array([3600 * hour])
 
 
-def test_who_comes_a_little_early_is_usual() -> None:
+def test_slightly_early_motion_is_usual() -> None:
     day = usual_day({})
     assert day.rarity(at(3)) > np.log(3600) > day.rarity(at(6.6)) == day.rarity(at(22.4)) == day.rarity(at(12)) == 0
     assert day.rarity(at(27)) == day.rarity(at(3))
 
 
 @pytest.mark.parametrize("seconds", [10.0, 20.0, 300.0])
-def test_what_happens_every_night_is_no_alarm(seconds: float) -> None:
+def test_nightly_activity_raises_no_alarm(seconds: float) -> None:
     assert usual_day({4: seconds}).rarity(at(4.5)) < np.log(3600) < usual_day({4: seconds}).rarity(at(2))
 
 
@@ -127,14 +127,14 @@ def test_a_short_movement_does_not_make_a_night_usual() -> None:
     assert usual_day({2: 1.0, 4: 1.0}).rarity(at(4.5)) > np.log(3600)
 
 
-def test_an_hour_that_was_never_seen_says_nothing() -> None:
+def test_unobserved_hour_scores_zero() -> None:
     seen = np.full(24, 3600.0)
     seen[3] = 0
     assert HourlyActivity(seen, *np.zeros((2, 24))).rarity(at(3.5)) == 0
     assert HourlyActivity(seen, *np.zeros((2, 24))).known
 
 
-def test_an_hour_of_which_little_was_seen_raises_no_alarm() -> None:
+def test_rarely_observed_hour_raises_no_alarm() -> None:
     seen = np.full(24, 3600.0)
     seen[11:14] = 60
     day = HourlyActivity(seen, *np.zeros((2, 24)))

@@ -1,4 +1,4 @@
-"""What people have called normal counts as usual, at its place and up to that much."""
+"""Events that users mark as normal count as usual at that location and up to that magnitude."""
 
 import numpy as np
 import pytest
@@ -11,31 +11,31 @@ from features.models.unusual.recipe import UnusualRecipe
 HERE = Mark(camera="c", speeds=((0.0, 0.0, 0.5, 1.0, 0.3),), name="a", since=3, until=5)
 
 
-def test_only_what_is_no_faster_and_at_this_place_counts_as_usual() -> None:
+def test_mark_covers_only_its_area_and_speed() -> None:
     speeds = np.array([[[0.3, 0.3], [0.4, 0.01]]])
     found = CameraFeedback.before(["b", "c"], [HERE]).times(speeds * 10, speeds)
     np.testing.assert_allclose(found, [[[1, 3], [4, 0.1]]])
 
 
-def test_a_mark_holds_for_its_camera_alone() -> None:
+def test_mark_applies_only_to_its_camera() -> None:
     assert CameraFeedback.before(["b"], [HERE]) == CameraFeedback()
 
 
-def test_only_the_reasons_that_were_called_normal_count_as_usual() -> None:
+def test_only_the_marked_reasons_count_as_usual() -> None:
     said = CameraFeedback(persons=((0.0, 0.5, 1.0, 1.0, 2.0, 0.0, 1.0),))
     rarity = np.array([[2, 3, 0.5], [2, 3, 0.5]], np.float32)
-    feet = np.array([[0.5, 1.2], [0.5, 0.2]])  # one is cut off by the lower edge, one stands elsewhere
+    feet = np.array([[0.5, 1.2], [0.5, 0.2]])  # one is cut off by the bottom edge, the other is elsewhere
     np.testing.assert_array_equal(said.rarity(rarity, feet), [[0, 3, 0], [2, 3, 0.5]])
 
 
-def test_the_areas_around_places_hold_them_and_what_is_next_to_them() -> None:
+def test_areas_cover_the_locations_and_their_neighbours() -> None:
     places, speeds = np.array([[0.11, 0.5], [0.13, 0.5], [0.9, 0.97]]), np.array([[0.2], [0.5], [0.1]])
     found = cover_with_areas(places, speeds)
     assert found[:3] == ((0.05, 0.45, 0.2, 0.5, 0.5), (0.05, 0.5, 0.2, 0.55, 0.5), (0.05, 0.55, 0.2, 0.6, 0.5))
     assert found[3:] == ((0.85, 0.9, 1.0, 0.95, 0.1), (0.85, 0.95, 1.0, 1.0, 0.1))
 
 
-def test_joined_marks_say_as_much_as_each_of_them() -> None:
+def test_merged_mark_covers_each_original() -> None:
     first, second = (
         Mark(camera="c", speeds=cover_with_areas(np.array([[x, 0.5]]), np.array([[x]])), times=x) for x in (0.3, 0.4)
     )
@@ -45,7 +45,7 @@ def test_joined_marks_say_as_much_as_each_of_them() -> None:
     assert ((CameraFeedback.before("c", [both]).times(grid * 9, grid) == 1) >= np.any(apart, axis=0)).all()
 
 
-def test_keys_depend_on_what_is_normal_and_not_on_what_it_is_called() -> None:
+def test_keys_depend_on_mark_content_and_not_on_its_name() -> None:
     plain, marked = (UnusualRecipe(use=("speed",), normal=marks) for marks in ((), (HERE,)))
     assert "normal" not in plain.content()["parameters"] and marked.digest != plain.digest
     renamed = HERE.model_copy(update={"name": "b", "since": 1.0})
@@ -53,7 +53,7 @@ def test_keys_depend_on_what_is_normal_and_not_on_what_it_is_called() -> None:
     assert validate_options(UnusualRecipe, "model", {"use": ["speed"], "normal": [HERE.data()]}) == marked
 
 
-def test_a_wrong_mark_in_a_config_is_named() -> None:
+def test_invalid_mark_in_a_config_is_named() -> None:
     with pytest.raises(ConfigError, match="model unusual: normal"):
         validate_options(
             UnusualRecipe, "model unusual", {"use": ["speed"], "normal": [{"camera": "c", "speeds": [[0, 0, 1]]}]}

@@ -1,4 +1,4 @@
-"""Made-up tracks in which it is known who is rare, and why."""
+"""The person cues on synthetic tracks with known anomalies."""
 
 from dataclasses import fields
 
@@ -11,12 +11,12 @@ from features.models.unusual.kinematics import Kinematics, measure_kinematics
 from features.models.unusual.person_cue import PersonBank, max_person_score
 
 RATE = 25
-# A body of height 1 that stands at 0, 0: x and y of the joints in COCO's order.
+# A body of height 1 standing at (0, 0): x and y of the joints in COCO order.
 HEAD = [(0, -0.97), (0.02, -1), (-0.02, -1), (0.04, -0.98), (-0.04, -0.98)]
 TRUNK = [(0.1, -0.82), (-0.1, -0.82), (0.14, -0.65), (-0.14, -0.65), (0.15, -0.48), (-0.15, -0.48)]
 LEGS = [(0.07, -0.5), (-0.07, -0.5), (0.07, -0.25), (-0.07, -0.25), (0.07, 0), (-0.07, 0)]
 BODY = np.array(HEAD + TRUNK + LEGS)
-# How far each joint swings back and forth in a step, in heights.
+# Swing amplitude of each joint while walking, in body heights.
 SWING = np.array([0, 0, 0, 0, 0, 0.01, 0.01, 0.03, 0.03, 0.06, 0.06, 0, 0, 0.05, 0.05, 0.09, 0.09])
 SIDE = np.array([1, *[1, -1] * 8])
 FAST, MOVEMENT, POSTURE = range(3)
@@ -33,7 +33,7 @@ def track(
     pose: np.ndarray = BODY,
     swing: float = 1,
 ) -> People:
-    """Somebody who walks to the right, with a speed in heights per second."""
+    """Create a person walking right at `speed` body heights per second."""
     frames = np.arange(round(seconds * rate))
     time = frames / rate
     step = np.sin(2 * np.pi * time + number)[:, None] * SWING * SIDE * swing
@@ -54,7 +54,7 @@ def measured(found: People, rate: float = RATE) -> Kinematics:
 
 
 def walkers(count: int = 12, seed: int = 0) -> Kinematics:
-    """Walkers at many places, all much alike. Who is further up in the picture is further away, and smaller."""
+    """Create similar walkers at many locations. Those higher in the frame are further away and smaller."""
     random = np.random.default_rng(seed)
     tracks = []
     for number in range(count):
@@ -73,7 +73,7 @@ def highest(usual: PersonBank, found: People) -> np.ndarray:
     return usual.rarity(measured(found)).max(axis=0)
 
 
-def test_who_walks_like_all_others_is_usual(usual: PersonBank) -> None:
+def test_typical_walker_is_usual(usual: PersonBank) -> None:
     assert highest(usual, track(seconds=4)).max() < 2
 
 
@@ -93,7 +93,7 @@ def test_a_fallen_body_has_an_unusual_posture(usual: PersonBank) -> None:
     assert highest(usual, track(pose=lying, speed=0, swing=0)).argmax() == POSTURE
 
 
-def test_who_waves_both_arms_moves_oddly(usual: PersonBank) -> None:
+def test_waving_both_arms_is_unusual_movement(usual: PersonBank) -> None:
     found = track(speed=0)
     found.keypoints[:, 7:11, 1] += 35 * np.sin(2 * np.pi * found.frames / RATE)[:, None]
     rarity = highest(usual, found)
@@ -101,8 +101,8 @@ def test_who_waves_both_arms_moves_oddly(usual: PersonBank) -> None:
     assert rarity[MOVEMENT] > 3
 
 
-def test_somebody_far_away_may_be_slow_and_small(usual: PersonBank) -> None:
-    """At the same speed in pixels somebody near walks, and somebody far away runs."""
+def test_speed_is_relative_to_body_size(usual: PersonBank) -> None:
+    """The same speed in pixels is walking for a near person and running for a distant one."""
     near = highest(usual, track(height=130, start=(100, 390), speed=0.7))
     far = highest(usual, track(height=52, start=(100, 156), speed=0.7))
     running = highest(usual, track(height=52, start=(100, 156), speed=0.7 * 130 / 52))
@@ -110,8 +110,8 @@ def test_somebody_far_away_may_be_slow_and_small(usual: PersonBank) -> None:
     assert running[FAST] > 5
 
 
-def test_somebody_cut_by_the_edge_is_not_too_fast(usual: PersonBank) -> None:
-    """Head and shoulders alone are a fifth as tall as the body. Its legs are missing, or were guessed."""
+def test_person_cut_off_by_the_edge_is_not_too_fast(usual: PersonBank) -> None:
+    """Head and shoulders are a fifth of the body height. The legs are missing or have low confidence."""
     whole = track(height=130, start=(100, 480))
     for score in (0, 0.1):
         keypoints = whole.keypoints.copy()
@@ -139,16 +139,16 @@ def test_speeds_are_per_second(usual: PersonBank, rate: float) -> None:
     assert usual.rarity(measured(track(rate=rate, speed=2.5), rate))[:, FAST].min() > 5
 
 
-def test_a_frame_that_comes_late_is_no_leap(usual: PersonBank) -> None:
-    """Half of the frames are lost, one here and many there; the others have their true times."""
+def test_dropped_frames_do_not_inflate_speed(usual: PersonBank) -> None:
+    """Half of the frames are dropped at random; the rest keep their true timestamps."""
     whole = track()
     kept = np.flatnonzero(np.random.default_rng(0).random(len(whole)) < 0.5)
     found = make_people(np.arange(len(kept)), whole.ids[kept], whole.keypoints[kept])
     assert usual.rarity(measure_kinematics(found, kept / RATE))[:, FAST].max() < 2
 
 
-def test_who_was_not_followed_is_not_judged(usual: PersonBank) -> None:
-    """A detector sees persons where there are none, for a frame or two."""
+def test_untracked_persons_are_not_scored(usual: PersonBank) -> None:
+    """Detectors produce false positives that last a frame or two."""
     runner = track(speed=2.5)
     assert not highest(usual, make_people(runner.frames, np.full(len(runner), NO_TRACK_ID), runner.keypoints)).any()
     assert highest(usual, runner.only(runner.frames < 2)).max() < 1
@@ -156,7 +156,7 @@ def test_who_was_not_followed_is_not_judged(usual: PersonBank) -> None:
     assert not len(PersonBank.of([measured(lost)]).places)
 
 
-def test_nobody_at_all(usual: PersonBank) -> None:
+def test_video_without_persons(usual: PersonBank) -> None:
     nobody = measured(People.nobody())
     for judge in (usual, PersonBank.of([]), PersonBank.of([nobody, nobody])):
         assert judge.rarity(nobody).shape == (0, 3)
@@ -165,14 +165,14 @@ def test_nobody_at_all(usual: PersonBank) -> None:
 
 
 def test_without_normal_videos_a_runner_is_still_rare() -> None:
-    """What is usual of persons anywhere is known."""
+    """An empty bank falls back on a generic prior for persons."""
     nothing = PersonBank.of([])
     assert highest(nothing, track()).max() < 2
     assert highest(nothing, track(speed=2.5))[FAST] > 4
 
 
 def test_one_person_only() -> None:
-    """A single walker, judged by himself, is usual; he becomes rare when he runs."""
+    """A single person, compared with their own track, is usual while walking and rare while running."""
     walk, run = track(seconds=30), track(speed=2.5, seconds=4, start=(2200, 300))
     found = measured(together(walk, make_people(run.frames + 750, run.ids, run.keypoints)))
     rarity = PersonBank.of([found], normal=False).rarity(found, 0)
@@ -180,14 +180,14 @@ def test_one_person_only() -> None:
     assert rarity[775:, FAST].min() > 4
 
 
-def test_a_video_does_not_judge_itself() -> None:
-    """Where all run, running is usual; but the only runner does not make himself usual."""
+def test_video_is_excluded_from_its_own_reference() -> None:
+    """Running is usual where everyone runs, but not if the only runners are in the scored video."""
     runners = measured(together(*(track(number, speed=2.5, start=(10 * number, 300)) for number in range(40))))
     learned = PersonBank.of([walkers(seed=1), runners, walkers(seed=2)])
     assert learned.rarity(runners, 1)[:, FAST].min() > 2 * learned.rarity(runners)[:, FAST].max()
 
 
-def test_later_videos_count_as_if_they_had_been_there(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_incremental_fit_equals_a_single_fit(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(person_cue, "MAX_BANK_SIZE", 1000)
     videos = [walkers(seed=seed) for seed in range(4)]
     at_once, later = PersonBank.of(iter(videos)), PersonBank.of(videos[:1]).with_more(videos[1:])
@@ -197,7 +197,7 @@ def test_later_videos_count_as_if_they_had_been_there(monkeypatch: pytest.Monkey
     assert np.bincount(at_once.videos).min() > 200
 
 
-def test_arrays_hold_everything(usual: PersonBank) -> None:
+def test_bank_round_trips_through_arrays(usual: PersonBank) -> None:
     arrays = usual.arrays()
     assert all(isinstance(column, np.ndarray) and column.dtype != object for column in arrays.values())
     back = PersonBank.from_arrays(arrays)
@@ -207,8 +207,8 @@ def test_arrays_hold_everything(usual: PersonBank) -> None:
     np.testing.assert_array_equal(back.with_more([again]).places, usual.with_more([again]).places)
 
 
-def test_rows_are_those_of_the_people() -> None:
-    """In the order of frames, with the types that are promised."""
+def test_rows_match_the_input_poses() -> None:
+    """Rows are in frame order and have the documented dtypes."""
     found = together(track(5, seconds=1), track(2, seconds=1))
     persons = measured(found)
     np.testing.assert_array_equal(persons.tracks, found.ids)
@@ -224,7 +224,7 @@ def test_rows_are_those_of_the_people() -> None:
     }
 
 
-def test_long_videos_are_measured_in_parts(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_long_videos_are_measured_in_batches(monkeypatch: pytest.MonkeyPatch) -> None:
     from features.models.unusual import kinematics
 
     found = together(*(track(number, seconds=2) for number in range(5)))

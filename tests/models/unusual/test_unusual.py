@@ -1,4 +1,4 @@
-"""The model `unusual` on made-up motion: who stands out, with and without normal videos."""
+"""The `unusual` model on synthetic motion, with and without normal videos."""
 
 from collections.abc import Callable
 from functools import partial
@@ -23,7 +23,7 @@ Make = Callable[..., Features]
 
 @pytest.fixture
 def video(store: Store) -> Make:
-    """A video in which somebody walks through the picture; in the seconds `fast`, somebody four times as fast."""
+    """A video of a person crossing the frame, four times as fast during the seconds in `fast`."""
 
     def make(
         number: int,
@@ -53,7 +53,7 @@ def video(store: Store) -> Make:
 
 
 def judged(store: Store, folder: Path, normal: list[Features], new: list[Features]) -> Scores:
-    """The scores of new videos after learning from normal ones; without these, from the new ones."""
+    """Train on `normal`, or on `new` if there are no normal videos, and score `new`."""
     learned = train(store, "a", RECIPE, normal or new, folder / "resume")
     return Scores(score(store, "b", learned, RECIPE, new))
 
@@ -67,10 +67,10 @@ def test_with_normal_videos_there_are_alarms(store: Store, tmp_path: Path, video
     objects = scores.objects(new.source)
     frame, x1, y1, x2, y2, _ = objects[objects[:, 5].argmax()]
     column = frame * 2 % (COLUMNS - 4) * 10
-    assert x1 < column + 20 < x2 and y1 < 160 < y2  # the box lies on who is fast
+    assert x1 < column + 20 < x2 and y1 < 160 < y2  # the box covers the fast person
 
 
-def test_without_normal_videos_moments_are_ranked(store: Store, tmp_path: Path, video: Make) -> None:
+def test_without_normal_videos_events_are_ranked(store: Store, tmp_path: Path, video: Make) -> None:
     new = [video(number, fast=range(8, 10) if number == 2 else range(0)) for number in range(4)]
     scores = judged(store, tmp_path, [], new)
     assert scores.threshold is None and "no normal videos" in scores.remarks[0]
@@ -79,13 +79,13 @@ def test_without_normal_videos_moments_are_ranked(store: Store, tmp_path: Path, 
 
 
 def test_a_fast_camera_does_not_hide_a_slow_one(store: Store, tmp_path: Path, video: Make) -> None:
-    """Who is fast before a camera that sees everybody small is slower, in pixels, than who walks before another."""
+    """In pixels, a runner seen by a distant camera is slower than a walker seen by a near one."""
     new = [video(1, camera=1, pace=0.02, fast=range(8, 10)), video(2, camera=2, pace=0.4)]
     scores = judged(store, tmp_path, [], new)
     assert scores.frames(new[0].source).max() > 1.5 * scores.frames(new[1].source).max()
 
 
-def test_a_video_of_another_camera_is_judged_by_itself(store: Store, tmp_path: Path, video: Make) -> None:
+def test_unseen_camera_is_scored_against_itself(store: Store, tmp_path: Path, video: Make) -> None:
     new = video(9, camera=5, pace=0.5)
     scores = judged(store, tmp_path, [video(number, "train") for number in range(4)], [new])
     assert scores.frames(new.source).max() < np.log(3600)
@@ -97,13 +97,13 @@ def test_a_still_video_has_nothing_unusual(store: Store, tmp_path: Path, video: 
     assert scores.frames(new[0].source).max() < 0.5 and not len(scores.objects(new[0].source))
 
 
-def test_it_says_what_it_needs() -> None:
+def test_missing_motion_feature_is_named() -> None:
     with pytest.raises(ConfigError, match="motion: dis"):
         UnusualRecipe.resolve({"name": "unusual"}, Context("folder", (), {}))
 
 
-def test_a_cut_is_no_event(store: Store, tmp_path: Path, video: Make) -> None:
-    """For one frame everything seems to leap."""
+def test_scene_cut_is_not_an_event(store: Store, tmp_path: Path, video: Make) -> None:
+    """At a scene cut, everything appears to jump for one frame."""
     cut = video(9, leap=100)
     scores = judged(store, tmp_path, [video(number, "train") for number in range(4)], [cut])
     assert scores.frames(cut.source).max() < np.log(3600)
