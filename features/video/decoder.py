@@ -2,6 +2,7 @@
 
 import atexit
 import json
+import logging
 import mmap
 import os
 import selectors
@@ -24,6 +25,7 @@ from features.utils.system import anonymous_file, died_of_memory, memory_advice,
 from features.utils.timeout import ProcessTimeout
 from features.video.header import VideoHeader
 
+LOGGER = logging.getLogger("features")
 GIB = 1 << 30
 START_TIMEOUT = 120.0  # allows for imports from a slow network file system
 START_CODE = (
@@ -171,9 +173,10 @@ class Decoder:
                 view = view[self._process.stdin.write(view) or 0 :]
 
     def _receive(self, path: str) -> dict[str, Any]:
-        """Return the next message other than a heartbeat, and raise the errors that the process reports."""
+        """Return the next message other than a heartbeat or log line, and raise the errors that the process reports."""
         while "alive" in (message := self._next_message(path, self._limits.silence)):
-            pass
+            if "log" in message:
+                LOGGER.info("%s", message["log"])
         self.idle = "filled" not in message
         if "refused" in message:
             raise SourceError(message["refused"])

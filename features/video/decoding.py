@@ -40,8 +40,7 @@ def open_video(path: Path, threads: int = 1, *, counted: bool = False) -> Iterat
     """Open a video file and yield its PyAV container and main video stream.
 
     Threaded decoding gives the same frames but loses some before a damaged packet; see `DecodingPass.anew`. If frames
-    are
-    only `counted`, the loop filter and IDCT are skipped, which saves a third of the time. 16-bit video is always
+    are only `counted`, the loop filter and IDCT are skipped, which saves a third of the time. 16-bit video is always
     decoded in full, because its range is measured.
 
     Raises SourceError if the file is not a video, and Transient for a system error.
@@ -139,9 +138,8 @@ class DecodingPass:
         self._pixels = stream.width * stream.height
         self._count = 0
         self._last_error = ""
-        self._pending_pts: list[
-            float
-        ] = []  # min-heap of the presentation times of frames still in the threaded decoder
+        # Min-heap of the presentation times of the frames that are still in the threaded decoder.
+        self._pending_pts: list[float] = []
 
     def frames(self) -> Iterator[Any]:
         """Yield all intact PyAV frames, including those after a damaged section.

@@ -5,7 +5,7 @@ reader, so a frame is accepted only if its checksum matches PyAV's.
 """
 
 import zlib
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from pathlib import Path
 
 import numpy as np
@@ -19,11 +19,17 @@ def frame_checksum(frame: np.ndarray) -> int:
 
 
 def read_decord(
-    path: Path, numbers: Sequence[int], checksums: Sequence[int], beat: Callable[[], None], threads: int
+    path: Path,
+    numbers: Sequence[int],
+    checksums: Sequence[int],
+    beat: Callable[[], None],
+    threads: int,
+    starts: Collection[int] = (),
 ) -> Iterator[np.ndarray]:
     """Yield the RGB frames with the given non-decreasing numbers. `checksums` has one entry per number.
 
-    Frames are decoded sequentially, because decord's seeking is inexact in open GOPs and with B-frames in AVI.
+    decord seeks to the frames in `starts` and otherwise decodes sequentially. Its seeking is inexact in some files,
+    such as open GOPs and AVI with B-frames, which the checksums detect.
 
     Raises SourceError at the first frame that cannot be decoded or does not match its checksum.
     """
@@ -34,6 +40,9 @@ def read_decord(
     try:
         video = decord.VideoReader(str(path), num_threads=threads)
         for number, checksum in zip(numbers, checksums, strict=True):
+            if number > position and number in starts:
+                video.seek_accurate(number)
+                position = number
             while position <= number:
                 decoded = video.next()
                 position += 1

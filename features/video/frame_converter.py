@@ -39,9 +39,12 @@ def read_orientation(frame: Any) -> Orientation:
 class FrameConverter:
     """A converter from the frames of one stream to upright RGB arrays, as a video player would show them."""
 
-    def __init__(self, first: Any) -> None:
-        """`first` is any PyAV frame of the stream. Raises SourceError for an unsupported rotation."""
-        self.position = read_orientation(first)
+    def __init__(self, first: Any, position: Orientation | None = None) -> None:
+        """`first` is the stream's first PyAV frame, unless its orientation `position` is known.
+
+        Raises SourceError for an unsupported rotation.
+        """
+        self.position = read_orientation(first) if position is None else position
         # Reusing one converter is three times as fast as creating one per frame.
         self._converter = VideoReformatter()
 

@@ -1,6 +1,6 @@
 """The video index: the frame count, timestamps, size and defects found by decoding a source once."""
 
-from dataclasses import asdict, dataclass, replace
+from dataclasses import dataclass, field, fields, replace
 from functools import cached_property
 from typing import Any, Literal, NamedTuple
 
@@ -10,8 +10,9 @@ from features.store.digest import digest
 from features.utils.formatting import format_count, format_duration, format_timestamp
 from features.utils.run_lengths import decode_runs, encode_runs
 from features.utils.safe_read import from_record
-from features.video.display import SQUARE, DisplayAdjustments
+from features.video.display import EXIF_ORIENTATIONS, SQUARE, DisplayAdjustments, Orientation
 from features.video.rate import close_gaps, constant_frame_rate, find_gaps
+from features.video.seek_table import SeekTable
 
 TimestampSource = Literal["timestamps", "frame rate", "none"]
 MAX_LISTED_TIMES = 3
@@ -46,6 +47,7 @@ class VideoIndex:
     correction  what earlier versions read wrongly, if anything; `digest` then differs from theirs
     display     EXIF orientation, pixel aspect ratio and 16-bit range to apply, if any
     stored      digest and size without `display`; None if there are no adjustments
+    seek        verified keyframes for random access; None if the source must be read from its start
     """
 
     digest: str
@@ -65,6 +67,18 @@ class VideoIndex:
     correction: str = ""
     display: DisplayAdjustments = DisplayAdjustments()  # noqa: RUF009 - it is frozen
     stored: UnadjustedSource | None = None
+    seek: SeekTable | None = field(default=None, compare=False, repr=False)
+
+    @property
+    def seekable(self) -> bool:
+        """Whether a range of frames can be read without decoding everything before it."""
+        return self.reader == "images" or self.seek is not None
+
+    @property
+    def orientation(self) -> Orientation:
+        """The orientation that `rotation` and `mirrored` describe."""
+        described = (self.rotation, self.mirrored)
+        return next(each for each in EXIF_ORIENTATIONS.values() if (each.clockwise, each.mirrored) == described)
 
     def with_display(self, display: DisplayAdjustments, height: int, width: int) -> "VideoIndex":
         """Return the index of the adjusted frames, which have the given size and their own digest."""
@@ -152,10 +166,11 @@ class VideoIndex:
             "missing": encode_runs(self.missing),
             "correction": self.correction,
         }
-        # These two never enter the scan cache; see `features.video.scan_lines`.
+        # The scan cache keeps these three outside the index; see `features.video.scan_lines`.
+        optional["seek"] = self.seek and self.seek.to_json()
         optional |= {"display": self.display and self.display.to_json(), "stored": self.stored and list(self.stored)}
         return {
-            **{name: value for name, value in asdict(self).items() if name not in optional},
+            **{each.name: getattr(self, each.name) for each in fields(self) if each.name not in optional},
             **{name: value for name, value in optional.items() if value},
             "seconds": {"runs": encode_runs(ticks)} if exact else {"values": list(self.seconds)},
             "key_frames": encode_runs(self.key_frames),
@@ -176,7 +191,8 @@ class VideoIndex:
             "display": DisplayAdjustments.from_json(value.get("display", {})),
             "stored": UnadjustedSource(*value["stored"]) if "stored" in value else None,
         }
-        return from_record(cls, {**value, **frames, **display, "seconds": seconds, "time_base": base})
+        seek = SeekTable.from_json(value["seek"]) if value.get("seek") else None
+        return from_record(cls, {**value, **frames, **display, "seconds": seconds, "time_base": base, "seek": seek})
 
 
 def corrected_digest(content: str) -> str:

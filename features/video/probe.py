@@ -20,6 +20,7 @@ from features.video.images import ImageHeader, are_copies, read_image_header, re
 from features.video.index import VideoIndex, corrected_digest, ticks_to_seconds
 from features.video.legacy import describe_misreading
 from features.video.levels import LevelMeter
+from features.video.seek_points import SeekPointLog
 from features.video.source import list_frames, list_images, source_digest, unreadable_error
 from features.video.timestamps import FrameTimestamps, recover_frame_times
 
@@ -190,11 +191,13 @@ class _FrameLog:
     frames: list[FrameTimestamps] = field(default_factory=list)
     keys: list[int] = field(default_factory=list)
     damaged: list[int] = field(default_factory=list)
+    seek_points: SeekPointLog = field(default_factory=SeekPointLog)
     first: Any = None
 
     def add(self, number: int, frame: Any) -> None:
         self.frames.append(FrameTimestamps(frame.pts, frame.dts, frame.opaque))
         self.first = self.first or frame
+        self.seek_points.add(number, frame)
         if frame.is_corrupt:
             self.damaged.append(number)
         if frame.key_frame or number == 0:
@@ -207,7 +210,7 @@ def _probe_video(path: Path, digest: str, beat: Heartbeat) -> VideoIndex:
     Raises SourceError if it is not a video or no frame can be decoded.
     """
     collected, meter = _FrameLog(), None
-    with open_video(path, counted=True) as (container, stream):
+    with open_video(path) as (container, stream):
         decoding = DecodingPass(path, container, stream)
         for number, frame in enumerate(decoding.frames()):
             beat()
@@ -237,6 +240,8 @@ def _probe_video(path: Path, digest: str, beat: Heartbeat) -> VideoIndex:
             mirrored=orientation.mirrored,
             missing=times.missing,
         )
+        if not (index.problem or index.damaged or index.missing or decoding.sound is not None):
+            index = replace(index, seek=collected.seek_points.table(collected.frames, times.ticks))
         if misreading := describe_misreading(
             index, [frame.stamp for frame in collected.frames], decoding.sound, stream, video_streams(container)[0]
         ):

@@ -2,6 +2,7 @@
 
 import logging
 from collections.abc import Generator, Iterator
+from dataclasses import dataclass
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Any, Literal
@@ -9,6 +10,7 @@ from typing import Any, Literal
 import numpy as np
 
 from features.errors import PackageMissing, SourceError
+from features.utils.run_lengths import encode_runs
 from features.video.checksums import frame_checksums
 from features.video.decoder import Decoder, DecoderLimits, RingShape, borrow_decoder
 from features.video.header import VideoHeader
@@ -74,6 +76,8 @@ def read_blocks(
     reader: ReaderName | None = None,
     limits: DecoderLimits = DEFAULT_LIMITS,
     checksum_cache: Path | None = None,
+    start: int = 0,
+    stop: int | None = None,
 ) -> Iterator[np.ndarray]:
     """Decode the sampled frames of a source in order, in blocks.
 
@@ -88,6 +92,9 @@ def read_blocks(
             takes over at the first mismatch.
         limits: Resource limits of the decoder process.
         checksum_cache: Folder in which to cache these checksums for later reads.
+        start: First sampled frame to read. Decoding begins at the verified keyframe before it if `index.seekable`, and
+            otherwise at the start of the file. The pixels are the same.
+        stop: End of the range of sampled frames (exclusive). Defaults to the end of the video.
 
     Yields:
         RGB blocks, uint8 (rows, height, width, 3), which the caller may keep and modify.
@@ -96,23 +103,85 @@ def read_blocks(
         SourceError: The frame count differs from the index, or the decoder fails.
         PackageMissing: decord is requested but not installed.
     """
-    numbers = sampled_frames(index, sampling)
-    height, width, _ = frame_size(index, sampling)
-    if reader == "decord" and index.reader != "images" and index.display.levels:
-        LOGGER.warning("%s: decord returns 8 bits only; PyAV reads the video instead", path)
-    elif reader == "decord" and index.reader != "images":
-        require_reader(reader)
-        checksums = frame_checksums(path, index, limits, checksum_cache)[numbers].tolist()
-        request = {**_request(index, numbers, index.frames, rows), "checksums": checksums}
-        done = yield from _decord_blocks(path, request, (height, width), limits)
-        numbers = numbers[done:]
+    sampled = sampled_frames(index, sampling)
+    numbers, to_end = sampled[start:stop], stop is None or stop >= len(sampled)
+    if not len(numbers):
+        return
+    end = index.frames if to_end else int(numbers[-1]) + 1
+    options = {"block": rows, "whole": to_end and not index.problem}
+    read = _Read(path, index, frame_size(index, sampling)[:2], end, options, limits, len(numbers) < len(sampled))
+    yield from read.blocks(numbers, reader, checksum_cache)
+
+
+@dataclass(frozen=True)
+class _Read:
+    """One read of a source.
+
+    size     (height, width) of the returned frames
+    end      a sequential read verifies the frame count up to this frame (exclusive)
+    options  further fields of the decoder request
+    seek     whether to seek, if the source allows it
+    """
+
+    path: Path
+    index: VideoIndex
+    size: tuple[int, int]
+    end: int
+    options: dict[str, Any]
+    limits: DecoderLimits
+    seek: bool
+
+    def blocks(self, numbers: np.ndarray, reader: ReaderName | None, cache: Path | None) -> Iterator[np.ndarray]:
+        """Yield the frames with these numbers in blocks. PyAV reads whatever decord was not asked for or fails on."""
+        if reader == "decord" and self.index.reader != "images":
+            numbers = numbers[(yield from self._decord_blocks(numbers, cache)) :]
         if not len(numbers):
             return
-    request = {**_request(index, numbers, index.frames, rows), "whole": not index.problem}
-    if reader and index.reader != "images":
-        request["reader"] = reader
-    with borrow_decoder(limits) as decoder:
-        yield from _blocks(decoder, path, request, len(numbers), (height, width))
+        request = self._request(numbers)
+        if self._can_seek(numbers):
+            request["seek"] = seek_plan(self.index, numbers)
+        with borrow_decoder(self.limits) as decoder:
+            yield from _blocks(decoder, self.path, request, len(numbers), self.size)
+
+    def _can_seek(self, numbers: np.ndarray) -> bool:
+        return self.seek and self.index.seek is not None and self.index.seek.points[0].frame <= numbers[0]
+
+    def _decord_blocks(self, numbers: np.ndarray, cache: Path | None) -> Generator[np.ndarray, None, int]:
+        if self.index.display.levels:
+            LOGGER.warning("%s: decord returns 8 bits only; PyAV reads the video instead", self.path)
+            return 0
+        require_reader("decord")
+        checksums = frame_checksums(self.path, self.index, self.limits, cache)[numbers].tolist()
+        spans = self.index.seek.spans(numbers.tolist()) if self.index.seek and self._can_seek(numbers) else []
+        starts = numbers[np.searchsorted(numbers, [point.frame for point, _ in spans])].tolist()
+        request = {**self._request(numbers), "checksums": checksums, "starts": starts}
+        return (yield from _decord_blocks(self.path, request, self.size, self.limits))
+
+    def _request(self, numbers: np.ndarray) -> dict[str, Any]:
+        index = self.index
+
+        def original(frames: Any) -> Any:  # images are addressed by their original frame numbers
+            return index.whole[frames] if index.reader == "images" else frames
+
+        return {
+            "reader": index.reader,
+            "source": [int(original(self.end - 1)) + 1, index.height, index.width],
+            "display": index.display.to_json(),
+            **_encode_numbers(original(numbers)),
+            **self.options,
+        }
+
+
+def seek_plan(index: VideoIndex, numbers: np.ndarray) -> dict[str, Any]:
+    """Describe the spans to decode for some frames: each one's seek point, timestamps and checksums."""
+    assert index.seek is not None
+    numerator, denominator = index.time_base
+    spans = []
+    for point, end in index.seek.spans(numbers.tolist()):
+        ticks = [round(second * denominator / numerator) for second in index.seconds[point.frame : end]]
+        times = encode_runs([index.seek.origin + tick for tick in ticks])
+        spans.append([point, times, index.seek.checksums_of(point.frame, end).hex()])
+    return {"clock": index.seek.clock, "orientation": index.orientation, "spans": spans}
 
 
 def _decord_blocks(
@@ -142,32 +211,37 @@ def read_frames_at(
     *,
     quick: bool,
     limits: DecoderLimits = DEFAULT_LIMITS,
+    reader: ReaderName | None = None,
+    checksum_cache: Path | None = None,
 ) -> Iterator[np.ndarray]:
     """Yield the frames with the given increasing numbers as uint8 (height, width, 3) RGB, resized to `size`.
 
     `quick` resizes five times as fast at slightly lower quality; use it for previews, not features.
 
-    Decoding runs from the start of the file to the last requested frame, because seeking is inexact in some files.
+    Decoding starts at the nearest verified keyframes, or at the start of a source that is not `seekable`. For the other
+    arguments and the errors, see `read_blocks`.
     """
-    request = {**_request(index, numbers, int(numbers[-1]) + 1, SELECTED_BLOCK_ROWS), "whole": False, "quick": quick}
-    with borrow_decoder(limits) as decoder:
-        for part in decoder.frames(str(path.absolute()), request, ring_shape(SELECTED_BLOCK_ROWS, *size)):
-            yield from part.copy()
+    rows = max(1, min(SELECTED_BLOCK_ROWS, SLOT_BYTES // (3 * size[0] * size[1])))
+    options = {"block": rows, "whole": False, "quick": quick}
+    read = _Read(path, index, size, int(numbers[-1]) + 1, options, limits, seek=True)
+    for block in read.blocks(numbers, reader, checksum_cache):
+        yield from block
 
 
-def _request(index: VideoIndex, numbers: np.ndarray, end: int, rows: int) -> dict[str, Any]:
-    """Build the decoder request that returns the given frames and verifies the frame count up to `end`."""
-
-    def original(frames: Any) -> Any:  # images are addressed by their original frame numbers
-        return index.whole[frames] if index.reader == "images" else frames
-
-    return {
-        "reader": index.reader,
-        "block": rows,
-        "source": [int(original(end - 1)) + 1, index.height, index.width],
-        "display": index.display.to_json(),
-        **_encode_numbers(original(numbers)),
-    }
+def read_window(
+    path: Path,
+    index: VideoIndex,
+    numbers: np.ndarray,
+    size: tuple[int, int],
+    *,
+    limits: DecoderLimits = DEFAULT_LIMITS,
+    reader: ReaderName | None = None,
+    checksum_cache: Path | None = None,
+) -> np.ndarray:
+    """Like `read_frames_at`, but return all frames at once: uint8 (len(numbers), height, width, 3)."""
+    read = _Read(path, index, size, int(numbers[-1]) + 1, {"block": len(numbers), "whole": False}, limits, seek=True)
+    (block,) = read.blocks(numbers, reader, checksum_cache)
+    return block
 
 
 def _blocks(

@@ -26,7 +26,13 @@ from features.video.decoder import DecoderLimits
 from features.video.index import VideoIndex, corrected_digest
 from features.video.legacy import may_be_misread
 from features.video.reading import DEFAULT_LIMITS, make_index
-from features.video.scan_lines import index_fields, index_from_line, is_outdated, need_no_display
+from features.video.scan_lines import (
+    index_fields,
+    index_from_line,
+    is_outdated,
+    need_no_display,
+    stored_index_from_line,
+)
 from features.video.scan_log import ROW_DTYPE, ScanLog, ScanTable
 from features.video.signature import (
     LEGACY_FORMATS,
@@ -119,7 +125,7 @@ class ScanCache:
         if not line.get("index"):
             return None
         if self._as_stored:
-            return VideoIndex.from_json(line["index"])
+            return stored_index_from_line(line)
         if is_outdated(line) and (signature := signature_of(path)):
             return index_from_line(line) if self._confirm([path], [signature.value], [line])[0] else None
         return index_from_line(line)
@@ -150,7 +156,7 @@ class ScanCache:
     def index_by_digest(self, digest: str) -> VideoIndex | None:
         """Return the index of the source with this digest, whatever its path, or None if it was never decoded."""
         if line := self._line_with("digest", digest):
-            return VideoIndex.from_json(line["index"])
+            return stored_index_from_line(line)
         line = self._line_with("display_digest", digest)
         return index_from_line(line) if line else None
 
@@ -342,7 +348,7 @@ class ScanCache:
 
 def _content_fields(line: dict[str, Any]) -> dict[str, Any]:
     """Return the fields of a line that depend only on the source's content."""
-    return {name: line[name] for name in ("index", "problem", "rate", "display") if name in line}
+    return {name: line[name] for name in ("index", "problem", "rate", "display", "seek") if name in line}
 
 
 def open_scan_cache(store: Store | RemoteStore, as_stored: bool = False) -> ScanCache:

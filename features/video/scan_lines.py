@@ -2,7 +2,7 @@
 
 `digest` and `index` describe the frames as stored, which is all that earlier versions understand. `display` holds the
 adjustments and the adjusted frame size, or `{}` if there are none. Earlier versions ignore this field and write lines
-without it.
+without it. They also ignore `seek`, which holds the seek table if there is one.
 """
 
 from collections.abc import Mapping, Sequence
@@ -23,12 +23,19 @@ PATHS_PER_PROCESS, MAX_PROCESSES = 200, 8
 def index_fields(index: VideoIndex) -> dict[str, Any]:
     """Return the fields of a line for a usable source, except `digest`."""
     display = {**index.display.to_json(), "height": index.height, "width": index.width} if index.display else {}
-    return {"index": index.as_stored().to_json(), "rate": index.rate, "display": display}
+    stored = index.as_stored().to_json()
+    seek = {"seek": stored.pop("seek")} if index.seek else {}
+    return {"index": stored, "rate": index.rate, "display": display, **seek}
+
+
+def stored_index_from_line(line: Mapping[str, Any]) -> VideoIndex:
+    """Rebuild the index from the line of a usable source, without display adjustments."""
+    return VideoIndex.from_json({**line["index"], "seek": line.get("seek")})
 
 
 def index_from_line(line: Mapping[str, Any]) -> VideoIndex:
     """Rebuild the index from the line of a usable source."""
-    index, display = VideoIndex.from_json(line["index"]), line.get("display")
+    index, display = stored_index_from_line(line), line.get("display")
     return (
         index.with_display(DisplayAdjustments.from_json(display), display["height"], display["width"])
         if display

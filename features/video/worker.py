@@ -31,6 +31,7 @@ from features.video.decord_reader import frame_checksum, read_decord
 from features.video.display import DisplayAdjustments, to_square_pixels
 from features.video.probe import may_need_display, probe_header, probe_source
 from features.video.readers import READERS, read_pyav, resize_frame
+from features.video.seeking import SeekError, read_spans
 
 HEARTBEAT_SECONDS = 1.0
 
@@ -123,7 +124,10 @@ def _read_frames(path: Path, request: dict[str, Any], connection: ParentConnecti
     numbers: Sequence[int] = request["numbers"] if "numbers" in request else range(*request["range"])
     display = DisplayAdjustments.from_json(request.get("display", {}))
     if "checksums" in request:
-        decoded_frames = read_decord(path, numbers, request["checksums"], connection.beat, request["threads"])
+        starts = set(request["starts"])
+        decoded_frames = read_decord(path, numbers, request["checksums"], connection.beat, request["threads"], starts)
+    elif "seek" in request:
+        decoded_frames = _read_by_seeking(path, numbers, request, display, connection)
     else:
         read = READERS[request["reader"]]
         decoded_frames = read(path, numbers, frames, request["whole"], connection.beat, request["threads"], display)
@@ -133,6 +137,28 @@ def _read_frames(path: Path, request: dict[str, Any], connection: ParentConnecti
             size = f"{frame.shape[1]}x{frame.shape[0]}"
             raise SourceError(f"{path}: frame {number} is {size} pixels, but the index has {width}x{height}")
         yield resize_frame(frame, rows, columns, request.get("quick", False))
+
+
+def _read_by_seeking(
+    path: Path,
+    numbers: Sequence[int],
+    request: dict[str, Any],
+    display: DisplayAdjustments,
+    connection: ParentConnection,
+) -> Iterator[np.ndarray]:
+    """Yield frames by seeking. If a seek cannot be verified, retry with one thread, and then read from the start."""
+    done = 0
+    for threads in dict.fromkeys((request["threads"], 1)):
+        try:
+            for frame in read_spans(path, numbers[done:], request["seek"], connection.beat, threads, display.levels):
+                done += 1
+                yield frame
+            return
+        except SeekError as error:
+            reason = str(error)
+    connection.send(alive=True, log=f"{path}: cannot seek exactly ({reason}); reading from the start instead")
+    expected, whole = request["source"][0], request["whole"]
+    yield from read_pyav(path, numbers[done:], expected, whole, connection.beat, request["threads"], display)
 
 
 def fill_ring(frames: Iterator[np.ndarray], request: dict[str, Any], shared: int, connection: ParentConnection) -> None:

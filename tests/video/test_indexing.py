@@ -1,6 +1,7 @@
 """An index records the result of decoding every frame once; an unusable source gives a one-line reason."""
 
 import json
+from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
@@ -165,7 +166,7 @@ def test_index_round_trips_through_json_exactly(tmp_path: Path) -> None:
     index = make_index(write_video(tmp_path / "a.mkv", 40, rate=30))
     text = json.dumps(index.to_json())
     assert VideoIndex.from_json(json.loads(text)) == index
-    assert len(text) < 500
+    assert len(json.dumps(replace(index, seek=None).to_json())) < 500 and len(text) < 800
 
 
 @given(st.lists(st.floats(0, 1e6), min_size=1, max_size=30))
