@@ -1,4 +1,4 @@
-"""Every video is used, or has failed with its reason; what happens to it in the middle of a run changes no figure."""
+"""Every video is either used or fails with a reason, and changes to it mid-run do not affect the metrics."""
 
 import os
 import shutil
@@ -21,8 +21,8 @@ from tests.support.lab import Lab, computed, do, order, write_video
 FLOW = {"features": {"flow": "dis"}, "models": []}
 
 
-def receipts_of(lab: Lab, before: dict[str, Callable[[], object]], **changes: object) -> dict[str, list[Receipt]]:
-    """Run all jobs; call `before[rule]` when the first job of that rule begins. The receipts, by rule."""
+def run_jobs(lab: Lab, before: dict[str, Callable[[], object]], **changes: object) -> dict[str, list[Receipt]]:
+    """Run all jobs, calling `before[rule]` ahead of that rule's first job. Return the receipts by rule."""
     plan = lab.plan(**changes)
     done: dict[str, list[Receipt]] = {}
     for rule in order(plan):
@@ -38,65 +38,63 @@ def all_failed(receipts: list[Receipt]) -> dict[str, str]:
     return {video: reason for receipt in receipts for video, reason in receipt.failed.items()}
 
 
-def kept(lab: Lab, kind: str) -> list[Path]:
+def stored_paths(lab: Lab, kind: str) -> list[Path]:
     return sorted((lab.folder / "store" / "objects").glob(f"*/*.{kind}.*"))
 
 
 @pytest.mark.parametrize("step", ["train", "evaluate", "flow"])
-def test_a_change_of_rights_or_a_hard_link_in_the_middle_of_a_run_leaves_no_video_out(lab: Lab, step: str) -> None:
+def test_chmod_or_hard_link_mid_run_drops_no_video(lab: Lab, step: str) -> None:
     def touch() -> None:
         (lab.videos / "test" / "läufer.mp4").chmod(0o640)
         os.link(lab.videos / "train" / "walk 0.mp4", lab.folder / "backup.mp4")
 
-    done = receipts_of(lab, {step: touch})
+    done = run_jobs(lab, {step: touch})
     assert {rule: all_failed(receipts) for rule, receipts in done.items()} == {rule: {} for rule in done}
     names = [name for receipt in done["flow"] for name in receipt.computed]
     assert len(names) == 4
     assert computed(lab.run()) == {}
 
 
-def test_nodes_that_give_a_file_system_other_device_numbers_know_the_same_videos(
+def test_videos_are_recognised_on_nodes_with_different_device_numbers(
     lab: Lab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """As NFS does: path, size, times and inode agree, the device number is each client's own."""
-    honest = os.stat
+    """On NFS, path, size, times and inode agree between clients, but the device number does not."""
+    real_stat = os.stat
 
-    def elsewhere(path: object, **options: object) -> os.stat_result:
-        found = honest(path, **options)  # type: ignore[arg-type]
+    def stat_on_another_node(path: object, **options: object) -> os.stat_result:
+        stat = real_stat(path, **options)  # type: ignore[arg-type]
         return os.stat_result(
-            [*found[:2], found.st_dev + 7, *found[3:]],
-            {"st_mtime_ns": found.st_mtime_ns, "st_ctime_ns": found.st_ctime_ns},
+            [*stat[:2], stat.st_dev + 7, *stat[3:]],
+            {"st_mtime_ns": stat.st_mtime_ns, "st_ctime_ns": stat.st_ctime_ns},
         )
 
-    done = receipts_of(lab, {"flow": lambda: monkeypatch.setattr(os, "stat", elsewhere)}, **FLOW)
+    done = run_jobs(lab, {"flow": lambda: monkeypatch.setattr(os, "stat", stat_on_another_node)}, **FLOW)
     assert sum(len(receipt.computed) for receipt in done["flow"]) == 4
 
 
-def test_what_index_found_reaches_later_jobs_without_the_scan_cache(lab: Lab) -> None:
-    """A network file system may show the cache that another node wrote a minute late."""
-    done = receipts_of(lab, {"flow": lambda: shutil.rmtree(lab.folder / "store" / "sources")}, **FLOW)
+def test_index_results_reach_later_jobs_without_the_scan_cache(lab: Lab) -> None:
+    """On a network file system, a cache written by another node may appear a minute late."""
+    done = run_jobs(lab, {"flow": lambda: shutil.rmtree(lab.folder / "store" / "sources")}, **FLOW)
     assert sum(len(receipt.computed) for receipt in done["flow"]) == 4
 
 
-def test_a_video_whose_artifact_is_lost_stops_the_step_and_is_named(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_lost_artifact_stops_the_step_and_names_the_video(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("features.pipeline.artifact_wait.MAX_LATENCY_SECONDS", 0)
     with pytest.raises(StoreError, match=r"(walk|läufer|fußgänger).* has no cubes.*run snakemake again"):
-        receipts_of(lab, {"train": lambda: [path.unlink() for path in kept(lab, "cubes")]})
+        run_jobs(lab, {"train": lambda: [path.unlink() for path in stored_paths(lab, "cubes")]})
 
 
-def test_an_artifact_that_a_network_file_system_shows_late_is_waited_for(
-    lab: Lab, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_artifact_delayed_by_a_network_file_system_is_awaited(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     hidden = lab.folder / "hidden"
 
     def hide() -> None:
-        path = kept(lab, "cubes")[0]
+        path = stored_paths(lab, "cubes")[0]
         path.rename(hidden)
         monkeypatch.setattr(
             "features.pipeline.artifact_wait.sleep", lambda seconds: hidden.exists() and hidden.rename(path)
         )
 
-    done = receipts_of(lab, {"train": hide})
+    done = run_jobs(lab, {"train": hide})
     assert all_failed(done["train"]) == all_failed(done["evaluate"]) == {}
 
 
@@ -110,53 +108,49 @@ def test_the_summary_counts_the_videos_of_each_step(lab: Lab) -> None:
     assert counted["evaluate"] == ["2", "of", "3"]
 
 
-def test_a_run_in_which_no_video_can_be_used_fails(lab: Lab) -> None:
+def test_run_without_usable_videos_fails(lab: Lab) -> None:
     for path in lab.videos.rglob("*.mp4"):
         path.write_bytes(b"version https://git-lfs.github.com/spec/v1\n")
     with pytest.raises(SourceError, match="none of 4 videos can be used: "):
         lab.run()
 
 
-# A key is a proof
+# A key guarantees the content
 
 
-def test_frames_that_change_while_flow_is_computed_are_filed_under_no_key(
-    lab: Lab, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_flow_is_not_stored_if_frames_change_during_extraction(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     clip = lab.videos / "test" / "clip"
     image_folder(clip, seed=1)
-    whole = DisBackend.extract
+    real_extract = DisBackend.extract
 
-    def disturbed(extractor: DisBackend, video: VideoInput, *words: object) -> None:
+    def disturbed(extractor: DisBackend, video: VideoInput, *args: object) -> None:
         if video.path == clip:
             image_folder(clip, seed=2)
-        whole(extractor, video, *words)  # type: ignore[arg-type]
+        real_extract(extractor, video, *args)  # type: ignore[arg-type]
 
     monkeypatch.setattr(DisBackend, "extract", disturbed)
-    done = receipts_of(lab, {}, **FLOW)
+    done = run_jobs(lab, {}, **FLOW)
     assert "changed while it was being read" in all_failed(done["flow"])["test/clip"]
-    assert len(kept(lab, "flow")) == 4 and not list((lab.folder / "store" / "failed").glob("*/*"))
-    monkeypatch.setattr(DisBackend, "extract", whole)
+    assert len(stored_paths(lab, "flow")) == 4 and not list((lab.folder / "store" / "failed").glob("*/*"))
+    monkeypatch.setattr(DisBackend, "extract", real_extract)
     assert computed(lab.run(**FLOW)) == {"index": ["test/clip"], "flow": ["test/clip"], "evaluate": ["folder"]}
 
 
-# Transient failures are not verdicts
+# Transient failures are not recorded
 
 
 @pytest.mark.parametrize("times", [1, 2])
-def test_a_decoder_that_dies_is_tried_again_and_never_remembered(
-    lab: Lab, monkeypatch: pytest.MonkeyPatch, times: int
-) -> None:
-    whole, left = feature.read_blocks, [times]
+def test_decoder_crash_is_retried_and_not_recorded(lab: Lab, monkeypatch: pytest.MonkeyPatch, times: int) -> None:
+    real_read, remaining = feature.read_blocks, [times]
 
-    def dying(path: Path, *words: object, **options: object) -> object:
-        if path.stem == "läufer" and left[0]:
-            left[0] -= 1
+    def dying(path: Path, *args: object, **options: object) -> object:
+        if path.stem == "läufer" and remaining[0]:
+            remaining[0] -= 1
             raise Transient(f"{path}: the decoder died (SIGKILL)")
-        return whole(path, *words, **options)  # type: ignore[arg-type]
+        return real_read(path, *args, **options)  # type: ignore[arg-type]
 
     monkeypatch.setattr(feature, "read_blocks", dying)
-    done = receipts_of(lab, {}, **FLOW)
+    done = run_jobs(lab, {}, **FLOW)
     assert list(all_failed(done["flow"])) == ([] if times == 1 else ["test/läufer"])
     assert sum(len(receipt.computed) for receipt in done["flow"]) == (4 if times == 1 else 3)
     again = computed(lab.run(**FLOW))
@@ -166,35 +160,35 @@ def test_a_decoder_that_dies_is_tried_again_and_never_remembered(
 def test_a_video_that_kills_its_decoder_is_read_again_in_the_next_run(
     lab: Lab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    honest = scan.make_index
+    real_make_index = scan.make_index
 
     def dying(path: Path, limits: object) -> object:
         if path.stem == "läufer":
             raise Transient(f"{path}: the decoder died (SIGKILL)")
-        return honest(path, limits)  # type: ignore[arg-type]
+        return real_make_index(path, limits)  # type: ignore[arg-type]
 
     monkeypatch.setattr(scan, "make_index", dying)
-    done = receipts_of(lab, {}, **FLOW)
+    done = run_jobs(lab, {}, **FLOW)
     assert "SIGKILL" in all_failed(done["index"])["test/läufer"]
     assert "SIGKILL" in all_failed(done["evaluate"])["test/läufer"]
-    monkeypatch.setattr(scan, "make_index", honest)
+    monkeypatch.setattr(scan, "make_index", real_make_index)
     assert computed(lab.run(**FLOW))["flow"] == ["test/läufer"]
 
 
-def test_a_defect_at_one_video_leaves_the_others_done_and_the_job_failed(
+def test_internal_error_on_one_video_fails_the_job_but_finishes_the_others(
     lab: Lab, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    whole = DisBackend.extract
+    real_extract = DisBackend.extract
 
-    def defective(extractor: DisBackend, video: VideoInput, *words: object) -> None:
+    def defective(extractor: DisBackend, video: VideoInput, *args: object) -> None:
         if video.names == ("test/läufer",):
             raise ZeroDivisionError("a defect")
-        whole(extractor, video, *words)  # type: ignore[arg-type]
+        real_extract(extractor, video, *args)  # type: ignore[arg-type]
 
     monkeypatch.setattr(DisBackend, "extract", defective)
     with pytest.raises(FeaturesError, match="test/läufer: failed, see the error above"):
-        receipts_of(lab, {}, **FLOW, batch=10)
-    assert len(kept(lab, "flow")) == 3
+        run_jobs(lab, {}, **FLOW, batch=10)
+    assert len(stored_paths(lab, "flow")) == 3
     assert "ZeroDivisionError" in caplog.text and "internal error" in caplog.text
 
 
@@ -206,12 +200,12 @@ def damage(path: Path) -> None:
 
 
 @pytest.mark.parametrize("kind, found_by", [("flow", "cubes"), ("cubes", "train"), ("flow", "evaluate")])
-def test_a_damaged_artifact_is_computed_anew_and_mentioned(lab: Lab, kind: str, found_by: str) -> None:
-    shutil.rmtree(lab.videos / "train")  # nobody reads the cubes of training videos
-    done = receipts_of(lab, {found_by: lambda: damage(kept(lab, kind)[0])})
+def test_damaged_artifact_is_recomputed_and_reported(lab: Lab, kind: str, found_by: str) -> None:
+    shutil.rmtree(lab.videos / "train")  # no job reads the cubes of training videos
+    done = run_jobs(lab, {found_by: lambda: damage(stored_paths(lab, kind)[0])})
     repaired = [name for receipts in done.values() for receipt in receipts for name in receipt.repaired]
     assert len(repaired) == 1 and repaired[0].startswith(f"{kind} of t")
-    assert [finding for path in kept(lab, kind) for finding in verify_artifact(path)] == []
+    assert [finding for path in stored_paths(lab, kind) for finding in verify_artifact(path)] == []
     assert len(list((lab.folder / "store" / "trash").rglob("*.zip"))) == 1
     assert all_failed([receipt for receipts in done.values() for receipt in receipts]) == {}
 
@@ -236,52 +230,52 @@ def test_videos_that_swap_their_names_are_evaluated_again(lab: Lab) -> None:
     assert "evaluate" in computed(lab.run(features={"flow": "dis", "boxes": "motion"}, models=[]))
 
 
-def test_labels_that_change_while_they_are_evaluated_give_no_figure(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_labels_changed_during_evaluation_give_no_metrics(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     label(lab, läufer=range(5))
-    honest = evaluate.evaluate
+    real_evaluate = evaluate.evaluate
 
-    def late(*words: object) -> object:
+    def relabel_and_evaluate(*args: object) -> object:
         label(lab, läufer=range(9))
-        return honest(*words)  # type: ignore[arg-type]
+        return real_evaluate(*args)  # type: ignore[arg-type]
 
-    monkeypatch.setattr(evaluate, "evaluate", late)
+    monkeypatch.setattr(evaluate, "evaluate", relabel_and_evaluate)
     with pytest.raises(StoreError, match="the labels changed"):
         lab.run(**FLOW)
-    assert kept(lab, "evaluation") == []
+    assert stored_paths(lab, "evaluation") == []
 
 
-def test_a_video_that_is_away_for_a_moment_is_computed_in_the_next_run(lab: Lab) -> None:
+def test_temporarily_missing_video_is_computed_in_the_next_run(lab: Lab) -> None:
     path, aside = lab.videos / "test" / "läufer.mp4", lab.folder / "aside.mp4"
-    done = receipts_of(lab, {"flow": lambda: path.rename(aside)}, **FLOW)
+    done = run_jobs(lab, {"flow": lambda: path.rename(aside)}, **FLOW)
     assert "no such file" in all_failed(done["flow"])["test/läufer"]
     aside.rename(path)
     assert computed(lab.run(**FLOW))["flow"] == ["test/läufer"]
 
 
 @pytest.mark.slow
-def test_a_model_that_is_gone_is_trained_again(lab: Lab) -> None:
+def test_deleted_model_is_retrained(lab: Lab) -> None:
     lab.run()
-    kept(lab, "model")[0].unlink()
+    stored_paths(lab, "model")[0].unlink()
     assert list(computed(lab.run())) == ["train"]
 
 
-def test_all_that_is_damaged_of_one_video_is_computed_anew(lab: Lab) -> None:
+def test_all_damaged_artifacts_of_a_video_are_recomputed(lab: Lab) -> None:
     def damage_both() -> None:
         for kind in ("flow", "boxes"):
-            for path in kept(lab, kind):
+            for path in stored_paths(lab, kind):
                 damage(path)
 
-    done = receipts_of(lab, {"cubes": damage_both})
+    done = run_jobs(lab, {"cubes": damage_both})
     assert sum(len(receipt.repaired) for receipt in done["cubes"]) == 8
 
 
-def test_a_video_that_changed_and_whose_index_is_lost_stops_nobody_else(lab: Lab) -> None:
+def test_changed_video_with_a_lost_index_does_not_stop_the_others(lab: Lab) -> None:
     lab.run(features={}, models=[])
 
     def lose() -> None:
         shutil.rmtree(lab.folder / "store" / "sources")
         write_video(lab.videos / "test" / "läufer.mp4", seed=9)
 
-    done = receipts_of(lab, {"flow": lose}, **FLOW)
+    done = run_jobs(lab, {"flow": lose}, **FLOW)
     assert list(all_failed(done["flow"])) == ["test/läufer"]
     assert sum(len(receipt.computed) for receipt in done["flow"]) == 3

@@ -1,4 +1,4 @@
-"""The first estimate of a run comes from a few seconds of real work, not from a constant."""
+"""A run's first time estimate is calibrated on a few seconds of real work."""
 
 from pathlib import Path
 
@@ -13,7 +13,7 @@ from features.pipeline.run_loader import open_run
 from tests.support.lab import Lab, write_video
 
 
-def test_a_speed_that_no_run_has_measured_is_measured_once(lab: Lab) -> None:
+def test_unknown_speed_is_measured_once(lab: Lab) -> None:
     config = lab.config(features={"flow": "dis", "boxes": "motion"}, models=[])
     before = open_run(config)
     recipes = before.stages.features.values()
@@ -27,14 +27,14 @@ def test_a_speed_that_no_run_has_measured_is_measured_once(lab: Lab) -> None:
     assert all(missing.all() for missing in after.wanted().values()), "the user's store has nothing of it"
 
 
-def test_a_damaged_video_is_left_to_the_run_itself(lab: Lab) -> None:
+def test_calibration_skips_damaged_videos(lab: Lab) -> None:
     for video in lab.videos.rglob("*.mp4"):
         video.write_bytes(b"no video")
 
     assert not measure_speeds(open_run(lab.config(models=[])))
 
 
-def test_three_seconds_of_a_file_are_taken(tmp_path: Path) -> None:
+def test_first_three_seconds_of_a_file_are_copied(tmp_path: Path) -> None:
     write_video(tmp_path / "long.mp4", frames=120)
 
     with av.open(str(copy_first_seconds(tmp_path / "long.mp4", tmp_path))) as clip:
@@ -42,7 +42,7 @@ def test_three_seconds_of_a_file_are_taken(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("there", "taken"), [(10, 10), (90, CLIP_IMAGES)])
-def test_the_first_images_of_a_folder_are_taken(there: int, taken: int, tmp_path: Path) -> None:
+def test_first_images_of_a_folder_are_copied(there: int, taken: int, tmp_path: Path) -> None:
     folder = tmp_path / "images"
     folder.mkdir()
     for number in range(there):
@@ -53,7 +53,7 @@ def test_the_first_images_of_a_folder_are_taken(there: int, taken: int, tmp_path
     assert sorted(image.name for image in clip.iterdir()) == [f"{number:03}.png" for number in range(taken)]
 
 
-def test_the_waiting_process_takes_no_device(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_parent_process_acquires_no_device(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     """A GPU stays locked until its process ends, so the jobs would find none free."""
     monkeypatch.setattr(
         "features.pipeline.steps.extract_video.configure_machine", lambda *_: pytest.fail("took a device")

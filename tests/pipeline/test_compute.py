@@ -47,7 +47,7 @@ def test_features_of_a_run_are_reused_from_another_store(clip: Path, monkeypatch
     assert not list(Store("mine").artifacts())
 
 
-def test_gc_keeps_the_results_unless_told_otherwise(clip: Path) -> None:
+def test_gc_keeps_the_results_unless_keep_is_false(clip: Path) -> None:
     write_video(Path("other.mp4"), seed=1)
     for video in (clip, "other.mp4"):
         features.compute(video, flow="dis")
@@ -80,7 +80,7 @@ def test_the_callers_thread_settings_are_restored(clip: Path) -> None:
     assert (cv2.getNumThreads(), dict(os.environ)) == before
 
 
-def test_all_missing_weights_are_named_before_anything_is_computed(clip: Path) -> None:
+def test_all_missing_weights_are_listed_before_computing(clip: Path) -> None:
     with pytest.raises(WeightsUnavailable, match=r"features weights get raft\S+ yolox\S+"):
         features.compute(clip, motion="dis", flow="raft", boxes="yolo")
     assert not list(Store("store").artifacts())

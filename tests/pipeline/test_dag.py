@@ -59,9 +59,9 @@ def test_forceall_shows_the_whole_graph_after_a_run_and_writes_nothing(finished:
         return {path: path.stat().st_mtime_ns for folder in folders for path in folder.rglob("*")}
 
     before = files()
-    answer = snakemake(finished, "--dag", "--forceall", "--cores", "1", device="cuda")
-    assert answer.returncode == 0, answer.stderr
-    labels = set(re.findall(r'label = "([^"]*)"', answer.stdout))
+    result = snakemake(finished, "--dag", "--forceall", "--cores", "1", device="cuda")
+    assert result.returncode == 0, result.stderr
+    labels = set(re.findall(r'label = "([^"]*)"', result.stdout))
     assert {"flow dis, 4 videos", "cubes, 4 videos", "train lbrspr", "score lbrspr", "report"} <= labels
     assert files() == before
 
@@ -84,14 +84,14 @@ def test_a_killed_training_leaves_the_other_scores_and_the_report(lab: Lab) -> N
     assert [batch.name for batch in lab.plan(**CHAIN).batches["train"]] == ["lbrspr"], "the next run tries again"
 
 
-def test_a_failed_model_ends_snakemake_with_status_1_after_the_report(lab: Lab) -> None:
+def test_failed_model_exits_with_status_1_after_the_report(lab: Lab) -> None:
     for seed, video in enumerate(lab.videos.glob("test/*.mp4")):
         write_video(video, speed=0, seed=seed)  # no boxes, so LBR-SPR has nothing to train on
     features = {"motion": "dis", "boxes": "motion", "cubes": {"preset": "lbrspr", "with_flow": False}}
-    asked = {"features": features, "models": ["unusual", {"name": "lbrspr", "label": "broken"}]}
-    answer = snakemake(lab, "--cores", "1", asked=asked)
-    assert answer.returncode == 1
-    assert "features: model broken failed: " in answer.stderr
+    config = {"features": features, "models": ["unusual", {"name": "lbrspr", "label": "broken"}]}
+    result = snakemake(lab, "--cores", "1", asked=config)
+    assert result.returncode == 1
+    assert "features: model broken failed: " in result.stderr
     summary = (lab.folder / "work" / "summary.txt").read_text(encoding="utf-8")
     assert "broken" in summary and "Nothing failed" not in summary
     (receipt,) = lab.folder.glob("work/plans/*/receipts/evaluate/*.json")
@@ -99,8 +99,8 @@ def test_a_failed_model_ends_snakemake_with_status_1_after_the_report(lab: Lab) 
 
 
 def test_a_model_that_cannot_be_trained_stops_only_the_targets_that_need_it(lab: Lab) -> None:
-    asked = {"features": {"clips": "i3d"}, "models": ["arnet"]}
-    whole, clips = (snakemake(lab, *target, "-n", asked=asked) for target in ((), ("clips",)))
+    config = {"features": {"clips": "i3d"}, "models": ["arnet"]}
+    whole, clips = (snakemake(lab, *target, "-n", asked=config) for target in ((), ("clips",)))
     assert whole.returncode == 1 and "features: model arnet " in whole.stderr
     assert clips.returncode == 0 and "clips_batch" in clips.stdout + clips.stderr
     assert "features weights get rgb_imagenet.pt" in clips.stderr, "a dry run needs no weights, and names them"

@@ -1,4 +1,4 @@
-"""Display adjustments in a run: who gets them, and that imported annotations follow the frames."""
+"""Display adjustments in a run: which datasets get them, and how imported annotations follow the frames."""
 
 import json
 from pathlib import Path
@@ -33,7 +33,7 @@ def empty(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
 
 
 def run_imports(lab: Lab, box: list[int], joint: list[int], flow_size: tuple[int, int], **options: str) -> Any:
-    """Import a box, a pose and a flow of (4, -4) for the four frames of `test/clip`. Return those of the first one."""
+    """Import a box, a pose and a flow of (4, -4) for the four frames of `test/clip`; return the first frame's."""
     save_boxes(lab.folder / "boxes/bboxes_test_obj_det_with_motion.npy", [np.array([box], np.float32)] * 4)
     (lab.folder / "poses/test").mkdir(parents=True)
     track = {f"{frame:04d}": {"keypoints": [*joint, 0.9] * 16 + [0, 0, 0], "scores": 2.5} for frame in range(4)}
@@ -54,15 +54,15 @@ def run_imports(lab: Lab, box: list[int], joint: list[int], flow_size: tuple[int
         assert flow["flow"].shape[2:] == (48, 64)
         joints = poses.table("poses").frame(0)[0, 6:].reshape(17, 3)
         assert not joints[16].any()
-        found = boxes.table("boxes").frame(0)[0, :4].tolist(), joints[0, :2].tolist()
+        imported = boxes.table("boxes").frame(0)[0, :4].tolist(), joints[0, :2].tolist()
         vector = np.rint(flow["flow"][0][:, 0, 0]).tolist()
-    return *found, vector, _read_source_poses(library, "videos", "test/clip", lambda: lab.config(**config))
+    return *imported, vector, _read_source_poses(library, "videos", "test/clip", lambda: lab.config(**config))
 
 
-def test_imports_are_stretched_with_the_frames_and_exported_as_they_came(empty: Lab) -> None:
+def test_imports_are_stretched_with_the_frames_and_exported_unchanged(empty: Lab) -> None:
     anamorphic(empty.videos / "test/clip.mp4")
-    *found, exported = run_imports(empty, [4, 6, 20, 40], [10, 30], (48, 32))
-    assert found == [[8, 6, 40, 40], [20, 30], [8, -4]]
+    *imported, exported = run_imports(empty, [4, 6, 20, 40], [10, 30], (48, 32))
+    assert imported == [[8, 6, 40, 40], [20, 30], [8, -4]]
     assert exported.keypoints[0, 0, :2].tolist() == [10, 30]
 
 

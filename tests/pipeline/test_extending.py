@@ -1,4 +1,4 @@
-"""The examples of docs/development/plugins.md run, registered and named in a config as that page says."""
+"""The examples in docs/development/plugins.md run when registered and configured as described there."""
 
 import re
 import tomllib
@@ -24,14 +24,14 @@ walk 3.mp4,test,14,,
 
 
 def block(project: Path, language: str) -> str:
-    """The only code block of a language on the page."""
-    (found,) = re.findall(rf"```{language}\n(.*?)```", (project / "docs/development/plugins.md").read_text(), re.DOTALL)
-    return str(found)
+    """Return the page's only code block in a language."""
+    (code,) = re.findall(rf"```{language}\n(.*?)```", (project / "docs/development/plugins.md").read_text(), re.DOTALL)
+    return str(code)
 
 
 @pytest.fixture
 def examples(project: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    """A package with the entry points of the page is installed."""
+    """Install a package with the page's entry points."""
     groups = tomllib.loads(block(project, "toml"))["project"]["entry-points"]
     monkeypatch.syspath_prepend(install(tmp_path / "installed", groups))
     registry._plugin_entries.cache_clear()
@@ -41,7 +41,7 @@ def examples(project: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> 
 
 @pytest.fixture
 def listed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
-    """Videos of somebody who walks, and one of somebody who runs."""
+    """Three videos of a person walking and one of a person running."""
     monkeypatch.chdir(tmp_path)
     lab = Lab(tmp_path)
     for seed, name in enumerate(("walk 1", "walk 2", "walk 3", "run")):
@@ -51,7 +51,7 @@ def listed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
 
 
 @pytest.mark.usefixtures("examples")
-def test_data_set_backend_feature_and_model_run_to_a_figure(project: Path, listed: Lab) -> None:
+def test_plugin_dataset_backend_feature_and_model_run_end_to_end(project: Path, listed: Lab) -> None:
     config = yaml.safe_load(block(project, "yaml"))
     plan = listed.run(**config)
     assert {"flow", "speed", "train", "score", "evaluate"} <= set(computed(plan))
@@ -60,7 +60,7 @@ def test_data_set_backend_feature_and_model_run_to_a_figure(project: Path, liste
 
 
 @pytest.mark.usefixtures("examples")
-def test_a_list_that_is_none_is_refused(listed: Lab) -> None:
+def test_video_list_with_wrong_columns_is_rejected(listed: Lab) -> None:
     (listed.videos / "videos.csv").write_text("video,label\na.mp4,1\n")
     with pytest.raises(DatasetError, match=r"videos\.csv: expected columns path,split,frames,first,last"):
         find("dataset", "listed")(listed.videos, listed.folder).videos()

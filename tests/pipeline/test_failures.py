@@ -1,4 +1,4 @@
-"""A video that cannot be used stops nobody else."""
+"""An unusable video does not stop the others."""
 
 import json
 from pathlib import Path
@@ -31,19 +31,19 @@ def run_with_a_broken_video(tmp_path_factory: pytest.TempPathFactory) -> tuple[L
 
 @pytest.fixture
 def ran(run_with_a_broken_video: tuple[Lab, Plan], monkeypatch: pytest.MonkeyPatch) -> Lab:
-    """A lab after a run in which one video could not be decoded. Tests may plan in it, and leave it as it is."""
+    """A lab after a run with one undecodable video. Tests may plan in it but must not modify it."""
     monkeypatch.chdir(run_with_a_broken_video[0].folder)
     return run_with_a_broken_video[0]
 
 
-def test_an_undecodable_video_is_recorded_and_the_others_go_on(run_with_a_broken_video: tuple[Lab, Plan]) -> None:
+def test_undecodable_video_is_recorded_and_the_others_continue(run_with_a_broken_video: tuple[Lab, Plan]) -> None:
     plan = run_with_a_broken_video[1]
     assert computed(plan)["cubes"] == ["test/fußgänger", "test/läufer", "train/walk 0", "train/walk 1"]
     index = [receipt for receipt in read_receipts(plan.folder) if receipt.rule == "index"]
     assert [name for receipt in index for name in receipt.failed] == ["test/broken"]
 
 
-def test_a_recorded_failure_is_not_tried_again(ran: Lab) -> None:
+def test_recorded_failure_is_not_retried(ran: Lab) -> None:
     assert planned(ran.plan()) == {}
 
 
@@ -60,11 +60,11 @@ def test_a_video_that_cannot_be_decoded_is_listed_as_failed(ran: Lab, capsys: py
     assert listed["test/broken"] == {"failed"} and listed["test/läufer"] == {"there"}
 
 
-def test_a_failure_is_tried_again_on_request(finished: Lab) -> None:
-    asked = open_run(finished.config())
-    store, key = asked.store, asked.keys["flow"][0]
+def test_failure_is_retried_on_request(finished: Lab) -> None:
+    run = open_run(finished.config())
+    store, key = run.store, run.keys["flow"][0]
     store.find("flow", key).unlink()
-    store.fail("flow", key, "the GPU fell over", name=asked.videos[0].id)
+    store.fail("flow", key, "the GPU fell over", name=run.videos[0].id)
     assert "flow" not in planned(finished.plan())
     assert planned(finished.plan(retry="failed"))["flow"] == 1
 
@@ -73,19 +73,19 @@ def test_an_undecodable_video_is_read_again_on_request(ran: Lab) -> None:
     assert planned(ran.plan(retry="failed"))["index"] == 1
 
 
-def test_a_dry_run_with_retry_forgets_nothing(ran: Lab) -> None:
+def test_dry_run_with_retry_keeps_the_failure_records(ran: Lab) -> None:
     ran.plan(retry="failed")
     assert planned(ran.plan()) == {}
 
 
-def test_a_mended_video_is_new_content_and_computed(lab: Lab) -> None:
+def test_repaired_video_is_computed_as_new_content(lab: Lab) -> None:
     path = broken(lab)
     lab.run()
     write_video(path, seed=4)
     assert computed(lab.run())["cubes"] == ["test/broken"]
 
 
-def test_labels_for_another_number_of_frames_stop_the_run_before_the_first_feature(lab: Lab) -> None:
+def test_label_length_mismatch_stops_the_run_before_extraction(lab: Lab) -> None:
     (lab.videos / "labels" / "test").mkdir(parents=True)
     (lab.videos / "labels" / "test" / "läufer.csv").write_text("\n".join("01" * 20))
     with pytest.raises(DatasetError, match=r"läufer.*14.*40|läufer.*40.*14"):
@@ -93,7 +93,7 @@ def test_labels_for_another_number_of_frames_stop_the_run_before_the_first_featu
     assert not list((lab.folder / "store" / "objects").glob("*/*"))
 
 
-def test_a_plan_that_cannot_fit_on_the_disk_is_refused(finished: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_plan_that_exceeds_the_disk_space_is_rejected(finished: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     usage = type("Usage", (), {"total": 10, "used": 9, "free": 1})
     monkeypatch.setattr("shutil.disk_usage", lambda path: usage)
     flow = next((finished.folder / "store" / "objects").glob("*/*.flow.zarr.zip"))

@@ -1,4 +1,4 @@
-"""Both file formats from the videos to the report, alone and mixed; and a reader in another process."""
+"""Both file formats end to end, alone and mixed, and reading from another process."""
 
 import os
 import subprocess
@@ -29,7 +29,7 @@ def suffixes(lab: Lab) -> set[str]:
     return {path.name.split(".", 2)[2] for path in (lab.folder / "store" / "objects").glob("*/*")}
 
 
-def test_an_hdf5_store_serves_a_whole_run_and_a_second_one_computes_nothing(lab: Lab) -> None:
+def test_hdf5_store_serves_a_full_run_and_a_rerun_computes_nothing(lab: Lab) -> None:
     first = lab.run(format="hdf5")
     assert set(computed(first)) == {"index", "flow", "boxes", "cubes", "train", "score", "evaluate"}
     assert suffixes(lab) == {"h5"}
@@ -51,7 +51,7 @@ def test_the_content_of_an_artifact_is_the_same_in_both_formats(finished: Lab) -
                 assert one.meta["digest"] == other.meta["digest"], kind
 
 
-def test_another_format_computes_nothing_anew_and_is_used_for_what_is_new(finished: Lab) -> None:
+def test_changed_format_applies_only_to_new_artifacts(finished: Lab) -> None:
     assert planned(finished.plan(format="hdf5")) == {}
     write_video(finished.videos / "test" / "läufer.mp4", speed=1, seed=9)
     again = computed(finished.run(format="hdf5"))
@@ -63,10 +63,10 @@ def test_another_format_computes_nothing_anew_and_is_used_for_what_is_new(finish
 @pytest.mark.parametrize("form", ["zarr", "hdf5"])
 def test_another_process_reads_by_name_and_loads_nothing_heavy(lab: Lab, form: str) -> None:
     lab.run(format=form, features={"flow": "dis", "boxes": "motion"}, models=[])
-    words = [sys.executable, "-c", READER, str(lab.folder / "store")]
-    answer = subprocess.run(words, cwd="/", env={**os.environ, "PYTHONUTF8": "1"}, capture_output=True, text=True)
-    assert answer.returncode == 0, answer.stderr
-    *videos, heavy = answer.stdout.splitlines()
+    command = [sys.executable, "-c", READER, str(lab.folder / "store")]
+    result = subprocess.run(command, cwd="/", env={**os.environ, "PYTHONUTF8": "1"}, capture_output=True, text=True)
+    assert result.returncode == 0, result.stderr
+    *videos, heavy = result.stdout.splitlines()
     assert heavy == "[]"
     assert videos == [
         f"{video} 2 2 72 96 float32 14" for video in ("train/walk 0", "train/walk 1", "test/fußgänger", "test/läufer")

@@ -1,4 +1,4 @@
-"""How frames are stored: without loss they change no key and no number, as JPEG they are other frames."""
+"""Frame codecs: lossless storage changes no key or value, whereas JPEG frames are different frames."""
 
 from pathlib import Path
 from typing import Any
@@ -20,12 +20,12 @@ def with_frames(frames: Any) -> dict[str, Any]:
 
 
 def keys(lab: Lab, **changes: Any) -> dict[str, list[str]]:
-    """Kind -> keys of all videos."""
+    """Return the keys of all videos, by kind."""
     state = open_run(lab.config(**changes))
     return {kind: list(state.keys[kind]) for kind in KINDS}
 
 
-def same_numbers(first: Artifact, second: Artifact) -> bool:
+def same_values(first: Artifact, second: Artifact) -> bool:
     return first.names == second.names and all(
         first.raw(name)[:].tobytes() == second.raw(name)[:].tobytes() for name in first.names
     )
@@ -38,7 +38,7 @@ def label(lab: Lab, video: str, labels: list[int]) -> None:
 
 
 def evaluation(lab: Lab, plan: Plan) -> Artifact:
-    """The evaluation that a run left behind, found by its only file."""
+    """Open the only evaluation in the store."""
     (file,) = (lab.folder / "store" / "objects").glob("*/*.evaluation.*")
     return open_run(plan.config).store.open("evaluation", file.name.split(".")[0])
 
@@ -47,7 +47,7 @@ def test_lossless_frames_change_no_key(finished: Lab) -> None:
     assert keys(finished, **with_frames("lossless")) == keys(finished, **with_frames("native"))
 
 
-def test_storing_lossless_frames_later_computes_the_frames_alone(finished: Lab) -> None:
+def test_storing_lossless_frames_later_computes_only_the_frames(finished: Lab) -> None:
     assert set(planned(finished.plan(**with_frames("lossless")))) == {"frames", "evaluate"}
 
 
@@ -59,18 +59,18 @@ def test_features_of_stored_frames_equal_those_of_decoded_ones(finished: Lab) ->
     for kind, listed in keys(finished, **elsewhere).items():
         for key in listed:
             with decoded.open(kind, key) as first, stored.open(kind, key) as second:
-                assert same_numbers(first, second), kind
+                assert same_values(first, second), kind
                 assert first.meta["digest"] == second.meta["digest"]
 
 
 @pytest.mark.parametrize("quality", [{}, {"quality": 80}])
-def test_jpeg_frames_are_other_frames(finished: Lab, quality: dict[str, int]) -> None:
+def test_jpeg_frames_change_all_keys(finished: Lab, quality: dict[str, int]) -> None:
     other = keys(finished, **with_frames({"codec": "jpeg", **quality}))
     native = keys(finished, **with_frames("native"))
     assert all(not set(other[kind]) & set(native[kind]) for kind in KINDS)
 
 
-def test_what_stands_on_jpeg_frames_waits_for_them(lab: Lab) -> None:
+def test_features_of_jpeg_frames_depend_on_the_frames_job(lab: Lab) -> None:
     plan = lab.plan(**with_frames("jpeg"))
     assert planned(plan)["frames"] == 4
     assert all("frames" in plan.reads[kind] for kind in KINDS)
@@ -79,10 +79,10 @@ def test_what_stands_on_jpeg_frames_waits_for_them(lab: Lab) -> None:
 def test_a_run_over_jpeg_frames_reads_the_stored_frames(lab: Lab) -> None:
     plan = lab.run(**with_frames("jpeg"))
     assert computed(plan)["cubes"] == VIDEOS
-    asked = open_run(plan.config)
-    with asked.store.open("flow", asked.keys["flow"][0]) as flow:
+    run = open_run(plan.config)
+    with run.store.open("flow", run.keys["flow"][0]) as flow:
         assert set(flow.meta["inputs"]) == {"source", "frames"}
-        assert flow.meta["inputs"]["frames"] == asked.keys["frames"][0]
+        assert flow.meta["inputs"]["frames"] == run.keys["frames"][0]
 
 
 MODEL = {"name": "lbrspr", "mode": "test", "epochs": 1, "batch": 8}
@@ -92,17 +92,17 @@ MODEL = {"name": "lbrspr", "mode": "test", "epochs": 1, "batch": 8}
     ("frames", "count", "models"),
     [({"every": 3}, 5, [MODEL]), ({"fps": 10}, 6, []), ({"fps": 10, "codec": "lossless", "max_side": 48}, 6, [])],
 )
-def test_a_sampling_policy_holds_from_the_frames_to_the_curves(
+def test_sampling_policy_applies_from_frames_to_score_curves(
     lab: Lab, frames: dict[str, Any], count: int, models: list[dict[str, Any]]
 ) -> None:
-    """The videos have 14 frames at 25 per second; labels are for all of them."""
+    """The videos have 14 frames at 25 fps, and the labels cover all 14."""
     label(lab, "test/läufer", [0] * 6 + [1] * 8)
     plan = lab.run(features={"frames": frames, **FEATURES}, models=models)
-    asked = open_run(plan.config)
-    row = [video.id for video in asked.videos].index("test/läufer")
-    with asked.store.open("flow", asked.keys["flow"][row]) as flow:
+    run = open_run(plan.config)
+    row = [video.id for video in run.videos].index("test/läufer")
+    with run.store.open("flow", run.keys["flow"][row]) as flow:
         assert flow["flow"].shape[0] == count - 1
-    with asked.store.open("boxes", asked.keys["boxes"][row]) as boxes:
+    with run.store.open("boxes", run.keys["boxes"][row]) as boxes:
         assert boxes.table("boxes").frames == count
     with evaluation(lab, plan) as result:
         assert result["video_offsets"][:].tolist() == [0, count, 2 * count]
@@ -114,17 +114,17 @@ def test_labels_are_sampled_with_the_frames(lab: Lab, frames: dict[str, Any], ke
     labels = [0, 0, 0, 1, 1, 0, 0, 1, 1, 0, 1, 0, 1, 1]
     label(lab, "test/läufer", labels)
     with evaluation(lab, lab.run(features={"frames": frames, "boxes": "motion"}, models=[])) as result:
-        offsets, found = result["video_offsets"][:], result["labels"][:]
-    assert found[offsets[0] : offsets[1]].tolist() == [-1] * len(kept)
-    assert found[offsets[1] : offsets[2]].tolist() == [labels[number] for number in kept]
+        offsets, sampled = result["video_offsets"][:], result["labels"][:]
+    assert sampled[offsets[0] : offsets[1]].tolist() == [-1] * len(kept)
+    assert sampled[offsets[1] : offsets[2]].tolist() == [labels[number] for number in kept]
 
 
-def test_frames_cut_down_while_decoding_have_features_of_their_size(lab: Lab) -> None:
+def test_features_of_downscaled_frames_have_the_downscaled_size(lab: Lab) -> None:
     plan = lab.run(**with_frames({"max_side": 48}))
-    asked = open_run(plan.config)
-    with asked.store.open("flow", asked.keys["flow"][0]) as flow:
+    run = open_run(plan.config)
+    with run.store.open("flow", run.keys["flow"][0]) as flow:
         assert flow["flow"].shape == (13, 2, 36, 48)
-    with asked.store.open("boxes", asked.keys["boxes"][0]) as boxes:
+    with run.store.open("boxes", run.keys["boxes"][0]) as boxes:
         assert boxes.table("boxes").values[:, 2].max() <= 48
 
 

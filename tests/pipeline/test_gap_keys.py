@@ -10,7 +10,7 @@ import pytest
 from features.pipeline.run_loader import open_run
 from tests.support.lab import Lab
 
-ASKED: dict[str, Any] = {"features": {"boxes": "motion", "tracks": {"of": "boxes"}}, "models": []}
+CONFIG: dict[str, Any] = {"features": {"boxes": "motion", "tracks": {"of": "boxes"}}, "models": []}
 
 
 def test_only_a_video_with_a_gap_has_a_new_key(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -21,8 +21,8 @@ def test_only_a_video_with_a_gap_has_a_new_key(tmp_path: Path, monkeypatch: pyte
         for number in range(40):
             frame = np.full((48, 64, 3), number + skipped % 7, np.uint8)
             cv2.imwrite(str(lab.videos / name / f"{number + skipped * (number > 19):04}.png"), frame)
-    lab.run(**ASKED)
-    run = open_run(lab.config(**ASKED))
+    lab.run(**CONFIG)
+    run = open_run(lab.config(**CONFIG))
     assert run.present["tracks"].all()
     released = [run.stages.keys(source, {})["tracks"] for source in run.videos.digests]
     assert [old != new for old, new in zip(released, run.keys["tracks"], strict=True)] == [True, False, False]

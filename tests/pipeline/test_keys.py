@@ -1,7 +1,7 @@
-"""The keys of everything that is computed, held equal: a user's store must stay of use after any change of the code.
+"""Golden keys of everything that is computed: existing stores must stay valid after any code change.
 
-A recipe whose numbers change gets a new `version`; then, and only then, its keys here change too: write them anew with
-`python -m tests.pipeline.test_keys`.
+A recipe whose output changes gets a new `version`. Only then do its keys change here; regenerate them with `python -m
+tests.pipeline.test_keys`.
 """
 
 import json
@@ -26,11 +26,11 @@ from features.video.rate import DEFAULT_FPS
 from tests.support.lab import Lab
 
 GOLDEN = Path(__file__).parent.parent / "golden" / "keys"
-KEPT, CONTENTS = GOLDEN / "keys.json", GOLDEN / "contents.json"
+KEYS, CONTENTS = GOLDEN / "keys.json", GOLDEN / "contents.json"
 MOTION = {"flow": "dis", "boxes": "motion"}
 PEOPLE = {"poses": "import", "tracks": "import"}
-# What is asked for, with all that it needs -> features and models of a config for plaza.
-ASKED: dict[str, tuple[dict[str, Any], list[dict[str, Any]]]] = {
+# Case name -> features (with their dependencies) and models of a plaza config.
+CASES: dict[str, tuple[dict[str, Any], list[dict[str, Any]]]] = {
     "frames lossless": ({"frames": "lossless", **MOTION}, []),
     "frames jpeg": ({"frames": "jpeg", **MOTION}, []),
     "frames every 2": ({"frames": {"every": 2}, **MOTION}, []),
@@ -58,7 +58,7 @@ ASKED: dict[str, tuple[dict[str, Any], list[dict[str, Any]]]] = {
 
 
 def keys(config: Config) -> dict[str, Any]:
-    """Kind -> keys of two videos; and the keys of models, scores and evaluation. Nothing is computed."""
+    """Return the keys of the features, models, scores and evaluation, without computing anything."""
     dataset = open_dataset(config)
     stages = resolve(config, dataset.name)
     videos = [video for video in list_videos(config, dataset, stages) if video.id.endswith("1")]
@@ -66,34 +66,34 @@ def keys(config: Config) -> dict[str, Any]:
     digests = [f"{row + 1:064x}" for row in range(count)]
     size = np.full(count, 64)
     files = {role: [NO_FILE_DIGEST] * count for role in stages.roles}
-    known = RunVideos(videos, digests, [""] * count, size, size, size, np.full(count, DEFAULT_FPS), files)
-    run = build_run(config, "", dataset, stages, Store(config.store[0], create=True), known)
-    found: dict[str, Any] = {kind: listed[0] for kind, listed in run.keys.items()}
-    found |= {f"model {stage.label}": run.model_key(stage) for stage in stages.models}
-    found |= {f"scores {stage.label}": run.scores_key(stage) for stage in stages.models}
-    return found | {"evaluation": evaluation_key(run)}
+    run_videos = RunVideos(videos, digests, [""] * count, size, size, size, np.full(count, DEFAULT_FPS), files)
+    run = build_run(config, "", dataset, stages, Store(config.store[0], create=True), run_videos)
+    by_name: dict[str, Any] = {kind: listed[0] for kind, listed in run.keys.items()}
+    by_name |= {f"model {stage.label}": run.model_key(stage) for stage in stages.models}
+    by_name |= {f"scores {stage.label}": run.scores_key(stage) for stage in stages.models}
+    return by_name | {"evaluation": evaluation_key(run)}
 
 
 def all_keys(folder: Path) -> Iterator[tuple[str, dict[str, Any]]]:
-    for name, (features, models) in ASKED.items():
+    for name, (features, models) in CASES.items():
         config = {"dataset": {"name": "plaza", "abnormal": 3}, "store": folder / "store", "work": folder / "work"}
         yield name, keys(read_config({**config, "features": features, "models": models}))
 
 
 def contents(folder: Path) -> dict[str, str]:
-    """Kind -> digest of what is stored of a small video. Whole numbers alone are computed: every processor agrees."""
+    """Return a small video's content digests by kind. Only integers are computed, so all CPUs agree."""
     lab = Lab(folder)
     video = lab.videos / "test" / "square"
     video.mkdir(parents=True)
     y, x = np.indices((64, 96))
     for number in range(8):
         inside = (abs(x - 20 - 6 * number) < 8) & (abs(y - 30) < 12)
-        picture = np.stack([(7 * x + 3 * y) % 64, (5 * x) % 64, (3 * y) % 64], axis=-1) + 150 * inside[..., None]
-        cv2.imwrite(str(video / f"{number:03d}.png"), picture.astype(np.uint8))
+        frame = np.stack([(7 * x + 3 * y) % 64, (5 * x) % 64, (3 * y) % 64], axis=-1) + 150 * inside[..., None]
+        cv2.imwrite(str(video / f"{number:03d}.png"), frame.astype(np.uint8))
     features = {"frames": "lossless", "boxes": "motion", "cubes": {"preset": "vec", "with_flow": False}}
     lab.run(features=features, models=[])
-    made = open_run(lab.config(features=features, models=[]))
-    return {kind: made.store.open(kind, key).meta["digest"] for kind, (key,) in made.keys.items()}
+    run = open_run(lab.config(features=features, models=[]))
+    return {kind: run.store.open(kind, key).meta["digest"] for kind, (key,) in run.keys.items()}
 
 
 def test_no_content_has_changed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -102,12 +102,12 @@ def test_no_content_has_changed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch)
 
 
 def test_no_key_has_changed(tmp_path: Path) -> None:
-    assert dict(all_keys(tmp_path)) == json.loads(KEPT.read_text())
+    assert dict(all_keys(tmp_path)) == json.loads(KEYS.read_text())
 
 
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as folder:
-        KEPT.parent.mkdir(exist_ok=True)
-        KEPT.write_text(json.dumps(dict(all_keys(Path(folder))), indent=1) + "\n")
+        KEYS.parent.mkdir(exist_ok=True)
+        KEYS.write_text(json.dumps(dict(all_keys(Path(folder))), indent=1) + "\n")
     with tempfile.TemporaryDirectory() as folder:
         CONTENTS.write_text(json.dumps(contents(Path(folder)), indent=1) + "\n")

@@ -1,4 +1,4 @@
-"""A whole run of models that learn from masks: cross-validated, judged by cells, and shown."""
+"""A full run of mask-supervised models: cross-validation, cell-level evaluation and the report."""
 
 import numpy as np
 import pytest
@@ -10,7 +10,7 @@ from features.store.store import Store
 from tests.support.lab import Lab, computed, write_video
 
 FRAMES = 14
-ASKED = {
+CONFIG = {
     "features": {"flow": "dis", "cells": "grid", "maps": {"weights": "random"}},
     "models": [
         {"name": "gru", "folds": 2, "steps": 3, "frames": 4, "hidden": 8},
@@ -24,12 +24,12 @@ ASKED = {
 def lab(tmp_path, monkeypatch) -> Lab:
     """Four test videos. In each a square is abnormal from frame 5 on."""
     monkeypatch.chdir(tmp_path)
-    found = Lab(tmp_path)
-    (found.videos / "labels/test").mkdir(parents=True)
+    lab = Lab(tmp_path)
+    (lab.videos / "labels/test").mkdir(parents=True)
     for number in range(4):
-        write_video(found.videos / "test" / f"{number}.mp4", FRAMES, speed=4, seed=number)
-        write_masks(found, number, first=5)
-    return found
+        write_video(lab.videos / "test" / f"{number}.mp4", FRAMES, speed=4, seed=number)
+        write_masks(lab, number, first=5)
+    return lab
 
 
 def write_masks(lab: Lab, number: int, first: int) -> None:
@@ -46,16 +46,19 @@ def result(lab: Lab) -> Evaluation:
         return Evaluation.from_json(artifact.meta["statistics"]["result"])
 
 
-def test_models_that_learn_from_masks_are_cross_validated_and_shown(lab: Lab, capsys) -> None:
-    lab.run(**ASKED)
-    found = result(lab)
+def test_mask_supervised_models_are_cross_validated_and_reported(lab: Lab, capsys) -> None:
+    lab.run(**CONFIG)
+    evaluation = result(lab)
     assert (
-        "cross-validated with 2 folds: each video was scored by a model not trained" in found.row("gru", "raw").notes[0]
+        "cross-validated with 2 folds: each video was scored by a model not trained"
+        in evaluation.row("gru", "raw").notes[0]
     )
-    assert "the same videos that it is evaluated on: the results do not predict" in found.row("cells", "raw").notes[0]
-    places = {place.system: place.metrics for place in found.places}
-    assert places.keys() >= {"gru", "cells", "everything abnormal"}
-    assert places["cells"]["cell_ap"].value > 0.5 > places["everything abnormal"]["cell_ap"].value
+    assert (
+        "the same videos that it is evaluated on: the results do not predict" in evaluation.row("cells", "raw").notes[0]
+    )
+    localization = {place.system: place.metrics for place in evaluation.places}
+    assert localization.keys() >= {"gru", "cells", "everything abnormal"}
+    assert localization["cells"]["cell_ap"].value > 0.5 > localization["everything abnormal"]["cell_ap"].value
     page = (lab.folder / "work/report.html").read_text(encoding="utf-8")
     assert "White outline: ground truth." in page and "Cell AP" in page
 
@@ -65,11 +68,11 @@ def test_models_that_learn_from_masks_are_cross_validated_and_shown(lab: Lab, ca
     assert main(["runs", "--metric", "f2"]) == 2
     assert "the table has no metric 'f2'; available: micro_auc" in capsys.readouterr().err
 
-    assert not computed(lab.run(**ASKED))
+    assert not computed(lab.run(**CONFIG))
     write_masks(lab, 0, first=7)
-    assert computed(lab.run(**ASKED)).keys() == {"train", "score", "evaluate"}
+    assert computed(lab.run(**CONFIG)).keys() == {"train", "score", "evaluate"}
 
 
-def test_without_folds_there_is_no_labelled_video_to_learn_from(lab: Lab) -> None:
+def test_without_folds_there_is_no_labelled_training_video(lab: Lab) -> None:
     with pytest.raises(ConfigError, match=r"cells needs videos with frame labels or masks in train, .* set folds: 4"):
-        lab.plan(**ASKED | {"models": [{"name": "cells"}]})
+        lab.plan(**CONFIG | {"models": [{"name": "cells"}]})

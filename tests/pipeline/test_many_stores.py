@@ -13,7 +13,7 @@ from tests.support.lab import Lab, computed, planned
 
 @pytest.fixture
 def mine(finished: Lab) -> Lab:
-    """A lab whose old store is read only, as far as this user is concerned."""
+    """A lab whose previous store is treated as read-only."""
     shutil.move(finished.folder / "store", finished.folder / "lab")
     shutil.rmtree(finished.folder / "work")
     return finished
@@ -51,7 +51,7 @@ def test_only_what_no_store_has_is_computed_and_goes_to_the_first(mine: Lab) -> 
     assert planned(mine.plan(store=stores(mine))) == {}
 
 
-def test_a_damaged_artifact_of_another_store_is_replaced_by_a_copy_of_ones_own(mine: Lab) -> None:
+def test_damaged_artifact_in_another_store_is_recomputed_into_the_first(mine: Lab) -> None:
     flow = next((mine.folder / "lab" / "objects").glob("*/*.flow.*"))
     flow.write_bytes(flow.read_bytes()[:-40])
     for scores in (mine.folder / "lab" / "objects").glob("*/*.cubes.*"):
@@ -65,7 +65,7 @@ def test_a_damaged_artifact_of_another_store_is_replaced_by_a_copy_of_ones_own(m
     assert planned(mine.plan(store=stores(mine))) == {}
 
 
-def test_damaged_scores_of_another_store_are_made_again_by_the_next_run(mine: Lab) -> None:
+def test_damaged_scores_in_another_store_are_recomputed_by_the_next_run(mine: Lab) -> None:
     (scores,) = (mine.folder / "lab" / "objects").glob("*/*.scores.*")
     scores.write_bytes(scores.read_bytes()[:-40])
     with pytest.raises(StoreError, match="has been discarded; run snakemake again"):
@@ -74,11 +74,11 @@ def test_damaged_scores_of_another_store_are_made_again_by_the_next_run(mine: La
     assert artifacts(mine.folder / "mine") == {"scores"}
 
 
-def test_a_second_store_that_is_not_there_stops_the_plan(mine: Lab) -> None:
+def test_missing_second_store_stops_planning(mine: Lab) -> None:
     with pytest.raises(StoreError, match=r"no feature store at .*nowhere"):
         mine.plan(store=[mine.folder / "mine", mine.folder / "nowhere"])
 
 
-def test_a_config_without_any_store_is_refused() -> None:
+def test_config_without_a_store_is_rejected() -> None:
     with pytest.raises(ConfigError, match="config key 'store': expected one or more folders"):
         read_config({"store": []})

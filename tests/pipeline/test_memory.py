@@ -1,4 +1,4 @@
-"""Memory stays bounded, however long a video is: its frames are decoded, stored, read and computed as they come."""
+"""Memory is bounded for any video length, because frames are streamed through every step."""
 
 from pathlib import Path
 
@@ -7,8 +7,8 @@ import pytest
 from tests.support.memory import MB, Peak, watched, write_long_video
 
 RULES = ("index", "survey", "frames", "flow", "boxes")
-# The jobs of one run up to boxes, in a process of their own. The block of frames that is stored at a time may be made
-# smaller: until that, and the decoder's ring of two blocks, have filled once, memory grows with a video's length.
+# Runs the jobs up to boxes in a separate process. The block of frames stored at a time can be reduced, because memory
+# grows with video length until that block and the decoder's two-block ring buffer have filled once.
 JOBS = """
 import sys
 from pathlib import Path
@@ -23,7 +23,7 @@ for rule in sys.argv[3:]:
 
 
 def peak_memory(project: Path, folder: Path, frames: int, block_bytes: int = 0) -> Peak:
-    """What the jobs of one video of this length hold at most."""
+    """Return the peak memory of the jobs for one video of this length."""
     write_long_video(folder / "videos" / "test" / "long.mp4", frames)
     peak, output = watched(project, JOBS, str(folder), str(block_bytes), *RULES)
     assert output.split() == [word for rule in RULES for word in (rule, str(frames))]
@@ -32,7 +32,7 @@ def peak_memory(project: Path, folder: Path, frames: int, block_bytes: int = 0) 
 
 @pytest.mark.slow
 def test_a_video_three_times_as_long_takes_no_more_memory(project: Path, tmp_path: Path) -> None:
-    """The decoder reads some seconds ahead, so its share is bounded, but not yet full after a few hundred frames."""
+    """The decoder's read-ahead buffer is bounded, but is not yet full after a few hundred frames."""
     short, long = (peak_memory(project, tmp_path / str(frames), frames, 4 * MB) for frames in (300, 900))
     print(f"peak memory: {short} for 300 frames, {long} for 900")
     assert long.total < 700 * MB

@@ -1,4 +1,4 @@
-"""What a run says of its scores, with labels and without, and of its progress."""
+"""What a run reports about its scores, with and without labels, and about its progress."""
 
 import logging
 import re
@@ -26,13 +26,13 @@ def test_scores_without_labels_are_results(finished: Lab) -> None:
     assert set(re.findall(r"(test/\w+), 0:00\.\d", text)) == {"test/fußgänger", "test/läufer"}
 
 
-def test_what_the_page_says_of_labels_gives_figures(finished: Lab) -> None:
+def test_labels_placed_as_the_report_suggests_give_metrics(finished: Lab) -> None:
     write_labels(finished, fußgänger="0" * 7 + "1" * 7)
     finished.run()
     assert "lbrspr has a micro AUC of" in page_text(finished)
 
 
-def test_a_video_of_abnormal_frames_alone_says_why_it_has_no_auc(finished: Lab) -> None:
+def test_report_explains_undefined_auc_of_an_all_abnormal_video(finished: Lab) -> None:
     write_labels(finished, fußgänger="0" * 7 + "1" * 7, läufer="1" * 14)
     finished.run()
     text = page_text(finished)
@@ -40,7 +40,7 @@ def test_a_video_of_abnormal_frames_alone_says_why_it_has_no_auc(finished: Lab) 
     assert "no reason given" not in text
 
 
-def test_where_every_figure_is_undefined_the_page_says_why(finished: Lab) -> None:
+def test_report_explains_when_every_metric_is_undefined(finished: Lab) -> None:
     write_labels(finished, fußgänger="1" * 14, läufer="1" * 14)
     finished.run()
     text = page_text(finished)
@@ -49,13 +49,13 @@ def test_where_every_figure_is_undefined_the_page_says_why(finished: Lab) -> Non
 
 
 @pytest.mark.parametrize("frames", ["native", {"every": 3}])
-def test_progress_ends_where_the_frames_do(
+def test_progress_ends_at_the_frame_count(
     lab: Lab, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture, frames: object
 ) -> None:
-    monkeypatch.setattr(BatchProgress.__init__, "__defaults__", (0.0, None))  # says every step
+    monkeypatch.setattr(BatchProgress.__init__, "__defaults__", (0.0, None))  # log every update
     with caplog.at_level(logging.INFO, "features"):
         lab.run(features={"frames": frames, "flow": "dis"}, models=[], batch=4)
-    said = [match for match in (re.match(r"(\d+) of (\d+) frames", text) for text in caplog.messages) if match]
-    assert all(int(match[1]) <= int(match[2]) for match in said)
-    # The last line of the index, and that of the flow; nothing was known of the videos when the run was planned.
-    assert [match[0] for match in said].count("56 of 56 frames") == 2
+    matches = [match for match in (re.match(r"(\d+) of (\d+) frames", text) for text in caplog.messages) if match]
+    assert all(int(match[1]) <= int(match[2]) for match in matches)
+    # The last lines of the index and flow jobs. The videos' lengths were unknown at planning time.
+    assert [match[0] for match in matches].count("56 of 56 frames") == 2

@@ -1,4 +1,4 @@
-"""Names in the store after whole runs: each config of each project keeps its own, each folder has one."""
+"""Names in the store after full runs: each project's config keeps its own, and each folder has one."""
 
 import shutil
 from collections.abc import Mapping
@@ -17,12 +17,12 @@ from tests.support.lab import Lab, write_video
 
 
 def boxes(threshold: int) -> Mapping[str, Any]:
-    """A config of boxes alone; 25 is the preset's own threshold."""
+    """Return a config with only boxes; 25 is the preset's default threshold."""
     return {"features": {"boxes": {"preset": "motion", "motion": {"threshold": threshold}}}, "models": []}
 
 
 def threshold(library: Any, *name: str, **recipe: Any) -> int:
-    """The threshold that the boxes of a name were found with."""
+    """Return the threshold that the named boxes were computed with."""
     with library.read(*name, "boxes", **recipe) as artifact:
         return int(artifact.meta["recipe"]["parameters"]["motion"]["parameters"]["threshold"])
 
@@ -40,7 +40,7 @@ def test_a_second_config_leaves_the_names_of_the_first_alone(lab: Lab) -> None:
         assert {("boxes", key) for key in open_run(plan.config).keys["boxes"]} <= used, "it may be collected"
 
 
-def test_what_a_config_asked_for_before_it_was_changed_stays_in_use_and_is_read_by_its_recipe(lab: Lab) -> None:
+def test_artifacts_of_an_edited_config_stay_in_use_and_are_read_by_recipe(lab: Lab) -> None:
     former = open_run(lab.run(**boxes(25)).config).keys["boxes"]
     lab.run(**boxes(90))
     video = ("videos", "test/läufer")
@@ -62,7 +62,7 @@ def test_a_run_that_has_nothing_to_compute_repairs_the_names(lab: Lab) -> None:
     assert not lab.plan(**boxes(25)).batches
 
 
-def test_a_folder_is_called_like_itself_or_as_the_config_says(
+def test_dataset_is_named_after_its_folder_or_by_the_config(
     lab: Lab, capsys: pytest.CaptureFixture[str], tmp_path: Path
 ) -> None:
     run = commands(capsys)
@@ -80,7 +80,7 @@ def test_a_folder_is_called_like_itself_or_as_the_config_says(
     assert run("show", "lobby/test/läufer/boxes")[0] == run("why", "yard/test/läufer/boxes")[0] == 0
 
 
-def test_a_folder_does_not_take_the_name_of_another_unless_it_is_told_to(lab: Lab, tmp_path: Path) -> None:
+def test_folder_takes_another_folders_name_only_explicitly(lab: Lab, tmp_path: Path) -> None:
     lab.run(**boxes(25))
     other = tmp_path / "elsewhere" / "videos"
     write_video(other / "test" / "läufer.mp4", seed=5)

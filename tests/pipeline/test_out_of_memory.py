@@ -16,7 +16,7 @@ HOST = RuntimeError("DefaultCPUAllocator: can't allocate memory: you tried to al
 
 
 def run_flow(lab: Lab, monkeypatch: pytest.MonkeyPatch, error: Exception, fits: int) -> ExtractionJob:
-    """One job of flow, with a backend that raises `error` for batches of more than `fits` frames."""
+    """Run one flow job with a backend that raises `error` for batches of more than `fits` frames."""
     extract = FlowBackend.extract
 
     def limited(self, *arguments) -> None:
@@ -43,7 +43,7 @@ def test_a_gpu_batch_is_halved_until_it_fits(lab: Lab, monkeypatch: pytest.Monke
 @pytest.mark.parametrize(
     ("error", "begins"), [(GPU, "out of GPU memory"), (HOST, "out of memory"), (MemoryError(), "out of memory")]
 )
-def test_what_never_fits_names_the_setting_and_is_not_recorded(lab: Lab, monkeypatch, error, begins, caplog) -> None:
+def test_persistent_oom_names_the_setting_and_is_not_recorded(lab: Lab, monkeypatch, error, begins, caplog) -> None:
     batch = run_flow(lab, monkeypatch, error, fits=0)
     assert len(batch.receipt.failed) == 4
     assert all(reason.startswith(f"{begins}; set the flow's size") for reason in batch.receipt.failed.values())

@@ -1,4 +1,4 @@
-"""A user's labels reach training, and models that cannot be trained are found at planning."""
+"""A user's labels reach training, and models that cannot be trained are detected during planning."""
 
 from pathlib import Path
 from typing import Any
@@ -33,8 +33,8 @@ def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
     return Lab(tmp_path)
 
 
-def opened(lab: Lab, videos: str, *models: Any, **more: Any) -> Run:
-    """The run for empty video files, which planning does not read."""
+def open_stub_run(lab: Lab, videos: str, *models: Any, **more: Any) -> Run:
+    """Open a run on empty video files, which planning does not read."""
     layouts.files(lab.videos, *(f"{video}.mp4" for video in videos.split()))
     layouts.files(lab.folder, "poses.onnx", "detector.onnx")
     return open_run(lab.config(features=CLIPS | PERSONS, models=list(models), weights=lab.folder, **more))
@@ -47,11 +47,11 @@ def training(run: Run) -> dict[str, list[str]]:
 def test_one_class_models_do_not_get_abnormal_videos(lab: Lab) -> None:
     normal = ["train/normal/a"]
     expected = {"stgnf": normal, "unusual": normal, "rtfm": ["train/abnormal/b", *normal]}
-    assert training(opened(lab, LABELLED, "stgnf", "unusual", "rtfm")) == expected
+    assert training(open_stub_run(lab, LABELLED, "stgnf", "unusual", "rtfm")) == expected
 
 
 def test_labelled_folders_without_a_split_are_trained_on_and_scored(lab: Lab) -> None:
-    run = opened(lab, "normal/a abnormal/b c", "stgnf", "arnet")
+    run = open_stub_run(lab, "normal/a abnormal/b c", "stgnf", "arnet")
     assert {video.split for video in run.videos} == {"test"}
     assert training(run) == {"stgnf": ["normal/a"], "arnet": ["abnormal/b", "normal/a"]}
     assert all(map(run.training_note, run.stages.models))
@@ -66,24 +66,24 @@ def test_a_normal_folder_without_a_split_gives_a_threshold(lab: Lab) -> None:
 
 
 def test_an_explicit_test_split_is_never_trained_on(lab: Lab) -> None:
-    run = opened(lab, "test/normal/a test/abnormal/b", "stgnf", "arnet", missing_labels="skip")
+    run = open_stub_run(lab, "test/normal/a test/abnormal/b", "stgnf", "arnet", missing_labels="skip")
     assert list(run.stages.skipped) == ["stgnf", "arnet"]
 
 
 def test_all_models_without_labels_are_rejected_in_one_message_or_skipped(lab: Lab) -> None:
     models = ("stgnf", "unusual", "arnet", "lad")
     with pytest.raises(ConfigError) as raised:
-        opened(lab, "a b", *models)
+        open_stub_run(lab, "a b", *models)
     assert [line.split()[1] for line in str(raised.value).splitlines()] == ["stgnf", "arnet", "lad"]
-    stages = opened(lab, "a b", *models, missing_labels="skip").stages
+    stages = open_stub_run(lab, "a b", *models, missing_labels="skip").stages
     assert [stage.label for stage in stages.models] == ["unusual"]
     assert list(stages.skipped) == ["stgnf", "arnet", "lad"] and "train/abnormal/" in stages.skipped["arnet"]
 
 
-def test_lad_needs_frame_labels_unless_it_is_told_to_do_without(lab: Lab) -> None:
+def test_lad_needs_frame_labels_unless_configured_otherwise(lab: Lab) -> None:
     with pytest.raises(ConfigError, match=r"lad needs frame labels.*labels/train/abnormal/b.txt.*unknown: abnormal"):
-        opened(lab, LABELLED, "lad")
-    assert opened(lab, LABELLED, {"name": "lad", "unknown": "abnormal", "preset": "avenue"}).stages.models
+        open_stub_run(lab, LABELLED, "lad")
+    assert open_stub_run(lab, LABELLED, {"name": "lad", "unknown": "abnormal", "preset": "avenue"}).stages.models
 
 
 @pytest.mark.parametrize("setting, problem", [
@@ -92,18 +92,20 @@ def test_lad_needs_frame_labels_unless_it_is_told_to_do_without(lab: Lab) -> Non
 ])  # fmt: skip
 def test_an_impossible_setting_is_rejected_and_not_skipped(lab: Lab, setting: dict[str, int], problem: str) -> None:
     with pytest.raises(ConfigError, match=problem):
-        opened(lab, "train/normal/a train/abnormal/b test/normal/c", ARNET | setting, missing_labels="skip")
+        open_stub_run(lab, "train/normal/a train/abnormal/b test/normal/c", ARNET | setting, missing_labels="skip")
 
 
 def test_a_window_that_is_longer_than_every_training_video_is_rejected(lab: Lab) -> None:
     write_video(lab.videos / "train/a.mp4", 10)
     with pytest.raises(ConfigError, match="stgnf needs windows of 24 frames, and the longest training video has 10"):
-        opened(lab, "test/b", "stgnf")
-    assert opened(lab, "test/b", {"name": "stgnf", "seg_len": 8}).stages.models
+        open_stub_run(lab, "test/b", "stgnf")
+    assert open_stub_run(lab, "test/b", {"name": "stgnf", "seg_len": 8}).stages.models
 
 
 def test_a_dataset_large_enough_for_the_default_keeps_its_recipe(lab: Lab) -> None:
-    run = opened(lab, " ".join(f"train/{kind}/{n}" for kind in ("normal", "abnormal") for n in range(30)), "arnet")
+    run = open_stub_run(
+        lab, " ".join(f"train/{kind}/{n}" for kind in ("normal", "abnormal") for n in range(30)), "arnet"
+    )
     assert run.stages.models == resolve(run.config, "folder").models
     assert "fit_sample_size" not in run.stages.models[0].recipe.content()["parameters"]
 
@@ -112,12 +114,12 @@ def test_the_default_sample_size_fits_the_videos_that_can_be_read(lab: Lab) -> N
     for seed, video in enumerate([*LABELLED.split(), "train/normal/d"]):
         write_video(lab.videos / f"{video}.mp4", 8, seed=seed)
     (lab.videos / "train/abnormal/broken.mp4").write_text("not a video")
-    asked = {"features": CLIPS, "models": [ARNET]}
-    assert computed(lab.run(**asked))["score"] == ["arnet"]
-    run = open_run(lab.config(**asked))
+    config = {"features": CLIPS, "models": [ARNET]}
+    assert computed(lab.run(**config))["score"] == ["arnet"]
+    run = open_run(lab.config(**config))
     with run.store.open("model", run.model_key(run.stages.models[0])) as model:
         assert (model.meta["statistics"]["sample_size"], model.meta["statistics"]["videos"]) == (1, 3)
-    assert planned(lab.plan(**asked)) == {}
+    assert planned(lab.plan(**config)) == {}
 
 
 def test_abnormal_frames_are_counted_in_the_sampled_frames(lab: Lab) -> None:

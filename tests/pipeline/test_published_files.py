@@ -1,4 +1,4 @@
-"""Files published beside the videos: their content decides what is computed, and each video has its own."""
+"""Per-video precomputed files: their content determines what is recomputed."""
 
 import json
 import shutil
@@ -23,7 +23,7 @@ def posed(lab: Lab) -> Lab:
 
 
 def write_poses(lab: Lab, name: str, frames: int, shift: float = 0.0) -> None:
-    """One person who crosses the picture in the tracked-person file of a video."""
+    """Write a video's tracked-person file, with one person crossing the frame."""
     joints = np.random.default_rng(len(name)).uniform(20, 50, (17, 2)) + shift
     track = {
         f"{frame:04d}": {"keypoints": [value for x, y in joints + frame for value in (x, y, 0.9)], "scores": 2.5}
@@ -34,31 +34,31 @@ def write_poses(lab: Lab, name: str, frames: int, shift: float = 0.0) -> None:
     path.write_text(json.dumps({"1": track}), encoding="utf-8")
 
 
-def asked(lab: Lab) -> dict[str, Any]:
+def pose_config(lab: Lab) -> dict[str, Any]:
     model = {"name": "stgnf", "seg_len": 8, "epochs": 1, "K": 2}
     features = {"boxes": "motion", "poses": "import", "tracks": "import"}
     return {"published": {"poses": lab.folder / "poses"}, "features": features, "models": [model]}
 
 
-def test_from_published_poses_to_a_report(posed: Lab) -> None:
-    first = posed.run(**asked(posed))
+def test_precomputed_poses_run_end_to_end(posed: Lab) -> None:
+    first = posed.run(**pose_config(posed))
     assert computed(first)["poses"] == computed(first)["tracks"] == sorted(VIDEOS)
     assert (posed.folder / "work" / "report.html").exists()
-    assert planned(posed.plan(**asked(posed))) == {}
+    assert planned(posed.plan(**pose_config(posed))) == {}
 
 
 def test_touching_a_file_of_poses_recomputes_nothing(posed: Lab) -> None:
-    posed.run(**asked(posed))
+    posed.run(**pose_config(posed))
     for path in (posed.folder / "poses").rglob("*.json"):
         path.touch()
-    again = posed.run(**asked(posed))
+    again = posed.run(**pose_config(posed))
     assert computed(again) == {}
 
 
-def test_changing_a_file_of_poses_recomputes_what_stands_on_it_and_no_more(posed: Lab) -> None:
-    posed.run(**asked(posed))
+def test_changed_pose_file_recomputes_only_its_dependents(posed: Lab) -> None:
+    posed.run(**pose_config(posed))
     write_poses(posed, "test/läufer", 14, shift=5)
-    again = posed.run(**asked(posed))
+    again = posed.run(**pose_config(posed))
     assert computed(again) == {
         "poses": ["test/läufer"],
         "tracks": ["test/läufer"],
@@ -67,18 +67,18 @@ def test_changing_a_file_of_poses_recomputes_what_stands_on_it_and_no_more(posed
     }
 
 
-def test_of_two_equal_videos_with_other_poses_the_second_is_told_of_and_left_out(posed: Lab) -> None:
+def test_duplicate_video_with_different_poses_is_reported_and_skipped(posed: Lab) -> None:
     shutil.copy(posed.videos / "test" / "läufer.mp4", posed.videos / "test" / "zwilling.mp4")
     write_poses(posed, "test/zwilling", 14, shift=7)
-    posed.run(**asked(posed))
+    posed.run(**pose_config(posed))
     summary = (posed.folder / "work" / "summary.txt").read_text(encoding="utf-8")
     assert "test/zwilling has the same content as test/läufer but different precomputed poses" in summary
-    assert planned(posed.plan(**asked(posed))) == {}
+    assert planned(posed.plan(**pose_config(posed))) == {}
 
 
 @pytest.fixture
 def with_flow(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> Lab:
-    """Pictures of flow for every video, and a small network that looks at them."""
+    """Flow images for every video, and a small network that reads them."""
     monkeypatch.setitem(registry.BUILTIN["clips"], "tiny", "tests.extract.clips.tiny:TinyRecipe")
     for name, frames in VIDEOS.items():
         write_flow(lab, name, frames - 1)
@@ -99,20 +99,20 @@ def with_clips(lab: Lab) -> dict[str, Any]:
     return {"published": {"flow": lab.folder / "flow"}, "features": features, "models": []}
 
 
-def test_from_published_flow_to_clips_without_computing_any(with_flow: Lab) -> None:
+def test_clips_are_computed_from_precomputed_flow(with_flow: Lab) -> None:
     first = with_flow.run(**with_clips(with_flow))
     assert computed(first)["flow"] == computed(first)["clips"] == sorted(VIDEOS)
     assert planned(with_flow.plan(**with_clips(with_flow))) == {}
 
 
-def test_a_changed_picture_of_flow_recomputes_its_video_alone(with_flow: Lab) -> None:
+def test_changed_flow_image_recomputes_only_its_video(with_flow: Lab) -> None:
     with_flow.run(**with_clips(with_flow))
     write_flow(with_flow, "test/läufer", 13, level=120)
     again = with_flow.run(**with_clips(with_flow))
     assert computed(again) == {"flow": ["test/läufer"], "clips": ["test/läufer"], "evaluate": ["folder"]}
 
 
-def test_a_video_whose_flow_does_not_fit_is_told_of_and_the_others_go_on(with_flow: Lab) -> None:
+def test_video_with_incomplete_flow_is_reported_and_the_others_continue(with_flow: Lab) -> None:
     (with_flow.folder / "flow" / "test" / "läufer" / "flow_y_00012.jpg").unlink()
     first = with_flow.run(**with_clips(with_flow))
     assert computed(first)["clips"] == sorted(set(VIDEOS) - {"test/läufer"})

@@ -1,4 +1,4 @@
-"""features verify --recompute: a sample is computed again, and the largest difference is said."""
+"""`features verify --recompute` recomputes a sample and reports the largest difference."""
 
 import json
 import math
@@ -21,24 +21,24 @@ from tests.support.lab import Lab
 Array = np.ndarray
 
 
-def row_of(asked: Run, video: str) -> int:
-    return [each.id for each in asked.videos].index(video)
+def row_of(run: Run, video: str) -> int:
+    return [each.id for each in run.videos].index(video)
 
 
-def put_other_numbers(lab: Lab, video: str, change: Callable[[Array], Array]) -> None:
-    """Put flow of other numbers under the key of a video's flow, as a defective program would have made it."""
-    asked = open_run(lab.config())
-    row = row_of(asked, video)
-    key, recipe = asked.keys["flow"][row], asked.stages.feature("flow")
-    with asked.store.open("flow", key) as kept:
-        numbers, spec = change(kept.raw("flow")[:]), spec_of(kept)
-    path = asked.store.find("flow", key)
+def overwrite_flow(lab: Lab, video: str, change: Callable[[Array], Array]) -> None:
+    """Replace a video's flow with different values under the same key, as a buggy program would."""
+    run = open_run(lab.config())
+    row = row_of(run, video)
+    key, recipe = run.keys["flow"][row], run.stages.feature("flow")
+    with run.store.open("flow", key) as stored:
+        values, spec = change(stored.raw("flow")[:]), spec_of(stored)
+    path = run.store.find("flow", key)
     assert path is not None
     path.unlink()
-    inputs = {"source": asked.videos.digests[row]}
-    with asked.store.create("flow", key, recipe=recipe, inputs=inputs, names=[video]) as out:
+    inputs = {"source": run.videos.digests[row]}
+    with run.store.create("flow", key, recipe=recipe, inputs=inputs, names=[video]) as out:
         out.add(spec)
-        out.append("flow", numbers)
+        out.append("flow", values)
 
 
 def spec_of(flow: Artifact) -> ArraySpec:
@@ -47,79 +47,77 @@ def spec_of(flow: Artifact) -> ArraySpec:
 
 
 def differences(lab: Lab, kind: str = "flow") -> dict[str, float]:
-    """Video -> largest difference of its flow, over the whole store."""
+    """Return the largest difference per video, over the whole store."""
     return {each.video: each.largest[kind] for each in recompute(lab.config(), 1.0) if each.kind == kind}
 
 
 def test_on_one_machine_nothing_differs(finished: Lab) -> None:
-    found = list(recompute(finished.config(), 1.0))
-    assert {(each.kind, each.video) for each in found} == {
+    results = list(recompute(finished.config(), 1.0))
+    assert {(each.kind, each.video) for each in results} == {
         (kind, video.id) for kind in ("flow", "boxes", "cubes") for video in open_run(finished.config()).videos
     }
-    assert {value for each in found for value in each.largest.values()} == {0.0}
+    assert {value for each in results for value in each.largest.values()} == {0.0}
 
 
-def test_computing_again_leaves_the_store_as_it_was(finished: Lab) -> None:
+def test_recomputing_leaves_the_store_unchanged(finished: Lab) -> None:
     store = finished.folder / "store"
     before = {path: path.stat().st_mtime_ns for path in (store / "objects").rglob("*")}
     list(recompute(finished.config(), 0.5, seed=1))
     assert {path: path.stat().st_mtime_ns for path in (store / "objects").rglob("*")} == before
 
 
-def test_a_share_is_a_share_and_at_least_one(finished: Lab) -> None:
+def test_fraction_sets_the_sample_size_with_a_minimum_of_one(finished: Lab) -> None:
     assert len(list(recompute(finished.config(), 0.25, seed=3))) == 3
     assert len(list(recompute(finished.config(), 0.001, seed=3))) == 1
 
 
-def test_other_numbers_under_the_same_key_are_found_with_their_size(finished: Lab) -> None:
+def test_changed_values_are_detected_with_their_magnitude(finished: Lab) -> None:
     def wrong(flow: Array) -> Array:
-        flow[5, 1, 30, 40] += 96  # one and a half pixels, in one place
+        flow[5, 1, 30, 40] += 96  # 1.5 pixels, in one value
         return flow
 
-    put_other_numbers(finished, "test/läufer", wrong)
-    found = differences(finished)
-    assert found.pop("test/läufer") == 1.5
-    assert set(found.values()) == {0.0}
+    overwrite_flow(finished, "test/läufer", wrong)
+    largest = differences(finished)
+    assert largest.pop("test/läufer") == 1.5
+    assert set(largest.values()) == {0.0}
 
 
 @pytest.mark.parametrize(
     "change", [lambda flow: flow[:-1], lambda flow: np.where(flow == flow.max(), -32768, flow).astype(np.int16)]
 )
-def test_another_number_of_rows_or_other_holes_are_no_number_apart(
+def test_different_row_count_or_missing_values_give_an_infinite_difference(
     finished: Lab, change: Callable[[Array], Array]
 ) -> None:
-    put_other_numbers(finished, "test/läufer", change)
+    overwrite_flow(finished, "test/läufer", change)
     assert math.isinf(differences(finished)["test/läufer"])
 
 
-def test_the_command_says_kind_video_array_and_difference(finished: Lab, capsys: pytest.CaptureFixture[str]) -> None:
+def test_command_prints_kind_video_array_and_difference(finished: Lab, capsys: pytest.CaptureFixture[str]) -> None:
     values = finished.config().model_dump(mode="json", exclude_defaults=True)
     (finished.folder / "config.yaml").write_text(yaml.safe_dump(values, allow_unicode=True), encoding="utf-8")
-    put_other_numbers(finished, "test/läufer", lambda flow: flow + np.int16(64))
+    overwrite_flow(finished, "test/läufer", lambda flow: flow + np.int16(64))
     assert main(["verify", "--recompute", "100%", "--json"]) == 0
-    found = [RecomputeDifference(**each) for each in json.loads(capsys.readouterr().out)]
-    assert {each.video for each in found if each.largest.get("flow")} == {"test/läufer"}
+    results = [RecomputeDifference(**each) for each in json.loads(capsys.readouterr().out)]
+    assert {each.video for each in results if each.largest.get("flow")} == {"test/läufer"}
     assert main(["verify", "--recompute", "100%"]) == 0
     lines = [line.split() for line in capsys.readouterr().out.splitlines()]
     assert ["flow", "test/läufer", "flow", "1"] in lines
     assert lines[0] == ["kind", "video", "array", "largest", "difference"]
 
 
-def test_an_artifact_that_is_named_is_computed_again_and_no_other(
-    finished: Lab, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_only_the_named_artifact_is_recomputed(finished: Lab, capsys: pytest.CaptureFixture[str]) -> None:
     values = finished.config().model_dump(mode="json", exclude_defaults=True)
     (finished.folder / "config.yaml").write_text(yaml.safe_dump(values, allow_unicode=True), encoding="utf-8")
     assert main(["verify", "videos/test/läufer/flow", "--recompute", "100%", "--json"]) == 0
     assert [(each["kind"], each["video"]) for each in json.loads(capsys.readouterr().out)] == [("flow", "test/läufer")]
 
 
-def test_where_there_is_nothing_to_compare_that_is_an_error(lab: Lab) -> None:
+def test_nothing_to_compare_is_an_error(lab: Lab) -> None:
     with pytest.raises(NotStored, match="nothing to recompute; run the pipeline"):
         list(recompute(lab.config(), 1.0))
 
 
-def test_an_artifact_is_at_no_distance_from_itself(finished: Lab) -> None:
-    asked = open_run(finished.config())
-    with asked.store.open("cubes", asked.keys["cubes"][0]) as cubes:
+def test_artifact_does_not_differ_from_itself(finished: Lab) -> None:
+    run = open_run(finished.config())
+    with run.store.open("cubes", run.keys["cubes"][0]) as cubes:
         assert {max_abs_difference(cubes[name], cubes[name]) for name in cubes.names} == {0.0}

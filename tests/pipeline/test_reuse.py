@@ -1,4 +1,4 @@
-"""What is computed again, and what is not."""
+"""What is recomputed, and what is reused."""
 
 import os
 import shutil
@@ -23,29 +23,29 @@ def test_a_first_run_computes_everything_and_a_second_nothing(lab: Lab) -> None:
     assert second.report
 
 
-def test_touching_a_video_computes_nothing_anew(finished: Lab) -> None:
+def test_touching_a_video_recomputes_nothing(finished: Lab) -> None:
     os.utime(finished.videos / "test" / "läufer.mp4")
     assert set(computed(finished.run())) <= {"index"}
 
 
-def test_moving_the_store_computes_nothing_anew(finished: Lab) -> None:
+def test_moving_the_store_recomputes_nothing(finished: Lab) -> None:
     shutil.move(finished.folder / "store", finished.folder / "elsewhere")
     assert planned(finished.plan(store=finished.folder / "elsewhere")) == {}
 
 
-def test_a_fresh_work_folder_beside_an_old_store_computes_nothing_anew(finished: Lab) -> None:
+def test_fresh_work_folder_with_an_existing_store_recomputes_nothing(finished: Lab) -> None:
     shutil.rmtree(finished.folder / "work")
     plan = finished.plan()
     assert planned(plan) == {}
 
 
-def test_a_renamed_video_computes_nothing_anew(finished: Lab) -> None:
+def test_renaming_a_video_recomputes_nothing(finished: Lab) -> None:
     (finished.videos / "test" / "läufer.mp4").rename(finished.videos / "test" / "runner.mp4")
     again = computed(finished.run())
     assert set(again) <= {"index", "evaluate"}
 
 
-def test_another_video_recomputes_what_stands_on_it(finished: Lab) -> None:
+def test_changed_video_recomputes_its_dependents(finished: Lab) -> None:
     write_video(finished.videos / "test" / "läufer.mp4", speed=1, seed=9)
     again = computed(finished.run())
     for kind in ("index", "flow", "boxes", "cubes"):
@@ -53,7 +53,7 @@ def test_another_video_recomputes_what_stands_on_it(finished: Lab) -> None:
     assert again["train"] == again["score"] == ["lbrspr"]
 
 
-def test_another_video_to_train_on_leaves_a_model_of_the_test_videos(finished: Lab) -> None:
+def test_changed_training_video_keeps_a_model_trained_on_test_videos(finished: Lab) -> None:
     write_video(finished.videos / "train" / "walk 0.mp4", speed=1, seed=9)
     assert set(computed(finished.run())) == {"index", "flow", "boxes", "cubes"}
 
@@ -82,29 +82,29 @@ def test_a_lost_artifact_is_computed_again_and_nothing_else(finished: Lab) -> No
     assert planned(finished.plan()) == {"flow": 1}
 
 
-def test_a_label_file_recomputes_the_evaluation_alone(finished: Lab) -> None:
+def test_label_file_recomputes_only_the_evaluation(finished: Lab) -> None:
     labels = finished.videos / "labels" / "test"
     labels.mkdir(parents=True)
     (labels / "läufer.csv").write_text("\n".join(["0"] * 7 + ["1"] * 7))
     assert set(planned(finished.plan())) == {"evaluate"}
 
 
-def test_another_weights_file_recomputes_what_stands_on_it_and_a_touched_one_nothing(lab: Lab) -> None:
-    """Imported boxes are a weights file to the recipe, as a network is."""
-    asked = {"weights": lab.folder / "weights", "models": [], "features": {"flow": "dis", "boxes": IMPORTED}}
+def test_changed_weights_recompute_their_dependents_and_touched_weights_nothing(lab: Lab) -> None:
+    """The recipe treats a file of imported boxes like a network's weights file."""
+    config = {"weights": lab.folder / "weights", "models": [], "features": {"flow": "dis", "boxes": IMPORTED}}
     file = lab.folder / "weights" / "boxes.npz"
     file.parent.mkdir()
     write_boxes(lab, file, width=20)
-    lab.run(**asked)
-    assert planned(lab.plan(**asked)) == {}
+    lab.run(**config)
+    assert planned(lab.plan(**config)) == {}
     os.utime(file)
-    assert planned(lab.plan(**asked)) == {}
+    assert planned(lab.plan(**config)) == {}
     write_boxes(lab, file, width=21)
-    assert planned(lab.plan(**asked)) == {"boxes": 4, "evaluate": 1}
+    assert planned(lab.plan(**config)) == {"boxes": 4, "evaluate": 1}
 
 
 def write_boxes(lab: Lab, file: Path, width: int) -> None:
-    """One box in each of the 14 frames of every video, as published boxes are written."""
+    """Write one box for each of the 14 frames of every video, in the precomputed-boxes format."""
     boxes = np.tile(np.array([8, 24, 8 + width, 50], np.float32), (14, 1))
     clips = [path.stem for path in lab.videos.rglob("*.mp4")]
     np.savez(file, **{f"{clip}_boxes": boxes for clip in clips}, **{f"{clip}_offsets": np.arange(15) for clip in clips})
@@ -118,10 +118,10 @@ def test_going_back_to_an_earlier_config_computes_nothing_but_writes_its_report(
     assert (finished.folder / "work" / "report.html").read_text(encoding="utf-8") != page
 
 
-def test_plan_all_plans_what_is_there(finished: Lab) -> None:
+def test_plan_all_includes_stored_artifacts(finished: Lab) -> None:
     assert planned(finished.plan(plan="all"))["flow"] == 4
 
 
-def test_a_plan_knows_nothing_of_videos_that_were_never_read(lab: Lab) -> None:
+def test_planning_unindexed_videos_writes_no_artifact(lab: Lab) -> None:
     assert planned(lab.plan())["train"] == 1
     assert not list(Path(lab.folder / "store" / "objects").glob("*/*"))

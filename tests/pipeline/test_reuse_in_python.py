@@ -12,21 +12,21 @@ from features.errors import NotStored, StoreError
 from features.torch import Windows
 from tests.support.lab import Lab, planned, write_video
 
-ASKED = {"features": {"flow": "dis"}, "models": []}
+CONFIG = {"features": {"flow": "dis"}, "models": []}
 STORES = ["store", "../first/store"]
 
 
 @pytest.fixture(scope="module")
 def projects(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Both projects call their dataset `videos`, and the second calls the video otherwise."""
+    """Both projects name their dataset `videos`, but the second has a different name for the video."""
     top = tmp_path_factory.mktemp("projects")
     write_video(top / "videos/clip.mp4", 6)
     write_video(top / "second/videos/renamed.mp4", 6)
     (top / "first").mkdir()
     with chdir(top / "first"):
-        Lab(top / "first").run(root="../videos", **ASKED)
+        Lab(top / "first").run(root="../videos", **CONFIG)
     with chdir(top / "second"):
-        Lab(top / "second").run(store=STORES, **ASKED)
+        Lab(top / "second").run(store=STORES, **CONFIG)
     return top
 
 
@@ -76,5 +76,5 @@ def test_a_dry_run_sees_reuse_however_the_path_is_spelled(
     Path("link").symlink_to(projects / "videos")
     Path("linked files").mkdir()
     Path("linked files/other name.mp4").symlink_to(projects / "videos/clip.mp4")
-    plan = Lab(tmp_path).plan(root=root.format(top=projects), store=["store", projects / "first/store"], **ASKED)
+    plan = Lab(tmp_path).plan(root=root.format(top=projects), store=["store", projects / "first/store"], **CONFIG)
     assert planned(plan).keys() <= {"evaluate"}

@@ -1,4 +1,4 @@
-"""A second project reads a store: what is known of the videos, and windows for a training."""
+"""A second project reads a store: video metadata, and windows for training."""
 
 import errno
 import subprocess
@@ -27,21 +27,21 @@ def store(template: Lab) -> str:
     return str(template.folder / "store")
 
 
-def test_the_store_knows_the_videos(finished: Lab) -> None:
+def test_store_holds_the_video_metadata(finished: Lab) -> None:
     (finished.videos / "labels/test").mkdir(parents=True)
     np.save(finished.videos / "labels/test/läufer.npy", np.repeat([0, 1, -1], [4, 8, 2]).astype(np.int8))
     finished.run()
     finished.videos.rename(finished.folder / "gone")
-    known = features.open(finished.folder / "store").dataset("videos")
-    assert [video.id for video in known.split("train")] == ["train/walk 0", "train/walk 1"]
-    runner = known["test/läufer"]
+    dataset = features.open(finished.folder / "store").dataset("videos")
+    assert [video.id for video in dataset.split("train")] == ["train/walk 0", "train/walk 1"]
+    runner = dataset["test/läufer"]
     assert (runner.frames, runner.height, runner.width, runner.fps) == (14, 72, 96, pytest.approx(25))
     assert runner.labels is not None and runner.labels.tolist() == [0] * 4 + [1] * 8 + [-1] * 2
     assert runner.seconds == pytest.approx(np.arange(14) / 25)
-    table = known.table()
+    table = dataset.table()
     assert table.loc["test/läufer", "abnormal"] == 8 and table["abnormal"].isna().sum() == 3
     with pytest.raises(NotStored, match="no video 'test/walk' in videos"):
-        known["test/walk"]
+        dataset["test/walk"]
 
 
 def test_windows_join_features_in_time(store: str) -> None:
@@ -67,30 +67,30 @@ def test_windows_join_features_in_time(store: str) -> None:
 @pytest.mark.parametrize("start", ["fork", "spawn"])
 def test_workers_of_any_kind_give_the_same_batches(store: str, start: str) -> None:
     windows = Windows(store, "videos", KINDS, length=4)
-    windows[0]  # the files of this process are open
+    windows[0]  # opens the files in this process
 
     def batches(workers: int) -> list[dict]:
         context = start if workers else None
         return list(DataLoader(windows, 3, collate_fn=collate, num_workers=workers, multiprocessing_context=context))
 
-    for here, there in zip(batches(0), batches(2), strict=True):
-        assert here["video"] == there["video"]
-        torch.testing.assert_close(here["flow"], there["flow"])
-        torch.testing.assert_close(here["boxes"], there["boxes"], equal_nan=True)
-        assert len(here["boxes"]["window"]) == len(here["boxes"]["frame"]) == len(here["boxes"]["boxes"])
+    for expected, actual in zip(batches(0), batches(2), strict=True):
+        assert expected["video"] == actual["video"]
+        torch.testing.assert_close(expected["flow"], actual["flow"])
+        torch.testing.assert_close(expected["boxes"], actual["boxes"], equal_nan=True)
+        assert len(expected["boxes"]["window"]) == len(expected["boxes"]["frame"]) == len(expected["boxes"]["boxes"])
 
 
 def test_unpacked_windows_are_the_same(store: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    def numbers(window: dict[str, Any]) -> list[Any]:
+    def values(window: dict[str, Any]) -> list[Any]:
         return [window[kind] for kind in KINDS]
 
     packed = Windows(store, "videos", KINDS, length=4)
     plain = Windows(store, "videos", KINDS, length=4, unpacked=tmp_path)
     for window, same in zip(packed, DataLoader(plain, None, num_workers=2), strict=True):
-        torch.testing.assert_close(numbers(same), numbers(window), rtol=0, atol=0, equal_nan=True)
-    monkeypatch.setattr(unpacked, "unpack_array", None)  # all is there
-    plain[0]["flow"] += 1  # a window belongs to whoever asked for it
-    torch.testing.assert_close(numbers(plain[0]), numbers(packed[0]), rtol=0, atol=0, equal_nan=True)
+        torch.testing.assert_close(values(same), values(window), rtol=0, atol=0, equal_nan=True)
+    monkeypatch.setattr(unpacked, "unpack_array", None)  # everything is already unpacked
+    plain[0]["flow"] += 1  # the caller owns the returned window
+    torch.testing.assert_close(values(plain[0]), values(packed[0]), rtol=0, atol=0, equal_nan=True)
 
 
 @pytest.mark.parametrize("plain", [False, True])
@@ -115,7 +115,7 @@ def test_a_full_disk_is_one_line_and_leaves_nothing(
     assert [path for path in tmp_path.rglob("*") if path.is_file()] == []
 
 
-def test_frames_stored_as_jpeg_are_pictures(finished: Lab) -> None:
+def test_jpeg_frames_are_returned_decoded(finished: Lab) -> None:
     finished.run(features={"frames": "jpeg"}, models=[])
     store = finished.folder / "store"
     window = Windows(store, "videos", ["frames"], length=6)[1]
@@ -125,18 +125,18 @@ def test_frames_stored_as_jpeg_are_pictures(finished: Lab) -> None:
 
 ORDERS = {
     "shuffled": lambda seed=0: Shuffled(1000, seed),
-    "streamed": lambda seed=0: Streamed(Many(range(1000)), batch_size=8, workers=3, seed=seed),
+    "streamed": lambda seed=0: Streamed(MockWindows(range(1000)), batch_size=8, workers=3, seed=seed),
 }
 
 
-class Many(list[int]):
-    """Stands for the windows of two videos."""
+class MockWindows(list[int]):
+    """A mock of the windows of two videos."""
 
     ends = (300, 1000)
 
 
 @pytest.mark.parametrize("order", ORDERS.values(), ids=ORDERS)
-def test_a_stopped_epoch_goes_on_where_it_was(order: Any) -> None:
+def test_interrupted_epoch_resumes_where_it_stopped(order: Any) -> None:
     whole = order(seed=3)
     epochs = [list(whole), list(whole)]
     assert sorted(epochs[0]) == sorted(epochs[1]) == list(range(1000)) and epochs[0] != epochs[1]
@@ -151,7 +151,7 @@ def test_a_stopped_epoch_goes_on_where_it_was(order: Any) -> None:
     assert len(list(again)) == 1000
 
 
-def test_the_state_of_another_training_is_refused() -> None:
+def test_state_of_another_sampler_is_rejected() -> None:
     with pytest.raises(StoreError, match="had 10 items, this one has 9"):
         Shuffled(9).restore(Shuffled(10).state(4))
     with pytest.raises(StoreError, match="used a different sampler"):
@@ -177,10 +177,10 @@ FRAMES = [0, 0, 0, 1, 1, 1, 2, 2]
     [
         ([7, 4, -1, 4, 7, -1, 7, 4], [[1, 3, 7], [0, 4, 6]]),
         ([7, 4, 5, 4, 6, 5, 6, 4], [[1, 3, 7]]),
-        ([7, 7, 5, 7, 6, 5, 6, 4], []),  # a person who is twice in a frame
+        ([7, 7, 5, 7, 6, 5, 6, 4], []),  # one ID occurs twice in a frame
     ],
 )
-def test_persons_are_those_who_are_tracked_all_the_time(ids: list[int], found: list[list[int]]) -> None:
+def test_persons_are_those_tracked_through_the_whole_window(ids: list[int], found: list[list[int]]) -> None:
     frame, rows = torch.tensor(FRAMES), torch.arange(8 * 57, dtype=torch.float64).reshape(8, 57)
     window = {
         "seconds": torch.arange(LENGTH),
@@ -195,7 +195,7 @@ def test_persons_are_those_who_are_tracked_all_the_time(ids: list[int], found: l
         persons(window)
 
 
-# What the pipeline needs and a second project does not have.
+# Dependencies of the pipeline that a second project does not have.
 ABSENT = ("snakemake", "pydantic", "rfc8785", "yaml", "cv2", "av", "decord", "torchvision", "onnxruntime", "matplotlib")
 
 
@@ -205,6 +205,6 @@ def test_the_tutorial_trains_on_a_store_without_the_pipeline(store: str, project
         "sys.argv = sys.argv[1:]; runpy.run_path(sys.argv[0], run_name='__main__')"
     )
     command = [sys.executable, "-c", code, project / "examples/train_in_torch.py", store, "videos", "--epochs", "2"]
-    done = subprocess.run(command, capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stderr
-    assert "epoch 2: loss" in done.stdout and "no labels, so there is no AUC" in done.stdout
+    result = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert result.returncode == 0, result.stderr
+    assert "epoch 2: loss" in result.stdout and "no labels, so there is no AUC" in result.stdout

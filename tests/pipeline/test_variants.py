@@ -8,7 +8,7 @@ VIDEOS = ["test/fußgänger", "test/läufer", "train/walk 0", "train/walk 1"]
 FAST = {"backend": "dis", "quality": "ultrafast", "label": "fast"}
 
 
-def test_a_second_flow_beside_the_first_and_its_repair(finished: Lab) -> None:
+def test_second_flow_variant_is_computed_and_repaired(finished: Lab) -> None:
     both = {"flow": ["dis", FAST], "boxes": "motion", "cubes": "lbrspr"}
     done = computed(finished.run(features=both))
     assert done == {
@@ -26,8 +26,8 @@ def test_a_second_flow_beside_the_first_and_its_repair(finished: Lab) -> None:
         library.read_named("videos", "evaluation") as evaluation,
     ):
         assert flow.key == same.key and flow.kind == "flow"
-        found = Evaluation.from_json(evaluation.meta["statistics"]["result"])
-    assert "lbrspr-fast reads cubes-fast" in found.notes
+        result = Evaluation.from_json(evaluation.meta["statistics"]["result"])
+    assert "lbrspr-fast reads cubes-fast" in result.notes
     swapped = {**both, "flow": [FAST, {"backend": "dis", "label": "medium"}]}
     assert planned(finished.plan(features=swapped)) == {"evaluate": 1}, "its table names the models"
 

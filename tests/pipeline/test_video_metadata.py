@@ -1,4 +1,4 @@
-"""What a model is told of a video in a run: when it began, when its frames are shown, and which camera made it."""
+"""The video metadata that a model receives in a run: start time, frame timestamps and camera."""
 
 import shutil
 from collections.abc import Callable, Iterator, Sequence
@@ -38,7 +38,7 @@ class PoseListenerRecipe(FlowListenerRecipe):
 
 
 class Listener(Model[FlowListenerRecipe]):
-    """A frame's score is the time at which it is shown. The model keeps the cameras that it was told."""
+    """A model that scores each frame with its timestamp and records the cameras that it receives."""
 
     def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: ProgressCallback) -> None:
         out.note(cameras=[video.camera for video in videos], length=sum(len(video.seconds) for video in videos))
@@ -63,33 +63,33 @@ def _listeners(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None
     registry._plugin_entries.cache_clear()
 
 
-def opened(lab: Lab, kind: str) -> Artifact:
+def open_artifact(lab: Lab, kind: str) -> Artifact:
     library = Library(lab.folder / "store")
     (key,) = {key for root in library.roots for key in root.named[kind].values()}
     return library.store.open(kind, key)
 
 
-def test_when_frames_are_shown_is_told_of_videos_and_of_pieces_of_a_stream(tmp_path: Path) -> None:
+def test_timestamps_are_passed_for_videos_and_stream_chunks(tmp_path: Path) -> None:
     lab = Lab(tmp_path)
     write_video(lab.videos / "train" / "walk.mp4")
     write_video(lab.videos / "test" / "20261224_085300.mp4", seed=1)
     lab.run(dataset={"name": "folder", "as": "lobby"}, features={"frames": {"every": 3}, "flow": "dis"},
             models=["listener"])  # fmt: skip
-    scores = Scores(opened(lab, "scores"))
+    scores = Scores(open_artifact(lab, "scores"))
     np.testing.assert_allclose(scores.frames(scores.sources[0]), np.arange(0, 14, 3) / 25, atol=1e-6)
-    assert opened(lab, "scores").meta["statistics"]["began"] == ["2026-12-24T08:53:00"]
-    learned = opened(lab, "model").meta["statistics"]
-    assert (learned["cameras"], learned["length"]) == ([""], 5)
+    assert open_artifact(lab, "scores").meta["statistics"]["began"] == ["2026-12-24T08:53:00"]
+    statistics = open_artifact(lab, "model").meta["statistics"]
+    assert (statistics["cameras"], statistics["length"]) == ([""], 5)
 
     library, times = Library(lab.folder / "store"), np.array([7.0, 7.1, 7.3, 7.6])
-    watcher = LiveScorer(load_trained_stages(library, "lobby"), library.store, Machine())
-    piece = Chunk(1, 7.1, 10.0, np.zeros((4, 72, 96, 3), np.uint8), times, (72, 96))
-    np.testing.assert_allclose(watcher.judge(piece).frames, times[1:-1], atol=1e-6)
+    scorer = LiveScorer(load_trained_stages(library, "lobby"), library.store, Machine())
+    chunk = Chunk(1, 7.1, 10.0, np.zeros((4, 72, 96, 3), np.uint8), times, (72, 96))
+    np.testing.assert_allclose(scorer.judge(chunk).frames, times[1:-1], atol=1e-6)
 
 
 @pytest.fixture
 def campus(tmp_path: Path) -> Callable[..., Lab]:
-    """Runs on skeletons of clips, which have no pictures."""
+    """A function that runs on skeleton-only clips."""
 
     def run(*clips: str) -> Lab:
         shutil.rmtree(tmp_path / "pose", ignore_errors=True)
@@ -104,9 +104,9 @@ def campus(tmp_path: Path) -> Callable[..., Lab]:
     return run
 
 
-def test_recordings_are_told_their_times_and_cameras_in_training_and_scoring(campus: Callable[..., Lab]) -> None:
+def test_recordings_carry_timestamps_and_cameras_in_training_and_scoring(campus: Callable[..., Lab]) -> None:
     lab = campus("train/01_001", "train/01_002", "train/02_001", "test/01_0014", "test/03_0031")
-    scores, model = opened(lab, "scores"), opened(lab, "model")
+    scores, model = open_artifact(lab, "scores"), open_artifact(lab, "model")
     np.testing.assert_allclose(Scores(scores).frames(Scores(scores).sources[0]), np.arange(6) / 24, atol=1e-6)
     first, again, second = model.meta["statistics"]["cameras"]
     known, unknown = scores.meta["statistics"]["cameras"]

@@ -1,4 +1,4 @@
-"""Several videos at once: what happens if one of them, or somebody outside, ends the work."""
+"""Processing several videos concurrently: failures, cancellation and signals."""
 
 import os
 import signal
@@ -15,10 +15,10 @@ from features.pipeline.steps.worker_pool import WorkerPool, process_videos
 VIDEOS = [f"video {number}" for number in range(8)]
 
 
-class Desk:
-    """Work that takes a minute, and notes which videos are begun, finished, and left in order, as a lease would be.
+class SlowTask:
+    """A one-minute task that records which videos were started, finished and released, as a lease would be.
 
-    It goes on when all of `begun_all` are there.
+    It proceeds once all parties have reached `begun_all`.
     """
 
     def __init__(self, begun_all: Barrier) -> None:
@@ -42,29 +42,29 @@ class Desk:
 
 @pytest.fixture
 def three_and_a_signal(monkeypatch: pytest.MonkeyPatch) -> Iterator[Barrier]:
-    """SIGTERM comes when three threads are here, and the main one waits for them."""
-    here = Barrier(4)
+    """Send SIGTERM once three threads have reached the barrier and the main thread is waiting for them."""
+    barrier = Barrier(4)
 
     def wait(*_: object, **__: object) -> None:
-        here.wait()
+        barrier.wait()
         os.kill(os.getpid(), signal.SIGTERM)
         time.sleep(60)
 
     monkeypatch.setattr(f"{WorkerPool.__module__}.wait", wait)
     before = signal.signal(signal.SIGTERM, _handle_sigterm)
-    yield here
+    yield barrier
     signal.signal(signal.SIGTERM, before)
 
 
-def test_a_signal_ends_all_threads_and_each_leaves_its_video_in_order(three_and_a_signal: Barrier) -> None:
-    desk = Desk(three_and_a_signal)
+def test_signal_stops_all_threads_and_each_releases_its_video(three_and_a_signal: Barrier) -> None:
+    task = SlowTask(three_and_a_signal)
     with pytest.raises(KeyboardInterrupt, match="cancelled"):
-        process_videos(VIDEOS, desk.work, lambda row, error: None, WorkerPool(3))
-    assert sorted(desk.left) == sorted(desk.begun) == [0, 1, 2]
-    assert desk.finished == []
+        process_videos(VIDEOS, task.work, lambda row, error: None, WorkerPool(3))
+    assert sorted(task.left) == sorted(task.begun) == [0, 1, 2]
+    assert task.finished == []
 
 
-def test_threads_that_wait_for_other_jobs_end_at_a_signal(three_and_a_signal: Barrier) -> None:
+def test_signal_stops_threads_that_wait_for_other_jobs(three_and_a_signal: Barrier) -> None:
     waited = []
 
     def work(row: int, last: bool) -> bool:
@@ -79,23 +79,23 @@ def test_threads_that_wait_for_other_jobs_end_at_a_signal(three_and_a_signal: Ba
 
 
 def test_a_full_disk_stops_the_other_threads() -> None:
-    desk = Desk(Barrier(2))
+    task = SlowTask(Barrier(2))
 
     def work(row: int, last: bool) -> bool:
         if row == 1:
-            desk.begun_all.wait()
+            task.begun_all.wait()
             raise NoSpace("full")
-        return desk.work(row, last)
+        return task.work(row, last)
 
     with pytest.raises(NoSpace):
         process_videos(VIDEOS[:2], work, lambda row, error: None, WorkerPool(2))
-    assert desk.left == desk.begun == [0]
-    assert desk.finished == []
+    assert task.left == task.begun == [0]
+    assert task.finished == []
 
 
 @pytest.mark.parametrize("at_once", [1, 3])
 def test_one_video_does_not_stop_the_others(at_once: int) -> None:
-    refused: dict[int, str] = {}
+    failed: dict[int, str] = {}
     attempts: list[int] = []
 
     def work(row: int, last: bool) -> bool:
@@ -106,6 +106,6 @@ def test_one_video_does_not_stop_the_others(at_once: int) -> None:
             raise Transient("the decoder died")
         return row != 6 or last  # another job computes video 6
 
-    process_videos(VIDEOS, work, lambda row, error: refused.update({row: str(error)}), WorkerPool(at_once))
-    assert refused == {2: "no video", 5: "the decoder died"}
+    process_videos(VIDEOS, work, lambda row, error: failed.update({row: str(error)}), WorkerPool(at_once))
+    assert failed == {2: "no video", 5: "the decoder died"}
     assert sorted(attempts) == [0, 1, 2, 3, 4, 5, 5, 6, 6, 7]

@@ -1,4 +1,4 @@
-"""What a first run asks of a cluster, before any video is indexed."""
+"""The cluster resources that a first run requests before any video is indexed."""
 
 import sys
 from pathlib import Path
@@ -27,7 +27,7 @@ HOUR = 90_000
 
 @pytest.fixture
 def plan_for(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
-    """Plans a folder of files with these headers; a file's size is proportional to its length."""
+    """A function that plans a folder of files with given headers; file size is proportional to length."""
 
     def plan(headers: list[VideoHeader], **config) -> PlanDraft:
         for number, header in enumerate(headers):
@@ -39,16 +39,16 @@ def plan_for(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
     return plan
 
 
-# Frames per second of the index on one server core.
+# Indexing speed in frames per second on one server core.
 @pytest.mark.parametrize(
     ("height", "codec", "speed"), [(1080, "h264", 225), (1080, "hevc", 145), (2160, "h264", 59), (2160, "hevc", 31)]
 )
 def test_a_day_of_video_gets_a_job_for_each_hour_with_enough_time(plan_for, height, codec, speed) -> None:
     draft = plan_for([VideoHeader(HOUR, height, height * 16 // 9, 25.0, codec)] * 24)
     minutes = Workflow(draft.plan, Resources("cpu", 8, 4, 0)).minutes("index")
-    asked = [minutes(SimpleNamespace(batch=batch.id), attempt=1) for batch in draft.plan.batches["index"]]
-    assert len(asked) == 24
-    assert all(1.5 <= each * 60 / (HOUR / speed) <= 6 for each in asked)
+    requested = [minutes(SimpleNamespace(batch=batch.id), attempt=1) for batch in draft.plan.batches["index"]]
+    assert len(requested) == 24
+    assert all(1.5 <= each * 60 / (HOUR / speed) <= 6 for each in requested)
     (row,) = plan_rows(draft.run)
     assert row["seconds"] == pytest.approx(sum(batch.seconds for batch in draft.plan.batches["motion"]))
 
@@ -94,16 +94,16 @@ def test_raft_on_4k_frames_is_rejected_and_on_1080p_gets_its_memory(plan_for) ->
     assert memory(SimpleNamespace(batch=plan.batches["flow"][0].id), attempt=1, threads=1) == 4000 + 5598
 
 
-def test_cpu_builds_are_noticed_before_a_gpu_job_is_queued(plan_for, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_cpu_builds_are_detected_before_a_gpu_job_is_queued(plan_for, monkeypatch: pytest.MonkeyPatch) -> None:
     plan = plan_for([VideoHeader(250, 240, 320, 25.0, "h264")], features={"flow": "raft", "boxes": "yolo"}).plan
     for installed, torch_cuda in (("onnxruntime", False), ("onnxruntime-gpu", True)):
         monkeypatch.setattr(preflight, "packages_distributions", lambda name=installed: {"onnxruntime": [name]})
-        monkeypatch.setattr(preflight, "torch_has_cuda", lambda found=torch_cuda: found)
+        monkeypatch.setattr(preflight, "torch_has_cuda", lambda has_cuda=torch_cuda: has_cuda)
         assert ("onnxruntime here is built for CPUs" in preflight.software_problem(plan, "boxes")) != torch_cuda
         assert ("torch here is built for CPUs" in preflight.software_problem(plan, "flow")) != torch_cuda
 
 
-def test_a_gpu_type_in_gres_is_pointed_to_gpu_model() -> None:
+def test_gpu_type_in_gres_suggests_gpu_model() -> None:
     assert preflight.gres_problem({"gres": "gpu:a100:1"}).endswith("set gpu_model: a100")
     assert preflight.gres_problem({"gres": "gpu:a100:1", "gpu": 0}) == preflight.gres_problem({"gres": "ssd:9"}) == ""
 
@@ -116,7 +116,7 @@ def test_the_executor_is_read_from_a_real_command_line(project: Path, monkeypatc
 
 
 @pytest.mark.usefixtures("cluster")
-def test_a_default_partition_without_gpus_is_noticed_if_a_network_runs_there(plan_for, monkeypatch) -> None:
+def test_default_partition_without_gpus_is_reported_if_a_network_runs_there(plan_for, monkeypatch) -> None:
     monkeypatch.setattr(resources, "torch_has_cuda", lambda: True)
     granted, header = (
         resources_of_run("auto", ON_CLUSTER, SubmissionOptions("slurm")),

@@ -1,4 +1,4 @@
-"""How long and how large: from receipts of earlier runs, else from a plain guess."""
+"""Time and size estimates: from the receipts of earlier runs, or else from defaults."""
 
 import json
 from pathlib import Path
@@ -43,14 +43,14 @@ def stages() -> Stages:
     return resolve(CONFIG, "plaza")
 
 
-def long(frames: list[int], height: int = 240, width: int = 360) -> RunVideos:
-    """Videos of these lengths; 0: never read."""
+def videos_of_length(frames: list[int], height: int = 240, width: int = 360) -> RunVideos:
+    """Return videos of these lengths; 0 means not yet indexed."""
     listed = [Video(str(row), Path(str(row)), "test") for row in range(len(frames))]
     return videos_of(listed, ["ab" * 32 if count else "" for count in frames], (height, width), frames)
 
 
-def everything(asked: RunVideos) -> np.ndarray:
-    return np.ones(len(asked), bool)
+def everything(videos: RunVideos) -> np.ndarray:
+    return np.ones(len(videos), bool)
 
 
 def test_rates_come_from_the_receipts_of_earlier_plans(tmp_path: Path) -> None:
@@ -62,19 +62,19 @@ def test_rates_come_from_the_receipts_of_earlier_plans(tmp_path: Path) -> None:
     assert rates.measured("flow", "medium")
 
 
-def test_threads_that_compute_side_by_side_do_not_make_a_core_faster(tmp_path: Path) -> None:
+def test_rates_are_per_thread(tmp_path: Path) -> None:
     plan = Plan(new_plan_folder(tmp_path), CONFIG, "plaza", {}, {}, {}, {}, "")
     write_receipt(plan, Receipt("flow", "b", frames=100, seconds=1.0, threads=4))
     assert measured_rates(tmp_path).of("flow", "") == 25.0
 
 
-def test_an_idle_gpu_asks_for_more_cores(tmp_path: Path) -> None:
+def test_idle_gpu_requests_more_cores(tmp_path: Path) -> None:
     flow = resolve(read_config({"features": {"flow": "dis"}}), "plaza").feature("flow")
     plan = Plan(new_plan_folder(tmp_path), CONFIG, "plaza", {}, {}, {}, {}, "")
-    seen = {"frames": 100, "seconds": 10.0, "recipe": flow.digest}
-    write_receipt(plan, Receipt("flow", "on a processor", **seen))
+    measured = {"frames": 100, "seconds": 10.0, "recipe": flow.digest}
+    write_receipt(plan, Receipt("flow", "on a processor", **measured))
     assert measured_rates(tmp_path).cores(flow) == 0
-    write_receipt(plan, Receipt("flow", "on a GPU", **seen, busy=0.4, threads=4))
+    write_receipt(plan, Receipt("flow", "on a GPU", **measured, busy=0.4, threads=4))
     assert measured_rates(tmp_path).cores(flow) == 9  # 0.85 / 0.4 times as many
 
 
@@ -87,7 +87,7 @@ def test_rates_of_an_earlier_version_are_read_again(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("known", ["[]", '{"a": 3}', '{"a": {"receipts": 1, "jobs": [[1]]}}', "\0"])
-def test_what_others_leave_in_the_work_folder_ends_no_planning(tmp_path: Path, known: str) -> None:
+def test_stray_files_in_the_work_folder_do_not_break_planning(tmp_path: Path, known: str) -> None:
     plan = Plan(new_plan_folder(tmp_path), CONFIG, "plaza", {}, {}, {}, {}, "")
     write_receipt(plan, Receipt("flow", "b", frames=100, seconds=4.0))
     for name in ("._b.json", "notes.json", "list.json"):
@@ -118,7 +118,7 @@ def test_a_rate_holds_only_for_the_same_recipe_on_the_same_kind_of_device() -> N
     assert not rates.measured("boxes", "motion")
 
 
-def test_before_any_run_what_only_reads_is_thought_fast() -> None:
+def test_read_only_steps_are_assumed_fast_before_any_run() -> None:
     features = {"flow": "dis", "clips": {"backend": "import"}}
     stages = resolve(read_config({"features": features}), "plaza")
     assert MeasuredRates([]).of_feature(stages.feature("flow")) == DEFAULT_RATE
@@ -126,80 +126,82 @@ def test_before_any_run_what_only_reads_is_thought_fast() -> None:
 
 
 @pytest.mark.parametrize("empty", [Receipt("survey", "b", frames=10_000), Receipt("flow", "b", recipe="medium")])
-def test_receipts_that_measured_nothing_count_for_nothing(empty: Receipt) -> None:
+def test_receipts_without_measurements_are_ignored(empty: Receipt) -> None:
     rates = MeasuredRates([Receipt("index", "b", frames=100, seconds=1.0), empty])
     assert rates.of("index", "") == 100.0
     assert not rates.measured(empty.rule, empty.recipe)
 
 
-def test_a_video_that_was_never_read_has_a_guessed_length(stages: Stages) -> None:
-    assert expected_frames(long([40, 0])).tolist() == [40, DEFAULT_FRAMES]
-    assert expected_frames(long([40, 0]), Sampling("every", every=3)).tolist() == [14, 84]
-    assert expected_frames(long([40, 0]), Sampling("fps", fps=10)).tolist() == [16, 100]
+def test_unindexed_video_has_a_default_length(stages: Stages) -> None:
+    assert expected_frames(videos_of_length([40, 0])).tolist() == [40, DEFAULT_FRAMES]
+    assert expected_frames(videos_of_length([40, 0]), Sampling("every", every=3)).tolist() == [14, 84]
+    assert expected_frames(videos_of_length([40, 0]), Sampling("fps", fps=10)).tolist() == [16, 100]
 
 
-def test_some_unread_videos_are_asked_how_long_they_are(monkeypatch: pytest.MonkeyPatch) -> None:
-    asked: list[Path] = []
+def test_headers_of_a_sample_of_unindexed_videos_are_read(monkeypatch: pytest.MonkeyPatch) -> None:
+    opened: list[Path] = []
 
     def read_header(path: Path) -> VideoHeader:
-        asked.append(path)
+        opened.append(path)
         if path == Path("1"):
             raise SourceError("no video")
-        return VideoHeader(100 + 2 * len(asked), 480, 640, 25.0, "h264")
+        return VideoHeader(100 + 2 * len(opened), 480, 640, 25.0, "h264")
 
     monkeypatch.setattr(footage, "read_header", read_header)
     monkeypatch.setattr(footage, "MAX_HEADERS", 10)
-    found = with_header_estimates(long([40] + [0] * 60))
-    assert len(asked) == 9
-    assert found.frames[[0, 8, 15]].tolist() == [40, 104, 106]  # known, and asked
-    assert found.frames[[2, 3, 4]].tolist() == [111] * 3  # the mean of those
-    assert set(found.heights[1:].tolist()) == {480}
+    estimated = with_header_estimates(videos_of_length([40] + [0] * 60))
+    assert len(opened) == 9
+    assert estimated.frames[[0, 8, 15]].tolist() == [40, 104, 106]  # indexed, and read from headers
+    assert estimated.frames[[2, 3, 4]].tolist() == [111] * 3  # the mean of the headers
+    assert set(estimated.heights[1:].tolist()) == {480}
 
 
 @pytest.mark.parametrize("kind", ["flow", "boxes", "cubes"])
 def test_bytes_grow_with_the_frames(stages: Stages, kind: str) -> None:
     stage = stages.feature(kind)
-    few, many = (long([frames] * 2) for frames in (100, 1000))
+    few, many = (videos_of_length([frames] * 2) for frames in (100, 1000))
     assert feature_bytes(stage, few, everything(few)) > 0
     ten_times = feature_bytes(stage, many, everything(many)) / feature_bytes(stage, few, everything(few))
     assert ten_times == pytest.approx(10, rel=0.01)
 
 
 def test_flow_bytes_grow_with_the_size_of_the_frames(stages: Stages) -> None:
-    small, large = long([100]), long([100], height=480, width=720)
+    small, large = videos_of_length([100]), videos_of_length([100], height=480, width=720)
     flow = stages.feature("flow")
     assert feature_bytes(flow, large, everything(large)) == pytest.approx(
         4 * feature_bytes(flow, small, everything(small)), 0.01
     )
 
 
-def test_bytes_are_those_of_the_videos_that_are_asked_for(stages: Stages) -> None:
-    asked = long([100, 900])
+def test_bytes_cover_only_the_selected_videos(stages: Stages) -> None:
+    videos = videos_of_length([100, 900])
     flow = stages.feature("flow")
-    first, second = (feature_bytes(flow, asked, np.array(rows)) for rows in ([True, False], [False, True]))
-    assert first + second == pytest.approx(feature_bytes(flow, asked, everything(asked)), abs=2)
-    assert feature_bytes(flow, asked, np.zeros(2, bool)) == 0
+    first, second = (feature_bytes(flow, videos, np.array(rows)) for rows in ([True, False], [False, True]))
+    assert first + second == pytest.approx(feature_bytes(flow, videos, everything(videos)), abs=2)
+    assert feature_bytes(flow, videos, np.zeros(2, bool)) == 0
 
 
-def test_the_work_of_a_video_is_the_sum_of_what_it_lacks(stages: Stages) -> None:
-    asked = long([100, 200])
+def test_work_of_a_video_is_the_sum_over_its_missing_features(stages: Stages) -> None:
+    videos = videos_of_length([100, 200])
     rates = MeasuredRates(
         [Receipt(k, "b", frames=100, seconds=1.0, recipe=r.digest) for k, r in stages.features.items()]
     )
     missing = {"flow": np.array([True, True]), "boxes": np.array([False, True]), "cubes": np.array([False, False])}
-    assert work_seconds(stages, asked, missing, rates).tolist() == [1.0, 4.0]
+    assert work_seconds(stages, videos, missing, rates).tolist() == [1.0, 4.0]
 
 
-def test_what_cannot_fit_is_refused_with_what_is_needed_and_what_is_free(
+def test_insufficient_disk_space_reports_needed_and_free_space(
     stages: Stages, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("shutil.disk_usage", lambda path: type("Usage", (), {"free": 2_000_000_000}))
 
-    def asked(frames: list[int], **config: bool) -> Run:
+    def make_run(frames: list[int], **config: bool) -> Run:
         keys, store = {kind: ["cd" * 32] for kind in stages.features}, Store(tmp_path / "store", create=True)
-        return run_of(long(frames), keys, there=False, config=read_config(config), stages=stages, store=store)
+        return run_of(
+            videos_of_length(frames), keys, there=False, config=read_config(config), stages=stages, store=store
+        )
 
     with pytest.raises(NoSpace, match=r"need about [\d,]+ MB, but .* has 2,000 MB free; .*force=true"):
-        check_disk_space(asked([100_000]))
-    check_disk_space(asked([100_000], force=True))
-    check_disk_space(asked([10]))
+        check_disk_space(make_run([100_000]))
+    check_disk_space(make_run([100_000], force=True))
+    check_disk_space(make_run([10]))

@@ -11,7 +11,7 @@ from tests.pipeline.planning.runs import run_of, videos_of
 
 
 class AnyModel(ModelRecipe):
-    """It is taught what its parameters say."""
+    """A model whose supervision and training splits are set by its parameters."""
 
     backend = "any"
     told: Supervision = ""
@@ -43,5 +43,5 @@ def video(name: str, split: str = "train", annotation: Annotation | None = None)
 
 
 def with_clips(*videos: Video, sources: str = "abcdef") -> Run:
-    known = sources[: len(videos)]
-    return run_of(videos_of(videos, known), {"clips": [f"clips of {source}" for source in known]})
+    digests = sources[: len(videos)]
+    return run_of(videos_of(videos, digests), {"clips": [f"clips of {source}" for source in digests]})

@@ -1,4 +1,4 @@
-"""Which videos one camera made enters the keys of models that ask for it, and of no others."""
+"""The grouping of videos by camera enters the keys of only those models that use it."""
 
 from typing import ClassVar
 
@@ -12,58 +12,58 @@ from features.pipeline.run import Run
 from tests.pipeline.planning.models import AnyModel, video, with_clips
 
 
-class Asks(AnyModel):
+class CameraModel(AnyModel):
     backend: ClassVar[str] = "asks"
     by_camera: ClassVar[bool] = True
 
 
-ASKS = ModelStage("any", Asks())
+BY_CAMERA = ModelStage("any", CameraModel())
 
 
-def made_by(*cameras: str, scored: int = 1) -> Run:
-    """Videos of these cameras, of which the last ones are scored."""
+def with_cameras(*cameras: str, scored: int = 1) -> Run:
+    """Return a run on videos from these cameras, of which the last `scored` are test videos."""
     splits = ["train"] * (len(cameras) - scored) + ["test"] * scored
     return with_clips(*(Video(f"{n}", video("x").path, split, camera=camera)  # type: ignore[arg-type]
                    for n, (camera, split) in enumerate(zip(cameras, splits, strict=True))))  # fmt: skip
 
 
-def keys(found: Run, stage: ModelStage = ASKS) -> tuple[str, str]:
-    return found.model_key(stage), found.scores_key(stage)
+def keys(run: Run, stage: ModelStage = BY_CAMERA) -> tuple[str, str]:
+    return run.model_key(stage), run.scores_key(stage)
 
 
 def test_names_of_cameras_change_no_key() -> None:
-    assert keys(made_by("01", "01", "02", "01")) == keys(made_by("gate", "gate", "01", "gate"))
+    assert keys(with_cameras("01", "01", "02", "01")) == keys(with_cameras("gate", "gate", "01", "gate"))
 
 
-def test_which_videos_share_one_changes_the_keys() -> None:
-    before = keys(made_by("01", "01", "02", "01"))
-    model, scores = keys(made_by("01", "01", "02", "02"))
+def test_camera_grouping_changes_the_keys() -> None:
+    before = keys(with_cameras("01", "01", "02", "01"))
+    model, scores = keys(with_cameras("01", "01", "02", "02"))
     assert model == before[0] and scores != before[1]
-    model, scores = keys(made_by("01", "02", "02", "01"))
+    model, scores = keys(with_cameras("01", "02", "02", "01"))
     assert model != before[0] and scores != before[1]
-    assert keys(made_by("", "", "", "")) != before
+    assert keys(with_cameras("", "", "", "")) != before
 
 
-def test_a_model_that_does_not_ask_is_not_told_and_keeps_its_keys() -> None:
+def test_camera_agnostic_model_gets_no_cameras_and_keeps_its_keys() -> None:
     stage = ModelStage("any", AnyModel())
-    assert keys(made_by("01", "02"), stage) == keys(made_by("", ""), stage)
-    assert made_by("01", "02").cameras(stage) == {}
+    assert keys(with_cameras("01", "02"), stage) == keys(with_cameras("", ""), stage)
+    assert with_cameras("01", "02").cameras(stage) == {}
 
 
-def test_a_camera_of_another_data_set_is_none_that_the_model_knows() -> None:
-    found = made_by("01", "02", "01")
-    other = ModelStage("any", Asks(), learned="of another data set")
-    assert set(found.cameras(other)) == {2}
-    assert found.cameras(other)[2] not in found.cameras(ASKS).values()
+def test_camera_of_another_dataset_is_unseen() -> None:
+    run = with_cameras("01", "02", "01")
+    other = ModelStage("any", CameraModel(), learned="of another data set")
+    assert set(run.cameras(other)) == {2}
+    assert run.cameras(other)[2] not in run.cameras(BY_CAMERA).values()
 
 
-def test_folds_ask_if_their_model_does() -> None:
-    assert FoldsRecipe(model=Asks(told="videos"), folds=2).by_camera
+def test_folds_inherit_by_camera() -> None:
+    assert FoldsRecipe(model=CameraModel(told="videos"), folds=2).by_camera
     assert not FoldsRecipe(model=AnyModel(told="videos"), folds=2).by_camera
 
 
 @pytest.mark.parametrize(
     ("clip", "camera"), [("training/01_001", "01"), ("12_0152", "12"), ("test/run_01", ""), ("test/101_0014", "")]
 )
-def test_a_clip_of_shanghaitech_tells_its_camera(clip: str, camera: str) -> None:
+def test_camera_is_parsed_from_a_shanghaitech_clip_name(clip: str, camera: str) -> None:
     assert camera_of(clip) == camera

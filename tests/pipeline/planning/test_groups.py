@@ -21,7 +21,7 @@ def test_a_batch_size_in_the_config_is_kept(work: np.ndarray, size: int) -> None
     assert len(groups[-1]) <= size
 
 
-def test_small_data_sets_still_fill_all_cores() -> None:
+def test_small_datasets_still_fill_all_cores() -> None:
     assert len(split_into_groups(np.arange(12), np.full(12, 1.0), None, 4)) == 4
 
 
@@ -34,5 +34,5 @@ def test_a_million_videos_stay_below_five_hundred_groups() -> None:
     assert len(split_into_groups(np.arange(1_000_000), np.full(1_000_000, 60.0), None, 2)) == MAX_GROUPS
 
 
-def test_nothing_to_do_is_no_group() -> None:
+def test_no_rows_give_no_groups() -> None:
     assert split_into_groups(np.arange(0), np.zeros(0), None, 2) == []

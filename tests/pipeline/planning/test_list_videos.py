@@ -1,4 +1,4 @@
-"""What a config asks of a data set's videos has to be there before anything is planned."""
+"""A dataset's videos must provide what the config requires before anything is planned."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -31,7 +31,7 @@ def listed(features: dict[str, Any], **more: Any) -> list[Video]:
     return list_videos(config, Skeletons(None, Path("work")), resolve(config, "skeletons"))
 
 
-def test_a_role_that_no_feature_reads_is_refused() -> None:
+def test_role_that_no_feature_reads_is_rejected() -> None:
     with pytest.raises(ConfigError, match=r"no configured feature reads 'pose' \(did you mean 'poses'"):
         listed({"poses": "import"}, published={"pose": "/poses"})
 
@@ -40,22 +40,22 @@ def test_a_role_that_no_feature_reads_is_refused() -> None:
     ("features", "kind"),
     [({"flow": "dis"}, "flow"), ({"boxes": "motion"}, "boxes"), ({"poses": "import", "tracks": "botsort"}, "tracks")],
 )
-def test_features_of_pictures_are_refused_where_there_are_none(features: dict[str, Any], kind: str) -> None:
+def test_frame_features_are_rejected_for_a_pose_only_dataset(features: dict[str, Any], kind: str) -> None:
     with pytest.raises(ConfigError, match=f"{kind} needs frames, but skeletons provides only poses"):
         listed(features)
 
 
 @pytest.mark.parametrize("tracks", ["import", "bytetrack", {"backend": "botsort", "camera": "still"}])
-def test_features_of_poses_are_not(tracks: Any) -> None:
+def test_pose_features_are_accepted_for_a_pose_only_dataset(tracks: Any) -> None:
     assert len(listed({"poses": "import", "tracks": tracks})) == 2
 
 
-def test_files_that_nobody_reads_are_not_looked_at() -> None:
+def test_unused_files_are_dropped() -> None:
     assert all(not video.files for video in listed({}))
 
 
 @pytest.mark.parametrize("model", ["arnet", "rtfm", "lad"])
-def test_a_model_that_learns_what_is_abnormal_needs_videos_that_say_it(model: str, tmp_path: Path) -> None:
+def test_supervised_model_needs_abnormal_training_videos(model: str, tmp_path: Path) -> None:
     def plan(dataset: Any) -> list[Video]:
         clips = {"clips": {"preset": "rtfm", "weights": "random"}}
         config = read_config({"dataset": dataset, "work": tmp_path, "features": clips, "models": model})

@@ -1,4 +1,4 @@
-"""The frozen plan: one file that survives any name, of which a job reads no more than it needs."""
+"""The frozen plan: one file that preserves any name, and from which a job reads only what it needs."""
 
 import os
 import shutil
@@ -24,7 +24,7 @@ from features.pipeline.planner import delete_old_plans
 from features.pipeline.workflow import HUGE_PAGES_ENV, PLAN_VARIABLE, Workflow, load_workflow
 from tests.support.plans import ROOM, batch, plan_in
 
-# Names as POSIX has them: any bytes, of which Python makes text with lone surrogates.
+# POSIX file names are arbitrary bytes, which Python decodes to text with lone surrogates.
 file_names = st.binary(min_size=1, max_size=30).map(lambda name: name.replace(b"/", b"_").replace(b"\0", b"_"))
 paths = file_names.map(lambda name: Path("/videos") / name.decode("utf-8", "surrogateescape"))
 recordings = st.builds(
@@ -50,7 +50,7 @@ def listed(count: int) -> list[Video]:
 
 
 @given(st.lists(videos, max_size=8), st.data())
-def test_videos_and_batches_come_back_as_they_were(
+def test_videos_and_batches_round_trip(
     tmp_path_factory: pytest.TempPathFactory, all_videos: list[Video], data: st.DataObject
 ) -> None:
     rows = data.draw(st.lists(st.integers(0, len(all_videos) - 1), unique=True)) if all_videos else []
@@ -63,7 +63,7 @@ def test_videos_and_batches_come_back_as_they_were(
 
 
 @given(paths)
-def test_the_config_comes_back_with_its_paths(tmp_path_factory: pytest.TempPathFactory, root: Path) -> None:
+def test_config_round_trips_with_its_paths(tmp_path_factory: pytest.TempPathFactory, root: Path) -> None:
     config = read_config({"dataset": {"name": "ucsd", "part": "ped2"}, "root": root, "weights": [root, "/w"],
                           "models": [{"name": "lbrspr", "blocks": [2, 2]}]})  # fmt: skip
     plan = plan_in(tmp_path_factory.mktemp("plan"), config, gpus={"flow": 6}, reads={"boxes": ["flow"]}, named="a.yaml")
@@ -74,21 +74,19 @@ def test_the_config_comes_back_with_its_paths(tmp_path_factory: pytest.TempPathF
     assert again == plan
 
 
-def test_a_job_reads_its_own_batch_and_the_parts_that_its_videos_lie_in(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    everyone = listed(5 * SHARD_SIZE)
+def test_job_reads_only_its_batch_and_the_shards_of_its_videos(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    all_videos = listed(5 * SHARD_SIZE)
     members = {("flow", str(number)): [SHARD_SIZE * number, SHARD_SIZE * number + 1] for number in range(5)}
-    write_plan(plan_in(tmp_path, batches={"flow": [batch(name) for _, name in members]}), everyone, members)
+    write_plan(plan_in(tmp_path, batches={"flow": [batch(name) for _, name in members]}), all_videos, members)
     read: list[str] = []
-    whole = zipfile.ZipFile.read
-    monkeypatch.setattr(zipfile.ZipFile, "read", lambda file, name: (read.append(name), whole(file, name))[1])
-    found = load_plan(tmp_path).members("flow", "3")
-    assert {row: video.id for row, video in found.items()} == {3000: "test/3000", 3001: "test/3001"}
+    real_read = zipfile.ZipFile.read
+    monkeypatch.setattr(zipfile.ZipFile, "read", lambda file, name: (read.append(name), real_read(file, name))[1])
+    loaded = load_plan(tmp_path).members("flow", "3")
+    assert {row: video.id for row, video in loaded.items()} == {3000: "test/3000", 3001: "test/3001"}
     assert read == ["plan.json", "batches/flow/3.json", "videos/3.json"]
 
 
-def test_a_plan_is_there_whole_or_not_at_all(tmp_path: Path) -> None:
+def test_plan_is_written_atomically(tmp_path: Path) -> None:
     with pytest.raises(TypeError):
         write_plan(plan_in(tmp_path), listed(2), {("flow", "one"): [object()]})  # type: ignore[list-item]
     with pytest.raises(ConfigError, match="no plan in"):
@@ -114,13 +112,13 @@ def test_a_job_without_its_plan_ends_in_one_line(tmp_path: Path, monkeypatch: py
         load_workflow({}, main=False)
 
 
-def test_a_snakefile_in_a_folder_with_braces_is_refused_in_words() -> None:
+def test_snakefile_in_a_folder_with_braces_is_rejected() -> None:
     with pytest.raises(SystemExit, match=r"features: the Snakefile is in /home/\{lab\}, .* wildcard; rename it"):
         load_workflow({}, main=True, folder="/home/{lab}")
 
 
 @pytest.mark.parametrize(("said", "expected"), [("", "glibc.malloc.hugetlb=1"), ("glibc.malloc.check=1",) * 2])
-def test_jobs_use_large_pages_unless_the_user_says_something_else(
+def test_jobs_use_huge_pages_unless_the_user_overrides_it(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, said: str, expected: str
 ) -> None:
     name, _ = HUGE_PAGES_ENV
@@ -145,7 +143,7 @@ def test_a_batch_of_the_same_members_keeps_its_id(ids: list[str]) -> None:
 
 
 def test_batches_of_one_group_follow_each_other(tmp_path: Path) -> None:
-    """Boxes of group 1 wait for flow of group 1, of group 2 for nothing, since no flow is missing there."""
+    """Boxes of group 1 wait for flow of group 1. Group 2 has no missing flow, so it waits only for the survey."""
     batches = {
         "survey": [batch("s")],
         "flow": [batch("f0", 0), batch("f1", 1)],
@@ -178,7 +176,7 @@ def test_weights_that_were_replaced_since_the_plan_stop_the_job_in_one_line(tmp_
     assert "\n" not in str(caught.value)
 
 
-def test_recipes_come_back_as_they_were(tmp_path: Path) -> None:
+def test_recipes_round_trip(tmp_path: Path) -> None:
     features = {"flow": "dis", "boxes": "motion", "cubes": "lbrspr", "poses": "import", "tracks": "bytetrack"}
     config = read_config({"features": features, "models": ["lbrspr", {"name": "stgnf", "label": "skeletons"}]})
     stages = resolve(config, "plaza")
@@ -188,7 +186,7 @@ def test_recipes_come_back_as_they_were(tmp_path: Path) -> None:
     assert again.features == stages.features
 
 
-def test_a_recipe_that_another_version_of_the_program_has_changed_stops_the_job_in_one_line(
+def test_recipe_version_change_since_planning_stops_the_job_in_one_line(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     frozen = resolve(read_config({"features": {"flow": "dis"}}), "plaza").frozen()
@@ -197,7 +195,7 @@ def test_a_recipe_that_another_version_of_the_program_has_changed_stops_the_job_
         Stages.unfrozen(frozen)
 
 
-def test_plan_folders_go_when_nothing_has_happened_in_them_for_long(tmp_path: Path) -> None:
+def test_inactive_plan_folders_are_deleted(tmp_path: Path) -> None:
     for name, logs, days in (("dry-new", False, 0.5), ("dry-old", False, 2), ("run", True, 2), ("run-old", True, 20)):
         folder = tmp_path / "plans" / name
         folder.mkdir(parents=True)
@@ -211,7 +209,7 @@ def test_plan_folders_go_when_nothing_has_happened_in_them_for_long(tmp_path: Pa
 
 
 @pytest.mark.parametrize(("missing", "waits"), [({}, []), ({"evaluate": [batch("one")]}, ["one.json", "plan.zip"])])
-def test_a_page_that_is_current_is_made_anew_where_anything_it_stands_on_is_missing(
+def test_current_report_is_rebuilt_if_a_dependency_is_missing(
     tmp_path: Path, missing: dict[str, list[Batch]], waits: list[str]
 ) -> None:
     config = read_config({"work": tmp_path})
@@ -231,7 +229,7 @@ def test_a_page_that_is_current_is_made_anew_where_anything_it_stands_on_is_miss
         {"forcetargets": True, "targets": {"flow"}},
     ],
 )
-def test_what_would_force_nothing_is_refused_in_one_line(tmp_path: Path, asked: dict[str, object]) -> None:
+def test_forcing_without_effect_is_rejected_in_one_line(tmp_path: Path, asked: dict[str, object]) -> None:
     workflow = Workflow(plan_in(tmp_path), ROOM, SimpleNamespace(dag_settings=DAGSettings(**asked)))
     for inputs in (workflow.all("index"), workflow.results):
         with pytest.raises(SystemExit, match="features verify --recompute 100%") as caught:
@@ -243,7 +241,7 @@ def test_what_would_force_nothing_is_refused_in_one_line(tmp_path: Path, asked: 
     "asked",
     [{}, {"targets": {"flow"}}, {"forcerun": {"report"}}, {"forcetargets": True, "targets": {"work/report.html"}}],
 )
-def test_the_page_may_be_written_anew(tmp_path: Path, asked: dict[str, object]) -> None:
+def test_report_can_be_forced(tmp_path: Path, asked: dict[str, object]) -> None:
     plan = plan_in(tmp_path, read_config({}))
     workflow = Workflow(plan, ROOM, SimpleNamespace(dag_settings=DAGSettings(**asked)))
     assert workflow.all("index")(None) == []

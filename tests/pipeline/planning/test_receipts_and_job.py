@@ -29,7 +29,7 @@ def plan_in(folder: Path) -> Plan:
 
 
 def snakemake(plan: Plan) -> SimpleNamespace:
-    """What a script of the workflow is given."""
+    """Return a mock of the `snakemake` object that a workflow script receives."""
     log = plan.folder / "logs" / "flow" / "b.log"
     return SimpleNamespace(output=[str(plan.receipt("flow", "b"))], log=[str(log)], threads=3)
 
@@ -42,7 +42,7 @@ def log_of(plan: Plan) -> str:
     Receipt, st.just("flow"), st.just("b"), st.lists(any_text), st.lists(any_text), st.lists(any_text),
     st.dictionaries(any_text, any_text), st.integers(0), st.floats(0, 1e9), st.integers(0), any_text, any_text,
 ))  # fmt: skip
-def test_a_receipt_comes_back_as_it_was(tmp_path_factory: pytest.TempPathFactory, receipt: Receipt) -> None:
+def test_receipt_round_trips(tmp_path_factory: pytest.TempPathFactory, receipt: Receipt) -> None:
     plan = Plan(tmp_path_factory.mktemp("plan"), read_config({}), "plaza", {}, {}, {}, {}, "")
     write_receipt(plan, receipt)
     assert list(read_receipts(plan.folder)) == [receipt]
@@ -53,14 +53,14 @@ def test_a_folder_without_receipts_has_none(tmp_path: Path) -> None:
     assert list(read_receipts(tmp_path)) == []
 
 
-def test_a_job_that_ends_well_leaves_its_receipt(tmp_path: Path) -> None:
+def test_successful_job_writes_its_receipt(tmp_path: Path) -> None:
     plan = plan_in(tmp_path)
     run_job(snakemake(plan), lambda job: job.receipt(computed=[f"{job.rule}/{job.batch} on {job.threads}"]))
     (receipt,) = read_receipts(tmp_path)
     assert (receipt.rule, receipt.batch, receipt.computed) == ("flow", "b", ["flow/b on 3"])
 
 
-def test_a_mistake_ends_the_job_in_one_line_and_leaves_no_receipt(
+def test_user_error_ends_the_job_in_one_line_without_a_receipt(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     plan = plan_in(tmp_path)
@@ -75,7 +75,7 @@ def test_a_mistake_ends_the_job_in_one_line_and_leaves_no_receipt(
     assert list(read_receipts(tmp_path)) == []
 
 
-def test_a_defect_ends_the_job_with_its_trace_in_the_log(tmp_path: Path) -> None:
+def test_internal_error_ends_the_job_with_a_traceback_in_the_log(tmp_path: Path) -> None:
     plan = plan_in(tmp_path)
     with pytest.raises(SystemExit, match="1"):
         run_job(snakemake(plan), lambda job: 1 // 0)  # type: ignore[arg-type,return-value]
@@ -91,7 +91,7 @@ def test_a_job_whose_plan_vanished_ends_in_one_line(tmp_path: Path, capsys: pyte
     assert capsys.readouterr().err == f"flow: no plan in {tmp_path}; run snakemake again to create a new one\n"
 
 
-def test_a_log_takes_names_that_are_no_valid_unicode(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_log_accepts_names_that_are_not_valid_unicode(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("sys.stderr", io.StringIO())
     monkeypatch.setattr(LOGGER, "propagate", False)  # the test runner's workers cannot report such names
     with logging_to(tmp_path / "a.log", "index"):
@@ -99,17 +99,17 @@ def test_a_log_takes_names_that_are_no_valid_unicode(tmp_path: Path, monkeypatch
     assert r"b\udcff.mp4: cannot be read" in (tmp_path / "a.log").read_text(encoding="utf-8")
 
 
-def test_progress_says_rate_and_time_left() -> None:
+def test_progress_shows_rate_and_time_left() -> None:
     progress = BatchProgress({"a": 300, "b": 200})
     progress.count("a", 300, 100)
     assert progress.line(4.0) == "100 of 500 frames, 25.0/s, 16 s left"
 
 
-def test_progress_of_nothing_has_no_rate_to_say() -> None:
+def test_progress_without_frames_has_no_time_estimate() -> None:
     assert BatchProgress({"a": 500}).line(1.0) == "0 of 500 frames, 0.0/s"
 
 
-def test_videos_that_nobody_has_read_count_as_long_as_the_others() -> None:
+def test_unindexed_videos_are_assumed_to_have_the_mean_length() -> None:
     progress = BatchProgress({"a": 0, "b": 0, "c": 0})
     progress.count("a", 4000, 4000)
     assert progress.line(10.0) == "4000 of 12000 frames, 400.0/s, 20 s left"
@@ -125,7 +125,7 @@ def test_a_second_attempt_does_not_count_twice() -> None:
     assert progress.line(1.0) == "10 of 200 frames, 10.0/s, 19 s left"
 
 
-def test_nothing_more_is_expected_of_a_video_that_was_there_or_failed() -> None:
+def test_reused_or_failed_videos_leave_the_total() -> None:
     progress = BatchProgress({"there": 100, "failed": 100, "c": 100})
     progress.end("there")
     progress.count("failed", 100, 20)
@@ -153,7 +153,7 @@ class Terminal(io.StringIO):
         return True
 
 
-def test_on_a_terminal_one_line_renews_itself_and_the_log_has_a_line_a_minute(
+def test_terminal_line_is_updated_in_place_and_the_log_has_a_line_a_minute(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     now, terminal = [0.0], Terminal()
@@ -173,7 +173,7 @@ def test_on_a_terminal_one_line_renews_itself_and_the_log_has_a_line_a_minute(
     assert len(logged) == 2 and logged[1].endswith("a video failed")
 
 
-def test_receipts_are_plain_json_that_people_can_read(tmp_path: Path) -> None:
+def test_receipts_are_plain_json(tmp_path: Path) -> None:
     plan = plan_in(tmp_path)
     write_receipt(plan, Receipt("flow", "b", failed={"test/1": "no frame"}))
     content = json.loads(plan.receipt("flow", "b").read_text())

@@ -1,4 +1,4 @@
-"""Rules say what their jobs need; what a job does lives in the package."""
+"""Rules declare their jobs' requirements; the logic is in the package."""
 
 import re
 import subprocess
@@ -17,14 +17,14 @@ from tests.support.paths import PROJECT
 def test_every_feature_is_a_target_by_its_name(project: Path, tmp_path: Path) -> None:
     command = [sys.executable, "-m", "snakemake", "--list-rules", "--snakefile", str(project / "Snakefile")]
     config = ["--config", f"store={tmp_path / 'store'}", f"work={tmp_path / 'work'}"]
-    answer = subprocess.run([*command, *config], cwd=project, capture_output=True, text=True, check=True)
-    rules = {line.split()[0] for line in answer.stdout.splitlines()}
-    assert all(re.fullmatch(r"\w+ \(.{20,}\)", line) for line in answer.stdout.splitlines()), "each has a description"
+    result = subprocess.run([*command, *config], cwd=project, capture_output=True, text=True, check=True)
+    rules = {line.split()[0] for line in result.stdout.splitlines()}
+    assert all(re.fullmatch(r"\w+ \(.{20,}\)", line) for line in result.stdout.splitlines()), "each has a description"
     assert {name for kind in names("feature") for name in (kind, f"{kind}_batch")} <= rules
 
 
 @pytest.mark.parametrize("path", sorted((PROJECT / "rules").glob("*.smk")), ids=lambda path: path.stem)
-def test_every_rule_that_runs_something_says_what_it_needs(path: Path) -> None:
+def test_every_script_rule_declares_its_requirements(path: Path) -> None:
     for rule in re.split(r"\n *rule\b", path.read_text(encoding="utf-8"))[1:]:
         if "script:" in rule:
             for word in ("log:", "benchmark:", "threads:", "mem_mb=", "gpu=", "runtime=", "message:", "conda:"):
@@ -36,7 +36,7 @@ def test_scripts_hold_no_logic(project: Path) -> None:
         assert len(script.read_text(encoding="utf-8").splitlines()) <= 10, script.name
 
 
-def test_a_target_that_the_config_lacks_says_so_once(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    ask = Workflow(plan_in(tmp_path), Resources("cpu", 1, 1, 0)).all("clips")
-    assert ask(None) == ask(None) == []
+def test_unconfigured_target_is_reported_once(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    inputs = Workflow(plan_in(tmp_path), Resources("cpu", 1, 1, 0)).all("clips")
+    assert inputs(None) == inputs(None) == []
     assert capsys.readouterr().err.count("nothing to do for clips: it is not listed under 'features'") == 1

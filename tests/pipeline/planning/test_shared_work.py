@@ -1,4 +1,4 @@
-"""A work folder that a group shares: what one user has written stops no other."""
+"""A work folder shared by a group: one user's files never block another user."""
 
 import multiprocessing
 import os
@@ -24,7 +24,7 @@ CONFIG = read_config({})
 
 @pytest.fixture
 def work() -> Iterator[Path]:
-    """A folder that ANN shares with her group, and that other users reach, unlike pytest's."""
+    """A folder that ANN shares with her group. Unlike pytest's folders, other users can reach it."""
     folder = Path(tempfile.mkdtemp(prefix="features-work-"))
     folder.chmod(0o755)
     (folder / "work").mkdir()
@@ -35,7 +35,7 @@ def work() -> Iterator[Path]:
 
 
 def use(work: Path, user: int) -> None:
-    """Write what a run writes there."""
+    """Write the files that a run writes to the work folder."""
     plan = Plan(new_plan_folder(work), CONFIG, "plaza", {}, {}, {}, {}, "")
     write_plan(plan, [], {})
     write_receipt(plan, Receipt("flow", "b", frames=100 * (user - GROUP), seconds=1.0))

@@ -1,4 +1,4 @@
-"""A video is its pictures, or what was published of them, and the files beside it."""
+"""A video's identity: its frames or precomputed data, and its sidecar files."""
 
 import json
 from pathlib import Path
@@ -32,14 +32,14 @@ def test_a_recording_is_indexed_without_decoding(tmp_path: Path, scans: ScanCach
     assert index.fps == pytest.approx(24)
 
 
-def test_a_recording_of_other_length_is_another_source(tmp_path: Path, scans: ScanCache) -> None:
+def test_recording_of_a_different_length_is_a_different_source(tmp_path: Path, scans: ScanCache) -> None:
     path = poses_file(tmp_path)
     longer = Recording(frames=41, height=480, width=856, fps=24.0)
     digests = {index_video(scans, Video("a", path, "test", recording=each)).digest for each in (RECORDED, longer)}
     assert len(digests) == 2
 
 
-def test_a_recording_whose_file_changed_is_not_known(tmp_path: Path, scans: ScanCache) -> None:
+def test_changed_file_invalidates_a_recordings_index(tmp_path: Path, scans: ScanCache) -> None:
     path = poses_file(tmp_path)
     video = Video("a", path, "test", recording=RECORDED)
     index_video(scans, video)
@@ -47,7 +47,7 @@ def test_a_recording_whose_file_changed_is_not_known(tmp_path: Path, scans: Scan
     assert cached_index(scans, video) is None
 
 
-def test_a_folder_of_files_that_are_no_images_is_known_by_all_of_them(tmp_path: Path, scans: ScanCache) -> None:
+def test_digest_of_a_non_image_folder_covers_all_its_files(tmp_path: Path, scans: ScanCache) -> None:
     folder = tmp_path / "0014"
     folder.mkdir()
     for person in ("0001.csv", "0002.csv"):
@@ -70,7 +70,7 @@ def test_many_videos_are_looked_up_with_their_files(tmp_path: Path, scans: ScanC
     assert file_digests(scans, without, ["poses"]) == {"poses": NO_FILE_DIGEST}
 
 
-def test_of_two_videos_of_one_content_with_other_files_the_second_is_refused(tmp_path: Path, scans: ScanCache) -> None:
+def test_duplicate_video_with_different_files_is_rejected(tmp_path: Path, scans: ScanCache) -> None:
     one, other = (poses_file(tmp_path, f"{name}.json", text=name) for name in "ab")
     paths = [poses_file(tmp_path, f"{name}.mp4", text="same") for name in "cd"]
     for path in (one, other, *paths):
@@ -84,6 +84,6 @@ def test_of_two_videos_of_one_content_with_other_files_the_second_is_refused(tmp
     assert lookup_videos(scans, videos, []).problems == ["", ""]
 
 
-def test_files_that_nobody_reads_are_left_out(tmp_path: Path) -> None:
+def test_unused_files_are_dropped(tmp_path: Path) -> None:
     video = Video("a", tmp_path / "a.mp4", "test", files={"poses": tmp_path / "a.json", "masks": tmp_path / "masks"})
     assert [dict(each.files) for each in keep_roles([video], ["poses"])] == [{"poses": tmp_path / "a.json"}]

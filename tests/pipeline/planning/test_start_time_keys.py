@@ -1,4 +1,4 @@
-"""When videos began enters the keys of models that ask for it, and of no others."""
+"""Start times enter the keys of only those models that use them."""
 
 from typing import ClassVar
 
@@ -11,12 +11,12 @@ from tests.pipeline.planning.models import AnyModel, video, with_clips
 MORNING, NOON = "2026-12-24T08:53:00", "2026-12-24T12:00:00"
 
 
-class Asks(AnyModel):
+class HourlyModel(AnyModel):
     backend: ClassVar[str] = "any"
     by_hour: ClassVar[bool] = True
 
 
-ASKS, ASKS_NOT = ModelStage("any", Asks()), ModelStage("any", AnyModel())
+BY_HOUR, NOT_BY_HOUR = ModelStage("any", HourlyModel()), ModelStage("any", AnyModel())
 
 
 def began(train: str, test: str) -> Run:
@@ -25,8 +25,8 @@ def began(train: str, test: str) -> Run:
     )
 
 
-def keys(found: Run, stage: ModelStage = ASKS) -> tuple[str, str]:
-    return found.model_key(stage), found.scores_key(stage)
+def keys(run: Run, stage: ModelStage = BY_HOUR) -> tuple[str, str]:
+    return run.model_key(stage), run.scores_key(stage)
 
 
 def test_another_time_gives_another_key() -> None:
@@ -36,16 +36,16 @@ def test_another_time_gives_another_key() -> None:
     assert keys(began(NOON, MORNING))[0] != model
 
 
-def test_where_no_time_is_known_keys_stay() -> None:
-    assert keys(began("", "")) == keys(began("", ""), ASKS_NOT)
+def test_unknown_start_times_change_no_key() -> None:
+    assert keys(began("", "")) == keys(began("", ""), NOT_BY_HOUR)
 
 
-def test_a_model_that_does_not_ask_is_not_told_and_keeps_its_keys() -> None:
-    known = began(MORNING, NOON)
-    assert keys(known, ASKS_NOT) == keys(began("", ""), ASKS_NOT)
-    assert [known.began(ASKS_NOT, 0), known.began(ASKS, 0)] == ["", MORNING]
+def test_time_agnostic_model_gets_no_start_times_and_keeps_its_keys() -> None:
+    timed = began(MORNING, NOON)
+    assert keys(timed, NOT_BY_HOUR) == keys(began("", ""), NOT_BY_HOUR)
+    assert [timed.began(NOT_BY_HOUR, 0), timed.began(BY_HOUR, 0)] == ["", MORNING]
 
 
-def test_folds_ask_if_their_model_does() -> None:
-    assert FoldsRecipe(model=Asks(told="videos"), folds=2).by_hour
+def test_folds_inherit_by_hour() -> None:
+    assert FoldsRecipe(model=HourlyModel(told="videos"), folds=2).by_hour
     assert not FoldsRecipe(model=AnyModel(told="videos"), folds=2).by_hour

@@ -1,4 +1,4 @@
-"""What a model is told of its training videos: it enters the model's key, and decides what the model may see."""
+"""Supervision: the labels that a model receives enter its key and determine its training videos."""
 
 import pytest
 
@@ -16,14 +16,14 @@ FIGHT, CALM = Annotation("Fighting"), Annotation(NORMAL)
 
 
 @pytest.mark.parametrize(("taught", "rows"), [("", [1, 2]), ("videos", [0, 1, 2]), ("frames", [0, 1, 2])])
-def test_only_models_that_are_taught_see_abnormal_training_videos(taught: Supervision, rows: list[int]) -> None:
-    found = with_clips(video("a", annotation=FIGHT), video("b", annotation=CALM), video("c"), video("d", "test", FIGHT))
-    assert found.trained_on(stage(taught)).used == rows
+def test_only_supervised_models_get_abnormal_training_videos(taught: Supervision, rows: list[int]) -> None:
+    run = with_clips(video("a", annotation=FIGHT), video("b", annotation=CALM), video("c"), video("d", "test", FIGHT))
+    assert run.trained_on(stage(taught)).used == rows
 
 
-def test_a_model_that_trains_on_test_videos_untaught_sees_them_all() -> None:
-    found = with_clips(video("a", annotation=FIGHT), video("b", "test", FIGHT), video("c", "test", CALM))
-    assert found.trained_on(stage(trains_on=("train", "test"))).used == [1, 2]
+def test_unsupervised_model_trained_on_test_videos_gets_them_all() -> None:
+    run = with_clips(video("a", annotation=FIGHT), video("b", "test", FIGHT), video("c", "test", CALM))
+    assert run.trained_on(stage(trains_on=("train", "test"))).used == [1, 2]
 
 
 @pytest.mark.parametrize(
@@ -34,7 +34,7 @@ def test_a_model_that_trains_on_test_videos_untaught_sees_them_all() -> None:
         ([video("a", annotation=FIGHT), video("b", "test")], [1]),
     ],
 )
-def test_a_second_choice_counts_only_where_no_normal_training_video_is(videos: list[Video], rows: list[int]) -> None:
+def test_fallback_split_is_used_only_without_normal_training_videos(videos: list[Video], rows: list[int]) -> None:
     model = ModelStage("any", AnyModel(second=("test",)))
     assert with_clips(*videos).trained_on(model).used == rows
 
@@ -53,20 +53,18 @@ def key(taught: Supervision, *annotations: Annotation | None) -> str:
         ("frames", Annotation(NORMAL, ()), False),
     ],
 )
-def test_what_a_model_is_told_and_no_more_enters_its_key(taught: Supervision, other: Annotation, same: bool) -> None:
+def test_only_labels_that_the_model_receives_enter_its_key(taught: Supervision, other: Annotation, same: bool) -> None:
     assert (key(taught, CALM, FIGHT) == key(taught, other, FIGHT)) is same
 
 
 @pytest.mark.parametrize(
     ("taught", "told"), [("", None), ("videos", FIGHT), ("frames", Annotation("Fighting", ((3, 7),)))]
 )
-def test_when_something_happens_is_told_to_models_that_are_taught_frames(
-    taught: Supervision, told: Annotation | None
-) -> None:
+def test_frame_intervals_reach_only_frame_supervised_models(taught: Supervision, told: Annotation | None) -> None:
     assert with_clips(video("a", annotation=Annotation("Fighting", ((3, 7),)))).annotation(stage(taught), 0) == told
 
 
-def test_what_videos_are_called_and_their_order_change_no_key() -> None:
+def test_video_names_and_order_change_no_key() -> None:
     one = with_clips(video("a", annotation=FIGHT), video("b", annotation=CALM), sources="xy")
     other = with_clips(video("of calm", annotation=CALM), video("of a fight", annotation=FIGHT), sources="yx")
     assert one.model_key(stage("videos")) == other.model_key(stage("videos"))

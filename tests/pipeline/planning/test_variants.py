@@ -1,4 +1,4 @@
-"""Several variants of a feature in one config: what is made from each, and what they are called."""
+"""Several variants of a feature in one config: their dependents and their names."""
 
 from pathlib import Path
 from typing import Any
@@ -20,15 +20,15 @@ def stages(models: Any = (), **features: Any) -> Stages:
     return resolve(read_config({"features": features, "models": models}), "plaza")
 
 
-def test_all_that_is_made_from_a_variant_is_a_variant_too() -> None:
-    found = stages(["lbrspr"], flow=["dis", FAST], boxes="motion", cubes="lbrspr")
-    assert list(found.features) == ["flow", "flow-fast", "boxes", "cubes", "cubes-fast"]
-    assert found.reads("cubes-fast") == {"flow": "flow-fast", "boxes": "boxes"}
-    assert {stage.label: stage.reads for stage in found.models} == {
+def test_dependents_of_a_variant_are_variants_too() -> None:
+    resolved = stages(["lbrspr"], flow=["dis", FAST], boxes="motion", cubes="lbrspr")
+    assert list(resolved.features) == ["flow", "flow-fast", "boxes", "cubes", "cubes-fast"]
+    assert resolved.reads("cubes-fast") == {"flow": "flow-fast", "boxes": "boxes"}
+    assert {stage.label: stage.reads for stage in resolved.models} == {
         "lbrspr": {"cubes": "cubes"},
         "lbrspr-fast": {"cubes": "cubes-fast"},
     }
-    assert list(found.below(found.model("lbrspr-fast"))) == ["flow", "boxes", "cubes"]
+    assert list(resolved.below(resolved.model("lbrspr-fast"))) == ["flow", "boxes", "cubes"]
 
 
 def test_a_variant_has_the_key_that_it_has_alone_in_a_config() -> None:
@@ -51,16 +51,16 @@ def test_the_target_of_a_feature_is_all_its_variants(tmp_path: Path) -> None:
 
 
 def test_variants_of_several_features_are_combined() -> None:
-    found = stages(flow=["dis", "tvl1"], boxes=["motion", {"backend": "gradient"}], cubes="lbrspr")
-    cubes = [name for name in found.features if name.startswith("cubes")]
+    resolved = stages(flow=["dis", "tvl1"], boxes=["motion", {"backend": "gradient"}], cubes="lbrspr")
+    cubes = [name for name in resolved.features if name.startswith("cubes")]
     assert cubes == ["cubes", "cubes-gradient", "cubes-tvl1", "cubes-tvl1-gradient"]
-    assert found.reads("cubes-tvl1-gradient") == {"flow": "flow-tvl1", "boxes": "boxes-gradient"}
+    assert resolved.reads("cubes-tvl1-gradient") == {"flow": "flow-tvl1", "boxes": "boxes-gradient"}
 
 
 def test_variants_and_seeds_of_one_model() -> None:
     models = [{"name": "lbrspr", "seeds": [0, 1]}, "attributes"]
-    found = stages(models, flow=["dis", FAST], boxes="motion", cubes="lbrspr", objects={"look": "off"})
-    assert [stage.label for stage in found.models] == [
+    resolved = stages(models, flow=["dis", FAST], boxes="motion", cubes="lbrspr", objects={"look": "off"})
+    assert [stage.label for stage in resolved.models] == [
         *("lbrspr 0", "lbrspr 1", "lbrspr-fast 0", "lbrspr-fast 1"),
         *("attributes", "attributes-fast"),
     ]
@@ -68,8 +68,8 @@ def test_variants_and_seeds_of_one_model() -> None:
 
 def test_a_plan_keeps_the_variants() -> None:
     for more in ({}, {"boxes": "motion", "cubes": "lbrspr"}):
-        found = stages(["lbrspr"] if more else [], flow=["dis", FAST], **more)
-        assert Stages.unfrozen(found.frozen()) == found
+        resolved = stages(["lbrspr"] if more else [], flow=["dis", FAST], **more)
+        assert Stages.unfrozen(resolved.frozen()) == resolved
     assert "variants" not in stages(flow="dis").frozen(), "the roots of other configs stay as they are"
 
 
@@ -91,6 +91,6 @@ def test_a_plan_keeps_the_variants() -> None:
         ({"flow": ["dis", "rafd"]}, "did you mean 'raft'"),
     ],
 )
-def test_variants_that_cannot_be_told_apart_are_refused(features: Any, message: str) -> None:
+def test_invalid_variants_are_rejected(features: Any, message: str) -> None:
     with pytest.raises(ConfigError, match=message):
         stages(**features)
