@@ -1,4 +1,4 @@
-"""Small data sets in the official layouts, made in a temporary folder."""
+"""Writers of small datasets in the official layouts."""
 
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -11,7 +11,7 @@ LITTER = (".DS_Store", "._001.tif", "Thumbs.db")
 
 
 def images(folder: Path, count: int, suffix: str = ".tif", first: int = 1, size: tuple[int, int] = (24, 36)) -> None:
-    """A folder of numbered grey images, with the litter that other systems leave."""
+    """Write a folder of numbered gray images, with the junk files that operating systems leave."""
     folder.mkdir(parents=True)
     for number in range(first, first + count):
         Image.fromarray(np.full(size, number % 256, np.uint8)).save(folder / f"{number:03d}{suffix}")
@@ -20,7 +20,7 @@ def images(folder: Path, count: int, suffix: str = ".tif", first: int = 1, size:
 
 
 def bmp_masks(folder: Path, abnormal: Sequence[int], size: tuple[int, int], prefix: str = "") -> None:
-    """8-bit palette BMP masks, 0 and 255, as UCSD has them; one pixel is set where a frame is abnormal."""
+    """Write UCSD's 8-bit palette BMP masks (0 and 255), with one pixel set in each abnormal frame."""
     folder.mkdir(parents=True)
     for number, value in enumerate(abnormal, 1):
         mask = np.zeros(size, np.uint8)
@@ -30,21 +30,21 @@ def bmp_masks(folder: Path, abnormal: Sequence[int], size: tuple[int, int], pref
 
 
 def ucsd(base: Path, train: Mapping[int, int], test: Mapping[int, int], suffix: str = ".tif") -> None:
-    """The archive's layout: clip number -> frames."""
+    """Write the UCSD archive's layout. `train` and `test` map clip numbers to frame counts."""
     for split, clips in (("Train", train), ("Test", test)):
         for number, frames in clips.items():
             images(base / split / f"{split}{number:03d}", frames, suffix)
 
 
 def intervals(path: Path, listed: Sequence[str]) -> None:
-    """UCSD's MATLAB script."""
+    """Write UCSD's MATLAB script of intervals."""
     lines = ["TestVideoFile = {};", *(f"TestVideoFile{{end+1}}.gt_frame = [{entry}];" for entry in listed)]
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text("\n".join(lines) + "\n")
 
 
 def interval_cells(path: Path, listed: Sequence[Sequence[tuple[int, int]]]) -> None:
-    """`gt` of ped2.mat and avenue.mat: a cell for each clip, first frames above last frames."""
+    """Write `gt` of ped2.mat and avenue.mat: one cell per clip, with rows of first and last frames."""
     cells = np.empty((1, len(listed)), object)
     for number, entry in enumerate(listed):
         cells[0, number] = np.array(entry, np.uint16).reshape(-1, 2).T
@@ -53,7 +53,7 @@ def interval_cells(path: Path, listed: Sequence[Sequence[tuple[int, int]]]) -> N
 
 
 def vol_label(path: Path, abnormal: Sequence[int], size: tuple[int, int] = (360, 640)) -> None:
-    """Avenue's mask file of one clip."""
+    """Write Avenue's mask file for one clip."""
     cells = np.empty((1, len(abnormal)), object)
     for number, value in enumerate(abnormal):
         cells[0, number] = np.zeros(size, np.uint8)
@@ -63,7 +63,7 @@ def vol_label(path: Path, abnormal: Sequence[int], size: tuple[int, int] = (360,
 
 
 def files(folder: Path, *names: str) -> None:
-    """Empty files; nothing is decoded where videos are only listed."""
+    """Create empty files, which is enough because listing videos decodes nothing."""
     for name in names:
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).touch()

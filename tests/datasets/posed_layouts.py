@@ -1,4 +1,4 @@
-"""Small pose files, masks and lists in the layouts of the pose field."""
+"""Writers of small pose files, masks and lists in the layouts of pose-based datasets."""
 
 import json
 from collections.abc import Mapping, Sequence
@@ -12,7 +12,7 @@ POSE = {"keypoints": [1.0, 2.0, 0.9] * 17, "scores": 2.0}
 
 
 def tracked(folder: Path, clips: Mapping[str, Sequence[int]]) -> None:
-    """Tracked-person JSON: clip -> frames in which its only person is there."""
+    """Write tracked-person JSON. `clips` maps each clip to the frames in which its one person appears."""
     folder.mkdir(parents=True, exist_ok=True)
     for clip, frames in clips.items():
         persons = {"1": {f"{frame:04d}": POSE for frame in frames}} if frames else {}
@@ -20,21 +20,21 @@ def tracked(folder: Path, clips: Mapping[str, Sequence[int]]) -> None:
 
 
 def frame_masks(folder: Path, clips: Mapping[str, Sequence[int]]) -> None:
-    """NumPy files: clip -> labels."""
+    """Write one NumPy file of frame labels per clip."""
     folder.mkdir(parents=True, exist_ok=True)
     for clip, labels in clips.items():
         np.save(folder / f"{clip}.npy", np.array(labels, np.uint8))
 
 
 def njust_poses(path: Path, frames: Sequence[int]) -> None:
-    """A list of persons with `image_id`."""
+    """Write a list of poses, each with an `image_id`."""
     path.parent.mkdir(parents=True, exist_ok=True)
     entries = [{"image_id": frame, "track_id": 1, "score": 0.9, "keypoints": POSE["keypoints"]} for frame in frames]
     path.write_text(json.dumps(entries))
 
 
 def persons(folder: Path, *tracks: tuple[int, int]) -> None:
-    """A trajectory (first frame, frames) for each person, as `0001.csv` ..."""
+    """Write one trajectory (first frame, frame count) per person, as `0001.csv` and so on."""
     folder.mkdir(parents=True)
     for number, (first, count) in enumerate(tracks, 1):
         rows = np.column_stack([np.arange(first, first + count), np.ones((count, 34))])
@@ -42,7 +42,7 @@ def persons(folder: Path, *tracks: tuple[int, int]) -> None:
 
 
 def instances(folder: Path, name: str, frames: int, number: int, size: tuple[int, int] = (6, 8)) -> None:
-    """Instance masks: the left half belongs to an object."""
+    """Write instance masks whose left half belongs to one object."""
     folder.mkdir(parents=True)
     mask = np.zeros(size, np.uint8)
     mask[:, : size[1] // 2] = number
@@ -51,7 +51,7 @@ def instances(folder: Path, name: str, frames: int, number: int, size: tuple[int
 
 
 def array_as_text(path: Path, labels: Sequence[float]) -> None:
-    """A NumPy file under the name of a text file, as STG-NF keeps UBnormal's test labels."""
+    """Write a NumPy file with a `.txt` name, as STG-NF does for UBnormal's test labels."""
     path.parent.mkdir(parents=True, exist_ok=True)
     with path.open("wb") as file:
         np.save(file, np.array(labels, np.float64))

@@ -1,4 +1,4 @@
-"""The documentation of the data sets, against the code."""
+"""The documentation of the datasets matches the code."""
 
 import re
 from pathlib import Path
@@ -14,7 +14,7 @@ def section(project: Path, name: str) -> str:
 
 
 @pytest.mark.parametrize("name", BUILTIN["dataset"])
-def test_every_data_set_has_a_section_that_explains_its_options(project: Path, name: str) -> None:
+def test_every_dataset_has_a_section_that_explains_its_options(project: Path, name: str) -> None:
     text, options = section(project, name), find("dataset", name).offers.model_fields
     assert all(f"`{option}`" in text for option in options)
     assert all(field.description for field in options.values())

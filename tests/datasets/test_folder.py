@@ -1,4 +1,4 @@
-"""Any folder of videos: what is listed, under which id, in which split, with which labels."""
+"""The folder dataset: video discovery, IDs, splits and labels."""
 
 import json
 import unicodedata
@@ -17,22 +17,27 @@ from features.video.frame_names import natural_sort_key, natural_sorted
 from tests.datasets import layouts
 
 
-def listed(root: Path, **options: object) -> list[tuple[str, str]]:
+def ids_and_splits(root: Path, **options: object) -> list[tuple[str, str]]:
     return [(video.id, video.split) for video in Folder(root, root / "work", **options).videos()]
 
 
 def test_subfolders_give_the_split(tmp_path: Path) -> None:
     layouts.files(tmp_path, "test/b.mp4", "train/10.avi", "train/9.avi", "Test/c.mkv")
-    assert listed(tmp_path) == [("train/9", "train"), ("train/10", "train"), ("Test/c", "test"), ("test/b", "test")]
+    assert ids_and_splits(tmp_path) == [
+        ("train/9", "train"),
+        ("train/10", "train"),
+        ("Test/c", "test"),
+        ("test/b", "test"),
+    ]
 
 
 def test_without_a_split_all_are_test_videos_and_that_is_noted(tmp_path: Path) -> None:
     layouts.files(tmp_path, "a.mp4", "deep/er/b.webm")
-    assert listed(tmp_path) == [("a", "test"), ("deep/er/b", "test")]
+    assert ids_and_splits(tmp_path) == [("a", "test"), ("deep/er/b", "test")]
     assert "all 2 videos are test videos" in Folder(tmp_path, tmp_path).notes()[0]
 
 
-def test_videos_beside_the_splits_are_left_out_and_noted(tmp_path: Path) -> None:
+def test_videos_outside_splits_are_skipped_and_noted(tmp_path: Path) -> None:
     layouts.files(tmp_path, "train/a.mp4", "old/b.mp4")
     dataset = Folder(tmp_path, tmp_path)
     assert [video.id for video in dataset.videos()] == ["train/a"]
@@ -42,17 +47,17 @@ def test_videos_beside_the_splits_are_left_out_and_noted(tmp_path: Path) -> None
 def test_folders_of_images_are_videos(tmp_path: Path) -> None:
     layouts.images(tmp_path / "test" / "v1.2", 3, ".png")
     layouts.files(tmp_path, "test/clip.mp4", "test/poster.jpg")
-    assert listed(tmp_path) == [("test/clip", "test"), ("test/v1.2", "test")]
+    assert ids_and_splits(tmp_path) == [("test/clip", "test"), ("test/v1.2", "test")]
 
 
-def test_hidden_files_and_other_files_are_passed_over(tmp_path: Path) -> None:
+def test_hidden_and_other_files_are_ignored(tmp_path: Path) -> None:
     layouts.files(tmp_path, "a.mp4", "._a.mp4", ".cache/b.mp4", "c.txt", "labels.docx")
-    assert listed(tmp_path) == [("a", "test")]
+    assert ids_and_splits(tmp_path) == [("a", "test")]
 
 
 def test_files_that_share_a_name_keep_their_suffix(tmp_path: Path) -> None:
     layouts.files(tmp_path, "a.mp4", "a.avi", "b.mp4")
-    assert [name for name, _ in listed(tmp_path)] == ["a.avi", "a.mp4", "b"]
+    assert [name for name, _ in ids_and_splits(tmp_path)] == ["a.avi", "a.mp4", "b"]
 
 
 def test_ids_are_composed_unicode_and_paths_are_as_on_disk(tmp_path: Path) -> None:
@@ -62,15 +67,15 @@ def test_ids_are_composed_unicode_and_paths_are_as_on_disk(tmp_path: Path) -> No
     assert video.id == "été 東京 🎬" and video.path.name == f"{name}.mp4" and video.path.is_file()
 
 
-def test_two_names_that_differ_in_their_unicode_form_alone_are_refused(tmp_path: Path) -> None:
-    """macOS writes the second: to the eye both are one name, and one video would stand for both."""
+def test_names_differing_only_in_unicode_form_are_rejected(tmp_path: Path) -> None:
+    """macOS writes NFD. Both names look the same, and one video would shadow the other."""
     for form in ("NFC", "NFD"):
         (tmp_path / unicodedata.normalize(form, "é.mp4")).write_bytes(b"")
     with pytest.raises(DatasetError, match=r"two videos are called é\.mp4 .*\\xe9.*; rename one"):
         Folder(tmp_path, tmp_path).videos()
 
 
-def test_a_name_that_is_no_unicode_is_shown_by_its_bytes(tmp_path: Path) -> None:
+def test_non_unicode_name_is_escaped(tmp_path: Path) -> None:
     try:
         (tmp_path / "a\udcff.mp4").touch()
     except OSError:
@@ -79,18 +84,18 @@ def test_a_name_that_is_no_unicode_is_shown_by_its_bytes(tmp_path: Path) -> None
     assert video.id == "a\\xff" and video.path.is_file()
 
 
-def test_links_are_followed_but_not_in_circles(tmp_path: Path) -> None:
+def test_symlinks_are_followed_without_looping(tmp_path: Path) -> None:
     layouts.files(tmp_path, "test/a.mp4")
     (tmp_path / "test" / "again").symlink_to(tmp_path / "test")
-    assert listed(tmp_path) == [("test/a", "test")]
+    assert ids_and_splits(tmp_path) == [("test/a", "test")]
 
 
 @pytest.mark.parametrize("name", ["split.csv", "split.txt"])
-def test_a_split_file_decides(tmp_path: Path, name: str) -> None:
+def test_split_file_assigns_splits(tmp_path: Path, name: str) -> None:
     layouts.files(tmp_path, "a b.mp4", "deep/ü.avi", "left.mp4")
     lines = ["id,split", "# chosen by camera", "a b.mp4,test", "", unicodedata.normalize("NFD", "deep/ü") + ", train"]
     (tmp_path / name).write_text("\ufeff" + "\n".join(lines), encoding="utf-8")
-    assert listed(tmp_path) == [("deep/ü", "train"), ("a b", "test")]
+    assert ids_and_splits(tmp_path) == [("deep/ü", "train"), ("a b", "test")]
     assert "1 videos are not listed in" in Folder(tmp_path, tmp_path).notes()[0]
 
 
@@ -101,15 +106,15 @@ def test_a_split_file_decides(tmp_path: Path, name: str) -> None:
     ("split.csv", ',video,split\n0,a.mp4,train\n1,b.mp4,test\n'),
     ("split.csv", "Chosen by camera;;\n;;\nfile;set;\na;train;\nb;test;\n"),
 ])  # fmt: skip
-def test_a_split_file_as_people_save_it(tmp_path: Path, name: str, text: str) -> None:
+def test_split_file_variants(tmp_path: Path, name: str, text: str) -> None:
     layouts.files(tmp_path, "a.mp4", "b.mp4")
     (tmp_path / name).write_text(text)
-    assert listed(tmp_path) == [("a", "train"), ("b", "test")]
+    assert ids_and_splits(tmp_path) == [("a", "train"), ("b", "test")]
 
 
-def test_a_split_that_is_no_table_is_noted(tmp_path: Path) -> None:
+def test_unrecognized_split_files_are_noted(tmp_path: Path) -> None:
     layouts.files(tmp_path, "a.mp4", "split.json", "my_splits.csv", "split.mp4")
-    assert listed(tmp_path) == [("a", "test"), ("split", "test")]
+    assert ids_and_splits(tmp_path) == [("a", "test"), ("split", "test")]
     notes = Folder(tmp_path, tmp_path).notes()
     assert notes[:2] == [f"{name} is ignored; put the split in split.csv" for name in ("my_splits.csv", "split.json")]
 
@@ -117,7 +122,7 @@ def test_a_split_that_is_no_table_is_noted(tmp_path: Path) -> None:
 def test_an_id_with_a_comma_is_quoted(tmp_path: Path) -> None:
     layouts.files(tmp_path, "a, b.mp4", "files/mine.csv")
     (tmp_path / "files" / "mine.csv").write_text('"a, b",train\n')
-    assert listed(tmp_path, split=tmp_path / "files" / "mine.csv") == [("a, b", "train")]
+    assert ids_and_splits(tmp_path, split=tmp_path / "files" / "mine.csv") == [("a, b", "train")]
 
 
 @pytest.mark.parametrize("text, problem", [
@@ -126,17 +131,17 @@ def test_an_id_with_a_comma_is_quoted(tmp_path: Path) -> None:
     ("a\n", r"line 1: expected id,train"),
     ("a,test\na,train\n", r"line 2: a is both train and test"),
 ])  # fmt: skip
-def test_a_split_file_that_does_not_fit_is_refused(tmp_path: Path, text: str, problem: str) -> None:
+def test_invalid_split_file_is_rejected(tmp_path: Path, text: str, problem: str) -> None:
     layouts.files(tmp_path, "a.mp4")
     (tmp_path / "split.csv").write_text(text)
     with pytest.raises(DatasetError, match=problem):
-        listed(tmp_path)
+        ids_and_splits(tmp_path)
 
 
-def test_a_folder_without_videos_says_what_is_there(tmp_path: Path) -> None:
+def test_folder_without_videos_error_lists_its_contents(tmp_path: Path) -> None:
     layouts.files(tmp_path, "readme.md")
     with pytest.raises(DatasetError, match=r"expected videos under .*, found readme\.md"):
-        listed(tmp_path)
+        ids_and_splits(tmp_path)
 
 
 @pytest.mark.parametrize("name, write", [
@@ -150,12 +155,12 @@ def test_a_folder_without_videos_says_what_is_there(tmp_path: Path) -> None:
     ("test/a.txt", lambda path: np.savetxt(path, [0, 1, -1])),
     ("test/a.txt", lambda path: np.savetxt(path, [[0, 0], [1, 1], [2, -1]], header="frame label")),
     ("test/a.csv", lambda path: path.write_text("frame,label\n2,-1\n0,0\n1,1\n")),
-    ("test/a.csv", lambda path: path.write_text("Frame;Label\r\n1;0\r\n2;1\r\n3;-1\r\n")),  # from 1
+    ("test/a.csv", lambda path: path.write_text("Frame;Label\r\n1;0\r\n2;1\r\n3;-1\r\n")),  # 1-based
     ("test/a.csv", lambda path: path.write_text(",0\n0,0\n1,1\n2,-1\n")),  # pandas.Series.to_csv
     ("test/a.csv", lambda path: path.write_text(",is_anomaly\n0,0\n1,1\n2,-1\n")),
     ("test/a.tsv", lambda path: path.write_text("frame\tseconds\tgt\n0\t0.0\t0\n1\t0.04\t1\n2\t0.08\t-1\n")),
 ])  # fmt: skip
-def test_labels_lie_beside_the_videos_by_id(tmp_path: Path, name: str, write: object) -> None:
+def test_label_files_are_matched_by_video_id(tmp_path: Path, name: str, write: object) -> None:
     layouts.files(tmp_path, "test/a.mp4", "test/b.mp4", f"labels/{name}")
     write(tmp_path / "labels" / name)
     dataset = Folder(tmp_path, tmp_path)
@@ -182,9 +187,7 @@ def test_labels_lie_beside_the_videos_by_id(tmp_path: Path, name: str, write: ob
     ("a.mat", b"MATLAB", "labels are read from .npy, .csv and .txt; save them in one of these formats"),
     ("a/0001.png", b"", "labels are read from .npy, .csv and .txt; save them in one of these formats"),
 ])  # fmt: skip
-def test_labels_that_cannot_be_read_leave_out_their_video_alone(
-    tmp_path: Path, name: str, content: bytes, reason: str
-) -> None:
+def test_unreadable_labels_exclude_only_their_video(tmp_path: Path, name: str, content: bytes, reason: str) -> None:
     layouts.files(tmp_path, "a.mp4", "b.mp4", f"labels/{name}")
     (tmp_path / "labels" / name).write_bytes(content)
     (tmp_path / "labels" / "b.txt").write_text("0\n1\n")
@@ -196,29 +199,29 @@ def test_labels_that_cannot_be_read_leave_out_their_video_alone(
     assert "labels of 1 of 2 videos in labels/" in dataset.notes()
 
 
-def test_other_files_beside_labels_do_not_matter(tmp_path: Path) -> None:
+def test_other_files_in_labels_folder_are_ignored(tmp_path: Path) -> None:
     layouts.files(tmp_path, "a.mp4", "labels/a.txt", "labels/notes.xlsx", "labels/~$a.csv", "labels/Thumbs.db")
     (tmp_path / "labels" / "a.txt").write_text("0\n1\n")
     assert Folder(tmp_path, tmp_path).labels("a").tolist() == [0, 1]
 
 
 @pytest.mark.parametrize("other", ["a.xlsx", "a.tsv", "a.npy", "intervals.json"])
-def test_two_sources_of_labels_for_one_video_are_refused(tmp_path: Path, other: str) -> None:
+def test_two_label_sources_for_one_video_are_rejected(tmp_path: Path, other: str) -> None:
     layouts.files(tmp_path, "a.mp4", "labels/a.txt", f"labels/{other}")
-    said = {"first_frame": 0, "last_included": True, "videos": {"a": {"frames": 2, "abnormal": []}}}
-    (tmp_path / "labels" / other).write_text(json.dumps(said))
+    content = {"first_frame": 0, "last_included": True, "videos": {"a": {"frames": 2, "abnormal": []}}}
+    (tmp_path / "labels" / other).write_text(json.dumps(content))
     with pytest.raises(DatasetError, match=r"labels of (the same video|a); remove one"):
         Folder(tmp_path, tmp_path).labels("a")
 
 
-def test_labels_of_videos_without_a_split_do_not_matter(tmp_path: Path) -> None:
+def test_labels_of_videos_without_a_split_are_ignored(tmp_path: Path) -> None:
     layouts.files(tmp_path, "a.mp4", "b.mp4", "c.mp4", "split.csv", "labels/a.txt", "labels/b.txt", "labels/c.mp4.txt")
     (tmp_path / "split.csv").write_text("a,test\n")
     (tmp_path / "labels" / "a.txt").write_text("0\n1\n")
     assert Folder(tmp_path, tmp_path).labels("a").tolist() == [0, 1]
 
 
-def test_an_array_with_other_values_is_no_labels(tmp_path: Path) -> None:
+def test_array_with_other_values_is_not_used_as_labels(tmp_path: Path) -> None:
     layouts.files(tmp_path, "a.mp4", "labels/a.npy")
     np.save(tmp_path / "labels" / "a.npy", np.array([0, 255, 2], np.uint8))
     dataset = Folder(tmp_path, tmp_path)
@@ -228,7 +231,7 @@ def test_an_array_with_other_values_is_no_labels(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     "labels", [np.array([[0], [1], [0]]), np.array([0, 255, 0], np.uint8), np.array([0, 1, 0], np.int8)]
 )
-def test_arrays_of_labels_as_other_programs_save_them(tmp_path: Path, labels: np.ndarray) -> None:
+def test_label_array_variants(tmp_path: Path, labels: np.ndarray) -> None:
     layouts.files(tmp_path, "a.mp4", "labels/a.npy")
     np.save(tmp_path / "labels" / "a.npy", labels)
     assert Folder(tmp_path, tmp_path).labels("a").tolist() == [0, 1, 0]
@@ -250,12 +253,12 @@ def test_masks_are_labels_too(tmp_path: Path) -> None:
     (0, False, [[2, 3], [4, 5]], [0, 0, 1, 0, 1]),
     (1, False, [], [0, 0, 0, 0, 0]),
 ])  # fmt: skip
-def test_intervals_say_how_they_count(
+def test_intervals_follow_their_declared_convention(
     tmp_path: Path, first: int, included: bool, abnormal: list[list[int]], labels: list[int]
 ) -> None:
     layouts.files(tmp_path, "a.mp4", "labels/Intervals.json")
-    said = {"first_frame": first, "last_included": included, "videos": {"a": {"frames": 5, "abnormal": abnormal}}}
-    (tmp_path / "labels" / "Intervals.json").write_text(json.dumps(said))
+    content = {"first_frame": first, "last_included": included, "videos": {"a": {"frames": 5, "abnormal": abnormal}}}
+    (tmp_path / "labels" / "Intervals.json").write_text(json.dumps(content))
     assert Folder(tmp_path, tmp_path).labels("a").tolist() == labels
 
 
@@ -267,8 +270,8 @@ def test_intervals_say_how_they_count(
     ([["0.3", 0.6]], False, [0, 0, 0, 1, 1, 1]),
 ])  # fmt: skip
 def test_intervals_in_seconds(tmp_path: Path, abnormal: list[list[float]], included: bool, labels: list[int]) -> None:
-    said = {"first_frame": 0, "last_included": included, "unit": "seconds", "fps": 10}
-    (tmp_path / "i.json").write_text(json.dumps({**said, "videos": {"a": {"frames": 6, "abnormal": abnormal}}}))
+    content = {"first_frame": 0, "last_included": included, "unit": "seconds", "fps": 10}
+    (tmp_path / "i.json").write_text(json.dumps({**content, "videos": {"a": {"frames": 6, "abnormal": abnormal}}}))
     assert read_intervals(tmp_path / "i.json")["a"].read().tolist() == labels
 
 
@@ -281,24 +284,24 @@ def test_intervals_in_seconds(tmp_path: Path, abnormal: list[list[float]], inclu
     ({"first_frame": 0.5}, r"first_frame: 0\.5 is not a frame number"),
     ({}, r'a: 1\.5 is not a frame number; if it is a time, add "unit": "seconds" and "fps" to the file'),
 ])  # fmt: skip
-def test_intervals_that_could_be_read_wrongly_are_refused(tmp_path: Path, change: object, problem: str) -> None:
-    said = {"first_frame": 0, "last_included": True, "videos": {"a": {"frames": 6, "abnormal": [[1.5, 3]]}}}
-    (tmp_path / "i.json").write_text(json.dumps({**said, **change}))
+def test_ambiguous_intervals_are_rejected(tmp_path: Path, change: object, problem: str) -> None:
+    content = {"first_frame": 0, "last_included": True, "videos": {"a": {"frames": 6, "abnormal": [[1.5, 3]]}}}
+    (tmp_path / "i.json").write_text(json.dumps({**content, **change}))
     with pytest.raises(DatasetError, match=problem):
         read_intervals(tmp_path / "i.json")
 
 
-def test_the_folder_of_labels_may_have_capitals(tmp_path: Path) -> None:
+def test_labels_folder_name_is_case_insensitive(tmp_path: Path) -> None:
     layouts.files(tmp_path, "a.mp4", "Labels/a.txt")
     layouts.images(tmp_path / "Labels" / "a", 2, ".png")
     (tmp_path / "Labels" / "a.txt").write_text("0\n1\n")
-    assert listed(tmp_path) == [("a", "test")] and Folder(tmp_path, tmp_path).labels("a").tolist() == [0, 1]
+    assert ids_and_splits(tmp_path) == [("a", "test")] and Folder(tmp_path, tmp_path).labels("a").tolist() == [0, 1]
     layouts.files(tmp_path, "labels/a.txt")
     with pytest.raises(DatasetError, match=r"Labels and labels both exist; put all labels in one"):
         Folder(tmp_path, tmp_path).labels("a")
 
 
-def test_labels_in_another_place_are_noted(tmp_path: Path) -> None:
+def test_misplaced_labels_are_noted(tmp_path: Path) -> None:
     layouts.files(tmp_path, "a.mp4", "Labels.csv", "label/a.txt")
     notes = Folder(tmp_path, tmp_path).notes()
     assert notes == [f"{name} is ignored; labels belong in the folder labels" for name in ("Labels.csv", "label")]
@@ -309,16 +312,16 @@ FILES = Path(__file__).parent.parent / "golden/cases/files"
 
 
 @pytest.mark.parametrize("name", ["labels_savetxt.txt", "labels_table.csv"])
-def test_labels_of_each_frame_as_programs_save_them(name: str) -> None:
+def test_frame_label_file_samples(name: str) -> None:
     assert LabelFile(FILES / name).read().tolist() == [0] * 20 + [1] * 20
 
 
 @pytest.mark.parametrize("name", ["split_semicolons.csv", "split_header.csv"])
-def test_splits_as_programs_save_them(name: str) -> None:
+def test_split_file_samples(name: str) -> None:
     assert read_split(FILES / name) == {"clip1": "train", "clip2": "test"}
 
 
-def test_intervals_as_programs_save_them() -> None:
+def test_interval_file_samples() -> None:
     for name, after in (("intervals_bom.json", 21), ("intervals_false_as_text.json", 20)):
         labels = read_intervals(FILES / name)["clip1"].read()
         assert np.flatnonzero(labels).tolist() == list(range(10, after)) and len(labels) == 40
@@ -340,7 +343,7 @@ def test_a_list_of_objects_with_a_byte_order_mark() -> None:
     ("intervals.json", '{"first_frame": 1, "last_included": 1, "videos": {"a": {"frames": 5, "abnormal": [[1, 6]]}}}',
      r"a: \[1, 6\] is outside its 5 frames"),
 ])  # fmt: skip
-def test_labels_that_do_not_fit_are_refused(tmp_path: Path, name: str, text: str, problem: str) -> None:
+def test_mismatched_labels_are_rejected(tmp_path: Path, name: str, text: str, problem: str) -> None:
     layouts.files(tmp_path, "a.mp4", "labels/a.txt", f"labels/{name}")
     (tmp_path / "labels" / name).write_text(text)
     with pytest.raises(DatasetError, match=problem):
@@ -350,7 +353,7 @@ def test_labels_that_do_not_fit_are_refused(tmp_path: Path, name: str, text: str
 @pytest.mark.parametrize(
     "options, problem", [({"splt": "x"}, "did you mean 'split'"), ({"labels": "non"}, "did you mean 'none'")]
 )
-def test_wrong_options_are_refused_by_name(tmp_path: Path, options: dict[str, str], problem: str) -> None:
+def test_invalid_options_are_rejected(tmp_path: Path, options: dict[str, str], problem: str) -> None:
     with pytest.raises(ConfigError, match=problem):
         Folder(tmp_path, tmp_path, **options)
 
@@ -362,13 +365,13 @@ def test_natural_order_is_the_order_of_numbers(numbers: list[int]) -> None:
 
 
 @given(st.lists(st.from_regex(r"(a|b|a )[0-9]{1,2}(/[0-9]{1,2})?", fullmatch=True), unique=True))
-def test_names_are_sorted_naturally_whether_their_numbers_are_of_one_length_or_not(names: list[str]) -> None:
+def test_natural_sort_handles_equal_and_unequal_digit_counts(names: list[str]) -> None:
     assert natural_sorted(names) == sorted(names, key=natural_sort_key)
     alike = [name for name in names if len(name) == 2]
     assert natural_sorted(alike) == sorted(alike, key=natural_sort_key)
 
 
-def test_masks_that_change_while_every_frame_label_stays_make_other_labels(tmp_path: Path) -> None:
+def test_labels_digest_depends_on_mask_pixels(tmp_path: Path) -> None:
     masks = np.zeros((4, 8, 8), bool)
     masks[2, 1, 1] = True
     (tmp_path / "labels").mkdir()
@@ -383,7 +386,7 @@ def test_masks_that_change_while_every_frame_label_stays_make_other_labels(tmp_p
     assert digest_of(masks) == first
 
 
-def test_a_root_that_holds_the_frames_of_a_video_is_this_video(tmp_path: Path) -> None:
+def test_root_with_frames_is_a_single_video(tmp_path: Path) -> None:
     frames = tmp_path / "clip 1"
     frames.mkdir()
     for number in range(3):
@@ -392,7 +395,7 @@ def test_a_root_that_holds_the_frames_of_a_video_is_this_video(tmp_path: Path) -
     assert (video.id, video.path, video.split) == ("clip 1", frames, "test")
 
 
-def test_a_file_beside_labels_that_holds_none_is_named_and_not_read(tmp_path: Path) -> None:
+def test_non_label_file_in_labels_folder_is_noted(tmp_path: Path) -> None:
     (tmp_path / "labels").mkdir()
     (tmp_path / "a.mp4").touch()
     (tmp_path / "labels" / "a.txt").write_text("0\n1\n")

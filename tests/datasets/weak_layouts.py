@@ -1,4 +1,4 @@
-"""Small lists, annotations and feature files in the layouts of weakly supervised detection."""
+"""Writers of small lists, annotations and feature files in the layouts of weakly supervised datasets."""
 
 import pickle
 from collections.abc import Iterable, Mapping, Sequence
@@ -10,43 +10,43 @@ from features.datasets.base import Dataset, Split, Video
 
 
 def features(folder: Path, clips: Mapping[str, int], channels: int = 4) -> None:
-    """An npy file (clips, channels) for each video."""
+    """Write one npy file of shape (clips, channels) per video."""
     folder.mkdir(parents=True, exist_ok=True)
     for number, (name, count) in enumerate(clips.items()):
         np.save(folder / f"{name}.npy", np.full((count, channels), number, np.float32))
 
 
 def lines(path: Path, *listed: str, ends: str = "\n") -> None:
-    """A text file."""
+    """Write lines to a text file."""
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_bytes("".join(line + ends for line in listed).encode())
 
 
 def pickled(path: Path, content: object) -> None:
-    """A pickle."""
+    """Write a pickle."""
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_bytes(pickle.dumps(content))
 
 
 def by_id(dataset: Dataset) -> dict[str, Video]:
-    """The videos of a data set."""
+    """Return a dataset's videos by ID."""
     return {video.id: video for video in dataset.videos()}
 
 
 def ids(dataset: Dataset) -> list[str]:
-    """The ids of the videos, in their order."""
+    """Return the video IDs in order."""
     return [video.id for video in dataset.videos()]
 
 
 def of_split(dataset: Dataset, split: Split) -> list[Video]:
-    """The videos of one split."""
+    """Return the videos of one split."""
     return [video for video in dataset.videos() if video.split == split]
 
 
 def totals(labels: Iterable[np.ndarray | None]) -> tuple[int, int]:
-    """Frames, and abnormal ones."""
-    found: Sequence[np.ndarray] = [known for known in labels if known is not None]
-    return sum(map(len, found)), sum(int((known == 1).sum()) for known in found)
+    """Return the numbers of frames and of abnormal frames."""
+    arrays: Sequence[np.ndarray] = [array for array in labels if array is not None]
+    return sum(map(len, arrays)), sum(int((array == 1).sum()) for array in arrays)
 
 
 TRAIN = [{"name": "01_0014", "label": 1}, {"name": "01_002", "label": 0}]

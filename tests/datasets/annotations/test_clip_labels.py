@@ -1,4 +1,4 @@
-"""Labels of frames for clips: tail rules, ways of counting, and lengths that do not fit."""
+"""Aligning frame labels to clips: tail rules, interval conventions and length mismatches."""
 
 import numpy as np
 import pytest
@@ -34,23 +34,23 @@ def test_labels_end_with_the_last_clip(clips: int, pad: Pad, found: list[int]) -
     assert align_to_clips(np.array([0, 0, 1, 1, 0, 1]), clips, length=4, pad=pad).tolist() == found
 
 
-def test_labels_that_may_only_be_cut_name_both_rules() -> None:
+def test_too_few_labels_with_pad_cut_names_both_rules() -> None:
     message = "7 clips of 16 frames need 112 labels, .* 100: .* by 'repeat' or 'repeat-extra', and .* under 'cut'"
     with pytest.raises(DatasetError, match=message):
         align_to_clips(np.zeros(100), 7, pad="cut")
 
 
-def test_a_video_without_labels_has_no_last_one() -> None:
+def test_empty_labels_cannot_be_padded() -> None:
     with pytest.raises(DatasetError, match="2 clips of 16 frames, but no labels"):
         align_to_clips(np.zeros(0), 2)
 
 
 @pytest.mark.parametrize("tail, clips", [("drop", 6), ("repeat", 7), ("repeat-extra", 7), ("drop-last", 6)])
-def test_the_rule_of_the_features_gives_their_clips(tail: TailPolicy, clips: int) -> None:
+def test_tail_rule_gives_expected_clip_count(tail: TailPolicy, clips: int) -> None:
     assert len(align_by_tail_rule(np.ones(100), clips, tail)) == 16 * clips
 
 
-def test_features_of_another_rule_name_both_rules_and_both_numbers() -> None:
+def test_tail_rule_mismatch_names_both_rules_and_counts() -> None:
     message = (
         "96 labels give 6 clips of 16 frames under 'drop', but the features have 7, as under 'repeat-extra'; expand"
     )
@@ -64,14 +64,14 @@ def test_features_of_another_rule_name_both_rules_and_both_numbers() -> None:
     (769, 48, ["drop", "drop-last"]), (769, 49, ["repeat", "repeat-extra"]),
     (1056, 65, ["drop-last"]), (1056, 66, ["drop", "repeat"]), (1056, 67, ["repeat-extra"]), (1056, 80, []),
 ])  # fmt: skip
-def test_rules_are_told_by_how_many_clips_they_cut(frames: int, clips: int, rules: list[TailPolicy]) -> None:
+def test_tail_rules_are_inferred_from_clip_count(frames: int, clips: int, rules: list[TailPolicy]) -> None:
     assert matching_tail_rules(frames, clips) == rules
 
 
 @pytest.mark.parametrize("counting, runs", [
     ("official", ((164, 240), (0, 3))), ("rtfm", ((165, 241), (0, 4))), ("half-open", ((165, 240), (0, 3))),
 ])  # fmt: skip
-def test_intervals_count_in_three_ways(counting: IntervalConvention, runs: tuple[tuple[int, int], ...]) -> None:
+def test_interval_conventions(counting: IntervalConvention, runs: tuple[tuple[int, int], ...]) -> None:
     assert to_half_open([(165, 240), (0, 3)], counting) == runs
 
 
@@ -87,13 +87,13 @@ def test_a_clip_is_abnormal_if_any_of_its_frames_is() -> None:
 
 
 @given(labelled, st.integers(0, 8), st.sampled_from(["last", "zero"]))
-def test_what_is_there_is_kept_and_the_rest_is_one_value(labels: np.ndarray, clips: int, pad: Pad) -> None:
-    found = align_to_clips(labels, clips, length=8, pad=pad)
+def test_alignment_keeps_labels_and_pads_with_a_constant(labels: np.ndarray, clips: int, pad: Pad) -> None:
+    aligned = align_to_clips(labels, clips, length=8, pad=pad)
     kept = min(len(labels), 8 * clips)
-    assert len(found) == 8 * clips and np.array_equal(found[:kept], labels[:kept])
-    assert (found[kept:] == (labels[-1] if pad == "last" else 0)).all()
+    assert len(aligned) == 8 * clips and np.array_equal(aligned[:kept], labels[:kept])
+    assert (aligned[kept:] == (labels[-1] if pad == "last" else 0)).all()
 
 
 @given(labelled)
-def test_runs_and_labels_say_the_same(labels: np.ndarray) -> None:
+def test_labels_round_trip_through_intervals(labels: np.ndarray) -> None:
     assert np.array_equal(Annotation(ABNORMAL, labels_to_intervals(labels)).labels(len(labels)), labels)

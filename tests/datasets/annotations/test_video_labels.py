@@ -1,4 +1,4 @@
-"""Video-level labels and frame labels of a folder, as training and evaluation get them."""
+"""Video-level and frame-level labels of a folder dataset, as used by training and evaluation."""
 
 from pathlib import Path
 
@@ -12,7 +12,7 @@ from tests.datasets import layouts
 
 
 def folder(root: Path, videos: str, split: str = "", **frames: str) -> Folder:
-    """A dataset of empty files. `frames` has the frame labels by the last part of a video's ID."""
+    """Build a dataset of empty files. `frames` maps the last part of a video ID to its frame labels."""
     layouts.files(root, *(f"{video}.mp4" for video in videos.split()))
     if split:
         (root / "split.csv").write_text(split)
@@ -88,12 +88,12 @@ def test_contradictions_are_rejected(tmp_path: Path, videos: str, split: str, fr
     assert categories(Folder(tmp_path, tmp_path / "work", labels="none")) == [None]
 
 
-def test_frame_labels_override_a_folder_that_was_taken_for_a_category(tmp_path: Path) -> None:
+def test_frame_labels_override_folder_category(tmp_path: Path) -> None:
     dataset = folder(tmp_path, "train/normal/a train/lobby/b train/lobby/c", b="0 0", c="0 1")
     assert categories(dataset) == [NORMAL, NORMAL, "lobby"]
 
 
-def test_a_normal_test_video_has_frame_labels_only_next_to_a_video_with_frame_labels(tmp_path: Path) -> None:
+def test_normal_test_video_gets_frame_labels_only_if_another_video_has_them(tmp_path: Path) -> None:
     videos, normal = "test/normal/a test/abnormal/b test/abnormal/c", "test/normal/a"
     coarse = folder(tmp_path / "coarse", videos)
     assert [coarse.labels_for(video, 2) for video in videos.split()] == [None] * 3
@@ -103,5 +103,5 @@ def test_a_normal_test_video_has_frame_labels_only_next_to_a_video_with_frame_la
     assert any(note.endswith("not evaluated: test/abnormal/c") for note in mixed.notes())
 
 
-def test_folder_names_that_repeat_the_frame_labels_leave_the_evaluation_as_it_is(tmp_path: Path) -> None:
+def test_redundant_folder_labels_do_not_change_evaluation(tmp_path: Path) -> None:
     assert categories(folder(tmp_path, "test/normal/a test/abnormal/b", a="0 0", b="0 1")) == [None, None]

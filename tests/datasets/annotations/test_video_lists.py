@@ -1,4 +1,4 @@
-"""Lists and annotation files in the layouts in which their authors publish them. Their content is made up."""
+"""Split lists and annotation files in their official layouts, with synthetic content."""
 
 from pathlib import Path
 
@@ -17,17 +17,20 @@ from tests.datasets.weak_layouts import by_id, features, ids, lines
 
 ABUSE, NORMAL_TRAIN = "Abuse001_x264", "Normal_Videos066_x264"
 ARSON, NORMAL_TEST = "Arson022_x264", "Normal_Videos_872_x264"
-FILM, CALM = "Bad.Boys.1995__#00-26-51_00-27-53_label_B2-0-0", "wanted.2008__#01-26-25_01-27-00_label_A"
+ABNORMAL_MOVIE, NORMAL_MOVIE = (
+    "Bad.Boys.1995__#00-26-51_00-27-53_label_B2-0-0",
+    "wanted.2008__#01-26-25_01-27-00_label_A",
+)
 BLAST, STREET = "v=S-7rRLrxnVQ__#1_label_G-B2-0", "v=u5SF4SlqNDQ__#00-00-00_00-01-00_label_A"
 
 
 def crops(folder: str, names: tuple[str, ...], count: int, more: tuple[str, ...] = ("", "")) -> list[str]:
-    """A line for each crop of each video."""
+    """Return one line per crop of each video."""
     return [f"{folder}{name}__{crop}.npy{end}" for name, end in zip(names, more, strict=True) for crop in range(count)]
 
 
-def opened(kind: type[WeakDataset], root: Path, names: tuple[str, ...], **options: object) -> WeakDataset:
-    """The data set, with features of two clips for each video."""
+def open_dataset(kind: type[WeakDataset], root: Path, names: tuple[str, ...], **options: object) -> WeakDataset:
+    """Open the dataset with two clips of features per video."""
     features(root / "clips", dict.fromkeys(names, 2))
     return kind(root, root / "work", **options)
 
@@ -41,7 +44,7 @@ def opened(kind: type[WeakDataset], root: Path, names: tuple[str, ...], **option
 def test_training_lists_of_ucf_crime(tmp_path: Path, name: str, listed: list[str]) -> None:
     lines(tmp_path / "list" / name, *listed)
     lines(tmp_path / "list" / "Temporal_Anomaly_Annotation.txt", f"{ARSON}.mp4  Arson  5  10  -1  -1  ")
-    videos = by_id(opened(UcfCrime, tmp_path, (ABUSE, NORMAL_TRAIN, ARSON)))
+    videos = by_id(open_dataset(UcfCrime, tmp_path, (ABUSE, NORMAL_TRAIN, ARSON)))
     assert {name: video.annotation.category for name, video in videos.items()} == {
         f"train/{ABUSE}": "Abuse", f"train/{NORMAL_TRAIN}": NORMAL, f"test/{ARSON}": "Arson"
     }  # fmt: skip
@@ -65,14 +68,17 @@ def test_training_lists_of_ucf_crime(tmp_path: Path, name: str, listed: list[str
 ])  # fmt: skip
 def test_annotations_of_ucf_crime(tmp_path: Path, name: str, listed: list[str], frames: tuple[int, int]) -> None:
     lines(tmp_path / name, *listed)
-    videos = by_id(opened(UcfCrime, tmp_path, (ARSON, NORMAL_TEST)))
+    videos = by_id(open_dataset(UcfCrime, tmp_path, (ARSON, NORMAL_TEST)))
     assert [video.annotation for video in videos.values()] == [Annotation("Arson", ((349, 400),)), Annotation(NORMAL)]
     assert tuple(video.recording.frames for video in videos.values()) == frames
 
 
-def test_all_archives_of_ucf_crime_as_they_unpack(tmp_path: Path) -> None:
-    """Normal videos for event recognition have the names of test videos."""
-    lists, said = tmp_path / "UCF_Crimes-Train-Test-Split", "Temporal_Anomaly_Annotation_For_Testing_Videos"
+def test_all_ucf_crime_archives_as_extracted(tmp_path: Path) -> None:
+    """The normal videos for event recognition share their names with test videos."""
+    lists, annotation_folder = (
+        tmp_path / "UCF_Crimes-Train-Test-Split",
+        "Temporal_Anomaly_Annotation_For_Testing_Videos",
+    )
     training = ("Abuse/Abuse001_x264.mp4", f"Training_Normal_Videos_Anomaly/{NORMAL_TRAIN}.mp4")
     lines(lists / "Anomaly_Detection_splits" / "Anomaly_Train.txt", *training, ends="\r\n")
     normal = [f"Normal_Videos_{number:03d}_x264" for number in (3, 6, 10)]
@@ -80,7 +86,7 @@ def test_all_archives_of_ucf_crime_as_they_unpack(tmp_path: Path) -> None:
         f"{ARSON}.mp4  Arson  350  400  -1  -1  ",
         *(f"{name}.mp4  Normal  -1  -1  -1  -1  " for name in normal),
     ]
-    lines(tmp_path / said / "Txt_formate" / "Temporal_Anomaly_Annotation.txt", *annotated)
+    lines(tmp_path / annotation_folder / "Txt_formate" / "Temporal_Anomaly_Annotation.txt", *annotated)
     events = "Normal_Videos_for_Event_Recognition/Normal_Videos_for_Event_Recognition"
     layouts.files(
         tmp_path,
@@ -96,7 +102,7 @@ def test_all_archives_of_ucf_crime_as_they_unpack(tmp_path: Path) -> None:
     }  # fmt: skip
 
 
-def test_copies_that_no_list_tells_apart_are_named_once(tmp_path: Path) -> None:
+def test_ambiguous_duplicates_are_reported_once(tmp_path: Path) -> None:
     lines(
         tmp_path / "Temporal_Anomaly_Annotation.txt", f"{ARSON}.mp4 Arson 5 10 -1 -1", "Abuse028_x264 Abuse 5 10 -1 -1"
     )
@@ -109,12 +115,12 @@ def test_copies_that_no_list_tells_apart_are_named_once(tmp_path: Path) -> None:
     (("SH_Train_new.txt", ["01_0014,1", "01_002,0"]), ("SH_Test_NEW.txt", ["01_001,0,764", "01_0015,1,-1"])),
     (("SH_Train_new.txt", ["01_0014,1", "01_002,0"]), ("SH_Test_NEW.txt", ["01_001,0,764", "01_0015,1,764"])),
 ])  # fmt: skip
-def test_mist_does_not_know_how_long_abnormal_videos_are(
+def test_mist_lists_give_no_length_for_abnormal_videos(
     tmp_path: Path, train: tuple[str, list[str]], test: tuple[str, list[str]]
 ) -> None:
     for name, listed in (train, test):
         lines(tmp_path / "data" / name, *listed)
-    videos = by_id(opened(ShanghaiTechWeak, tmp_path, ("01_0014", "01_002", "01_001", "01_0015"), labels="none"))
+    videos = by_id(open_dataset(ShanghaiTechWeak, tmp_path, ("01_0014", "01_002", "01_001", "01_0015"), labels="none"))
     assert {name: video.recording.frames for name, video in videos.items()} == {
         "train/01_0014": 32, "train/01_002": 32, "test/01_001": 764, "test/01_0015": 32
     }  # fmt: skip
@@ -129,23 +135,25 @@ def test_mist_does_not_know_how_long_abnormal_videos_are(
 def test_lists_of_xd_violence(
     tmp_path: Path, annotation: str, train: str, test: str, head: list[str], ends: tuple[str, str], count: int
 ) -> None:
-    lines(tmp_path / "list" / train, *head, *crops("E:/XD/i3d-features/RGB/", (FILM, CALM), count, ends))
+    lines(
+        tmp_path / "list" / train, *head, *crops("E:/XD/i3d-features/RGB/", (ABNORMAL_MOVIE, NORMAL_MOVIE), count, ends)
+    )
     lines(tmp_path / "list" / test, *head, *crops("/media/x/RGBTest/", (BLAST, STREET), count, ends))
     lines(tmp_path / "list" / annotation, f"{BLAST} 3 10 20 30")
-    videos = by_id(opened(XdViolence, tmp_path, (FILM, CALM, BLAST, STREET)))
+    videos = by_id(open_dataset(XdViolence, tmp_path, (ABNORMAL_MOVIE, NORMAL_MOVIE, BLAST, STREET)))
     assert {name: video.annotation for name, video in videos.items()} == {
-        f"train/{FILM}": Annotation("shooting"), f"train/{CALM}": Annotation(NORMAL),
+        f"train/{ABNORMAL_MOVIE}": Annotation("shooting"), f"train/{NORMAL_MOVIE}": Annotation(NORMAL),
         f"test/{BLAST}": Annotation("explosion", ((3, 10), (20, 30))), f"test/{STREET}": Annotation(NORMAL),
     }  # fmt: skip
 
 
-def test_lists_of_names_of_msad(tmp_path: Path) -> None:
+def test_msad_name_lists(tmp_path: Path) -> None:
     lines(tmp_path / "msad_train.txt", "Assault_1", "MSAD_normal_street_highview3")
     lines(tmp_path / "msad_test.txt", "Fire_2", "MSAD_normal_testing_1")
     head = "name,scenario,total frames,starting frame of anomaly,ending frame of anomaly"
     lines(tmp_path / "anomaly_annotation.csv", head, "Fire_2,shop,40,5,20", "MSAD_normal_testing_1,shop,40,-1,-1")
     names = ("Assault_1", "MSAD_normal_street_highview3", "Fire_2", "MSAD_normal_testing_1")
-    dataset = opened(Msad, tmp_path, names)
+    dataset = open_dataset(Msad, tmp_path, names)
     assert [name.split("/")[1] for name in ids(dataset)] == list(names)
     assert by_id(dataset)["test/Fire_2"].annotation == Annotation("Fire", ((4, 20),))
 

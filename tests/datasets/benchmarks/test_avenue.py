@@ -1,4 +1,4 @@
-"""CUHK Avenue: official videos, frames, masks in both forms."""
+"""CUHK Avenue: official videos, frame folders and both mask formats."""
 
 from pathlib import Path
 
@@ -21,7 +21,7 @@ def official(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def test_clips_come_by_number_and_masks_by_clip(official: Path) -> None:
+def test_clips_are_sorted_by_number_and_matched_to_masks(official: Path) -> None:
     dataset = Avenue(official, official / "work")
     assert [video.id for video in dataset.videos()] == ["training/01", "training/16", "testing/02", "testing/10"]
     assert dataset.labels("testing/02").tolist() == [0, 1, 1]
@@ -43,20 +43,20 @@ def test_frames_in_folders_have_the_same_ids(tmp_path: Path) -> None:
     assert dataset.labels("testing/21").tolist() == [0, 1]
 
 
-def test_a_clip_without_masks_is_named(official: Path) -> None:
+def test_clip_without_masks_is_reported(official: Path) -> None:
     (official / "Avenue Dataset" / "ground_truth_demo" / "testing_label_mask" / "10_label.mat").unlink()
     with pytest.raises(DatasetError, match=r"expected masks or intervals for 2 test clips .*missing: 10"):
         Avenue(official, official / "work").videos()
 
 
-def test_a_file_that_is_no_matlab_file_is_named(official: Path) -> None:
+def test_invalid_matlab_file_is_reported(official: Path) -> None:
     path = official / "Avenue Dataset" / "ground_truth_demo" / "testing_label_mask" / "2_label.mat"
     path.write_bytes(b"<html>not found</html>" * 20)
     with pytest.raises(DatasetError, match=r"2_label\.mat is not a valid MATLAB v5 file"):
         Avenue(official, official / "work").labels("testing/02")
 
 
-def test_packed_masks_of_abnormal_frames_alone(tmp_path: Path) -> None:
+def test_packed_masks_store_only_abnormal_frames(tmp_path: Path) -> None:
     layouts.files(tmp_path, "videos/testing_08.avi", "videos/training_12.avi")
     packed = np.packbits(np.ones((2, 360, 640), bool), axis=-1)
     np.savez(tmp_path / "masks_x.npz", **{"08_length": 4, "08_frames": np.int32([1, 3]), "08_packed": packed})
@@ -66,16 +66,16 @@ def test_packed_masks_of_abnormal_frames_alone(tmp_path: Path) -> None:
 
 
 @pytest.mark.shared
-def test_the_published_masks_have_the_published_sums(shared: Path, tmp_path: Path) -> None:
+def test_official_masks_match_published_totals(shared: Path, tmp_path: Path) -> None:
     layouts.files(tmp_path, *(f"testing_videos/{number:02d}.avi" for number in range(1, 22)))
     masks = shared / "data" / "avenue_gt" / "masks_21clips.npz"
     dataset = Avenue(tmp_path, tmp_path / "work", masks=masks)
     labels = {video.id: dataset.labels(video.id) for video in dataset.videos()}
-    assert [len(found) for found in labels.values()] == list(dataset.published.test_lengths)
-    assert (sum(map(len, labels.values())), sum(found.sum() for found in labels.values())) == (15324, 3712)
+    assert [len(clip_labels) for clip_labels in labels.values()] == list(dataset.published.test_lengths)
+    assert (sum(map(len, labels.values())), sum(clip_labels.sum() for clip_labels in labels.values())) == (15324, 3712)
     with np.load(shared / "data" / "avenue_gt" / "frame_labels.npz") as golden:
-        for name, found in labels.items():
-            np.testing.assert_array_equal(found, golden[f"vollabel_{name[-2:]}"])
+        for name, clip_labels in labels.items():
+            np.testing.assert_array_equal(clip_labels, golden[f"vollabel_{name[-2:]}"])
 
 
 @pytest.mark.shared

@@ -1,4 +1,4 @@
-"""The tree of LAD2000's code, for each of its data sets."""
+"""The folder layout of the LAD2000 code, for each dataset that it supports."""
 
 from pathlib import Path
 
@@ -28,33 +28,35 @@ def write_tree(root: Path, train: list[str], test: list[str]) -> None:
 
 @pytest.fixture
 def tree(tmp_path: Path) -> Path:
-    """LAD2000 below its own folder; labels (1, n), as MATLAB's are; a normal video has its folder's class."""
+    """LAD2000 in a subfolder, with MATLAB-style (1, n) labels. A normal video carries its folder's class."""
     root = tmp_path / "LAD2000"
     write_tree(root, [FALL, STREET], [FIRE])
     labels = {FALL: [[0, 1, 1, 0]], STREET: [[0, 0, 0]], FIRE: [[1, 0, 0, 0, 1]]}
-    pickled(root / "GT" / "frame_label_IET.pickle", {name: np.array(found, np.uint8) for name, found in labels.items()})
+    pickled(
+        root / "GT" / "frame_label_IET.pickle", {name: np.array(values, np.uint8) for name, values in labels.items()}
+    )
     pickled(root / "GT" / "video_label_IET.pickle", {FALL: 5, STREET: 5, FIRE: np.int64(7)})
     return tmp_path
 
 
-def opened(root: Path, **options: object) -> Lad2000:
+def open_dataset(root: Path, **options: object) -> Lad2000:
     return Lad2000(root, root / "work", **options)
 
 
 @pytest.mark.parametrize("inside", [".", "LAD2000"])
-def test_training_videos_say_when_something_happens_and_what(tree: Path, inside: str) -> None:
-    videos = by_id(opened(tree / inside))
+def test_training_videos_have_category_and_intervals(tree: Path, inside: str) -> None:
+    videos = by_id(open_dataset(tree / inside))
     assert list(videos) == [f"train/{FALL}", f"train/{STREET}", f"test/{FIRE}"]
     assert videos[f"train/{FALL}"].annotation == Annotation("Falling", ((1, 3),))
     assert videos[f"test/{FIRE}"].annotation == Annotation("Fire", ((0, 1), (4, 5)))
 
 
-def test_the_class_of_a_normal_video_is_that_of_its_folder_and_is_not_believed(tree: Path) -> None:
-    assert by_id(opened(tree))[f"train/{STREET}"].annotation == Annotation(NORMAL)
+def test_folder_class_of_normal_video_is_ignored(tree: Path) -> None:
+    assert by_id(open_dataset(tree))[f"train/{STREET}"].annotation == Annotation(NORMAL)
 
 
 def test_videos_are_as_long_as_their_labels(tree: Path) -> None:
-    dataset = opened(tree)
+    dataset = open_dataset(tree)
     assert by_id(dataset)[f"train/{FALL}"].recording == Recording(4, height=240, width=320, fps=25.0)
     assert dataset.labels(f"train/{FALL}").tolist() == [0, 1, 1, 0] and dataset.labels(f"train/{STREET}").sum() == 0
 
@@ -64,14 +66,14 @@ def test_videos_are_as_long_as_their_labels(tree: Path) -> None:
 ])  # fmt: skip
 def test_options_choose_the_features(tree: Path, options: dict[str, str], inside: str) -> None:
     feature_file(tree / "LAD2000", FIRE, 3, inside)
-    dataset = opened(tree, **options)
+    dataset = open_dataset(tree, **options)
     assert ids(dataset) == [f"test/{FIRE}"]
     assert dataset.videos()[0].path.parent.parent == tree / "LAD2000" / "features_video" / inside
     assert f"features: {inside.split('/')[0]}, {options['modality']}" in dataset.notes()
 
 
 def arnet_labels(root: Path, frames: dict[str, list[float]], videos: dict[str, float]) -> None:
-    pickled(root / "GT" / "frame_label.pickle", {name: np.array(found) for name, found in frames.items()})
+    pickled(root / "GT" / "frame_label.pickle", {name: np.array(values) for name, values in frames.items()})
     pickled(root / "GT" / "video_label.pickle", {name: [label] for name, label in videos.items()})
 
 
@@ -82,13 +84,13 @@ def arnet_labels(root: Path, frames: dict[str, list[float]], videos: dict[str, f
     ("UCSDPed2", "Ped2_a_001", ABNORMAL, (240, 360), 10.0),
     ("LV", "lv_01", ABNORMAL, (240, 320), 25.0),
 ])  # fmt: skip
-def test_other_data_sets_in_the_same_tree(
+def test_other_datasets_in_the_same_layout(
     tmp_path: Path, part: Lad2000Subset, abnormal: str, category: str, size: tuple[int, int], fps: float
 ) -> None:
     both = (abnormal, f"{abnormal}5")
     write_tree(tmp_path / part, [both[0]], [both[1]])
     arnet_labels(tmp_path / part, {name: [0.0, 1.0, 1.0] for name in both}, dict.fromkeys(both, 1.0))
-    dataset = opened(tmp_path, part=part)
+    dataset = open_dataset(tmp_path, part=part)
     assert dataset.name == dataset_name(part)
     videos = dataset.videos()
     assert [video.split for video in videos] == ["train", "test"]
@@ -97,52 +99,52 @@ def test_other_data_sets_in_the_same_tree(
     assert {video.camera for video in videos} == {"01" if part == "shanghaitech" else ""}
 
 
-def test_a_video_in_both_lists_is_refused(tmp_path: Path) -> None:
+def test_video_in_both_lists_is_rejected(tmp_path: Path) -> None:
     write_tree(tmp_path, ["01_0014"], ["01_0014"])
     arnet_labels(tmp_path, {"01_0014": [0.0, 1.0]}, {})
     with pytest.raises(DatasetError, match="01_0014 is listed for both training and testing; remove it from one"):
-        opened(tmp_path, part="shanghaitech").videos()
+        open_dataset(tmp_path, part="shanghaitech").videos()
 
 
-def test_a_list_that_is_no_utf_8_is_refused(tmp_path: Path) -> None:
+def test_non_utf8_list_is_rejected(tmp_path: Path) -> None:
     write_tree(tmp_path, ["01_0014"], [])
     (tmp_path / "test_split.txt").write_bytes(b"\xff\xfe01\n")
     with pytest.raises(DatasetError, match=r"test_split\.txt is not UTF-8 text .*; save it as UTF-8"):
-        opened(tmp_path, part="shanghaitech").videos()
+        open_dataset(tmp_path, part="shanghaitech").videos()
 
 
-def test_names_are_as_the_code_writes_them_when_it_opens_files(tmp_path: Path) -> None:
+def test_names_are_normalized_like_reference_code(tmp_path: Path) -> None:
     write_tree(tmp_path, ["Ped2_a_001"], ["Ped2_n_002"])
     arnet_labels(tmp_path, {"ped2_a_001": [1.0], "Ped2_n_002": [0.0]}, {})
-    assert ids(opened(tmp_path, part="UCSDPed2")) == ["train/ped2_a_001", "test/ped2_n_002"]
+    assert ids(open_dataset(tmp_path, part="UCSDPed2")) == ["train/ped2_a_001", "test/ped2_n_002"]
 
 
-def test_training_videos_with_a_label_of_the_whole_alone_do_not_say_when(tmp_path: Path) -> None:
+def test_video_level_labels_give_no_intervals(tmp_path: Path) -> None:
     write_tree(tmp_path, ["01_0014", "01_001"], ["01_0015"])
     arnet_labels(tmp_path, {"01_0015": [0.0, 1.0]}, {"01_0014": 1.0, "01_001": 0.0})
-    videos = by_id(opened(tmp_path, part="shanghaitech"))
+    videos = by_id(open_dataset(tmp_path, part="shanghaitech"))
     assert videos["train/01_0014"].annotation == Annotation(ABNORMAL, None)
     assert videos["train/01_001"].annotation == Annotation(NORMAL)
     assert videos["train/01_0014"].recording.frames == 32
 
 
-def test_labels_that_say_nothing_of_when_are_noted(tmp_path: Path) -> None:
+def test_all_abnormal_frame_labels_are_noted(tmp_path: Path) -> None:
     write_tree(tmp_path, ["Abuse001_x264", "Abuse002_x264"], ["Arson001_x264"])
     labels = {"Abuse001_x264": [1.0] * 9, "Abuse002_x264": [0.0, 1.0], "Arson001_x264": [0.0, 1.0]}
     arnet_labels(tmp_path, labels, {})
-    notes = opened(tmp_path, part="UCF_Crime").notes()
+    notes = open_dataset(tmp_path, part="UCF_Crime").notes()
     assert "1 of 2 abnormal training videos are labelled abnormal throughout" in notes
 
 
 def test_a_test_video_needs_frame_labels(tree: Path) -> None:
     (tree / "LAD2000" / "GT" / "frame_label_IET.pickle").unlink()
     with pytest.raises(DatasetError, match=f"{FIRE} is a test video without labels; add GT/frame_label_IET.pickle"):
-        opened(tree).videos()
+        open_dataset(tree).videos()
 
 
-def test_without_frame_labels_the_name_of_a_training_video_says_whether_it_is_normal(tree: Path) -> None:
+def test_without_frame_labels_training_label_comes_from_name(tree: Path) -> None:
     (tree / "LAD2000" / "GT" / "frame_label_IET.pickle").unlink()
-    annotations = [video.annotation for video in opened(tree, labels="none").videos()]
+    annotations = [video.annotation for video in open_dataset(tree, labels="none").videos()]
     assert annotations == [Annotation("Falling"), Annotation(NORMAL), None]
 
 
@@ -154,16 +156,16 @@ def test_without_frame_labels_the_name_of_a_training_video_says_whether_it_is_no
     ("video_label_IET.pickle", {FALL: "Fire"}, "has the label 'Fire'; expected a number"),
     ("video_label_IET.pickle", {FALL: Path("x")}, "only plain data is read from pickles"),
 ])  # fmt: skip
-def test_damaged_pickles_are_named(tree: Path, file: str, content: object, problem: str) -> None:
+def test_damaged_pickles_are_reported(tree: Path, file: str, content: object, problem: str) -> None:
     pickled(tree / "LAD2000" / "GT" / file, content)
     with pytest.raises(DatasetError, match=problem):
-        opened(tree).videos()
+        open_dataset(tree).videos()
 
 
-def test_without_lists_they_are_asked_for(tree: Path) -> None:
+def test_split_lists_are_required(tree: Path) -> None:
     (tree / "LAD2000" / "test_split.txt").unlink()
     with pytest.raises(DatasetError, match=r"expected train_split\.txt and test_split\.txt"):
-        opened(tree).videos()
+        open_dataset(tree).videos()
 
 
 def test_there_are_fourteen_classes_by_index() -> None:

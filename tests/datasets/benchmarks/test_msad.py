@@ -1,4 +1,4 @@
-"""MSAD: two protocols from one pair of lists, intervals that count from 1, the published ground truth."""
+"""MSAD: two protocols from one pair of lists, 1-based intervals and the official ground truth."""
 
 import json
 from collections import Counter
@@ -27,30 +27,30 @@ def tree(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def opened(root: Path, **options: object) -> Msad:
+def open_dataset(root: Path, **options: object) -> Msad:
     return Msad(root, root / "work", **options)
 
 
-def test_names_say_what_happens_and_the_annotation_when(tree: Path) -> None:
-    videos = by_id(opened(tree))
+def test_category_comes_from_name_and_intervals_from_annotation(tree: Path) -> None:
+    videos = by_id(open_dataset(tree))
     assert list(videos) == [
         "train/Object_falling_1", "train/MSAD_normal_street_highview3", "test/Fire_2", "test/MSAD_normal_testing_1"
     ]  # fmt: skip
     assert videos["train/Object_falling_1"].annotation == Annotation("Object_falling")
     assert videos["test/Fire_2"].annotation == Annotation("Fire", ((4, 20),))
-    assert np.flatnonzero(opened(tree).labels("test/Fire_2")).tolist() == list(range(4, 20))
+    assert np.flatnonzero(open_dataset(tree).labels("test/Fire_2")).tolist() == list(range(4, 20))
 
 
-def test_the_other_protocol_trains_on_normal_videos_alone(tree: Path) -> None:
-    dataset = opened(tree, protocol="normal")
+def test_normal_protocol_trains_on_normal_videos_only(tree: Path) -> None:
+    dataset = open_dataset(tree, protocol="normal")
     assert ids(dataset)[0] == "train/MSAD_normal_street_highview3"
     assert [video.annotation.category for video in of_split(dataset, "test")] == ["Object_falling", "Fire", NORMAL]
     assert dataset.name == "msad-normal"
 
 
-def test_frame_labels_of_training_videos_have_to_be_asked_for(tree: Path) -> None:
-    assert by_id(opened(tree, supervised=True))["train/Object_falling_1"].annotation.runs == ((0, 40),)
-    assert opened(tree, labels="none").videos()[2].annotation is None
+def test_training_frame_labels_are_opt_in(tree: Path) -> None:
+    assert by_id(open_dataset(tree, supervised=True))["train/Object_falling_1"].annotation.runs == ((0, 40),)
+    assert open_dataset(tree, labels="none").videos()[2].annotation is None
 
 
 @pytest.mark.parametrize(("line", "problem"), [
@@ -59,10 +59,10 @@ def test_frame_labels_of_training_videos_have_to_be_asked_for(tree: Path) -> Non
     ("Fire_2,shop,40,x,5", "expected whole numbers"),
     ("Flood_2,shop,40,1,5", "line 2: expected the name of a video, found 'Flood_2'"),
 ])  # fmt: skip
-def test_a_wrong_line_is_named(tree: Path, line: str, problem: str) -> None:
+def test_invalid_line_is_reported(tree: Path, line: str, problem: str) -> None:
     lines(tree / "anomaly_annotation.csv", HEAD, line)
     with pytest.raises(DatasetError, match=problem):
-        opened(tree).videos()
+        open_dataset(tree).videos()
 
 
 def test_an_abnormal_test_video_needs_an_interval(tree: Path) -> None:
@@ -70,11 +70,11 @@ def test_an_abnormal_test_video_needs_an_interval(tree: Path) -> None:
     with pytest.raises(
         DatasetError, match=r"the abnormal frames of Fire_2 are not annotated; add anomaly_annotation\.csv"
     ):
-        opened(tree).videos()
+        open_dataset(tree).videos()
 
 
 @pytest.mark.shared
-def test_the_published_ground_truth_is_made_anew(shared: Path, tmp_path: Path) -> None:
+def test_official_ground_truth_is_reproduced(shared: Path, tmp_path: Path) -> None:
     data = shared / "data" / "clip_lists"
     listed = json.loads((data / "msad_lists.json").read_text())
     for split, names in listed.items():
@@ -89,20 +89,20 @@ def test_the_published_ground_truth_is_made_anew(shared: Path, tmp_path: Path) -
     }
     rows = {name: frames[name] // 16 for name in listed["test"] if name in frames}
     assert 16 * sum(rows.values()) == 56_336
-    # Lengths of normal videos are not published one by one: what abnormal ones leave is shared out among them.
-    calm = [name for name in listed["test"] if name not in rows]
+    # Individual lengths of normal videos are not published, so spread the remaining clips evenly over them.
+    normal = [name for name in listed["test"] if name not in rows]
     rest = len(truth) // 16 - sum(rows.values())
-    rows |= {name: rest // len(calm) + (place < rest % len(calm)) for place, name in enumerate(calm)}
+    rows |= {name: rest // len(normal) + (index < rest % len(normal)) for index, name in enumerate(normal)}
     features(tmp_path / "clips", rows, channels=1)
 
-    dataset = opened(tmp_path)
+    dataset = open_dataset(tmp_path)
     test = of_split(dataset, "test")
     assert totals(dataset.labels(video.id) for video in test) == (143_920, 33_160)
-    found = [
+    videos = [
         ClipVideo(video.id, "test", video.annotation, dataset.labels(video.id), rows[video.id[5:]], True)
         for video in test
     ]
-    assert np.array_equal(concatenate_ground_truth(found), truth)
+    assert np.array_equal(concatenate_ground_truth(videos), truth)
     assert not [note for note in dataset.notes() if "official counts" in note]
     training = Counter(entry.annotation.abnormal for entry in dataset.entries.values() if entry.split == "train")
     assert training == {True: 120, False: 360} and len(read_annotation(tmp_path / "anomaly_annotation.csv")) == 240

@@ -1,4 +1,4 @@
-"""UBnormal: the official archive with instance masks, and STG-NF's tree of poses and arrays."""
+"""UBnormal: the official archive with instance masks, and STG-NF's layout of poses and label arrays."""
 
 import re
 import shutil
@@ -28,7 +28,7 @@ LISTS = {
 
 @pytest.fixture
 def archive(tmp_path: Path) -> Path:
-    """Five videos of four scenes with instance masks, and the lists beside them."""
+    """Five videos from four scenes, with instance masks and split lists."""
     for name in (TRAIN, ABNORMAL_TRAIN, TEST, FOG, VALIDATION):
         scene = tmp_path / f"Scene{name.split('_')[2]}"
         layouts.files(scene, f"{name}.mp4")
@@ -65,7 +65,7 @@ def write_lists(folder: Path) -> None:
         (folder / f"{kind}_video_names.txt").write_text("\r\n".join(names) + "\r\n")
 
 
-def opened(root: Path, **options: object) -> UBnormal:
+def open_dataset(root: Path, **options: object) -> UBnormal:
     return UBnormal(root, root / "work", **options)
 
 
@@ -73,14 +73,14 @@ def ids(dataset: UBnormal) -> list[str]:
     return [video.id for video in dataset.videos()]
 
 
-def test_the_archive_by_its_lists_without_abnormal_training_videos(archive: Path) -> None:
-    assert ids(opened(archive)) == [f"train/{TRAIN}", f"test/{FOG}", f"test/{TEST}"]
-    assert not any(video.files for video in opened(archive).videos())
-    assert all(f"_scene_{video.camera}_" in video.id for video in opened(archive).videos())
+def test_abnormal_training_videos_are_excluded_by_default(archive: Path) -> None:
+    assert ids(open_dataset(archive)) == [f"train/{TRAIN}", f"test/{FOG}", f"test/{TEST}"]
+    assert not any(video.files for video in open_dataset(archive).videos())
+    assert all(f"_scene_{video.camera}_" in video.id for video in open_dataset(archive).videos())
 
 
 def test_supervised_training_has_the_abnormal_videos_with_masks_and_list(archive: Path) -> None:
-    videos = {video.id: video for video in opened(archive, supervised=True).videos()}
+    videos = {video.id: video for video in open_dataset(archive, supervised=True).videos()}
     abnormal = videos[f"train/{ABNORMAL_TRAIN}"]
     assert abnormal.split == "train" and set(abnormal.files) == {"masks", "tracks"}
     assert abnormal.files["masks"].is_dir() and abnormal.files["tracks"].is_file()
@@ -95,96 +95,96 @@ def test_supervised_training_needs_masks_and_list(archive: Path, missing: str, m
     path = archive / missing.format(ABNORMAL_TRAIN)
     shutil.rmtree(path) if path.is_dir() else path.unlink()
     with pytest.raises(DatasetError, match=message):
-        opened(archive, supervised=True).videos()
+        open_dataset(archive, supervised=True).videos()
 
 
 def test_the_last_frame_of_an_object_is_abnormal(archive: Path) -> None:
-    dataset = opened(archive, supervised=True)
+    dataset = open_dataset(archive, supervised=True)
     assert dataset.labels(f"test/{FOG}").tolist() == [0, 0, 1, 1, 0, 1]
     assert dataset.labels(f"test/{TEST}").tolist() == [0] * 6
     assert dataset.labels(f"train/{ABNORMAL_TRAIN}").tolist() == [0, 1, 1, 0, 0, 0]
 
 
-def test_pixels_are_those_of_the_objects_that_are_abnormal_then(archive: Path) -> None:
-    masks = list(opened(archive).masks(f"test/{FOG}"))
+def test_masks_cover_only_currently_abnormal_objects(archive: Path) -> None:
+    masks = list(open_dataset(archive).masks(f"test/{FOG}"))
     assert [mask.sum() for mask in masks] == [0, 0, 24, 24, 0, 0]
     assert masks[0].dtype == bool and masks[0].shape == (6, 8)
 
 
 def test_validation_videos_may_be_scored_instead(archive: Path) -> None:
-    dataset = opened(archive, scored="validation")
+    dataset = open_dataset(archive, scored="validation")
     assert ids(dataset) == [f"train/{TRAIN}", f"validation/{VALIDATION}"]
     assert dataset.videos()[-1].split == "test" and dataset.labels(f"validation/{VALIDATION}").sum() == 6
 
 
-def test_arrays_of_stgnf_are_turned_to_one_for_abnormal(tree: Path) -> None:
-    dataset = opened(tree, size="1280x720")
+def test_stgnf_arrays_are_inverted(tree: Path) -> None:
+    dataset = open_dataset(tree, size="1280x720")
     assert ids(dataset) == [f"train/{TRAIN}", f"test/{FOG}", f"test/{TEST}"]
     assert dataset.labels(f"test/{FOG}").tolist() == [0, 1, 1, 0]
     assert dataset.labels(f"test/{TEST}").tolist() == [0, 0, 0]
     assert "labels: frame arrays of STG-NF" in dataset.notes()
 
 
-def test_without_videos_clips_are_recordings_of_the_size_that_is_said(tree: Path) -> None:
+def test_clips_without_videos_use_the_size_option(tree: Path) -> None:
     with pytest.raises(DatasetError, match="its size is unknown; set size: 1280x720"):
-        opened(tree).videos()
-    recordings = [video.recording for video in opened(tree, size="1280x720").videos()]
+        open_dataset(tree).videos()
+    recordings = [video.recording for video in open_dataset(tree, size="1280x720").videos()]
     assert recordings == [Recording(frames, 720, 1280, 30.0) for frames in (5, 4, 3)]
 
 
-def test_the_size_of_the_instance_masks_is_known(tree: Path) -> None:
+def test_size_comes_from_instance_masks(tree: Path) -> None:
     annotations = tree / "data" / "UBnormal" / "videos" / "Scene1" / f"{ABNORMAL_TRAIN}_annotations"
     posed_layouts.instances(annotations, ABNORMAL_TRAIN, 6, number=5)
-    videos = {video.id: video for video in opened(tree, supervised=True, size="1280x720").videos()}
+    videos = {video.id: video for video in open_dataset(tree, supervised=True, size="1280x720").videos()}
     abnormal = videos[f"train/{ABNORMAL_TRAIN}"]
     assert abnormal.recording == Recording(6, 6, 8, 30.0)
     assert abnormal.files["tracks"].parent.name == "gt"
-    unlabelled = opened(tree, supervised=True, size="1280x720", labels="none")
+    unlabelled = open_dataset(tree, supervised=True, size="1280x720", labels="none")
     assert {video.id: video for video in unlabelled.videos()}[abnormal.id].recording.frames == 6
 
 
 def test_all_scored_clips_are_labelled_by_one_source(archive: Path) -> None:
     for name in (TEST, FOG):
         posed_layouts.array_as_text(archive / "gt" / f"{name}_tracks.txt", [1, 0, 1, 1, 1, 1])
-    assert opened(archive).labels(f"test/{FOG}").tolist() == [0, 0, 1, 1, 0, 1]
-    assert opened(archive, source="arrays").labels(f"test/{FOG}").tolist() == [0, 1, 0, 0, 0, 0]
+    assert open_dataset(archive).labels(f"test/{FOG}").tolist() == [0, 0, 1, 1, 0, 1]
+    assert open_dataset(archive, source="arrays").labels(f"test/{FOG}").tolist() == [0, 1, 0, 0, 0, 0]
     (archive / "Scene1" / f"{FOG}_annotations" / f"{FOG}_tracks.txt").unlink()
-    dataset = opened(archive)
+    dataset = open_dataset(archive)
     assert dataset.labels(f"test/{TEST}").tolist() == [0, 1, 0, 0, 0, 0]
 
 
-def test_a_scored_clip_without_labels_is_named(archive: Path) -> None:
+def test_scored_clip_without_labels_is_reported(archive: Path) -> None:
     (archive / "Scene1" / f"{FOG}_annotations" / f"{FOG}_tracks.txt").unlink()
     with pytest.raises(DatasetError, match=rf"labels for 2 test clips .* found 1 \(missing: test/{FOG}\)"):
-        opened(archive).videos()
+        open_dataset(archive).videos()
 
 
-def test_without_lists_nobody_knows_which_are_training_videos(archive: Path) -> None:
+def test_split_lists_are_required(archive: Path) -> None:
     shutil.rmtree(archive / "scripts")
     with pytest.raises(DatasetError, match=r"found 5 videos .* no list such as normal_training_video_names\.txt"):
-        opened(archive).videos()
+        open_dataset(archive).videos()
     write_lists(archive / "elsewhere")
-    assert len(opened(archive, lists=archive / "elsewhere").videos()) == 3
+    assert len(open_dataset(archive, lists=archive / "elsewhere").videos()) == 3
 
 
-def test_a_part_of_the_videos_is_noted(archive: Path) -> None:
+def test_partial_dataset_is_noted(archive: Path) -> None:
     layouts.files(archive, "Scene9/normal_scene_9_scenario_1.mp4")
-    notes = opened(archive).notes()
+    notes = open_dataset(archive).notes()
     assert any("found 1 training and 2 test clips of 186 and 211" in note for note in notes)
     assert "labels: abnormal objects of the archive" in notes
     assert "1 videos are in none of the lists and are skipped" in notes
 
 
-def test_an_object_that_is_abnormal_beyond_the_last_frame_is_refused(archive: Path) -> None:
+def test_interval_past_last_frame_is_rejected(archive: Path) -> None:
     write_tracks(archive / "Scene1", FOG, "5,2,6\n")
     with pytest.raises(DatasetError, match=r"object 5 is abnormal up to frame 6, but .* has masks of 6 frames"):
-        opened(archive).labels(f"test/{FOG}")
+        open_dataset(archive).labels(f"test/{FOG}")
 
 
-def test_a_missing_mask_is_named(archive: Path) -> None:
+def test_missing_mask_is_reported(archive: Path) -> None:
     (archive / "Scene1" / f"{FOG}_annotations" / f"{FOG}_0003_gt.png").unlink()
     with pytest.raises(DatasetError, match="masks 0 to 5, but 3 is missing"):
-        opened(archive).videos()
+        open_dataset(archive).videos()
 
 
 @pytest.mark.parametrize("text, objects", [
@@ -194,7 +194,7 @@ def test_a_missing_mask_is_named(archive: Path) -> None:
     (b"\r\n4, 5, 5\n\n", [(4, 5, 5)]),
     (b"", []),
 ])  # fmt: skip
-def test_lists_are_read_whatever_their_numbers_and_line_ends(
+def test_tracks_accept_any_number_format_and_line_ending(
     tmp_path: Path, text: bytes, objects: list[tuple[int, int, int]]
 ) -> None:
     (tmp_path / "a_tracks.txt").write_bytes(text)
@@ -207,7 +207,7 @@ def test_lists_are_read_whatever_their_numbers_and_line_ends(
     ("1,2,3\nnan,2,3\n", "line 2: expected object_id"),
     ("1,9,3\n", "line 1: object 1 is abnormal from 9 to 3"),
 ])  # fmt: skip
-def test_a_wrong_line_is_named(tmp_path: Path, text: str, problem: str) -> None:
+def test_invalid_line_is_reported(tmp_path: Path, text: str, problem: str) -> None:
     (tmp_path / "a_tracks.txt").write_text(text)
     with pytest.raises(DatasetError, match=problem):
         read_tracks(tmp_path / "a_tracks.txt")
@@ -234,7 +234,7 @@ def test_the_published_lists_name_all_videos(shared: Path) -> None:
 
 
 @pytest.mark.shared
-def test_the_arrays_of_stgnf_have_the_published_sums(shared: Path, tmp_path: Path) -> None:
+def test_stgnf_arrays_match_published_totals(shared: Path, tmp_path: Path) -> None:
     samples = shared / "data" / "pose_samples" / "ubnormal"
     with zipfile.ZipFile(samples / "stgnf_ubnormal_gt.zip") as packed:
         packed.extractall(tmp_path)
@@ -242,7 +242,7 @@ def test_the_arrays_of_stgnf_have_the_published_sums(shared: Path, tmp_path: Pat
     for name, part in read_lists([samples]).items():
         folder = "abnormal_train" if part == "training" and name.startswith("abnormal") else parts[part]
         posed_layouts.tracked(tmp_path / "pose" / folder, {name: [0]})
-    dataset = opened(tmp_path, size="1280x720")
+    dataset = open_dataset(tmp_path, size="1280x720")
     test = [video for video in dataset.videos() if video.split == "test"]
     labels = np.concatenate([dataset.labels(video.id) for video in test])
     assert (len(test), len(labels), labels.sum()) == (211, 92640, 49650)

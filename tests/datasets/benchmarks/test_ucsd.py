@@ -1,4 +1,4 @@
-"""UCSD Ped1 and Ped2: every layout, every form of labels, every known trap of alignment."""
+"""UCSD Ped1 and Ped2: every layout, every label format and the known alignment pitfalls."""
 
 from pathlib import Path
 
@@ -27,7 +27,7 @@ def ped2(root: Path, **options: object) -> Ucsd:
 
 
 @pytest.mark.parametrize("inside", [".", "UCSD_Anomaly_Dataset.v1p2", "UCSD_Anomaly_Dataset.v1p2/UCSDped2"])
-def test_root_may_be_the_part_the_archive_or_the_folder_above(archive: Path, inside: str) -> None:
+def test_root_may_be_subset_archive_or_parent_folder(archive: Path, inside: str) -> None:
     videos = ped2(archive / inside).videos()
     assert [video.id for video in videos] == ["Train/Train001", "Train/Train002", "Test/Test001", "Test/Test006"]
     assert [video.split for video in videos] == ["train", "train", "test", "test"]
@@ -47,18 +47,18 @@ def test_training_clips_are_normal_for_their_published_length(archive: Path) -> 
 
 
 @pytest.mark.parametrize("folder", ["Test/Test001_gt_old", "Test/Test002 copy", "Test/Test0011", "Test/._Test003"])
-def test_other_folders_are_no_clips(archive: Path, folder: str) -> None:
+def test_unrelated_folders_are_ignored(archive: Path, folder: str) -> None:
     layouts.images(archive / "UCSD_Anomaly_Dataset.v1p2" / "UCSDped2" / folder, 2)
     assert len(ped2(archive).videos()) == 4
 
 
-def test_a_root_with_gt_in_its_name_is_as_good_as_any(tmp_path: Path) -> None:
+def test_root_name_may_contain_gt(tmp_path: Path) -> None:
     root = tmp_path / "my_gt_data"
     layouts.ucsd(root, train={1: 2}, test={})
     assert [video.id for video in ped2(root).videos()] == ["Train/Train001"]
 
 
-def test_intervals_count_from_one_and_include_the_last_frame(archive: Path) -> None:
+def test_intervals_are_one_based_and_inclusive(archive: Path) -> None:
     script = archive / "UCSD_Anomaly_Dataset.v1p2" / "UCSDped2" / "Test" / "UCSDped2.m"
     layouts.intervals(script, ["61:180", "95:180", "1:146", "31:180", "1:129", "1:10, 20:159"])
     layouts.intervals(script.with_name("UCSDped2.m~"), ["1:162"] * 6)
@@ -90,7 +90,7 @@ def test_commented_lines_of_a_script_are_not_read(tmp_path: Path) -> None:
     ("0:5", "clip 1 is abnormal from 0 to 5"),
     ("one:two", "'one:two' is not an interval"),
 ])  # fmt: skip
-def test_impossible_intervals_are_refused(archive: Path, listed: str, problem: str) -> None:
+def test_invalid_intervals_are_rejected(archive: Path, listed: str, problem: str) -> None:
     layouts.intervals(archive / "UCSD_Anomaly_Dataset.v1p2" / "UCSDped2" / "UCSDped2.m", [listed] + ["1:2"] * 11)
     with pytest.raises(DatasetError, match=problem):
         ped2(archive, labels="intervals").videos()
@@ -118,19 +118,19 @@ def test_a_folder_of_one_video_per_clip(tmp_path: Path) -> None:
     assert dataset.labels("Test/Test002").tolist() == [1, 1]
 
 
-def test_two_files_for_one_clip_are_refused(tmp_path: Path) -> None:
+def test_two_files_for_one_clip_are_rejected(tmp_path: Path) -> None:
     layouts.files(tmp_path, "Test001.mkv", "Test001.avi")
     with pytest.raises(DatasetError, match=r"Test001\.avi and Test001\.mkv are both clip 1"):
         ped2(tmp_path).videos()
 
 
-def test_an_empty_clip_is_refused(archive: Path) -> None:
+def test_empty_clip_is_rejected(archive: Path) -> None:
     (archive / "UCSD_Anomaly_Dataset.v1p2" / "UCSDped2" / "Train" / "Train003").mkdir()
     with pytest.raises(DatasetError, match="Train003: the clip has no frames"):
         ped2(archive).videos()
 
 
-def test_a_folder_that_does_not_match_says_what_was_expected_and_found(tmp_path: Path) -> None:
+def test_wrong_layout_error_lists_expected_and_found(tmp_path: Path) -> None:
     layouts.files(tmp_path, "holiday/a.mp4", "notes.txt")
     with pytest.raises(
         DatasetError, match=r"expected 16 training and 12 test clips .*Train001.* found holiday, notes\.txt"
@@ -138,13 +138,13 @@ def test_a_folder_that_does_not_match_says_what_was_expected_and_found(tmp_path:
         ped2(tmp_path).videos()
 
 
-def test_more_clips_than_published_are_another_data_set(tmp_path: Path) -> None:
+def test_too_many_clips_are_rejected(tmp_path: Path) -> None:
     layouts.ucsd(tmp_path, train={17: 1, 18: 1}, test={})
     with pytest.raises(DatasetError, match=r"expected training clips 1-16 .* found 17-18; is this UCSD Ped2"):
         ped2(tmp_path).videos()
 
 
-def test_a_part_of_the_clips_is_noted_with_counts(archive: Path) -> None:
+def test_partial_dataset_is_noted_with_counts(archive: Path) -> None:
     notes = " | ".join(ped2(archive).notes())
     assert "only 2 of 16 training clips (missing: 3-16)" in notes
     assert "only 2 of 12 test clips (missing: 2-5, 7-12)" in notes
@@ -159,7 +159,7 @@ def ped1(root: Path, masked: int) -> Path:
     return root
 
 
-def test_ped1_with_the_masks_of_ten_clips_takes_the_intervals_and_says_so(tmp_path: Path) -> None:
+def test_ped1_with_partial_masks_uses_intervals_and_notes_it(tmp_path: Path) -> None:
     dataset = Ucsd(ped1(tmp_path, 10), tmp_path, part="ped1")
     assert dataset.name == "ucsdped1"
     assert dataset.labels("Test/Test001").sum() == 3
@@ -169,39 +169,39 @@ def test_ped1_with_the_masks_of_ten_clips_takes_the_intervals_and_says_so(tmp_pa
     assert "two label sets" in notes and "4291 in the masks, 4045 in the intervals" in notes
 
 
-def test_ped1_with_the_completed_masks_takes_these(tmp_path: Path) -> None:
+def test_ped1_with_complete_masks_uses_masks(tmp_path: Path) -> None:
     dataset = Ucsd(ped1(tmp_path, 36), tmp_path, part="ped1")
     assert dataset.labels("Test/Test036").tolist() == [1]
 
 
-def test_masks_may_lie_elsewhere(tmp_path: Path) -> None:
+def test_external_masks(tmp_path: Path) -> None:
     root = tmp_path / "data"
     layouts.ucsd(root, train={}, test={1: 2})
     layouts.bmp_masks(tmp_path / "complete" / "Test001_gt", [0, 1], PED2)
     assert ped2(root, masks=tmp_path / "complete").labels("Test/Test001").tolist() == [0, 1]
 
 
-def test_masks_for_a_part_of_the_clips_alone_are_refused_when_asked_for(tmp_path: Path) -> None:
+def test_labels_masks_rejects_partial_masks(tmp_path: Path) -> None:
     with pytest.raises(
         DatasetError, match=r"expected masks for 36 test clips .* for 10 \(missing: 11-36\).*labels: none"
     ):
         Ucsd(ped1(tmp_path, 10), tmp_path, part="ped1", labels="masks").videos()
 
 
-def test_without_labels_nothing_is_asked_of_them(tmp_path: Path) -> None:
+def test_labels_none_needs_no_label_files(tmp_path: Path) -> None:
     layouts.ucsd(tmp_path, train={}, test={1: 2})
     dataset = ped2(tmp_path, labels="none")
     assert len(dataset.videos()) == 1
     assert dataset.labels("Test/Test001") is None and dataset.masks("Test/Test001") is None
 
 
-def test_a_missing_mask_is_named(archive: Path) -> None:
+def test_missing_mask_is_reported(archive: Path) -> None:
     (archive / "UCSD_Anomaly_Dataset.v1p2" / "UCSDped2" / "Test" / "Test001_gt" / "002.bmp").unlink()
     with pytest.raises(DatasetError, match="masks 1 to 4, but 2 is missing"):
         ped2(archive).labels("Test/Test001")
 
 
-def test_masks_of_another_size_are_refused(tmp_path: Path) -> None:
+def test_masks_of_wrong_size_are_rejected(tmp_path: Path) -> None:
     layouts.ucsd(tmp_path, train={}, test={1: 1})
     layouts.bmp_masks(tmp_path / "Test" / "Test001_gt", [1], (158, 238))
     with pytest.raises(DatasetError, match="a mask of 238 x 158, expected 360 x 240"):
@@ -217,11 +217,11 @@ def test_counts_are_compared_with_labels_clip_by_clip(archive: Path) -> None:
         dataset.check_frames({"Test/Test001": 4, "Test/Test006": 4, "Train/Train001": 119})
 
 
-def test_labels_from_masks_are_remembered_until_a_mask_changes(archive: Path) -> None:
+def test_labels_from_masks_are_cached_until_a_mask_changes(archive: Path) -> None:
     assert ped2(archive).labels("Test/Test001").tolist() == [0, 1, 1, 0]
-    kept = list((archive / "work" / "labels").rglob("*.npy"))
-    assert len(kept) == 1
-    np.save(kept[0], np.int8([9, 9]))
+    cached = list((archive / "work" / "labels").rglob("*.npy"))
+    assert len(cached) == 1
+    np.save(cached[0], np.int8([9, 9]))
     assert ped2(archive).labels("Test/Test001").tolist() == [9, 9]
     masks = archive / "UCSD_Anomaly_Dataset.v1p2" / "UCSDped2" / "Test" / "Test001_gt"
     layouts.bmp_masks(masks / "new", [1], PED2)
@@ -234,13 +234,13 @@ def test_labels_from_masks_are_remembered_until_a_mask_changes(archive: Path) ->
     ({"parts": "ped2"}, r"no option 'parts' \(did you mean 'part'\?\)"),
     ({"labels": "mask"}, r"found 'mask' \(did you mean 'masks'\?\)"),
 ])  # fmt: skip
-def test_wrong_options_are_refused_by_name(tmp_path: Path, options: dict[str, str], problem: str) -> None:
+def test_invalid_options_are_rejected(tmp_path: Path, options: dict[str, str], problem: str) -> None:
     with pytest.raises(ConfigError, match=problem):
         Ucsd(tmp_path, tmp_path, **options)
 
 
 @pytest.mark.parametrize("root, kind", [(None, ConfigError), (Path("/nowhere"), DatasetError)])
-def test_a_root_is_needed(tmp_path: Path, root: Path | None, kind: type[Exception]) -> None:
+def test_root_is_required(tmp_path: Path, root: Path | None, kind: type[Exception]) -> None:
     with pytest.raises(kind, match="root"):
         Ucsd(root, tmp_path).videos()
 
@@ -259,12 +259,14 @@ def test_the_clips_of_ped2_agree_with_their_manifest(shared: Path, tmp_path: Pat
 
 
 @pytest.mark.shared
-def test_both_label_sets_of_ped1_have_the_published_sums(shared: Path, tmp_path: Path) -> None:
+def test_both_ped1_label_sets_match_published_totals(shared: Path, tmp_path: Path) -> None:
     import json
 
     layouts.files(tmp_path, *(f"Test{number:03d}.avi" for number in range(1, 37)))
-    said = json.loads((shared / "data" / "ped1_gt" / "intervals_v1p2.json").read_text())
-    layouts.intervals(tmp_path / "UCSDped1.m", [", ".join(f"{a}:{b}" for a, b in said[clip]) for clip in sorted(said)])
+    intervals = json.loads((shared / "data" / "ped1_gt" / "intervals_v1p2.json").read_text())
+    layouts.intervals(
+        tmp_path / "UCSDped1.m", [", ".join(f"{a}:{b}" for a, b in intervals[clip]) for clip in sorted(intervals)]
+    )
     complete = shared / "data" / "ped1_gt" / "masks_complete_36clips.npz"
     by_masks = Ucsd(tmp_path, tmp_path / "work", part="ped1", masks=complete)
     by_intervals = Ucsd(tmp_path, tmp_path / "work", part="ped1")

@@ -1,4 +1,4 @@
-"""Features as somebody might have published them."""
+"""Synthetic precomputed clip features."""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
@@ -12,23 +12,23 @@ from features.video.index import VideoIndex
 
 
 def clips(rows: int, crops: int = 1, channels: int = 6, seed: int = 0) -> np.ndarray:
-    """float32 (rows, crops, channels), every number another."""
+    """Return random float32 features of shape (rows, crops, channels)."""
     return np.random.default_rng([seed, rows, crops, channels]).random((rows, crops, channels), np.float32)
 
 
 def table(features: np.ndarray) -> ClipFile:
-    """Features as a format writes them."""
+    """Wrap features in the `ClipFile` that a format writes."""
     return of_array("features", features)
 
 
-def whole(found: ClipFile) -> np.ndarray:
-    """All rows of a file."""
-    return np.concatenate([block for _, block in found.blocks()])
+def whole(file: ClipFile) -> np.ndarray:
+    """Read all rows of a file."""
+    return np.concatenate([block for _, block in file.blocks()])
 
 
 @dataclass
-class PublishedVideo:
-    """A video of which only published files are looked at."""
+class PrecomputedVideo:
+    """A mock video that provides only precomputed files."""
 
     files: Mapping[str, Path]
     total: int = 100

@@ -1,4 +1,4 @@
-"""The documentation of clip files, against the code."""
+"""The documentation of clip files matches the code."""
 
 import re
 from pathlib import Path
@@ -18,7 +18,7 @@ def text(project: Path) -> str:
 
 
 def first_cells(text: str) -> set[str]:
-    """The names in the first cell of each row of a table."""
+    """Return the names in the first column of each table."""
     cells = re.findall(r"^\| ([^|]+) \|", text, flags=re.MULTILINE)
     return {name for cell in cells for name in re.findall(r"`([^`]+)`", cell)}
 
@@ -27,7 +27,7 @@ def test_every_format_parameter_provenance_and_trainer_has_a_row(text: str) -> N
     assert {*names("clip-format"), *ClipImportRecipe.model_fields, *KNOWN_RELEASES, *TRAINERS} <= first_cells(text)
 
 
-def test_every_ending_and_rule_is_named(text: str) -> None:
+def test_every_suffix_and_rule_is_documented(text: str) -> None:
     for name in names("clip-format"):
         assert all(suffix.lstrip("_") in text for suffix in clip_format(name).suffixes)
     assert all(f"`{rule}`" in text for rule in SEGMENT_RULES)

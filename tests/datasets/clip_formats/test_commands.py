@@ -1,4 +1,4 @@
-"""Published clips into a store and out of it again, by the commands a user would say."""
+"""Importing and exporting precomputed clip features through the CLI."""
 
 import json
 from pathlib import Path
@@ -22,7 +22,7 @@ VIDEOS = ("train/1", "test/2", "test/3")
 
 @pytest.fixture
 def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Three videos with labels of the tested ones, and published clips of two of them, ten crops each."""
+    """Three videos, labels for the test videos, and precomputed ten-crop features for two videos."""
     monkeypatch.chdir(tmp_path)
     (tmp_path / "config.yaml").write_text(CONFIG)
     for number, name in enumerate(VIDEOS):
@@ -31,11 +31,11 @@ def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     labels.mkdir(parents=True)
     np.save(labels / "2.npy", np.repeat([0, 1], FRAMES // 2).astype(np.uint8))
     np.save(labels / "3.npy", np.zeros(FRAMES, np.uint8))
-    publish(tmp_path, 1, 2)
+    write_precomputed(tmp_path, 1, 2)
     return tmp_path
 
 
-def publish(project: Path, *numbers: int, crops: int = 10, name: str = "rtfm") -> None:
+def write_precomputed(project: Path, *numbers: int, crops: int = 10, name: str = "rtfm") -> None:
     files = ((str(number), table(clips(3, crops, seed=number))) for number in numbers)
     clip_format(name).write(project / "published", files)
 
@@ -46,14 +46,14 @@ def features(project: Path, capsys: pytest.CaptureFixture[str]) -> Run:
 
 
 class TestImport:
-    def test_files_are_matched_by_name_and_the_rest_is_told(self, features: Run) -> None:
+    def test_files_are_matched_by_name_and_missing_ones_reported(self, features: Run) -> None:
         code, out, _ = features("import", "clips", "published", "--json")
         assert code == 1
-        (found,) = json.loads(out)["imported"]
-        assert (found["kind"], found["videos"], found["imported"], found["there"]) == ("clips", 3, 2, 2)
-        assert list(found["failed"]) == ["test/3"]
+        (result,) = json.loads(out)["imported"]
+        assert (result["kind"], result["videos"], result["imported"], result["there"]) == ("clips", 3, 2, 2)
+        assert list(result["failed"]) == ["test/3"]
 
-    def test_it_makes_what_a_run_with_such_a_config_makes(self, project: Path, features: Run) -> None:
+    def test_import_matches_a_run_with_equivalent_config(self, project: Path, features: Run) -> None:
         features("import", "clips", "published", "--provenance", "rtfm")
         config = load_config(
             project / "config.yaml",
@@ -63,16 +63,16 @@ class TestImport:
         assert open_run(config).present["clips"].sum() == 2
         assert not make_plan(config, 1).batches.get("clips")
 
-    def test_a_changed_crop_is_imported_again_and_no_other_video(self, project: Path, features: Run) -> None:
+    def test_changed_crop_reimports_only_its_video(self, project: Path, features: Run) -> None:
         for path in (project / "published").iterdir():
             path.unlink()
-        publish(project, 1, 2, crops=5, name="crop-files")
+        write_precomputed(project, 1, 2, crops=5, name="crop-files")
         features("import", "clips", "published")
         np.save(project / "published" / "2__3.npy", clips(3)[:, 0])
-        (found,) = json.loads(features("import", "clips", "published", "--json")[1])["imported"]
-        assert (found["imported"], found["there"]) == (1, 2)
+        (result,) = json.loads(features("import", "clips", "published", "--json")[1])["imported"]
+        assert (result["imported"], result["there"]) == (1, 2)
 
-    def test_clips_of_another_number_fail_their_video_with_both_rules(self, features: Run) -> None:
+    def test_clip_count_mismatch_fails_video_and_names_both_rules(self, features: Run) -> None:
         code, out, _ = features("import", "clips", "published", "--tail", "drop")
         assert code == 1
         assert "1_i3d.npy has 3 clips, but the video has 40 frames" in out
@@ -87,31 +87,31 @@ class TestImport:
             (["--rule", "evn"], "rule: expected 'even'"),
         ],
     )
-    def test_mistakes_are_one_line(self, words: list[str], message: str, features: Run) -> None:
+    def test_errors_are_one_line(self, words: list[str], message: str, features: Run) -> None:
         code, _, err = features("import", "clips", "published", *words)
         assert code == 2
         assert message in err and err.count("\n") == 1
 
-    def test_options_of_clips_are_none_of_poses(self, features: Run) -> None:
+    def test_clip_options_do_not_apply_to_poses(self, features: Run) -> None:
         assert "--layout does not apply to poses" in features("import", "poses", "published", "--layout", "clips")[2]
 
 
 class TestExport:
     @pytest.fixture(autouse=True)
     def _imported(self, project: Path, features: Run) -> None:
-        publish(project, 3)
+        write_precomputed(project, 3)
         features("import", "clips", "published")
 
     @pytest.mark.parametrize("name", ["rtfm", "crop-files"])
-    def test_what_was_imported_comes_out_again(self, name: str, features: Run) -> None:
+    def test_import_export_round_trip(self, name: str, features: Run) -> None:
         code, out, _ = features("export", "clips", "videos/test/2", "--format", name, "--out", "out")
         assert code == 0
         assert out.rstrip().endswith("3 clips")
         files = sorted(Path("out").iterdir())
-        found = clip_format(name).load(files, "2")
-        np.testing.assert_array_equal(found.read(0, 3), clips(3, 10, seed=2))
+        result = clip_format(name).load(files, "2")
+        np.testing.assert_array_equal(result.read(0, 3), clips(3, 10, seed=2))
 
-    def test_one_crop_for_formats_of_one_view(self, features: Run) -> None:
+    def test_single_crop_formats_need_crop_option(self, features: Run) -> None:
         assert (
             "2 has 10 crops, but arnet supports only one"
             in features("export", "clips", "videos/test/2", "--format", "arnet", "--out", "out")[2]
@@ -138,9 +138,9 @@ class TestExport:
     def test_for_sultani_as_segments_of_unit_length(self, features: Run) -> None:
         features("export", "clips", "--layout", "sultani", "--crop", "0", "--out", "out")
         path = Path("out/features/test/2_C.txt")
-        found = clip_format("sultani").load([path], "2").read(0, 32)[:, 0]
-        wanted = l2_normalise(sultani_segments(clips(3, 10, seed=2)[:, 0]))
-        np.testing.assert_allclose(found, wanted, atol=5e-7)
+        result = clip_format("sultani").load([path], "2").read(0, 32)[:, 0]
+        expected = l2_normalise(sultani_segments(clips(3, 10, seed=2)[:, 0]))
+        np.testing.assert_allclose(result, expected, atol=5e-7)
         assert Path("out/features/normal/1_C.txt").exists()
 
     @pytest.mark.parametrize(
@@ -151,13 +151,11 @@ class TestExport:
             ("lagovad", "videos_test_anno.json", '"anomaly_span": [[0.5, 1.0]]'),
         ],
     )
-    def test_labels_of_frames_give_the_abnormal_stretches(
-        self, layout: str, file: str, told: str, features: Run
-    ) -> None:
+    def test_frame_labels_become_abnormal_intervals(self, layout: str, file: str, told: str, features: Run) -> None:
         assert features("export", "clips", "--layout", layout, "--crop", "0", "--out", "out")[0] == 0
         assert told in Path("out", file).read_text()
 
-    def test_videos_without_clips_are_told(self, project: Path, features: Run) -> None:
+    def test_videos_without_clips_are_reported(self, project: Path, features: Run) -> None:
         (project / "published" / "3_i3d.npy").unlink()
         features("import", "clips", "published")
         code, out, _ = features("export", "clips", "--layout", "urdmu", "--out", "out")
@@ -176,13 +174,13 @@ class TestExport:
             (["labels", "--layout", "rtfm"], "unknown label layout 'rtfm'"),
         ],
     )
-    def test_mistakes_are_one_line(self, words: list[str], message: str, features: Run) -> None:
+    def test_errors_are_one_line(self, words: list[str], message: str, features: Run) -> None:
         code, _, err = features("export", *words, "--out", "out")
         assert code == 2
         assert message in err and err.count("\n") == 1
 
 
-def test_segments_come_out_as_they_went_in(project: Path, features: Run) -> None:
+def test_segments_round_trip(project: Path, features: Run) -> None:
     for path in (project / "published").iterdir():
         path.unlink()
     segments = l2_normalise(clips(32, channels=16))
@@ -192,7 +190,7 @@ def test_segments_come_out_as_they_went_in(project: Path, features: Run) -> None
     assert Path("out/features/test/2_C.txt").read_text() == Path("published/2_C.txt").read_text()
 
 
-def test_where_labels_are_intervals_a_video_is_as_long_as_its_pictures(project: Path, features: Run) -> None:
+def test_video_with_interval_labels_keeps_its_frame_count(project: Path, features: Run) -> None:
     name = "Abuse001_x264"
     (project / "config.yaml").write_text(CONFIG.replace("folder", "ucf_crime").replace("root: videos", "root: ucf"))
     write_video(project / "ucf" / f"{name}.mp4", FRAMES, seed=1)

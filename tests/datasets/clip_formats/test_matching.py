@@ -1,4 +1,4 @@
-"""Published clips are found by the names of the videos: one file, a file for each crop, or one for all."""
+"""Matching precomputed clip files to videos by name: one file per video, per crop, or for all videos."""
 
 from pathlib import Path
 
@@ -24,7 +24,7 @@ def touch(folder: Path, *names: str) -> list[Path]:
     return [folder / name for name in names]
 
 
-def found(folder: Path, *names: str) -> list[list[Path]]:
+def matched_files(folder: Path, *names: str) -> list[list[Path]]:
     return [
         files_of(one.files, "clips") for one in attach_precomputed([video(name) for name in names], {"clips": folder})
     ]
@@ -33,10 +33,10 @@ def found(folder: Path, *names: str) -> list[list[Path]]:
 @pytest.mark.parametrize(
     "name", ["01_001.npy", "01_001_i3d.npy", "deep/01_001_C.txt", "01_001.txt", "01_001/feature.npy"]
 )
-def test_a_file_bears_the_name_of_its_video(name: str, tmp_path: Path) -> None:
+def test_file_is_matched_by_video_name(name: str, tmp_path: Path) -> None:
     paths = touch(tmp_path, name)
     touch(tmp_path, "01_002.npy")
-    assert found(tmp_path, "test/01_001") == [paths]
+    assert matched_files(tmp_path, "test/01_001") == [paths]
 
 
 @pytest.mark.parametrize("names", [
@@ -48,41 +48,41 @@ def test_a_file_bears_the_name_of_its_video(name: str, tmp_path: Path) -> None:
 def test_all_crops_of_a_video_are_one_input(names: list[str], tmp_path: Path) -> None:
     paths = touch(tmp_path, *names)
     touch(tmp_path, "w__0.npy", "vv__0.npy")
-    assert found(tmp_path, "v") == [paths]
+    assert matched_files(tmp_path, "v") == [paths]
 
 
-def test_a_file_that_is_called_like_a_video_is_no_crop_of_another(tmp_path: Path) -> None:
+def test_file_named_after_a_video_is_not_a_crop_of_another(tmp_path: Path) -> None:
     touch(tmp_path, "01.npy", "01_1.npy")
-    assert found(tmp_path, "01", "01_1") == [[tmp_path / "01.npy"], [tmp_path / "01_1.npy"]]
-    assert found(tmp_path, "01") == [[tmp_path / "01.npy", tmp_path / "01_1.npy"]]
+    assert matched_files(tmp_path, "01", "01_1") == [[tmp_path / "01.npy"], [tmp_path / "01_1.npy"]]
+    assert matched_files(tmp_path, "01") == [[tmp_path / "01.npy", tmp_path / "01_1.npy"]]
 
 
-def test_of_two_files_of_one_name_vadclip_s_list_says_which_is_meant(tmp_path: Path) -> None:
+def test_vadclip_list_disambiguates_duplicate_names(tmp_path: Path) -> None:
     names = [f"{folder}/Normal_003_x264__{crop}.npy" for folder in ("Event", "Testing") for crop in range(3)]
     paths = touch(tmp_path, *names)
     with pytest.raises(ConfigError, match=r"may be Event/Normal_003_x264__0\.npy and Testing/"):
-        found(tmp_path, "Normal_003_x264")
+        matched_files(tmp_path, "Normal_003_x264")
     (tmp_path / "test.csv").write_text("path,label\n/home/me/Clips/Testing/Normal_003_x264__2.npy,Normal\n")
-    assert found(tmp_path, "Normal_003_x264") == [paths[3:]]
+    assert matched_files(tmp_path, "Normal_003_x264") == [paths[3:]]
 
 
-def test_two_first_crops_are_refused(tmp_path: Path) -> None:
+def test_two_first_crops_are_rejected(tmp_path: Path) -> None:
     touch(tmp_path, "v.npy", "v__0.npy")
     with pytest.raises(ConfigError, match=r"clips of v may be v\.npy and v__0\.npy"):
-        found(tmp_path, "v")
+        matched_files(tmp_path, "v")
 
 
-def test_the_same_crop_in_two_folders_is_refused(tmp_path: Path) -> None:
+def test_same_crop_in_two_folders_is_rejected(tmp_path: Path) -> None:
     touch(tmp_path, "a/v__0.npy", "a/v__1.npy", "b/v__1.npy")
     with pytest.raises(ConfigError, match=r"clips of v may be a/v__1\.npy and b/v__1\.npy"):
-        found(tmp_path, "v")
+        matched_files(tmp_path, "v")
 
 
-def test_modalities_side_by_side_are_refused_until_one_is_named(tmp_path: Path) -> None:
+def test_multiple_modalities_require_selecting_one(tmp_path: Path) -> None:
     touch(tmp_path, "rgb/v/feature.npy", "flow/v/feature.npy")
     with pytest.raises(ConfigError, match=r"may be flow/v/feature\.npy and rgb/v/feature\.npy"):
-        found(tmp_path, "v")
-    assert found(tmp_path / "rgb", "v") == [[tmp_path / "rgb/v/feature.npy"]]
+        matched_files(tmp_path, "v")
+    assert matched_files(tmp_path / "rgb", "v") == [[tmp_path / "rgb/v/feature.npy"]]
 
 
 class TestOneFileForAll:
@@ -96,19 +96,19 @@ class TestOneFileForAll:
         return path
 
     def test_each_video_in_it_has_that_file(self, path: Path) -> None:
-        assert found(path.parent, "01_001", "01_002", "01_003") == [[path], [path], []]
+        assert matched_files(path.parent, "01_001", "01_002", "01_003") == [[path], [path], []]
 
     def test_the_file_itself_may_be_named(self, path: Path) -> None:
-        assert found(path, "01_001") == [[path]]
+        assert matched_files(path, "01_001") == [[path]]
 
-    def test_another_file_may_not(self, path: Path) -> None:
+    def test_single_video_file_cannot_be_named(self, path: Path) -> None:
         with pytest.raises(ConfigError, match="the folder of clips, does not exist"):
-            found(touch(path.parent, "one.npy")[0], "01_001")
+            matched_files(touch(path.parent, "one.npy")[0], "01_001")
 
-    def test_a_damaged_one_is_told(self, path: Path) -> None:
+    def test_damaged_file_is_reported(self, path: Path) -> None:
         path.write_bytes(b"nothing")
         with pytest.raises(SourceError, match=r"all\.h5 is not a valid HDF5 file"):
-            found(path.parent, "01_001")
+            matched_files(path.parent, "01_001")
 
 
 class TestDigests:
@@ -129,11 +129,11 @@ class TestDigests:
         paths[1].write_bytes(b"changed")
         assert self.sources(tmp_path, paths) != both
 
-    def test_one_file_alone_counts_as_itself(self, tmp_path: Path) -> None:
+    def test_single_file_uses_its_own_digest(self, tmp_path: Path) -> None:
         (path,) = touch(tmp_path, "v.npy")
         assert self.sources(tmp_path, [path]) == ScanCache(tmp_path / "scans").digest(path)
 
-    def test_a_crop_that_was_never_read_leaves_all_unknown(self, tmp_path: Path) -> None:
+    def test_unscanned_crop_leaves_digest_unknown(self, tmp_path: Path) -> None:
         (tmp_path / "v.mp4").write_bytes(b"video")
         paths = touch(tmp_path, "v__0.npy", "v__1.npy")
         scans = ScanCache(tmp_path / "scans")
@@ -142,14 +142,14 @@ class TestDigests:
         assert lookup_videos(scans, listed, ["clips"]).files == {"clips": [""]}
 
 
-def test_new_files_take_the_place_of_all_that_the_data_set_knew(tmp_path: Path) -> None:
+def test_precomputed_files_replace_the_datasets_own(tmp_path: Path) -> None:
     (path,) = touch(tmp_path, "v.npy")
     own = numbered_files("clips", [Path("/own/v__0.npy"), Path("/own/v__1.npy")]) | {"poses": Path("/own/v.json")}
     listed = attach_precomputed([Video("v", Path("/v.mp4"), "test", own)], {"clips": tmp_path})
     assert listed[0].files == {"clips": path, "poses": Path("/own/v.json")}
 
 
-def test_files_of_roles_that_nothing_reads_are_left_out() -> None:
+def test_files_of_unused_roles_are_dropped() -> None:
     own = numbered_files("clips", [Path("a"), Path("b")]) | {"poses": Path("c")}
     assert keep_roles([Video("v", Path("v.mp4"), "test", own)], ["clips"])[0].files == {
         "clips": Path("a"),
@@ -158,19 +158,19 @@ def test_files_of_roles_that_nothing_reads_are_left_out() -> None:
 
 
 class TestKeys:
-    """video_features puts the name of a stream or network behind a video's."""
+    """video_features appends the name of the stream or network to the video's name."""
 
-    def test_streams_come_pictures_first_and_what_is_no_feature_is_passed_over(self, tmp_path: Path) -> None:
+    def test_rgb_comes_first_and_metadata_files_are_skipped(self, tmp_path: Path) -> None:
         flow, rgb, *_ = touch(tmp_path, "v_flow.npy", "v_rgb.npy", "v_fps.npy", "v_timestamps_ms.npy")
-        assert found(tmp_path, "v") == [[rgb, flow]]
+        assert matched_files(tmp_path, "v") == [[rgb, flow]]
 
-    def test_networks_side_by_side_are_refused_until_one_is_named(self, tmp_path: Path) -> None:
+    def test_multiple_networks_require_selecting_one(self, tmp_path: Path) -> None:
         touch(tmp_path, "i3d/v_rgb.npy", "r21d/v_r21d.npy")
         with pytest.raises(ConfigError, match=r"clips of v may be i3d/v_rgb\.npy and r21d/v_r21d\.npy"):
-            found(tmp_path, "v")
-        assert found(tmp_path / "r21d", "v") == [[tmp_path / "r21d/v_r21d.npy"]]
+            matched_files(tmp_path, "v")
+        assert matched_files(tmp_path / "r21d", "v") == [[tmp_path / "r21d/v_r21d.npy"]]
 
-    def test_videos_may_be_called_so_themselves(self, tmp_path: Path) -> None:
+    def test_video_name_may_end_in_a_network_suffix(self, tmp_path: Path) -> None:
         own, other = touch(tmp_path, "my.npy", "my_clip.npy")
-        assert found(tmp_path, "my", "my_clip") == [[own], [other]]
-        assert found(tmp_path, "my") == [[own]]
+        assert matched_files(tmp_path, "my", "my_clip") == [[own], [other]]
+        assert matched_files(tmp_path, "my") == [[own]]

@@ -1,4 +1,4 @@
-"""Where rows of published files lie in the time of their video."""
+"""Mapping rows of precomputed files to frame spans."""
 
 from typing import get_args
 
@@ -35,13 +35,13 @@ BY_SIXTEEN = ClipRule(16, 16, "auto")
         (8096, 505, "drop-last"),  # UCF-Crime Assault006, UR-DMU issue 13
     ],
 )
-def test_auto_is_the_first_rule_that_gives_as_many_clips(frames: int, clips: int, rule: TailPolicy) -> None:
-    found = clip_spans("v.npy", clips, frames, BY_SIXTEEN, spread=False)
+def test_auto_picks_first_rule_with_matching_clip_count(frames: int, clips: int, rule: TailPolicy) -> None:
+    spans = clip_spans("v.npy", clips, frames, BY_SIXTEEN, spread=False)
     cut = clip_windows(frames, 16, 16, rule)
-    assert found.rule == rule
-    np.testing.assert_array_equal(found.start, cut.start)
-    np.testing.assert_array_equal(found.stop, cut.stop)
-    np.testing.assert_array_equal(found.valid, cut.valid)
+    assert spans.rule == rule
+    np.testing.assert_array_equal(spans.start, cut.start)
+    np.testing.assert_array_equal(spans.stop, cut.stop)
+    np.testing.assert_array_equal(spans.valid, cut.valid)
 
 
 @pytest.mark.parametrize(
@@ -64,55 +64,55 @@ def test_auto_is_the_first_rule_that_gives_as_many_clips(frames: int, clips: int
         (BY_SIXTEEN, 32, r"\(for 32 segments, set layout: segments\)"),
     ],
 )
-def test_clips_that_do_not_fit_are_refused_with_both_rules_and_numbers(cut: ClipRule, clips: int, message: str) -> None:
+def test_clip_count_mismatch_names_both_rules_and_counts(cut: ClipRule, clips: int, message: str) -> None:
     with pytest.raises(SourceError, match=message):
         clip_spans("v.npy", clips, 481, cut, spread=False)
 
 
-def test_clips_that_do_not_fit_are_spread_where_that_is_said() -> None:
-    found = clip_spans("v.npy", 25, 481, BY_SIXTEEN, spread=True)
-    assert (found.rule, found.start[0], found.stop[-1]) == ("even", 0, 481)
+def test_mismatched_clips_are_spread_on_request() -> None:
+    spans = clip_spans("v.npy", 25, 481, BY_SIXTEEN, spread=True)
+    assert (spans.rule, spans.start[0], spans.stop[-1]) == ("even", 0, 481)
     assert clip_spans("v.npy", 30, 481, BY_SIXTEEN, spread=True).rule == "drop"
 
 
-def test_even_segments_cut_the_frames() -> None:
-    found = segment_spans("v.npy", 4, 10, BY_SIXTEEN, "even")
-    assert found.start.tolist() == [0, 2, 5, 7]
-    assert found.stop.tolist() == [2, 5, 7, 10]
+def test_even_segments_partition_the_frames() -> None:
+    spans = segment_spans("v.npy", 4, 10, BY_SIXTEEN, "even")
+    assert spans.start.tolist() == [0, 2, 5, 7]
+    assert spans.stop.tolist() == [2, 5, 7, 10]
 
 
 @pytest.mark.parametrize("rule", sorted(SEGMENT_RULES))
-def test_other_segments_are_those_of_their_clips(rule: SegmentRule) -> None:
-    found = segment_spans("v.npy", 32, 16 * 50 + 1, BY_SIXTEEN, rule)
+def test_other_segment_rules_follow_clip_bounds(rule: SegmentRule) -> None:
+    spans = segment_spans("v.npy", 32, 16 * 50 + 1, BY_SIXTEEN, rule)
     first, after = SEGMENT_RULES[rule](50, 32)
-    np.testing.assert_array_equal(found.start, 16 * first)
-    np.testing.assert_array_equal(found.stop, 16 * after)
+    np.testing.assert_array_equal(spans.start, 16 * first)
+    np.testing.assert_array_equal(spans.stop, 16 * after)
 
 
-def test_segments_of_arnet_are_of_the_clips_of_its_lists() -> None:
+def test_arnet_segments_use_its_own_tail_rule() -> None:
     assert segment_spans("v.npy", 32, 16 * 50, BY_SIXTEEN, "arnet").stop[-1] == 16 * 48
     assert segment_spans("v.npy", 32, 16 * 50, ClipRule(16, 16, "drop"), "arnet").stop[-1] == 16 * 49
 
 
-def test_a_video_too_short_for_a_clip_has_no_such_segments() -> None:
+def test_video_shorter_than_a_clip_needs_even_segments() -> None:
     with pytest.raises(SourceError, match=r"a video of 12 frames has no clips .*set rule: even"):
         segment_spans("v.npy", 32, 12, BY_SIXTEEN, "linspace")
     assert segment_spans("v.npy", 32, 12, BY_SIXTEEN, "even").stop[-1] == 12
 
 
 @given(rows=st.integers(1, 200), frames=st.integers(1, 3000), kept=st.integers(1, 7))
-def test_every_row_shows_a_frame_that_is_handed_out(rows: int, frames: int, kept: int) -> None:
+def test_every_row_covers_a_sampled_frame(rows: int, frames: int, kept: int) -> None:
     numbers = np.arange(0, frames, kept)
-    found = to_sampled_spans(even_spans(rows, frames), numbers)
-    assert (found.start >= 0).all() and (found.start < found.stop).all() and (found.stop <= len(numbers)).all()
-    assert (np.diff(found.start) >= 0).all() and (np.diff(found.stop) >= 0).all()
+    spans = to_sampled_spans(even_spans(rows, frames), numbers)
+    assert (spans.start >= 0).all() and (spans.start < spans.stop).all() and (spans.stop <= len(numbers)).all()
+    assert (np.diff(spans.start) >= 0).all() and (np.diff(spans.stop) >= 0).all()
 
 
-def test_places_in_frames_handed_out_where_every_second_one_is() -> None:
-    found = to_sampled_spans(clip_spans("v.npy", 3, 48, BY_SIXTEEN, spread=False), np.arange(0, 48, 2))
-    assert found.start.tolist() == [0, 8, 16]
-    assert found.stop.tolist() == [8, 16, 24]
-    assert found.valid.tolist() == [16, 16, 16]
+def test_spans_when_every_second_frame_is_sampled() -> None:
+    spans = to_sampled_spans(clip_spans("v.npy", 3, 48, BY_SIXTEEN, spread=False), np.arange(0, 48, 2))
+    assert spans.start.tolist() == [0, 8, 16]
+    assert spans.stop.tolist() == [8, 16, 24]
+    assert spans.valid.tolist() == [16, 16, 16]
 
 
 def test_the_rules_are_complete() -> None:

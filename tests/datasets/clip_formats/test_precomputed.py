@@ -1,4 +1,4 @@
-"""Clip features named and written as their authors' code does it, from the published folder to the artifact."""
+"""Importing clip features that are named and written as each reference implementation does."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -16,85 +16,89 @@ from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
 from features.recipe import Context
 from features.store.store import Store
-from tests.datasets.clip_formats.samples import PublishedVideo, clips
+from tests.datasets.clip_formats.samples import PrecomputedVideo, clips
 
-# What an author's code writes of a video into a folder, given the features (clips, crops, channels) that it made.
-Author = Callable[[Path, str, np.ndarray], None]
+# Writes one video's features (clips, crops, channels) to a folder as a reference implementation does.
+Writer = Callable[[Path, str, np.ndarray], None]
 
 
-def saved(path: Path, array: np.ndarray) -> None:
+def save_npy(path: Path, array: np.ndarray) -> None:
     path.parent.mkdir(parents=True, exist_ok=True)
     np.save(path, array)
 
 
-def rtfm(folder: Path, video: str, found: np.ndarray) -> None:
-    saved(folder / f"{video}_i3d.npy", found)
+def rtfm(folder: Path, video: str, features: np.ndarray) -> None:
+    save_npy(folder / f"{video}_i3d.npy", features)
 
 
-def gowtham(folder: Path, video: str, found: np.ndarray) -> None:
-    saved(folder / f"{video}.npy", found)
+def gowtham(folder: Path, video: str, features: np.ndarray) -> None:
+    save_npy(folder / f"{video}.npy", features)
 
 
-def urdmu_whole(folder: Path, video: str, found: np.ndarray) -> None:
-    saved(folder / f"{video}.npy", found.swapaxes(0, 1))
+def urdmu_whole(folder: Path, video: str, features: np.ndarray) -> None:
+    save_npy(folder / f"{video}.npy", features.swapaxes(0, 1))
 
 
-def urdmu(folder: Path, video: str, found: np.ndarray) -> None:
-    for crop in range(found.shape[1]):
-        saved(folder / f"{video}_{crop}.npy", found[:, crop])
+def urdmu(folder: Path, video: str, features: np.ndarray) -> None:
+    for crop in range(features.shape[1]):
+        save_npy(folder / f"{video}_{crop}.npy", features[:, crop])
 
 
-def crop_files(folder: Path, video: str, found: np.ndarray) -> None:
-    for crop in range(found.shape[1]):
-        saved(folder / f"{video}__{crop}.npy", found[:, crop])
+def crop_files(folder: Path, video: str, features: np.ndarray) -> None:
+    for crop in range(features.shape[1]):
+        save_npy(folder / f"{video}__{crop}.npy", features[:, crop])
 
 
-def deepmil(folder: Path, video: str, found: np.ndarray) -> None:
-    crop_files(folder, video, found)
+def deepmil(folder: Path, video: str, features: np.ndarray) -> None:
+    crop_files(folder, video, features)
     (folder / f"{video}__0.npy").rename(folder / f"{video}.npy")
 
 
-def vadclip(folder: Path, video: str, found: np.ndarray) -> None:
-    crop_files(folder / "Abuse", video, found.astype(np.float16))
+def vadclip(folder: Path, video: str, features: np.ndarray) -> None:
+    crop_files(folder / "Abuse", video, features.astype(np.float16))
 
 
-def arnet(folder: Path, video: str, found: np.ndarray) -> None:
-    saved(folder / "i3d" / "combine" / video / "feature.npy", found[:, 0])
+def arnet(folder: Path, video: str, features: np.ndarray) -> None:
+    save_npy(folder / "i3d" / "combine" / video / "feature.npy", features[:, 0])
 
 
-def mist(folder: Path, video: str, found: np.ndarray) -> None:
+def mist(folder: Path, video: str, features: np.ndarray) -> None:
     folder.mkdir(exist_ok=True)
     with h5py.File(folder / "i3d_features.h5", "a") as file:
-        file.create_dataset(f"{video}.npy", data=found[:, 0])
+        file.create_dataset(f"{video}.npy", data=features[:, 0])
 
 
-def sultani(folder: Path, video: str, found: np.ndarray) -> None:
-    lines = ("".join(f"{value:f} " for value in segment) + "\n" for segment in found[:, 0].tolist())
+def sultani(folder: Path, video: str, features: np.ndarray) -> None:
+    lines = ("".join(f"{value:f} " for value in segment) + "\n" for segment in features[:, 0].tolist())
     folder.mkdir(exist_ok=True)
     (folder / f"{video}_C.txt").write_text("".join(lines))
 
 
-def piergiaj(folder: Path, video: str, found: np.ndarray) -> None:
-    saved(folder / f"{video}.npy", found[:, :, None])
+def piergiaj(folder: Path, video: str, features: np.ndarray) -> None:
+    save_npy(folder / f"{video}.npy", features[:, :, None])
 
 
-def video_features(folder: Path, video: str, found: np.ndarray) -> None:
-    rgb, flow = np.split(found[:, 0], 2, axis=1)
-    times = np.arange(1, len(found) + 1) * 2560.0
+def video_features(folder: Path, video: str, features: np.ndarray) -> None:
+    rgb, flow = np.split(features[:, 0], 2, axis=1)
+    times = np.arange(1, len(features) + 1) * 2560.0
     for key, value in {"rgb": rgb, "flow": flow, "fps": np.array(25.0), "timestamps_ms": times}.items():
-        saved(folder / "i3d" / f"{video}_{key}.npy", value)
+        save_npy(folder / "i3d" / f"{video}_{key}.npy", value)
 
 
-def one_model(key: str) -> Author:
-    def write(folder: Path, video: str, found: np.ndarray) -> None:
-        for name, value in {key: found[:, 0], "fps": np.array(25.0), "timestamps_ms": np.arange(len(found))}.items():
-            saved(folder / key / f"{video}_{name}.npy", value)
+def one_model(key: str) -> Writer:
+    def write(folder: Path, video: str, features: np.ndarray) -> None:
+        for name, value in {
+            key: features[:, 0],
+            "fps": np.array(25.0),
+            "timestamps_ms": np.arange(len(features)),
+        }.items():
+            save_npy(folder / key / f"{video}_{name}.npy", value)
 
     return write
 
 
-# Author, clips, crops, frames of the video, what the config says beside `backend: import`.
-PUBLISHED: dict[str, tuple[Author, int, int, int, dict[str, Any]]] = {
+# Writer, clips, crops, video frames, and config parameters besides `backend: import`.
+RELEASES: dict[str, tuple[Writer, int, int, int, dict[str, Any]]] = {
     "tianyu0207/RTFM @cf938f4": (rtfm, 7, 10, 96, {"provenance": "rtfm"}),
     "GowthamGottimukkala/I3D_Feature_Extraction_resnet @4cd6a1d": (gowtham, 6, 10, 100, {"provenance": "gowtham"}),
     "henrryzh1/UR-DMU @40cfdf5, whole": (urdmu_whole, 7, 10, 100, {"provenance": "urdmu"}),
@@ -113,9 +117,9 @@ PUBLISHED: dict[str, tuple[Author, int, int, int, dict[str, Any]]] = {
 }
 
 
-@pytest.mark.parametrize("author", PUBLISHED)
-def test_what_an_author_wrote_is_imported(author: str, tmp_path: Path) -> None:
-    write, rows, crops, frames, parameters = PUBLISHED[author]
+@pytest.mark.parametrize("author", RELEASES)
+def test_reference_output_is_imported(author: str, tmp_path: Path) -> None:
+    write, rows, crops, frames, parameters = RELEASES[author]
     features = clips(rows, crops, channels=8)
     for seed, name in enumerate(("01_0014", "01_0015")):
         write(tmp_path / "published", name, features if not seed else clips(rows, crops, channels=8, seed=seed))
@@ -126,8 +130,8 @@ def test_what_an_author_wrote_is_imported(author: str, tmp_path: Path) -> None:
     recipe = ClipsRecipe.resolve({"backend": "import", **parameters}, Context("folder", (), {"frames": FramesRecipe()}))
     store = Store(tmp_path / "store", create=True)
     with store.create("clips", "ab" * 32, recipe=recipe, inputs={"source": "0" * 64}) as out:
-        recipe.load(Machine()).extract(PublishedVideo(listed.files, total=frames), out, lambda done: None)
+        recipe.load(Machine()).extract(PrecomputedVideo(listed.files, total=frames), out, lambda done: None)
     with store.open("clips", "ab" * 32) as artifact:
-        found = np.asarray(read_clips(artifact).features[:])
+        imported = np.asarray(read_clips(artifact).features[:])
     written = features.astype(np.float16) if write is vadclip else features
-    np.testing.assert_allclose(found, written, atol=1e-6 if write is sultani else 0)
+    np.testing.assert_allclose(imported, written, atol=1e-6 if write is sultani else 0)

@@ -1,4 +1,4 @@
-"""VadCLIP's published totals and lists, made anew from numbers of frames and annotations."""
+"""VadCLIP's totals and lists, rebuilt from frame counts and annotations."""
 
 import json
 from pathlib import Path
@@ -19,7 +19,7 @@ pytestmark = pytest.mark.shared
 
 
 def frames_of(shared: Path, name: str) -> dict[str, int]:
-    """Video -> number of frames, by the names of UCF-Crime's and XD-Violence's lists."""
+    """Return frame counts by video name, as spelled in the UCF-Crime and XD-Violence lists."""
     text = (shared / "data" / "clip_lists" / name).read_text()
     listed = (line.rsplit("@", 1) for line in text.splitlines() if line)
     if name.startswith("xd"):
@@ -32,65 +32,63 @@ def rows(frames: int) -> int:
     return clip_count(frames, view["length"], view["stride"], view["tail"])
 
 
-def exported(dataset: Dataset, frames: dict[str, int]) -> ClipExport:
-    """The test videos of a data set with as many clips as the preset gives, and labels of all their frames."""
-    found = []
+def build_export(dataset: Dataset, frames: dict[str, int]) -> ClipExport:
+    """Return a dataset's test videos with the preset's clip counts and full frame labels."""
+    result = []
     for entry in dataset.entries.values():  # type: ignore[attr-defined]
         if entry.split == "test":
             count = frames[entry.name]
             labels = entry.annotation.labels(count)
-            found.append(ClipVideo(entry.name, "test", entry.annotation, labels, rows(count), True))
-    return ClipExport(Path(), found, {}, "")
+            result.append(ClipVideo(entry.name, "test", entry.annotation, labels, rows(count), True))
+    return ClipExport(Path(), result, {}, "")
 
 
 @pytest.fixture
 def ucf(shared: Path, tmp_path: Path) -> ClipExport:
     dataset = UcfCrime(tmp_path, tmp_path, lists=shared / "data" / "ucf_crime", counting="half-open")
-    return exported(dataset, frames_of(shared, "ucf_test_frames.txt"))
+    return build_export(dataset, frames_of(shared, "ucf_test_frames.txt"))
 
 
 @pytest.fixture
 def xd(shared: Path, tmp_path: Path) -> ClipExport:
     dataset = XdViolence(tmp_path, tmp_path, lists=shared / "data" / "xd_violence")
-    return exported(dataset, frames_of(shared, "xd_test_frames.txt"))
+    return build_export(dataset, frames_of(shared, "xd_test_frames.txt"))
 
 
-def test_row_counts_are_the_published_ones(ucf: ClipExport, xd: ClipExport) -> None:
+def test_row_counts_match_reference(ucf: ClipExport, xd: ClipExport) -> None:
     assert (len(ucf.videos), sum(video.rows for video in ucf.videos)) == (290, 69_368)
     assert (len(xd.videos), sum(video.rows for video in xd.videos)) == (800, 145_706)
 
 
-def test_the_ground_truth_has_the_published_totals(ucf: ClipExport, xd: ClipExport) -> None:
+def test_ground_truth_matches_reference_totals(ucf: ClipExport, xd: ClipExport) -> None:
     truth = concatenate_ground_truth(ucf.abnormal_first("test"))
     assert (len(truth), truth.sum()) == (1_109_888, 84_160)
     assert len(concatenate_ground_truth(xd.abnormal_first("test"))) == 2_331_296
 
 
-def test_segments_of_ucf_crime_are_the_published_ones_in_their_order(ucf: ClipExport, shared: Path) -> None:
+def test_ucf_crime_segments_match_reference_in_order(ucf: ClipExport, shared: Path) -> None:
     published = json.loads((shared / "data" / "clip_lists" / "vadclip_ucf_segments.json").read_text())
-    found = [segments_of(video) for video in ucf.abnormal_first("test")]
-    assert [labels for _, labels in found] == published["labels"]
+    result = [segments_of(video) for video in ucf.abnormal_first("test")]
+    assert [labels for _, labels in result] == published["labels"]
     expected = [np.array(listed, int).tolist() for listed in published["segments"]]
-    assert [segments for segments, _ in found] == expected
+    assert [segments for segments, _ in result] == expected
 
 
-def test_segments_of_xd_violence_are_the_published_ones_where_the_name_tells_the_class(
-    xd: ClipExport, shared: Path
-) -> None:
+def test_xd_violence_segments_match_reference_where_name_gives_class(xd: ClipExport, shared: Path) -> None:
     published = json.loads((shared / "data" / "clip_lists" / "vadclip_xd_segments.json").read_text())
-    compared, others = 0, []
+    compared, mismatches = 0, []
     for video, segments, labels in zip(xd.abnormal_first("test"), *published.values(), strict=True):
         try:
-            found = segments_of(video)
+            result = segments_of(video)
         except ConfigError:
             continue
         compared += 1
-        others += [video.name] if found != (np.array(segments, int).tolist(), labels) else []
-    # The published files contradict each other: VadCLIP's annotation of classes is another than `annotations.txt`.
-    assert (compared, len(others)) == (753, 6)
+        mismatches += [video.name] if result != (np.array(segments, int).tolist(), labels) else []
+    # The reference files disagree: VadCLIP's class annotation differs from `annotations.txt`.
+    assert (compared, len(mismatches)) == (753, 6)
 
 
-def test_vadclip_s_own_lists_name_the_videos(shared: Path, tmp_path: Path) -> None:
+def test_vadclip_lists_define_the_videos(shared: Path, tmp_path: Path) -> None:
     folder = tmp_path / "list"
     crops = [f"/home/me/UCFClipFeatures/Abuse/Abuse001_x264__{crop}.npy,Abuse" for crop in range(10)]
     lines(folder / "ucf_CLIP_rgb.csv", "path,label", *crops)

@@ -1,4 +1,4 @@
-"""When a video began: from the names that recorders give, and from the header of an mp4 file."""
+"""Reading a video's start time from recorder file names and from the MP4 header."""
 
 import time
 from collections.abc import Iterator
@@ -32,7 +32,7 @@ def _local_time(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
         "2026-12-24_08h53m00.mp4",
     ],
 )  # fmt: skip
-def test_names_of_recorders_say_when_a_video_began(name: str) -> None:
+def test_start_time_from_recorder_file_names(name: str) -> None:
     assert read_start_time(Path("/videos") / name) == CHRISTMAS_EVE
 
 
@@ -40,23 +40,23 @@ def test_names_of_recorders_say_when_a_video_began(name: str) -> None:
     "name",
     [
         "clip 12.mp4", "Test001", "20261324_085300.mp4", "20261224_256100.mp4", "20261224.mp4",
-        "03-04-2026_08-53-00.mp4",  # in March or in April
+        "03-04-2026_08-53-00.mp4",  # ambiguous: March or April
         "2026-12-24/000123.mp4", "2026/12/24/000123.mp4", "2026-12-24/porch/000001.mp4",  # counters
         "2026-12-24/08/53.mp4", "2026-12-24/porch/53.00.mp4", "2026-12-24/porch/clip_085300.mp4",
         "2026-12-24/25/porch/53.00.mp4", "2026/03/04/03-04-2026_08-53-00.mp4", "2020/01/01/1798098780.mp4",
         "PXL_20261224_085300123.mp4",  # these phones write UTC
-        "20261224_085300_20261222_085300.mp4",  # which of them?
+        "20261224_085300_20261222_085300.mp4",  # ambiguous: two timestamps
         "1766566380085300123456.mp4",
     ],
 )  # fmt: skip
-def test_other_names_say_nothing(name: str) -> None:
+def test_other_names_give_no_start_time(name: str) -> None:
     assert read_start_time(Path("/videos") / name) == ""
 
 
 @pytest.mark.parametrize(
     "name",
     [
-        "2026-12-24/07/porch/53.00.mp4",  # Frigate counts in UTC
+        "2026-12-24/07/porch/53.00.mp4",  # Frigate uses UTC
         "2026-12/24/08/porch/53.00.mp4", "2026-12-24/porch/08/53-00.mp4", "2026-12-24/porch/08-53-00.mp4",
         "2026-12-24/porch/085300.mp4", "2026/12/24/08-53-00.mp4", "porch/2026/12/24/085300.mp4",
         "2026/12/24/porch/08.53.00.mp4", "20261224/porch/cam1_08-53-00.mp4", "2020-01-01/2026-12-24/a/08-53-00.mp4",
@@ -96,39 +96,39 @@ def test_twelve_hour_clock(name: str, time: str) -> None:
         (["20261224_000123"], "2026-12-24T00:01:23"),
     ],
 )
-def test_neighbours_tell_a_counter_from_a_time(tmp_path: Path, names: list[str], expected: str) -> None:
+def test_sibling_files_distinguish_counters_from_times(tmp_path: Path, names: list[str], expected: str) -> None:
     (folder := tmp_path / "2026-12-24").mkdir()
     for name in names:
         (folder / f"{name}.mp4").touch()
     assert read_start_time(folder / f"{names[0]}.mp4") == expected
 
 
-def test_a_header_counts_only_if_it_agrees_with_the_folders(tmp_path: Path) -> None:
+def test_header_is_used_only_if_it_agrees_with_the_path(tmp_path: Path) -> None:
     (folder := tmp_path / "2026-12-28/porch").mkdir(parents=True)
     assert read_start_time(mp4(folder / "09-52-58.mp4", SINCE_1904, 60)) == "2026-12-28T09:53:00"
     assert read_start_time(mp4(folder / "03-00-00.mp4", SINCE_1904, 60)) == "2026-12-28T03:00:00"
 
 
 @pytest.mark.parametrize("version", [0, 1])
-def test_an_mp4_file_says_it_in_utc(tmp_path: Path, version: int) -> None:
+def test_mp4_header_time_is_utc(tmp_path: Path, version: int) -> None:
     assert read_start_time(mp4(tmp_path / "clip.mp4", SINCE_1904, 600, version=version)) == "2026-12-28T09:53:00"
 
 
-def test_a_name_counts_more(tmp_path: Path) -> None:
+def test_file_name_overrides_header(tmp_path: Path) -> None:
     assert read_start_time(mp4(tmp_path / "20261224_085300.mp4", SINCE_1904, 600)) == CHRISTMAS_EVE
 
 
-def test_the_time_of_a_long_file_may_be_that_of_its_end(tmp_path: Path) -> None:
+def test_header_time_of_long_file_is_ambiguous(tmp_path: Path) -> None:
     assert read_start_time(mp4(tmp_path / "a.mp4", SINCE_1904, 7200)) == ""
     assert read_start_time(mp4(tmp_path / "b.mp4", SINCE_1904, 7200, open_for=7200)) == "2026-12-28T09:53:00"
 
 
 @pytest.mark.parametrize("created", [0, 2_082_844_800, 1_798_448_000])
-def test_a_clock_that_was_never_set_says_nothing(tmp_path: Path, created: int) -> None:
+def test_unset_clock_gives_no_start_time(tmp_path: Path, created: int) -> None:
     assert read_start_time(mp4(tmp_path / "clip.mp4", created, 60)) == ""
 
 
-def test_broken_files_say_nothing(tmp_path: Path) -> None:
+def test_broken_files_give_no_start_time(tmp_path: Path) -> None:
     whole = mp4(tmp_path / "clip.mp4", SINCE_1904, 60).read_bytes()
     for length in range(0, len(whole) - 80, 7):
         (tmp_path / "cut.mp4").write_bytes(whole[:length])
@@ -136,7 +136,7 @@ def test_broken_files_say_nothing(tmp_path: Path) -> None:
     assert read_start_time(tmp_path / "missing.mp4") == ""
 
 
-def test_a_folder_knows_it_of_its_videos(tmp_path: Path) -> None:
+def test_folder_dataset_reports_start_times(tmp_path: Path) -> None:
     for name in ("20261224_085300.mp4", "walk.mp4"):
         (tmp_path / name).write_bytes(b"")
     folder = Folder(tmp_path, tmp_path / "work")

@@ -11,8 +11,8 @@ from features.video.index import VideoIndex
 
 
 @dataclass
-class PublishedVideo:
-    """A video of which only the published file is looked at."""
+class PrecomputedVideo:
+    """A mock video that provides only precomputed files."""
 
     files: Mapping[str, Path]
     numbers: np.ndarray = field(default_factory=lambda: np.arange(5))

@@ -1,4 +1,4 @@
-"""Pose files named and written as their authors' code does it, from the published folder to the artifact."""
+"""Importing pose files that are named and written as each reference implementation does."""
 
 import json
 import pickle
@@ -17,7 +17,7 @@ from features.extract.poses.recipe import PosesRecipe
 from features.extract.poses.table import read_people
 from features.recipe import Context
 from features.store.store import Store
-from tests.datasets.formats.mock_video import PublishedVideo
+from tests.datasets.formats.mock_video import PrecomputedVideo
 
 FRAMES, PERSONS = 5, (1, 12)
 SCORE = 2.25
@@ -25,8 +25,8 @@ SCORE = 2.25
 
 def joints(person: int, frame: int) -> np.ndarray:
     """float64 (17, 3): x, y, score; exact in float32 and in two decimals."""
-    place = np.arange(17)
-    return np.stack([100 + 10 * person + place + 0.5 * frame, 200 + 2 * place + 0.25 * frame, 0.5 + place / 64], axis=1)
+    joint = np.arange(17)
+    return np.stack([100 + 10 * person + joint + 0.5 * frame, 200 + 2 * joint + 0.25 * frame, 0.5 + joint / 64], axis=1)
 
 
 def box(person: int, frame: int) -> list[float]:
@@ -34,13 +34,13 @@ def box(person: int, frame: int) -> list[float]:
     return [90.0 + 10 * person + frame, 190.0, 40.0, 50.0]
 
 
-# What an author's code writes of the video of this name into a folder.
-Author = Callable[[Path, str], None]
+# Writes the named video's poses to a folder as a reference implementation does.
+Writer = Callable[[Path, str], None]
 
 
 def alphapose(folder: Path, video: str) -> None:
     """`--pose_track --save_img` of a video: MVIG-SJTU/AlphaPose, alphapose/utils/pPose_nms.py, write_json."""
-    found = [
+    poses = [
         {
             "image_id": f"{frame}.jpg",
             "category_id": 1,
@@ -53,28 +53,28 @@ def alphapose(folder: Path, video: str) -> None:
         for person in PERSONS
     ]
     (folder / video).mkdir()
-    (folder / video / "alphapose-results.json").write_text(json.dumps(found))
+    (folder / video / "alphapose-results.json").write_text(json.dumps(poses))
 
 
 def tracked_person(folder: Path, video: str) -> None:
     """orhir/STG-NF @edb5f32, gen_data.py; amirmk89/gepc writes the same."""
-    found = {
+    poses = {
         str(person): {
             f"{frame:04d}": {"keypoints": joints(person, frame).ravel().tolist(), "scores": SCORE}
             for frame in range(FRAMES)
         }
         for person in PERSONS
     }
-    (folder / f"{video}_alphapose_tracked_person.json").write_text(json.dumps(found))
+    (folder / f"{video}_alphapose_tracked_person.json").write_text(json.dumps(poses))
 
 
 def njust(folder: Path, video: str) -> None:
     """NJUST-Anomaly's README, and what sharling-lz/mp-gcn reads of it."""
-    found = []
+    poses = []
     for frame in range(FRAMES):
         for person in PERSONS:
             x, y, width, height = box(person, frame)
-            found.append(
+            poses.append(
                 {
                     "image_id": frame,
                     "track_id": person,
@@ -88,34 +88,34 @@ def njust(folder: Path, video: str) -> None:
                     "s_area": width * height,
                 }
             )
-    (folder / f"{video}.json").write_text(json.dumps(found))
+    (folder / f"{video}.json").write_text(json.dumps(poses))
 
 
 def trajectories(folder: Path, video: str) -> None:
-    """Morais et al., HR-ShanghaiTech: a text of `%.18e` for each person, without scores."""
+    """Morais et al., HR-ShanghaiTech: one CSV file in `%.18e` per person, without scores."""
     (folder / video).mkdir()
     for person in PERSONS:
         rows = [[frame, *joints(person, frame)[:, :2].ravel()] for frame in range(FRAMES)]
         np.savetxt(folder / video / f"{person:04d}.csv", np.array(rows, np.float32), fmt="%.18e", delimiter=",")
 
 
-def pickled(protocol: int) -> Author:
+def pickled(protocol: int) -> Writer:
     """The READMEs of CHAD (TeCSAR-UNCC) and PoseLift: frame -> person -> [box, keypoints], as arrays."""
 
     def write(folder: Path, video: str) -> None:
-        found = {
+        poses = {
             frame: {person: [np.array(box(person, frame)), joints(person, frame)] for person in PERSONS}
             for frame in range(FRAMES)
         }
         with (folder / f"{video}.pkl").open("wb") as file:
-            pickle.dump(found, file, protocol)
+            pickle.dump(poses, file, protocol)
 
     return write
 
 
 def coco(folder: Path, video: str) -> None:
-    """Results as pycocotools reads them: nobody has an id."""
-    found = [
+    """Results in the pycocotools format, without track IDs."""
+    poses = [
         {
             "image_id": frame,
             "category_id": 1,
@@ -125,10 +125,10 @@ def coco(folder: Path, video: str) -> None:
         for frame in range(FRAMES)
         for person in PERSONS
     ]
-    (folder / f"{video}.json").write_text(json.dumps(found))
+    (folder / f"{video}.json").write_text(json.dumps(poses))
 
 
-PUBLISHED: dict[str, tuple[str, Author]] = {
+RELEASES: dict[str, tuple[str, Writer]] = {
     "AlphaPose": ("01_0014", alphapose),
     "STG-NF": ("01_0014", tracked_person),
     "NJUST-Anomaly": ("7", njust),
@@ -139,9 +139,9 @@ PUBLISHED: dict[str, tuple[str, Author]] = {
 }
 
 
-@pytest.mark.parametrize("author", PUBLISHED)
-def test_what_an_author_wrote_is_imported(author: str, tmp_path: Path) -> None:
-    name, write = PUBLISHED[author]
+@pytest.mark.parametrize("author", RELEASES)
+def test_reference_output_is_imported(author: str, tmp_path: Path) -> None:
+    name, write = RELEASES[author]
     folder = tmp_path / "published"
     folder.mkdir()
     write(folder, name)
@@ -149,14 +149,14 @@ def test_what_an_author_wrote_is_imported(author: str, tmp_path: Path) -> None:
     recipe = PosesRecipe.resolve("import", Context("folder", (), {"frames": FramesRecipe()}))
     store = Store(tmp_path / "store", create=True)
     with store.create("poses", "ab" * 32, recipe=recipe, inputs={"source": "0" * 64}) as out:
-        recipe.load(Machine()).extract(PublishedVideo(video.files), out, lambda done: None)
+        recipe.load(Machine()).extract(PrecomputedVideo(video.files), out, lambda done: None)
     with store.open("poses", "ab" * 32) as artifact:
-        found = read_people(artifact)
+        poses = read_people(artifact)
 
-    order = np.lexsort((found.keypoints[:, 0, 0], found.frames))
-    whole = np.array([joints(person, frame) for frame in range(FRAMES) for person in PERSONS])
+    order = np.lexsort((poses.keypoints[:, 0, 0], poses.frames))
+    expected = np.array([joints(person, frame) for frame in range(FRAMES) for person in PERSONS])
     scored = slice(None) if author != "HR-ShanghaiTech" else slice(2)
-    np.testing.assert_array_equal(found.frames[order], np.repeat(range(FRAMES), len(PERSONS)))
-    np.testing.assert_array_equal(found.keypoints[order][..., scored], whole[..., scored])
+    np.testing.assert_array_equal(poses.frames[order], np.repeat(range(FRAMES), len(PERSONS)))
+    np.testing.assert_array_equal(poses.keypoints[order][..., scored], expected[..., scored])
     ids = [NO_TRACK_ID] * len(PERSONS) if author == "COCO" else list(PERSONS)
-    assert found.ids[order].tolist() == ids * FRAMES
+    assert poses.ids[order].tolist() == ids * FRAMES

@@ -1,4 +1,4 @@
-"""Files that are not what they should be: one line that says what, where, and what to do."""
+"""Invalid pose files raise a one-line error with the problem, its location and a remedy."""
 
 import json
 import pickle
@@ -84,7 +84,7 @@ RAW: list[tuple[bytes, str]] = [
 ]
 
 
-def one_line(error: pytest.ExceptionInfo[SourceError], path: Path) -> None:
+def assert_one_line(error: pytest.ExceptionInfo[SourceError], path: Path) -> None:
     assert "\n" not in str(error.value)
     assert str(path) in str(error.value)
 
@@ -101,7 +101,7 @@ def test_lists_of_persons(name: str, content: Any, message: str, tmp_path: Path)
 
 @pytest.mark.parametrize("name", ["tracked-person", "alphapose", "njust", "coco"])
 @pytest.mark.parametrize(("data", "message"), RAW)
-def test_what_is_no_json(name: str, data: bytes, message: str, tmp_path: Path) -> None:
+def test_invalid_json(name: str, data: bytes, message: str, tmp_path: Path) -> None:
     check(name, data, message, tmp_path)
 
 
@@ -110,7 +110,7 @@ def check(name: str, data: bytes, message: str, folder: Path) -> None:
     path.write_bytes(data)
     with pytest.raises(SourceError, match=message) as error:
         pose_format(name).load(path)
-    one_line(error, path)
+    assert_one_line(error, path)
 
 
 ROW = ",".join(["0"] * 3 + ["5.5"] * 32)
@@ -136,7 +136,7 @@ def test_trajectories(name: str, data: bytes, message: str, tmp_path: Path) -> N
     (tmp_path / name).write_bytes(data)
     with pytest.raises(SourceError, match=message) as error:
         pose_format("trajectories").load(tmp_path)
-    one_line(error, tmp_path / name)
+    assert_one_line(error, tmp_path / name)
 
 
 def test_two_trajectories_of_one_person(tmp_path: Path) -> None:
@@ -153,7 +153,7 @@ def test_trajectories_are_not_mixed_with_those_of_another_video(tmp_path: Path) 
 
 
 def doubled(depth: int, inside: list[Any]) -> list[Any]:
-    """A list that holds a list twice, which holds a list twice, ...: a few bytes each, 2^depth lists in all."""
+    """Nest a list twice per level: a few bytes per level, but 2^depth lists when expanded."""
     for _ in range(depth):
         inside = [inside, inside]
     return inside
@@ -169,17 +169,17 @@ PICKLES: list[tuple[Any, str]] = [
 
 
 @pytest.mark.parametrize(("keypoints", "message"), PICKLES, ids=["nested", "hollow", "wide", "68", "none"])
-def test_a_pickle_with_other_keypoints_is_refused_at_once(keypoints: Any, message: str, tmp_path: Path) -> None:
+def test_pickle_with_invalid_keypoints_is_rejected_quickly(keypoints: Any, message: str, tmp_path: Path) -> None:
     path = tmp_path / "clip.pkl"
     path.write_bytes(pickle.dumps({12: {3: [[0.0, 0.0, 9.0, 9.0], keypoints]}}))
     assert path.stat().st_size < 20_000
     with pytest.raises(SourceError, match=message) as error:
         pose_format("chad").load(path)
-    one_line(error, path)
+    assert_one_line(error, path)
 
 
 @pytest.mark.parametrize("data", [b"hello", b"\x89PNG", b'{"a": 1}', b'"text"', b"[[1, 2]]", b'[{"a": 1}]'])
-def test_what_looks_like_no_format_is_told_the_known_ones(data: bytes, tmp_path: Path) -> None:
+def test_unrecognized_file_error_lists_known_formats(data: bytes, tmp_path: Path) -> None:
     (tmp_path / "clip.json").write_bytes(data)
     with pytest.raises(
         SourceError, match=r"is not in a known pose format \(tracked-person, alphapose, .*\); download it"
@@ -188,7 +188,7 @@ def test_what_looks_like_no_format_is_told_the_known_ones(data: bytes, tmp_path:
 
 
 @pytest.mark.parametrize("data", [b"", b" \n\t", b"\xef\xbb\xbf", b"\xef\xbb\xbf\n"])
-def test_a_missing_or_empty_file_is_said_to_be_so(data: bytes, tmp_path: Path) -> None:
+def test_missing_or_empty_file_is_reported(data: bytes, tmp_path: Path) -> None:
     with pytest.raises(SourceError, match="no such file or folder"):
         detect(tmp_path / "clip.json")
     (tmp_path / "clip.json").write_bytes(data)
@@ -196,6 +196,6 @@ def test_a_missing_or_empty_file_is_said_to_be_so(data: bytes, tmp_path: Path) -
         detect(tmp_path / "clip.json")
 
 
-def test_an_unknown_format_names_the_nearest() -> None:
+def test_unknown_format_suggests_closest_name() -> None:
     with pytest.raises(ConfigError, match="did you mean 'tracked-person'"):
         pose_format("tracked_person")

@@ -1,4 +1,4 @@
-"""Boxes of many videos in a row are read as their authors wrote them."""
+"""Reading box files that concatenate many videos, as the reference implementations write them."""
 
 import itertools
 import pickle
@@ -23,24 +23,24 @@ def frames_of(path: Path) -> list[np.ndarray]:
 
 
 @pytest.mark.parametrize("author", AUTHORS)
-def test_the_files_of_each_author(author: str, tmp_path: Path) -> None:
+def test_files_of_each_reference_implementation(author: str, tmp_path: Path) -> None:
     name, protocol = AUTHORS[author]
-    found = frames_of(save_boxes(tmp_path / name, FRAMES, protocol))
-    assert len(found) == len(FRAMES)
-    for one, other in zip(found, FRAMES, strict=True):
+    loaded = frames_of(save_boxes(tmp_path / name, FRAMES, protocol))
+    assert len(loaded) == len(FRAMES)
+    for one, other in zip(loaded, FRAMES, strict=True):
         np.testing.assert_array_equal(one, other.astype(np.float32))
 
 
-def test_as_many_boxes_in_each_frame_are_saved_as_one_array_of_numbers(tmp_path: Path) -> None:
+def test_equal_box_counts_are_saved_as_a_dense_array(tmp_path: Path) -> None:
     np.save(tmp_path / "bboxes_test.npy", [frame_boxes(2, seed=seed) for seed in range(4)])
-    found = frames_of(tmp_path / "bboxes_test.npy")
-    np.testing.assert_array_equal(found, [frame_boxes(2, seed=seed) for seed in range(4)])
+    loaded = frames_of(tmp_path / "bboxes_test.npy")
+    np.testing.assert_array_equal(loaded, [frame_boxes(2, seed=seed) for seed in range(4)])
 
 
 def test_frames_may_share_their_boxes(tmp_path: Path) -> None:
     frames = [FRAMES[0], *[FRAMES[1]] * 9, FRAMES[4]]
-    found = frames_of(save_boxes(tmp_path / "bboxes_test.npy", frames))
-    assert [len(boxes) for boxes in found] == [len(boxes) for boxes in frames]
+    loaded = frames_of(save_boxes(tmp_path / "bboxes_test.npy", frames))
+    assert [len(boxes) for boxes in loaded] == [len(boxes) for boxes in frames]
 
 
 @pytest.mark.parametrize(
@@ -56,7 +56,7 @@ def test_frames_may_share_their_boxes(tmp_path: Path) -> None:
         ([frame_boxes(99)] * 999, "repeats its arrays more than 30 times"),
     ],
 )
-def test_anything_else_is_refused_with_its_place(frames: list[Any], message: str, tmp_path: Path) -> None:
+def test_invalid_entry_is_rejected_with_its_index(frames: list[Any], message: str, tmp_path: Path) -> None:
     path = save_boxes(tmp_path / "bboxes_test.npy", frames)
     with pytest.raises(SourceError, match=f"{re.escape(str(path))}:? {re.escape(message)}"):
         read_box_file(path)
@@ -70,14 +70,14 @@ def test_anything_else_is_refused_with_its_place(frames: list[Any], message: str
         (np.zeros((5, 2, 7)), "entry 0 is float64 of shape (2, 7), expected x1, y1, x2, y2"),
     ],
 )
-def test_arrays_of_numbers_that_are_no_boxes_are_refused(array: np.ndarray, message: str, tmp_path: Path) -> None:
+def test_dense_arrays_of_wrong_shape_or_type_are_rejected(array: np.ndarray, message: str, tmp_path: Path) -> None:
     np.save(tmp_path / "bboxes_test.npy", array)
     with pytest.raises(SourceError, match=re.escape(message)):
         read_box_file(tmp_path / "bboxes_test.npy")
 
 
 @pytest.mark.parametrize("kept", [0, 5, 60, 200, -1])
-def test_a_file_that_is_cut_short_is_refused(kept: int, tmp_path: Path) -> None:
+def test_truncated_file_is_rejected(kept: int, tmp_path: Path) -> None:
     whole = save_boxes(tmp_path / "bboxes_test.npy", FRAMES).read_bytes()
     (tmp_path / "bboxes_test.npy").write_bytes(whole[:kept])
     with pytest.raises(SourceError, match=r"bboxes_test\.npy is (not a valid npy file|not a complete pickle)"):
@@ -88,14 +88,14 @@ def test_a_file_that_is_cut_short_is_refused(kept: int, tmp_path: Path) -> None:
         read_box_file(tmp_path / "bboxes_test.npy")
 
 
-def test_a_header_that_says_another_length_than_the_pickle_is_refused(tmp_path: Path) -> None:
+def test_header_length_mismatch_is_rejected(tmp_path: Path) -> None:
     path = save_boxes(tmp_path / "bboxes_test.npy", FRAMES)
     path.write_bytes(path.read_bytes().replace(b"(5,)", b"(9,)"))
     with pytest.raises(SourceError, match="contains an array that does not match its header"):
         read_box_file(path)
 
 
-def test_nothing_in_the_file_is_run(tmp_path: Path) -> None:
+def test_pickled_code_is_not_executed(tmp_path: Path) -> None:
     class Hostile:
         def __reduce__(self) -> Any:
             return Path.touch, (tmp_path / "run",)
@@ -110,7 +110,7 @@ def test_nothing_in_the_file_is_run(tmp_path: Path) -> None:
 
 @pytest.mark.shared
 @pytest.mark.parametrize("name", ["ucsdped2/vec_boxes_test.npz", "avenue_gt/vec_boxes_test.npz"])
-def test_the_boxes_that_vec_published(name: str, shared: Path, tmp_path: Path) -> None:
+def test_vec_reference_boxes(name: str, shared: Path, tmp_path: Path) -> None:
     stored = np.load(shared / "data" / name)
     clips = sorted(entry.removesuffix("_boxes") for entry in stored if entry.endswith("_boxes"))
     frames = [boxes for clip in clips for boxes in np.split(stored[f"{clip}_boxes"], stored[f"{clip}_offsets"][1:-1])]

@@ -31,7 +31,7 @@ def annotations(names: Any = COCO17, xs: Any = X, category: int = 1, **fields: A
 
 
 def load(folder: Path, content: Any) -> tuple[PoseFile, bool]:
-    """The file's poses, and whether their key differs from that of released versions."""
+    """Return the file's poses, and whether their key differs from that of released versions."""
     path = folder / "clip.json"
     path.write_text(json.dumps(content))
     video = Video("clip", folder / "clip.mp4", "test", {"poses": path})

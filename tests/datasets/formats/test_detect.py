@@ -1,4 +1,4 @@
-"""The format of a file, by its beginning."""
+"""Detecting a pose file's format from its first bytes."""
 
 import json
 from pathlib import Path
@@ -34,13 +34,13 @@ ENTRY: dict[str, Any] = {"category_id": 1, "keypoints": pose(), "score": 2.0}
     ],
 )
 @pytest.mark.parametrize("indent", [None, 1])
-def test_one_format_fits_and_no_other(name: str, content: Any, indent: int | None, tmp_path: Path) -> None:
+def test_exactly_one_format_matches(name: str, content: Any, indent: int | None, tmp_path: Path) -> None:
     (tmp_path / "clip.json").write_text(json.dumps(content, indent=indent))
     assert [known for known in names("format") if pose_format(known).fits(tmp_path / "clip.json")] == [name]
     assert detect(tmp_path / "clip.json").name == name
 
 
-def test_a_long_file_is_known_by_its_beginning(tmp_path: Path) -> None:
+def test_long_file_is_detected_from_its_first_bytes(tmp_path: Path) -> None:
     whole = json.dumps([ENTRY | {"image_id": f"{frame}.jpg"} for frame in range(200)])
     (tmp_path / "clip.json").write_text(whole[:-500])
     assert detect(tmp_path / "clip.json").name == "alphapose"

@@ -1,4 +1,4 @@
-"""The backends `import` of poses and of tracks: published files as artifacts."""
+"""The `import` backends for poses and tracks, which turn precomputed files into artifacts."""
 
 import json
 import logging
@@ -22,7 +22,7 @@ from features.store.artifact import Artifact
 from features.store.store import Store
 from features.video.index import VideoIndex
 from tests.datasets.formats.crowds import crowd, same, tracked
-from tests.datasets.formats.mock_video import PublishedVideo
+from tests.datasets.formats.mock_video import PrecomputedVideo
 
 
 def recipe(**parameters: Any) -> PosesRecipe:
@@ -30,8 +30,8 @@ def recipe(**parameters: Any) -> PosesRecipe:
     return PosesRecipe.resolve({"backend": "import", **parameters}, context)
 
 
-def nothing(_: int) -> None:
-    """Progress that nobody sees."""
+def no_progress(_: int) -> None:
+    """Ignore progress."""
 
 
 @pytest.fixture
@@ -39,127 +39,127 @@ def store(tmp_path: Path) -> Store:
     return Store(tmp_path / "store", create=True)
 
 
-def stored(store: Store, video: Any, asked: FeatureRecipe) -> Artifact:
-    key = f"{asked.kind:0<64}".encode().hex()[:64]
-    with store.create(asked.kind, key, recipe=asked, inputs={"source": video.digest}) as out:
-        asked.load(Machine()).extract(video, out, nothing)
-    return store.open(asked.kind, key)
+def store_artifact(store: Store, video: Any, feature_recipe: FeatureRecipe) -> Artifact:
+    key = f"{feature_recipe.kind:0<64}".encode().hex()[:64]
+    with store.create(feature_recipe.kind, key, recipe=feature_recipe, inputs={"source": video.digest}) as out:
+        feature_recipe.load(Machine()).extract(video, out, no_progress)
+    return store.open(feature_recipe.kind, key)
 
 
-def imported(store: Store, video: PublishedVideo, **parameters: Any) -> People:
-    with stored(store, video, recipe(**parameters)) as artifact:
+def import_poses(store: Store, video: PrecomputedVideo, **parameters: Any) -> People:
+    with store_artifact(store, video, recipe(**parameters)) as artifact:
         return read_people(artifact)
 
 
-def published(folder: Path, found: People, name: str = "tracked-person") -> dict[str, Path]:
+def write_precomputed(folder: Path, people: People, name: str = "tracked-person") -> dict[str, Path]:
     path = folder / pose_format(name).file_name("01_0014")
-    pose_format(name).write(found, path)
+    pose_format(name).write(people, path)
     return {"poses": path}
 
 
 @pytest.mark.parametrize("name", ["tracked-person", "alphapose", "njust", "coco"])
-def test_the_artifact_holds_the_numbers_of_the_file(name: str, store: Store, tmp_path: Path) -> None:
-    found = crowd(boxes=name == "njust")
-    same(imported(store, PublishedVideo(published(tmp_path, found, name))), found, boxes=1e-9)
+def test_artifact_holds_the_file_values(name: str, store: Store, tmp_path: Path) -> None:
+    people = crowd(boxes=name == "njust")
+    same(import_poses(store, PrecomputedVideo(write_precomputed(tmp_path, people, name))), people, boxes=1e-9)
 
 
-def test_numbers_are_kept_as_float64(store: Store, tmp_path: Path) -> None:
-    with stored(store, PublishedVideo(published(tmp_path, crowd())), recipe()) as artifact:
+def test_values_are_kept_as_float64(store: Store, tmp_path: Path) -> None:
+    with store_artifact(store, PrecomputedVideo(write_precomputed(tmp_path, crowd())), recipe()) as artifact:
         assert artifact.table("poses").values.dtype == np.float64
         assert artifact["ids"].shape == (10,)
 
 
-def test_a_video_with_nobody_has_empty_frames(store: Store, tmp_path: Path) -> None:
-    with stored(store, PublishedVideo(published(tmp_path, People.nobody())), recipe()) as artifact:
+def test_video_without_people_has_empty_frames(store: Store, tmp_path: Path) -> None:
+    with store_artifact(store, PrecomputedVideo(write_precomputed(tmp_path, People.nobody())), recipe()) as artifact:
         assert artifact.table("poses").frames == 5
         assert len(read_people(artifact)) == 0
 
 
-def test_sampled_frames_get_their_poses_and_scaled_frames_scaled_ones(store: Store, tmp_path: Path) -> None:
-    whole = crowd(persons=1, boxes=True)
-    video = PublishedVideo(published(tmp_path, whole, "njust"), np.array([0, 2, 4]), height=240, width=428)
-    found = imported(store, video)
-    assert found.frames.tolist() == [0, 1, 2]
-    np.testing.assert_allclose(found.keypoints[..., :2], whole.keypoints[[0, 2, 4], :, :2] / 2)
-    np.testing.assert_array_equal(found.keypoints[..., 2], whole.keypoints[[0, 2, 4], :, 2])
-    np.testing.assert_allclose(found.boxes[:, :4], whole.boxes[[0, 2, 4], :4] / 2)
-    np.testing.assert_array_equal(found.scores, whole.scores[[0, 2, 4]])
+def test_poses_follow_frame_sampling_and_resizing(store: Store, tmp_path: Path) -> None:
+    original = crowd(persons=1, boxes=True)
+    video = PrecomputedVideo(write_precomputed(tmp_path, original, "njust"), np.array([0, 2, 4]), height=240, width=428)
+    people = import_poses(store, video)
+    assert people.frames.tolist() == [0, 1, 2]
+    np.testing.assert_allclose(people.keypoints[..., :2], original.keypoints[[0, 2, 4], :, :2] / 2)
+    np.testing.assert_array_equal(people.keypoints[..., 2], original.keypoints[[0, 2, 4], :, 2])
+    np.testing.assert_allclose(people.boxes[:, :4], original.boxes[[0, 2, 4], :4] / 2)
+    np.testing.assert_array_equal(people.scores, original.scores[[0, 2, 4]])
 
 
-def test_a_frame_that_is_handed_out_twice_has_its_poses_twice(store: Store, tmp_path: Path) -> None:
-    found = imported(store, PublishedVideo(published(tmp_path, crowd(persons=1)), np.array([1, 1, 3])))
-    assert found.frames.tolist() == [0, 1, 2]
-    np.testing.assert_array_equal(found.keypoints[0], found.keypoints[1])
+def test_repeated_frame_repeats_its_poses(store: Store, tmp_path: Path) -> None:
+    people = import_poses(store, PrecomputedVideo(write_precomputed(tmp_path, crowd(persons=1)), np.array([1, 1, 3])))
+    assert people.frames.tolist() == [0, 1, 2]
+    np.testing.assert_array_equal(people.keypoints[0], people.keypoints[1])
 
 
-def test_a_file_that_counts_from_one_is_an_error_until_it_is_said(store: Store, tmp_path: Path) -> None:
-    whole = crowd(persons=1)
-    late = make_people(whole.frames + 1, whole.ids, whole.keypoints, whole.scores)
-    video = PublishedVideo(published(tmp_path, late))
+def test_one_based_file_requires_first_frame(store: Store, tmp_path: Path) -> None:
+    original = crowd(persons=1)
+    late = make_people(original.frames + 1, original.ids, original.keypoints, original.scores)
+    video = PrecomputedVideo(write_precomputed(tmp_path, late))
     with pytest.raises(SourceError, match="off by one, the file counts from 1; set first_frame: 1"):
-        imported(store, video)
-    same(imported(store, video, first_frame=1), whole)
+        import_poses(store, video)
+    same(import_poses(store, video, first_frame=1), original)
 
 
 @pytest.mark.parametrize("first_frame", [0, 1])
 @pytest.mark.parametrize("name", ["alphapose", "coco"])
-def test_names_of_images_say_their_frames_whatever_they_count_from(
+def test_image_names_determine_frames_regardless_of_first_frame(
     name: str, first_frame: int, store: Store, tmp_path: Path
 ) -> None:
     images = [tmp_path / "01_0014" / f"{number}.jpg" for number in (1, 2, 9, 10, 100)]
     images[0].parent.mkdir()
     for image in images:
         image.touch()
-    whole = crowd(boxes=True)
-    found = whole.only(whole.frames > 0)
+    original = crowd(boxes=True)
+    people = original.only(original.frames > 0)
     path = tmp_path / "poses.json"
-    pose_format(name).write(found, path, [image.name for image in images])
-    video = PublishedVideo({"poses": path}, reader="images", path=images[0].parent)
-    same(imported(store, video, first_frame=first_frame), found, boxes=1e-9)
+    pose_format(name).write(people, path, [image.name for image in images])
+    video = PrecomputedVideo({"poses": path}, reader="images", path=images[0].parent)
+    same(import_poses(store, video, first_frame=first_frame), people, boxes=1e-9)
 
 
-def test_unpadded_keys_that_reorder_frames_are_an_error_until_it_is_said(store: Store, tmp_path: Path) -> None:
+def test_unpadded_keys_that_reorder_frames_require_sort(store: Store, tmp_path: Path) -> None:
     path = tmp_path / "clip.json"
     path.write_text(json.dumps({"1": tracked(["10", "9"])}))
-    video = PublishedVideo({"poses": path}, np.arange(20))
+    video = PrecomputedVideo({"poses": path}, np.arange(20))
     video.index = VideoIndex("0" * 64, "pyav", 20, 480, 856, 0, tuple(np.arange(20) / 25), (0,))
     with pytest.raises(SourceError, match=r"sort differently as text \('10' before '9'\).* set unpadded: sort"):
-        imported(store, video)
-    assert imported(store, video, unpadded="sort").frames.tolist() == [9, 10]
+        import_poses(store, video)
+    assert import_poses(store, video, unpadded="sort").frames.tolist() == [9, 10]
 
 
-def test_remarks_are_said_with_the_video(store: Store, tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+def test_remarks_are_logged_with_the_video_name(store: Store, tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     path = tmp_path / "clip.json"
     path.write_text(json.dumps({"1": tracked(["10", "9"])}))
-    video = PublishedVideo({"poses": path})
+    video = PrecomputedVideo({"poses": path})
     video.index = VideoIndex("0" * 64, "pyav", 20, 480, 856, 0, tuple(np.arange(20) / 25), (0,))
     with caplog.at_level(logging.WARNING):
-        imported(store, video, unpadded="sort")
+        import_poses(store, video, unpadded="sort")
     assert "test/01_0014: 1 of 1 tracks have frame keys that sort differently" in caplog.text
     assert {record.name for record in caplog.records} == {poses_import.REMARKS.name}
 
 
-def test_without_a_file_it_is_said_where_to_put_one(store: Store) -> None:
+def test_missing_file_error_says_where_to_put_it(store: Store) -> None:
     with pytest.raises(
         SourceError, match=r"test/01_0014 has no precomputed poses; put a file such as 01_0014_alphapose_tracked"
     ):
-        imported(store, PublishedVideo({}))
+        import_poses(store, PrecomputedVideo({}))
 
 
-def test_a_file_that_vanished_fails_its_video_alone(store: Store, tmp_path: Path) -> None:
+def test_deleted_file_fails_only_its_video(store: Store, tmp_path: Path) -> None:
     for parameters in ({}, {"format": "tracked-person"}):
         with pytest.raises(SourceError, match=r"gone.json"):
-            imported(store, PublishedVideo({"poses": tmp_path / "gone.json"}), **parameters)
+            import_poses(store, PrecomputedVideo({"poses": tmp_path / "gone.json"}), **parameters)
 
 
-def test_of_a_recording_the_source_itself_is_read(store: Store, tmp_path: Path) -> None:
-    path = published(tmp_path, crowd())["poses"]
-    same(imported(store, PublishedVideo({}, reader="none", path=path)), crowd())
+def test_recording_reads_its_source_file(store: Store, tmp_path: Path) -> None:
+    path = write_precomputed(tmp_path, crowd())["poses"]
+    same(import_poses(store, PrecomputedVideo({}, reader="none", path=path)), crowd())
 
 
-def test_provenance_is_kept_in_words_and_presets_stand_for_what_is_documented() -> None:
-    said = recipe(provenance="njust").content()["parameters"]["estimator"]["parameters"]
-    assert said == {
+def test_provenance_is_stored_as_text_and_presets_are_expanded() -> None:
+    parameters = recipe(provenance="njust").content()["parameters"]["estimator"]["parameters"]
+    assert parameters == {
         "format": "auto",
         "provenance": poses_import.PROVENANCE["njust"],
         "first_frame": 0,
@@ -177,36 +177,36 @@ def test_provenance_is_kept_in_words_and_presets_stand_for_what_is_documented() 
         ({"formt": "njust"}, "no parameter 'formt' .did you mean 'format'"),
     ],
 )
-def test_wrong_parameters_are_refused(parameters: dict[str, Any], message: str) -> None:
+def test_invalid_parameters_are_rejected(parameters: dict[str, Any], message: str) -> None:
     with pytest.raises(ConfigError, match=message):
         recipe(**parameters)
 
 
 class TestTracks:
-    def tracks(self, store: Store, folder: Path, found: People) -> np.ndarray:
-        asked = recipe()
-        context = Context("shanghaitech", (), {"frames": FramesRecipe(), "poses": asked})
-        video = PublishedVideo(published(folder, found, "alphapose"))
-        with stored(store, video, asked) as poses:
+    def tracks(self, store: Store, folder: Path, people: People) -> np.ndarray:
+        feature_recipe = recipe()
+        context = Context("shanghaitech", (), {"frames": FramesRecipe(), "poses": feature_recipe})
+        video = PrecomputedVideo(write_precomputed(folder, people, "alphapose"))
+        with store_artifact(store, video, feature_recipe) as poses:
             video.upstream = {"poses": poses}
-            with stored(store, video, TracksRecipe.resolve("import", context)) as artifact:
+            with store_artifact(store, video, TracksRecipe.resolve("import", context)) as artifact:
                 ids: np.ndarray = artifact["ids"][:]
                 return ids
 
     def test_ids_are_those_of_the_file(self, store: Store, tmp_path: Path) -> None:
-        found = crowd(persons=3)
-        assert self.tracks(store, tmp_path, found).tolist() == found.ids.tolist()
+        people = crowd(persons=3)
+        assert self.tracks(store, tmp_path, people).tolist() == people.ids.tolist()
 
-    def test_some_may_belong_to_no_track(self, store: Store, tmp_path: Path) -> None:
-        found = crowd(persons=2)
-        found.ids[3] = NO_TRACK_ID
-        assert self.tracks(store, tmp_path, found).tolist() == found.ids.tolist()
+    def test_some_poses_may_be_untracked(self, store: Store, tmp_path: Path) -> None:
+        people = crowd(persons=2)
+        people.ids[3] = NO_TRACK_ID
+        assert self.tracks(store, tmp_path, people).tolist() == people.ids.tolist()
 
-    def test_a_file_that_names_nobody_is_an_error(self, store: Store, tmp_path: Path) -> None:
-        found = crowd()
-        found.ids[:] = NO_TRACK_ID
+    def test_file_without_track_ids_is_an_error(self, store: Store, tmp_path: Path) -> None:
+        people = crowd()
+        people.ids[:] = NO_TRACK_ID
         with pytest.raises(SourceError, match="its poses have no ids; import poses with ids, or set tracks: byt"):
-            self.tracks(store, tmp_path, found)
+            self.tracks(store, tmp_path, people)
 
-    def test_a_video_with_nobody_has_no_tracks(self, store: Store, tmp_path: Path) -> None:
+    def test_video_without_people_has_no_tracks(self, store: Store, tmp_path: Path) -> None:
         assert self.tracks(store, tmp_path, People.nobody()).tolist() == []

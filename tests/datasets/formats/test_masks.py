@@ -19,16 +19,18 @@ LABELS = np.array([0, 0, 1, 1, 0], np.int8)
         ("aihub", "01_0014.npy", "float64", [0, 0, 1, 1, 0]),
     ],
 )
-def test_each_trainer_gets_its_own_words(layout: str, name: str, dtype: str, values: list[int], tmp_path: Path) -> None:
+def test_each_trainer_gets_its_own_encoding(
+    layout: str, name: str, dtype: str, values: list[int], tmp_path: Path
+) -> None:
     path = write_labels(tmp_path / "gt", "01_0014", LABELS, LABEL_LAYOUTS[layout])
     assert [file.name for file in (tmp_path / "gt").iterdir()] == [path.name] == [name]
     with path.open("rb") as file:
-        found = np.load(file, allow_pickle=False)
-    assert found.dtype == dtype
-    assert found.tolist() == values
+        loaded = np.load(file, allow_pickle=False)
+    assert loaded.dtype == dtype
+    assert loaded.tolist() == values
 
 
-def test_unknown_labels_have_no_value(tmp_path: Path) -> None:
+def test_unknown_labels_are_rejected(tmp_path: Path) -> None:
     with pytest.raises(ConfigError, match="01_0014: the label of frame 1 is unknown"):
         write_labels(tmp_path, "01_0014", np.array([0, -1], np.int8), LABEL_LAYOUTS["shanghaitech"])
     assert list(tmp_path.iterdir()) == []

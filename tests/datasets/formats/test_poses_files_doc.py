@@ -1,4 +1,4 @@
-"""The documentation of pose files, against the code."""
+"""The documentation of pose files matches the code."""
 
 from pathlib import Path
 

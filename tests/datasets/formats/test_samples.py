@@ -1,4 +1,4 @@
-"""Files as they are found: constructed ones in the repository, real ones where the shared folder is."""
+"""Sample pose files: constructed ones from the repository, and real ones if the shared data is available."""
 
 import zipfile
 from pathlib import Path
@@ -24,14 +24,14 @@ GOLDEN = GOLDEN_DIR / "formats"
     ],
 )
 def test_constructed_samples(sample: str, name: str, poses: int, tmp_path: Path) -> None:
-    found = detect(GOLDEN / sample)
-    assert found.name == name
-    file = found.load(GOLDEN / sample)
+    result = detect(GOLDEN / sample)
+    assert result.name == name
+    file = result.load(GOLDEN / sample)
     assert len(file.people) == poses
     assert file.remarks == ()
     assert file.people.frames.min() == 0
-    found.write(file.people, tmp_path / sample)
-    same(found.read(tmp_path / sample), file.people, boxes=1e-12)
+    result.write(file.people, tmp_path / sample)
+    same(result.read(tmp_path / sample), file.people, boxes=1e-12)
 
 
 def test_results_and_their_tracked_person_form_are_the_same_poses() -> None:
@@ -49,7 +49,7 @@ def synthetic(tmp_path: Path) -> Path:
 
 
 def closed_form(person: int, frame: int, joint: int) -> tuple[float, float]:
-    """Place of a joint of the synthetic scene 1, with the offsets of the nose and of the right ankle's neighbour."""
+    """Return a joint's position in synthetic scene 1. Only joints 0 and 10 are supported."""
     dx, dy = {0: (0, -60), 10: (-22, -5)}[joint]
     size, speed, drop = 1 + 0.2 * person, 1.5 + 0.5 * person, 15 * person
     x = (
@@ -65,17 +65,17 @@ def closed_form(person: int, frame: int, joint: int) -> tuple[float, float]:
 
 @pytest.mark.parametrize("clip", ["01_0901", "02_0904"])
 def test_padded_and_unpadded_keys_give_the_closed_form(clip: str, synthetic: Path) -> None:
-    found = pose_format("tracked-person").read(synthetic / f"{clip}_alphapose_tracked_person.json")
-    for row in (0, 1, 57, len(found) - 1):
+    result = pose_format("tracked-person").read(synthetic / f"{clip}_alphapose_tracked_person.json")
+    for row in (0, 1, 57, len(result) - 1):
         for joint in (0, 10):
-            expected = closed_form(int(found.ids[row]), int(found.frames[row]), joint)
-            np.testing.assert_allclose(found.keypoints[row, joint, :2], expected, atol=1.1e-4)
+            expected = closed_form(int(result.ids[row]), int(result.frames[row]), joint)
+            np.testing.assert_allclose(result.keypoints[row, joint, :2], expected, atol=1.1e-4)
 
 
 @pytest.mark.parametrize(
     ("clip", "permuted"), [("01_0901", False), ("01_0902", False), ("02_0903", False), ("02_0904", True)]
 )
-def test_only_unpadded_keys_are_said_to_be_permuted(clip: str, permuted: bool, synthetic: Path) -> None:
+def test_only_unpadded_keys_are_reported_as_permuted(clip: str, permuted: bool, synthetic: Path) -> None:
     file = detect(path := synthetic / f"{clip}_alphapose_tracked_person.json").load(path)
     assert bool(file.permuted) == permuted
     assert validate_poses(file.people, 60, 480, 856, path.name) == ()
@@ -83,15 +83,15 @@ def test_only_unpadded_keys_are_said_to_be_permuted(clip: str, permuted: bool, s
 
 @pytest.mark.shared
 @pytest.mark.parametrize("name", ["syn", "real", "ubn", "aihub"])
-def test_all_golden_files_of_stgnf_come_back(name: str, shared: Path, tmp_path: Path) -> None:
+def test_all_stgnf_golden_files_round_trip(name: str, shared: Path, tmp_path: Path) -> None:
     with zipfile.ZipFile(shared / "golden/stgnf" / f"{name}_inputs.zip") as archive:
         archive.extractall(tmp_path)
     files = list(tmp_path.rglob("*_tracked_person.json"))
     assert files
     for path in files:
-        found = detect(path).read(path)
-        assert pose_format("tracked-person").write(found, tmp_path / "again.json") == ()
-        same(pose_format("tracked-person").read(tmp_path / "again.json"), found)
+        result = detect(path).read(path)
+        assert pose_format("tracked-person").write(result, tmp_path / "again.json") == ()
+        same(pose_format("tracked-person").read(tmp_path / "again.json"), result)
 
 
 @pytest.mark.shared

@@ -1,4 +1,4 @@
-"""Pickles are opened without running anything in them."""
+"""Pickles are read without executing any code in them."""
 
 import collections
 import io
@@ -23,7 +23,7 @@ PLAIN: list[Any] = [
 ]
 
 
-def pickled(folder: Path, value: Any, protocol: int) -> Path:
+def write_pickle(folder: Path, value: Any, protocol: int) -> Path:
     path = folder / "clip.pkl"
     path.write_bytes(pickle.dumps(value, protocol))
     return path
@@ -42,26 +42,28 @@ def equal(one: Any, other: Any) -> bool:
 @pytest.mark.parametrize("protocol", range(2, 6))
 @pytest.mark.parametrize("value", PLAIN)
 def test_plain_data_of_every_protocol(value: Any, protocol: int, tmp_path: Path) -> None:
-    assert equal(read_plain_pickle(pickled(tmp_path, value, protocol)), value)
+    assert equal(read_plain_pickle(write_pickle(tmp_path, value, protocol)), value)
 
 
 @pytest.mark.parametrize("protocol", range(6))
-def test_scalars_come_as_numbers_and_text(protocol: int, tmp_path: Path) -> None:
-    assert [type(entry) for entry in read_plain_pickle(pickled(tmp_path, [np.float32(1), np.str_("x")], protocol))] == [
+def test_numpy_scalars_become_python_values(protocol: int, tmp_path: Path) -> None:
+    assert [
+        type(entry) for entry in read_plain_pickle(write_pickle(tmp_path, [np.float32(1), np.str_("x")], protocol))
+    ] == [
         float,
         str,
     ]
 
 
-def test_ordered_and_default_dicts_come_as_dicts(tmp_path: Path) -> None:
+def test_ordered_and_default_dicts_become_dicts(tmp_path: Path) -> None:
     value = collections.defaultdict(dict, {1: collections.OrderedDict(a=1)})
-    found = read_plain_pickle(pickled(tmp_path, value, 4))
-    assert type(found) is dict
-    assert found == {1: {"a": 1}}
+    loaded = read_plain_pickle(write_pickle(tmp_path, value, 4))
+    assert type(loaded) is dict
+    assert loaded == {1: {"a": 1}}
 
 
 def test_arrays_of_numpy_1_are_read(tmp_path: Path) -> None:
-    path = pickled(tmp_path, np.arange(3.0), 3)
+    path = write_pickle(tmp_path, np.arange(3.0), 3)
     path.write_bytes(path.read_bytes().replace(b"numpy._core.multiarray", b"numpy.core.multiarray"))
     assert read_plain_pickle(path).tolist() == [0, 1, 2]
 
@@ -79,16 +81,16 @@ def test_arrays_of_python_2_are_read(tmp_path: Path) -> None:
     assert read_plain_pickle(tmp_path / "clip.pkl")["a"].tolist() == [0, 1]
 
 
-def test_what_is_shared_is_walked_once(tmp_path: Path) -> None:
+def test_shared_objects_are_visited_once(tmp_path: Path) -> None:
     value: list[Any] = [np.zeros(1)]
-    for _ in range(60):  # 2^60 arrays, if each were looked at
+    for _ in range(60):  # 2^60 arrays if every reference were followed
         value = [value, value]
-    found = read_plain_pickle(pickled(tmp_path, value, 4))
-    assert found[0] is found[1]
+    loaded = read_plain_pickle(write_pickle(tmp_path, value, 4))
+    assert loaded[0] is loaded[1]
 
 
 class Hostile:
-    """Calls something when it is opened."""
+    """An object that calls a function when unpickled."""
 
     def __init__(self, function: Any, *arguments: Any) -> None:
         self.call = function, arguments
@@ -121,9 +123,9 @@ def reach(_: Any) -> None:
     ],
 )
 @pytest.mark.parametrize("protocol", [2, 5])
-def test_everything_else_is_refused_by_name(value: Any, wanted: str, protocol: int, tmp_path: Path) -> None:
+def test_other_objects_are_rejected_by_name(value: Any, wanted: str, protocol: int, tmp_path: Path) -> None:
     with pytest.raises(SourceError, match=f"clip.pkl was rejected: .*({wanted})"):
-        read_plain_pickle(pickled(tmp_path, value, protocol))
+        read_plain_pickle(write_pickle(tmp_path, value, protocol))
 
 
 RECONSTRUCT = opcodes("GLOBAL", b"numpy.core.multiarray\n_reconstruct\n", "GLOBAL", b"numpy\nndarray\n")
@@ -151,7 +153,7 @@ DTYPE = opcodes("GLOBAL", b"numpy\ndtype\n", "UNICODE", b"f8\n", "NEWFALSE", "NE
         b"",
     ],
 )
-def test_pickles_made_by_hand_are_one_line_too(data: bytes, tmp_path: Path) -> None:
+def test_crafted_pickles_give_one_line_errors(data: bytes, tmp_path: Path) -> None:
     (tmp_path / "clip.pkl").write_bytes(data)
     with pytest.raises(SourceError, match=r"clip.pkl (was rejected|is not a complete pickle|is empty)") as error:
         read_plain_pickle(tmp_path / "clip.pkl")
@@ -163,7 +165,7 @@ def test_pickles_made_by_hand_are_one_line_too(data: bytes, tmp_path: Path) -> N
     [(nested(2, 60), "takes too long to parse"), (nested(1, 200_000), r"crashes the parser \(SIGSEGV\)")],
     ids=["shared 60 deep", "nested 200,000 deep"],
 )
-def test_a_key_that_python_cannot_look_up_is_refused(
+def test_key_that_hangs_or_crashes_hashing_is_rejected(
     data: bytes, reason: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(subprocess_reader, "BASE_CPU_SECONDS", 1)
@@ -175,15 +177,15 @@ def test_a_key_that_python_cannot_look_up_is_refused(
 
 
 @pytest.mark.parametrize("kept", [1, 30, 200, -1])
-def test_a_pickle_that_is_cut_short_is_refused(kept: int, tmp_path: Path) -> None:
-    path = pickled(tmp_path, {1: {2: [np.arange(4.0), np.arange(51.0)]}}, 4)
+def test_truncated_pickle_is_rejected(kept: int, tmp_path: Path) -> None:
+    path = write_pickle(tmp_path, {1: {2: [np.arange(4.0), np.arange(51.0)]}}, 4)
     path.write_bytes(path.read_bytes()[:kept])
     with pytest.raises(SourceError, match="is not a complete pickle"):
         read_plain_pickle(path)
 
 
-def test_an_array_is_not_made_before_its_bytes_are_there(tmp_path: Path) -> None:
-    path = pickled(tmp_path, np.zeros(3), 2)
+def test_array_is_not_allocated_before_its_data_is_read(tmp_path: Path) -> None:
+    path = write_pickle(tmp_path, np.zeros(3), 2)
     path.write_bytes(path.read_bytes().replace(b"K\x03\x85", b"J\xff\xff\xff\x7f\x85"))
     with pytest.raises(SourceError, match="is not a complete pickle"):
         read_plain_pickle(path)

@@ -1,4 +1,4 @@
-"""One published file for the videos of a split, an entry for each frame: found, cut and known by its place."""
+"""One precomputed box file per split, with an entry per frame: discovery, frame offsets and keys."""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -33,12 +33,12 @@ def boxes_file(path: Path, frames: int = 3) -> Path:
         ("my.npy", {"train", "test"}),
     ],
 )
-def test_a_file_says_by_its_name_whose_frames_it_holds(name: str, splits: set[Split], tmp_path: Path) -> None:
+def test_file_name_determines_splits(name: str, splits: set[Split], tmp_path: Path) -> None:
     path = boxes_file(tmp_path / name)
     assert files_by_split(path) == dict.fromkeys(splits, path)
 
 
-def test_a_folder_may_hold_a_file_for_each_split_and_anything_else(tmp_path: Path) -> None:
+def test_folder_may_hold_one_file_per_split_and_other_files(tmp_path: Path) -> None:
     train, test = (boxes_file(tmp_path / f"ped2_bboxes_{split}.npy") for split in ("train", "test"))
     for other in (
         "ped2_bboxes_test_classes.npy",
@@ -55,14 +55,14 @@ def test_a_folder_may_hold_a_file_for_each_split_and_anything_else(tmp_path: Pat
     ]
 
 
-def test_two_files_of_one_split_are_refused(tmp_path: Path) -> None:
+def test_two_files_for_one_split_are_rejected(tmp_path: Path) -> None:
     for name in ("UCSDped2_merge_bboxes.npy", "UCSDped2_test_bboxes.npy"):
         boxes_file(tmp_path / name)
     with pytest.raises(ConfigError, match=r"boxes of test videos may be .*merge_bboxes\.npy or .*test_bboxes\.npy in"):
         files_by_split(tmp_path)
 
 
-def test_what_is_not_there_or_no_such_file_is_refused_before_anything_is_read(tmp_path: Path) -> None:
+def test_missing_or_invalid_file_is_rejected_early(tmp_path: Path) -> None:
     with pytest.raises(ConfigError, match="nowhere, the file or folder of boxes, does not exist"):
         files_by_split(tmp_path / "nowhere")
     with pytest.raises(ConfigError, match="has no boxes; give a file, or a folder with files such as bboxes_test"):
@@ -73,7 +73,7 @@ def test_what_is_not_there_or_no_such_file_is_refused_before_anything_is_read(tm
 
 
 class Scanned:
-    """Videos with a length each, read before, and one file of boxes for all of them."""
+    """Already indexed videos of given lengths that share one box file."""
 
     def __init__(self, folder: Path, lengths: Mapping[str, int], entries: int) -> None:
         self.scans = ScanCache(folder / "scans")
@@ -96,23 +96,23 @@ class Scanned:
 
     def digests(self) -> dict[str, str]:
         videos = self.placed()
-        found = input_digests(videos, lookup_videos(self.scans, videos, ["boxes"]).files)["boxes"]
-        return dict(zip([video.id for video in videos], found, strict=True))
+        digests = input_digests(videos, lookup_videos(self.scans, videos, ["boxes"]).files)["boxes"]
+        return dict(zip([video.id for video in videos], digests, strict=True))
 
 
-def test_videos_follow_each_other_by_name_as_text_training_videos_first(tmp_path: Path) -> None:
+def test_videos_are_ordered_lexically_training_first(tmp_path: Path) -> None:
     scanned = Scanned(tmp_path, {"t2": 5, "t10": 7, "a": 3}, 15)
     assert scanned.before() == {"a": 0, "t10": 3, "t2": 10}
 
 
-def test_where_a_video_begins_enters_its_key(tmp_path: Path) -> None:
+def test_frame_offset_is_part_of_the_key(tmp_path: Path) -> None:
     first = Scanned(tmp_path, {"a": 3, "bb": 5, "ccc": 4}, 12).digests()
     other = Scanned(tmp_path, {"a": 5, "bb": 3, "ccc": 4}, 12).digests()
     assert len({*first.values()}) == 3
     assert {name for name in first if first[name] == other[name]} == {"a", "ccc"}
 
 
-def test_another_file_is_another_key(tmp_path: Path) -> None:
+def test_changed_file_changes_the_key(tmp_path: Path) -> None:
     scanned = Scanned(tmp_path, {"a": 1, "bb": 1}, 2)
     before = scanned.digests()
     save_boxes(scanned.file, [frame_boxes(1), frame_boxes(2)])
@@ -121,7 +121,7 @@ def test_another_file_is_another_key(tmp_path: Path) -> None:
     assert not {*before.values()} & {*scanned.digests().values()}
 
 
-def test_a_video_without_a_length_leaves_all_places_unknown(tmp_path: Path) -> None:
+def test_unknown_video_length_leaves_all_offsets_unknown(tmp_path: Path) -> None:
     scanned = Scanned(tmp_path, {"a": 3, "bb": 0}, 12)
     assert scanned.before() == {"a": None, "bb": None}
     assert set(scanned.digests().values()) == {""}
@@ -129,14 +129,14 @@ def test_a_video_without_a_length_leaves_all_places_unknown(tmp_path: Path) -> N
         require_frame_offsets(scanned.videos, [3, 0], ["", "it has no pictures"])
 
 
-def test_a_wrong_total_names_both(tmp_path: Path) -> None:
+def test_frame_total_mismatch_names_both_counts(tmp_path: Path) -> None:
     scanned = Scanned(tmp_path, {"a": 3, "t1": 5, "t2": 5}, 12)
     message = f"published: {scanned.file} has entries for 12 frames, but the 1 train and 2 test videos have 13; it was"
     with pytest.raises(ConfigError, match=re.escape(message)):
         scanned.before()
 
 
-def test_videos_without_such_a_file_stay_as_they_are(tmp_path: Path) -> None:
+def test_videos_without_a_box_file_are_unchanged(tmp_path: Path) -> None:
     listed = [Video("a", tmp_path / "a.mp4", "test", {"poses": tmp_path / "a.json"})]
     assert with_frame_offsets(listed, [0]) is listed
     assert input_digests(listed, {"boxes": [NO_FILE_DIGEST], "poses": ["1"]}) == {

@@ -11,7 +11,7 @@ from tests.support.lab import Lab, do, order
 
 
 def compute(lab: Lab, named: str, features: Mapping[str, Any], models: Sequence[str] = ()) -> Config:
-    """Compute features, and scores by models, for a config of this name in the current folder; returns the config."""
+    """Compute features and model scores, save the config as `named` in the current folder, and return it."""
     config = lab.config(features=features, models=list(models))
     plan = make_plan(config, cores=1, named=named)
     for rule in order(plan):

@@ -1,6 +1,6 @@
-"""Published trainers read what we export: each loader's rules, on a tiny data set.
+"""The loaders of reference trainers can read an exported tiny dataset.
 
-`tests/datasets/clip_formats` checks the lists of the other trainers: HL-Net (XD-Violence), LAD2000, AnomalyCLIP.
+`tests/datasets/clip_formats` checks the lists of the other trainers: HL-Net (XD-Violence), LAD2000 and AnomalyCLIP.
 """
 
 import shutil
@@ -23,7 +23,7 @@ from tests.datasets.formats.crowds import crowd
 from tests.datasets.weak_layouts import lines
 from tests.exchange.export import loaders
 from tests.exchange.export.compute import compute
-from tests.exchange.export.loaders import Seen
+from tests.exchange.export.loaders import TrainerData
 from tests.support.lab import Lab, write_video
 
 CLIPS = {"Abuse001_x264": 2, "Normal_Videos066_x264": 1, "Arrest001_x264": 3, "Normal_Videos_003_x264": 2}
@@ -32,7 +32,7 @@ ABNORMAL = [*range(4, 10), *range(30, 40)]
 
 @pytest.fixture(scope="module")
 def ucf_crime(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A config with four videos in its store, ten crops each: abnormal and normal, to train and to test on."""
+    """A config whose store has four ten-crop videos: one abnormal and one normal in each split."""
     folder = tmp_path_factory.mktemp("ucf")
     lines(folder / "Anomaly_Train.txt", "Abuse/Abuse001_x264.mp4", "Normal/Normal_Videos066_x264.mp4")
     lines(
@@ -40,8 +40,8 @@ def ucf_crime(tmp_path_factory: pytest.TempPathFactory) -> Path:
         "Arrest001_x264.mp4  Arrest  5  10  31  40",
         "Normal_Videos_003_x264.mp4  Normal  -1  -1  -1  -1",
     )
-    found = ((name, table(clips(rows, 10, seed=rows))) for name, rows in CLIPS.items())
-    clip_format("rtfm").write(folder / "clips", found)
+    loaded = ((name, table(clips(rows, 10, seed=rows))) for name, rows in CLIPS.items())
+    clip_format("rtfm").write(folder / "clips", loaded)
     config = folder / "config.yaml"
     config.write_text(f"{{dataset: ucf_crime, root: {folder}, store: {folder}/store, work: {folder}/work}}")
     assert main(["import", "clips", str(folder / "clips"), "--config-file", str(config)]) == 0
@@ -64,19 +64,19 @@ def ucf_crime(tmp_path_factory: pytest.TempPathFactory) -> Path:
     ],
     ids=lambda value: value.split()[0] if isinstance(value, str) else "",
 )
-def test_trainers_of_clips_see_shapes_order_and_labels(
-    layout: str, load: Callable[[Path], Seen], shape: tuple[int, ...], ucf_crime: Path, tmp_path: Path
+def test_clip_trainers_load_expected_shapes_order_and_labels(
+    layout: str, load: Callable[[Path], TrainerData], shape: tuple[int, ...], ucf_crime: Path, tmp_path: Path
 ) -> None:
     words = f"export clips --layout {layout} --config-file {ucf_crime} --out {tmp_path}"
     assert main(words.split()) == 0
-    seen = load(tmp_path)
-    assert [label for label, _ in seen.train] == ([1, 0] if load is not loaders.lagovad else [])
-    assert (len(seen.test), seen.test[0].shape) == (2, shape)
-    assert (len(seen.truth), np.flatnonzero(seen.truth).tolist()) == (80, ABNORMAL)
+    data = load(tmp_path)
+    assert [label for label, _ in data.train] == ([1, 0] if load is not loaders.lagovad else [])
+    assert (len(data.test), data.test[0].shape) == (2, shape)
+    assert (len(data.truth), np.flatnonzero(data.truth).tolist()) == (80, ABNORMAL)
 
 
 @pytest.mark.parametrize("layout", ["rtfm", "urdmu", "vadclip --crop 0", "arnet --crop 0", "mist --crop 0"])
-def test_files_of_others_are_replaced_only_if_that_is_said(
+def test_existing_files_are_overwritten_only_with_replace(
     layout: str, ucf_crime: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     words = f"export clips --layout {layout} --config-file {ucf_crime} --out {tmp_path}/code".split()
@@ -98,21 +98,21 @@ def test_files_of_others_are_replaced_only_if_that_is_said(
         assert files() == ours
 
 
-def test_videos_that_lie_together_have_names_of_their_own() -> None:
+def test_videos_in_one_folder_get_unique_names() -> None:
     assert file_names(["train/1", "test/2"], together=True) == {"train/1": "1", "test/2": "2"}
     assert file_names(["train/1", "test/1"], together=True) == {"train/1": "train_1", "test/1": "test_1"}
     with pytest.raises(ConfigError, match="would both be written to"):
         file_names(["a/1", "a_1", "b/1"], together=True)
 
 
-class TestTrainersOfPoses:
-    """STG-NF reads windows of 24 frames, one from each sixth, and a mask for each clip; GEPC 12 from each eighth."""
+class TestPoseTrainers:
+    """STG-NF reads 24-frame windows with stride 6 and one mask per clip; GEPC reads 12 frames with stride 8."""
 
     FRAMES = 40
 
     @pytest.fixture(scope="class")
     def exported(self, tmp_path_factory: pytest.TempPathFactory) -> Path:
-        """Two clips with two persons each, as ShanghaiTech names them, and their labels."""
+        """Two clips with ShanghaiTech-style names, two persons each, and labels."""
         folder = tmp_path_factory.mktemp("poses")
         for name in ("01_0014", "12_0142"):
             write_video(folder / "videos/test" / f"{name}.mp4", self.FRAMES)
@@ -128,11 +128,13 @@ class TestTrainersOfPoses:
         return folder
 
     @pytest.mark.parametrize(("length", "stride", "windows"), [(24, 6, 3), (12, 8, 4)], ids=["STG-NF", "GEPC"])
-    def test_they_see_the_windows_of_each_person(self, length: int, stride: int, windows: int, exported: Path) -> None:
-        found = loaders.pose_windows(exported / "pose/test", length, stride)
-        assert (len(found), found[0].shape) == (2 * 2 * windows, (length, 17, 3))
-        wanted = crowd(persons=2, frames=self.FRAMES)
-        np.testing.assert_allclose(found[1], wanted.keypoints[wanted.ids == wanted.ids[0]][stride : stride + length])
+    def test_windows_of_each_person_are_loaded(self, length: int, stride: int, windows: int, exported: Path) -> None:
+        loaded = loaders.pose_windows(exported / "pose/test", length, stride)
+        assert (len(loaded), loaded[0].shape) == (2 * 2 * windows, (length, 17, 3))
+        expected = crowd(persons=2, frames=self.FRAMES)
+        np.testing.assert_allclose(
+            loaded[1], expected.keypoints[expected.ids == expected.ids[0]][stride : stride + length]
+        )
 
     def test_masks_are_sorted_as_the_clips(self, exported: Path) -> None:
         masks = sorted((exported / "gt/test_frame_mask").iterdir())
@@ -140,7 +142,7 @@ class TestTrainersOfPoses:
         assert np.concatenate([np.load(mask) for mask in masks]).tolist() == 2 * ([0] * 20 + [1] * 20)
 
     @pytest.mark.parametrize(("what", "folder"), [("poses videos", "pose/test"), ("labels", "gt/test_frame_mask")])
-    def test_published_ones_are_not_replaced(self, what: str, folder: str, exported: Path, tmp_path: Path) -> None:
+    def test_existing_files_are_not_replaced(self, what: str, folder: str, exported: Path, tmp_path: Path) -> None:
         shutil.copytree(exported / folder, tmp_path / "out")
         theirs = min((tmp_path / "out").iterdir())
         theirs.write_bytes(b"published")
@@ -150,7 +152,7 @@ class TestTrainersOfPoses:
 
 
 class TestClipsWithOtherNames:
-    """STG-NF takes the names of clips for two numbers."""
+    """STG-NF parses each clip name as two numbers."""
 
     FRAMES = 40
 
@@ -167,18 +169,16 @@ class TestClipsWithOtherNames:
         assert main(["import", "poses", "published"]) == 0
         return lambda: main(["export", "poses", "--layout", "stgnf", "--out", "code"])
 
-    def test_they_are_numbered_and_a_table_says_which_is_which(self, export: Callable[[], int]) -> None:
+    def test_clips_are_renumbered_with_a_mapping_table(self, export: Callable[[], int]) -> None:
         assert export() == 0
-        place = Path("code/data/ShanghaiTech")
-        table = dict(line.split(",")[::-1] for line in loaders.lines(place / "clips.csv"))
+        root = Path("code/data/ShanghaiTech")
+        table = dict(line.split(",")[::-1] for line in loaders.lines(root / "clips.csv"))
         assert sorted(table) == ["test/fall", "test/walk", "train/walk", "video"]
-        assert [len(loaders.pose_windows(place / "pose" / split, 24, 6)) for split in ("train", "test")] == [6, 12]
-        truth = {
-            video: np.load(place / f"gt/test_frame_mask/{table[video]}.npy") for video in table if "test/" in video
-        }
+        assert [len(loaders.pose_windows(root / "pose" / split, 24, 6)) for split in ("train", "test")] == [6, 12]
+        truth = {video: np.load(root / f"gt/test_frame_mask/{table[video]}.npy") for video in table if "test/" in video}
         assert {video: set(labels.tolist()) for video, labels in truth.items()} == {"test/walk": {0}, "test/fall": {1}}
 
-    def test_masks_of_other_clips_are_not_mixed_with_ours(
+    def test_existing_masks_of_other_clips_are_rejected(
         self, export: Callable[[], int], capsys: pytest.CaptureFixture[str]
     ) -> None:
         theirs = Path("code/data/ShanghaiTech/gt/test_frame_mask/01_0014.npy")
@@ -189,15 +189,15 @@ class TestClipsWithOtherNames:
         assert [path for path in Path("code").rglob("*") if path.is_file()] == [theirs]
 
 
-class TestTrainersOfCubes:
-    """LBR-SPR trains on the cubes of test videos; HF2-VAD on those of training videos. Own videos stand for Avenue."""
+class TestCubeTrainers:
+    """LBR-SPR trains on cubes of test videos, HF2-VAD on those of training videos. The videos pose as Avenue."""
 
     PAIRINGS = ("lbrspr", "hf2vad")
-    FRAMES = 28  # of two videos
+    FRAMES = 28  # total of two videos
 
     @pytest.fixture(scope="class")
     def exported(self, tmp_path_factory: pytest.TempPathFactory) -> Path:
-        """Frames, flow, boxes and cubes of two videos to train on and two to test on, for both trainers."""
+        """Frames, flow, boxes and cubes of two training and two test videos, exported for both trainers."""
         lab = Lab(tmp_path_factory.mktemp("cubes")).film()
         (lab.videos / "labels/test").mkdir(parents=True)
         for name, label in (("fußgänger", 0), ("läufer", 1)):
@@ -220,42 +220,42 @@ class TestTrainersOfCubes:
     def test_lbrspr_trains_on_a_file_for_each_cube(self, exported: Path) -> None:
         root = exported / "lbrspr"
         videos, boxes = root / "optical_flow/avenue/testing/frames", root / "raw_datasets/avenue/avenue_test_bboxes.npy"
-        wanted = np.concatenate([cubes for cubes in loaders.extracted(videos, boxes, 2, 2) if len(cubes)])
-        found = loaders.lbrspr_training(root)
-        assert {(raw.shape, raw.dtype.name) for raw, _ in found} == {((32, 32, 15), "uint8")}
-        np.testing.assert_allclose([flow for _, flow in found], [loaders.flat(cube) for cube in wanted], atol=0.02)
-        pictures = loaders.extracted(root / "raw_datasets/avenue/testing/frames", boxes, 2, 2)
-        wanted = np.concatenate([cubes for cubes in pictures if len(cubes)]).astype(float)
-        raw = np.stack([raw for raw, _ in found])
+        expected = np.concatenate([cubes for cubes in loaders.extracted(videos, boxes, 2, 2) if len(cubes)])
+        loaded = loaders.lbrspr_training(root)
+        assert {(raw.shape, raw.dtype.name) for raw, _ in loaded} == {((32, 32, 15), "uint8")}
+        np.testing.assert_allclose([flow for _, flow in loaded], [loaders.flat(cube) for cube in expected], atol=0.02)
+        frames = loaders.extracted(root / "raw_datasets/avenue/testing/frames", boxes, 2, 2)
+        expected = np.concatenate([cubes for cubes in frames if len(cubes)]).astype(float)
+        raw = np.stack([raw for raw, _ in loaded])
         blue_first, red_first = (
-            np.abs(raw - np.stack([loaders.flat(cube[..., ::step]) for cube in wanted])).mean() for step in (1, -1)
+            np.abs(raw - np.stack([loaders.flat(cube[..., ::step]) for cube in expected])).mean() for step in (1, -1)
         )
         assert blue_first < red_first / 3, "the pictures that were cut are those that were written, but for JPEG"
 
     def test_lbrspr_tests_on_a_file_for_each_frame(self, exported: Path) -> None:
         root = exported / "lbrspr"
-        found = loaders.lbrspr_testing(root)
-        assert len(found) == self.FRAMES == len([*root.glob("raw_datasets/avenue/testing/frames/*/*.jpg")])
-        assert [len(cubes) for cubes, _ in found] == [len(boxes) for _, boxes in found]
-        assert sum(len(cubes) for cubes, _ in found) == len(loaders.lbrspr_training(root)) > 0
+        loaded = loaders.lbrspr_testing(root)
+        assert len(loaded) == self.FRAMES == len([*root.glob("raw_datasets/avenue/testing/frames/*/*.jpg")])
+        assert [len(cubes) for cubes, _ in loaded] == [len(boxes) for _, boxes in loaded]
+        assert sum(len(cubes) for cubes, _ in loaded) == len(loaders.lbrspr_training(root)) > 0
 
     @pytest.mark.parametrize(("folder", "split"), [("training", "train"), ("testing", "test")])
-    def test_hf2vad_reads_samples_in_large_files(self, folder: str, split: str, exported: Path) -> None:
+    def test_hf2vad_reads_chunked_samples(self, folder: str, split: str, exported: Path) -> None:
         root = exported / "hf2vad/data/avenue"
         cubes = loaders.extracted(root / folder / "flows", root / f"avenue_bboxes_{split}.npy", 4, 0)
-        found = loaders.hf2vad_samples(exported / "hf2vad", folder)
-        assert {(image.shape, flow.shape) for image, flow, _, _ in found} == {((32, 32, 15), (32, 32, 8))}
-        assert [frame for *_, frame in found] == [frame for frame, some in enumerate(cubes) for _ in some]
-        wanted = [loaders.flat(cube[1:]) for some in cubes for cube in some]
-        np.testing.assert_allclose([flow for _, flow, _, _ in found], wanted, atol=0.02)
+        loaded = loaders.hf2vad_samples(exported / "hf2vad", folder)
+        assert {(image.shape, flow.shape) for image, flow, _, _ in loaded} == {((32, 32, 15), (32, 32, 8))}
+        assert [frame for *_, frame in loaded] == [frame for frame, some in enumerate(cubes) for _ in some]
+        expected = [loaders.flat(cube[1:]) for some in cubes for cube in some]
+        np.testing.assert_allclose([flow for _, flow, _, _ in loaded], expected, atol=0.02)
 
-    def test_both_know_the_label_of_each_test_frame(self, exported: Path) -> None:
+    def test_both_trainers_load_test_frame_labels(self, exported: Path) -> None:
         labels = [0] * 14 + [1] * 14
         assert loaders.lbrspr_truth(exported / "lbrspr", videos=2) == labels
         assert loaders.hf2vad_truth(exported / "hf2vad").tolist() == labels
 
     @pytest.mark.parametrize("layout", PAIRINGS)
-    def test_the_same_export_again_changes_nothing(
+    def test_export_is_idempotent(
         self, layout: str, exported: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
     ) -> None:
         monkeypatch.chdir(exported)
@@ -270,7 +270,9 @@ class TestTrainersOfCubes:
                 export_for_cube_trainer(library, config, "frames", tmp_path / "out", layout, replace)
         assert theirs.read_bytes() == b"published"
 
-    def test_what_the_trainer_would_misread_is_refused(self, exported: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def test_export_that_trainer_would_misread_is_rejected(
+        self, exported: Path, monkeypatch: pytest.MonkeyPatch
+    ) -> None:
         monkeypatch.chdir(exported)
 
         def export(kind: str, config: str, out: str, layout: str) -> tuple[list[str], list[str]]:
