@@ -1,4 +1,4 @@
-"""A whole run over annotated videos: what stands in the table and in the report, and what enters the key."""
+"""A full run on annotated videos: the result table, the report and the evaluation key."""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
@@ -23,7 +23,7 @@ Annotate = Callable[[Mapping[str, str]], None]
 
 @pytest.fixture
 def annotate(monkeypatch: pytest.MonkeyPatch) -> Annotate:
-    """Has a folder of videos say what happens in each, as data sets of the weakly supervised field do."""
+    """A function that gives each video an anomaly class, as in weakly supervised datasets."""
     videos = Folder.videos
 
     def annotate(categories: Mapping[str, str]) -> None:
@@ -55,7 +55,7 @@ def evaluated(lab: Lab) -> Evaluation:
         return Evaluation.from_json(artifact.meta["statistics"]["result"])
 
 
-def test_oracles_and_figures_of_abnormal_videos_stand_in_an_annotated_table(lab: Lab, annotate: Annotate) -> None:
+def test_annotated_table_has_oracles_and_abnormal_video_metrics(lab: Lab, annotate: Annotate) -> None:
     annotate(CATEGORIES)
     lab.run(**ASKED)
     result = evaluated(lab)
@@ -77,14 +77,14 @@ def test_oracles_and_figures_of_abnormal_videos_stand_in_an_annotated_table(lab:
     assert "uses test labels" in page and "By anomaly class" in page and "AUC, abnormal videos" in page
 
 
-def test_a_table_of_videos_that_are_not_annotated_is_as_it_was(lab: Lab) -> None:
+def test_unannotated_table_has_no_oracles_or_classes(lab: Lab) -> None:
     lab.run(**ASKED)
     assert [row.system for row in evaluated(lab).rows] == ["everything abnormal", "frame number", "video length"]
     page = (lab.folder / "work/report.html").read_text(encoding="utf-8")
     assert "uses test labels" not in page and "By anomaly class" not in page and "trapezoid" not in page
 
 
-def test_another_class_makes_another_evaluation(lab: Lab, annotate: Annotate) -> None:
+def test_changed_class_triggers_a_new_evaluation(lab: Lab, annotate: Annotate) -> None:
     annotate(CATEGORIES)
     lab.run(**ASKED)
     assert planned(lab.plan(**ASKED)) == {}
@@ -92,9 +92,7 @@ def test_another_class_makes_another_evaluation(lab: Lab, annotate: Annotate) ->
     assert list(computed(lab.run(**ASKED))) == ["evaluate"]
 
 
-def test_cameras_have_figures_of_their_own_and_make_another_evaluation(
-    lab: Lab, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_cameras_get_their_own_metrics_and_change_the_key(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     listed = Folder.videos
 
     def film(*cameras: str) -> None:
@@ -104,7 +102,7 @@ def test_cameras_have_figures_of_their_own_and_make_another_evaluation(
         monkeypatch.setattr(Folder, "videos", videos)
 
     lab.run(**ASKED)
-    film("gate", "gate", "gate")  # a single camera tells no more than all videos do
+    film("gate", "gate", "gate")  # a single camera adds no information
     assert planned(lab.plan(**ASKED)) == {}
     film("gate", "yard", "yard")
     assert list(computed(lab.run(**ASKED))) == ["evaluate"]
@@ -114,9 +112,7 @@ def test_cameras_have_figures_of_their_own_and_make_another_evaluation(
     assert list(computed(lab.run(**ASKED))) == ["evaluate"]
 
 
-def test_a_model_on_features_of_a_network_that_was_never_trained_is_told_of(
-    lab: Lab, annotate: Annotate, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_model_on_untrained_features_is_flagged(lab: Lab, annotate: Annotate, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(registry.BUILTIN["clips"], "tiny", "tests.extract.clips.tiny:TinyRecipe")
     for name, seed in (("4", 4), ("5", 5)):
         write_video(lab.videos / "train" / f"{name}.mp4", 6, seed=seed)

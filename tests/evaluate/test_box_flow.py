@@ -1,4 +1,4 @@
-"""The largest mean flow in a box, by hand."""
+"""The baseline "largest mean flow in a box" on a worked example."""
 
 import numpy as np
 
@@ -11,13 +11,13 @@ FLOW = BASELINES["largest mean flow in a box"]
 
 
 class Stored(dict[str, np.ndarray]):
-    """A table of boxes as an artifact has it."""
+    """A mock artifact with a table of boxes."""
 
     def table(self, name: str) -> Table:
         return Table(self[name], COLUMNS, self["frame_offsets"])
 
 
-def test_the_box_that_moves_most() -> None:
+def test_score_is_that_of_the_fastest_box() -> None:
     flow = np.zeros((2, 2, 10, 20), np.float32)
     flow[0, :, :, 10:] = [[[3]], [[4]]]
     flow[1, 0, :, :10] = np.nan

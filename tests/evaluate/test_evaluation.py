@@ -1,4 +1,4 @@
-"""One table of results, and back from JSON; baselines; the reference line on UCSD Ped2."""
+"""The result table and its JSON round trip, the baselines, and their reference results on UCSD Ped2."""
 
 import json
 from pathlib import Path
@@ -20,7 +20,7 @@ SCORES = {"a": np.array([0.1, 0.4, 0.35, 0.8]), "b": np.array([0.2, 0.3, 0.9])}
 PROTOCOLS = find_protocols(["raw", "lbrspr-published"])
 
 
-def test_a_result_survives_json() -> None:
+def test_result_round_trips_through_json() -> None:
     result = evaluate([System("net", "model", SCORES, training="seen")], LABELS, PROTOCOLS, notes=["8 of 12 clips"])
     assert Evaluation.from_json(json.loads(json.dumps(result.to_json(), allow_nan=False))) == result
 
@@ -30,7 +30,7 @@ MORE_LABELS = {**LABELS, "c": np.array([0, 0])}
 MORE_SCORES = {**SCORES, "c": np.array([0.6, 0.1])}
 
 
-def test_annotated_videos_have_more_figures_and_survive_json() -> None:
+def test_annotated_videos_have_more_metrics_and_round_trip() -> None:
     result = judged(MORE_SCORES, MORE_LABELS, PROTOCOLS, classes=ANNOTATED)
     row = result.row("model", "raw")
     assert row.metrics["far_normal"].value == 0.5 and set(row.classes) == {"Fighting", "Fire"}
@@ -38,7 +38,7 @@ def test_annotated_videos_have_more_figures_and_survive_json() -> None:
     assert "auc_abnormal" not in judged(MORE_SCORES, MORE_LABELS, PROTOCOLS).row("model", "raw").metrics
 
 
-def test_cameras_with_scales_of_their_own_are_judged_one_by_one() -> None:
+def test_cameras_with_different_scales_are_evaluated_separately() -> None:
     labels = {name: np.array([0, 0, 1]) for name in ("a", "b", "c")} | {"d": np.array([0, 0])}
     scores = {"a": np.array([0.1, 0.2, 0.3]), "b": np.array([7.0, 8.0, 9.0]), "c": np.array([7.0, 9.0, 8.0])}
     made_by = {"a": "01", "b": "02", "c": "02", "d": "03"}
@@ -52,7 +52,7 @@ def test_cameras_with_scales_of_their_own_are_judged_one_by_one() -> None:
 
 
 @pytest.mark.parametrize("made_by", [None, {"a": "01", "b": "01", "c": "01"}, {"a": "01", "b": "01", "c": "02"}])
-def test_a_single_camera_that_can_be_judged_has_no_figure_of_its_own(made_by: dict[str, str] | None) -> None:
+def test_single_usable_camera_has_no_camera_metric(made_by: dict[str, str] | None) -> None:
     result = evaluate([System("net", "model", MORE_SCORES)], MORE_LABELS, PROTOCOLS, cameras=made_by)
     row = result.row("net", "raw")
     assert row.cameras == {} and "camera_auc" not in row.metrics
@@ -66,7 +66,7 @@ def test_an_evaluation_of_an_earlier_version_has_no_cameras() -> None:
     assert Evaluation.from_json(earlier) == result
 
 
-def test_best_on_test_takes_the_snapshot_that_labels_like_best_and_says_so() -> None:
+def test_best_on_test_picks_the_best_snapshot_and_says_so() -> None:
     picks = find_protocols(["raw", "best-on-test"])
     bad, last = {v: -s for v, s in SCORES.items()}, SCORES
     good = {v: np.maximum(known, 0) for v, known in LABELS.items()}
@@ -81,25 +81,25 @@ def test_best_on_test_takes_the_snapshot_that_labels_like_best_and_says_so() -> 
     assert not any("snapshot" in note for note in plain.notes)
 
 
-def test_what_has_no_snapshots_has_no_row_under_best_on_test() -> None:
+def test_system_without_snapshots_has_no_best_on_test_row() -> None:
     result = judged(SCORES, LABELS, find_protocols(["raw", "best-on-test"]))
     assert [row.protocol for row in result.rows] == ["raw"]
     assert [protocol.name for protocol in result.protocols] == ["raw", "best-on-test"]
 
 
-def test_snapshots_of_another_number_are_refused() -> None:
+def test_mismatched_snapshot_counts_are_rejected() -> None:
     snapshots = {"a": np.zeros((4, 2)), "b": np.zeros((3, 3))}
     with pytest.raises(DatasetError, match="2 to 3 snapshots"):
         judged(SCORES, LABELS, find_protocols(["best-on-test"]), snapshots=snapshots)
 
 
-def test_videos_of_one_class_are_named_in_short() -> None:
+def test_list_of_single_class_videos_is_truncated() -> None:
     labels = {**LABELS, **{f"quiet {number}": np.zeros(2, int) for number in range(9)}}
     (warning,) = judged({v: np.arange(len(row)) * 1.0 for v, row in labels.items()}, labels, PROTOCOLS[:1]).warnings
     assert warning.endswith("quiet 4 (only normal frames) and 4 more")
 
 
-def test_rows_of_a_model_and_of_baselines_stand_in_one_table() -> None:
+def test_models_and_baselines_share_one_table() -> None:
     late = System("late", "baseline", {v: np.arange(len(s)) for v, s in SCORES.items()})
     table = evaluate([System("model", "model", SCORES), late], LABELS, PROTOCOLS, notes=["8 of 12 clips"])
     assert [(row.system, row.protocol) for row in table.rows] == [
@@ -118,7 +118,7 @@ def test_without_labels_the_table_has_no_rows() -> None:
     )
 
 
-def test_a_row_that_is_not_there_is_a_key_error() -> None:
+def test_missing_row_is_a_key_error() -> None:
     with pytest.raises(KeyError, match="'other'"):
         judged(SCORES, LABELS, PROTOCOLS).row("other", "raw")
 
@@ -147,9 +147,7 @@ FLOW = {"flow": np.array([[[[3.0]], [[4.0]]], [[[np.nan]], [[np.nan]]], [[[0.0]]
         ("middle of the video", None, [0.5, 1 - 1 / 6, 1 - 1 / 6]),
     ],
 )
-def test_baselines_by_hand_with_their_rule_for_frames_that_hold_nothing(
-    name: str, artifact: Any, expected: list[float]
-) -> None:
+def test_baseline_scores_including_empty_frames(name: str, artifact: Any, expected: list[float]) -> None:
     found = baseline_scores(BASELINES[name], {"v": 3}, lambda video, kind: artifact)
     np.testing.assert_allclose(found["v"], expected)
 
@@ -159,7 +157,7 @@ def test_an_artifact_of_another_length_is_named() -> None:
         baseline_scores(BASELINES["widest box"], {"v": 4}, lambda video, kind: BOXES)
 
 
-def test_baselines_stand_wherever_what_they_read_is_there() -> None:
+def test_baselines_are_available_if_their_features_are() -> None:
     assert [baseline.name for baseline in available_baselines([])] == [
         "everything abnormal",
         "frame number",
@@ -168,7 +166,7 @@ def test_baselines_stand_wherever_what_they_read_is_there() -> None:
     assert len(available_baselines(["boxes", "flow"])) == 7
 
 
-def test_baselines_of_annotated_videos_stand_only_beside_them() -> None:
+def test_some_baselines_need_annotated_videos() -> None:
     more = [
         baseline.name for baseline in available_baselines([], annotated=True) if baseline not in available_baselines([])
     ]
@@ -176,8 +174,8 @@ def test_baselines_of_annotated_videos_stand_only_beside_them() -> None:
 
 
 @pytest.mark.shared
-def test_the_reference_line_on_ucsd_ped2(shared: Path) -> None:
-    """The widest published box of each frame, test clips 1-8, with no learning at all."""
+def test_reference_baselines_on_ucsd_ped2(shared: Path) -> None:
+    """The widest precomputed box of each frame on test clips 1-8, without any training."""
     stored = np.load(shared / "data/ucsdped2/vec_boxes_test.npz")
     masks = np.load(shared / "data/ucsdped2/masks_test_01_08.npz")
     videos = [f"Test{number:03d}" for number in range(1, 9)]

@@ -1,4 +1,4 @@
-"""What is unusual in a moment: the reason that adds most, and the object that it holds for."""
+"""Describing an event: its main reason and the object that caused it."""
 
 import numpy as np
 import pytest
@@ -18,14 +18,14 @@ OBJECTS = np.array([[14, 0, 0, 9, 9, 0.2], [15, 1, 1, 8, 8, 2.0], [15, 2, 2, 7, 
         ([[0.1, 0.1, 0], [1.1, 0.2, 0.7], [0.5, 0, 0], [9, 0, 0]], "too fast, unfamiliar thing"),
     ],
 )
-def test_the_reason_is_what_adds_most_around_the_peak(reasons: list[list[float]], expected: str) -> None:
+def test_reason_is_the_largest_contribution_around_the_peak(reasons: list[list[float]], expected: str) -> None:
     found = describe_event(MOMENT, OBJECTS, np.array(reasons), NAMES, fps=10)
     assert found == DescribedEvent(MOMENT, expected, (1, 1, 8, 8), 15)
 
 
-def test_a_model_without_reasons_still_shows_where() -> None:
+def test_model_without_reasons_still_gives_a_box() -> None:
     assert describe_event(MOMENT, OBJECTS, OBJECTS[:, 5:], (), fps=10) == DescribedEvent(MOMENT, "", (1, 1, 8, 8), 15)
 
 
-def test_without_objects_there_is_only_the_moment() -> None:
+def test_event_without_objects_has_no_description() -> None:
     assert describe_event(MOMENT, np.zeros((0, 6)), np.zeros((0, 1)), (), fps=10) == DescribedEvent(MOMENT)

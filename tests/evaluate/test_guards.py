@@ -1,4 +1,4 @@
-"""Each way to evaluate wrongly that the field has seen is refused, or said: spec `platform.md`, section 6."""
+"""Evaluation mistakes that are known from the literature are rejected or reported."""
 
 import numpy as np
 import pytest
@@ -14,7 +14,7 @@ LABELS = {"Test/Test002": np.array([0, 1, 1]), "Test/Test010": np.array([0, 0, 1
 SCORES = {"Test/Test010": np.array([1.0, 2, 3, 4]), "Test/Test002": np.array([5.0, 6, 7])}
 
 
-def test_videos_meet_by_id_whatever_their_order() -> None:
+def test_videos_are_matched_by_id_in_any_order() -> None:
     scores = check_scores(SCORES, LABELS)
     assert list(scores) == list(LABELS)
     assert scores["Test/Test002"].tolist() == [5, 6, 7]
@@ -26,7 +26,7 @@ def test_a_labelled_video_without_scores_is_named() -> None:
 
 
 @pytest.mark.parametrize("scores", [np.zeros(2), np.zeros(4), np.zeros((3, 1))], ids=["short", "long", "a column"])
-def test_lengths_that_differ_name_the_video_and_the_numbers(scores: np.ndarray) -> None:
+def test_length_mismatch_names_the_video_and_both_lengths(scores: np.ndarray) -> None:
     with pytest.raises(DatasetError, match=r"'Test/Test002' has 3 labels but scores of shape"):
         check_scores({**SCORES, "Test/Test002": scores}, LABELS)
 
@@ -36,7 +36,7 @@ def test_scored_videos_without_labels_are_left_out() -> None:
 
 
 @pytest.mark.parametrize("bad", [np.nan, np.inf, -np.inf])
-def test_scores_that_are_no_numbers_are_refused_and_counted(bad: float) -> None:
+def test_non_finite_scores_are_rejected_and_counted(bad: float) -> None:
     with pytest.raises(DatasetError, match="1 of 7 scores are not finite, the first in video 'Test/Test010'"):
         check_scores({**SCORES, "Test/Test010": np.array([1, bad, 3, 4])}, LABELS)
 
@@ -55,7 +55,7 @@ def test_inverted_ground_truth_is_suspected() -> None:
     assert not any("inverted" in warning for warning in judged(SCORES, LABELS, RAW).warnings)
 
 
-def test_training_on_the_judged_videos_is_said() -> None:
+def test_training_on_the_test_videos_is_noted() -> None:
     assert "trained on them" in judged(SCORES, LABELS, RAW, training="trained on them").rows[0].notes
 
 
@@ -65,14 +65,14 @@ def test_videos_of_one_class_are_named() -> None:
     assert result.row("model", "raw").video_auc["c"].value is None
 
 
-def test_micro_and_macro_have_names_of_their_own_and_differ() -> None:
+def test_micro_and_macro_auc_are_separate_metrics() -> None:
     metrics = judged(SCORES, LABELS, RAW).row("model", "raw").metrics
     assert metrics["macro_auc"].value == 1.0
     assert metrics["micro_auc"].value == pytest.approx(10 / 12)
 
 
-def test_no_protocol_looks_at_labels_and_smoothing_stays_inside_videos() -> None:
-    """Changing one video's scores changes no other video's, but for what is named `published`."""
+def test_only_published_protocols_mix_scores_across_videos() -> None:
+    """Changing one video's scores affects no other video, except under `published` protocols."""
     one = {"a": np.arange(30.0), "b": np.zeros(30)}
     other = {"a": np.arange(30.0)[::-1] * 7, "b": np.zeros(30)}
     for protocol in PROTOCOLS.values():
@@ -89,6 +89,6 @@ def test_every_protocol_keeps_every_frame_of_videos_of_any_length(protocol: obje
     assert all(np.isfinite(values).all() for values in changed.values())
 
 
-def test_frames_of_unknown_label_are_smoothed_but_not_judged() -> None:
+def test_unlabelled_frames_are_smoothed_but_not_evaluated() -> None:
     labels = np.array([0, -1, 1])
     assert auc(LabelledFrames.known(labels, np.array([1.0, 9, 2]))).value == 1.0

@@ -1,4 +1,4 @@
-"""Metrics of joints on cases that have a closed form."""
+"""Keypoint metrics (OKS and PCK) on closed-form cases."""
 
 import numpy as np
 import pytest
@@ -11,16 +11,16 @@ ALL = np.ones((3, 17), bool)
 AREAS = np.array([400.0, 2500.0, 10000.0])
 
 
-def test_the_truth_itself_is_similar_by_one():
+def test_oks_of_the_ground_truth_is_one():
     np.testing.assert_allclose(oks(TRUTH, TRUTH, ALL, AREAS), 1)
 
 
-def test_at_two_sigmas_of_the_persons_size_a_joint_counts_exp_of_minus_a_half():
+def test_oks_at_two_sigmas_is_exp_minus_one_half():
     off = TRUTH + np.sqrt(AREAS)[:, None, None] * 2 * OKS_SIGMAS[:, None] * np.array([0.6, 0.8])
     np.testing.assert_allclose(oks(off, TRUTH, ALL, AREAS), np.exp(-0.5))
 
 
-def test_the_mean_is_over_visible_joints_alone():
+def test_oks_averages_only_visible_joints():
     visible = np.zeros((3, 17), bool)
     visible[:, 3:5] = True
     far = TRUTH.copy()
@@ -29,7 +29,7 @@ def test_the_mean_is_over_visible_joints_alone():
     np.testing.assert_allclose(oks(far, TRUTH, visible, AREAS), 0.5)
 
 
-def test_a_person_without_a_visible_joint_has_no_figure():
+def test_oks_without_visible_joints_is_nan():
     assert np.isnan(oks(TRUTH, TRUTH, np.zeros((3, 17), bool), AREAS)).all()
 
 
@@ -37,12 +37,12 @@ def test_a_person_without_a_visible_joint_has_no_figure():
     ("distance", "share"),
     [pytest.param(9.99, 1.0, id="within"), pytest.param(10.01, 0.0, id="beyond")],
 )
-def test_joints_within_a_share_of_the_persons_size_are_correct(distance, share):
+def test_pck_threshold_is_a_fraction_of_person_size(distance, share):
     moved = TRUTH + np.array([distance, 0])
     assert pck(moved, TRUTH, ALL, np.full(3, 50.0), 0.2) == share
 
 
-def test_all_joints_count_alike_whoever_has_them():
+def test_pck_weights_all_joints_equally():
     moved = TRUTH.copy()
     moved[0, :2] += 1000
     visible = ALL.copy()
@@ -50,5 +50,5 @@ def test_all_joints_count_alike_whoever_has_them():
     assert pck(moved, TRUTH, visible, np.full(3, 50.0)) == pytest.approx(1 - 2 / (17 + 4 + 4))
 
 
-def test_without_visible_joints_nothing_is_correct_or_wrong():
+def test_pck_without_visible_joints_is_nan():
     assert np.isnan(pck(TRUTH, TRUTH, ~ALL, AREAS))

@@ -19,7 +19,7 @@ def regions(rows: np.ndarray, boxes_from: int) -> RegionBoxes:
 
 @pytest.mark.parametrize(("alpha", "beta"), [(0.1, 0.1), (0.5, 0.5)])
 @pytest.mark.parametrize("frames", [10, 120])
-def test_equal_to_the_published_script(alpha: float, beta: float, frames: int) -> None:
+def test_matches_the_reference_script(alpha: float, beta: float, frames: int) -> None:
     truth, detections = GOLDEN["gt"], GOLDEN["det"]
     found = rbdc_tbdc(
         regions(truth, 3), truth[:, 1].astype(int), regions(detections, 2), detections[:, 6], frames, alpha, beta
@@ -56,7 +56,7 @@ def test_without_regions_it_is_undefined() -> None:
         rbdc_tbdc(nothing, np.zeros(0, int), one(0, 0, 0, 0, 9, 9), np.array([1.0]), frames=5)
 
 
-def test_boxes_hold_the_pixels_at_both_ends() -> None:
+def test_iou_includes_both_end_pixels() -> None:
     assert inclusive_iou(
         np.array([0, 0, 9, 9.0]), np.array([[0, 0, 4, 9], [9, 9, 9, 9], [10, 0, 12, 9.0]])
     ).tolist() == [
@@ -66,15 +66,15 @@ def test_boxes_hold_the_pixels_at_both_ends() -> None:
     ]
 
 
-def test_a_frame_is_found_once_two_fifths_of_its_pixels_are_marked() -> None:
+def test_frame_is_detected_once_40_percent_of_its_mask_is_covered() -> None:
     drawn, mask = np.arange(10.0).reshape(1, 10), np.zeros((1, 10), bool)
     mask[0, :5] = True  # scores 0..4; two of five pixels are marked from threshold 3 down
     assert pixel_level_score(drawn, mask) == 3
     assert pixel_level_score(drawn, ~np.ones((1, 10), bool)) == 9
 
 
-def test_pixel_level_roc_asks_where_not_only_when() -> None:
-    """Both frames score alike as frames; the abnormal one is marked in the wrong place."""
+def test_pixel_level_roc_requires_the_correct_location() -> None:
+    """Both cases have the same frame scores, but one marks the abnormal frame in the wrong location."""
     mask = np.zeros((20, 20), bool)
     mask[:5, :5] = True
     right = score_map(np.array([[0, 0, 5, 5, 2.0]]), 20, 20, -20)

@@ -1,4 +1,4 @@
-"""Metrics on cases that can be counted by hand."""
+"""Metrics on small worked examples."""
 
 import math
 
@@ -46,7 +46,7 @@ def test_auc(labels: list[int], scores: list[float], value: float | None, reason
     assert auc(frames(labels, scores)) == MetricValue(value, reason)
 
 
-# Descending scores meet labels 1 0 1 0 0: the curve runs (0,0) (0,1/2) (1/3,1/2) (1/3,1) (2/3,1) (1,1).
+# By descending score the labels are 1 0 1 0 0, so the ROC is (0,0) (0,1/2) (1/3,1/2) (1/3,1) (2/3,1) (1,1).
 STEPS = frames([1, 0, 1, 0, 0], [5, 4, 3, 2, 1])
 
 
@@ -69,12 +69,12 @@ def test_average_precision_by_hand() -> None:
     assert average_precision(STEPS).value == pytest.approx(0.5 * 1 + 0.5 * 2 / 3)
 
 
-def test_trapezoids_lie_elsewhere_than_average_precision() -> None:
+def test_trapezoid_precision_differs_from_average_precision() -> None:
     # The curve's points (recall, precision): (0, 1) (1/2, 1) (1/2, 1/2) (1, 2/3) (1, 1/2) (1, 2/5).
     assert trapezoid_precision(STEPS).value == pytest.approx(0.5 * 1 + 0.5 * (1 / 2 + 2 / 3) / 2)
 
 
-def test_trapezoids_flatter_ties() -> None:
+def test_trapezoid_precision_overrates_ties() -> None:
     """One score for all frames: precision 1/4 at every recall, and a straight line from (0, 1)."""
     tied = frames([1, 0, 0, 0], [1, 1, 1, 1])
     assert (average_precision(tied).value, trapezoid_precision(tied).value) == (0.25, 0.625)
@@ -105,7 +105,7 @@ VIDEOS = {
 CLASSES = {"fight 1": "Fighting", "fight 2": "Fighting", "fire": "Fire", "quiet": "normal"}
 
 
-def test_figures_of_abnormal_videos_leave_normal_ones_out() -> None:
+def test_abnormal_video_metrics_exclude_normal_videos() -> None:
     found = video_metrics(VIDEOS, {"fight 1", "fight 2", "fire"})
     # Abnormal 0.7, 0.1, 0.9 against normal 0.6, 0.2, 0.95: 4 of 9 pairs are right.
     assert found["auc_abnormal"].value == pytest.approx(4 / 9)
@@ -113,12 +113,12 @@ def test_figures_of_abnormal_videos_leave_normal_ones_out() -> None:
     assert found["far"].value == 3 / 5
 
 
-def test_scores_that_leave_0_to_1_in_any_video_have_no_false_alarm_rate() -> None:
+def test_false_alarm_rate_needs_scores_between_0_and_1() -> None:
     found = video_metrics({**VIDEOS, "fire": frames([1, 0], [9, 0.95])}, {"fight 1", "fight 2", "fire"})
     assert found["far_normal"] == found["far"] == MetricValue(None, "scores range over 0..9, outside 0..1")
 
 
-def test_classes_are_judged_alone_and_with_all_normal_videos() -> None:
+def test_classes_are_evaluated_alone_and_with_normal_videos() -> None:
     found = class_aucs(VIDEOS, CLASSES, "normal")
     assert list(found) == ["Fighting", "Fire"] and found["Fighting"].videos == 2
     # 0.7, 0.1 against 0.6, 0.2; then against 0.0, 0.5 as well.
@@ -126,7 +126,7 @@ def test_classes_are_judged_alone_and_with_all_normal_videos() -> None:
     assert (found["Fire"].alone.value, found["Fire"].with_normal.value) == (0, pytest.approx(2 / 3))
 
 
-def test_one_class_of_anomaly_has_no_figures_of_its_own() -> None:
+def test_single_anomaly_class_has_no_class_metrics() -> None:
     assert class_aucs(VIDEOS, {**CLASSES, "fire": "Fighting"}, "normal") == {}
 
 
@@ -185,11 +185,12 @@ def test_roc_points_are_few_and_keep_the_ends() -> None:
     assert np.trapezoid(tpr, fpr) == pytest.approx(auc(many).value, abs=0.01)
 
 
-def test_each_video_gets_the_threshold_that_is_best_on_the_others() -> None:
-    """Alone, each video could be split without a mistake; with the threshold of the other one it is not."""
+def test_cross_validated_f1_uses_the_threshold_of_the_other_videos() -> None:
+    """Each video is perfectly separable by itself, but not with the other video's threshold."""
     low = LabelledFrames(np.array([0, 0, 1, 1]), np.array([0.0, 0.1, 0.3, 0.4]))
     high = LabelledFrames(np.array([0, 0, 1, 1]), np.array([0.3, 0.4, 0.8, 0.9]))
-    # Of `high` the best threshold is 0.8, which finds nothing in `low`. Of `low` it is 0.3: all of `high` are alarms.
+    # The best threshold for `high` is 0.8, which detects nothing in `low`. For `low` it is 0.3, which flags all of
+    # `high`.
     assert cross_validated_f1({"low": low, "high": high}).value == pytest.approx(2 * 2 / (4 + 4))
     assert cross_validated_f1({"low": low, "same": low}).value == 1
     few = LabelledFrames((np.arange(9000) == 8999).astype(int), np.arange(9000.0))

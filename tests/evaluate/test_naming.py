@@ -1,4 +1,4 @@
-"""What is unusual gets the name of what a detector sees there, or none."""
+"""Labelling an event with the object that a detector finds at its location."""
 
 import pytest
 
@@ -12,11 +12,11 @@ WALKER = NamedDetection("person", (115, 20, 145, 115))
 
 
 @pytest.mark.parametrize("box", [BICYCLE.box, RIDER.box, (100, 20, 160, 100)])
-def test_who_rides_is_a_part_of_the_vehicle(box):
+def test_rider_is_labelled_as_the_vehicle(box):
     assert name_object(box, [RIDER, BICYCLE]) == name_object(box, [BICYCLE, RIDER]) == "a bicycle"
 
 
-def test_who_walks_before_a_parked_bicycle_is_a_person():
+def test_walker_in_front_of_a_parked_bicycle_is_a_person():
     assert is_riding(RIDER, BICYCLE) and not is_riding(WALKER, BICYCLE)
     assert name_object(WALKER.box, [WALKER, BICYCLE]) == "a person"
 
@@ -25,13 +25,13 @@ def test_nobody_rides_a_car():
     assert not is_riding(RIDER, NamedDetection("car", BICYCLE.box))
 
 
-def test_the_best_fit_names_the_moment():
+def test_best_fitting_detection_labels_the_event():
     truck, person = NamedDetection("truck", (0, 0, 100, 60)), NamedDetection("person", (10, 10, 30, 60))
     assert name_object((5, 0, 100, 62), [person, truck]) == "a truck"
     assert name_object((8, 8, 33, 63), [person, truck]) == "a person"
 
 
-def test_what_lies_beside_the_moment_names_nothing():
+def test_detection_outside_the_event_gives_no_label():
     assert name_object((0, 0, 50, 50), [NamedDetection("person", (40, 0, 60, 50))]) == ""
     assert name_object((0, 0, 50, 50), []) == ""
 
@@ -45,11 +45,11 @@ def test_what_lies_beside_the_moment_names_nothing():
         ("nothing unusual", "too fast", ("nothing unusual", "too fast")),
     ],
 )
-def test_a_name_stands_before_the_words_of_a_moment(amount, reason, told):
+def test_label_precedes_the_event_description(amount, reason, told):
     named = DescribedEvent(AnomalyEvent(0, 9, 5, 1.0), reason, (0, 0, 9, 9), amount=amount).called("a truck")
     assert (named.amount, named.reason) == told
 
 
-def test_without_a_name_a_moment_keeps_its_words():
+def test_event_without_a_label_keeps_its_description():
     found = DescribedEvent(AnomalyEvent(0, 9, 5, 1.0), "too fast", amount="too fast: 3.1 times")
     assert found.called("") == found

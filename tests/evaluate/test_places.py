@@ -1,4 +1,4 @@
-"""Where, over whole videos: regions of masks, RBDC and the pixel-level criterion, and a model's own threshold."""
+"""Localisation over whole videos (mask regions, RBDC, the pixel-level criterion) and threshold metrics."""
 
 import json
 from collections.abc import Iterator, Mapping
@@ -37,12 +37,12 @@ def objects(*rows: tuple[float, ...]) -> np.ndarray:
 
 
 def figures(videos: dict[str, MaskedVideo], *found: np.ndarray) -> list[Mapping[str, MetricValue]]:
-    """The figures of systems that find these objects in every video."""
+    """Return the metrics of systems that detect these objects in every video."""
     systems = [System(str(n), "model", {}, objects=lambda name, rows=rows: rows) for n, rows in enumerate(found)]
     return [place.metrics for place in localisation_metrics(videos, systems)]
 
 
-def test_regions_are_the_connected_parts_of_a_mask() -> None:
+def test_regions_are_the_connected_components_of_a_mask() -> None:
     mask = CORNER.copy()
     mask[8, 9] = True  # touches the corner of the square
     mask[20:, 30:] = True
@@ -84,7 +84,7 @@ def test_masks_are_read_once_for_all_systems() -> None:
     assert [each["rbdc"].value for each in found] == [1, 0] and len(read) == 1
 
 
-def test_baselines_are_judged_by_place_beside_models_alone() -> None:
+def test_baselines_get_localisation_metrics_only_alongside_a_model() -> None:
     net = System("net", "model", {}, objects=lambda name: objects(HIT))
     width = System("width", "baseline", {}, objects=lambda name: objects(MISS))
     blind = System("frames", "model", {})
@@ -96,18 +96,18 @@ def test_baselines_are_judged_by_place_beside_models_alone() -> None:
     assert evaluate_localisation(videos, [blind, width]) == () and evaluate_localisation({}, [net]) == ()
 
 
-def test_without_any_region_the_figures_say_why() -> None:
+def test_metrics_without_regions_give_a_reason() -> None:
     (found,) = figures({"v": video(EMPTY)}, objects(HIT))
     assert found["rbdc"] == MetricValue(None, "no abnormal region")
     assert found["pixel_auc"].reason == "only normal frames"
 
 
-def test_objects_without_a_box_or_a_score_say_nothing() -> None:
+def test_objects_without_a_box_or_score_are_dropped() -> None:
     rows = objects((2, 0, 0, 1, 1, 1.0), (0, np.nan, 0, 1, 1, 2.0), (1, 0, 0, 1, 1, np.nan), (0, 0, 0, 1, 1, 3.0))
     assert finite_objects(rows)[:, 5].tolist() == [3, 1]
 
 
-def test_masks_of_the_frames_that_are_handed_out() -> None:
+def test_masks_are_selected_for_the_sampled_frames() -> None:
     masks = (np.full((1, 1), number) for number in range(9))
     assert [int(mask[0, 0]) for mask in select_masks(masks, np.array([0, 3, 3, 8]), "v")] == [0, 3, 3, 8]
 
@@ -126,12 +126,12 @@ def test_alarms_are_the_frames_above_a_threshold(threshold: float, false_alarms:
     assert (found.false_alarms.value, found.detections.value) == (false_alarms, detections)
 
 
-def test_rates_of_a_class_that_is_not_there_say_so() -> None:
+def test_rates_of_a_missing_class_give_a_reason() -> None:
     assert rates_above(LabelledFrames(np.array([1]), np.array([1.0])), 0.0)[0].reason == "no normal frame"
     assert rates_above(LabelledFrames(np.array([0]), np.array([1.0])), 0.0)[1].reason == "no abnormal frame"
 
 
-def test_alarms_and_places_survive_json() -> None:
+def test_alarm_and_localisation_results_round_trip_through_json() -> None:
     labels, scores = {"v": np.array([0, 1])}, {"v": np.array([0.1, 0.9])}
     result = judged(scores, labels, find_protocols(["raw"]), threshold=AlarmThreshold(0.99, 0.5))
     place = LocalisationResult(
@@ -147,11 +147,11 @@ def test_a_region_continues_the_track_that_it_overlaps_most() -> None:
     rows.append([1, 0, 2, 0, 11, 9])  # another video
     tracks = link_regions(np.array(rows, float))
     assert tracks.tolist()[:5] == [0, 1, 0, 1, 4]
-    assert len(set(tracks.tolist())) == 5  # after a frame without it, an anomaly is a new one
+    assert len(set(tracks.tolist())) == 5  # a gap of one frame starts a new track
 
 
-def test_cells_are_compared_where_a_model_scores_them() -> None:
-    """A model whose map is the mask itself, half as fine, and which looks at the anomaly alone."""
+def test_cell_metrics_of_a_model_with_score_maps() -> None:
+    """The model's score map is the downsampled mask, and its attention covers only the anomaly."""
     square = np.zeros((24, 32), bool)
     square[4:16, 8:24] = True
     scores = np.stack([np.zeros((6, 8)), square[::4, ::4]]).astype(np.float32)

@@ -1,4 +1,4 @@
-"""Baselines of poses: by hand, and on real skeletons of ShanghaiTech Campus."""
+"""Pose baselines on worked examples and on real ShanghaiTech Campus skeletons."""
 
 from collections.abc import Mapping
 from pathlib import Path
@@ -22,7 +22,7 @@ CAMERAS = ("01", "02", "04", "07", "08")
 
 
 class Stored(dict[str, np.ndarray]):
-    """Arrays by name, and the table of poses, as an artifact has them; tracks are of these poses."""
+    """A mock artifact with named arrays and a pose table. Its tracks refer to these poses."""
 
     key = "0" * 64
     meta: ClassVar[dict[str, Any]] = {"inputs": {"poses": key}}
@@ -44,7 +44,7 @@ def artifacts(found: People, frames: int) -> dict[str, Any]:
 
 
 def person(*joints: tuple[float, float]) -> np.ndarray:
-    """Somebody with these joints, the others missing."""
+    """Return a pose with these joints and all others missing."""
     there = [(x, y, 1.0) for x, y in joints]
     return np.array(there + [(0.0, 0.0, 0.0)] * (17 - len(there)))
 
@@ -72,8 +72,8 @@ def test_the_speed_of_a_bodys_centre(seen: list[tuple[int, int, np.ndarray]], sp
     assert SPEED.compute(artifacts(walk(*seen), 4), 4).tolist() == speeds
 
 
-def test_joints_move_in_heights_of_the_body() -> None:
-    """Of two joints 20 px apart one moves 4 px: 2 px on average, a tenth of the height. Who was lost does not count."""
+def test_joint_speed_is_in_body_heights() -> None:
+    """One of two joints 20 px apart moves 4 px: 2 px on average, or 0.1 heights. Lost tracks do not count."""
     standing, waving = person((10, 10), (10, 30)), person((10, 10), (14, 30))
     found = walk((0, 1, standing), (0, 2, HERE), (1, 1, waving), (3, 2, FAR))
     assert JOINTS.compute(artifacts(found, 4), 4).tolist() == pytest.approx([0.1, 0.1, 0, 0])
@@ -85,7 +85,7 @@ def test_persons_without_any_joint_are_not_counted() -> None:
 
 
 @pytest.mark.parametrize("baseline", [SPEED, JOINTS, PERSONS], ids=lambda baseline: baseline.name)
-def test_without_anybody_all_frames_score_zero(baseline: Any) -> None:
+def test_all_frames_score_zero_without_persons(baseline: Any) -> None:
     assert baseline.compute(artifacts(People.nobody(), 3), 3).tolist() == [0, 0, 0]
 
 
@@ -97,7 +97,7 @@ def test_without_anybody_all_frames_score_zero(baseline: Any) -> None:
         (["frames", "poses", "tracks"], [SPEED, JOINTS, PERSONS]),
     ],
 )
-def test_they_stand_wherever_all_that_they_read_is_there(kinds: list[str], there: list[Any]) -> None:
+def test_baselines_are_available_if_all_their_features_are(kinds: list[str], there: list[Any]) -> None:
     assert [baseline for baseline in available_baselines(kinds) if baseline.reads] == there
 
 
@@ -110,8 +110,8 @@ def test_an_artifact_of_another_length_is_named(short: str) -> None:
 
 
 @pytest.mark.shared
-def test_the_reference_lines_on_shanghaitech_skeletons(shared: Path) -> None:
-    """Five cameras of HR-ShanghaiTech (Morais et al., CVPR 2019), 63 test clips: no learning at all."""
+def test_reference_baselines_on_shanghaitech_skeletons(shared: Path) -> None:
+    """Five cameras of HR-ShanghaiTech (Morais et al., CVPR 2019), 63 test clips, without any training."""
     stored, labels = skeletons(shared / "data/hr_shanghaitech_skeletons")
     assert (len(labels), sum(map(len, labels.values()))) == (63, 23_611)
     assert sum(int(values.sum()) for values in labels.values()) == 9_704
@@ -126,7 +126,7 @@ def test_the_reference_lines_on_shanghaitech_skeletons(shared: Path) -> None:
 
 
 def skeletons(folder: Path) -> tuple[Mapping[str, dict[str, Any]], dict[str, np.ndarray]]:
-    """Clip -> artifacts, and clip -> labels. A joint at 0, 0 is missing; so is a person all of whose joints are."""
+    """Return artifacts and labels by clip. Joints at (0, 0) are missing; persons without joints are dropped."""
     stored, labels = {}, {}
     for camera in CAMERAS:
         arrays = np.load(folder / f"testing_{camera}.npz")

@@ -1,4 +1,4 @@
-"""Protocols against hand-made cases and the published code's output."""
+"""Protocols on worked examples and against the output of the reference code."""
 
 from pathlib import Path
 
@@ -12,7 +12,7 @@ from tests.evaluate.truths import judged
 GOLDEN = Path(__file__).parents[1] / "golden/lbrspr/boxes.npz"
 
 
-def test_the_published_mean_is_that_of_the_published_code() -> None:
+def test_published_moving_mean_matches_the_reference() -> None:
     golden = np.load(GOLDEN)
     cut = {"a": golden["ma_in"][:7], "b": golden["ma_in"][7:8], "c": golden["ma_in"][8:]}
     found = PROTOCOLS["lbrspr-published"].apply(cut)
@@ -26,7 +26,7 @@ def test_inside_a_long_video_both_means_agree() -> None:
     np.testing.assert_allclose(moving_mean(values)[5:-4], published[5:-4])
 
 
-def test_the_mean_at_a_videos_ends_has_fewer_frames_and_no_zeros() -> None:
+def test_moving_mean_is_not_zero_padded_at_the_ends() -> None:
     assert moving_mean(np.arange(12.0))[[0, 5, 11]].tolist() == [2.0, 4.5, 8.5]
     np.testing.assert_allclose(moving_mean(np.full(12, 3.0)), 3.0)
 
@@ -35,7 +35,7 @@ def test_minmax_of_equal_scores_is_zero() -> None:
     assert minmax_normalise(np.full(3, 5.0)).tolist() == [0, 0, 0]
 
 
-def test_hf2vad_takes_out_a_single_spike_and_does_not_judge_four_frames() -> None:
+def test_hf2vad_removes_a_single_spike_and_skips_four_frames() -> None:
     values = np.zeros(40)
     values[20] = 9
     assert hf2vad_median(values)[20] == 0
@@ -44,13 +44,13 @@ def test_hf2vad_takes_out_a_single_spike_and_does_not_judge_four_frames() -> Non
     assert judged(scores, labels, find_protocols(["hf2vad"])).row("model", "hf2vad").metrics["micro_auc"].value
 
 
-def test_every_protocol_says_in_one_line_what_it_does() -> None:
+def test_every_protocol_has_a_one_line_description() -> None:
     for name, protocol in PROTOCOLS.items():
         assert protocol.name == name and protocol.description and "\n" not in protocol.description
         assert protocol.published == ("published" in name or protocol.picks)
         assert protocol.defect or not protocol.published
 
 
-def test_an_undeclared_protocol_is_refused_with_the_nearest() -> None:
+def test_unknown_protocol_is_rejected_with_a_suggestion() -> None:
     with pytest.raises(ConfigError, match=r"unknown protocol 'lbrspr-publish' .*'lbrspr-published'"):
         find_protocols(["raw", "lbrspr-publish"])

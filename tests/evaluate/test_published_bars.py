@@ -1,4 +1,4 @@
-"""What looks at no frame, and what a perfect video label gives, on published ground truth: measured figures again."""
+"""Reproduce the measured results of content-blind baselines and video-label oracles on benchmark ground truth."""
 
 from collections.abc import Callable
 
@@ -24,7 +24,7 @@ LABEL, MIDDLE_LABEL = "perfect video label", "perfect video label x middle"
 
 
 def scored(name: str, labels: Labels) -> dict[str, LabelledFrames]:
-    """Frames of each video with the scores of a baseline or an oracle."""
+    """Return each video's frames with the scores of a baseline or an oracle."""
     if name in ORACLES:
         return {video: LabelledFrames(row, ORACLES[name].compute(row)) for video, row in labels.items()}
     return {video: LabelledFrames(row, BASELINES[name].compute({}, len(row))) for video, row in labels.items()}
@@ -95,7 +95,7 @@ def counts(labels: Labels) -> tuple[int, int]:
     return len(row), int(row.sum())
 
 
-def test_a_table_of_ucf_crime_holds_its_classes() -> None:
+def test_ucf_crime_table_has_class_metrics() -> None:
     labels, classes = ucf_crime(), ucf_classes()
     label = {video: ORACLES[LABEL].compute(row) for video, row in labels.items()}
     row = judged(label, labels, find_protocols(["raw"]), name=LABEL, role="oracle", classes=classes).rows[0]

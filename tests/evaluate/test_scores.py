@@ -1,4 +1,4 @@
-"""Scores written video by video come back by the video's digest."""
+"""Scores are written per video and read back by the video's digest."""
 
 from pathlib import Path
 
@@ -21,7 +21,7 @@ BOXES = BoxesRecipe(frames=FramesRecipe(), detector=None, motion=None, keep=None
 
 
 class Poses(Recipe):
-    """A recipe of poses, whatever they come from."""
+    """A pose recipe with an arbitrary backend."""
 
     kind = "poses"
     backend = "any"
@@ -46,7 +46,7 @@ def test_frames_and_objects_of_each_video(scores: Scores) -> None:
     assert scores.objects("without objects").shape == (0, 6) and scores.frames("without frames").shape == (0,)
 
 
-def test_by_video_id_leaves_out_what_was_not_scored(scores: Scores) -> None:
+def test_by_video_omits_unscored_videos(scores: Scores) -> None:
     assert list(scores.by_video({"Test/1": "without objects", "Test/2": "unknown"})) == ["Test/1"]
 
 
@@ -55,7 +55,7 @@ def test_a_video_that_was_not_scored_is_an_error(scores: Scores) -> None:
         scores.frames("unknown")
 
 
-def test_an_evaluations_recipe_names_protocols_and_baselines_with_their_versions() -> None:
+def test_evaluation_recipe_names_protocols_and_baselines_with_versions() -> None:
     features = {"boxes": BOXES}
     recipe = evaluation_recipe(["raw"], features)
     assert recipe.protocols == {"raw": 1}
@@ -64,14 +64,14 @@ def test_an_evaluations_recipe_names_protocols_and_baselines_with_their_versions
 
 
 @pytest.mark.parametrize(("of", "follows"), [("poses", True), ("boxes", False)])
-def test_bodies_are_followed_by_tracks_of_poses_alone(of: str, follows: bool) -> None:
+def test_body_speed_baseline_needs_pose_tracks(of: str, follows: bool) -> None:
     features = {"boxes": BOXES, "poses": Poses()}
     tracks = TracksRecipe.resolve({"backend": "bytetrack", "of": of}, Context("plaza", (), features))
     baselines = evaluation_recipe(["raw"], {**features, "tracks": tracks}).baselines
     assert ("speed of the body's centre" in baselines) is follows and "number of persons" in baselines
 
 
-def test_objects_that_are_persons_say_who_they_are(tmp_path: Path) -> None:
+def test_person_objects_have_track_ids(tmp_path: Path) -> None:
     store = Store(tmp_path, create=True)
     objects = np.array([[0, 1, 2, 3, 4, 1.0], [1, 1, 2, 3, 4, 2.0]])
     with store.create("scores", KEY, recipe=evaluation_recipe(["raw"], {}), inputs={}) as out:
@@ -88,7 +88,7 @@ def test_objects_that_are_persons_say_who_they_are(tmp_path: Path) -> None:
         assert found.threshold == AlarmThreshold(0.99, 1.5)
 
 
-def test_what_is_measured_is_compared_with_the_normal_videos_of_the_same_camera(tmp_path: Path) -> None:
+def test_measures_refer_to_normal_videos_of_the_same_camera(tmp_path: Path) -> None:
     store = Store(tmp_path, create=True)
     objects = np.array([[0, 1, 2, 3, 4, 1.0]])
     with store.create("scores", KEY, recipe=evaluation_recipe(["raw"], {}), inputs={}) as out:
@@ -105,13 +105,13 @@ def test_what_is_measured_is_compared_with_the_normal_videos_of_the_same_camera(
         assert found.remarks_of("stranger") == ("another camera",) and found.remarks_of("known") == ()
 
 
-def test_objects_of_unknown_identity_have_no_ids(scores: Scores) -> None:
+def test_untracked_objects_have_no_ids(scores: Scores) -> None:
     assert not scores.identified and scores.threshold is None and scores.measures("first") is None
     with pytest.raises(NotStored, match="have no track IDs"):
         scores.ids("first")
 
 
-def test_snapshots_of_a_models_training_come_back_by_video(tmp_path: Path) -> None:
+def test_snapshots_are_read_by_video(tmp_path: Path) -> None:
     store = Store(tmp_path, create=True)
     with store.create("scores", KEY, recipe=evaluation_recipe(["raw"], {}), inputs={}) as out:
         writer = ScoresWriter(out, snapshots=2)
@@ -130,7 +130,7 @@ def test_scores_without_snapshots_say_so(scores: Scores) -> None:
         scores.snapshots("first")
 
 
-def test_only_a_table_of_annotated_videos_holds_oracles() -> None:
+def test_only_annotated_evaluations_have_oracles() -> None:
     assert not evaluation_recipe(["raw"], {}).oracles
     recipe = evaluation_recipe(["raw"], {}, annotated=True)
     assert "perfect video label" in recipe.oracles and "minus video length" in recipe.baselines

@@ -1,4 +1,4 @@
-"""The mean flow in a window, in made-up motion."""
+"""The "mean flow in a window" baselines on synthetic motion."""
 
 import numpy as np
 import pytest
@@ -8,11 +8,11 @@ from features.evaluate import baselines
 from features.evaluate.baselines import BASELINES, available_baselines, baseline_scores
 
 SPEED, BY_PLACE = BASELINES["mean flow in a window"], BASELINES["mean flow in a window, by place"]
-NEAR, FAR = 26, 4  # rows of the picture
+NEAR, FAR = 26, 4  # rows of the motion grid
 
 
 def passing(*things: tuple[int, float]) -> np.ndarray:
-    """In each frame one thing, as large as a window, in this row and with this speed."""
+    """Return motion with one window-sized object per frame, given as (row, speed)."""
     motion = np.zeros((len(things), 2, 32, 40), np.float32)
     for frame, (row, speed) in enumerate(things):
         motion[frame, 0, row : row + 4, frame % 36 : frame % 36 + 4] = speed
@@ -23,12 +23,12 @@ def scores(baseline: baselines.Baseline, motion: np.ndarray) -> np.ndarray:
     return baseline.compute({"motion": {"motion": motion}}, len(motion))
 
 
-def test_a_window_has_the_mean_speed_of_what_fills_it() -> None:
+def test_window_score_is_the_mean_speed() -> None:
     found = scores(SPEED, passing((NEAR, 0.5), (FAR, 0.25), (FAR, 0)))
     np.testing.assert_allclose(found, [0.5, 0.25, 0], atol=1e-6)
 
 
-def test_far_away_the_same_speed_is_more_by_place() -> None:
+def test_location_normalisation_boosts_distant_motion() -> None:
     usual = [(NEAR, 0.6), (FAR, 0.2)] * 200
     motion = passing(*usual, (FAR, 0.5))
     assert scores(SPEED, motion).argmax() == 0
@@ -42,7 +42,7 @@ def test_where_nothing_moves_all_frames_score_zero(baseline: baselines.Baseline,
 
 
 class Long:
-    """Hours of motion, of which each stretch exists only while it is read."""
+    """A long mock motion array whose chunks are generated on access."""
 
     shape = (5000, 2, 32, 40)
 
@@ -56,13 +56,13 @@ class Long:
 
 
 @pytest.mark.parametrize("baseline", [SPEED, BY_PLACE], ids=lambda baseline: baseline.name)
-def test_a_long_video_is_read_in_stretches(baseline: baselines.Baseline) -> None:
+def test_long_video_is_read_in_chunks(baseline: baselines.Baseline) -> None:
     motion = Long()
     assert len(baseline.compute({"motion": {"motion": motion}}, 5000)) == 5000
     assert motion.longest == baselines.MOTION_CHUNK_FRAMES
 
 
-def test_they_stand_where_there_is_motion_and_nowhere_else() -> None:
+def test_baselines_are_available_only_with_motion() -> None:
     assert [baseline for baseline in available_baselines(["motion"]) if baseline.reads] == [SPEED, BY_PLACE]
     assert {SPEED, BY_PLACE}.isdisjoint(available_baselines(["flow", "boxes", "poses", "tracks"], annotated=True))
 

@@ -1,4 +1,4 @@
-"""Moments of a model that measures what it finds are told in words."""
+"""Verbal descriptions of events from models that report measurements."""
 
 import doctest
 import inspect
@@ -37,14 +37,14 @@ def test_examples_in_docstrings() -> None:
     ],
     ids=["rare", "without normal videos", "common"],
 )
-def test_a_moment_tells_the_mean_speed_around_its_peak(score: float, normal: float, expected: str) -> None:
+def test_event_reports_the_mean_speed_around_its_peak(score: float, normal: float, expected: str) -> None:
     assert told(score, (9.0, 0.0), TIMES, normal) == expected
 
 
-def test_what_is_not_measured_has_its_reason_alone() -> None:
+def test_event_without_a_measurement_gives_only_its_reason() -> None:
     assert told(9.0, (0.0, 9.0), np.full(len(OBJECTS), np.nan), 0) == "unusual posture"
 
 
-def test_a_threshold_that_is_estimated_says_from_how_much() -> None:
+def test_estimated_threshold_states_the_amount_of_footage() -> None:
     rule = AlarmThreshold(0.999, 8.2, per_hour=1.0, hours=1 / 15, estimated=True).rule
     assert rule == "reached about once every 60 minutes, estimated from 4 minutes of normal footage"

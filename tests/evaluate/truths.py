@@ -1,6 +1,6 @@
-"""Published ground truth of the weakly supervised test sets: video -> int8 (frames,), in the order of their lists.
+"""Ground truth of the weakly supervised test sets, and a helper that evaluates one system.
 
-And `judged`, which evaluates one system.
+Labels map each video to an int8 array (frames,), in the order of the official lists.
 """
 
 import json
@@ -44,7 +44,7 @@ def shanghaitech() -> dict[str, np.ndarray]:
 
 
 def shanghaitech_clips() -> dict[str, np.ndarray]:
-    """The same as RTFM's features hold it: 143,888 frames."""
+    """ShanghaiTech labels aligned to RTFM's features: 143,888 frames."""
     return {
         video: align_to_clips(labels, clip_count(len(labels), 16, 16, "repeat-extra"))
         for video, labels in shanghaitech().items()
@@ -52,7 +52,7 @@ def shanghaitech_clips() -> dict[str, np.ndarray]:
 
 
 def shanghaitech_whole_clips() -> dict[str, np.ndarray]:
-    """The same without frames behind the last whole clip: 140,704 frames."""
+    """ShanghaiTech labels truncated to whole clips: 140,704 frames."""
     return {video: labels[: len(labels) // 16 * 16] for video, labels in shanghaitech().items()}
 
 
@@ -66,7 +66,7 @@ def ucf_crime() -> dict[str, np.ndarray]:
 
 
 def ucf_classes() -> dict[str, str]:
-    """Video -> its class of anomaly, or `normal`."""
+    """Return each video's anomaly class, or `normal`."""
     listed = json.loads((GOLDEN / "ucf_crime_test.json").read_text())
     return {video["name"]: "normal" if video["class"].lower() == "normal" else video["class"] for video in listed}
 

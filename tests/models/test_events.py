@@ -36,7 +36,7 @@ def test_flicker_is_not_an_event() -> None:
 
 
 @pytest.mark.parametrize("scores", [np.zeros(0), np.ones(50), np.full(50, np.nan)])
-def test_without_ups_and_downs_there_is_no_moment(scores: np.ndarray) -> None:
+def test_constant_scores_have_no_events(scores: np.ndarray) -> None:
     assert list(find_events(median_smooth(scores, FPS), FPS)) == []
 
 

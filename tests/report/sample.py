@@ -1,6 +1,6 @@
-"""A report as a real run would give it: six videos, two protocols, one model, five baselines, one failure.
+"""A realistic sample report: six videos, two protocols, one model, five baselines and one failure.
 
-`with_persons` adds what a model of persons gives: timelines, figures of its threshold, a rule for windows.
+`with_persons` adds the output of a person model: timelines, threshold metrics and a window rule.
 """
 
 from dataclasses import replace
@@ -51,7 +51,7 @@ PROTOCOLS = (
 
 
 def sample(model_beats: bool = True) -> ReportData:
-    """The whole report; the model is above or below the best baseline."""
+    """Return the full report, with the model above or below the best baseline."""
     rng = np.random.default_rng(7)
     labels = [_labels(index, 180 + 15 * index) for index in range(len(IDS))]
     strength = {"lbrspr": 3.2 if model_beats else 0.6, "widest box": 1.6}
@@ -80,7 +80,7 @@ def sample(model_beats: bool = True) -> ReportData:
 
 
 def with_persons() -> ReportData:
-    """The same, as a model of persons gives it: everything that is shown of persons is there."""
+    """Return the sample report with every person-related element."""
     rng = np.random.default_rng(3)
     data = sample()
     videos = [replace(video, persons=_persons(rng, video, 3 + 4 * index)) for index, video in enumerate(data.videos)]
@@ -105,7 +105,7 @@ def with_persons() -> ReportData:
 
 
 def figures(**values: float | str | None) -> dict[str, MetricValue]:
-    """Figures by name: a value, or the reason why there is none."""
+    """Build metrics by name from values, or from the reasons why they are undefined."""
     return {
         name: MetricValue(None, value) if isinstance(value, str) else MetricValue(value)
         for name, value in values.items()
@@ -124,7 +124,7 @@ def _persons(rng: np.random.Generator, video: ReportVideo, count: int) -> list[P
 
 @cache
 def files() -> dict[str, bytes]:
-    """A film of a square and its picture, as the page has them."""
+    """Return a preview video and its poster image, as embedded in the page."""
     scene = _scene(np.random.default_rng(1))[::2, ::2]
     with TemporaryDirectory() as folder:
         path = Path(folder) / "film.mp4"
@@ -137,7 +137,7 @@ FILM = Preview("films/a.mp4", "films/a.jpg", 180, 320, seconds=5.0, start=1.0)
 
 
 def walkers(count: int, step: int = 0) -> People:
-    """Some people in one frame of about 320 x 180, who walk to the right with each step."""
+    """Return people in one frame of about 320 x 180 pixels, shifted right with each step."""
     upper = [(0, -60), (4, -64), (-4, -64), (8, -62), (-8, -62), (14, -45), (-14, -45), (20, -25), (-20, -25)]
     lower = [(22, -5), (-22, -5), (9, 0), (-9, 0), (10, 30), (-10, 30), (11, 60), (-11, 60)]
     body = np.array([*upper, *lower])
@@ -215,7 +215,7 @@ _BOXES = np.array([[60, 90, 110, 210], [300, 120, 380, 300], [480, 60, 520, 150]
 
 
 def _scene(rng: np.random.Generator) -> np.ndarray:
-    """A square with a few figures, 640 x 360."""
+    """Draw a plaza with a few people, 640 x 360 pixels."""
     rows, columns = np.indices((360, 640))
     ground = 120 + 14 * (((rows // 24) + (columns // 24)) % 2) + rows * 0.15
     image = np.repeat(ground[..., None], 3, axis=2) + rng.normal(0, 3, (360, 640, 1))

@@ -23,7 +23,7 @@ REASONS = ("too slow", "too fast")
 
 
 def make_scored(folder: Path) -> Path:
-    """`walk.mp4` and `store` in a folder. `late` has scored the video `square/walk`, `early` another one."""
+    """Create `walk.mp4` and `store` in a folder. Model `late` has scored `square/walk`, `early` another video."""
     pixels = np.full((FRAMES, HEIGHT, WIDTH, 3), 60, np.uint8)
     for number, frame in enumerate(pixels):
         x1, y1, x2, y2 = box_at(number)
@@ -53,7 +53,7 @@ def make_scored(folder: Path) -> Path:
 
 
 def box_at(number: int) -> tuple[int, int, int, int]:
-    """The only object of a frame."""
+    """Return the box of the only object in a frame."""
     return number, 30, number + 20, 70
 
 

@@ -1,4 +1,4 @@
-"""`features view` draws what a model says."""
+"""`features view` draws a model's predictions."""
 
 import cv2
 import numpy as np
@@ -44,7 +44,7 @@ def test_a_model_can_be_named(place, tmp_path, capsys, model, message):
     assert message in capsys.readouterr().err
 
 
-def test_the_features_alone_are_still_there(place, tmp_path):
+def test_features_can_be_shown_without_a_model(place, tmp_path):
     out = tmp_path / "out.png"
     words = ["--kind", "overlay", "--source", place / "walk.mp4", "--frames", "0:1", "--out", out]
     assert view(place, *words) == 0

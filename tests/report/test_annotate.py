@@ -1,4 +1,4 @@
-"""One picture with all that is known of a frame."""
+"""Annotating a frame with detections, scores and alarms."""
 
 import numpy as np
 import pytest
@@ -23,21 +23,21 @@ BOX = (100, 100, 200, 300)
 
 
 def has(picture, colour):
-    """Whether a colour fills a part of the picture."""
+    """Return whether a colour fills a region of the image."""
     return (picture == colour).all(axis=2).sum() > 200
 
 
-def test_a_frame_of_which_nothing_is_known_stays_as_it_is():
+def test_frame_without_annotations_is_unchanged():
     np.testing.assert_array_equal(annotate_frame(FRAME, FrameInfo()), FRAME)
 
 
-def test_the_frame_itself_is_left_alone():
+def test_input_frame_is_not_modified():
     annotate_frame(FRAME, FrameInfo([FrameDetection(BOX, walkers(1).keypoints[0])], "0:01.0", "model", CURVE))
     assert (FRAME == 90).all()
 
 
 @pytest.mark.parametrize("size", [(240, 360), (96, 128), (480, 856), (1080, 1920), (854, 480)])
-def test_letters_are_readable_on_frames_of_any_size(size):
+def test_text_is_readable_at_any_frame_size(size):
     picture = annotate_frame(np.zeros((*size, 3), np.uint8), FrameInfo())
     assert min(picture.shape[:2]) >= 0.75 * TARGET_SHORT_SIDE and Pen.of(picture).height >= 9
     assert picture.shape[0] * size[1] == picture.shape[1] * size[0]
@@ -67,7 +67,7 @@ def test_a_model_without_a_threshold_gives_no_alarm():
     assert not known.alarm and not has(annotate_frame(FRAME, known), HIGHLIGHT_COLOUR)
 
 
-def test_the_curve_shows_alarms_that_are_yet_to_come():
+def test_curve_shows_future_alarms():
     curve = annotate_frame(FRAME, FrameInfo(curve=CURVE, now=0))[-60:]
     strong = (curve[..., 0] > 1.5 * curve[..., 2]) & (curve[..., 0] > 90)
     assert np.flatnonzero(strong.any(axis=0)).min() > 0 and strong.any()
@@ -79,17 +79,17 @@ def test_any_scores_make_a_curve(scores):
     assert picture.shape[0] > 540
 
 
-def test_the_threshold_is_seen_however_high_the_scores_are():
+def test_threshold_stays_visible_with_very_high_scores():
     low, high = ScoreCurve(np.array([0.0, 1e6]), 1.0).scale
     assert 0.2 <= (1 - low) / (high - low) <= 0.7
 
 
 @pytest.mark.parametrize(("threshold", "top"), [(0.5, 1.0), (1.5, 2.25), (2.5, 1.0), (-1.0, 1.0)])
-def test_the_curve_is_seen_however_high_the_threshold_is(threshold, top):
+def test_curve_stays_visible_with_a_very_high_threshold(threshold, top):
     assert ScoreCurve(np.array([0.0, 1.0]), threshold).scale == (0, top)
 
 
-def test_what_is_unusual_stands_out():
+def test_unusual_detection_is_highlighted():
     things = [
         FrameDetection(BOX, score=0.2),
         FrameDetection((300, 100, 400, 300), score=3.0, reason="too fast", unusual=True),
@@ -106,7 +106,7 @@ def test_a_person_is_a_skeleton_and_only_the_unusual_one_has_a_box(unusual):
     assert (picture != FRAME).any()
 
 
-def test_no_track_has_the_colour_of_what_is_unusual():
+def test_no_track_uses_the_highlight_colour():
     assert HIGHLIGHT_COLOUR not in {detection_colour(FrameDetection(track=track)) for track in range(20)}
 
 
@@ -120,12 +120,12 @@ def test_no_track_has_the_colour_of_what_is_unusual():
         (FrameDetection(), ""),
     ],
 )
-def test_things_are_called_by_what_is_known(thing, text):
+def test_detection_label_shows_the_known_fields(thing, text):
     assert detection_label(thing, 0, 1) == text
 
 
 @pytest.mark.parametrize("count", [5, 1000])
-def test_no_peak_is_lost_in_the_curve(count):
+def test_resampling_keeps_peaks(count):
     scores = np.zeros(count)
     scores[count // 2] = 1
     assert resample_scores(scores, 101).shape == (101,) and resample_scores(scores, 101).max() == 1

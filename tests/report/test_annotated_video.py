@@ -1,4 +1,4 @@
-"""What `features view` shows."""
+"""The output of `features view`."""
 
 import cv2
 import numpy as np
@@ -88,7 +88,7 @@ def test_a_clip_shows_the_frames_with_their_boxes_and_flow(place, tmp_path, kind
     with av.open(str(out)) as file:
         shown = [frame.to_ndarray(format="rgb24") for frame in file.decode(video=0)]
     assert (len(shown), shown[0].shape) == (FRAMES, (128, width, 3))
-    red = shown[3][60, 34, 0]  # on the left side of the box: orange over the blue square
+    red = shown[3][60, 34, 0]  # left edge of the box: orange over the blue square
     assert (red > 100) == (kind != "flow")
 
 
@@ -104,7 +104,7 @@ def test_cubes_need_no_video(place, tmp_path):
     assert cv2.imread(str(tmp_path / "sheet.png")).shape == (2 * 84, 4 * 328, 3)
 
 
-def test_without_a_name_the_picture_is_named_after_the_video(place, tmp_path, monkeypatch):
+def test_default_output_name_comes_from_the_video(place, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     assert view(place, "--kind", "cubes") == 0
     assert [path.name for path in tmp_path.iterdir()] == ["square-test-walk-cubes.png"]
@@ -120,7 +120,7 @@ def test_without_a_name_the_picture_is_named_after_the_video(place, tmp_path, mo
         (["--source", "{other}"], "differs from the video stored as square/test/walk"),
     ],
 )
-def test_mistakes_are_one_line(place, tmp_path, capsys, monkeypatch, words, message):
+def test_errors_are_one_line(place, tmp_path, capsys, monkeypatch, words, message):
     monkeypatch.chdir(tmp_path)
     write_clip(tmp_path / "other.mp4", iter(np.zeros((2, 64, 64, 3), np.uint8)), 25)
     names = {"walk": place / "walk.mp4", "other": tmp_path / "other.mp4"}
@@ -129,13 +129,13 @@ def test_mistakes_are_one_line(place, tmp_path, capsys, monkeypatch, words, mess
     assert message in said and said.count("\n") == 1
 
 
-def test_an_unknown_data_set_names_those_there_are(place, capsys):
+def test_unknown_dataset_lists_the_available_ones(place, capsys):
     assert main(["view", "circle/test/walk", "--store", str(place / "store")]) == 2
     assert "available: square" in capsys.readouterr().err
 
 
-def test_a_recording_is_drawn_on_a_plain_ground_of_its_size(tmp_path, monkeypatch):
-    """A video whose pictures are not there: what was published of it stands for it."""
+def test_video_without_pixels_is_drawn_on_a_blank_background(tmp_path, monkeypatch):
+    """Only precomputed poses of this video are available, not its frames."""
     published = tmp_path / "walk.json"
     published.write_text("{}", encoding="utf-8")
     recording = Recording(FRAMES, 120, 200, 25.0)
@@ -159,7 +159,7 @@ def test_a_recording_is_drawn_on_a_plain_ground_of_its_size(tmp_path, monkeypatc
 
 
 @pytest.mark.parametrize("name", ["clip.mp4", "clip.gif", "clip.png"])
-def test_a_folder_that_is_not_there_is_named_before_anything_is_decoded(place, tmp_path, capsys, name):
+def test_missing_output_folder_is_reported_before_decoding(place, tmp_path, capsys, name):
     out = tmp_path / "nowhere" / name
     assert view(place, "--kind", "boxes", "--source", place / "walk.mp4", "--out", out) == 2
     assert capsys.readouterr().err == f"features view: no folder {out.parent} for {name}; create it, or change --out\n"
@@ -172,7 +172,7 @@ def test_a_folder_that_is_not_there_is_named_before_anything_is_decoded(place, t
         ({"square/a": "a" * 64, "square/b": "b" * 64}, "several models (a, b); pass --model NAME"),
     ],
 )
-def test_whose_scores_are_meant_has_to_be_said(tmp_path, capsys, place, named, message):
+def test_missing_or_ambiguous_model_is_an_error(tmp_path, capsys, place, named, message):
     store = Store(tmp_path / "store", create=True)
     recipe = PosesRecipe.resolve("import", Context("square", (), {"frames": FramesRecipe()}))
     with store.create("poses", "d" * 64, recipe=recipe, inputs={"source": "e" * 64}) as out:
@@ -194,7 +194,7 @@ def test_whose_scores_are_meant_has_to_be_said(tmp_path, capsys, place, named, m
         ([np.nan], (0, 1)),
     ],
 )
-def test_colours_of_scores_begin_and_end_without_the_outliers(scores, scale):
+def test_score_colour_range_excludes_outliers(scores, scale):
     assert score_range(np.array(scores)) == pytest.approx(scale)
 
 
@@ -207,7 +207,7 @@ def test_frames_can_be_chosen(wish, stills, numbers):
 
 
 @pytest.mark.parametrize("wish", ["5", "a:b", "-3:2", "20:"])
-def test_a_choice_of_another_form_is_refused(wish):
+def test_malformed_frame_range_is_rejected(wish):
     with pytest.raises(ConfigError, match="--frames"):
         frame_range(wish, 20, None)
 
@@ -226,7 +226,7 @@ def test_boxes_are_labelled_by_their_class():
     assert box_label(np.array([0, 0, 1, 1, 0.9, 0, 0]), own) == "0.90"
 
 
-def test_all_flow_stands_on_one_scale(place):
+def test_flow_uses_one_scale_for_all_frames(place):
     with Store(place / "store").open("flow", KEYS["flow"]) as flow:
         assert clip_flow_limit(flow) == 8
         pictures = list(apply_layers(np.zeros((2, 128, 160, 3), np.uint8), [0, FRAMES - 1], [flow_layer(flow)]))

@@ -1,4 +1,4 @@
-"""The moments at the top of the page, and the cards of videos."""
+"""The events at the top of the page, and the video cards."""
 
 from dataclasses import replace
 
@@ -22,7 +22,7 @@ from features.report.data import PersonTimeline, ReportData, ReportVideo
 
 
 def video(name: str, *peaks: float, clock: bool = True) -> ReportVideo:
-    """A video of ten seconds with a moment of one second for each peak."""
+    """Return a ten-second video with a one-second event for each peak."""
     moments = [
         DescribedEvent(AnomalyEvent(25 * row, 25 * row + 24, 25 * row + 5, peak), "fast")
         for row, peak in enumerate(peaks)
@@ -40,7 +40,7 @@ def page_of(videos: list[ReportVideo], limit: float | None) -> CardBuilder:
     return CardBuilder(data, assign_line_styles(["net"], []))
 
 
-def test_the_highest_moment_of_each_video_comes_before_all_second_ones():
+def test_top_event_of_each_video_precedes_all_second_events():
     videos = [video("a", 5.0, 1.0), video("b", 9.0, 8.0, 7.0), video("c")]
     expected = [("b", 9.0), ("a", 5.0), ("b", 8.0), ("a", 1.0), ("b", 7.0)]
     assert [(where.id, found.moment.score) for where, found in highlighted_events(videos, "net")] == expected
@@ -48,14 +48,14 @@ def test_the_highest_moment_of_each_video_comes_before_all_second_ones():
     assert len(highlighted_events([video(str(row), 1.0) for row in range(99)], "net")) == MAX_TOP_EVENTS
 
 
-def test_videos_without_moments_have_a_card_too_but_the_last():
+def test_videos_without_events_get_the_last_cards():
     videos = [video("calm"), video("low", 1.0), video("high", 2.0)]
     assert [each.id for each in videos_with_cards(videos, "net")] == ["high", "low", "calm"]
     assert len(videos_with_cards([video(str(row)) for row in range(MAX_CARDS + 9)], "net")) == MAX_CARDS
 
 
 @pytest.mark.parametrize(("limit", "alarms"), [(None, 0), (4.0, 2), (9.0, 0)], ids=["no threshold", "some", "none"])
-def test_moments_above_the_threshold_are_alarms(limit, alarms):
+def test_events_above_the_threshold_are_alarms(limit, alarms):
     page = page_of([video("a", 5.0, 1.0), video("b", 7.0)], limit)
     (found,) = page.scenes()
     assert found.alarms == alarms and bool(found.threshold) == (limit is not None)
@@ -64,12 +64,12 @@ def test_moments_above_the_threshold_are_alarms(limit, alarms):
 
 
 @pytest.mark.parametrize(("clock", "said"), [(True, "0:00.0 to 0:01.0"), (False, "frames 0 to 24")])
-def test_a_moment_says_when_it_is(clock, said):
+def test_event_shows_its_time_range(clock, said):
     (found,) = page_of([video("a", 5.0, clock=clock)], None).scenes()
     assert found.shown[0].when == said
 
 
-def test_other_models_have_moments_of_their_own():
+def test_each_model_has_its_own_events():
     both = replace(
         video("a", 5.0), moments={"net": video("a", 5.0).moments["net"], "other": video("a", 2.0).moments["net"]}
     )
@@ -84,12 +84,12 @@ def person(number: int, start: int, score: float) -> PersonTimeline:
     return PersonTimeline(number, np.array([start, start + 1]), np.array([0.0, score]))
 
 
-def test_few_persons_are_all_shown_as_they_appear():
+def test_few_persons_are_all_shown_in_order_of_appearance():
     shown, words = top_people([person(1, 30, 5.0), person(2, 10, 1.0)])
     assert [timeline.person for timeline in shown] == [2, 1] and words == ""
 
 
-def test_of_many_persons_those_with_the_highest_scores_are_shown():
+def test_many_persons_are_limited_to_the_highest_scores():
     crowd = [person(number, number, float(number)) for number in range(MAX_PEOPLE_PER_CARD + 8)]
     shown, words = top_people(crowd)
     assert [timeline.person for timeline in shown] == list(range(8, MAX_PEOPLE_PER_CARD + 8))

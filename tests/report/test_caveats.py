@@ -50,7 +50,7 @@ def test_a_baseline_on_untrained_features_is_marked():
     assert '<span class="tag warn">untrained flow</span>' in render_page(data)
 
 
-def test_what_is_computed_from_untrained_features_is_untrained():
+def test_features_derived_from_untrained_features_are_untrained():
     features = {"flow": {"backend": "flownet2", "weights": "random"}, "boxes": "motion", "cubes": "lbrspr"}
     stages = resolve(read_config({"features": features, "models": ["lbrspr"]}), "plaza")
     assert caveats.collect_caveats(SimpleNamespace(stages=stages, dataset=None)) == [

@@ -65,7 +65,7 @@ def page_of(lab: Lab) -> str:
 
 
 def run_lines(page: str) -> dict[str, np.ndarray]:
-    """Run the page's Python as a reader would: line -> its value."""
+    """Execute the page's Python snippets and return the value of each line."""
     names: dict = {}
     exec(html.unescape(re.findall(r'<pre class="setup"[^>]*>(.*?)</pre>', page, re.DOTALL)[0]), names)
     lines = map(html.unescape, re.findall(r'<code class="read">(.*?)</code>', page))
@@ -77,7 +77,7 @@ def instant(lab: Lab, **config):
     return feature_section.feature_section(run, [], [], lab.folder / "work/films").instants[0]
 
 
-def test_without_a_model_the_page_is_its_features(chain):
+def test_without_a_model_the_page_shows_only_features(chain):
     page = Page(page_of(chain))
     assert [section["id"] for section in page.all("section")] == ["features", "more-facts"]
     shown = [image["alt"].partition(" of train/1 ")[0] for image in page.all("img") if "train/1" in image["alt"]]
@@ -86,7 +86,7 @@ def test_without_a_model_the_page_is_its_features(chain):
     assert "17 × 2 × 120 × 160 float32" in page.text and "poses without a track" in page.text
 
 
-def test_the_graph_says_where_values_come_from(chain):
+def test_graph_shows_the_origin_of_values(chain):
     nodes = re.findall(r'<g class="node ([\w-]+)"[^>]*>\s*<title>(\w+): ([^;]+); computed 2', page_of(chain))
     found = {name: (backend, origin) for origin, name, backend in nodes}
     assert found.keys() == CHAIN.keys()
@@ -186,7 +186,7 @@ def test_a_video_that_cannot_be_decoded_keeps_its_other_tiles(lab, monkeypatch):
 @pytest.mark.parametrize(
     ("amounts", "frame"), [([0, 0, 0, 0, 0], 2), ([0, 3, 0, 0, 0], 1), ([2] * 8 + [40] + [2] * 11, 10), ([1], 0)]
 )
-def test_the_instant_is_busy_but_not_an_outlier(amounts, frame):
+def test_representative_frame_is_busy_but_not_an_outlier(amounts, frame):
     assert representative_frame(np.array(amounts)) == frame
 
 

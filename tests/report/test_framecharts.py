@@ -1,4 +1,4 @@
-"""Charts over the time of a video: curves, thresholds as level lines, moments, and persons in lanes."""
+"""Timeline charts: score curves, thresholds, events and per-person lanes."""
 
 import re
 
@@ -27,7 +27,7 @@ def test_ground_truth_is_shaded():
     assert 'class="shade" x="500" y="0" width="500"' in chart([0] * 40)
 
 
-def test_where_nobody_was_scored_nothing_is_drawn():
+def test_unscored_frames_are_not_drawn():
     assert not any(to_hex(colour) in chart([-1] * 40) for colour in HEAT_COLOURS)
 
 
@@ -35,7 +35,7 @@ def test_equal_lanes_give_equal_charts():
     assert chart([3] * 40) == chart([3] * 40)
 
 
-def test_one_hot_frame_of_a_long_video_is_seen():
+def test_single_high_frame_of_a_long_video_is_visible():
     steps = np.zeros(100 * MAX_LANE_SEGMENTS, np.int64)
     steps[4321] = 7
     drawn = plot_timelines(ReportVideo("v", len(steps)), [steps], "long")
@@ -43,7 +43,7 @@ def test_one_hot_frame_of_a_long_video_is_seen():
 
 
 @pytest.mark.parametrize("level", [-5.0, 0.4, 99.0], ids=["below", "inside", "above"])
-def test_a_threshold_is_one_level_line_inside_the_chart(level):
+def test_threshold_is_a_horizontal_line_inside_the_chart(level):
     curve = ChartLine(np.arange(3), np.array([0.0, 0.5, 1.0]), LineStyle("blue"))
     bare = plot_score_curves(ReportVideo("v", 3), [curve], [], [], "scores")
     drawn = plot_score_curves(ReportVideo("v", 3), [curve], [], [(level, LineStyle("blue", width=0.8))], "scores")
@@ -51,7 +51,7 @@ def test_a_threshold_is_one_level_line_inside_the_chart(level):
     assert 0 <= int(re.search(r"M0 (\d+)H1000", drawn)[1]) < FLOOR
 
 
-def test_a_moment_is_marked_where_it_is():
+def test_event_is_marked_at_its_time():
     video = ReportVideo("v", 4, seconds=10.0, times=np.array([0.0, 1.0, 2.0, 5.0]))
     drawn = plot_score_curves(
         video, [], [(AnomalyEvent(1, 2, 1, 0.9), True), (AnomalyEvent(3, 3, 3, 0.5), False)], [], "scores"
@@ -77,5 +77,5 @@ def test_a_curve_has_gaps_where_there_is_no_score():
         (ReportVideo("v", 1, seconds=0.04), ["0:00"]),
     ],
 )
-def test_the_axis_counts_time_or_frames_if_there_is_no_clock(video, texts):
+def test_axis_shows_time_or_frames_without_timestamps(video, texts):
     assert [text for _, text in time_ticks(video)] == texts

@@ -1,4 +1,4 @@
-"""The page and the summary say what is unusual, by a detector that looks at the shown moments alone."""
+"""Object labels in the page and the summary, from a detector that runs only on the displayed events."""
 
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -16,12 +16,12 @@ from features.extract.feature import Machine
 from features.report.footage import Footage
 from tests.support.lab import Lab, write_video
 
-PERSON, BICYCLE = 0, 1  # in COCO's classes
+PERSON, BICYCLE = 0, 1  # COCO class indices
 HOW = "features weights get --everywhere hf-hub:facebook/detr-resnet-50"
 
 
 class Red:
-    """Takes all that is red for a bicycle, or for what its recipe says."""
+    """A mock detector that labels red regions as bicycles, or as the class that its recipe sets."""
 
     looked: ClassVar[list[tuple[int, ...]]] = []
     refused: ClassVar[str] = ""
@@ -45,7 +45,7 @@ def _found(frame: np.ndarray, kind: int) -> np.ndarray:
 
 
 class RedRecipe(BoxBackendRecipe):
-    """`called` is what red things are in as many pictures as there are `moments`, and `usual` in all later ones."""
+    """Red objects have the class `called` in the first `moments` images, and `usual` in all later ones."""
 
     backend: ClassVar[str] = "red"
     origin: ClassVar[int] = DETECTOR
@@ -61,7 +61,7 @@ class RedRecipe(BoxBackendRecipe):
 
 @pytest.fixture
 def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
-    """A run of one's own videos. Its detector has seen nothing yet."""
+    """A project with two videos and an unused mock detector."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(installation, "SHARED_WEIGHTS_DIR", Path("nowhere"))
     monkeypatch.setitem(registry.BUILTIN["boxes"], "red", "tests.report.test_names:RedRecipe")
@@ -73,17 +73,17 @@ def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
 
 
 def run(lab: Lab, names: object) -> tuple[str, str]:
-    """The page and the summary."""
+    """Run the pipeline and return the page and the summary."""
     lab.run(features={"motion": "dis"}, models="unusual", names=names)
     return tuple((lab.folder / "work" / name).read_text("utf-8") for name in ("report.html", "summary.txt"))  # type: ignore[return-value]
 
 
 def events(summary: str) -> str:
-    """The list of events in a summary."""
+    """Return the event list of a summary."""
     return summary.split("Most unusual events:")[1].partition("\n\n")[0]
 
 
-def test_page_and_summary_name_what_is_unusual(lab):
+def test_page_and_summary_label_unusual_objects(lab):
     page, summary = run(lab, {"backend": "red"})
     assert "a bicycle, " in events(summary)
     assert "<h3>a bicycle, " in page and '<span class="told">a bicycle, ' in page
@@ -92,7 +92,7 @@ def test_page_and_summary_name_what_is_unusual(lab):
     )
 
 
-def test_a_page_that_is_made_again_asks_only_about_new_moments(lab, monkeypatch):
+def test_rebuilt_page_labels_only_new_events(lab, monkeypatch):
     before = run(lab, {"backend": "red"})
     looked = len(Red.looked)
     assert 0 < looked <= 6
@@ -102,7 +102,7 @@ def test_a_page_that_is_made_again_asks_only_about_new_moments(lab, monkeypatch)
     assert len(Red.looked) == looked
 
 
-def test_all_models_tell_a_place_in_the_same_words(lab):
+def test_all_models_use_the_same_label_for_a_location(lab):
     models = ["unusual", {"name": "unusual", "label": "other"}]
     lab.run(features={"motion": "dis"}, models=models, names={"backend": "red"})
     page = (lab.folder / "work" / "report.html").read_text("utf-8").partition('id="videos"')[0]
@@ -110,7 +110,7 @@ def test_all_models_tell_a_place_in_the_same_words(lab):
     assert 0 < other.count("<h3>a bicycle, ") == first.count("<h3>a bicycle, ")
 
 
-def test_a_run_with_nothing_to_do_leaves_the_page(lab):
+def test_idle_run_does_not_rewrite_the_page(lab):
     run(lab, {"backend": "red"})
     page = lab.folder / "work" / "report.html"
     made = page.stat().st_mtime_ns
@@ -118,7 +118,7 @@ def test_a_run_with_nothing_to_do_leaves_the_page(lab):
     assert page.stat().st_mtime_ns == made
 
 
-def test_a_detector_that_fails_leaves_the_words_as_they_were_and_is_tried_again(lab, monkeypatch):
+def test_failed_detector_keeps_the_descriptions_and_is_retried(lab, monkeypatch):
     plain = events(run(lab, "off")[1])
     monkeypatch.setattr(Red, "refused", "the file lacks parameters")
     _, summary = run(lab, {"backend": "red"})
@@ -128,15 +128,15 @@ def test_a_detector_that_fails_leaves_the_words_as_they_were_and_is_tried_again(
     assert "a bicycle, " in run(lab, {"backend": "red"})[1]
 
 
-def test_who_has_chosen_nothing_reads_how_to_have_names(lab):
+def test_unconfigured_labeler_shows_the_download_command(lab):
     page, summary = run(lab, "")
     assert f"(167 MB) and rerun: <code>{HOW}</code></p>" in page
     assert f"(167 MB) and rerun: {HOW}\n" in summary
-    assert HOW not in run(lab, False)[0]  # YAML's word for `off`
+    assert HOW not in run(lab, False)[0]  # YAML parses `off` as False
     assert not Red.looked
 
 
-def test_the_config_says_which_detector(tmp_path, monkeypatch):
+def test_config_selects_the_detector(tmp_path, monkeypatch):
     monkeypatch.setattr(installation, "SHARED_WEIGHTS_DIR", Path("nowhere"))
     config = {"weights": tmp_path, "names": DEFAULT_LABELER}
     with pytest.raises(MissingWeights, match="features weights get hf-hub:facebook/detr-resnet-50"):
@@ -150,7 +150,7 @@ def test_the_config_says_which_detector(tmp_path, monkeypatch):
     assert resolve_labeler(read_config({**config, "names": False})) is None
 
 
-def test_own_videos_use_the_network_that_is_there(tmp_path, monkeypatch):
+def test_default_labeler_uses_the_downloaded_network(tmp_path, monkeypatch):
     monkeypatch.setattr(installation, "SHARED_WEIGHTS_DIR", Path("nowhere"))
     assert default_labeler_keys([tmp_path]) == {}
     folder = tmp_path / DEFAULT_LABELER
@@ -166,7 +166,7 @@ def test_own_videos_use_the_network_that_is_there(tmp_path, monkeypatch):
         resolve_labeler(read_config({"weights": tmp_path, "names": DEFAULT_LABELER}))
 
 
-def test_new_videos_are_named_as_those_that_were_learned_from(tmp_path, monkeypatch):
+def test_new_videos_inherit_the_labeler_of_the_training_run(tmp_path, monkeypatch):
     monkeypatch.setattr(installation, "SHARED_WEIGHTS_DIR", Path("nowhere"))
     assert inherit_labeler_keys({}) == {}
     assert inherit_labeler_keys({"weights": [str(tmp_path)], "names": DEFAULT_LABELER}) == {"weights": [str(tmp_path)]}
@@ -174,22 +174,22 @@ def test_new_videos_are_named_as_those_that_were_learned_from(tmp_path, monkeypa
     assert inherit_labeler_keys({"names": False}) == {"names": False}
 
 
-def test_a_vehicle_that_no_normal_video_shows_is_told_so(lab):
+def test_vehicle_absent_from_normal_videos_is_flagged(lab):
     for path in lab.videos.iterdir():
         path.unlink()
     write_video(lab.videos / "train" / "0.mp4", frames=400, speed=2)
     write_video(lab.videos / "test" / "1.mp4", frames=60, speed=12)
     assert "a person, " in run(lab, {"backend": "red", "called": PERSON})[1]
-    moments = len(Red.looked)  # nobody asks whether persons are usual
+    moments = len(Red.looked)  # normal footage is not checked for persons
     Red.looked.clear()
     page, summary = run(lab, {"backend": "red", "usual": PERSON, "moments": moments})
     looks = len(Red.looked) - moments
     assert "a bicycle not normally seen here, " in page and looks > 1
     assert f"is based on the {looks} frames of normal footage" in summary
-    assert "not normally seen here" not in run(lab, {"backend": "red"})[1]  # normal videos show one, too
+    assert "not normally seen here" not in run(lab, {"backend": "red"})[1]  # the normal videos also contain one
 
 
-def test_a_normal_video_that_cannot_be_read_any_more_costs_no_names(lab, monkeypatch):
+def test_unreadable_normal_video_does_not_prevent_labels(lab, monkeypatch):
     write_video(lab.videos / "train" / "0.mp4", frames=400, speed=2)
     write_video(lab.videos / "test" / "1.mp4", frames=60, speed=12)
     frames = Footage.frames

@@ -1,4 +1,4 @@
-"""What is known of a video, frame by frame."""
+"""Per-frame predictions and annotations of a video."""
 
 import numpy as np
 import pytest
@@ -29,7 +29,7 @@ def facts(**known):
     return VideoInfo(np.arange(FRAMES) / 10, **known)
 
 
-def test_in_an_alarm_the_picture_points_to_the_highest_object():
+def test_alarm_highlights_the_highest_scoring_object():
     known = facts(verdict=verdict()).at(50)
     assert known.alarm and (known.clock, known.reason, known.model) == ("0:05.0", "too fast", "model")
     assert [(thing.unusual, thing.reason) for thing in known.things] == [(True, "too fast"), (False, "dull")]
@@ -41,14 +41,14 @@ def test_outside_of_alarms_nothing_is_unusual():
 
 
 @pytest.mark.parametrize("threshold", [None, 9.0])
-def test_without_alarms_the_highest_moment_is_unusual(threshold):
+def test_without_alarms_the_top_event_is_highlighted(threshold):
     said = facts(verdict=verdict(threshold))
     assert [said.at(frame).reason for frame in (20, 50)] == ["", "highest score: too fast"]
     assert not said.at(50).alarm and said.at(50).things[0].unusual
     assert facts(verdict=VideoPredictions("model", 10, SCORES)).at(50).reason == "highest score"
 
 
-def test_what_is_told_in_words_needs_no_number():
+def test_verbal_description_replaces_the_score():
     known = facts(verdict=verdict(measures=SpeedMeasures(np.full(len(OBJECTS), 3.0)))).at(50)
     assert known.told and known.reason == "3.0 times the usual speed here"
     assert known.things[0].reason == "too fast" and np.isnan(known.things[0].score)
@@ -60,12 +60,12 @@ def test_a_score_that_is_always_high_is_one_alarm():
     assert known.alarm and known.things[0].unusual and known.reason == ""
 
 
-def test_models_that_score_frames_alone_have_a_curve_and_no_things():
+def test_frame_level_models_have_a_curve_and_no_detections():
     known = facts(verdict=VideoPredictions("model", 10, SCORES, 1.0)).at(50)
     assert known.alarm and known.reason == "" and known.things == []
 
 
-def test_what_boxes_poses_and_scores_say_of_a_person_is_put_together():
+def test_boxes_poses_and_scores_of_a_person_are_merged():
     row = [*BOX, 0.9, 0, 0]
     boxes = Table(np.tile(np.float32(row), (FRAMES, 1)), (), np.arange(FRAMES + 1))
     found = make_people(np.array([50]), np.array([7]), np.ones((1, 17, 3)), boxes=np.array([[*BOX, 0.9]]))
@@ -74,7 +74,7 @@ def test_what_boxes_poses_and_scores_say_of_a_person_is_put_together():
     assert first.joints is not None and (second.name, second.joints) == ("", None)
 
 
-def test_persons_are_the_same_by_their_track_if_their_boxes_differ():
+def test_persons_are_matched_by_track_if_their_boxes_differ():
     found = make_people(np.array([50]), np.array([7]), np.ones((1, 17, 3)))
     objects = np.array([[50, *OTHER, 2.0]])
     said = VideoPredictions("model", 10, SCORES, 1.0, objects, tracks=np.array([7]))
@@ -82,18 +82,18 @@ def test_persons_are_the_same_by_their_track_if_their_boxes_differ():
     assert (thing.box, thing.track, thing.score) == (list(OTHER), 7, 2.0)
 
 
-def test_boxes_have_the_tracks_that_follow_them():
+def test_boxes_carry_their_track_ids():
     boxes = Table(np.float32([[*BOX, 0.9, 2, 0], [*OTHER, 0.9, -1, 0]]), (), np.array([0, 2]))
     things = VideoInfo(np.zeros(1), boxes, np.array([4, -1])).at(0).things
     assert [(thing.name, thing.track) for thing in things] == [("car", 4), ("", -1)]
 
 
-def test_the_first_record_counts():
+def test_first_detection_takes_precedence_when_merging():
     one, other = FrameDetection(name="car", score=1.0), FrameDetection(BOX, name="bus", score=2.0, reason="too fast")
     assert merge_detections(one, other) == FrameDetection(BOX, name="car", score=1.0, reason="too fast")
 
 
 @pytest.mark.parametrize("frame", [0, FRAMES - 1])
-def test_a_video_of_which_nothing_is_known_has_a_clock(frame):
+def test_video_without_features_has_a_timestamp(frame):
     known = facts().at(frame)
     assert (known.clock, known.things, known.curve) == (f"0:0{frame / 10}", [], None)

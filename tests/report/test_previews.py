@@ -1,4 +1,4 @@
-"""Films: made once, in one pass, playable from any time, and part of the page if they are small."""
+"""Previews: created once in a single pass, seekable, and embedded in the page if small."""
 
 import os
 import time
@@ -35,11 +35,11 @@ def take(name: str, numbers: list[int], poster: int) -> PreviewSpec:
 
 
 def square(picture: np.ndarray) -> int:
-    """Where the red square begins."""
+    """Return the left edge of the red square."""
     return int(np.flatnonzero((picture[36, :, 0] > 170) & (picture[36, :, 2] < 110))[0])
 
 
-def test_a_film_shows_each_frame_at_its_time(footage, tmp_path):
+def test_preview_shows_each_frame_at_its_time(footage, tmp_path):
     numbers = [0, 5, 10, 30, 31, 32, 55]
     (film,) = make_previews(footage, [take("a", numbers, 30)], tmp_path / "films")
     assert (film.mp4, film.jpeg, film.height, film.width) == ("films/a.mp4", "films/a.jpg", 72, 96)
@@ -51,7 +51,7 @@ def test_a_film_shows_each_frame_at_its_time(footage, tmp_path):
     assert square(cv2.imread(str(tmp_path / film.jpeg))[..., ::-1]) == pytest.approx(38, abs=2)
 
 
-def test_all_films_of_a_video_take_one_pass_and_a_second_report_none(footage, tmp_path, monkeypatch):
+def test_previews_take_one_decoding_pass_and_are_cached(footage, tmp_path, monkeypatch):
     passes = []
     frames = Footage.frames
     monkeypatch.setattr(Footage, "frames", lambda self, *rest: passes.append(rest[0]) or frames(self, *rest))
@@ -62,13 +62,13 @@ def test_all_films_of_a_video_take_one_pass_and_a_second_report_none(footage, tm
     assert passes[1:] == [[3, 4]]
 
 
-def test_equal_films_have_equal_bytes(footage, tmp_path):
+def test_previews_are_byte_reproducible(footage, tmp_path):
     for folder in ("one", "two"):
         make_previews(footage, [take("a", list(range(40)), 2)], tmp_path / folder)
     assert (tmp_path / "one/a.mp4").read_bytes() == (tmp_path / "two/a.mp4").read_bytes()
 
 
-def test_a_single_frame_is_a_picture(footage, tmp_path):
+def test_single_frame_becomes_an_image(footage, tmp_path):
     (film,) = make_previews(footage, [take("a", [7], 7)], tmp_path)
     assert film.mp4 == "" and [path.name for path in tmp_path.iterdir()] == ["a.jpg"]
 
@@ -84,7 +84,7 @@ def test_a_video_that_cannot_be_read_leaves_nothing_behind(footage, tmp_path):
 
 @pytest.mark.parametrize("size", [(10, 20_000), (20_000, 10), (1, 1), (1, 3), (3, 1), (401, 1603)])
 @pytest.mark.parametrize("frames", [1, 3])
-def test_a_video_of_any_shape_has_a_film(size, frames, tmp_path):
+def test_video_of_any_shape_has_a_preview(size, frames, tmp_path):
     width, height = size
     with av.open(str(tmp_path / "odd.mov"), "w") as file:
         stream = file.add_stream("png", rate=25)
@@ -102,14 +102,14 @@ def test_a_video_of_any_shape_has_a_film(size, frames, tmp_path):
             assert len(list(file.decode(video=0))) == frames
 
 
-def test_a_film_that_cannot_be_encoded_is_an_error_of_its_video(footage, tmp_path):
+def test_encoding_failure_is_a_source_error(footage, tmp_path):
     high = PreviewSpec("a", [1, 2], 1, lambda: lambda picture, *_: np.tile(picture, (300, 1, 1)), panels=300)
     with pytest.raises(SourceError, match=r"square\.mp4: cannot create a preview"):
         make_previews(footage, [high, take("b", [1, 2], 1)], tmp_path)
     assert list(tmp_path.iterdir()) == []
 
 
-def test_small_films_are_part_of_the_page_and_large_ones_are_not(tmp_path, monkeypatch):
+def test_only_small_previews_are_embedded(tmp_path, monkeypatch):
     for name in ("a.mp4", "a.jpg"):
         (tmp_path / name).write_bytes(b"12345")
     paths = ["films/a.mp4", "films/a.jpg"]
@@ -118,7 +118,7 @@ def test_small_films_are_part_of_the_page_and_large_ones_are_not(tmp_path, monke
     assert read_embedded_files(tmp_path, paths) == {}
 
 
-def test_films_that_no_page_shows_are_removed(tmp_path):
+def test_unused_previews_are_removed(tmp_path):
     new, old, others = "a" * 32, "b" * 32, "c" * 32
     (tmp_path / "mine").mkdir()
     for name in (f"{new}.mp4", f"{new}.jpg", f"{old}.mp4", "holidays.mp4", f"{others}.mp4"):

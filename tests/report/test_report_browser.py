@@ -1,4 +1,4 @@
-"""The page in a real browser: it opens from a file without a complaint and asks nobody for anything."""
+"""The page in a real browser: it opens from a file without console errors or network requests."""
 
 import http.server
 import re
@@ -52,7 +52,7 @@ def browse(chromium: str, folder: Path, address: str, *flags: str) -> subprocess
 
 
 @pytest.mark.parametrize("data", [sample, with_persons], ids=["boxes", "persons"])
-def test_it_opens_from_a_file_without_a_complaint(chromium, tmp_path, data):
+def test_page_opens_from_a_file_without_console_messages(chromium, tmp_path, data):
     write_page(tmp_path / "report.html", data())
     seen = browse(chromium, tmp_path, (tmp_path / "report.html").as_uri(), "--dump-dom")
     assert "CONSOLE" not in seen.stderr
@@ -60,13 +60,13 @@ def test_it_opens_from_a_file_without_a_complaint(chromium, tmp_path, data):
     assert headings == ["Most unusual events", "Videos", "Results", "Details"]
 
 
-def test_a_complaint_would_be_seen(chromium, tmp_path):
+def test_console_messages_are_detected(chromium, tmp_path):
     page = render_page(sample()).replace("</body>", "<script>1</script></body>")
     (tmp_path / "report.html").write_text(page, encoding="utf-8")
     assert "CONSOLE" in browse(chromium, tmp_path, (tmp_path / "report.html").as_uri(), "--dump-dom").stderr
 
 
-def test_it_asks_a_server_for_nothing_but_itself(chromium, tmp_path):
+def test_page_makes_no_further_requests(chromium, tmp_path):
     asked = []
     page = render_page(sample()).encode()
 
@@ -95,7 +95,7 @@ def test_it_asks_a_server_for_nothing_but_itself(chromium, tmp_path):
     [(1280, partial(sample, False)), (390, partial(sample, False)), (390, with_persons)],
     ids=["wide", "narrow", "narrow with persons"],
 )
-def test_nothing_sticks_out_sideways(chromium, tmp_path, width, data):
+def test_no_horizontal_overflow(chromium, tmp_path, width, data):
     page = acting(data(), "document.title = 'width ' + document.documentElement.scrollWidth")
     frame = f'<iframe style="width:{width}px;height:900px;border:0" srcdoc="{_quoted(page)}">'
     frame += "</iframe><script>onload = () => document.title = frames[0].document.title</script>"
@@ -105,18 +105,18 @@ def test_nothing_sticks_out_sideways(chromium, tmp_path, width, data):
 
 
 def acting(data: ReportData, script: str) -> str:
-    """The report with one more script."""
+    """Render the report with an extra script."""
     return with_script(render_page(data), script)
 
 
 def with_script(page: str, script: str) -> str:
-    """A page with one more script. The policy, which would forbid it, is left out."""
+    """Add a script to a page, and remove the content security policy that would block it."""
     page = re.sub(r'<meta http-equiv="Content-Security-Policy"[^>]*>', "", page)
     return page.replace("</body>", f'<script type="module">{script}</script></body>')
 
 
 def title_after(chromium: str, folder: Path, data: ReportData, script: str) -> str:
-    """The title of the page after a script acted on it."""
+    """Return the page title after running a script."""
     (folder / "report.html").write_text(acting(data, script), encoding="utf-8")
     flags = ("--dump-dom", "--virtual-time-budget=9000")
     return re.search(
@@ -142,7 +142,7 @@ SEEN = """
 
 @pytest.mark.parametrize("beside", [False, True], ids=["one file", "films beside the page"])
 @pytest.mark.parametrize("act", [CURVE, MOMENT], ids=["on the curve", "on a moment"])
-def test_a_click_shows_that_time_in_the_film(chromium, tmp_path, beside, act):
+def test_click_seeks_the_preview(chromium, tmp_path, beside, act):
     data = sample()
     if beside:
         (tmp_path / "films").mkdir()
@@ -152,7 +152,7 @@ def test_a_click_shows_that_time_in_the_film(chromium, tmp_path, beside, act):
     assert title_after(chromium, tmp_path, data, act + SEEN) == "true"
 
 
-def test_of_many_videos_some_are_shown_and_all_are_found_and_sorted(chromium, tmp_path):
+def test_many_videos_can_be_paged_searched_and_sorted(chromium, tmp_path):
     found = {"net": [DescribedEvent(AnomalyEvent(1, 3, 2, 1.0))]}
     videos = [ReportVideo(f"clip {number}", 9, curves={"net": np.arange(9.0)}, moments=found) for number in range(500)]
     data = ReportData("d", "c", "w", videos=videos, scorers=["net"])
@@ -172,8 +172,8 @@ def test_of_many_videos_some_are_shown_and_all_are_found_and_sorted(chromium, tm
     assert title_after(chromium, tmp_path, data, act) == "12,11,clip 490,500"
 
 
-def test_rows_of_a_table_are_sorted_and_found(chromium, tmp_path):
-    """A column sorts falling numbers first. An undefined figure stays below."""
+def test_table_rows_can_be_sorted_and_searched(chromium, tmp_path):
+    """The first click sorts in descending order. Undefined metrics always come last."""
     figures = {"first 1": 0.5, "second 2": None, "third 3": 0.25, "fourth 4": 0.75}
     rows = [ResultRow(name, "model", "raw", {"micro_auc": MetricValue(value)}) for name, value in figures.items()]
     root = Manifest("p", "u", "/p", 0.0, config="a.yaml")
@@ -197,7 +197,7 @@ def _quoted(html: str) -> str:
     return html.replace("&", "&amp;").replace('"', "&quot;")
 
 
-def test_it_is_drawn(chromium, tmp_path):
+def test_page_renders(chromium, tmp_path):
     write_page(tmp_path / "report.html", sample())
     shot = tmp_path / "shot.png"
     browse(chromium, tmp_path, (tmp_path / "report.html").as_uri(), f"--screenshot={shot}", "--window-size=1280,2000")

@@ -1,4 +1,4 @@
-"""Charts: equal bytes for equal data, peaks that survive thinning, spans that miss nothing."""
+"""Charts: reproducible output, downsampling that keeps peaks, and complete label spans."""
 
 import re
 
@@ -11,14 +11,14 @@ from features.report import charts, framecharts
 from features.report.charts import ChartLine, LineStyle
 
 
-def test_thinning_keeps_short_curves_as_they_are():
+def test_downsampling_leaves_short_curves_unchanged():
     x, y = framecharts.downsample_min_max(np.array([3.0, 1.0, 2.0]))
     assert x.tolist() == [0, 1, 2]
     assert y.tolist() == [3.0, 1.0, 2.0]
 
 
 @given(st.lists(st.floats(-1e6, 1e6), min_size=1, max_size=400), st.integers(4, 60))
-def test_thinning_keeps_the_extremes(values, points):
+def test_downsampling_keeps_the_extremes(values, points):
     curve = np.array(values)
     x, y = framecharts.downsample_min_max(curve, points)
     assert len(x) <= max(points, 1)
@@ -26,12 +26,12 @@ def test_thinning_keeps_the_extremes(values, points):
     assert (np.diff(x) > 0).all()
 
 
-def test_thinning_keeps_gaps():
+def test_downsampling_keeps_gaps():
     curve = np.r_[np.zeros(1000), np.full(1000, np.nan), np.ones(1000)]
     assert np.isnan(framecharts.downsample_min_max(curve, 60)[1]).any()
 
 
-def test_a_thinned_roc_keeps_its_ends_and_its_corner():
+def test_subsampled_roc_keeps_its_ends_and_corner():
     fpr = np.r_[np.zeros(50_000), np.linspace(0, 1, 50_000)]
     tpr = np.r_[np.linspace(0, 1, 50_000), np.ones(50_000)]
     x, y = charts.subsample_roc(fpr, tpr)
@@ -58,7 +58,7 @@ def test_spans_of_no_labels():
     assert framecharts.label_spans(None, 1) == []
 
 
-def test_one_abnormal_frame_in_a_million_is_seen():
+def test_one_abnormal_frame_in_a_million_is_visible():
     labels = np.zeros(1_000_000, np.int8)
     labels[654_321] = 1
     ((start, stop),) = framecharts.label_spans(labels, 1)
@@ -72,7 +72,7 @@ def test_models_are_solid_and_baselines_dashed():
 
 
 @pytest.mark.parametrize(("models", "baselines"), [(30, 6), (6, 30), (0, 36), (36, 0)])
-def test_thirty_six_scorers_have_each_a_look_of_their_own(models, baselines):
+def test_thirty_six_scorers_have_distinct_line_styles(models, baselines):
     made = charts.assign_line_styles(
         [f"m{number}" for number in range(models)], [f"b{number}" for number in range(baselines)]
     )
@@ -103,7 +103,7 @@ def test_charts_take_the_colours_of_the_page():
 
 
 @pytest.mark.parametrize("ending", ["svg", "png"])
-def test_files_for_the_documentation_are_the_same_each_time(tmp_path, ending):
+def test_saved_charts_are_byte_reproducible(tmp_path, ending):
     for name in ("one", "two"):
         with charts.styled_figure(300, 200) as figure:
             figure.add_subplot().plot([0, 1], [0, 1])

@@ -1,4 +1,4 @@
-"""The page: it loads nothing, escapes everything, says what was left out, and stands whatever is missing."""
+"""The report page: self-contained, fully escaped, explicit about omissions, and robust to missing data."""
 
 import base64
 import hashlib
@@ -45,7 +45,7 @@ def test_the_page_has_every_section(page: Page):
     ]  # fmt: skip
 
 
-def test_links_inside_the_page_lead_somewhere(page: Page):
+def test_internal_links_resolve(page: Page):
     ids = {attributes["id"] for _, attributes in page.tags if "id" in attributes}
     assert {link["href"][1:] for link in page.all("a")} <= ids
 
@@ -71,7 +71,7 @@ def test_a_policy_forbids_loading_and_other_scripts(html: str, page: Page):
     )
 
 
-def test_large_films_lie_beside_the_page(html: str):
+def test_large_previews_are_stored_next_to_the_page(html: str):
     page = Page(render_page(replace(sample(), files={})))
     assert {film["src"] for film in page.all("video")} == {"films/a.mp4"}
     assert "The previews are in the folder films next to this page; keep the two together." in page.text
@@ -96,7 +96,7 @@ def test_bidirectional_overrides_are_made_visible(html: str):
 
 @settings(max_examples=15)
 @given(st.text(alphabet=st.characters(), min_size=1))
-def test_any_text_in_any_place_is_escaped(text: str):
+def test_text_is_escaped_in_every_field(text: str):
     hostile = f"<b onload='x'>\"&{text}"
     data = ReportData(
         dataset=hostile,
@@ -128,7 +128,7 @@ def test_equal_data_give_equal_pages(data):
     assert render_page(data()) == render_page(data())
 
 
-def test_pictures_and_charts_are_described(page: Page):
+def test_images_and_charts_have_text_alternatives(page: Page):
     assert all(image["alt"] for image in page.all("img"))
     assert all(film["aria-label"] and film["poster"] for film in page.all("video"))
     assert all(field["aria-label"] for field in page.all("input") if field["type"] == "range")
@@ -140,23 +140,23 @@ def test_tables_have_captions_and_scopes(page: Page):
     assert all(head["scope"] in ("col", "row", "rowgroup") for head in page.all("th"))
 
 
-def test_headings_go_down_one_step_at_a_time(page: Page):
+def test_headings_skip_no_levels(page: Page):
     levels = [int(tag[1]) for tag, _ in page.tags if re.fullmatch(r"h\d", tag)]
     assert levels[0] == 1
     assert levels.count(1) == 1
     assert all(after <= before + 1 for before, after in pairwise(levels))
 
 
-def test_a_model_that_beats_the_baselines_says_by_how_much(page: Page):
+def test_margin_over_the_best_baseline_is_shown(page: Page):
     assert re.search(r"\+\d+\.\d\d points over widest box", page.text)
     assert "does not beat" not in page.text
 
 
-def test_a_model_below_a_baseline_has_shown_nothing():
+def test_model_below_a_baseline_is_flagged():
     assert "does not beat widest box" in Page(render_page(sample(model_beats=False))).text
 
 
-def test_a_published_protocol_tells_its_defect(page: Page):
+def test_published_protocol_states_its_defect(page: Page):
     assert "as published, with a known defect" in page.text
     assert "the filter runs across the borders of videos" in page.text
 
@@ -165,7 +165,7 @@ def test_an_undefined_auc_says_why(page: Page):
     assert "AUC undefined: only normal frames" in page.text
 
 
-def test_every_undefined_figure_has_a_footnote_that_says_why():
+def test_every_undefined_metric_has_a_footnote():
     data = with_persons()
     found = data.evaluation
     rows = [replace(row, metrics={**row.metrics, **figures(ap="only normal frames")}) for row in found.rows]
@@ -179,7 +179,7 @@ def test_every_undefined_figure_has_a_footnote_that_says_why():
     assert {link["href"][1:] for link in page.all("a")} <= ids
 
 
-def test_scores_without_labels_are_results():
+def test_scores_are_shown_without_labels():
     curves = {"net": np.sin(np.arange(200) / 20), "other": np.zeros(200)}
     found = {
         "net": [
@@ -206,7 +206,7 @@ def test_scores_without_labels_are_results():
     assert "abnormal (ground truth)" not in text
 
 
-def test_moments_are_told_in_words_where_there_are_any():
+def test_events_use_verbal_descriptions_if_available():
     moment = DescribedEvent(AnomalyEvent(150, 170, 157, 35.125), "too fast", amount="3.1 times the usual speed here")
     curves = {"unusual": np.linspace(0, 35.125, 200)}
     video = ReportVideo("clip", 200, "test", curves=curves, moments={"unusual": [moment]}, remarks=["the camera moves"])
@@ -224,19 +224,19 @@ def test_moments_are_told_in_words_where_there_are_any():
 
 
 @pytest.mark.parametrize(("limit", "said"), [(2.6, "5 alarms in 5 of 6 videos."), (99.0, "No alarms.")])
-def test_the_page_says_at_once_whether_there_are_alarms(limit, said):
+def test_page_states_the_number_of_alarms(limit, said):
     data = sample()
     page = Page(render_page(replace(data, thresholds={"lbrspr": replace(data.thresholds["lbrspr"], value=limit)})))
     assert said in page.text and "no false alarms in 12 min 00 s of held-out normal footage" in page.text
 
 
-def test_a_video_that_nobody_scored_has_its_picture_and_says_why():
+def test_unscored_video_has_a_preview_and_a_reason():
     video = ReportVideo("clip", 9, film=Preview("films/a.mp4", "films/a.jpg", 9, 16), trouble="no poses were found")
     page = Page(render_page(empty(videos=[video])))
     assert "no poses were found" in page.text and len(page.all("video")) == 1
 
 
-def test_what_a_model_of_persons_gives_is_told():
+def test_person_model_results_are_shown():
     page = Page(render_page(with_persons()))
     for text in (
         "The threshold is set on normal training data only",
@@ -251,7 +251,7 @@ def test_what_a_model_of_persons_gives_is_told():
     assert sum(chart.get("class") == "lanes" for chart in page.all("svg")) == 6
 
 
-def test_without_a_model_of_persons_nothing_is_said_of_them():
+def test_person_sections_are_omitted_without_a_person_model():
     page = Page(render_page(sample()))
     assert not re.search("Alarms at|window rule|per-person score|RBDC", page.text)
 
@@ -260,7 +260,7 @@ def test_without_a_model_of_persons_nothing_is_said_of_them():
     ("splits", "said"),
     [(["test"], "1 test video"), (["test"] * 3, "3 test videos"), (["", ""], "2 videos")],
 )
-def test_the_head_says_which_videos_it_counts(splits, said):
+def test_header_says_which_videos_it_counts(splits, said):
     videos = [ReportVideo(str(number), 1, split=split) for number, split in enumerate(splits)]
     assert re.search(rf"\s{said} ·", Page(render_page(empty(videos=videos))).text)
 
@@ -269,7 +269,7 @@ def test_failures_are_listed_with_their_reasons(page: Page):
     assert "no frame could be decoded: moov atom not found" in page.text
 
 
-def test_recipes_keys_and_software_are_there(page: Page):
+def test_recipes_keys_and_software_are_listed(page: Page):
     for text in ('"preset": "medium"', "a3" * 32, "c4" * 32, "2.13.0"):
         assert text in page.text
 
@@ -286,13 +286,13 @@ def test_a_run_of_features_only_says_so():
     assert "Features were extracted from 1 video; nothing was scored." in page.text
 
 
-def test_a_data_set_without_videos_is_a_page_too():
+def test_empty_dataset_has_a_page():
     page = Page(render_page(empty()))
     assert "This dataset has no test videos." in page.text
     assert page.all("svg") == []
 
 
-def test_where_every_video_failed_the_page_does_not_call_the_data_set_empty():
+def test_dataset_is_not_called_empty_if_all_videos_failed():
     page = Page(render_page(empty(failures=[VideoFailure("clip", "index", "it is a Git LFS pointer")])))
     assert "No test video could be used; see the failures below." in page.text
 
@@ -305,12 +305,12 @@ def test_a_run_that_reused_everything_says_so():
 @pytest.mark.parametrize(
     "scores", [[np.nan] * 5, [np.inf, 0, 1, -np.inf, np.nan], [2.0] * 5], ids=["nan", "inf", "flat"]
 )
-def test_odd_scores_still_draw(scores):
+def test_degenerate_scores_render(scores):
     render_page(empty(videos=[ReportVideo("v", 5, curves={"m": np.array(scores)})]))
 
 
 @pytest.mark.parametrize("frames", [0, 1, 2])
-def test_tiny_videos_still_draw(frames):
+def test_tiny_videos_render(frames):
     labels = np.ones(frames, np.int8)
     render_page(empty(videos=[ReportVideo("v", frames, labels=labels, curves={"m": np.zeros(frames)})]))
 
@@ -348,7 +348,7 @@ def test_labels_and_scores_must_fit_the_frames():
         ReportVideo("v", 4, labels=np.zeros(3, np.int8))
 
 
-def test_writing_replaces_the_old_page_whole(tmp_path):
+def test_writing_replaces_the_page_atomically(tmp_path):
     path = tmp_path / "deep" / "report.html"
     write_page(path, empty())
     write_page(path, sample())

@@ -1,4 +1,4 @@
-"""A run with a model of persons: what it says of them stands in the evaluation and on the page."""
+"""A run with a person model: its results in the evaluation and on the page."""
 
 import io
 import os
@@ -33,7 +33,7 @@ WISH: dict[str, Any] = {
 
 @dataclass(frozen=True)
 class Run:
-    """A finished run: its folder, its evaluation, what the page shows."""
+    """A finished run with its folder, evaluation and report data."""
 
     folder: Path
     result: Evaluation
@@ -47,7 +47,7 @@ def run(tmp_path_factory) -> Run:
 
 @pytest.fixture(scope="module")
 def empty(tmp_path_factory) -> Run:
-    """A model that scores nobody; tracks are those of boxes."""
+    """A run with box tracks and a model that scores no persons."""
     features = {**WISH["features"], "tracks": {"backend": "bytetrack", "of": "boxes"}}
     return run_in(tmp_path_factory.mktemp("empty"), {**WISH, "features": features, "models": [{"name": "empty"}]})
 
@@ -68,22 +68,22 @@ def run_in(folder: Path, wish: dict[str, Any]) -> Run:
     return Run(folder, result, data)
 
 
-def test_baselines_of_poses_stand_in_the_table(run):
+def test_pose_baselines_are_in_the_table(run):
     assert {row.system for row in run.result.rows} >= {"pace", "speed of the body's centre", "number of persons"}
 
 
-def test_a_model_that_is_the_baseline_scores_alike(run):
+def test_model_equal_to_a_baseline_has_the_same_metrics(run):
     figures = [run.result.row(name, "raw").metrics for name in ("pace", "speed of the body's centre")]
     assert figures[0] == figures[1]
 
 
-def test_the_models_own_threshold_is_judged(run):
+def test_model_threshold_is_evaluated(run):
     (alarms,) = run.result.alarms
     assert (alarms.system, alarms.threshold.quantile, alarms.threshold.value) == ("pace", 0.99, 2.5)
     assert 0 <= alarms.false_alarms.value < alarms.detections.value <= 1
 
 
-def test_scorers_of_objects_are_judged_by_place(run):
+def test_object_scorers_get_localisation_metrics(run):
     assert [(place.system, place.role) for place in run.result.places] == [
         ("pace", "model"),
         ("widest box", "baseline"),
@@ -101,7 +101,7 @@ def test_every_person_has_a_timeline(run):
         assert (np.diff(timeline.frames) > 0).all() and len(timeline.scores) == len(timeline.frames)
 
 
-def test_the_film_and_the_clip_show_the_highest_moment(run):
+def test_preview_and_clip_show_the_top_event(run):
     (video,) = run.data.videos
     highest = video.moments["pace"][0].moment
     assert video.film.start == pytest.approx(highest.peak / 25, abs=0.01)
@@ -113,7 +113,7 @@ def test_the_film_and_the_clip_show_the_highest_moment(run):
     assert len(shown) == round(25 * clip.seconds) and (shown[0].height, shown[0].width) == (clip.height, clip.width)
 
 
-def test_the_page_shows_all_of_it(run):
+def test_page_shows_all_person_results(run):
     html = render_page(run.data)
     for text in (
         "Alarms at the model’s own threshold",
@@ -128,20 +128,20 @@ def test_the_page_shows_all_of_it(run):
         assert text in html, text
 
 
-def test_a_video_in_which_nobody_is_scored_has_its_film_and_no_timeline(empty):
+def test_video_without_scored_persons_has_a_preview_and_no_timeline(empty):
     (video,) = empty.data.videos
     assert video.persons == [] and video.moments == {"empty": []}
     assert video.film is not None and "per-person score" not in render_page(empty.data)
 
 
-def test_tracks_of_boxes_leave_the_baseline_that_follows_bodies_out(empty):
+def test_box_tracks_exclude_the_body_speed_baseline(empty):
     systems = {row.system for row in empty.result.rows}
     assert "number of persons" in systems and "speed of the body's centre" not in systems
 
 
 @pytest.mark.parametrize("kind", ["overlay", "poses", "scores"])
 @pytest.mark.parametrize("which", ["run", "empty"])
-def test_view_draws_them(request, monkeypatch, tmp_path, which, kind):
+def test_view_draws_persons(request, monkeypatch, tmp_path, which, kind):
     run = request.getfixturevalue(which)
     monkeypatch.chdir(run.folder)
     video = run.folder / "work/datasets" / Plaza(None, Path(), clips=1, frames=40, size="160x120").folder

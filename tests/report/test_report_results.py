@@ -1,4 +1,4 @@
-"""What the figures say."""
+"""Result tables and the sentences that summarise them."""
 
 from dataclasses import replace
 
@@ -62,18 +62,18 @@ def test_verdict(results, verdict, beats):
     assert table.verdict(row) == (beats, verdict)
 
 
-def test_rows_stand_best_first_and_undefined_last():
+def test_rows_are_sorted_best_first_and_undefined_last():
     (table,) = protocol_tables(report(model(None, name="x"), baseline(0.5), model(0.9), baseline(0.7, name="flow")))
     assert [row.system for row in table.rows] == ["net", "flow", "width", "x"]
 
 
-def test_protocols_stand_in_their_declared_order():
+def test_protocols_keep_their_declared_order():
     protocols = tuple(ProtocolInfo(name, 1, "") for name in ("a", "without rows", "b"))
     data = ReportData("d", "c", "w", evaluation=Evaluation((model(0.5, "b"), model(0.5, "a")), protocols))
     assert [table.protocol.name for table in protocol_tables(data)] == ["a", "b"]
 
 
-def test_each_column_is_judged_by_its_own_best_baseline():
+def test_each_metric_is_compared_with_its_own_best_baseline():
     results = [
         model(0.9, ap=0.5, eer=0.2),
         baseline(0.8, ap=0.4, eer=0.1),
@@ -84,7 +84,7 @@ def test_each_column_is_judged_by_its_own_best_baseline():
     assert {key: name for key, name in found.items() if name} == {"ap": "mean flow", "eer": "width"}
 
 
-def test_some_metrics_have_a_column_only_where_they_are_known():
+def test_optional_metrics_have_a_column_only_if_present():
     always = [metric.key for metric in metric_columns(Evaluation((model(0.5),)))]
     assert always == ["micro_auc", "macro_auc", "ap", "eer"]
     assert [metric.key for metric in metric_columns(Evaluation((model(0.5, f1=0.4, auc_abnormal=0.6),)))] == [
@@ -92,12 +92,12 @@ def test_some_metrics_have_a_column_only_where_they_are_known():
     ]  # fmt: skip
 
 
-def test_false_alarm_rates_are_not_compared_with_what_never_alarms():
+def test_false_alarm_rates_are_not_compared_with_baselines():
     (table,) = protocol_tables(report(model(0.9, far=0.2, far_normal=0.1), baseline(0.5, far=0.0, far_normal=0.0)))
     assert not any(table.short_of(table.rows[0], metric) for metric in METRICS)
 
 
-def test_a_model_is_not_beaten_by_what_uses_the_test_labels_but_its_verdict_says_so():
+def test_oracles_are_mentioned_but_do_not_count_as_baselines():
     bounds = [
         ResultRow(name, "oracle", "frames", figures(micro_auc=value))
         for name, value in (("label", 0.85), ("label x middle", 0.95))
@@ -112,7 +112,7 @@ def test_a_model_is_not_beaten_by_what_uses_the_test_labels_but_its_verdict_says
         assert not any(table.short_of(model(value), metric) for metric in METRICS)
 
 
-def test_rows_with_classes_stand_models_first_under_the_first_protocol():
+def test_class_rows_use_the_first_protocol_and_list_models_first():
     found = {name: ClassAuc(1, MetricValue(0.6), MetricValue(0.8)) for name in ("Arson", "Fighting")}
     rows = [replace(row, classes=found) for row in (baseline(0.8), model(0.7), model(0.7, "other"))]
     assert [(row.system, row.protocol) for row in class_rows(report(*rows).evaluation)] == [
@@ -175,16 +175,16 @@ def test_headline(results, sentence):
         ([], ""),
     ],
 )
-def test_the_figure_of_the_first_model_in_one_line(rows, said):
+def test_auc_summary_describes_the_first_model(rows, said):
     assert format_auc_summary(replace(report(*rows), scorers=["net"])) == said
 
 
-def test_the_figure_says_that_features_are_untrained():
+def test_auc_summary_mentions_untrained_features():
     data = replace(report(model(0.9)), scorers=["net"], models=[ModelInfo("net", untrained=("clips",))])
     assert format_auc_summary(data) == "net on untrained clips has an AUC of 90.0 %"
 
 
-def test_models_stand_before_baselines_where_places_are_judged():
+def test_localisation_table_lists_models_before_baselines():
     places = (
         LocalisationResult("width", "baseline", figures(rbdc=0.9, pixel_auc=0.4, pixel_eer=0.2)),
         LocalisationResult("low", "model", figures(rbdc=0.1, pixel_auc=0.5, pixel_eer=None)),
@@ -211,12 +211,12 @@ def test_models_stand_before_baselines_where_places_are_judged():
     ],
     ids=["three models", "one model", "no model", "no figures"],
 )
-def test_the_first_model_leads_the_curves_then_come_the_best_others(rows, names, shown):
+def test_curves_show_the_first_model_then_the_best_others(rows, names, shown):
     infos = [ModelInfo(row.system) for row in rows[:names]]
     assert curves_to_show(report(*rows).evaluation, infos) == shown
 
 
-def test_the_short_table_has_all_models_and_the_three_best_baselines():
+def test_summary_table_has_all_models_and_the_three_best_baselines():
     others = [baseline(value, name=str(value)) for value in (0.8, 0.2, 0.7, 0.3, 0.6)]
     found = summary_table(report(*others, model(0.1), model(0.9, "later"), model(0.65, name="other")))
     assert [row.system for row in found.rows] == ["0.8", "0.7", "other", "0.6", "net"]

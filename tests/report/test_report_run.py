@@ -1,4 +1,4 @@
-"""The report of a run: every video that can be read is on the page, and a second report makes no film again."""
+"""The report of a run: every readable video is on the page, and a second report reuses the previews."""
 
 import os
 from collections.abc import Iterator
@@ -49,18 +49,18 @@ def page(lab: Lab) -> str:
     return (lab.folder / "work/report.html").read_text(encoding="utf-8")
 
 
-def test_a_video_that_was_not_scored_has_a_film_and_the_reason(lab):
+def test_unscored_video_has_a_preview_and_a_reason(lab):
     html = page(lab)
     assert html.count('<figure class="card"') == 3 and html.count('aria-label="Video test/') == 3
     assert '<p class="bad">too dark to see any motion</p>' in html
     assert "1 video could not be fully processed" in html
 
 
-def test_frames_are_counted_where_there_is_no_clock(lab):
+def test_frame_numbers_are_shown_without_timestamps(lab):
     assert "test/images</bdi>, frames " in page(lab)
 
 
-def test_a_second_report_decodes_nothing_and_keeps_only_its_films(lab, monkeypatch):
+def test_second_report_decodes_nothing_and_removes_unused_previews(lab, monkeypatch):
     folder = lab.folder / "work/films"
     there = sorted(folder.iterdir())
     (folder / f"{'0' * 32}.mp4").touch()
@@ -70,14 +70,14 @@ def test_a_second_report_decodes_nothing_and_keeps_only_its_films(lab, monkeypat
     assert sorted(folder.iterdir()) == there
 
 
-def test_when_enough_is_filmed_the_other_videos_have_their_first_frame(lab, monkeypatch):
+def test_videos_beyond_the_preview_budget_show_their_first_frame(lab, monkeypatch):
     monkeypatch.setattr(previews, "MAX_PREVIEW_SECONDS", 0.1)
     write_report(Job(lab.plan(), "report", "report", 1))
     assert page(lab).count('alt="Video test/') == 2
 
 
 @pytest.mark.parametrize("error", [SourceError("cannot create a preview"), ZeroDivisionError("our mistake")])
-def test_an_odd_video_loses_its_film_and_not_the_page(lab, error, monkeypatch, caplog):
+def test_preview_failure_does_not_fail_the_page(lab, error, monkeypatch, caplog):
     whole = previews.make_previews
 
     def failing(footage, *words):
@@ -91,7 +91,7 @@ def test_an_odd_video_loses_its_film_and_not_the_page(lab, error, monkeypatch, c
     assert "test/images has no preview in the report: " in caplog.text and str(error) in caplog.text
 
 
-def test_where_scores_are_measured_only_what_stands_out_is_shown(monkeypatch):
+def test_calibrated_scores_show_only_outstanding_events(monkeypatch):
     found = [
         DescribedEvent(AnomalyEvent(0, 9, 5, score), box=box)
         for score, box in ((8, BOX), (5, BOX), (3, BOX), (2, None))
@@ -104,7 +104,7 @@ def test_where_scores_are_measured_only_what_stands_out_is_shown(monkeypatch):
 
 
 @pytest.mark.parametrize(("seconds", "fps"), [(20, OVERVIEW_FPS), (7200, MAX_OVERVIEW_FRAMES / 7200)])
-def test_the_film_of_a_video_has_few_frames_but_many_in_its_moments(seconds, fps):
+def test_overview_samples_events_more_densely(seconds, fps):
     times = np.arange(25 * seconds) / 25
     moment = AnomalyEvent(200, 300, 251, 1.0)
     numbers = overview_frames(times, [moment])
@@ -113,6 +113,6 @@ def test_the_film_of_a_video_has_few_frames_but_many_in_its_moments(seconds, fps
     assert (~inside).sum() == pytest.approx((seconds - 4) * fps, rel=0.05)
 
 
-def test_the_clip_of_a_long_moment_shows_its_peak():
+def test_clip_of_a_long_event_shows_its_peak():
     assert event_frames(AnomalyEvent(50, 60, 55, 1.0), 25, 500) == range(25, 86)
     assert event_frames(AnomalyEvent(0, 499, 300, 1.0), 25, 500) == range(200, 401)

@@ -1,4 +1,4 @@
-"""Models that differ by their seed alone are told as one."""
+"""Models that differ only in their seed are reported as one family."""
 
 import pytest
 
@@ -40,27 +40,27 @@ def test_a_family_has_the_means_of_its_members_and_their_spread():
 
 
 @pytest.mark.parametrize("name, stem", [("AR-Net", "AR-Net"), ("sound, seed", "sound"), ("I3D_Seed", "I3D"), ("", "0")])
-def test_a_family_is_called_as_its_members_but_for_the_seed(name, stem):
+def test_family_name_omits_the_seed(name, stem):
     members = [model(f"{name} {seed}".strip(), 0.5, "a") for seed in range(2)]
     assert families(members)[0].name == stem
 
 
-def test_a_family_whose_members_have_names_of_their_own_is_called_as_the_first():
+def test_family_of_unrelated_names_takes_the_first():
     assert families([model("first", 0.5, "a"), model("second", 0.6, "a")])[0].name == "first"
 
 
-def test_models_of_other_recipes_are_not_one():
+def test_models_with_different_recipes_are_not_grouped():
     found = families([*trained(0.6, 0.7), model("AR-Net short", 0.9, "b"), model("imported", 0.9)])
     assert [len(family.members) for family in found] == [2, 1, 1]
 
 
-def test_a_figure_that_one_member_lacks_has_no_mean():
+def test_metric_missing_from_one_member_has_no_mean():
     members = [model("net 0", 0.6, "a", ap=0.5), model("net 1", 0.7, "a", ap="only normal frames")]
     (family,) = families(members)
     assert family.mean.metrics["ap"].reason == "only normal frames" and "ap" not in family.spreads
 
 
-def test_the_table_over_seeds_has_a_row_for_each_family_of_several_and_judges_its_mean():
+def test_seed_table_compares_the_mean_of_each_family():
     (table,) = seed_tables(
         report(WIDTH, *trained(0.58, 0.66), *trained(0.5, 0.52, name="RTFM", family="b"), model("x", 1))
     )
@@ -73,19 +73,19 @@ def test_the_table_over_seeds_has_a_row_for_each_family_of_several_and_judges_it
     ]
 
 
-def test_the_headline_tells_the_mean_over_seeds_and_not_the_best_of_them():
+def test_headline_reports_the_mean_and_not_the_best_seed():
     said = format_headline(report(WIDTH, *trained(0.58, 0.60, 0.68), model("other", 0.61)))
     assert said.startswith(
         "AR-Net, the best of 2 models, has a micro AUC of 62.00 % (mean of 3 seeds, 58.00 to 68.00) under the protocol"
     )
 
 
-def test_a_best_seed_above_the_baseline_is_no_win():
+def test_one_seed_above_the_baseline_does_not_beat_it():
     data = report(WIDTH, *trained(0.5, 0.65))
     assert no_model_beats_baseline(data) and "does not beat width" in format_headline(data)
 
 
-def test_without_several_seeds_the_page_has_no_such_table():
+def test_seed_table_needs_several_seeds():
     assert "Mean over seeds" not in render_page(report(WIDTH, model("net", 0.7)))
     page = render_page(report(WIDTH, *trained(0.58, 0.66)))
     assert "Mean over seeds" in page and "AR-Net, 2 seeds" in page and '62.00<span class="spread">± 5.66</span>' in page

@@ -1,4 +1,4 @@
-"""The plain summary, and numbers as people read them."""
+"""The plain-text summary and number formatting."""
 
 import doctest
 from dataclasses import replace
@@ -48,18 +48,18 @@ def test_one_feature_needs_no_total():
     assert "total" not in summary.format_summary("t", WORK[:1], [])
 
 
-def test_names_cannot_steer_the_terminal():
+def test_control_characters_in_names_are_escaped():
     said = summary.format_summary(
         "\x1b[2J", [WorkStats("f\x07", 1, 0, 0, 1.0, 1)], [VideoFailure("\x1b]0;x", "f", "\r\n")]
     )
     assert not set(said) & {"\x1b", "\x07", "\r"}
 
 
-def test_it_can_be_written_whatever_the_names():
+def test_undecodable_names_are_escaped():
     assert "caf\\udce9" in summary.format_summary("caf\udce9", WORK, [])
 
 
-def test_it_starts_with_where_to_look():
+def test_summary_starts_with_the_top_events():
     found = DescribedEvent(AnomalyEvent(73, 85, 75, 2.9), "too fast", (0, 0, 9, 9), 75)
     video = ReportVideo("new", 100, times=np.arange(100) / 10, moments={"attributes": [found]})
     threshold = AlarmThreshold(0.99, 1.8, 1.0, 2.0)
@@ -69,7 +69,7 @@ def test_it_starts_with_where_to_look():
     assert summary.format_summary("t", WORK, [], moments=[said]).startswith(f"t\n\nMost unusual events:\n  {said}\n\n")
 
 
-def test_what_is_told_in_words_needs_no_score():
+def test_verbal_description_replaces_the_score():
     found = DescribedEvent(
         AnomalyEvent(73, 85, 75, 35.1), "too fast", amount="too fast: 3.1 times", rarity="none has as much"
     )
@@ -88,7 +88,7 @@ def test_a_remark_on_many_videos_is_one_line():
     assert summary.describe_remarks(data) == said
 
 
-def test_it_names_one_moment_of_each_video():
+def test_one_event_is_listed_per_video():
     def video(name, *scores):
         found = [
             DescribedEvent(AnomalyEvent(5 * row, 5 * row + 4, 5 * row, score), "") for row, score in enumerate(scores)

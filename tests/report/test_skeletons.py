@@ -25,18 +25,18 @@ LEFT_ANKLE, LEFT_KNEE = 15, 13
 
 
 def large():
-    """Somebody in the large picture."""
+    """Return the keypoints of a person scaled to the large image."""
     keypoints = walkers(1).keypoints.copy()
     keypoints[..., :2] *= 4
     return keypoints
 
 
 def reddened(picture):
-    """Where a picture of red skeletons is red."""
+    """Return the mask of red pixels."""
     return (picture[..., 0] > 200) & (picture[..., 1:] < 60).all(axis=2)
 
 
-def test_bones_run_between_joints_that_are_there():
+def test_bones_connect_visible_joints():
     (body,) = large()
     picture = reddened(draw_people(LARGE, body[None], [(255, 0, 0)]))
     for joint in ((body[LEFT_KNEE] + body[LEFT_ANKLE]) / 2, body[LEFT_ANKLE]):
@@ -58,29 +58,29 @@ def test_joints_that_are_missing_or_weak_are_left_out(joint):
 
 
 @pytest.mark.parametrize(("limit", "shown"), [(0.0, 16), (0.5, 9), (1.1, 0)])
-def test_the_limit_of_joint_scores_can_be_chosen(limit, shown):
+def test_joint_score_threshold_is_configurable(limit, shown):
     keypoints = walkers(1).keypoints.copy()
     keypoints[0, :, 2] = np.arange(17) / 16  # the first joint is missing
     assert visible_keypoints(keypoints, limit).sum() == shown
 
 
-def test_the_frame_itself_is_left_alone():
+def test_input_frame_is_not_modified():
     draw_ids(GROUND, walkers(3))
     assert (GROUND == 90).all()
 
 
-def test_nobody_leaves_the_picture_as_it_is():
+def test_frame_without_people_is_unchanged():
     np.testing.assert_array_equal(draw_ids(GROUND, walkers(0)), GROUND)
 
 
-def test_a_person_keeps_the_colour_whoever_else_is_there():
+def test_colour_depends_only_on_the_track_id():
     assert id_colour(3) == ID_COLOURS[3] == id_colour(3 + len(ID_COLOURS))
     assert id_colour(-1) == GREY
     both, alone = draw_ids(GROUND, walkers(2)), draw_ids(GROUND, walkers(1))
     np.testing.assert_array_equal(both[:, :80], alone[:, :80])
 
 
-def test_tags_stand_beside_the_head_of_those_who_have_an_id():
+def test_tracked_people_are_labelled_next_to_the_head():
     found = walkers(2)
     named = draw_ids(GROUND, found)
     colours = [id_colour(person) for person in found.ids.tolist()]
@@ -92,7 +92,7 @@ def test_tags_stand_beside_the_head_of_those_who_have_an_id():
 
 
 @pytest.mark.parametrize(("hidden", "beside"), [((), (58, 38)), ((0, 1, 2, 3, 4), (64, 55))], ids=["head", "no head"])
-def test_without_a_head_the_tag_stands_beside_the_highest_joint(hidden, beside):
+def test_label_falls_back_to_the_highest_joint(hidden, beside):
     (body,) = walkers(1).keypoints
     shown = np.array([joint not in hidden for joint in range(17)])
     assert label_position(body, shown) == beside
@@ -116,22 +116,22 @@ def test_colours_of_scores_rise_evenly_in_lightness():
         (np.nan, GREY),
     ],
 )
-def test_scores_take_their_place_on_the_scale(score, colour):
+def test_scores_map_to_the_colour_scale(score, colour):
     assert score_colour(score, 0, 8) == colour
 
 
-def test_on_a_scale_of_one_score_all_are_the_highest():
+def test_zero_width_scale_uses_the_highest_colour():
     assert score_colour_indices(np.array([2.0, np.nan]), 2, 2).tolist() == [len(HEAT_COLOURS) - 1, -1]
 
 
-def test_the_highest_score_lies_on_top_and_is_written():
+def test_highest_score_is_drawn_on_top():
     keypoints = np.repeat(walkers(1).keypoints, 2, axis=0)
     found = make_people(np.zeros(2), np.arange(2), keypoints)
     place = tuple(np.rint(keypoints[0, LEFT_ANKLE, 1::-1]).astype(int))
     assert draw_scores(GROUND, found, np.array([8.0, 1.0]), 0, 8)[place].tolist() == list(HEAT_COLOURS[-1])
 
 
-def test_on_a_narrow_scale_scores_are_written_so_that_persons_are_told_apart(monkeypatch):
+def test_narrow_scale_gets_enough_decimals(monkeypatch):
     written = []
     monkeypatch.setattr("features.report.text.draw_label", lambda picture, text, *rest: written.append(text))
     keypoints = np.repeat(walkers(1).keypoints, 2, axis=0)
@@ -140,7 +140,7 @@ def test_on_a_narrow_scale_scores_are_written_so_that_persons_are_told_apart(mon
     assert written == ["12.987", "13.013"]
 
 
-def test_in_a_crowd_only_the_highest_scores_are_written():
+def test_only_the_highest_scores_are_labelled_in_a_crowd():
     count = MAX_LABELS + 3
     keypoints = np.repeat(walkers(1).keypoints, count, axis=0)
     keypoints[..., 0] += 35 * np.arange(count)[:, None]
@@ -151,7 +151,7 @@ def test_in_a_crowd_only_the_highest_scores_are_written():
     assert not written[: 35 * 2].any() and written[35 * 4 :].any()
 
 
-def test_the_scale_stands_in_a_corner_where_there_is_room():
+def test_colour_bar_is_drawn_in_a_corner_if_it_fits():
     picture = draw_colour_bar(GROUND, 0, 8)
     changed = np.argwhere((picture != GROUND).any(axis=2))
     assert changed.min(axis=0)[0] > 150 and changed.min(axis=0)[1] > 200
@@ -166,7 +166,7 @@ def test_the_people_of_one_frame():
     assert [people_at(found, frame).ids.tolist() for frame in range(4)] == [[5], [], [6, 7], []]
 
 
-def test_lines_and_letters_grow_with_the_picture():
+def test_lines_and_text_scale_with_the_image():
     pens = [Pen.of(np.zeros((side, 2 * side, 3), np.uint8)) for side in (180, 480, 720, 1080, 4000)]
     for name in ("line", "dot", "edge", "font"):
         sizes = [getattr(pen, name) for pen in pens]
@@ -175,12 +175,12 @@ def test_lines_and_letters_grow_with_the_picture():
 
 
 @pytest.mark.parametrize("at", [(-20, -20), (400, 400), (100, 50)])
-def test_a_plate_stays_inside_the_picture(at):
+def test_label_stays_inside_the_image(at):
     picture = GROUND.copy()
     draw_label(picture, "12", at, (255, 0, 0), Pen.of(picture))
     assert (picture == (255, 0, 0)).all(axis=2).sum() > 20
 
 
 @pytest.mark.parametrize(("colour", "letters"), [((240, 228, 66), BLACK), ((106, 0, 168), WHITE), ((0, 0, 0), WHITE)])
-def test_letters_are_dark_on_light_and_light_on_dark(colour, letters):
+def test_text_colour_contrasts_with_the_background(colour, letters):
     assert contrast_colour(colour) == letters

@@ -1,4 +1,4 @@
-"""Pictures of features."""
+"""Visualisations of boxes, flow and cubes, and writing clips."""
 
 import colorsys
 
@@ -33,17 +33,17 @@ def test_boxes_are_drawn_in_the_colour_of_their_origin(frame, origin, colour):
     assert picture[20, 10].tolist() == picture[50, 40].tolist() == list(colour)
 
 
-def test_the_frame_itself_is_left_alone(frame):
+def test_input_frame_is_not_modified(frame):
     draw_boxes(frame, np.array([[10, 20, 40, 50]]))
     assert (frame == 90).all()
 
 
-def test_no_boxes_leave_the_picture_as_it_is(frame):
+def test_frame_without_boxes_is_unchanged(frame):
     np.testing.assert_array_equal(draw_boxes(frame, np.empty((0, 7))), frame)
 
 
 @pytest.mark.parametrize("top", [30, 0], ids=["above the box", "inside at the upper edge"])
-def test_labels_stand_beside_their_box_and_inside_the_picture(frame, top):
+def test_labels_are_next_to_their_box_and_inside_the_image(frame, top):
     box = np.array([[5, top, 50, top + 20]])
     written = (draw_boxes(frame, box, ["0.9"]) != draw_boxes(frame, box)).any(axis=2)
     rows = np.nonzero(written)[0]
@@ -59,14 +59,14 @@ def test_hue_is_direction(vector, hue):
     assert (found * 360, saturation, value) == (pytest.approx(hue, abs=1), 1, 1)
 
 
-def test_rest_is_white_and_missing_flow_is_grey():
+def test_zero_flow_is_white_and_missing_flow_is_grey():
     flow = np.zeros((1, 2, 2), np.float32)
     flow[0, 1] = np.nan
     assert flow_to_rgb(flow, 1.0).tolist() == [[[255] * 3, [128] * 3]]
 
 
 @pytest.mark.parametrize(("value", "limit"), [(3.0, 3.0), (0.01, 0.5), (np.nan, 0.5)])
-def test_the_scale_is_the_99th_percentile_but_never_noise(value, limit):
+def test_flow_limit_is_the_99th_percentile_with_a_noise_floor(value, limit):
     assert flow_limit(np.array([[[value, 0]]])) == pytest.approx(limit)
 
 
@@ -77,7 +77,7 @@ def test_the_legend_shows_all_directions_and_its_rim():
     assert legend[31, 31].min() > 240 and (legend[64:] < 128).any()
 
 
-def test_small_pictures_have_no_room_for_a_legend(frame):
+def test_small_images_get_no_legend(frame):
     assert add_flow_legend(frame, 1.0) is frame
     large = np.zeros((240, 360, 3), np.uint8)
     assert (add_flow_legend(large, 1.0)[-60:, -48:] != 0).any()
@@ -93,7 +93,7 @@ def test_a_contact_sheet_shows_every_patch_in_order():
     assert (sheet[72:, 56:] == 255).all()
 
 
-def test_flow_stands_below_its_cube_on_one_scale():
+def test_flow_is_drawn_below_its_cube_on_one_scale():
     cubes = np.zeros((2, 3, 8, 8, 3), np.uint8)
     flow = np.zeros((2, 3, 2, 8, 8), np.float32)
     flow[0, :, 0], flow[1, :, 0] = 4, 2
@@ -103,12 +103,12 @@ def test_flow_stands_below_its_cube_on_one_scale():
 
 
 @pytest.mark.parametrize("caption", ["", "frame 12"])
-def test_captions_stand_above_their_strip(caption):
+def test_captions_are_above_their_strip(caption):
     sheet = contact_sheet(np.zeros((1, 3, 8, 8, 3), np.uint8), captions=[caption], columns=1)
     assert (sheet[:14] < 128).any() == bool(caption)
 
 
-def test_a_sheet_of_no_cubes_is_white_paper():
+def test_empty_contact_sheet_is_white():
     assert (contact_sheet(np.zeros((0, 5, 32, 32, 3), np.uint8)) == 255).all()
 
 
@@ -161,7 +161,7 @@ def test_frames_of_any_shape_and_rate_make_a_clip(tmp_path, suffix, height, widt
     assert [path.name for path in tmp_path.iterdir()] == [f"clip{suffix}"]
 
 
-def test_a_gif_that_stands_still_for_too_long_is_refused(tmp_path):
+def test_overlong_gif_frame_is_rejected(tmp_path):
     with pytest.raises(ConfigError, match=r"frame cannot last longer than 655 seconds; use \.mp4"):
         write_clip(tmp_path / "clip.gif", np.zeros((3, 2, 2, 3), np.uint8), 1 / 300)
 
@@ -170,7 +170,7 @@ def test_a_gif_that_stands_still_for_too_long_is_refused(tmp_path):
     ("name", "frames", "message"),
     [("clip.avi", 1, "the file name must end in one of .mp4, .gif, .png"), ("clip.mp4", 0, "has no frames")],
 )
-def test_what_cannot_be_written_is_said(tmp_path, name, frames, message):
+def test_invalid_output_is_rejected(tmp_path, name, frames, message):
     with pytest.raises(ConfigError, match=message):
         write_clip(tmp_path / name, iter(moving(frames)), 10)
     assert not list(tmp_path.iterdir())
