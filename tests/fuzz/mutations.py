@@ -1,4 +1,4 @@
-"""How a valid file is spoiled: bytes, numbers, nesting, length; inside archives, too."""
+"""Mutations that corrupt a valid file: bytes, numbers, nesting and length, also inside archives."""
 
 import io
 import random
@@ -27,65 +27,65 @@ HEADS = (b"\x93NUMPY\x01\x00", b"PK\x03\x04", b"\x89HDF\r\n\x1a\n", b"\x80\x04",
 
 
 def flip(rng: random.Random, data: bytes) -> bytes:
-    """Some bits turned over; half of the time near the beginning, where headers are."""
-    found = bytearray(data)
-    reach = min(len(found), 256) if rng.random() < 0.5 else len(found)
+    """Flip some bits; half of the time near the start, where headers are."""
+    buffer = bytearray(data)
+    reach = min(len(buffer), 256) if rng.random() < 0.5 else len(buffer)
     for _ in range(rng.choice((1, 1, 2, 8))):
-        found[rng.randrange(reach)] ^= 1 << rng.randrange(8)
-    return bytes(found)
+        buffer[rng.randrange(reach)] ^= 1 << rng.randrange(8)
+    return bytes(buffer)
 
 
 def truncate(rng: random.Random, data: bytes) -> bytes:
-    """Cut short."""
+    """Cut the data short."""
     return data[: rng.randrange(len(data))]
 
 
 def remove(rng: random.Random, data: bytes) -> bytes:
-    """A stretch left out."""
+    """Delete a span."""
     first, after = _span(rng, data)
     return data[:first] + data[after:]
 
 
 def insert(rng: random.Random, data: bytes) -> bytes:
-    """Strange bytes put in, or written over what is there."""
-    place, strange = rng.randrange(len(data)), rng.choice(BYTES)
-    return data[:place] + strange + data[place + rng.choice((0, len(strange))) :]
+    """Insert unusual bytes, or overwrite existing ones with them."""
+    offset, junk = rng.randrange(len(data)), rng.choice(BYTES)
+    return data[:offset] + junk + data[offset + rng.choice((0, len(junk))) :]
 
 
 def repeat(rng: random.Random, data: bytes) -> bytes:
-    """A stretch that comes many times."""
+    """Repeat a span."""
     first, after = _span(rng, data)
     return data[:after] + data[first:after] * rng.choice((1, 2, 50)) + data[after:]
 
 
 def swap(rng: random.Random, data: bytes) -> bytes:
-    """Two stretches in each other's place."""
+    """Swap two spans."""
     a, b, c, d = sorted(rng.randrange(len(data) + 1) for _ in range(4))
     return data[:a] + data[c:d] + data[b:c] + data[a:b] + data[d:]
 
 
 def number(rng: random.Random, data: bytes) -> bytes:
-    """A decimal number replaced by one that is huge, negative, or none."""
-    found = list(re.finditer(rb"-?\d+(\.\d+)?", data))
-    if not found:
+    """Replace a decimal number with a huge, negative or non-numeric value."""
+    matches = list(re.finditer(rb"-?\d+(\.\d+)?", data))
+    if not matches:
         return flip(rng, data)
-    match = rng.choice(found)
+    match = rng.choice(matches)
     return data[: match.start()] + rng.choice(NUMBERS) + data[match.end() :]
 
 
 def nest(rng: random.Random, data: bytes) -> bytes:
-    """Brackets upon brackets."""
-    place = rng.randrange(len(data))
-    return data[:place] + rng.choice(NESTS) * rng.choice((3, 1_000, 100_000)) + data[place:]
+    """Insert deeply nested brackets."""
+    offset = rng.randrange(len(data))
+    return data[:offset] + rng.choice(NESTS) * rng.choice((3, 1_000, 100_000)) + data[offset:]
 
 
 def head(rng: random.Random, data: bytes) -> bytes:
-    """The beginning of another kind of file."""
+    """Prepend the signature of another file format."""
     return rng.choice(HEADS) + data[rng.choice((0, 8)) :]
 
 
 def recode(rng: random.Random, data: bytes) -> bytes:
-    """Text as PowerShell writes it, with a BOM; or nothing at all."""
+    """Re-encode as UTF-16 like PowerShell, add a BOM, or empty the file."""
     return rng.choice((data.decode("latin-1").encode("utf-16"), b"\xef\xbb\xbf" + data, b"", b"\n"))
 
 
@@ -93,7 +93,7 @@ PLAIN: tuple[Mutation, ...] = (flip, flip, truncate, remove, insert, repeat, swa
 
 
 def mutated(rng: random.Random, data: bytes) -> bytes:
-    """A file with one to three things wrong; of an archive half of the time inside a member, with a right checksum."""
+    """Apply one to three mutations. For archives, half of the time mutate one member and keep checksums valid."""
     if data[:4] == b"PK\x03\x04" and rng.random() < 0.5:
         return _inside(rng, data)
     for _ in range(rng.choice((1, 1, 2, 3))):
@@ -106,11 +106,11 @@ def _inside(rng: random.Random, data: bytes) -> bytes:
         members = {entry.filename: old.read(entry) for entry in old.infolist()}
     chosen = rng.choice(sorted(name for name, content in members.items() if content))
     members[chosen] = rng.choice(PLAIN)(rng, members[chosen])
-    made = io.BytesIO()
-    with zipfile.ZipFile(made, "w") as new:
+    buffer = io.BytesIO()
+    with zipfile.ZipFile(buffer, "w") as new:
         for name, content in members.items():
             new.writestr(name, content)
-    return made.getvalue()
+    return buffer.getvalue()
 
 
 def _span(rng: random.Random, data: bytes) -> tuple[int, int]:

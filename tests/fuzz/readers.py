@@ -1,7 +1,7 @@
-"""Every reader of files that others made, with a small valid sample.
+"""Every reader of untrusted files, each with a small valid sample.
 
-Formats of poses and of clips come from the registry and write their samples themselves. A data set needs a line in
-`DATASETS`, any other reader one in `OTHERS`.
+Pose and clip formats come from the registry and write their own samples. A dataset needs an entry in `DATASETS`, and
+any other reader one in `OTHERS`.
 """
 
 import json
@@ -50,13 +50,13 @@ from tests.support.torchscript_files import write_program
 from tests.video.numbered import write_video
 
 PED2 = (240, 360)
-# Masks that are looked at of a video: how many there are is held against its frames before.
+# Maximum number of masks read per video. In a run, their count is first checked against the frame count.
 FRAMES = 1000
 
 
 @dataclass(frozen=True)
 class Reader:
-    """How a sample is written below a folder, and how everything in it is read."""
+    """Functions that write a sample into a folder and read all of it."""
 
     make: Callable[[Path], Any]
     read: Callable[[Path], Any]
@@ -64,14 +64,14 @@ class Reader:
 
 @dataclass(frozen=True)
 class Tree:
-    """A small data set: what lies below its root, and the options it is read with."""
+    """A small dataset: a function that writes its files, and the options to read it with."""
 
     make: Callable[[Path], Any]
     options: Mapping[str, Any] = field(default_factory=dict)
 
 
 def readers() -> dict[str, Reader]:
-    """All of them by name."""
+    """Return all readers by name."""
     poses = {
         f"poses/{name}": Reader(partial(_write_poses, name), partial(_read_poses, name)) for name in names("format")
     }
@@ -88,8 +88,8 @@ def readers() -> dict[str, Reader]:
 
 
 def _write_poses(name: str, root: Path) -> None:
-    made = pose_format(name)
-    made.write(crowd(boxes=True), root / made.file_name("clip"))
+    file_format = pose_format(name)
+    file_format.write(crowd(boxes=True), root / file_format.file_name("clip"))
 
 
 def _read_poses(name: str, root: Path) -> None:
@@ -104,8 +104,8 @@ def _write_clips(name: str, root: Path) -> None:
 
 def _read_clips(name: str, root: Path) -> None:
     paths = sorted(path for path in root.rglob("*") if not path.is_dir())
-    found = clip_format(name)
-    for video in found.videos(paths[0]) if found.holds_many else ["clip"]:
+    file_format = clip_format(name)
+    for video in file_format.videos(paths[0]) if file_format.holds_many else ["clip"]:
         _exhaust(detect_clips(paths).load(paths, video).blocks())
 
 
@@ -120,8 +120,8 @@ def _read_dataset(name: str, options: Mapping[str, Any], root: Path) -> None:
     dataset.labels_digest(listed)
 
 
-def _exhaust(found: Any) -> None:
-    for _ in found:
+def _exhaust(items: Any) -> None:
+    for _ in items:
         pass
 
 
@@ -238,8 +238,8 @@ def _ucf_text(root: Path) -> None:
 
 
 def _ucf_json(root: Path) -> None:
-    told = [{"name": "Arrest001_x264", "intervals": [[5, 10]], "frames": 60}]
-    (root / "test_annotation.json").write_text(json.dumps(told))
+    entries = [{"name": "Arrest001_x264", "intervals": [[5, 10]], "frames": 60}]
+    (root / "test_annotation.json").write_text(json.dumps(entries))
     weak_layouts.features(root / "clips", {"Arrest001_x264": 3})
 
 
@@ -274,7 +274,7 @@ def _msad(root: Path) -> None:
     weak_layouts.features(root / "clips", {"Assault_1": 2, "MSAD_normal_park1": 1, "Fire_2": 2})
 
 
-# Data set -> small trees in the forms in which it is published. Plaza makes its own files.
+# Dataset -> small samples of its official layouts. Plaza generates its own files.
 DATASETS: dict[str, tuple[Tree, ...]] = {
     "ucsd": (Tree(_images), Tree(_script), Tree(_cells), Tree(_packed)),
     "avenue": (Tree(_volumes), Tree(_sparse)),
@@ -327,7 +327,7 @@ def _weights(path: Path) -> Weights:
 
 
 def _network(name: str, make: Callable[[Path], Any], read: Callable[[Path], Any]) -> Reader:
-    """A file that is found as the weights of a config are."""
+    """Return a reader for a file that is looked up like a config's weights."""
     return _file(name, make, lambda path: read(weights_path(_weights(path))))
 
 
@@ -354,13 +354,13 @@ HUB: dict[str, dict[str, Any]] = {
 
 
 def _hub(root: Path) -> None:
-    for name, stated in HUB.items():
-        (root / name).write_text(json.dumps(stated))
+    for name, content in HUB.items():
+        (root / name).write_text(json.dumps(content))
     (root / "model.safetensors").write_text("never opened")
 
 
 def _read_hub(root: Path) -> None:
-    """What planning reads of a model of Hugging Face's hub."""
+    """Read what planning reads from a Hugging Face model."""
     recipe = find("clips", "transformers").configured({"model": str(root)}, Context("plaza", (), RECIPES))
     read_class_names(recipe.model)
 

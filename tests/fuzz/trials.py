@@ -1,6 +1,6 @@
-"""Mutated files, one after the other, in a process of their own: `python -m tests.fuzz.trials FIRST AFTER`.
+"""Runs fuzz trials one by one in a subprocess: `python -m tests.fuzz.trials FIRST AFTER`.
 
-Each trial has its number as seed. What came of it is a line of JSON; a process that is silent for long has hung.
+A trial's number is its seed. Each result is one line of JSON. A process that stays silent for too long counts as hung.
 """
 
 import json
@@ -23,20 +23,20 @@ from typing import Any
 from features.utils.timeout import ProcessTimeout
 
 SILENCE, START = 60.0, 300.0
-MOST_SECONDS, MOST_MEMORY = 10, 2 << 30
-# Share of files that are replaced by a pipe, or by a link to a device.
+MAX_SECONDS, MAX_MEMORY = 10, 2 << 30
+# Fraction of files that are replaced by a pipe or a symlink to a device.
 ENDLESS = 0.02
 PROJECT = Path(__file__).parents[2]
 
 
 @dataclass(frozen=True)
 class Trial:
-    """What a reader made of a mutated file.
+    """The result of reading one mutated file.
 
     outcome  `read`, `refused`, `trace`, `hang` or `crash`
-    said     the message, or the trace
-    seconds  of processor time
-    memory   bytes at most
+    said     error message or traceback
+    seconds  CPU seconds
+    memory   peak memory in bytes
     """
 
     number: int
@@ -48,58 +48,62 @@ class Trial:
 
 
 def trials(first: int, after: int) -> Iterator[Trial]:
-    """The trials of some seeds; a process that hangs or dies is replaced."""
+    """Yield the trials for a range of seeds, restarting the subprocess if it hangs or dies."""
     while first < after:
         command = [sys.executable, "-m", "tests.fuzz.trials", str(first), str(after)]
         with subprocess.Popen(
             command, cwd=PROJECT, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, bufsize=0
         ) as process:
-            begun = ""
-            while line := _line(process, SILENCE if begun else START):
-                found = json.loads(line)
-                if "outcome" in found:
-                    first = found["number"] + 1
-                    yield Trial(**found)
+            started = ""
+            while line := _line(process, SILENCE if started else START):
+                record = json.loads(line)
+                if "outcome" in record:
+                    first = record["number"] + 1
+                    yield Trial(**record)
                 else:
-                    begun = found["begun"]
+                    started = record["begun"]
             hung = process.poll() is None and first < after
             process.kill()
         if first < after:
-            yield Trial(first, begun, "hang" if hung else "crash", f"status {process.returncode}")
+            yield Trial(first, started, "hang" if hung else "crash", f"status {process.returncode}")
             first += 1
 
 
 def _line(process: "subprocess.Popen[bytes]", seconds: float) -> bytes:
     assert process.stdout
-    patience = ProcessTimeout(process.pid, seconds)
-    while not select.select([process.stdout], [], [], patience.left)[0]:
-        if not patience.left:
+    timeout = ProcessTimeout(process.pid, seconds)
+    while not select.select([process.stdout], [], [], timeout.left)[0]:
+        if not timeout.left:
             return b""
     return process.stdout.readline()
 
 
 def main(first: int, after: int) -> None:
-    """Do the trials."""
+    """Run the trials."""
     from tests.fuzz.readers import readers
 
     logging.disable()
     warnings.simplefilter("ignore")
-    answers = sys.stdout
+    results = sys.stdout
     sys.stdout = sys.stderr
-    known = readers()
+    all_readers = readers()
     samples: dict[str, dict[Path, bytes]] = {}
     with tempfile.TemporaryDirectory() as folder:
         for number in range(first, after):
-            name = sorted(known)[number % len(known)]
+            name = sorted(all_readers)[number % len(all_readers)]
             root = Path(folder) / name / "root"
             if name not in samples:
-                samples[name] = _sample(known[name], root)
-            print(json.dumps({"begun": name}), file=answers, flush=True)
-            print(json.dumps(asdict(_trial(number, name, known[name], root, samples[name]))), file=answers, flush=True)
+                samples[name] = _sample(all_readers[name], root)
+            print(json.dumps({"begun": name}), file=results, flush=True)
+            print(
+                json.dumps(asdict(_trial(number, name, all_readers[name], root, samples[name]))),
+                file=results,
+                flush=True,
+            )
 
 
 def _sample(reader: Any, root: Path) -> dict[Path, bytes]:
-    """The files of a valid sample, which can be read."""
+    """Write a valid sample, check that it can be read, and return its files."""
     root.mkdir(parents=True)
     reader.make(root)
     reader.read(root)
@@ -122,24 +126,24 @@ def _trial(number: int, name: str, reader: Any, root: Path, sample: dict[Path, b
     Path("/proc/self/clear_refs").write_text("5")
     try:
         reader.read(root)
-        outcome, said = "read", ""
+        outcome, message = "read", ""
     except FeaturesError as error:
-        outcome, said = "refused", str(error)
+        outcome, message = "refused", str(error)
     except Exception:
-        outcome, said = "trace", traceback.format_exc()
+        outcome, message = "trace", traceback.format_exc()
     seconds, memory = time.process_time() - start, _peak()
     path.unlink()
     path.write_bytes(sample[path])
-    return Trial(number, name, outcome, said, seconds, memory)
+    return Trial(number, name, outcome, message, seconds, memory)
 
 
 def _peak() -> int:
-    """Most bytes in memory since the last look."""
+    """Return the peak resident bytes since the counter was last reset."""
     status = Path("/proc/self/status").read_text()
     return 1024 * int(status.split("VmHWM:")[1].split()[0])
 
 
 if __name__ == "__main__":
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
-    resource.setrlimit(resource.RLIMIT_DATA, (2 * MOST_MEMORY, 2 * MOST_MEMORY))
+    resource.setrlimit(resource.RLIMIT_DATA, (2 * MAX_MEMORY, 2 * MAX_MEMORY))
     main(int(sys.argv[1]), int(sys.argv[2]))

@@ -1,4 +1,4 @@
-"""Credentials reach the server, and nothing else: no message, traceback, log or file. All servers are on loopback."""
+"""Credentials reach only the server, never a message, traceback, log or file. All servers are on loopback."""
 
 import socket
 import traceback
@@ -112,14 +112,14 @@ def test_a_long_wait_is_logged_without_the_login(
     assert "https://***@store.example/format is busy" in caplog.text
 
 
-def test_a_server_cannot_ask_for_variables_by_naming_a_file(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_variables_in_file_names_are_not_expanded(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("TOKEN", "SECRET")
     for url in ("https://host/roots/${TOKEN}.json", "https://host/x://${TOKEN}@y"):
         assert expand_login(url) == url
 
 
 @pytest.mark.parametrize("words", [["run"], ["score"], ["audit"], ["ls", "--store"], ["ls", "a", "b"], []])
-def test_a_url_in_the_wrong_place(
+def test_misplaced_url_argument_is_redacted(
     words: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -132,7 +132,7 @@ def test_a_url_in_the_wrong_place(
 
 def test_a_public_bucket_without_a_login(monkeypatch: pytest.MonkeyPatch) -> None:
     class NoCredentialsError(Exception):
-        """As botocore raises it."""
+        """A mock of botocore's exception."""
 
     class Bucket:
         def cat_file(self, path: str) -> Any:

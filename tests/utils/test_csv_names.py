@@ -1,4 +1,4 @@
-"""Video names stay text in the CSV files that are written, and come back exactly."""
+"""Video names stay text in written CSV files and round-trip exactly."""
 
 import csv
 import json
@@ -23,10 +23,10 @@ def test_only_names_that_would_not_stay_text_are_changed() -> None:
     assert [escape_name(name) for name in ESCAPED] == [f"'{name}" for name in ESCAPED]
     assert [escape_name(name) for name in ORDINARY] == ORDINARY
     assert [escape_name(name) for name in ("\t=1", " =1", "\r=1")] == ["'\t=1", "' =1", "'\r=1"]
-    assert unescape_name("'tis") == "'tis"  # in a table that somebody else wrote
+    assert unescape_name("'tis") == "'tis"  # from a table written by another program
 
 
-def test_our_reader_and_pandas_get_the_names_back(tmp_path: Path) -> None:
+def test_names_round_trip_through_read_sheet_and_pandas(tmp_path: Path) -> None:
     pandas = pytest.importorskip("pandas", reason="needs pandas")
     names = [*ESCAPED, *ORDINARY, 'a "b"', "a\nb"]
     path = tmp_path / "videos.csv"
@@ -35,7 +35,7 @@ def test_our_reader_and_pandas_get_the_names_back(tmp_path: Path) -> None:
     assert pandas.read_csv(path, dtype={"video": str})["video"].str.removeprefix("'").tolist() == names
 
 
-def test_a_published_set(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_names_are_escaped_in_a_published_set(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     lab = Lab(tmp_path)
     names = ["007", "=1+1", "@SUM(1,2)", "NA", "plain"]

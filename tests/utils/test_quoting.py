@@ -1,4 +1,4 @@
-"""Names that hold anything: a shell, Python, YAML, Markdown and a spreadsheet get them back as they were."""
+"""Arbitrary names survive quoting for a shell, Python, YAML, Markdown and spreadsheets."""
 
 import ast
 import csv
@@ -32,7 +32,7 @@ NAMES = [
 ]
 
 
-def test_a_shell_gets_every_name_back(tmp_path: Path) -> None:
+def test_names_round_trip_through_a_shell(tmp_path: Path) -> None:
     line = f"printf '%s\\0' {' '.join(map(quote_shell, NAMES))}"
     assert line.isprintable()
     done = subprocess.run(["bash", "-c", line], capture_output=True, check=True, cwd=tmp_path)
@@ -41,11 +41,11 @@ def test_a_shell_gets_every_name_back(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_python_gets_every_name_back(name: str) -> None:
+def test_names_round_trip_through_python(name: str) -> None:
     assert ast.literal_eval(quote_python(name)) == name and quote_python(name).isprintable()
 
 
-def test_a_name_is_no_option_of_a_command() -> None:
+def test_name_is_not_parsed_as_an_option() -> None:
     assert shell_command("features pull", "set", "-x", "y") == "features pull set -- -x y"
 
 
@@ -54,11 +54,11 @@ def test_markdown_shows_a_name_as_it_is() -> None:
     assert code_block("```\nb").splitlines() == ["````", "```", "b", "````"]
 
 
-def test_a_card_can_be_copied_whatever_the_names_are() -> None:
-    place, dataset, video = "My $(touch ran) set", "My Videos", 'a "b"'
+def test_card_examples_quote_arbitrary_names() -> None:
+    location, dataset, video = "My $(touch ran) set", "My Videos", 'a "b"'
     about = PublicationMetadata("A: <b>", licence="Custom: ask me", cite="```\n$(touch ran)\n```")
     text = render_card(
-        place,
+        location,
         1,
         {"flow": FeatureSummary(1, 1, {}, ["zarr"], "flow")},
         {"dataset": dataset, "video": video, "kind": "flow"},
@@ -69,13 +69,13 @@ def test_a_card_can_be_copied_whatever_the_names_are() -> None:
     _, head, body = text.split("---\n", 2)
     assert yaml.safe_load(head)["license_name"] == "custom-ask-me"
     code = ast.parse(re.findall(r"```python\n(.*?)```", body, re.DOTALL)[0])
-    said = [node.value for node in ast.walk(code) if isinstance(node, ast.Constant)]
-    assert {place, dataset, video, "flow"} <= {*said}
+    literals = [node.value for node in ast.walk(code) if isinstance(node, ast.Constant)]
+    assert {location, dataset, video, "flow"} <= {*literals}
     commands = [shlex.split(line) for line in body.splitlines() if line.startswith("features pull")]
-    assert commands == [["features", "pull", place, dataset]] * 2
+    assert commands == [["features", "pull", location, dataset]] * 2
 
 
-def test_the_notes_in_a_config_stay_notes(tmp_path: Path) -> None:
+def test_config_comments_cannot_inject_keys(tmp_path: Path) -> None:
     file = tmp_path / "a\nstore: theirs" / "config.yaml"
     write_config(file, {"root": "mine"})
     assert yaml.safe_load(file.read_text(encoding="utf-8")) == {"root": "mine"}
@@ -88,7 +88,7 @@ def test_a_list_for_a_trainer_holds_paths_with_commas(tmp_path: Path) -> None:
     assert pd.read_csv(tmp_path / "mine_test.csv").to_numpy().tolist() == [["a, b.npy", "Normal"]]
 
 
-def test_a_heading_is_no_formula_and_numbers_stay_numbers(tmp_path: Path) -> None:
+def test_formulas_are_escaped_and_numbers_are_not(tmp_path: Path) -> None:
     columns = {"frame": np.arange(2), "=1+1": np.array([-1.5, np.nan]), "say": np.array(["@cmd", "-3"])}
     path = write_table(tmp_path / "a", columns, "csv")
     with path.open(encoding="utf-8", newline="") as file:

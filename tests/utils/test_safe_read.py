@@ -1,4 +1,4 @@
-"""Whatever goes wrong with a file of others is one short line."""
+"""Any error while reading an untrusted file becomes one short line."""
 
 import os
 from pathlib import Path
@@ -11,9 +11,9 @@ from features.utils.safe_read import reading
 
 
 def test_a_long_message_keeps_its_beginning_and_its_end() -> None:
-    said = str(FeaturesError(f"a.json: person {'9' * 100_000}\nis no number; get it again"))
-    assert said.startswith("a.json: person 999") and said.endswith("is no number; get it again")
-    assert len(said) <= LONGEST and "\n" not in said
+    message = str(FeaturesError(f"a.json: person {'9' * 100_000}\nis no number; get it again"))
+    assert message.startswith("a.json: person 999") and message.endswith("is no number; get it again")
+    assert len(message) <= LONGEST and "\n" not in message
 
 
 @pytest.mark.parametrize(
@@ -41,12 +41,12 @@ def test_a_long_message_keeps_its_beginning_and_its_end() -> None:
 def test_every_error_becomes_a_line_that_names_the_file(
     error: Exception, raises: type[FeaturesError], raised: type[FeaturesError], message: str
 ) -> None:
-    with pytest.raises(raised, match=f"^{message}") as refusal, reading(Path("a"), "list", raises):
+    with pytest.raises(raised, match=f"^{message}") as caught, reading(Path("a"), "list", raises):
         raise error
-    assert type(refusal.value) is raised
+    assert type(caught.value) is raised
 
 
-def test_a_pipe_that_the_shell_made_is_read() -> None:
+def test_shell_pipe_is_read() -> None:
     out, into = os.pipe()
     os.write(into, b"a/1.npy 30\n")
     os.close(into)

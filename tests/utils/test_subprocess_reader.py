@@ -1,4 +1,4 @@
-"""A parser that crashes, hangs or takes all memory harms nobody else."""
+"""A parser that crashes, hangs or exhausts memory does not affect the caller."""
 
 import os
 import signal
@@ -12,7 +12,7 @@ from features.utils import subprocess_reader
 from features.utils.subprocess_reader import read_in_subprocess
 
 
-def honest(path: Path, times: int) -> str:
+def read_repeated(path: Path, times: int) -> str:
     return path.read_text() * times
 
 
@@ -25,18 +25,18 @@ def hang(path: Path) -> None:
         pass
 
 
-def eat(path: Path) -> bytes:
+def exhaust_memory(path: Path) -> bytes:
     return bytes(subprocess_reader.BASE_MEMORY + 1)
 
 
-def sink(path: Path) -> list:
-    found: list = []
+def nest_deeply(path: Path) -> list:
+    nested: list = []
     for _ in range(100_000):
-        found = [found]
-    return found
+        nested = [nested]
+    return nested
 
 
-def refuse(path: Path) -> None:
+def reject(path: Path) -> None:
     raise SourceError(f"{path.name} is refused")
 
 
@@ -46,10 +46,10 @@ def file(tmp_path: Path) -> Path:
     return tmp_path / "file"
 
 
-def test_the_answer_comes_back_from_one_process_for_many_files(file: Path) -> None:
-    assert read_in_subprocess(honest, file, 2) == "abab"
+def test_one_subprocess_is_reused_for_many_files(file: Path) -> None:
+    assert read_in_subprocess(read_repeated, file, 2) == "abab"
     before = {child.pid for child in psutil.Process().children()}
-    assert read_in_subprocess(honest, file, 3) == "ababab"
+    assert read_in_subprocess(read_repeated, file, 3) == "ababab"
     assert {child.pid for child in psutil.Process().children()} == before
 
 
@@ -58,26 +58,26 @@ def test_the_answer_comes_back_from_one_process_for_many_files(file: Path) -> No
     [
         (crash, r"file crashes the parser \(SIGSEGV\)"),
         (hang, "file takes too long to parse"),
-        (eat, "^$"),
-        (sink, "RecursionError"),
+        (exhaust_memory, "^$"),
+        (nest_deeply, "RecursionError"),
     ],
 )
-def test_whatever_happens_is_a_reason_and_the_next_file_is_read(
+def test_failure_is_reported_and_next_file_is_read(
     read: object, reason: str, file: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(subprocess_reader, "BASE_CPU_SECONDS", 1)
     with pytest.raises((Transient, MemoryError, ValueError), match=reason):
         read_in_subprocess(read, file)
-    assert read_in_subprocess(honest, file, 1) == "ab"
+    assert read_in_subprocess(read_repeated, file, 1) == "ab"
 
 
-def test_a_refusal_comes_as_it_was_said(file: Path) -> None:
+def test_source_error_is_propagated_unchanged(file: Path) -> None:
     with pytest.raises(SourceError, match="file is refused"):
-        read_in_subprocess(refuse, file)
+        read_in_subprocess(reject, file)
 
 
-def test_a_process_that_keeps_much_memory_is_ended(file: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_subprocess_holding_too_much_memory_is_stopped(file: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(subprocess_reader, "MAX_IDLE_MEMORY", 0)
     before = len(psutil.Process().children())
-    assert read_in_subprocess(honest, file, 1) == "ab"
+    assert read_in_subprocess(read_repeated, file, 1) == "ab"
     assert len(psutil.Process().children()) <= before

@@ -1,4 +1,4 @@
-"""Small files that stand for huge tables or deep configs are rejected in one line."""
+"""Small files that expand to huge tables or deeply nested configs are rejected in one line."""
 
 import json
 import zipfile
@@ -36,7 +36,7 @@ def write_xlsx(path: Path, cells: Mapping[str, str]) -> Path:
 
 
 def write_ods(path: Path, rows: int, columns: int) -> Path:
-    """One cell, repeated so many times."""
+    """Write one cell that is repeated over `rows` and `columns`."""
     cell = f'<table:table-cell table:number-columns-repeated="{columns}" office:value-type="float" office:value="1"/>'
     row = f'<table:table-row table:number-rows-repeated="{rows}">{cell}</table:table-row>'
     with zipfile.ZipFile(path, "w") as file:

@@ -1,4 +1,4 @@
-"""Tables as spreadsheets, databases, R, pandas and people save them: all of them are one table."""
+"""Tables saved by spreadsheets, databases, R, pandas or by hand all parse to the same rows."""
 
 import sys
 import unicodedata
@@ -16,16 +16,16 @@ ROWS = [("é 1", 0, 0.25), ("é 1", 1, 0.5), ("b", 0, 1e-05)]
 PLAIN = "video,frame,score\né 1,0,0.25\né 1,1,0.5\nb,0,1e-05\n"
 
 
-def saved(folder: Path, text: str, encoding: str = "utf-8", name: str = "s.csv") -> Path:
+def write_file(folder: Path, text: str, encoding: str = "utf-8", name: str = "s.csv") -> Path:
     (folder / name).write_bytes(text.encode(encoding))
     return folder / name
 
 
 def values(sheet: Sheet, *kinds: ColumnKind) -> list[tuple[object, ...]]:
-    """The rows by the columns that were found."""
-    places = [sheet.column(kind) for kind in kinds]
-    assert None not in places
-    columns = [sheet.texts(places[0]), *(sheet.numbers(place).tolist() for place in places[1:])]
+    """Return the rows, restricted to the columns of the given kinds."""
+    indices = [sheet.column(kind) for kind in kinds]
+    assert None not in indices
+    columns = [sheet.texts(indices[0]), *(sheet.numbers(index).tolist() for index in indices[1:])]
     return list(zip(*columns, strict=True))
 
 
@@ -62,12 +62,12 @@ DIALECTS = {
 
 @pytest.mark.parametrize("text", DIALECTS.values(), ids=DIALECTS)
 def test_one_table_in_all_dialects(tmp_path: Path, text: str) -> None:
-    assert values(read_sheet(saved(tmp_path, text), VIDEO, SCORE), VIDEO, FRAME, SCORE) == ROWS
+    assert values(read_sheet(write_file(tmp_path, text), VIDEO, SCORE), VIDEO, FRAME, SCORE) == ROWS
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-le", "cp1252"])
 def test_one_table_in_all_encodings(tmp_path: Path, encoding: str) -> None:
-    assert values(read_sheet(saved(tmp_path, PLAIN, encoding), VIDEO, SCORE), VIDEO, FRAME, SCORE) == ROWS
+    assert values(read_sheet(write_file(tmp_path, PLAIN, encoding), VIDEO, SCORE), VIDEO, FRAME, SCORE) == ROWS
 
 
 WORKBOOKS = GOLDEN_DIR / "cases/tables"
@@ -79,16 +79,16 @@ def test_one_table_in_workbooks(tmp_path: Path, name: str) -> None:
     sheet = read_sheet(WORKBOOKS / name, VIDEO, SCORE)
     assert values(sheet, VIDEO, FRAME, SCORE) == ROWS and sheet.where(0).endswith("line 4")
     with pytest.raises(DatasetError, match=r"m\.xlsx is not a valid table, or is damaged .*; save it as CSV"):
-        read_sheet(saved(tmp_path, "PK", name="m.xlsx"), VIDEO)
+        read_sheet(write_file(tmp_path, "PK", name="m.xlsx"), VIDEO)
 
 
-def test_a_workbook_with_two_tables_is_refused() -> None:
+def test_workbook_with_two_tables_is_rejected() -> None:
     pytest.importorskip("python_calamine", reason="workbooks need python-calamine")
     with pytest.raises(DatasetError, match="expected one sheet with a table, found 'Notes' and 'Scores'"):
         read_sheet(WORKBOOKS / "scores.xlsx", SPLIT)
 
 
-def test_without_the_package_a_workbook_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_workbooks_require_calamine(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "python_calamine", None)
     with pytest.raises(
         DatasetError, match=r"scores\.xlsx: workbooks need python-calamine; install it, or save the file as CSV"
@@ -107,12 +107,12 @@ def test_without_the_package_a_workbook_is_refused(monkeypatch: pytest.MonkeyPat
         (SPLIT, "split set subset partition"),
     ],
 )
-def test_the_usual_names_of_columns(kind: ColumnKind, names: str) -> None:
+def test_common_column_names_are_recognized(kind: ColumnKind, names: str) -> None:
     assert [name for name in names.split() if not kind.fits(name)] == []
 
 
 @pytest.mark.parametrize("name", ["", "video_1", "framework", "fps", "seconds", "train", "01_0014"])
-def test_other_names_are_of_no_kind(name: str) -> None:
+def test_other_column_names_are_not_recognized(name: str) -> None:
     assert not (VIDEO | FRAME | FRAMES | SCORE | LABEL | SPLIT).fits(name)
 
 
@@ -126,22 +126,22 @@ def test_other_names_are_of_no_kind(name: str) -> None:
         ("name,train\nvideo,test\n", [["name", "train"], ["video", "test"]]),
     ],
 )
-def test_a_list_without_a_head(tmp_path: Path, text: str, rows: Sequence[Sequence[str]]) -> None:
-    sheet = read_sheet(saved(tmp_path, text), VIDEO, SPLIT)
+def test_list_without_a_header(tmp_path: Path, text: str, rows: Sequence[Sequence[str]]) -> None:
+    sheet = read_sheet(write_file(tmp_path, text), VIDEO, SPLIT)
     assert not sheet.head and sheet.rows == rows
     assert sheet.where(1) == f"{tmp_path / 's.csv'} line {3 if text.startswith('sep') else 2}"
 
 
-def test_names_with_spaces_are_no_columns(tmp_path: Path) -> None:
-    """`clip` is the name of a column, too."""
-    sheet = read_sheet(saved(tmp_path, "clip 1\nclip 2\n"), VIDEO)
+def test_names_with_spaces_are_not_split_into_columns(tmp_path: Path) -> None:
+    """`clip` is also a recognized column name."""
+    sheet = read_sheet(write_file(tmp_path, "clip 1\nclip 2\n"), VIDEO)
     assert not sheet.head and sheet.rows == [["clip 1"], ["clip 2"]]
-    sheet = read_sheet(saved(tmp_path, "video name\nclip 1\nclip 2\n"), VIDEO)
+    sheet = read_sheet(write_file(tmp_path, "video name\nclip 1\nclip 2\n"), VIDEO)
     assert sheet.head == ["video name"] and sheet.rows == [["clip 1"], ["clip 2"]]
 
 
 def test_a_missing_number_is_nan(tmp_path: Path) -> None:
-    sheet = read_sheet(saved(tmp_path, "video,score\na,\na,NA\na,#N/A\na,nan\na,TRUE\na\n"), VIDEO)
+    sheet = read_sheet(write_file(tmp_path, "video,score\na,\na,NA\na,#N/A\na,nan\na,TRUE\na\n"), VIDEO)
     np.testing.assert_array_equal(sheet.numbers(1), [np.nan] * 4 + [1, np.nan])
 
 
@@ -169,14 +169,14 @@ def test_a_missing_number_is_nan(tmp_path: Path) -> None:
         ("video,frame_no,frame_id,score\na,0,7,1\n", "both 'frame_no' and 'frame_id' could be the 'frame' column"),
     ],
 )
-def test_what_could_be_read_wrongly_is_refused(tmp_path: Path, text: str, says: str) -> None:
+def test_ambiguous_or_invalid_cells_are_rejected(tmp_path: Path, text: str, says: str) -> None:
     with pytest.raises(DatasetError, match=says.replace("(", r"\(")):
-        sheet = read_sheet(saved(tmp_path, text), VIDEO, SCORE)
+        sheet = read_sheet(write_file(tmp_path, text), VIDEO, SCORE)
         sheet.whole(sheet.column(FRAME) or 0)
         sheet.numbers(sheet.column(SCORE) or 0)
 
 
-def test_bytes_are_no_table(tmp_path: Path) -> None:
+def test_binary_file_is_rejected(tmp_path: Path) -> None:
     (tmp_path / "s.csv").write_bytes(b"\x93NUMPY\x01\x00v\x00")
     with pytest.raises(
         DatasetError, match=r"s\.csv is not a valid table, or is damaged \(it is not text\); save it as CSV"

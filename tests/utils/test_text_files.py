@@ -1,4 +1,4 @@
-"""Text files as editors, spreadsheets and shells save them, and JSON that says a thing twice."""
+"""Decoding text as editors, spreadsheets and shells save it, and strict JSON parsing."""
 
 import pytest
 
@@ -13,17 +13,17 @@ def test_a_text_is_the_same_in_every_encoding(encoding: str, end: str) -> None:
     assert decode_text(TEXT.replace("\n", end).encode(encoding)) == TEXT
 
 
-def test_bytes_of_an_array_are_no_text() -> None:
+def test_binary_data_is_rejected() -> None:
     with pytest.raises(ValueError, match="it is not text"):
         decode_text(b"\x93NUMPY\x01\x00v\x00{'descr': '<f4'}")
 
 
 @pytest.mark.parametrize("text, reason", [('{"a": 1, "a": 2}', "'a' appears twice"), ('{"a": NaN}', "contains NaN")])
-def test_json_that_would_lose_something_is_refused(text: str, reason: str) -> None:
+def test_duplicate_keys_and_nan_are_rejected(text: str, reason: str) -> None:
     with pytest.raises(ValueError, match=reason):
         parse_json(text)
 
 
-def test_nan_may_stand_for_a_score_that_is_missing() -> None:
+def test_nan_is_allowed_for_missing_scores() -> None:
     first, second = parse_json("[NaN, 0.5]", nan=True)
     assert first != first and second == 0.5

@@ -1,4 +1,4 @@
-"""Another process has its time to work in, however busy the machine is."""
+"""A process timeout excludes the time that the process waits for a CPU."""
 
 import os
 import subprocess
@@ -12,7 +12,7 @@ from features.utils import timeout
 from features.utils.timeout import ProcessTimeout
 
 
-def test_time_without_a_processor_does_not_count(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_run_queue_time_does_not_count(monkeypatch: pytest.MonkeyPatch) -> None:
     now = {"time": 100.0, "queued": 3.0}
     monkeypatch.setattr(timeout.time, "monotonic", lambda: now["time"])
     monkeypatch.setattr(ProcessTimeout, "_run_queue_seconds", lambda self: now["queued"])
@@ -22,8 +22,8 @@ def test_time_without_a_processor_does_not_count(monkeypatch: pytest.MonkeyPatch
         assert wait.left == left
 
 
-def test_the_system_tells_how_long_a_process_gets_none() -> None:
-    """Two processes share one processor: about half of the time, each waits for the other."""
+def test_run_queue_time_is_read_from_the_system() -> None:
+    """Two processes share one CPU, so each waits about half of the time."""
     if not Path("/proc/self/schedstat").exists():
         pytest.skip("this system does not tell how long processes wait for a processor")
     endless = f"import os; os.sched_setaffinity(0, {{{min(os.sched_getaffinity(0))}}})\nwhile True: pass"

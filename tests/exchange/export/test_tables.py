@@ -1,4 +1,4 @@
-"""Features and scores of a video as files that pandas, MATLAB and NumPy open."""
+"""Exporting a video's features and scores as files that pandas, MATLAB and NumPy can open."""
 
 import sys
 from collections.abc import Iterator, Mapping
@@ -30,7 +30,7 @@ VIDEO = "videos/test/läufer"
 
 @pytest.fixture(scope="module")
 def computed(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
-    """The folder of a project with all of these features, and the scores of a model."""
+    """A project folder with all of these features and one model's scores."""
     lab = Lab(tmp_path_factory.mktemp("tables")).film()
     with pytest.MonkeyPatch.context() as patch:
         patch.chdir(lab.folder)
@@ -64,12 +64,12 @@ def test_every_feature_becomes_a_table_or_an_array_or_both(
     kind: str, files: dict[str, tuple[int, ...]], features: Run, tmp_path: Path
 ) -> None:
     code, out, _ = features("export", kind, VIDEO, "--out", tmp_path)
-    found = {
+    loaded = {
         path.name: np.load(path).shape if path.suffix == ".npy" else pd.read_csv(path).shape
         for path in tmp_path.iterdir()
     }
-    assert (code, found) == (0, {f"läufer_{name}": shape for name, shape in files.items()})
-    assert {Path(line.partition(": ")[0]).name for line in out.splitlines()} == set(found)
+    assert (code, loaded) == (0, {f"läufer_{name}": shape for name, shape in files.items()})
+    assert {Path(line.partition(": ")[0]).name for line in out.splitlines()} == set(loaded)
 
 
 def test_names_are_printed_as_ls_prints_them(features: Run, tmp_path: Path) -> None:
@@ -79,11 +79,11 @@ def test_names_are_printed_as_ls_prints_them(features: Run, tmp_path: Path) -> N
 
 def test_flow_is_in_pixels_with_x_and_y_last(features: Run, library: Library, tmp_path: Path) -> None:
     features("export", "flow", VIDEO, "--out", tmp_path)
-    found = np.load(tmp_path / "läufer_flow.npy")
+    loaded = np.load(tmp_path / "läufer_flow.npy")
     with library.read("videos", "test/läufer", "flow") as artifact:
-        np.testing.assert_array_equal(found, np.moveaxis(artifact["flow"][:], 1, -1))
-    assert found.dtype == np.float32
-    assert 2 < np.median(found[5][np.abs(found[5]).max(axis=-1) > 1][:, 0]) < 8, "the square moves by 6 pixels"
+        np.testing.assert_array_equal(loaded, np.moveaxis(artifact["flow"][:], 1, -1))
+    assert loaded.dtype == np.float32
+    assert 2 < np.median(loaded[5][np.abs(loaded[5]).max(axis=-1) > 1][:, 0]) < 8, "the square moves by 6 pixels"
 
 
 @pytest.mark.parametrize("block", [1, 64 << 20], ids=["frame by frame", "at once"])
@@ -96,29 +96,29 @@ def test_large_arrays_are_written_in_blocks(
         np.testing.assert_array_equal(np.load(tmp_path / "läufer_cubes.npy"), artifact["cubes"][:])
 
 
-def test_tracks_have_the_boxes_that_they_follow(features: Run, library: Library, tmp_path: Path) -> None:
+def test_tracks_include_their_boxes(features: Run, library: Library, tmp_path: Path) -> None:
     features("export", "tracks", VIDEO, "--out", tmp_path)
-    found = pd.read_csv(tmp_path / "läufer_tracks.csv")
+    loaded = pd.read_csv(tmp_path / "läufer_tracks.csv")
     with (
         library.read("videos", "test/läufer", "boxes") as boxes,
         library.read("videos", "test/läufer", "tracks") as ids,
     ):
         table = boxes.table("boxes")
-        np.testing.assert_allclose(found[["x1", "y1", "x2", "y2"]], table.values[:, :4])
-        assert found["frame"].tolist() == table.frame_numbers().tolist()
-        assert found["id"].tolist() == ids["ids"][:].tolist()
+        np.testing.assert_allclose(loaded[["x1", "y1", "x2", "y2"]], table.values[:, :4])
+        assert loaded["frame"].tolist() == table.frame_numbers().tolist()
+        assert loaded["id"].tolist() == ids["ids"][:].tolist()
 
 
-def test_scores_stand_beside_times_and_labels(features: Run, computed: Path, tmp_path: Path) -> None:
+def test_scores_are_exported_with_times_and_labels(features: Run, computed: Path, tmp_path: Path) -> None:
     features("export", "scores", VIDEO, "--out", tmp_path)
-    found = pd.read_csv(tmp_path / "läufer_scores.csv")
-    assert list(found) == ["frame", "seconds", "label", "attributes"]
-    np.testing.assert_allclose(found["seconds"], np.arange(14) / 25)
-    assert (found["label"] == -1).all(), "nobody labelled this video"
-    assert found["attributes"].notna().all() and found["attributes"].nunique() > 1
+    loaded = pd.read_csv(tmp_path / "läufer_scores.csv")
+    assert list(loaded) == ["frame", "seconds", "label", "attributes"]
+    np.testing.assert_allclose(loaded["seconds"], np.arange(14) / 25)
+    assert (loaded["label"] == -1).all(), "nobody labelled this video"
+    assert loaded["attributes"].notna().all() and loaded["attributes"].nunique() > 1
 
 
-def test_videos_without_the_feature_are_named(features: Run, tmp_path: Path) -> None:
+def test_videos_without_the_feature_are_reported(features: Run, tmp_path: Path) -> None:
     code, out, _ = features("export", "scores", "videos/train", "--out", tmp_path)
     assert code == 1
     assert "not exported\n  no model has scored videos/train/walk 0; " in out
@@ -126,24 +126,22 @@ def test_videos_without_the_feature_are_named(features: Run, tmp_path: Path) -> 
     assert (code, "no kind 'poses' in videos" in out, list(tmp_path.iterdir())) == (1, True, [])
 
 
-def test_an_export_that_is_stopped_leaves_no_file(
-    features: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_interrupted_export_leaves_no_file(features: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(contents, "BLOCK_BYTES", 1)
     rows = artifacts.StoredFrames.rows
 
-    def stopped(frames: artifacts.StoredFrames, start: int, stop: int) -> np.ndarray:
+    def interrupting_rows(frames: artifacts.StoredFrames, start: int, stop: int) -> np.ndarray:
         if start == 5:
             raise KeyboardInterrupt
         return rows(frames, start, stop)
 
-    monkeypatch.setattr(artifacts.StoredFrames, "rows", stopped)
+    monkeypatch.setattr(artifacts.StoredFrames, "rows", interrupting_rows)
     assert features("export", "frames", VIDEO, "--out", tmp_path)[0] == 130
     assert not [*tmp_path.iterdir()]
 
 
 @pytest.mark.parametrize(("kind", "file"), [("boxes", "läufer_boxes.csv"), ("flow", "läufer_flow.npy")])
-def test_other_content_is_replaced_only_if_that_is_said(kind: str, file: str, features: Run, tmp_path: Path) -> None:
+def test_changed_file_is_overwritten_only_with_replace(kind: str, file: str, features: Run, tmp_path: Path) -> None:
     words = ("export", kind, VIDEO, "--out", tmp_path)
     first = features(*words)
     ours = (tmp_path / file).read_bytes()
@@ -163,24 +161,24 @@ class TestFormats:
     }
 
     @pytest.mark.parametrize("name", ["csv", "npy", "parquet"])
-    def test_each_holds_names_and_numbers(self, name: str, tmp_path: Path) -> None:
+    def test_columns_round_trip(self, name: str, tmp_path: Path) -> None:
         if name == "parquet":
             pytest.importorskip("pyarrow", reason="parquet needs pyarrow, which is optional")
         path = write_table(tmp_path / "1_boxes", self.COLUMNS, name)
         read = {"csv": pd.read_csv, "npy": lambda path: pd.DataFrame(np.load(path)), "parquet": pd.read_parquet}
-        found = read[name](path)
-        pd.testing.assert_frame_equal(found, pd.DataFrame(self.COLUMNS), check_dtype=name != "csv")
+        loaded = read[name](path)
+        pd.testing.assert_frame_equal(loaded, pd.DataFrame(self.COLUMNS), check_dtype=name != "csv")
 
-    def test_numbers_are_as_short_as_they_can_be(self, tmp_path: Path) -> None:
+    def test_csv_uses_shortest_number_representation(self, tmp_path: Path) -> None:
         path = write_table(tmp_path / "1_boxes", self.COLUMNS, "csv")
         assert path.read_text().splitlines()[:3] == ["frame,score,label", "0,,-1", "1,0.1,-1"]
 
-    def test_parquet_says_what_it_needs(self, monkeypatch: pytest.MonkeyPatch) -> None:
+    def test_parquet_requires_pyarrow(self, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setitem(sys.modules, "pyarrow", None)
         with pytest.raises(PackageMissing, match="needs pyarrow; pip install"):
             tables.require_format("parquet")
 
-    def test_unknown_formats_are_one_line(self, features: Run, tmp_path: Path) -> None:
+    def test_unknown_format_error_is_one_line(self, features: Run, tmp_path: Path) -> None:
         code, _, err = features("export", "boxes", VIDEO, "--format", "cvs", "--out", tmp_path)
         assert (code, err.count("\n")) == (2, 1)
         assert "unknown table format 'cvs' (did you mean 'csv'?); choose from: csv, parquet, npy" in err

@@ -1,4 +1,4 @@
-"""Published files that other programs open, and what the card says of them."""
+"""Portable published files that other programs can open, and their description in the dataset card."""
 
 import json
 import re
@@ -20,8 +20,8 @@ from tests.support.dataset_hub import running_hub
 from tests.support.lab import Lab
 
 Run = Callable[..., tuple[int, str, str]]
-# Codecs that TensorStore, zarrs and zarr-python have without another package.
-KNOWN = {"bytes", "blosc", "gzip", "zstd", "crc32c", "transpose"}
+# Codecs that TensorStore, zarrs and zarr-python support without extra packages.
+STANDARD_CODECS = {"bytes", "blosc", "gzip", "zstd", "crc32c", "transpose"}
 
 
 @pytest.fixture
@@ -30,17 +30,17 @@ def run(capsys: pytest.CaptureFixture[str]) -> Run:
 
 
 def codecs(folder: Path) -> set[str]:
-    """All codecs in the files of a set."""
-    found = set()
+    """Return all codecs used in a published set."""
+    names = set()
     for path in folder.glob("objects/*/*.zarr.zip"):
         with ZipFile(path) as file:
             documents = [json.loads(file.read(name)) for name in file.namelist() if name.endswith("/zarr.json")]
-        found |= {codec["name"] for document in documents for codec in document["codecs"]}
-    return found
+        names |= {codec["name"] for document in documents for codec in document["codecs"]}
+    return names
 
 
-def same(folder: Path, other: Path) -> bool:
-    """Whether two stores have the same flow under the same keys."""
+def same_flow(folder: Path, other: Path) -> bool:
+    """Assert that two stores have the same flow under the same keys, and return True."""
     one, two = (features.open(place, project="all") for place in (folder, other))
     for video in one.videos("videos"):
         assert one.key("videos", video, "flow") == two.key("videos", video, "flow")
@@ -54,8 +54,8 @@ def test_portable_files_have_the_same_content_under_the_same_keys(run: Run, temp
     store = template.folder / "store"
     code, out, _ = run("publish", tmp_path / "set", "videos/flow", "videos/boxes", "--portable", "--store", store)
     assert code == 0 and "8 artifacts" in out
-    assert "numcodecs.pcodec" in codecs(store) and codecs(tmp_path / "set") <= KNOWN
-    assert same(store, tmp_path / "set")
+    assert "numcodecs.pcodec" in codecs(store) and codecs(tmp_path / "set") <= STANDARD_CODECS
+    assert same_flow(store, tmp_path / "set")
     assert run("verify", "--store", tmp_path / "set")[0] == 0
     subprocess.run(["sha256sum", "--quiet", "-c", "SHA256SUMS"], cwd=tmp_path / "set", check=True)
     card = (tmp_path / "set" / "README.md").read_text(encoding="utf-8")
@@ -63,7 +63,7 @@ def test_portable_files_have_the_same_content_under_the_same_keys(run: Run, temp
 
 
 @pytest.mark.parametrize("options", [[], ["--portable"]])
-def test_the_card_has_code_that_reads_a_file_without_this_package(
+def test_card_example_reads_a_file_without_this_package(
     run: Run, template: Lab, tmp_path: Path, options: list[str]
 ) -> None:
     assert run("publish", tmp_path / "set", "videos/flow", *options, "--store", template.folder / "store")[0] == 0
@@ -72,8 +72,8 @@ def test_the_card_has_code_that_reads_a_file_without_this_package(
     (code,) = re.findall(r"```python\n(import zarr.*?)```", card, flags=re.DOTALL)
     show = "print(values.shape, values.dtype.kind, abs(values).max() > 0)"
     command = [sys.executable, "-W", "ignore", "-c", code + show]
-    said = subprocess.run(command, cwd=tmp_path / "set", check=True, capture_output=True, text=True).stdout
-    assert said == "(13, 2, 72, 96) f True\n"
+    output = subprocess.run(command, cwd=tmp_path / "set", check=True, capture_output=True, text=True).stdout
+    assert output == "(13, 2, 72, 96) f True\n"
 
 
 def test_hdf5_is_published_as_it_is_or_portable(run: Run, template: Lab, tmp_path: Path) -> None:
@@ -86,11 +86,11 @@ def test_hdf5_is_published_as_it_is_or_portable(run: Run, template: Lab, tmp_pat
     card = (tmp_path / "plain" / "README.md").read_text(encoding="utf-8")
     assert "| `h5py` |" in card and "import h5py" in card and "Zarr 3" not in card
     assert run("publish", tmp_path / "set", "videos/flow", "--portable", "--store", mine.path)[0] == 0
-    assert same(store, tmp_path / "set") and codecs(tmp_path / "set") <= KNOWN
+    assert same_flow(store, tmp_path / "set") and codecs(tmp_path / "set") <= STANDARD_CODECS
 
 
 def as_hdf5(store: Store, kind: str, key: str) -> None:
-    """Replace an artifact by the same in the other form."""
+    """Replace an artifact with its HDF5 equivalent."""
     from features.store.hdf5 import Hdf5Writer
 
     path = store.find(kind, key)
@@ -106,7 +106,7 @@ def as_hdf5(store: Store, kind: str, key: str) -> None:
     path.unlink()
 
 
-def test_an_address_gets_portable_files(run: Run, template: Lab, tmp_path: Path) -> None:
+def test_remote_target_gets_portable_files(run: Run, template: Lab, tmp_path: Path) -> None:
     store = template.folder / "store"
     with running_hub() as hub:
         assert run("publish", "hf://datasets/ann/walkers", "videos/flow", "--portable", "--store", store)[0] == 0
@@ -114,22 +114,22 @@ def test_an_address_gets_portable_files(run: Run, template: Lab, tmp_path: Path)
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_bytes(content)
     subprocess.run(["sha256sum", "--quiet", "-c", "SHA256SUMS"], cwd=tmp_path, check=True)
-    assert codecs(tmp_path) <= KNOWN and same(store, tmp_path)
+    assert codecs(tmp_path) <= STANDARD_CODECS and same_flow(store, tmp_path)
 
 
 @pytest.mark.parametrize(
     ("place", "before", "after"),
     [("set", [], ["--portable"]), ("memory://", [], ["--portable"]), ("memory://", ["--portable"], [])],
 )
-def test_a_set_keeps_the_form_that_it_began_with(
+def test_set_keeps_its_original_format(
     run: Run, template: Lab, tmp_path: Path, place: str, before: list[str], after: list[str]
 ) -> None:
-    address = f"{place}{tmp_path.name}" if "://" in place else str(tmp_path / place)
+    url = f"{place}{tmp_path.name}" if "://" in place else str(tmp_path / place)
     words = ["videos/flow", "--store", template.folder / "store"]
-    assert run("publish", address, *words, *before)[0] == 0
-    code, _, errors = run("publish", address, *words, *after)
+    assert run("publish", url, *words, *before)[0] == 0
+    code, _, errors = run("publish", url, *words, *after)
     assert code == 2 and "in another format; pass --portable only if you did before" in errors
-    assert run("publish", address, *words, *before)[0] == 0
+    assert run("publish", url, *words, *before)[0] == 0
 
 
 def test_a_damaged_artifact_is_not_made_portable(run: Run, template: Lab, tmp_path: Path) -> None:

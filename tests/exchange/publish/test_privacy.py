@@ -1,4 +1,4 @@
-"""`publish` and `push` give away only the names that were asked for. Every private name contains a marker."""
+"""`publish` and `push` reveal only the requested names. Every private name contains a marker."""
 
 import json
 import shutil
@@ -47,7 +47,7 @@ def workspace(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def contents(folder: Path) -> Iterator[tuple[str, bytes]]:
-    """Every byte of a folder: file names, files, the entries of archives, and the compressed metadata of HDF5."""
+    """Yield all content of a folder: file names, files, archive entries and compressed HDF5 metadata."""
     for path in filter(Path.is_file, folder.rglob("*")):
         name = str(path.relative_to(folder))
         yield name, name.encode() + path.read_bytes()
@@ -74,7 +74,7 @@ def test_the_store_itself_has_private_names_in_its_artifacts(workspace: Path) ->
 
 
 @pytest.mark.parametrize("options", [[], ["--portable"]])
-def test_a_published_dataset_names_nothing_else(workspace: Path, tmp_path: Path, options: list[str]) -> None:
+def test_published_dataset_leaks_no_other_names(workspace: Path, tmp_path: Path, options: list[str]) -> None:
     run(workspace, "publish", tmp_path / "set", "lobby", *options)
     assert leaks(tmp_path / "set") == []
     library = features.open(tmp_path / "set")
@@ -123,7 +123,7 @@ def test_push_names_only_the_pushed_videos_and_adds_later_ones(workspace: Path, 
     assert features.open(tmp_path).videos("lobby") == ["a", "b"]
     run(workspace, "push", tmp_path, "lobby")
     assert features.open(tmp_path).videos("lobby") == ["normal/n", "a", "b"]
-    # A pushed root keeps its owner and folders: the target is a store to work with.
+    # A pushed manifest keeps its owner and folders, because the target is a working store.
     assert [
         name for part in ("incident", "copy", "a.", 'a"', 'n"') for name in leaks(tmp_path, f"{MARKER}-{part}")
     ] == []

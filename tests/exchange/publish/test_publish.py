@@ -1,4 +1,4 @@
-"""A published set: complete, described, without traces of who made it, and readable in an empty store."""
+"""A published set is complete, documented, anonymous, and can be pulled into an empty store."""
 
 import csv
 import hashlib
@@ -49,20 +49,20 @@ def test_the_table_names_every_video_and_file(published: Path) -> None:
 
 def test_every_file_has_its_checksum(published: Path) -> None:
     listed = dict(reversed(line.split("  ")) for line in (published / "SHA256SUMS").read_text().splitlines())
-    there = {str(path.relative_to(published)) for path in published.rglob("*") if path.is_file()}
-    assert there == {*listed, "SHA256SUMS"}
+    present = {str(path.relative_to(published)) for path in published.rglob("*") if path.is_file()}
+    assert present == {*listed, "SHA256SUMS"}
     for name, digest in listed.items():
         assert hashlib.sha256((published / name).read_bytes()).hexdigest() == digest
 
 
-def test_what_is_published_later_joins_the_checksums(template: Lab, tmp_path: Path) -> None:
+def test_later_publications_extend_the_checksums(template: Lab, tmp_path: Path) -> None:
     for name in ("videos/flow", "videos/boxes"):
         assert main(["publish", str(tmp_path / "set"), name, "--store", str(template.folder / "store")]) == 0
     listed = (tmp_path / "set" / "SHA256SUMS").read_text()
     assert listed.count(".flow.") == listed.count(".boxes.") == 4
 
 
-def test_nothing_tells_who_made_it_and_where(published: Path, template: Lab) -> None:
+def test_owner_and_local_paths_are_removed(published: Path, template: Lab) -> None:
     texts = [
         path.read_text(encoding="utf-8") for path in published.rglob("*") if path.suffix in (".json", ".md", ".csv")
     ]
@@ -71,7 +71,9 @@ def test_nothing_tells_who_made_it_and_where(published: Path, template: Lab) -> 
     assert {root.owner for root in features.open(published).roots} == {""}
 
 
-def test_an_empty_store_gets_it_by_pull(published: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_set_can_be_pulled_into_an_empty_store(
+    published: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     (tmp_path / "elsewhere").mkdir()
     monkeypatch.chdir(tmp_path / "elsewhere")
     assert main(["pull", str(published), "videos", "--store", "mine"]) == 0
@@ -81,7 +83,7 @@ def test_an_empty_store_gets_it_by_pull(published: Path, tmp_path: Path, monkeyp
     assert library.read("videos", "test/läufer", "flow")["flow"].shape == (13, 2, 72, 96)
 
 
-def test_its_config_gives_the_same_keys(published: Path, template: Lab) -> None:
+def test_published_config_gives_the_same_keys(published: Path, template: Lab) -> None:
     text = (published / "config.yaml").read_text(encoding="utf-8")
     assert text in (published / "README.md").read_text(encoding="utf-8")
     values = yaml.safe_load(text)
@@ -93,14 +95,14 @@ def test_its_config_gives_the_same_keys(published: Path, template: Lab) -> None:
         assert keys == {kind: library.key("videos", video, kind) for kind in ("flow", "boxes")}
 
 
-def test_what_was_not_computed_is_counted(template: Lab, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_missing_artifacts_are_counted(template: Lab, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     shutil.copytree(template.folder / "store", tmp_path / "store")
     next((tmp_path / "store").glob("objects/*/*.flow.*")).unlink()
     assert main(["publish", str(tmp_path / "set"), "videos/flow", "--store", str(tmp_path / "store")]) == 0
     assert "3 artifacts in" in (out := capsys.readouterr().out) and "1 not included: not computed" in out
 
 
-def test_a_part_of_a_data_set_names_no_other_videos(template: Lab, tmp_path: Path) -> None:
+def test_partial_dataset_names_no_other_videos(template: Lab, tmp_path: Path) -> None:
     command = ["publish", str(tmp_path / "set"), "videos/test/läufer/flow", "--store", str(template.folder / "store")]
     assert main(command) == 0
     assert features.open(tmp_path / "set").videos("videos") == ["test/läufer"]
@@ -108,13 +110,13 @@ def test_a_part_of_a_data_set_names_no_other_videos(template: Lab, tmp_path: Pat
     assert not any("walk" in text for text in texts)
 
 
-def test_nothing_is_published_into_a_store_in_use(template: Lab, capsys: pytest.CaptureFixture[str]) -> None:
+def test_publishing_into_a_working_store_is_rejected(template: Lab, capsys: pytest.CaptureFixture[str]) -> None:
     store = str(template.folder / "store")
     assert main(["publish", store, "videos/flow", "--store", store]) == 2
     assert "is a working store; publish to a separate folder" in capsys.readouterr().err
 
 
-def test_match_names_its_recipes_and_what_differs_from_the_users_config(
+def test_match_lists_recipes_and_differences_from_user_config(
     published: Path, template: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -130,7 +132,7 @@ def test_match_names_its_recipes_and_what_differs_from_the_users_config(
     assert flow["yours"] == [{"path": "parameters.quality", "kin": "fast", "this": "medium"}] and boxes["yours"] == []
 
 
-def test_a_set_with_a_damaged_artifact_is_not_described(
+def test_damaged_artifact_prevents_card_and_manifest(
     template: Lab, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     shutil.copytree(template.folder / "store", tmp_path / "store")
@@ -146,17 +148,17 @@ def test_a_set_with_a_damaged_artifact_is_not_described(
     assert "4 artifacts" in capsys.readouterr().out and (tmp_path / "set" / "README.md").exists()
 
 
-def records(place: str) -> list[dict[str, Any]]:
-    """The records of a description, as the reference library reads them without a complaint."""
+def croissant_records(place: str) -> list[dict[str, Any]]:
+    """Return the Croissant records, asserting that `mlcroissant` reports no errors or warnings."""
     reference = pytest.importorskip("mlcroissant", reason="the reference library is not installed")
-    found = reference.Dataset(place)
-    assert (found.metadata.ctx.issues.errors, found.metadata.ctx.issues.warnings) == (set(), set())
-    return list(found.records("videos"))
+    loaded = reference.Dataset(place)
+    assert (loaded.metadata.ctx.issues.errors, loaded.metadata.ctx.issues.warnings) == (set(), set())
+    return list(loaded.records("videos"))
 
 
 @pytest.fixture
 def served(published: Path) -> Iterator[str]:
-    """The address of the published folder on a web server."""
+    """The URL of the published folder on a local web server."""
     handler = partial(SimpleHTTPRequestHandler, directory=str(published))
     with ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
         Thread(target=server.serve_forever, args=[0.02], daemon=True).start()
@@ -165,25 +167,25 @@ def served(published: Path) -> Iterator[str]:
 
 
 def test_croissant_gives_the_records_from_a_folder_and_from_the_web(published: Path, served: str) -> None:
-    found = records(str(published / "croissant.json"))
-    assert found == records(f"{served}/croissant.json")
-    assert [record["videos/video"] for record in found] == features.open(published).videos("videos")
-    assert all((published / record["videos/flow"]).is_file() for record in found)
+    loaded = croissant_records(str(published / "croissant.json"))
+    assert loaded == croissant_records(f"{served}/croissant.json")
+    assert [record["videos/video"] for record in loaded] == features.open(published).videos("videos")
+    assert all((published / record["videos/flow"]).is_file() for record in loaded)
 
 
-def test_croissant_has_what_its_specification_requires(published: Path) -> None:
-    described = json.loads((published / "croissant.json").read_text(encoding="utf-8"))
-    assert described["conformsTo"].endswith("croissant/1.1")
-    assert described["license"] == "https://spdx.org/licenses/CC0-1.0.html"
-    assert described["creator"]["name"] == "The lab" and described["url"] == "https://a.example/walkers"
-    table, artifacts = described["distribution"]
+def test_croissant_has_required_fields(published: Path) -> None:
+    metadata = json.loads((published / "croissant.json").read_text(encoding="utf-8"))
+    assert metadata["conformsTo"].endswith("croissant/1.1")
+    assert metadata["license"] == "https://spdx.org/licenses/CC0-1.0.html"
+    assert metadata["creator"]["name"] == "The lab" and metadata["url"] == "https://a.example/walkers"
+    table, artifacts = metadata["distribution"]
     assert table["contentUrl"] == "https://a.example/walkers/videos.csv"
     assert table["sha256"] == file_digest(published / "videos.csv") and "sha256" not in artifacts
-    there = {path for pattern in artifacts["includes"] for path in published.glob(pattern)}
-    assert there == {path for path in published.glob("objects/*/*") if path.is_file()}
+    present = {path for pattern in artifacts["includes"] for path in published.glob(pattern)}
+    assert present == {path for path in published.glob("objects/*/*") if path.is_file()}
 
 
-def test_what_means_nothing_leaves_no_folder(template: Lab, tmp_path: Path) -> None:
+def test_unknown_name_leaves_no_folder(template: Lab, tmp_path: Path) -> None:
     with pytest.raises(NotStored, match="lobby: no video features are stored under this name"):
         publish(
             features.open(template.folder / "store"),

@@ -1,4 +1,4 @@
-"""Sets are published straight to S3 and to the hub, whole or without a description, and others pull them from there."""
+"""Publishing directly to S3 and the Hub, and pulling from there. An incomplete set gets no card."""
 
 import json
 from collections.abc import Callable, Iterator
@@ -22,7 +22,7 @@ Publish = Callable[..., tuple[int, str, str]]
 
 @pytest.fixture
 def publish(template: Lab, capsys: pytest.CaptureFixture[str]) -> Publish:
-    """Publish the flow of four videos to an address, with options."""
+    """A function that publishes the flow of four videos to a URL, with options."""
     return lambda *words: commands(capsys)("publish", *words, "videos/flow", "--store", template.folder / "store")
 
 
@@ -34,14 +34,14 @@ def hub() -> Iterator[type[Hub]]:
 
 @pytest.fixture
 def bucket(monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
-    """The address of a bucket in moto's S3."""
+    """The URL of a bucket in moto's mock S3."""
     s3fs = pytest.importorskip("s3fs", reason="needs s3fs and moto[server]: pip install them to test S3")
     server = pytest.importorskip("moto.server", reason="needs moto[server]: pip install it to test S3")
     running = server.ThreadedMotoServer(ip_address="127.0.0.1", port=0, verbose=False)
     running.start()
     host, port = running.get_host_and_port()
-    facts = {"ENDPOINT_URL": f"http://{host}:{port}", "ACCESS_KEY_ID": "a", "SECRET_ACCESS_KEY": "b"}
-    for name, value in facts.items():
+    settings = {"ENDPOINT_URL": f"http://{host}:{port}", "ACCESS_KEY_ID": "a", "SECRET_ACCESS_KEY": "b"}
+    for name, value in settings.items():
         monkeypatch.setenv(f"AWS_{name}", value)
     s3fs.S3FileSystem.clear_instance_cache()
     s3fs.S3FileSystem().mkdir("bucket")
@@ -49,10 +49,10 @@ def bucket(monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
     running.stop()
 
 
-def pulled(address: str, folder: Path, monkeypatch: pytest.MonkeyPatch) -> bool:
-    """Whether an empty store gets the set from there, and all of it is sound."""
+def pull_and_verify(url: str, folder: Path, monkeypatch: pytest.MonkeyPatch) -> bool:
+    """Return whether the set can be pulled into an empty store and passes verification."""
     monkeypatch.chdir(folder)
-    return main(["pull", address, "videos", "--store", "mine"]) == 0 == main(["verify", "--store", "mine"])
+    return main(["pull", url, "videos", "--store", "mine"]) == 0 == main(["verify", "--store", "mine"])
 
 
 def test_the_hub_gets_one_commit_in_a_private_repository(
@@ -64,13 +64,13 @@ def test_the_hub_gets_one_commit_in_a_private_repository(
     assert hub.private == {"ann/walkers": True}
     assert features.open(HUB).read("videos", "test/läufer", "flow")["flow"][2:5].shape == (3, 2, 72, 96)
     assert main(["match", HUB]) == 0
-    described = json.loads(hub.repositories["ann/walkers"]["croissant.json"])
-    assert described["creator"]["name"] == "ann" and described["url"].endswith("/datasets/ann/walkers")
-    assert described["distribution"][0]["contentUrl"].endswith("/datasets/ann/walkers/resolve/main/videos.csv")
-    assert pulled(HUB, tmp_path, monkeypatch)
+    metadata = json.loads(hub.repositories["ann/walkers"]["croissant.json"])
+    assert metadata["creator"]["name"] == "ann" and metadata["url"].endswith("/datasets/ann/walkers")
+    assert metadata["distribution"][0]["contentUrl"].endswith("/datasets/ann/walkers/resolve/main/videos.csv")
+    assert pull_and_verify(HUB, tmp_path, monkeypatch)
 
 
-def test_what_the_hub_refused_is_not_sent_twice(publish: Publish, hub: type[Hub]) -> None:
+def test_rejected_commit_resumes_without_reuploading(publish: Publish, hub: type[Hub]) -> None:
     hub.refused = 1
     code, _, errors = publish(HUB)
     assert (
@@ -100,7 +100,7 @@ def test_what_the_hub_refused_is_not_sent_twice(publish: Publish, hub: type[Hub]
         ("Nur für die Lehre", {"license": "other", "license_name": "nur-f-r-die-lehre"}),
     ],
 )
-def test_the_hub_takes_every_licence(publish: Publish, hub: type[Hub], licence: str, known: dict[str, str]) -> None:
+def test_hub_accepts_every_licence(publish: Publish, hub: type[Hub], licence: str, known: dict[str, str]) -> None:
     code, _, errors = publish(HUB, "--licence", licence, "--title", "2024: yes")
     assert (code, errors) == (0, "")
     header = yaml.safe_load(hub.repositories["ann/walkers"]["README.md"].decode().split("---\n")[1])
@@ -108,7 +108,7 @@ def test_the_hub_takes_every_licence(publish: Publish, hub: type[Hub], licence: 
     assert header["pretty_name"] == "2024: yes" and header["size_categories"] == ["n<1K"]
 
 
-def test_what_the_hub_refuses_is_no_matter_of_the_network(
+def test_hub_validation_error_is_not_reported_as_network_error(
     publish: Publish, hub: type[Hub], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setitem(RULES, "pretty_name", lambda name: len(name) < 4)
@@ -120,43 +120,43 @@ def test_what_the_hub_refuses_is_no_matter_of_the_network(
 
 
 @pytest.mark.parametrize("address", ["hf://datasets/ann", "hf://ann/walkers"])
-def test_an_address_of_something_else_is_refused(publish: Publish, address: str) -> None:
+def test_non_dataset_hub_url_is_rejected(publish: Publish, address: str) -> None:
     pytest.importorskip("huggingface_hub", reason="the hub's client is not installed")
     assert f"{address} is not a Hugging Face dataset" in publish(address)[2]
 
 
-def test_a_bucket_gets_a_set_and_gives_it(
+def test_publish_to_and_pull_from_s3(
     publish: Publish, bucket: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     assert publish(f"{bucket}/walkers")[0] == 0
-    assert pulled(f"{bucket}/walkers", tmp_path, monkeypatch)
+    assert pull_and_verify(f"{bucket}/walkers", tmp_path, monkeypatch)
     assert "create the bucket first" in publish("s3://buket/walkers")[2]
 
 
-def test_a_folder_on_a_server_without_lists_gives_its_set(
+def test_pull_from_server_without_directory_listings(
     publish: Callable[[str], tuple[int, str, str]], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     pytest.importorskip("aiohttp", reason="needs fsspec[http]")
     assert publish(str(tmp_path / "set"))[0] == 0
     with serving(tmp_path / "set") as web:
-        assert pulled(web.address, tmp_path, monkeypatch)
+        assert pull_and_verify(web.address, tmp_path, monkeypatch)
         assert main(["match", web.address]) == 0
 
 
-def test_an_interrupted_set_is_not_described_and_the_same_command_goes_on(
+def test_interrupted_publish_has_no_manifest_and_resumes(
     publish: Publish, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    address, sent, put = f"memory://{tmp_path.name}", list[str](), RemoteStore.put
+    url, sent, put = f"memory://{tmp_path.name}", list[str](), RemoteStore.put
 
-    def breaking(store: RemoteStore, name: str, path: Path) -> None:
+    def interrupting_put(store: RemoteStore, name: str, path: Path) -> None:
         sent.append(name)
         if len(sent) == 3:
             raise KeyboardInterrupt
         put(store, name, path)
 
-    monkeypatch.setattr(RemoteStore, "put", breaking)
-    assert publish(address)[0] == 130
-    assert RemoteStore(address).root_names() == []
-    assert publish(address)[0] == 0
+    monkeypatch.setattr(RemoteStore, "put", interrupting_put)
+    assert publish(url)[0] == 130
+    assert RemoteStore(url).root_names() == []
+    assert publish(url)[0] == 0
     assert len(sent) == 5 and len({*sent}) == 4
-    assert pulled(address, tmp_path, monkeypatch)
+    assert pull_and_verify(url, tmp_path, monkeypatch)
