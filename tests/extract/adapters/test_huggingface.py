@@ -1,4 +1,4 @@
-"""Models of Hugging Face's hub: downloaded by name, found in folders, and refused where they are not whole or safe."""
+"""Hugging Face models are downloaded by name, found in folders, and rejected if incomplete or unsafe."""
 
 import json
 import sys
@@ -33,7 +33,7 @@ def hub() -> Iterator[type[ModelHub]]:
         yield hub
 
 
-def test_a_missing_model_is_had_by_the_name_that_its_message_says(hub: type[ModelHub], tmp_path: Path) -> None:
+def test_missing_model_is_downloaded_by_the_name_in_the_error(hub: type[ModelHub], tmp_path: Path) -> None:
     commit = hub.add("owner/detr", saved(tmp_path, "detr"), README__md=b"license: mit", pytorch_model__bin=b"pickle")
     weights = tmp_path / "weights"
     with pytest.raises(MissingWeights, match=r"owner/detr \(from http.*\) not found in .*; run features weights") as no:
@@ -49,7 +49,7 @@ def test_a_missing_model_is_had_by_the_name_that_its_message_says(hub: type[Mode
     assert found.digest == recipe(tmp_path).digest, "the same files by another name are the same model"
 
 
-def test_a_revision_is_the_model_as_it_was(hub: type[ModelHub], tmp_path: Path) -> None:
+def test_revision_selects_the_commit(hub: type[ModelHub], tmp_path: Path) -> None:
     place = saved(tmp_path, "detr")
     old, new = (hub.add("owner/detr", place, README__md=text) for text in (b"old", b"new"))
     for wanted, commit in (("", new), (f"@{old}", old), (f"@{new[:9]}", new)):
@@ -73,7 +73,7 @@ def test_a_revision_is_the_model_as_it_was(hub: type[ModelHub], tmp_path: Path) 
         ("owner/gated@feed", r"/owner/gated has no revision 'feed'; its page lists them under Files and versions$"),
     ],
 )
-def test_what_cannot_be_had_is_said_in_a_line(hub: type[ModelHub], tmp_path: Path, name: str, message: str) -> None:
+def test_unavailable_model_gives_a_one_line_error(hub: type[ModelHub], tmp_path: Path, name: str, message: str) -> None:
     (tmp_path / "empty").mkdir()
     hub.add("owner/pickled", tmp_path / "empty", config__json=b"{}", pytorch_model__bin=b"pickle")
     hub.add("owner/gated", tmp_path / "empty", config__json=b"{}")
@@ -82,7 +82,7 @@ def test_what_cannot_be_had_is_said_in_a_line(hub: type[ModelHub], tmp_path: Pat
         download_one(f"hf-hub:{name}", tmp_path / "weights")
 
 
-def test_a_download_that_broke_off_is_no_model_and_goes_on(
+def test_interrupted_download_is_not_loaded_and_resumes(
     hub: type[ModelHub], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     hub.add("owner/detr", saved(tmp_path, "detr"))
@@ -93,7 +93,7 @@ def test_a_download_that_broke_off_is_no_model_and_goes_on(
     with pytest.raises(WeightsError, match=r"has no model\.safetensors, and other weight formats can contain code"):
         recipe(weights, "owner/detr")
     client = sys.modules["huggingface_hub.constants"]
-    monkeypatch.setattr(client, "ENDPOINT", "http://127.0.0.1:9")  # nobody answers
+    monkeypatch.setattr(client, "ENDPOINT", "http://127.0.0.1:9")  # nothing listens on this port
     with pytest.raises(WeightsError, match=r"cannot be downloaded \(.*\); run the command again to resume"):
         download_one("hf-hub:owner/detr", weights)
     monkeypatch.setattr(client, "ENDPOINT", address.rstrip("/"))
@@ -113,7 +113,7 @@ def test_a_download_that_broke_off_is_no_model_and_goes_on(
         ({"floor": 2}, "floor"),
     ],
 )
-def test_mistakes_in_a_config_entry(tmp_path: Path, given: dict[str, Any], message: str) -> None:
+def test_invalid_config_entry_is_rejected(tmp_path: Path, given: dict[str, Any], message: str) -> None:
     for name in ("detr", "dinov2"):
         saved(tmp_path, name)
     with pytest.raises(ConfigError, match=message):
@@ -121,15 +121,15 @@ def test_mistakes_in_a_config_entry(tmp_path: Path, given: dict[str, Any], messa
 
 
 def refusal(folder: Path) -> str:
-    """What is said of the model in a folder, when the run is planned or when it is loaded."""
+    """Return the one-line error raised when the model in a folder is planned or loaded."""
     with pytest.raises(FeaturesError) as caught:
         recipe(folder).load(Machine())
     assert "\n" not in str(caught.value)
     return str(caught.value)
 
 
-def test_a_file_that_lacks_parameters_is_refused(tmp_path: Path) -> None:
-    """The library would draw them, and print a table."""
+def test_file_with_missing_parameters_is_rejected(tmp_path: Path) -> None:
+    """Transformers would initialise them randomly and only print a table."""
     file = saved(tmp_path, "detr") / "model.safetensors"
     whole = load_file(file)
     save_file({name: value for name, value in whole.items() if "bbox_predictor" not in name}, file, {"format": "pt"})
@@ -138,14 +138,14 @@ def test_a_file_that_lacks_parameters_is_refused(tmp_path: Path) -> None:
     assert "no matching parameters for class_labels_classifier.weight; download it again" in refusal(tmp_path)
 
 
-def test_pickled_weights_are_refused(tmp_path: Path) -> None:
+def test_pickled_weights_are_rejected(tmp_path: Path) -> None:
     place = saved(tmp_path, "detr")
     torch.save(load_file(place / "model.safetensors"), place / "pytorch_model.bin")
     (place / "model.safetensors").unlink()
     assert "tiny/detr has no model.safetensors, and other weight formats can contain code" in refusal(tmp_path)
 
 
-def test_the_code_of_a_model_does_not_run(tmp_path: Path) -> None:
+def test_remote_code_is_not_run(tmp_path: Path) -> None:
     place = saved(tmp_path, "detr")
     ran = tmp_path / "ran"
     (place / "own.py").write_text(f"open({str(ran)!r}, 'w')\nclass Config: ...\nclass Net: ...\n")
@@ -156,7 +156,7 @@ def test_the_code_of_a_model_does_not_run(tmp_path: Path) -> None:
     assert not ran.exists()
 
 
-def test_files_that_changed_after_the_plan_are_refused(tmp_path: Path) -> None:
+def test_files_changed_after_planning_are_rejected(tmp_path: Path) -> None:
     place = saved(tmp_path, "detr")
     planned = recipe(tmp_path)
     stated = json.loads((place / "preprocessor_config.json").read_text())
@@ -166,12 +166,12 @@ def test_files_that_changed_after_the_plan_are_refused(tmp_path: Path) -> None:
     assert recipe(tmp_path).digest != planned.digest
 
 
-def test_a_damaged_config_is_named(tmp_path: Path) -> None:
+def test_error_names_the_damaged_config(tmp_path: Path) -> None:
     (saved(tmp_path, "detr") / "config.json").write_text("{")
     assert "config.json is not a valid model config.json, or is damaged" in refusal(tmp_path)
 
 
-def test_the_names_of_classes_are_those_that_somebody_gave(tmp_path: Path) -> None:
+def test_placeholder_class_names_are_ignored(tmp_path: Path) -> None:
     saved(tmp_path, "detr")
     saved(tmp_path, "vit", num_labels=5)
     assert huggingface.read_class_names(recipe(tmp_path).model) == {0: "N/A", 1: "person", 2: "bicycle"}
@@ -179,7 +179,7 @@ def test_the_names_of_classes_are_those_that_somebody_gave(tmp_path: Path) -> No
     assert huggingface.read_class_names(found) == {}
 
 
-def test_without_the_library_the_message_says_how_to_install_it(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_transformers_gives_an_install_hint(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(huggingface, "find_spec", lambda name: None)
     huggingface.import_transformers.cache_clear()
     with pytest.raises(PackageMissing, match=r"transformers is not installed; .*pip install"):

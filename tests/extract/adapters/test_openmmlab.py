@@ -1,4 +1,4 @@
-"""Checkpoints of mmdet and mmpose: what official ones hold, and what harmful ones would do."""
+"""Loading official and malicious MMDetection and MMPose checkpoints."""
 
 import os
 
@@ -21,7 +21,7 @@ BACKENDS = {
 
 
 class Harmful:
-    """Writes a file when it is unpickled."""
+    """An object that calls `function(argument)` when unpickled."""
 
     def __init__(self, function, argument):
         self.function, self.argument = function, argument
@@ -38,7 +38,7 @@ def load(name: str, folder, weights: str) -> torch.nn.Module:
 
 @pytest.fixture(params=BACKENDS)
 def trained(request, tmp_path):
-    """(backend, its parameters): those of an untrained network, each a little larger."""
+    """(backend name, state dict): an untrained network's parameters, each slightly increased."""
     parameters = load(request.param, tmp_path, "random").state_dict()
     return request.param, {
         name: value + (0.01 if value.is_floating_point() else 0) for name, value in parameters.items()
@@ -46,8 +46,8 @@ def trained(request, tmp_path):
 
 
 @pytest.mark.parametrize("zipped", [True, False], ids=["zipped", "as before torch 1.6"])
-def test_an_official_checkpoint_gives_its_parameters_and_runs_nothing(trained, tmp_path, monkeypatch, zipped):
-    """Official files hold NumPy's numbers and mmengine's HistoryBuffer, which names `getattr`; this one harm, too."""
+def test_official_checkpoint_loads_without_running_code(trained, tmp_path, monkeypatch, zipped):
+    """Official files hold NumPy scalars and a HistoryBuffer that refers to `getattr`; this one adds a payload."""
     name, parameters = trained
     import_registry("mmdet")
     from mmengine.logging import HistoryBuffer
@@ -62,7 +62,7 @@ def test_an_official_checkpoint_gives_its_parameters_and_runs_nothing(trained, t
     assert not (tmp_path / "harm-was-done").exists()
 
 
-def test_a_checkpoint_that_calls_the_system_is_refused(trained, tmp_path, monkeypatch):
+def test_checkpoint_with_a_system_call_is_rejected(trained, tmp_path, monkeypatch):
     name, parameters = trained
     monkeypatch.chdir(tmp_path)
     torch.save({"meta": Harmful(os.mkdir, "harm-was-done"), "state_dict": parameters}, "harmful.pth")

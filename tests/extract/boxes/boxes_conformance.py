@@ -1,6 +1,6 @@
-"""What every backend of `boxes` has to keep. `test_backends.py` runs it on all that are registered.
+"""Conformance tests for `boxes` backends. `test_backends.py` runs them on every registered backend.
 
-A backend that needs a weights file has a test class of its own, which inherits `BoxesConformance`.
+A backend that needs a weights file has its own test class, which inherits from `BoxesConformance`.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -17,7 +17,7 @@ from features.video.index import VideoIndex
 
 @dataclass
 class ArrayVideo:
-    """A video whose frames are an array."""
+    """An in-memory video backed by an array."""
 
     pixels: np.ndarray
     names: Sequence[str] = ("test/Test001",)
@@ -38,7 +38,7 @@ class ArrayVideo:
 
 
 class FlowOf:
-    """A flow artifact of one array (rows, 2, h, w)."""
+    """A mock flow artifact backed by one array (rows, 2, h, w)."""
 
     def __init__(self, rows: np.ndarray):
         self.rows = rows
@@ -49,7 +49,7 @@ class FlowOf:
 
 
 def walkers(frames: int = 7, height: int = 96, width: int = 128) -> np.ndarray:
-    """Two bright squares that cross a dark textured ground."""
+    """Return frames of two bright squares that cross a dark textured background."""
     pixels = np.random.default_rng(0).integers(20, 30, (1, height, width, 3), np.uint8).repeat(frames, axis=0)
     for number, frame in enumerate(pixels):
         frame[20:44, 5 + 6 * number : 21 + 6 * number] = (200, 120, 60)
@@ -58,25 +58,25 @@ def walkers(frames: int = 7, height: int = 96, width: int = 128) -> np.ndarray:
 
 
 class BoxesConformance:
-    """`backend` makes one on a machine; `video` gives the frames with what else the backend reads."""
+    """Base class: `backend` loads the backend, and `video` supplies the frames and upstream artifacts."""
 
     def backend(self, machine: Machine) -> BoxBackend:
         raise NotImplementedError
 
     def video(self, pixels: np.ndarray) -> ArrayVideo:
-        """Whatever is bright moves by 6 pixels."""
+        """Return a video with flow in which every bright pixel moves by 6 pixels."""
         rows = np.zeros((len(pixels), 2, *pixels.shape[1:3]), np.float32)
         rows[:, 0] = np.where(pixels.max(axis=3) > 100, 6, 0) if pixels.shape[1] == 96 else 0
         return ArrayVideo(pixels, upstream={"flow": FlowOf(rows)})
 
     def tables(self, pixels: np.ndarray, rows: int = 4, batch: int = 2) -> list[np.ndarray]:
         backend, video = self.backend(Machine(batch=batch)), self.video(pixels)
-        found = []
+        tables = []
         for block in blocks_with_neighbours(video, rows):
-            found += backend.boxes(block, [np.empty((0, 7), np.float32)] * len(block.numbers))
-        return found
+            tables += backend.boxes(block, [np.empty((0, 7), np.float32)] * len(block.numbers))
+        return tables
 
-    def test_one_table_of_six_columns_for_each_frame(self):
+    def test_returns_one_six_column_table_per_frame(self):
         tables = self.tables(walkers())
         assert len(tables) == 7
         assert all(table.dtype == np.float32 and table.shape[1:] == (6,) for table in tables)
@@ -86,14 +86,14 @@ class BoxesConformance:
             assert (table[:, 2:4] >= table[:, :2]).all()
             assert (table[:, :4] >= -16).all() and (table[:, :4] <= [144, 112, 144, 112]).all()
 
-    def test_without_anything_to_see_there_are_no_boxes(self):
+    def test_blank_frames_have_no_boxes(self):
         assert all(len(table) == 0 for table in self.tables(np.zeros((3, 96, 128, 3), np.uint8)))
 
-    def test_the_same_frames_give_the_same_boxes(self):
+    def test_is_deterministic(self):
         for one, other in zip(self.tables(walkers()), self.tables(walkers()), strict=True):
             np.testing.assert_array_equal(one, other)
 
-    def test_blocks_and_batches_change_nothing(self):
+    def test_block_and_batch_size_do_not_affect_boxes(self):
         usual = self.tables(walkers())
         for rows, batch in ((1, 1), (2, 3), (7, 7), (100, 2)):
             for one, other in zip(usual, self.tables(walkers(), rows, batch), strict=True):
@@ -101,9 +101,9 @@ class BoxesConformance:
                 np.testing.assert_allclose(one[:, 4], other[:, 4], atol=1e-3, err_msg=f"{rows} rows, {batch} at once")
 
     @pytest.mark.parametrize(("height", "width"), [(37, 53), (1, 1), (200, 17)])
-    def test_frames_of_any_size(self, height, width):
+    def test_accepts_any_frame_size(self, height, width):
         pixels = np.random.default_rng(1).integers(0, 256, (3, height, width, 3), np.uint8)
         assert len(self.tables(pixels)) == 3
 
-    def test_a_video_of_one_frame(self):
+    def test_single_frame_video(self):
         assert len(self.tables(walkers(1))) == 1

@@ -1,4 +1,4 @@
-"""Every backend of `boxes` keeps what all have to keep, and does what only it does."""
+"""Conformance and backend-specific tests for `boxes`."""
 
 import numpy as np
 import pytest
@@ -47,7 +47,7 @@ class TestFlow(BoxesConformance):
     def test_walkers_are_found_in_every_frame(self):
         assert [len(table) for table in self.tables(walkers())] == [2] * 7
 
-    def test_forward_flow_lends_the_last_frame_the_row_before(self):
+    def test_last_frame_reuses_the_previous_forward_flow(self):
         pixels = walkers(3)
         video = self.video(pixels)
         video.upstream = {"flow": FlowOf(video.upstream["flow"].rows[:2])}
@@ -55,13 +55,13 @@ class TestFlow(BoxesConformance):
         tables = self.backend(Machine()).boxes(block, [np.empty((0, 7))] * 3)
         np.testing.assert_array_equal(tables[2], tables[1])
 
-    def test_flow_of_a_single_frame_is_rest(self):
+    def test_single_frame_has_no_motion(self):
         video = ArrayVideo(walkers(1), upstream={"flow": FlowOf(np.empty((0, 2, 96, 128), np.float32))})
         block = next(blocks_with_neighbours(video, 9))
         assert len(self.backend(Machine()).boxes(block, [np.empty((0, 7))])[0]) == 0
 
-    def test_a_working_size_makes_vectors_longer(self):
-        """0.8 px of the frame are 3.2 px of a grid four times as wide: above the threshold only there."""
+    def test_vectors_are_scaled_to_the_working_size(self):
+        """0.8 px in the frame is 3.2 px on a grid four times as wide, and exceeds the threshold only there."""
         rows = np.zeros((1, 2, 96, 128), np.float32)
         rows[0, 0, 20:60, 30:80] = 0.8
         video = ArrayVideo(walkers(1), upstream={"flow": FlowOf(rows)})
@@ -73,7 +73,7 @@ class TestFlow(BoxesConformance):
 
 @pytest.fixture
 def published(tmp_path):
-    """A file with the boxes of two clips of seven and two frames."""
+    """An import backend with boxes for two clips, of seven and two frames."""
     boxes = np.arange(40, dtype=np.float32).reshape(10, 4)
     clips = {
         "Test001_boxes": boxes,
@@ -95,21 +95,21 @@ def imported(backend, video, rows=4):
 
 
 class TestImport:
-    def test_values_are_unchanged_and_in_the_frames_they_belong_to(self, published):
+    def test_values_and_frame_assignment_are_preserved(self, published):
         tables = imported(published, ArrayVideo(walkers(7)))
         assert [len(table) for table in tables] == [2, 0, 1, 2, 3, 1, 1]
         np.testing.assert_array_equal(np.concatenate(tables)[:, :4], np.arange(40).reshape(10, 4))
         assert np.isnan(np.concatenate(tables)[:, 4]).all()
 
     @pytest.mark.parametrize("name", ["Test002", "Test/Test002", "ucsdped2/Test/Test002"])
-    def test_the_last_part_of_the_name_is_the_clip(self, published, name):
+    def test_clip_is_matched_by_the_last_name_component(self, published, name):
         assert len(imported(published, ArrayVideo(walkers(2), names=(name,)))) == 2
 
-    def test_boxes_follow_frames_that_were_scaled_down(self, published):
+    def test_boxes_are_scaled_with_the_frames(self, published):
         table = imported(published, ArrayVideo(walkers(7), source_scale=2))[0]
         np.testing.assert_array_equal(table[0, :4], [0, 0.5, 1, 1.5])
 
-    def test_frames_that_the_config_leaves_out_take_their_boxes_with_them(self, published):
+    def test_boxes_of_skipped_frames_are_dropped(self, published):
         video = ArrayVideo(walkers(3))
         video.numbers, video.index = np.array([0, 4, 6]), ArrayVideo(walkers(7)).index
         tables = imported(published, video, rows=2)
@@ -123,7 +123,7 @@ class TestImport:
         ],
         ids=["another number of frames", "no such clip"],
     )
-    def test_what_does_not_belong_together_is_refused(self, published, video, message):
+    def test_mismatched_video_is_rejected(self, published, video, message):
         with pytest.raises(SourceError, match=message):
             imported(published, video)
 
@@ -138,26 +138,26 @@ class TestImport:
         ],
         ids=["no boxes", "offsets too short", "five columns", "offsets turn back", "pickled objects"],
     )
-    def test_a_file_of_another_form_is_refused(self, tmp_path, arrays, message):
+    def test_malformed_file_is_rejected(self, tmp_path, arrays, message):
         np.savez(tmp_path / "odd.npz", **arrays)
         recipe = BoxImportRecipe.configured({"files": ["odd.npz"]}, context(tmp_path))
         with pytest.raises(WeightsError, match=message):
             recipe.load(Machine())
 
-    def test_no_zip_file_at_all(self, tmp_path):
+    def test_non_zip_file_is_rejected(self, tmp_path):
         (tmp_path / "odd.npz").write_bytes(b"no boxes here")
         recipe = BoxImportRecipe.configured({"files": ["odd.npz"]}, context(tmp_path))
         with pytest.raises(WeightsError, match=r"odd\.npz is not a valid npz file"):
             recipe.load(Machine())
 
-    def test_another_file_is_another_recipe_and_another_name_is_not(self, tmp_path):
+    def test_digest_depends_on_file_content_not_name(self, tmp_path):
         for name, boxes in (("a", 1), ("b", 1), ("c", 2)):
             np.savez(tmp_path / f"{name}.npz", x_boxes=np.full((1, 4), boxes), x_offsets=np.array([0, 1]))
         digests = [BoxImportRecipe.configured({"files": f"{name}.npz"}, context(tmp_path)).digest for name in "abc"]
         assert digests[0] == digests[1] != digests[2]
 
     @pytest.mark.shared
-    def test_published_boxes_of_ped2(self, shared):
+    def test_precomputed_ped2_boxes(self, shared):
         folder = shared / "data/ucsdped2"
         recipe = BoxImportRecipe.configured({"files": ["vec_boxes_train.npz", "vec_boxes_test.npz"]}, context(folder))
         clips = recipe.load(Machine()).clips
@@ -171,7 +171,7 @@ NANODET = "nanodet.onnx"
 
 @pytest.fixture(params=NETWORKS)
 def network(request, shared):
-    """(name, recipe) of a real network; scores above 0.25, as in the golden data."""
+    """(name, recipe) of a pretrained detector, with the golden data's score threshold of 0.25."""
     return request.param, detector(shared / "weights/onnx", request.param, floor=0.25)
 
 
@@ -188,12 +188,12 @@ def detector(folder, name, **parameters):
 
 @pytest.mark.shared
 class TestNetworks:
-    def test_the_file_says_what_it_is(self, network):
+    def test_layout_is_detected_from_the_file(self, network):
         name, recipe = network
         found = recipe.load(Machine(batch=3))
         assert (found.batch, found.kind, found.normalised) == NETWORKS[name]
 
-    def test_boxes_of_the_golden_frames(self, shared, network, golden_frames):
+    def test_matches_golden_boxes(self, shared, network, golden_frames):
         name, recipe = network
         golden = np.load(shared / "golden/onnx/outputs.npz")
         tables = recipe.load(Machine(batch=3)).detect(list(golden_frames.values()))
@@ -203,7 +203,7 @@ class TestNetworks:
             np.testing.assert_allclose(table[:, 4], golden[f"{key}_scores"], atol=1e-3)
             np.testing.assert_array_equal(table[:, 5], golden[f"{key}_labels"][: len(table)])
 
-    def test_a_batch_gives_what_single_frames_give(self, network, golden_frames):
+    def test_batched_and_single_frame_results_match(self, network, golden_frames):
         frames = [*golden_frames.values(), np.zeros((50, 70, 3), np.uint8)]
         single, together = (network[1].load(Machine(batch=batch)).detect(frames) for batch in (1, 4))
         for one, other in zip(single, together, strict=True):
@@ -211,21 +211,21 @@ class TestNetworks:
         assert len(together[3]) == 0
 
     def test_nanodet_finds_the_person(self, shared, golden_frames):
-        """0.86 at [383, 8, 546, 374] in golden frame 300, as measured apart from this project."""
-        found = detector(shared / "weights/onnx", NANODET, floor=0.5).load(Machine())
-        assert (found.kind, found.normalised) == ("nanodet", True)
-        (table,) = found.detect([golden_frames[300]])
+        """An independent run gave a score of 0.86 at [383, 8, 546, 374] in golden frame 300."""
+        backend = detector(shared / "weights/onnx", NANODET, floor=0.5).load(Machine())
+        assert (backend.kind, backend.normalised) == ("nanodet", True)
+        (table,) = backend.detect([golden_frames[300]])
         np.testing.assert_allclose(table, [[383, 8, 546, 374, 0.86, 0]], atol=3)
         assert abs(table[0, 4] - 0.86) < 0.01
         golden = np.load(shared / "golden/onnx/outputs.npz")
         assert box_iou(table, golden["300_yolox_boxes"][:1])[0, 0] > 0.95
 
-    def test_another_size_than_the_files_own_is_refused(self, shared):
+    def test_size_must_match_a_fixed_input_size(self, shared):
         recipe = detector(shared / "weights/onnx", "yolox_nano.onnx", size=(320, 320))
         with pytest.raises(WeightsError, match=r"only accepts frames of size \(416, 416\), but 'size' is \(320, 320\)"):
             recipe.load(Machine())
 
-    def test_a_network_for_something_else_is_refused(self, shared):
+    def test_network_for_another_task_is_rejected(self, shared):
         recipe = detector(shared / "weights/onnx", "ultralight_simplepose_256x192.onnx")
         with pytest.raises(WeightsError, match="neither raw YOLOX"):
             recipe.load(Machine())
@@ -241,13 +241,13 @@ class TestOnnx(BoxesConformance):
         return self.recipe.load(machine)
 
 
-def test_what_is_no_network_is_refused(tmp_path):
+def test_invalid_onnx_file_is_rejected(tmp_path):
     (tmp_path / "x.onnx").write_bytes(b"no network")
     with pytest.raises(WeightsError, match=r"x\.onnx is not a valid ONNX file"):
         detector(tmp_path, "x.onnx").load(Machine())
 
 
-def test_without_onnxruntime_the_message_says_what_to_install(monkeypatch, tmp_path):
+def test_missing_onnxruntime_gives_an_install_hint(monkeypatch, tmp_path):
     (tmp_path / "x.onnx").write_bytes(b"never opened")
     monkeypatch.setitem(__import__("sys").modules, "onnxruntime", None)
     with pytest.raises(PackageMissing, match="pip install onnxruntime"):
@@ -255,7 +255,7 @@ def test_without_onnxruntime_the_message_says_what_to_install(monkeypatch, tmp_p
 
 
 @pytest.mark.parametrize(("said", "count"), [("3", 3), ("", None)])
-def test_threads_are_the_jobs_share(monkeypatch, said, count):
+def test_thread_count_follows_omp_num_threads(monkeypatch, said, count):
 
     monkeypatch.setenv("OMP_NUM_THREADS", said)
     assert session_threads() == (count or usable_cores())

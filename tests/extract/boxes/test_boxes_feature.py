@@ -1,4 +1,4 @@
-"""The feature `boxes`: a video into one table."""
+"""The `boxes` feature: one table of boxes per video."""
 
 import numpy as np
 import pytest
@@ -21,7 +21,7 @@ NOTHING = np.empty((0, 6), np.float32)
 
 @pytest.fixture
 def extract(tmp_path):
-    """The artifact that a config entry makes of a video."""
+    """A function that extracts a video with a config entry and returns the artifact."""
     store = Store(tmp_path / "store", create=True)
     opened = []
 
@@ -39,7 +39,7 @@ def extract(tmp_path):
         artifact.close()
 
 
-def test_a_table_with_a_row_for_each_box_and_offsets_for_each_frame(extract):
+def test_table_has_a_row_per_box_and_offsets_per_frame(extract):
     artifact = extract("motion", ArrayVideo(walkers()))
     table = artifact.table("boxes")
     assert (table.columns, table.frames) == (COLUMNS, 7)
@@ -48,26 +48,26 @@ def test_a_table_with_a_row_for_each_box_and_offsets_for_each_frame(extract):
     assert artifact.meta["statistics"]["boxes"] == {"detector": 0, "motion": len(table.values), "imported": 0}
 
 
-def test_batch_and_block_size_change_nothing(extract, monkeypatch):
+def test_batch_and_block_size_do_not_affect_boxes(extract, monkeypatch):
     one = extract("motion", ArrayVideo(walkers())).table("boxes").values
     monkeypatch.setattr("features.extract.feature.BLOCK_BYTES", 1)
     other = extract("motion", ArrayVideo(walkers()), batch=5).table("boxes").values
     np.testing.assert_array_equal(one, other)
 
 
-def test_progress_counts_frames_to_the_end(extract):
+def test_progress_reaches_the_frame_count(extract):
     seen = []
     extract("motion", ArrayVideo(walkers(40)), progress=seen.append)
     assert seen == [16, 32, 40]
 
 
-def test_a_video_without_motion_has_a_table_without_rows(extract):
+def test_static_video_gives_an_empty_table(extract):
     table = extract("motion", ArrayVideo(np.zeros((5, 40, 60, 3), np.uint8))).table("boxes")
     assert (table.frames, table.values.shape) == (5, (0, 7))
 
 
-def test_motion_is_sought_where_no_box_was_imported(extract, tmp_path):
-    """One square is covered by an imported box: motion gives the other one only."""
+def test_motion_is_detected_only_outside_imported_boxes(extract, tmp_path):
+    """An imported box covers one square, so motion detection finds only the other."""
     corners = [[5 + 6 * number, 20, 21 + 6 * number, 44] for number in range(7)]
     covering = np.float32(corners) + np.float32([-8, -4, 8, 4])
     np.savez(tmp_path / "boxes.npz", Test001_boxes=covering, Test001_offsets=np.arange(8))
@@ -87,7 +87,7 @@ def test_blocks_hold_sixteen_frames_or_a_batch_within_64_megabytes(height, width
     assert frames_per_block(height, width, batch) == rows
 
 
-def test_detections_pass_score_area_and_cover_together():
+def test_filter_combines_score_area_and_coverage():
     boxes = np.array(
         [[0, 0, 99, 99, 0.9, 0], [10, 10, 30, 30, 0.9, 1], [0, 0, 5, 5, 0.9, 0], [120, 0, 150, 50, 0.1, 0]], np.float32
     )
@@ -109,8 +109,8 @@ def test_a_video_without_frames_has_no_blocks():
 
 
 @pytest.mark.shared
-def test_published_settings_on_real_frames(extract, shared, tmp_path):
-    """LBR-SPR's steps with the small YOLOX on twenty frames of a person walking."""
+def test_reference_settings_on_real_frames(extract, shared, tmp_path):
+    """Run LBR-SPR's steps with YOLOX-nano on 20 frames of a person walking."""
     import av
 
     (tmp_path / "yolox_nano.onnx").symlink_to(shared / "weights/onnx/yolox_nano.onnx")
@@ -125,10 +125,10 @@ def test_published_settings_on_real_frames(extract, shared, tmp_path):
         assert (rows[:, :2] >= 0).all()
 
 
-def test_motion_finds_people_of_the_plaza(tmp_path):
-    """Of those seen by more than half, at least 40 of 100 get a box of their own (IoU 0.5); most boxes hold somebody.
+def test_motion_finds_people_in_the_plaza(tmp_path):
+    """At IoU 0.5, recall exceeds 40 % for people who are more than half visible, and precision exceeds 50 %.
 
-    Gradients see edges that move: slow people give too little, neighbours melt into one box.
+    Temporal gradients respond to moving edges, so slow people are missed and neighbours merge into one box.
     """
     av = pytest.importorskip("av")
     from features.plaza import Plaza
@@ -151,7 +151,7 @@ def test_motion_finds_people_of_the_plaza(tmp_path):
     assert met / boxes > 0.5, f"{met / boxes:.3f}"
 
 
-def test_a_detector_with_classes_of_its_own_leaves_their_names_in_the_store(extract, tmp_path, monkeypatch):
+def test_custom_class_names_are_stored(extract, tmp_path, monkeypatch):
     class Detector:
         def __init__(self, *_):
             pass

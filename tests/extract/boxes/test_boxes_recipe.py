@@ -1,4 +1,4 @@
-"""From a config entry to a recipe of boxes."""
+"""Resolving config entries to `boxes` recipes."""
 
 import hashlib
 
@@ -17,7 +17,7 @@ NETWORKS = ("yolox_nano.onnx", "rtmdet_nano.onnx", *YOLOV3.values())
 
 @pytest.fixture
 def context(tmp_path):
-    """What a config knows: a data set, a folder with (empty) networks, frames and flow."""
+    """A factory of contexts with a dataset, a folder of dummy weights, and frames and flow recipes."""
     for name in NETWORKS:
         (tmp_path / name).write_text(name)
 
@@ -32,7 +32,7 @@ LBRSPR_AREAS = {"ucsdped1": 100, "ucsdped2": 100, "avenue": 1600, "shanghaitech"
 
 
 @pytest.mark.parametrize("dataset", LBRSPR_AREAS)
-def test_lbrspr_has_the_published_numbers_of_each_data_set(context, dataset):
+def test_lbrspr_uses_the_reference_thresholds_per_dataset(context, dataset):
     recipe = BoxesRecipe.resolve("lbrspr", context(dataset))
     area = LBRSPR_AREAS[dataset]
     assert recipe.keep.model_dump() == {"score": 0.2, "min_area": area, "cover": 0.6, "clip": True}
@@ -40,7 +40,7 @@ def test_lbrspr_has_the_published_numbers_of_each_data_set(context, dataset):
 
 
 @pytest.mark.parametrize(("dataset", "side"), [("ucsdped2", 608), ("avenue", 320), ("plaza", 608)])
-def test_lbrspr_has_the_published_yolov3_of_each_data_set(context, dataset, side):
+def test_lbrspr_uses_the_reference_yolov3_per_dataset(context, dataset, side):
     recipe = BoxesRecipe.resolve("lbrspr", context(dataset))
     assert recipe.detector.weights.name == YOLOV3[side]
     assert str(side) in recipe.detector.config.name
@@ -59,7 +59,7 @@ def test_lbrspr_has_the_published_yolov3_of_each_data_set(context, dataset, side
         ("vec", "plaza", (0.5, 0.0026, 0.6), (18, 5, 0.0026)),
     ],
 )
-def test_vec_and_hf2vad_have_the_published_numbers_of_each_data_set(context, preset, dataset, keep, gradient):
+def test_vec_and_hf2vad_use_the_reference_thresholds_per_dataset(context, preset, dataset, keep, gradient):
     recipe = BoxesRecipe.resolve(preset, context(dataset))
     assert (recipe.keep.score, recipe.keep.min_area, recipe.keep.cover) == keep
     assert (recipe.motion.threshold, recipe.motion.blur, recipe.motion.min_area) == gradient
@@ -84,31 +84,31 @@ def test_vec_and_hf2vad_have_the_published_numbers_of_each_data_set(context, pre
         ({"backend": "gradient", "blur": 5}, None, "gradient", ()),
     ],
 )
-def test_entries(context, choice, detector, motion, reads):
+def test_entry_resolves_to_detector_and_motion_backends(context, choice, detector, motion, reads):
     recipe = BoxesRecipe.resolve(choice, context())
     found = [part and part.backend for part in (recipe.detector, recipe.motion)]
     assert (found, recipe.reads) == ([detector, motion], reads)
 
 
-def test_a_wish_changes_one_number_and_leaves_the_others_as_published(context):
+def test_override_keeps_the_other_preset_values(context):
     recipe = BoxesRecipe.resolve({"preset": "vec", "score": 0.4, "motion": {"threshold": 30}}, context("avenue"))
     assert (recipe.keep.score, recipe.keep.min_area) == (0.4, 1600)
     assert (recipe.motion.threshold, recipe.motion.blur) == (30, 5)
 
 
-def test_another_network_takes_the_place_of_the_presets(context):
+def test_detector_overrides_the_preset_detector(context):
     wish = {"preset": "lbrspr", "detector": {"backend": "onnx", "weights": "rtmdet_nano.onnx", "size": [608, 608]}}
     recipe = BoxesRecipe.resolve(wish, context())
     assert recipe.detector.weights.sha256 == hashlib.sha256(b"rtmdet_nano.onnx").hexdigest()
     assert recipe.detector.size == (608, 608)
 
 
-def test_nothing_is_chosen_among_imported_boxes_or_without_a_detector(context):
+def test_no_filter_for_imported_boxes_or_without_a_detector(context):
     assert BoxesRecipe.resolve({"backend": "import", "files": ["yolox_nano.onnx"]}, context()).keep is None
     assert BoxesRecipe.resolve("motion", context()).keep is None
 
 
-def test_frames_kept_without_loss_give_the_same_boxes_as_frames_from_the_video(context):
+def test_lossless_frames_do_not_change_the_digest(context):
     stored = BoxesRecipe.resolve("motion", context(frames=FramesRecipe(codec="lossless")))
     assert stored.digest == BoxesRecipe.resolve("motion", context()).digest
 
@@ -143,17 +143,17 @@ def test_jpeg_frames_are_read_from_the_store(context):
         ({}, "neither a detector nor motion is set; choose a preset"),
     ],
 )
-def test_mistakes_name_the_place_and_the_nearest_valid_name(context, choice, message):
+def test_errors_name_the_option_and_suggest_the_closest_match(context, choice, message):
     with pytest.raises(ConfigError) as error:
         BoxesRecipe.resolve(choice, context())
     assert message in str(error.value)
 
 
-def test_flow_boxes_without_flow_say_what_to_add(context):
+def test_flow_boxes_require_the_flow_feature(context):
     with pytest.raises(ConfigError, match="needs flow; add 'flow' under 'features', or set motion: off"):
         BoxesRecipe.resolve("lbrspr", context(flow=False))
 
 
-def test_a_missing_network_says_where_it_was_looked_for(context, tmp_path):
+def test_missing_weights_error_lists_the_searched_folder(context, tmp_path):
     with pytest.raises(WeightsError, match=str(tmp_path)):
         BoxesRecipe.resolve({"preset": "lbrspr", "detector": "yolov3.onnx"}, context())

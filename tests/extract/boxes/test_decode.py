@@ -1,4 +1,4 @@
-"""Frames into a network's input, its output into boxes."""
+"""Detector preprocessing, output decoding and non-maximum suppression."""
 
 import numpy as np
 import pytest
@@ -26,7 +26,7 @@ from features.utils.iou import box_iou
         (1, 999, (1, 416)),
     ],
 )
-def test_a_frame_fills_the_upper_left_of_a_grey_canvas(height, width, filled):
+def test_letterbox_pads_with_grey_at_the_bottom_and_right(height, width, filled):
     canvas, ratio = letterbox(np.full((height, width, 3), 7, np.uint8), 416, 416)
     assert canvas.shape == (416, 416, 3) and ratio == min(416 / height, 416 / width)
     picture = (canvas == 7).all(axis=2)
@@ -34,7 +34,7 @@ def test_a_frame_fills_the_upper_left_of_a_grey_canvas(height, width, filled):
     assert (canvas[~picture] == 114).all()
 
 
-def test_networks_see_blue_first():
+def test_input_is_bgr():
     canvas = np.zeros((1, 4, 4, 3), np.uint8)
     canvas[..., 0] = 200
     assert to_bgr_input(canvas, None, None)[0, :, 0, 0].tolist() == [0, 0, 200]
@@ -42,14 +42,14 @@ def test_networks_see_blue_first():
     assert normal[0, :, 0, 0].tolist() == [-1, -1, 49.25]
 
 
-def test_cells_run_by_stride_then_row_by_row():
+def test_grid_is_ordered_by_stride_then_row():
     places, strides = yolox_grid(64, 32)
     assert len(places) == 8 * 4 + 4 * 2 + 2
     assert places[:5].tolist() == [[0, 0], [1, 0], [2, 0], [3, 0], [0, 1]]
     assert strides[[0, 31, 32, 39, 40], 0].tolist() == [8, 8, 16, 16, 32]
 
 
-def test_a_raw_row_is_an_offset_a_log_size_and_probabilities():
+def test_raw_yolox_row_holds_offset_log_size_and_probabilities():
     output = np.zeros((42, 7), np.float32)
     output[33] = [0.5, 0.25, np.log(2), 0, 0.9, 0.5, 0.8]
     boxes = decode_raw_yolox(output, 64, 32, 0.4)
@@ -58,32 +58,32 @@ def test_a_raw_row_is_an_offset_a_log_size_and_probabilities():
 
 
 def bins_of(distances, count):
-    """Bins (4 x count) whose mean is at these distances: shared by the two next to each."""
-    low, part = np.divmod(np.asarray(distances, float), 1)
-    shares = np.full((4, count), 1e-9)
-    for side, (index, rest) in enumerate(zip(low.astype(int), part, strict=True)):
-        shares[side, index], shares[side, index + 1] = 1 - rest + 1e-9, rest + 1e-9
-    return np.log(shares).ravel()
+    """Return log-probabilities (4 x count) with these distances as means, each split between two adjacent bins."""
+    low, fractions = np.divmod(np.asarray(distances, float), 1)
+    probabilities = np.full((4, count), 1e-9)
+    for side, (index, fraction) in enumerate(zip(low.astype(int), fractions, strict=True)):
+        probabilities[side, index], probabilities[side, index + 1] = 1 - fraction + 1e-9, fraction + 1e-9
+    return np.log(probabilities).ravel()
 
 
 def test_nanodet_measures_in_bins_from_the_centre_and_nanodet_plus_from_the_corner():
-    """On a canvas of 96 x 160. Cells of stride 64 reach over its border."""
+    """The canvas is 96 x 160, so cells of stride 64 extend past its border."""
     outputs = {
         stride: (np.zeros((count, 3)), np.zeros((count, 44))) for stride, count in ((8, 240), (16, 60), (32, 15))
     }
     scores, bins = outputs[32]
     scores[7, 1], bins[7] = 0.9, bins_of([1.5, 0.25, 2, 1], 11)
-    found = decode_nanodet([part for pair in outputs.values() for part in reversed(pair)], 96, 160, 0.5)
+    boxes = decode_nanodet([part for pair in outputs.values() for part in reversed(pair)], 96, 160, 0.5)
     # Cell 7 of stride 32: column 2, row 1; centre (80, 48).
-    np.testing.assert_allclose(found, [[80 - 48, 48 - 8, 80 + 64, 48 + 32, 0.9, 1]], atol=1e-3)
+    np.testing.assert_allclose(boxes, [[80 - 48, 48 - 8, 80 + 64, 48 + 32, 0.9, 1]], atol=1e-3)
 
     joined = np.zeros((240 + 60 + 15 + 6, 3 + 32))
     joined[240 + 60 + 7] = [0, 0.9, 0, *bins_of([1.5, 0.25, 2, 1], 8)]
     joined[240 + 60 + 15 + 5] = [0, 0, 0.8, *bins_of([1, 1, 0, 0], 8)]
-    found = decode_nanodet([joined], 96, 160, 0.5)
+    boxes = decode_nanodet([joined], 96, 160, 0.5)
     # The last cell of stride 64: column 2, row 1; corner (128, 64).
     expected = [[64 - 48, 32 - 8, 64 + 64, 32 + 32, 0.9, 1], [64, 0, 128, 64, 0.8, 2]]
-    np.testing.assert_allclose(found, expected, atol=1e-3)
+    np.testing.assert_allclose(boxes, expected, atol=1e-3)
 
 
 def table(rows):
@@ -102,17 +102,17 @@ def table(rows):
     ],
     ids=["the better stays", "of two classes both", "apart", "below the threshold", "gone boxes suppress none", "none"],
 )
-def test_suppression(rows, kept):
+def test_non_max_suppression(rows, kept):
     np.testing.assert_array_equal(non_max_suppression(table(rows), 0.45, 100), table([rows[row] for row in kept]))
 
 
-def test_no_more_than_the_limit():
+def test_non_max_suppression_respects_the_limit():
     rows = [[20 * place, 0, 20 * place + 10, 10, place / 10, 0] for place in range(9)]
     assert non_max_suppression(table(rows), 0.45, 2)[:, 4].tolist() == pytest.approx([0.8, 0.7])
 
 
 @given(st.integers(0, 2**32 - 1), st.integers(0, 25))
-def test_survivors_overlap_little_and_survive_again(seed, count):
+def test_non_max_suppression_is_idempotent_and_leaves_low_iou(seed, count):
     random = np.random.default_rng(seed)
     corners = random.uniform(0, 40, (count, 2))
     boxes = np.concatenate([corners, corners + random.uniform(1, 30, (count, 2)), random.uniform(0, 1, (count, 1))], 1)

@@ -1,4 +1,4 @@
-"""Detectors of Hugging Face's hub: small random ones against the library itself, and DETR's real weights."""
+"""Hugging Face detectors: small random models compared with transformers, and pretrained DETR."""
 
 from functools import cache
 from pathlib import Path
@@ -20,7 +20,7 @@ from tests.extract.boxes.boxes_conformance import BoxesConformance, walkers
 from tests.extract.hub_weights import real
 from tests.support.hub_folders import saved
 
-FLOOR = 0.3  # of the random network below: a black picture has lower scores, one with walkers a higher one
+FLOOR = 0.3  # the random network below scores a black frame lower, and a frame with walkers higher
 
 
 def recipe(folder: Path, **parameters: Any) -> TransformersDetectorRecipe:
@@ -30,9 +30,9 @@ def recipe(folder: Path, **parameters: Any) -> TransformersDetectorRecipe:
 
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    found = tmp_path_factory.mktemp("weights")
-    saved(found, "detr", seed=13, init_std=0.3)
-    return found
+    path = tmp_path_factory.mktemp("weights")
+    saved(path, "detr", seed=13, init_std=0.3)
+    return path
 
 
 class TestTransformers(BoxesConformance):
@@ -47,7 +47,7 @@ class TestTransformers(BoxesConformance):
         assert all(len(table) > 0 for table in self.tables(walkers()))
 
 
-def test_boxes_are_those_that_the_library_itself_gives(folder: Path) -> None:
+def test_boxes_match_transformers(folder: Path) -> None:
     library, place = huggingface.import_transformers(), folder / "tiny/detr"
     network = library.AutoModelForObjectDetection.from_pretrained(place).eval()
     reader = library.AutoImageProcessor.from_pretrained(place, backend="pil")
@@ -62,7 +62,7 @@ def test_boxes_are_those_that_the_library_itself_gives(folder: Path) -> None:
         np.testing.assert_array_equal(found[:, 5], one["labels"][order])
 
 
-def test_a_side_changes_the_picture_and_the_boxes_stay_in_the_frame(folder: Path) -> None:
+def test_side_resizes_the_input_and_boxes_stay_in_frame_coordinates(folder: Path) -> None:
     small = recipe(folder, side=32, floor=0).load(Machine())
     assert small.size == {"shortest_edge": 32, "longest_edge": 64}
     (table,) = small.detect([walkers(1)[0]])
@@ -71,8 +71,8 @@ def test_a_side_changes_the_picture_and_the_boxes_stay_in_the_frame(folder: Path
     assert processor_size({"shortest_edge": 800, "longest_edge": None}, None) == {"shortest_edge": 800}
 
 
-def test_only_the_wanted_classes_are_kept(folder: Path) -> None:
-    """The random network takes all for cats."""
+def test_only_requested_classes_are_kept(folder: Path) -> None:
+    """The random network labels everything as a cat."""
     saved(folder / "cats", "detr", seed=13, init_std=0.3, id2label={0: "cat", 1: "person", 2: "dog"})
     counts = [
         len(recipe(folder / "cats", floor=0, only=only).load(Machine()).detect([walkers(1)[0]])[0])
@@ -83,20 +83,20 @@ def test_only_the_wanted_classes_are_kept(folder: Path) -> None:
         recipe(folder / "cats", only=["persn"])
 
 
-def test_the_recipe_knows_the_label_of_persons(folder: Path, tmp_path: Path) -> None:
+def test_recipe_finds_the_person_label(folder: Path, tmp_path: Path) -> None:
     assert recipe(folder).person == 1
     saved(tmp_path, "detr", id2label={0: "cat", 1: "dog"})
     assert recipe(tmp_path).person is None
 
 
-def test_a_model_stands_below_detector_or_alone(folder: Path) -> None:
+def test_model_can_be_nested_under_detector_or_top_level(folder: Path) -> None:
     context = Context("plaza", (folder,), {"frames": FramesRecipe()})
     entry = {"backend": "transformers", "model": "tiny/detr"}
     alone, below = BoxesRecipe.resolve(entry, context), BoxesRecipe.resolve({"detector": entry}, context)
     assert alone == below and isinstance(alone.detector, TransformersDetectorRecipe) and alone.uses_gpu
 
 
-def test_random_weights_are_drawn_from_the_seed(folder: Path) -> None:
+def test_random_weights_depend_on_the_seed(folder: Path) -> None:
     made = [recipe(folder, weights="random", seed=seed, floor=0) for seed in (1, 1, 2)]
     assert all(one.untrained for one in made) and not recipe(folder).untrained
     first, again, other = (one.load(Machine()).detect([walkers(1)[0]])[0] for one in made)
@@ -104,15 +104,15 @@ def test_random_weights_are_drawn_from_the_seed(folder: Path) -> None:
     assert not np.array_equal(first, other)
 
 
-def test_a_network_for_something_else_is_refused(tmp_path: Path) -> None:
+def test_network_for_another_task_is_rejected(tmp_path: Path) -> None:
     saved(tmp_path, "dinov2")
     with pytest.raises(ConfigError, match=r"^boxes backend 'transformers': tiny/dinov2 is a Dinov2Model, .*; name a"):
         recipe(tmp_path, model="tiny/dinov2")
 
 
 @pytest.mark.shared
-def test_detr_finds_the_person_of_the_golden_frame(shared: Path) -> None:
-    """As YOLOX-nano and NanoDet do, in the same place."""
+def test_detr_finds_the_person_in_the_golden_frame(shared: Path) -> None:
+    """The box agrees with those of YOLOX-nano and NanoDet."""
     import cv2
 
     frame = cv2.imread(str(shared / "golden/onnx/frame300.png"))[..., ::-1]

@@ -1,4 +1,4 @@
-"""Detectors of mmdet: real small ones, untrained ones, and what is refused."""
+"""MMDetection detectors: small pretrained ones, untrained ones, and invalid input."""
 
 import shutil
 import sys
@@ -16,7 +16,7 @@ from features.extract.frames.recipe import FramesRecipe
 from features.recipe import Context
 from tests.extract.boxes.boxes_conformance import BoxesConformance, walkers
 
-# RTMDet-nano of weights/rtmdet_nano_mmdet.pth, as README-onnx.md there describes it.
+# The RTMDet-nano architecture of rtmdet_nano_mmdet.pth.
 NANO = """
 _base_ = "mmdet::rtmdet/rtmdet_tiny_8xb32-300e_coco.py"
 model = dict(
@@ -35,7 +35,7 @@ test_pipeline = [
 test_dataloader = dict(dataset=dict(pipeline=test_pipeline))
 """
 YOLOX = "yolox_nano_8xb8-300e_coco"
-# (config, weights) -> name in the golden data, largest difference in pixels and of scores
+# (config, weights) -> (name in the golden data, pixel tolerance, score tolerance)
 REAL = {
     ("rtmdet_nano.py", "rtmdet_nano_mmdet.pth"): ("rtmdet", 0.5, 1e-3),
     (YOLOX, "yolox_nano_mmdet.pth"): ("yolox", 6, 0.05),
@@ -54,7 +54,7 @@ def recipe(*folders, **parameters) -> MmdetRecipe:
 
 @pytest.mark.shared
 @pytest.mark.parametrize(("config", "weights"), REAL)
-def test_boxes_of_the_golden_frames(shared, folder, config, weights):
+def test_matches_golden_boxes(shared, folder, config, weights):
     import cv2
 
     name, pixels, score = REAL[config, weights]
@@ -75,14 +75,14 @@ class TestMmdet(BoxesConformance):
     def _recipe(self, request, shared, tmp_path_factory):
         folder = tmp_path_factory.mktemp("config")
         (folder / "rtmdet_nano.py").write_text(NANO)
-        given = {"config": "rtmdet_nano.py", "weights": "rtmdet_nano_mmdet.pth", "floor": 0.25}
-        request.cls.load = staticmethod(cache(recipe(folder, shared / "weights", **given).load))
+        parameters = {"config": "rtmdet_nano.py", "weights": "rtmdet_nano_mmdet.pth", "floor": 0.25}
+        request.cls.load = staticmethod(cache(recipe(folder, shared / "weights", **parameters).load))
 
     def backend(self, machine):
         return self.load(machine)
 
 
-def test_an_untrained_network_is_drawn_from_its_seed(folder):
+def test_untrained_network_is_initialised_from_its_seed(folder):
     made = [recipe(folder, config="rtmdet_nano.py", weights="random", seed=seed, floor=0) for seed in (1, 1, 2)]
     assert all(one.untrained for one in made)
     first, again, other = (one.load(Machine()).detect(list(walkers(1)))[0] for one in made)
@@ -91,12 +91,12 @@ def test_an_untrained_network_is_drawn_from_its_seed(folder):
     assert first.shape != other.shape or not np.array_equal(first, other)
 
 
-def test_the_published_yolov3_loads_and_runs():
+def test_reference_yolov3_loads_and_runs():
     untrained = recipe(config="yolov3_d53_8xb8-ms-608-273e_coco", weights="random")
     assert sum(p.numel() for p in untrained.load(Machine()).network.model.parameters()) == 61_949_149
 
 
-def test_two_stages_need_compiled_operators_and_say_so(folder):
+def test_two_stage_detector_reports_missing_compiled_operators(folder):
     from features.extract.adapters.openmmlab_network import import_registry
 
     import_registry("mmdet")
@@ -110,7 +110,7 @@ def test_two_stages_need_compiled_operators_and_say_so(folder):
         recipe(folder, config="two.py", weights="random").load(Machine())
 
 
-def test_weights_of_another_network_are_refused(folder):
+def test_weights_of_another_network_are_rejected(folder):
     torch.save({"state_dict": {"backbone.stem.0.conv.weight": torch.ones(3)}}, folder / "other.pth")
     with pytest.raises(WeightsError, match=r"other\.pth does not match rtmdet_nano\.py: .*missing"):
         recipe(folder, config="rtmdet_nano.py", weights="other.pth").load(Machine())
@@ -127,19 +127,19 @@ def test_weights_of_another_network_are_refused(folder):
         ({"config": YOLOX, "weights": "random", "flor": 1}, "no parameter 'flor'"),
     ],
 )
-def test_mistakes_in_a_config_entry(folder, parameters, message):
+def test_invalid_config_entry_is_rejected(folder, parameters, message):
     (folder / "odd.py").write_text("model = dict(")
     with pytest.raises(ConfigError, match=message):
         recipe(folder, **parameters)
 
 
-def test_a_config_that_the_package_cannot_build_is_refused_in_one_line(folder):
+def test_unbuildable_config_gives_a_one_line_error(folder):
     (folder / "odd.py").write_text("model = dict(type='Nothing')")
     with pytest.raises(WeightsError, match=r"mmdet cannot build odd\.py: .*Nothing"):
         recipe(folder, config="odd.py", weights="random").load(Machine())
 
 
-def test_a_change_below_the_config_changes_the_recipe_and_another_place_does_not(folder):
+def test_digest_depends_on_base_configs_but_not_on_location(folder):
     (folder / "mine.py").write_text("_base_ = './rtmdet_nano.py'")
     before = recipe(folder, config="mine.py", weights="random").digest
     shutil.copytree(folder, folder / "copy")
@@ -149,7 +149,7 @@ def test_a_change_below_the_config_changes_the_recipe_and_another_place_does_not
 
 
 @pytest.mark.parametrize("threshold", [0.3, 0.65])
-def test_the_stand_in_suppresses_as_the_other_detectors_do(threshold):
+def test_fallback_nms_matches_the_numpy_implementation(threshold):
     from features.extract.adapters.openmmlab_network import non_max_suppression as suppress
 
     rng = np.random.default_rng(0)
@@ -161,7 +161,7 @@ def test_the_stand_in_suppresses_as_the_other_detectors_do(threshold):
     assert suppress(torch.empty(0, 4), torch.empty(0), threshold, 0).shape == (0,)
 
 
-def test_a_deeper_checkpoint_is_rejected_and_moving_averages_are_not(folder):
+def test_extra_layers_are_rejected_but_ema_weights_are_ignored(folder):
     from features.extract.adapters.openmmlab_network import _load_checkpoint
     from features.extract.pretrained.weights import find_weights
 

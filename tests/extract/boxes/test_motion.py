@@ -1,4 +1,4 @@
-"""Boxes around what moves."""
+"""Motion boxes from optical flow and temporal gradients."""
 
 from pathlib import Path
 
@@ -35,31 +35,31 @@ def gradient_recipe(**parameters):
 
 @pytest.mark.parametrize("dataset", AREAS)
 @pytest.mark.parametrize(("erase", "name"), [(6, "minus6"), (0, "alone")])
-def test_flow_boxes_are_those_of_the_published_code(dataset, erase, name):
+def test_flow_boxes_match_the_reference(dataset, erase, name):
     golden = np.load(GOLDEN)
     found = golden[f"{dataset}_after_cover"][:erase]
     boxes = flow_boxes(golden[f"{dataset}_flow"].astype(np.float32), found, flow_motion_recipe(AREAS[dataset]))
     np.testing.assert_array_equal(boxes, golden[f"{dataset}_flow_boxes_{name}"])
 
 
-def test_where_everything_moves_nothing_is_found_as_published():
+def test_uniform_motion_gives_no_boxes_as_in_the_reference():
     assert len(flow_boxes(np.full((60, 80, 2), 3, np.float32), NOTHING, flow_motion_recipe())) == 0
 
 
-@pytest.mark.parametrize(("magnitude", "found"), [(1.0, 0), (1.01, 1)])
-def test_the_squared_flow_must_exceed_the_threshold(magnitude, found):
+@pytest.mark.parametrize(("magnitude", "count"), [(1.0, 0), (1.01, 1)])
+def test_the_squared_flow_must_exceed_the_threshold(magnitude, count):
     flow = np.zeros((60, 80, 2), np.float32)
     flow[20:40, 30:50, 0] = magnitude
-    assert len(flow_boxes(flow, NOTHING, flow_motion_recipe())) == found
+    assert len(flow_boxes(flow, NOTHING, flow_motion_recipe())) == count
 
 
-def test_flow_that_is_missing_is_no_motion():
+def test_nan_flow_counts_as_no_motion():
     flow = np.zeros((60, 80, 2), np.float32)
     flow[20:40, 30:50] = np.nan
     assert len(flow_boxes(flow, NOTHING, flow_motion_recipe())) == 0
 
 
-def test_vectors_of_the_frame_are_turned_into_those_of_the_grid():
+def test_vectors_are_scaled_from_frame_to_grid():
     on_grid = DisRecipe(frames=FramesRecipe(), size=(512, 384))
     np.testing.assert_allclose(1 / on_grid.scale(240, 360), [0.7031, 0.625], atol=1e-4)
     np.testing.assert_array_equal(DisRecipe(frames=FramesRecipe()).scale(240, 360), [1, 1])
@@ -79,11 +79,11 @@ def test_vectors_of_the_frame_are_turned_into_those_of_the_grid():
 def test_contours_become_boxes(region, box):
     mask = np.zeros((60, 80), np.uint8)
     mask[region] = 255
-    found = contour_boxes(mask, 100, 2, 10)
-    assert found.tolist() == ([] if box is None else [box])
+    boxes = contour_boxes(mask, 100, 2, 10)
+    assert boxes.tolist() == ([] if box is None else [box])
 
 
-def test_found_boxes_are_erased_with_a_margin_that_includes_its_corner():
+def test_detections_are_erased_with_an_inclusive_margin():
     mask = erase_boxes(np.ones((20, 20), np.uint8), np.array([[5.9, 5.9, 9.9, 9.9]]), 2)
     rows, columns = np.nonzero(mask == 0)
     assert (rows.min(), rows.max(), columns.min(), columns.max()) == (3, 11, 3, 11)
@@ -94,18 +94,18 @@ def test_a_box_outside_the_frame_erases_nothing():
     assert erase_boxes(mask, np.array([[-30, -30, -10, -10]]), 2).all()
 
 
-def test_a_window_of_one_frame_three_times_has_no_gradient():
+def test_identical_frames_have_no_gradient():
     frame = np.random.default_rng(0).integers(0, 256, (20, 30, 3), np.uint8)
     assert not frame_gradients(np.stack([frame] * 3), 3).any()
 
 
 @pytest.mark.parametrize(("wrap", "sum_"), [(True, 144), (False, 255)])
-def test_the_published_sum_wraps_at_256(wrap, sum_):
+def test_reference_sum_wraps_at_256(wrap, sum_):
     dark, light = np.zeros((8, 8, 3), np.uint8), np.full((8, 8, 3), 200, np.uint8)
     assert (frame_gradients(np.stack([dark, light, dark]), 3, wrap) == sum_).all()
 
 
-def test_gradients_are_those_of_the_published_formula_frame_by_frame():
+def test_gradients_match_the_reference_formula():
     frames = np.random.default_rng(1).integers(0, 256, (7, 24, 32, 3), np.uint8)
     expected = []
     for before, here, after in zip(frames, frames[1:], frames[2:], strict=False):
@@ -121,7 +121,7 @@ def test_motion_in_any_one_channel_counts(channel):
     assert gradient_boxes(gradient, NOTHING, gradient_recipe()).tolist() == [[28, 18, 52, 42]]
 
 
-def test_pieces_closer_than_the_closing_are_joined():
+def test_closing_joins_nearby_regions():
     gradient = np.zeros((60, 80, 3), np.uint8)
     gradient[10:25, 30:50] = gradient[29:44, 30:50] = 200
     apart = gradient_boxes(gradient, NOTHING, gradient_recipe())
@@ -129,7 +129,7 @@ def test_pieces_closer_than_the_closing_are_joined():
     assert (len(apart), together.tolist()) == (2, [[28, 8, 52, 46]])
 
 
-def test_an_area_below_one_is_a_share_of_the_frame():
+def test_min_area_below_one_is_a_fraction_of_the_frame():
     gradient = np.zeros((60, 80, 3), np.uint8)
     gradient[20:40, 30:50] = 200
     shares = [0.09, 0.1]
@@ -138,7 +138,7 @@ def test_an_area_below_one_is_a_share_of_the_frame():
 
 @settings(max_examples=50)
 @given(st.integers(0, 2**32 - 1), st.integers(1, 40), st.integers(1, 40), st.sampled_from([None, (1, 1), (3, 15)]))
-def test_boxes_lie_in_the_frame_and_erasing_all_of_it_leaves_none(seed, height, width, join):
+def test_boxes_are_inside_the_frame_and_erasing_it_leaves_none(seed, height, width, join):
     gradient = np.random.default_rng(seed).integers(0, 60, (height, width, 3), np.uint8)
     recipe = gradient_recipe(min_area=4, join=join)
     boxes = gradient_boxes(gradient, NOTHING, recipe)
@@ -149,8 +149,8 @@ def test_boxes_lie_in_the_frame_and_erasing_all_of_it_leaves_none(seed, height, 
 
 @pytest.mark.shared
 @pytest.mark.parametrize(("clip", "share"), [("Test001", 0.85), ("Test006", 0.85)])
-def test_vec_gradient_boxes_come_back_from_the_frames(shared, clip, share):
-    """The others differ by a pixel: these frames are a JPEG release, the published boxes come from the originals."""
+def test_reproduces_vec_gradient_boxes(shared, clip, share):
+    """The rest differ by a pixel: these frames are a JPEG release, and VEC's boxes come from the originals."""
     import av
 
     published = np.load(shared / "data/ucsdped2/vec_boxes_test.npz")

@@ -14,12 +14,12 @@ from features.extract.feature import Machine
 from features.extract.pretrained.weights import find_weights
 
 SIDE, CELLS = 64, 84
-# A red frame of 128 x 64 pixels is halved, and lies in rows 16 to 47 of the input.
+# A red 128 x 64 frame is scaled by half and occupies rows 16 to 47 of the input.
 FRAME = np.tile(np.array([204, 0, 0], np.uint8), (64, 128, 1))
 
 
 def detector(folder: Path, output: np.ndarray, stated: Any = None) -> OnnxDetector:
-    """A network whose output is constant, times the input's first channel at row 40 over 0.8 (204 / 255)."""
+    """Build a detector that outputs a constant times the input's first channel at row 40, over 0.8 (204 / 255)."""
     constants = {"index": np.array([40 * SIDE]), "flat": np.array([-1]), "constant": np.float32(output[None] / 0.8)}
     nodes = [
         helper.make_node("Reshape", ["images", "flat"], ["pixels"]),
@@ -51,7 +51,7 @@ def test_ultralytics_cells_are_decoded_and_suppressed(tmp_path: Path) -> None:
     np.testing.assert_allclose(table, [[30, 8, 50, 48, 0.9, 2]], atol=1e-3)
 
 
-def test_end_to_end_rows_are_taken_as_they_are(tmp_path: Path) -> None:
+def test_end_to_end_rows_skip_suppression(tmp_path: Path) -> None:
     output = np.zeros((30, 6))
     output[:2] = [[16, 20, 26, 40, 0.6, 2], [15, 20, 25, 40, 0.9, 2]]
     (table,) = detector(tmp_path, output, [1, "detections", 6]).detect([FRAME])

@@ -1,4 +1,4 @@
-"""Which detections are kept."""
+"""Filtering detections by score, area and coverage."""
 
 from pathlib import Path
 
@@ -32,7 +32,7 @@ def tables(draw):
 
 
 @pytest.mark.parametrize("dataset", DATASETS)
-def test_score_and_area_keep_what_the_published_code_keeps(dataset):
+def test_score_and_area_filter_matches_the_reference(dataset):
     golden, numbers = np.load(GOLDEN), LBRSPR_THRESHOLDS[dataset.lower()]
     detections = rows(golden[f"{dataset}_det_boxes"], golden[f"{dataset}_det_scores"])
     kept = filter_by_score_and_area(detections, numbers.score, numbers.min_area)
@@ -40,7 +40,7 @@ def test_score_and_area_keep_what_the_published_code_keeps(dataset):
 
 
 @pytest.mark.parametrize("dataset", DATASETS)
-def test_the_cover_rule_keeps_what_the_published_code_keeps_in_its_order(dataset):
+def test_drop_covered_matches_the_reference_including_order(dataset):
     golden = np.load(GOLDEN)
     kept = drop_covered(golden[f"{dataset}_after_score_area"], LBRSPR_THRESHOLDS[dataset.lower()].cover)
     np.testing.assert_array_equal(kept, golden[f"{dataset}_after_cover"])
@@ -60,11 +60,11 @@ def test_thresholds(box, score, kept):
 
 
 @pytest.mark.parametrize(("clip", "corner"), [(True, 0.0), (False, -3.5)])
-def test_negative_corners_are_clipped_by_lbrspr_and_left_by_vec(clip, corner):
+def test_negative_corners_are_clipped_by_lbrspr_but_not_by_vec(clip, corner):
     assert filter_by_score_and_area(rows([[-3.5, 2, 30, 30]]), 0.2, 100, clip)[0, 0] == corner
 
 
-def test_the_input_is_left_alone():
+def test_input_is_not_modified():
     table = rows([[-3.5, 2, 30, 30]])
     filter_by_score_and_area(table, 0.2, 100)
     assert table[0, 0] == -3.5
@@ -81,16 +81,16 @@ def test_the_input_is_left_alone():
     ],
     ids=["inside a larger one", "half covered", "six tenths exactly", "seven tenths", "twice the same"],
 )
-def test_a_box_goes_when_a_larger_one_covers_more_than_six_tenths(boxes, kept):
+def test_box_is_dropped_when_a_larger_one_covers_over_60_percent(boxes, kept):
     np.testing.assert_array_equal(drop_covered(rows(boxes), 0.6)[:, :4], np.array(boxes)[kept])
 
 
-def test_no_boxes_stay_no_boxes():
+def test_empty_input_gives_empty_output():
     assert drop_covered(filter_by_score_and_area(rows(np.empty((0, 4))), 0.2, 100), 0.6).shape == (0, 6)
 
 
 @given(tables())
-def test_kept_boxes_come_smallest_first(table):
+def test_kept_boxes_are_sorted_by_area(table):
     assert (np.diff(box_areas(drop_covered(table, 0.6))) >= 0).all()
 
 
@@ -101,7 +101,7 @@ def test_the_largest_box_is_always_kept(table):
 
 
 @given(tables())
-def test_the_cover_rule_applied_twice_changes_nothing(table):
+def test_drop_covered_is_idempotent(table):
     once = drop_covered(table, 0.6)
     np.testing.assert_array_equal(drop_covered(once, 0.6), once)
 
@@ -114,7 +114,7 @@ def test_the_order_of_detections_does_not_matter(table, random):
 
 
 @given(tables(), st.floats(0.1, 0.9), st.floats(0.1, 0.9))
-def test_a_higher_threshold_keeps_no_less(table, one, other):
+def test_higher_threshold_keeps_a_superset(table, one, other):
     low, high = sorted((one, other))
     assert as_set(drop_covered(table, low)) <= as_set(drop_covered(table, high))
 
@@ -124,5 +124,5 @@ def as_set(table):
 
 
 def has_ties(table):
-    """Of two boxes of one area, the later in the order is the larger one: as published."""
+    """Return whether two boxes have equal area. As in the reference code, the later one then counts as larger."""
     return len(np.unique(box_areas(table))) < len(table)

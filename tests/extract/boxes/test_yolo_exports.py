@@ -1,4 +1,4 @@
-"""YOLO exports as users make them give the right box, label and key."""
+"""Common YOLO exports give the right box, label and key."""
 
 import subprocess
 import sys
@@ -18,8 +18,8 @@ from features.extract.runtime import onnx_session
 from features.recipe import Context
 from tests.extract.onnx_models import CELLS, FRAME, PLAIN_BGR, SIDE, one_row, save_mmdeploy, save_network
 
-BOX = [30, 8, 50, 48, 0.9, 1]  # in the frame
-CENTRED, TOP_LEFT, CORNERS = [20, 30, 10, 20], [20, 14, 10, 20], [15, 20, 25, 40]  # the same on the canvas
+BOX = [30, 8, 50, 48, 0.9, 1]  # frame coordinates
+CENTRED, TOP_LEFT, CORNERS = [20, 30, 10, 20], [20, 14, 10, 20], [15, 20, 25, 40]  # the same box on the canvas
 V8 = one_row(CELLS, [*CENTRED, 0.1, 0.9]).T
 RAW_YOLOX = one_row(CELLS, [20 / 8, 14 / 8, np.log(10 / 8), np.log(20 / 8), 1, 0, 0.9])
 DETECT = {"task": "detect", "names": {0: "head", 1: "person"}, "imgsz": [SIDE, SIDE]}
@@ -29,7 +29,7 @@ RELEASED_OPTIONS = {"weights", "size", "input", "floor", "nms", "limit"}
 
 
 def grid(rows: int, columns: int, objectness: float = 0) -> np.ndarray:
-    """What a decoding network gives where there is nothing: centres in pixels. The first row is left to the test."""
+    """Return decoded background rows, with centres in pixels. The test fills in the first row."""
     background = np.tile([32.0, 32, 8, 8, objectness, *[0] * (columns - 5)], (rows, 1))
     background[0, :4] = 0
     return background
@@ -145,7 +145,7 @@ def test_an_ambiguous_layout_names_the_option_that_reads_it(tmp_path):
     ],
     ids=["oriented boxes", "more channels than names", "fractions of the canvas", "NaN"],
 )
-def test_what_would_be_misread_is_rejected(tmp_path, output, metadata, message):
+def test_misreadable_outputs_are_rejected(tmp_path, output, metadata, message):
     save_network(tmp_path / "net.onnx", output, metadata=metadata)
     with pytest.raises(WeightsError, match=message):
         detector(tmp_path).load(Machine()).detect([FRAME])

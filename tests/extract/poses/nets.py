@@ -1,4 +1,4 @@
-"""Small networks whose answer is known: real ONNX files that point at the brightest place of a picture."""
+"""Small ONNX networks with known outputs: they locate the brightest point of an image."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -12,7 +12,7 @@ STRIDE = 4
 
 
 def heatmap_net(path: Path, batch: int | str = "batch", size: tuple = (64, 48), joints: int = JOINTS, gain: float = 1):
-    """Heat maps (n, joints, h / 4, w / 4): mean brightness of 4 x 4 pixels, less of it for each further joint."""
+    """Save a heatmap network (n, joints, h / 4, w / 4): mean brightness of 4 x 4 pixels, decreasing per joint."""
     weights = np.ones((joints, 3, STRIDE, STRIDE), np.float32) / (3 * STRIDE**2)
     weights *= gain * (1 - np.arange(joints, dtype=np.float32) / 100)[:, None, None, None]
     nodes = [helper.make_node("Conv", ["image", "weights"], ["maps"], strides=[STRIDE, STRIDE])]
@@ -27,9 +27,9 @@ def simcc_net(
     turned: bool = False,
     inner: tuple = (),
 ):
-    """SimCC (n, 17, w * split), (n, 17, h * split): the brightest value of each column, of each row.
+    """Save a SimCC network (n, 17, w * split), (n, 17, h * split): the maximum of each column and each row.
 
-    `turned`: rows before columns; `inner`: the size that it computes with, where `size` says another.
+    `turned` outputs rows before columns. `inner` is the size used internally, if it differs from the declared `size`.
     """
     height, width = inner or size
     nodes, outputs = [], []
@@ -54,10 +54,10 @@ def simcc_net(
 
 
 def rtmo_net(path: Path, batch: int | str = "batch", size: tuple = (64, 64), offsets: Sequence[tuple] = ()):
-    """Boxes (n, k, 5) of 20 x 40 pixels about the brightest pixel, joints (n, k, 17, 3) at it.
+    """Save a network that outputs 20 x 40 boxes (n, k, 5) and joints (n, k, 17, 3) at the brightest pixel.
 
-    One candidate for each of `offsets`: (right, below, factor of the score); scores are the brightness over 255. Joint
-    j lies j pixels below the middle, with a score j hundredths lower.
+    There is one candidate per entry of `offsets`: (right, below, score factor). Scores are brightness / 255. Joint j is
+    j pixels below the centre, and its score is j % lower.
     """
     offsets = offsets or [(0, 0, 1.0)]
     right, below, factor = np.array(offsets, np.float32).T
@@ -97,7 +97,7 @@ def rtmo_net(path: Path, batch: int | str = "batch", size: tuple = (64, 64), off
 
 
 def constant_net(path: Path, outputs: dict, size: tuple = (64, 48), batch: int = 1):
-    """Whatever it is shown, these arrays (plus nought times the brightness of the picture)."""
+    """Save a network that outputs these arrays for any input (plus zero times the image's brightness)."""
     nodes = [
         helper.make_node("ReduceMax", ["image"], ["light"], keepdims=0),
         helper.make_node("Mul", ["light", "nought"], ["nothing"]),
@@ -109,14 +109,14 @@ def constant_net(path: Path, outputs: dict, size: tuple = (64, 48), batch: int =
 
 
 def saved(path: Path, nodes: list, constants: dict, shape: list, outputs: list) -> Path:
-    """A file of float32 outputs of one image input; arrays of integers are shapes."""
+    """Save a graph with one image input and float32 outputs. Integer constants are shapes."""
     arrays = [
         numpy_helper.from_array(np.asarray(array, np.int64 if array.dtype.kind == "i" else np.float32), name)
         for name, array in constants.items()
     ]
-    given = helper.make_tensor_value_info("image", TensorProto.FLOAT, shape)
-    made = [helper.make_tensor_value_info(name, TensorProto.FLOAT, None) for name in outputs]
-    graph = helper.make_graph(nodes, "net", [given], made, arrays)
+    input_info = helper.make_tensor_value_info("image", TensorProto.FLOAT, shape)
+    output_infos = [helper.make_tensor_value_info(name, TensorProto.FLOAT, None) for name in outputs]
+    graph = helper.make_graph(nodes, "net", [input_info], output_infos, arrays)
     model = helper.make_model(graph, opset_imports=[helper.make_opsetid("", 12)], ir_version=8)
     onnx.save(model, str(path))
     return path

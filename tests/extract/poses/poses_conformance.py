@@ -1,6 +1,6 @@
-"""What every backend of `poses` has to keep. `test_pose_backends.py` runs it on all that are registered.
+"""Conformance tests for `poses` backends. `test_pose_backends.py` runs them on every registered backend.
 
-A backend that needs a weights file or a program has a test class of its own, which inherits `PosesThatPoint`.
+A backend that needs a weights file or an external program has its own test class, which inherits from `PosesThatPoint`.
 """
 
 from collections.abc import Sequence
@@ -20,7 +20,7 @@ BOX_SCORE = COLUMNS.index("box_score")
 
 
 class Boxes:
-    """A `boxes` artifact of one table per frame: (k, 7) rows as in the feature `boxes`."""
+    """A mock `boxes` artifact built from one (k, 7) table per frame."""
 
     def __init__(self, frames: Sequence[np.ndarray]):
         rows = [np.asarray(table, np.float32).reshape(-1, len(BOX_COLUMNS)) for table in frames]
@@ -32,12 +32,12 @@ class Boxes:
 
 
 def place(number: int) -> tuple[int, int]:
-    """Column and row of the spot in a frame."""
+    """Return the spot's column and row in a frame."""
     return 20 + 7 * number, 30 + 2 * number
 
 
 def spots(frames: int = 7, height: int = 96, width: int = 128) -> np.ndarray:
-    """Black frames with a bright spot of 5 x 5 pixels that moves; uint8 (frames, height, width, 3)."""
+    """Return black frames with a moving bright 5 x 5 spot; uint8 (frames, height, width, 3)."""
     pixels = np.zeros((frames, height, width, 3), np.uint8)
     for number, frame in enumerate(pixels):
         x, y = place(number)
@@ -47,15 +47,15 @@ def spots(frames: int = 7, height: int = 96, width: int = 128) -> np.ndarray:
 
 
 def around(number: int, score: float = 0.9) -> list[float]:
-    """A person's box (7,) about the spot of a frame, not centred on it."""
+    """Return a person box (7,) that contains the frame's spot off-centre."""
     x, y = place(number)
     return [x - 14, y - 24, x + 10, y + 28, score, 0, 0]
 
 
 class PosesConformance:
-    """`backend` makes one on a machine; `video` gives the frames with what else the backend reads."""
+    """Base class: `backend` loads the backend, and `video` supplies the frames and upstream artifacts."""
 
-    persons: int | None = 1  # found in each frame with a spot; None: a network that was taught may see nobody there
+    persons: int | None = 1  # per frame with a spot; None for a trained network, which may detect nobody
 
     def backend(self, machine: Machine) -> PoseBackend:
         raise NotImplementedError
@@ -66,7 +66,7 @@ class PosesConformance:
     def poses(self, pixels: np.ndarray, batch: int = 2) -> list[FramePoses]:
         return list(self.backend(Machine(batch=batch)).poses(self.video(pixels)))
 
-    def test_one_table_of_57_columns_for_each_frame(self):
+    def test_returns_one_57_column_table_per_frame(self):
         found = self.poses(spots())
         assert len(found) == 7
         for rows, ids in found:
@@ -74,14 +74,14 @@ class PosesConformance:
             assert np.isfinite(np.delete(rows, BOX_SCORE, axis=1)).all()
             assert ids is None or ids.shape == (len(rows),)
 
-    def test_where_nothing_is_there_is_nobody(self):
+    def test_blank_frames_have_no_poses(self):
         assert [len(rows) for rows, _ in self.poses(np.zeros((3, 96, 128, 3), np.uint8))] == [0, 0, 0]
 
-    def test_the_same_frames_give_the_same_poses(self):
+    def test_is_deterministic(self):
         for (one, _), (other, _) in zip(self.poses(spots()), self.poses(spots()), strict=True):
             np.testing.assert_array_equal(one, other)
 
-    def test_blocks_and_batches_change_nothing(self, monkeypatch):
+    def test_block_and_batch_size_do_not_affect_poses(self, monkeypatch):
         together = self.poses(spots())
         for block, batch in ((1, 1), (96 * 128 * 3 * 3, 2), (1 << 26, 7)):
             monkeypatch.setattr("features.extract.feature.BLOCK_BYTES", block)
@@ -89,20 +89,20 @@ class PosesConformance:
                 np.testing.assert_allclose(one, other, atol=1e-4, err_msg=f"{block} bytes, {batch} at once")
 
     @pytest.mark.parametrize(("height", "width"), [(37, 53), (1, 1), (200, 17)])
-    def test_frames_of_any_size(self, height, width):
+    def test_accepts_any_frame_size(self, height, width):
         pixels = np.random.default_rng(1).integers(0, 256, (3, height, width, 3), np.uint8)
         assert len(self.poses(pixels)) == 3
 
-    def test_a_video_of_one_frame(self):
+    def test_single_frame_video(self):
         assert len(self.poses(spots(1))) == 1
 
 
 class PosesThatPoint(PosesConformance):
-    """And what holds for one that takes the spot for a person."""
+    """Additional tests for backends that detect the spot as a person."""
 
     error = 1.5  # px between the spot and the nose
 
-    def test_the_nose_lies_where_the_spot_is(self):
+    def test_nose_is_at_the_spot(self):
         for number, (rows, _) in enumerate(self.poses(spots())):
             nose = rows[0, JOINTS][:3]
             np.testing.assert_allclose(nose[:2], place(number), atol=self.error)

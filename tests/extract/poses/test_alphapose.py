@@ -1,4 +1,4 @@
-"""A user's AlphaPose, driven: a stand-in with its options, its results and its failures."""
+"""The AlphaPose backend, run against a mock with the same options, results and failure modes."""
 
 import json
 import os
@@ -25,7 +25,7 @@ from tests.extract.poses.poses_conformance import PosesThatPoint, place, spots
 
 @pytest.fixture
 def checkout(tmp_path) -> Path:
-    """A folder of weights that holds a checkout whose path has spaces."""
+    """A mock AlphaPose checkout inside a weights folder, with spaces in its path."""
     folder = tmp_path / "the weights/Alpha Pose"
     for name, content in ((PROGRAM, ""), (CFG, "well\n"), (CHECKPOINT, "numbers"), ("detector/yolo_cfg.py", "0.1")):
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
@@ -45,7 +45,7 @@ def backend(checkout: Path, mode: str = "well", **parameters) -> AlphaPose:
 
 
 def folder_video(folder: Path, pixels: np.ndarray, first: int = 0) -> ArrayVideo:
-    """A video of image files, numbered from `first` without leading zeros."""
+    """Write a video as image files, numbered from `first` without leading zeros."""
     folder.mkdir(parents=True, exist_ok=True)
     for number, frame in enumerate(pixels, first):
         cv2.imwrite(str(folder / f"{number}.png"), frame[..., ::-1])
@@ -69,17 +69,17 @@ class TestAlphaPose(PosesThatPoint):
         return folder_video(self.folder, pixels)
 
 
-def poses(found: AlphaPose, video: ArrayVideo) -> list[np.ndarray]:
-    return [rows for rows, _ in found.poses(video)]
+def poses(estimator: AlphaPose, video: ArrayVideo) -> list[np.ndarray]:
+    return [rows for rows, _ in estimator.poses(video)]
 
 
 class TestFrames:
-    def test_images_are_frames_in_their_natural_order_wherever_they_begin_to_count(self, checkout, tmp_path):
+    def test_images_are_read_in_natural_order_from_any_start_number(self, checkout, tmp_path):
         video = folder_video(tmp_path / "images", spots(12), first=5)
         for number, rows in enumerate(poses(backend(checkout), video)):
             np.testing.assert_allclose(rows[0, JOINTS][:2], place(number), atol=1)
 
-    def test_a_video_file_is_read_by_the_program_itself(self, checkout, tmp_path):
+    def test_video_file_is_passed_to_alphapose_directly(self, checkout, tmp_path):
         path = tmp_path / "a film.avi"
         writer = cv2.VideoWriter(str(path), cv2.VideoWriter_fourcc(*"MJPG"), 25, (128, 96))
         for frame in spots():
@@ -90,7 +90,7 @@ class TestFrames:
         np.testing.assert_allclose(found[6][0, JOINTS][:2], place(6), atol=2)
         assert json.loads((checkout / "seen.json").read_text())["video"] == str(path)
 
-    def test_of_sampled_frames_those_are_taken_and_scaled(self, checkout, tmp_path):
+    def test_poses_follow_frame_sampling_and_scaling(self, checkout, tmp_path):
         """Every second frame, at half the size."""
         folder_video(tmp_path / "images", spots(7))
         video = with_path(ArrayVideo(np.zeros((4, 48, 64, 3), np.uint8), source_scale=2), tmp_path / "images")
@@ -100,14 +100,14 @@ class TestFrames:
             np.testing.assert_allclose(rows[0, JOINTS][:2], np.array(place(number)) / 2, atol=1)
             np.testing.assert_allclose(rows[0, 2:4] - rows[0, :2], [10, 20])
 
-    def test_frames_without_anybody_are_empty(self, checkout, tmp_path):
+    def test_frames_without_persons_are_empty(self, checkout, tmp_path):
         pixels = spots(4)
         pixels[1:3] = 0
         found = poses(backend(checkout), folder_video(tmp_path / "images", pixels))
         assert [rows.shape for rows in found] == [(1, 57), (0, 57), (0, 57), (1, 57)]
 
 
-def test_scores_and_tracks_are_the_programs_own(checkout, tmp_path):
+def test_scores_and_track_ids_come_from_alphapose(checkout, tmp_path):
     found = backend(checkout)
     ((rows, ids),) = found.poses(folder_video(tmp_path / "images", spots(1)))
     assert rows[0, COLUMNS.index("score")] == 2.5 and np.isnan(rows[0, COLUMNS.index("box_score")])
@@ -115,7 +115,7 @@ def test_scores_and_tracks_are_the_programs_own(checkout, tmp_path):
     assert found.recipe.identified and ids.tolist() == [7]
 
 
-def test_without_tracks_nobody_has_an_id(checkout, tmp_path):
+def test_no_ids_without_tracking(checkout, tmp_path):
     found = backend(checkout, track=False)
     ((_, ids),) = found.poses(folder_video(tmp_path / "images", spots(1)))
     assert ids is None and not found.recipe.identified
@@ -127,19 +127,19 @@ def test_the_program_runs_on_the_jobs_device(checkout, tmp_path, monkeypatch, de
     monkeypatch.setattr(alphapose, "has_gpu", lambda python: True)
     program = recipe(checkout, detector="yolox-x").load(Machine(device))
     list(program.poses(folder_video(tmp_path / "v", spots(1))))
-    seen = json.loads((checkout / "seen.json").read_text())
-    assert (seen["gpus"], seen["detector"], seen["sp"]) == (gpus, "yolox-x", True)
-    assert (seen["cfg"], seen["checkpoint"]) == (str(checkout / CFG), str(checkout / CHECKPOINT))
+    arguments = json.loads((checkout / "seen.json").read_text())
+    assert (arguments["gpus"], arguments["detector"], arguments["sp"]) == (gpus, "yolox-x", True)
+    assert (arguments["cfg"], arguments["checkpoint"]) == (str(checkout / CFG), str(checkout / CHECKPOINT))
 
 
-def test_a_gpu_that_the_program_cannot_use_is_refused_before_it_starts(checkout):
+def test_unusable_gpu_is_rejected_before_starting(checkout):
     recipe(checkout, python="true").load(Machine("cuda:0"))
     with pytest.raises(ConfigError, match="device cuda:0: torch in AlphaPose's environment finds no GPU; install"):
         recipe(checkout, python="false").load(Machine("cuda:0"))
 
 
 class TestFailures:
-    """Each is that video's own: one line with the program's last words, and other videos go on."""
+    """A failure affects only its video, and is reported in one line with the end of the program's output."""
 
     @pytest.mark.parametrize(
         ("mode", "message"),
@@ -153,24 +153,24 @@ class TestFailures:
             ("untracked", "untracked poses although tracking is enabled"),
         ],
     )
-    def test_what_goes_wrong_is_said(self, checkout, tmp_path, mode, message):
+    def test_failure_is_reported_in_one_line(self, checkout, tmp_path, mode, message):
         with pytest.raises(SourceError, match=message) as raised:
             poses(backend(checkout, mode), folder_video(tmp_path / "images", spots(2)))
         assert "\n" not in str(raised.value)
 
-    def test_results_of_an_earlier_run_are_never_taken(self, checkout, tmp_path):
+    def test_stale_results_are_never_read(self, checkout, tmp_path):
         found, video = backend(checkout, "once"), folder_video(tmp_path / "images", spots(2))
         assert len(poses(found, video)) == 2
         with pytest.raises(SourceError, match="wrote no alphapose-results"):
             poses(found, video)
 
-    def test_one_that_never_ends_is_ended_with_all_its_processes(self, checkout, tmp_path, monkeypatch):
+    def test_timeout_kills_the_program_and_its_children(self, checkout, tmp_path, monkeypatch):
         monkeypatch.setattr(alphapose.time, "monotonic", lambda: 3.0 if hanging(checkout) else 0.0)
         with pytest.raises(SourceError, match="did not finish within 2 s and was killed; increase its 'timeout'"):
             poses(backend(checkout, "hang", timeout=2), folder_video(tmp_path / "images", spots(1)))
         assert len(hanging(checkout)) == 2 and all(map(gone, hanging(checkout)))
 
-    def test_nothing_is_left_behind_on_disk(self, checkout, tmp_path, monkeypatch):
+    def test_temporary_files_are_removed(self, checkout, tmp_path, monkeypatch):
         monkeypatch.setattr("tempfile.tempdir", str(tmp_path / "tmp"))
         (tmp_path / "tmp").mkdir()
         for mode in ("well", "crash"):
@@ -180,8 +180,8 @@ class TestFailures:
                 assert mode == "crash"
             assert list((tmp_path / "tmp").iterdir()) == []
 
-    def test_it_ends_with_the_job_that_was_killed(self, checkout, tmp_path):
-        """A job that is killed cannot clean up; the program ends all the same."""
+    def test_program_exits_when_the_job_is_killed(self, checkout, tmp_path):
+        """A killed job cannot clean up, but the program must still exit."""
         (checkout / CFG).write_text("hang\n")
         folder_video(tmp_path / "images", spots(1))
         code = "from tests.extract.poses.test_alphapose import hang; hang()"
@@ -198,7 +198,7 @@ class TestFailures:
         assert not (checkout / "done").exists(), "it went on after its ten minutes"
         os.kill(child, signal.SIGKILL)
 
-    def test_videos_without_pictures_are_refused(self, checkout, tmp_path):
+    def test_video_without_frames_is_rejected(self, checkout, tmp_path):
         video = folder_video(tmp_path / "images", spots(1))
         video.index = video.index.__class__(**{**vars(video.index), "reader": "none"})
         with pytest.raises(SourceError, match="published without frames; use poses: import"):
@@ -206,18 +206,18 @@ class TestFailures:
 
 
 def hang() -> None:
-    """A job of its own process: `checkout` and `images` of its command line, whose program hangs."""
+    """Run a hanging job in a subprocess; `checkout` and `images` come from the command line."""
     checkout, images = map(Path, sys.argv[1:])
     list(recipe(checkout).load(Machine()).poses(with_path(ArrayVideo(spots(1)), images)))
 
 
 def hanging(checkout: Path) -> list[int]:
-    """The program that hangs, and its child; none until both run."""
+    """Return the PIDs of the hanging program and its child, or an empty list until both are running."""
     return [int(pid) for pid in (checkout / "pids").read_text().split()] if (checkout / "pids").exists() else []
 
 
 def gone(pid: int) -> bool:
-    """Whether a process has ended, whoever has to take note of it."""
+    """Return whether a process has exited, even if it has not been reaped."""
     try:
         return Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[0] == "Z"
     except FileNotFoundError:
@@ -228,7 +228,7 @@ OSNET = "trackers/weights/osnet_ain.pth"
 
 
 def tracker(checkout: Path) -> Path:
-    """The tracker's settings as AlphaPose has them, and the weights that they name."""
+    """Write AlphaPose's tracker config and the weights file it refers to; return the path of the weights."""
     (checkout / OSNET).parent.mkdir(parents=True)
     (checkout / OSNET).write_text("numbers")
     lines = ['cfg.arch = "osnet_ain" # "osnet" or "res50-fc512"', f'cfg.loadmodel = "{OSNET}"', '# or "other.pth"']
@@ -237,18 +237,18 @@ def tracker(checkout: Path) -> Path:
 
 
 class TestRecipe:
-    def test_places_are_no_part_of_it(self, checkout, tmp_path):
+    def test_digest_does_not_depend_on_paths(self, checkout, tmp_path):
         one = recipe(checkout)
         assert one.digest == recipe(checkout, checkout=str(checkout), timeout=9).digest
         assert str(tmp_path) not in json.dumps(one.content()) and sys.executable not in json.dumps(one.content())
 
     @pytest.mark.parametrize("name", [CFG, CHECKPOINT, "detector/yolo_cfg.py"])
-    def test_another_network_or_setting_is_another_recipe(self, checkout, name):
+    def test_digest_depends_on_weights_and_config_files(self, checkout, name):
         before = recipe(checkout).digest
         (checkout / name).write_text("something else")
         assert recipe(checkout).digest != before
 
-    def test_following_stands_on_the_trackers_settings_and_the_weights_that_they_name(self, checkout):
+    def test_digest_includes_tracker_files_only_when_tracking(self, checkout):
         weights = tracker(checkout)
         digests = {track: recipe(checkout, track=track).digest for track in (True, False)}
         assert [file.name for file in recipe(checkout).own] == ["detector/yolo_cfg.py", TRACKER_CONFIG, OSNET]
@@ -256,17 +256,17 @@ class TestRecipe:
         assert recipe(checkout, track=True).digest != digests[True]
         assert recipe(checkout, track=False).digest == digests[False]
 
-    def test_weights_that_the_tracker_lacks_are_named(self, checkout):
+    def test_missing_tracker_weights_are_reported(self, checkout):
         tracker(checkout).unlink()
         with pytest.raises(WeightsError, match=r"weights 'trackers/weights/osnet_ain.pth' not found in .*Alpha Pose"):
             recipe(checkout)
         assert recipe(checkout, track=False).own
 
     @pytest.mark.parametrize("change", [{"track": False}, {"detector": "yolox-x"}])
-    def test_so_is_another_choice(self, checkout, change):
+    def test_digest_depends_on_options(self, checkout, change):
         assert recipe(checkout).digest != recipe(checkout, **change).digest
 
-    def test_by_default_it_is_the_network_of_the_published_poses(self, checkout):
+    def test_defaults_match_the_precomputed_poses(self, checkout):
         found = recipe(checkout)
         assert (found.cfg.name, found.checkpoint.name, found.detector, found.track) == (CFG, CHECKPOINT, "yolo", True)
 
@@ -286,6 +286,6 @@ class TestRecipe:
             ({"checkpoint": "fast.pth"}, WeightsError, "weights 'fast.pth' not found in .*Alpha Pose"),
         ],
     )
-    def test_what_is_not_there_is_said_before_anything_runs(self, checkout, parameters, error, message):
+    def test_invalid_options_are_rejected_before_running(self, checkout, parameters, error, message):
         with pytest.raises(error, match=message):
             recipe(checkout, **parameters)

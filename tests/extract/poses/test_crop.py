@@ -1,4 +1,4 @@
-"""What a top-down network is shown, and how what it says comes back into the frame."""
+"""Cropping for top-down networks, and mapping keypoints back to the frame."""
 
 import cv2
 import numpy as np
@@ -24,12 +24,12 @@ def test_regions(box, padding, region):
     np.testing.assert_allclose(crop_regions(np.float32([box]), 0.75, padding), [region])
 
 
-def test_there_are_no_regions_without_boxes():
+def test_no_boxes_give_no_regions():
     assert crop_regions(np.empty((0, 5), np.float32), 0.75, 1.25).shape == (0, 4)
 
 
-def test_pixels_of_a_crop_are_those_that_its_joints_come_back_to():
-    """Of a frame whose brightness is its column, or its row: what is seen at a place says where it came from."""
+def test_crop_pixels_and_joints_use_the_same_transform():
+    """Each pixel's value is its column or row, so a crop pixel reveals its source position."""
     rows, columns = np.indices((120, 160))
     frame = np.stack([columns, rows, rows], axis=2).astype(np.uint8)
     region = crop_regions(np.float32([[40.3, 30.7, 90.1, 100.2]]), 0.75, 1.0)
@@ -40,7 +40,7 @@ def test_pixels_of_a_crop_are_those_that_its_joints_come_back_to():
         np.testing.assert_allclose(crop[y, x], [column, row, row], atol=0.55)
 
 
-def test_beyond_the_frame_all_is_black():
+def test_padding_outside_the_frame_is_black():
     crop = warp_crop(np.full((50, 50, 3), 200, np.uint8), np.array([-50.0, 0, 100, 50]), 100, 200)
     assert (crop[:, :98] == 0).all() and (crop[1:98, 102:199] == 200).all()
 
@@ -50,7 +50,7 @@ side = st.floats(0.5, 3000)
 
 
 @given(left=corner, top=corner, width=side, height=side, x=st.floats(0, 191), y=st.floats(0, 255))
-def test_the_way_back_is_the_inverse_of_the_way_there(left, top, width, height, x, y):
+def test_crop_to_frame_inverts_the_crop_transform(left, top, width, height, x, y):
     region = crop_regions(np.array([[left, top, left + width, top + height]]), 0.75, 1.25)
     seen = crop_to_frame(np.array([[[x, y, 0.5]]]), region, *SIZE)[0, 0]
     frame_to_crop = cv2.invertAffineTransform(

@@ -1,4 +1,4 @@
-"""The feature `poses`: a video into one table, through the store."""
+"""The `poses` feature: one table per video, written to the store."""
 
 import numpy as np
 import pytest
@@ -21,7 +21,7 @@ IMPORTED = {"backend": "import", "files": "boxes.npz"}
 
 @pytest.fixture
 def context(tmp_path) -> Context:
-    """Two networks, and boxes of seven frames: two persons in the first, nobody in the second, one in the others."""
+    """A context with two networks and boxes for seven frames: two persons, then none, then one per frame."""
     heatmap_net(tmp_path / "net.onnx")
     rtmo_net(tmp_path / "rtmo.onnx", size=(96, 128))
     boxes = [around(0)[:4], around(0)[:4], *(around(number)[:4] for number in range(2, 7))]
@@ -34,11 +34,11 @@ def context(tmp_path) -> Context:
 
 @pytest.fixture
 def extract(tmp_path, context):
-    """The artifact that a config entry makes of a video, with the boxes that it needs."""
+    """A function that extracts a video's boxes, then its poses, and returns the poses artifact."""
     store = Store(tmp_path / "store", create=True)
     opened = []
 
-    def made(recipe, video, *others, **progress):
+    def compute(recipe, video, *others, **progress):
         key = artifact_key(recipe.digest, [video.digest, *others])
         with store.create(recipe.kind, key, recipe=recipe, inputs={"source": video.digest}) as out:
             recipe.load(Machine(batch=2)).extract(video, out, progress.get("progress", lambda frames: None))
@@ -46,9 +46,9 @@ def extract(tmp_path, context):
         return opened[-1]
 
     def run(choice, video, **progress):
-        boxes = made(context.recipes["boxes"], video)
+        boxes = compute(context.recipes["boxes"], video)
         video.upstream = {"boxes": boxes}
-        return made(PosesRecipe.resolve(choice, context), video, boxes.key, **progress)
+        return compute(PosesRecipe.resolve(choice, context), video, boxes.key, **progress)
 
     yield run
     for artifact in opened:
@@ -58,7 +58,7 @@ def extract(tmp_path, context):
 SHOWN = {"backend": "onnx", "weights": "net.onnx", "origins": "imported", "mean": (0, 0, 0), "std": (1, 1, 1)}
 
 
-def test_a_row_for_each_person_and_offsets_for_each_frame(extract):
+def test_table_has_a_row_per_person_and_offsets_per_frame(extract):
     artifact = extract(SHOWN, ArrayVideo(spots()))
     table = artifact.table("poses")
     assert (table.columns, table.frames) == (COLUMNS, 7)
@@ -66,7 +66,7 @@ def test_a_row_for_each_person_and_offsets_for_each_frame(extract):
     assert "ids" not in artifact.names
 
 
-def test_they_are_read_as_people(extract):
+def test_read_people(extract):
     people = read_people(extract(SHOWN, ArrayVideo(spots())))
     assert people.frames.tolist() == [0, 0, 2, 3, 4, 5, 6] and (people.ids == -1).all()
     for frame, nose in zip(people.frames, people.keypoints[:, 0], strict=True):
@@ -74,7 +74,7 @@ def test_they_are_read_as_people(extract):
     np.testing.assert_allclose(people.scores, people.keypoints[:, :, 2].mean(axis=1), rtol=1e-5)
 
 
-def test_persons_and_mean_scores_are_noted(extract):
+def test_statistics_record_persons_and_mean_scores(extract):
     artifact = extract(SHOWN, ArrayVideo(spots()))
     notes = artifact.meta["statistics"]
     assert (notes["persons"], notes["frames_with_persons"]) == (7, 6)
@@ -82,21 +82,21 @@ def test_persons_and_mean_scores_are_noted(extract):
     assert notes["mean_scores"]["score"] == pytest.approx(artifact.table("poses").column("score").mean(), rel=1e-5)
 
 
-def test_a_video_with_nobody_has_a_table_without_rows(extract):
+def test_video_without_persons_gives_an_empty_table(extract):
     artifact = extract({"backend": "rtmo", "weights": "rtmo.onnx"}, ArrayVideo(np.zeros((7, 96, 128, 3), np.uint8)))
     table = artifact.table("poses")
     assert (table.frames, table.values.shape) == (7, (0, 57))
     assert artifact.meta["statistics"]["mean_scores"] == {"box_score": None, "score": None}
 
 
-def test_progress_counts_frames_to_the_end(extract):
+def test_progress_reaches_the_frame_count(extract):
     seen = []
     extract(SHOWN, ArrayVideo(spots()), progress=seen.append)
     assert seen == list(range(1, 8))
 
 
 class TestRecipe:
-    def test_what_it_reads_depends_on_the_backend(self, context):
+    def test_inputs_depend_on_the_backend(self, context):
         assert PosesRecipe.resolve(SHOWN, context).reads == ("boxes",)
         assert PosesRecipe.resolve({"backend": "rtmo", "weights": "rtmo.onnx"}, context).reads == ()
 
@@ -109,7 +109,7 @@ class TestRecipe:
         lossless = Context("plaza", context.weights, {**context.recipes, "frames": FramesRecipe(codec="lossless")})
         assert PosesRecipe.resolve(SHOWN, lossless).digest == PosesRecipe.resolve(SHOWN, context).digest
 
-    def test_an_onnx_file_alone_is_a_network_for_boxes(self, context):
+    def test_bare_onnx_file_selects_the_top_down_backend(self, context):
         named = Context("plaza", context.weights, {**context.recipes, "boxes": _detected(context)})
         recipe = PosesRecipe.resolve("net.onnx", named)
         assert isinstance(recipe, PosesRecipe) and recipe.estimator.backend == "onnx"
@@ -122,7 +122,7 @@ class TestRecipe:
             ("onnx", "needs weights"),
         ],
     )
-    def test_a_wrong_choice_is_refused(self, context, choice, message):
+    def test_invalid_entry_is_rejected(self, context, choice, message):
         with pytest.raises(ConfigError, match=message):
             PosesRecipe.resolve(choice, context)
 

@@ -1,4 +1,4 @@
-"""Pose networks of Hugging Face's hub. There are no real weights, so all are random, and agree with the library."""
+"""Hugging Face pose models with random weights, compared with transformers."""
 
 from functools import cache
 from pathlib import Path
@@ -22,7 +22,7 @@ from tests.extract.poses.poses_conformance import Boxes, PosesConformance, aroun
 from tests.extract.poses.samples import DETECTED, FRAMES, MOVED
 from tests.support.hub_folders import saved
 
-# How published ones call the joints.
+# Joint names as pretrained models spell them.
 PUBLISHED = [name.replace("left", "L").replace("right", "R").title() for name in COCO17]
 
 
@@ -33,9 +33,9 @@ def recipe(folder: Path, boxes: BoxesRecipe | None = DETECTED, **parameters: Any
 
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    found = tmp_path_factory.mktemp("weights")
-    saved(found, "vitpose", seed=4, initializer_range=0.5)  # a network whose heat maps have clear tops
-    return found
+    path = tmp_path_factory.mktemp("weights")
+    saved(path, "vitpose", seed=4, initializer_range=0.5)  # gives heatmaps with clear peaks
+    return path
 
 
 class TestTransformers(PosesConformance):
@@ -52,8 +52,8 @@ class TestTransformers(PosesConformance):
 
 
 @pytest.mark.parametrize("experts", [1, 3])
-def test_joints_are_those_that_the_library_itself_gives(tmp_path: Path, experts: int) -> None:
-    """Also those of ViTPose+, whose parts each know one data set."""
+def test_joints_match_transformers(tmp_path: Path, experts: int) -> None:
+    """Includes ViTPose+, which has one expert per dataset."""
     place = saved(tmp_path, "vitpose", **({"num_experts": experts, "part_features": 8} if experts > 1 else {}))
     library = huggingface.import_transformers()
     network = library.AutoModelForPoseEstimation.from_pretrained(place).eval()
@@ -72,7 +72,7 @@ def test_joints_are_those_that_the_library_itself_gives(tmp_path: Path, experts:
             np.testing.assert_allclose(joints[:, 2], one["scores"], atol=1e-5)
 
 
-def test_persons_are_found_by_the_label_that_the_detector_gives_them(tmp_path: Path) -> None:
+def test_persons_are_selected_by_the_detectors_person_label(tmp_path: Path) -> None:
     """A person has the label 1 in DETR, and 0 in most other detectors."""
     for name in ("vitpose", "detr"):
         saved(tmp_path, name)
@@ -90,7 +90,7 @@ def test_persons_are_found_by_the_label_that_the_detector_gives_them(tmp_path: P
         recipe(tmp_path, cats)
 
 
-def test_names_of_joints_are_read_as_published_ones_have_them(tmp_path: Path) -> None:
+def test_joint_names_are_validated_in_pretrained_spelling(tmp_path: Path) -> None:
     saved(tmp_path, "vitpose", id2label=dict(enumerate(PUBLISHED)))
     assert "L_Eye" in PUBLISHED and recipe(tmp_path).load(Machine())
     saved(tmp_path, "vitpose", id2label=dict(enumerate(PUBLISHED[::-1])))
@@ -101,7 +101,7 @@ def test_names_of_joints_are_read_as_published_ones_have_them(tmp_path: Path) ->
         recipe(tmp_path).load(Machine())
 
 
-def test_mistakes_in_a_config_entry(folder: Path) -> None:
+def test_invalid_config_entry_is_rejected(folder: Path) -> None:
     saved(folder, "detr")
     for boxes, given, message in (
         (None, {}, "poses needs boxes; add it under 'features'"),

@@ -1,4 +1,4 @@
-"""Pose networks of mmpose. There are no real weights, so all are untrained: they must agree with mmpose itself."""
+"""MMPose networks with random weights, compared with MMPose's own inference."""
 
 from functools import cache
 
@@ -15,7 +15,7 @@ from tests.extract.poses.poses_conformance import Boxes, PosesConformance, aroun
 from tests.extract.poses.samples import DETECTED, FRAMES, MOVED
 
 RTMPOSE = "rtmpose-t_8xb256-420e_coco-256x192"
-# RTMO for small pictures, and few persons.
+# RTMO for small images with few persons.
 RTMO = """
 _base_ = "mmpose::body_2d_keypoint/rtmo/coco/rtmo-s_8xb32-600e_coco-640x640.py"
 model = dict(test_cfg=dict(input_size=(128, 128), score_thr=0.0, nms_thr=0.3))
@@ -44,8 +44,8 @@ class TestTopDown(PosesConformance):
         return ArrayVideo(pixels, upstream={"boxes": Boxes(boxes)})
 
 
-def test_joints_are_those_that_mmpose_itself_gives():
-    """`inference_topdown` with the same weights, one person at a time."""
+def test_joints_match_mmpose():
+    """Compare with `inference_topdown` using the same weights, one person at a time."""
     backend = loaded(2)
     from mmpose.apis import inference_topdown
 
@@ -62,19 +62,19 @@ def test_joints_are_those_that_mmpose_itself_gives():
 
 def test_a_one_stage_network_needs_no_boxes(tmp_path):
     (tmp_path / "rtmo.py").write_text(RTMO)
-    wished = recipe("rtmo.py", boxes=None, folder=tmp_path, min_score=0.0)
-    assert (wished.reads, wished.untrained) == ((), True)
-    backend = wished.load(Machine(batch=2))
+    resolved = recipe("rtmo.py", boxes=None, folder=tmp_path, min_score=0.0)
+    assert (resolved.reads, resolved.untrained) == ((), True)
+    backend = resolved.load(Machine(batch=2))
     tables = [rows for rows, _ in backend.poses(ArrayVideo(spots(3)))]
     assert [len(table) > 0 for table in tables] == [True] * 3
     for table in tables:
         assert table.shape[1] == len(COLUMNS) and (np.diff(table[:, COLUMNS.index("box_score")]) <= 0).all()
-    alone = backend.persons([spots(3)[2]])[0]
-    assert len(alone[0]) == len(tables[2])
-    np.testing.assert_allclose(alone[0][:, 4], tables[2][:, 4], atol=1e-4)
+    single = backend.persons([spots(3)[2]])[0]
+    assert len(single[0]) == len(tables[2])
+    np.testing.assert_allclose(single[0][:, 4], tables[2][:, 4], atol=1e-4)
 
 
-def test_a_top_down_network_reads_the_boxes_of_the_config():
+def test_top_down_network_reads_the_configured_boxes():
     wished = recipe(boxes=MOVED, origins="motion")
     assert (wished.reads, wished.origins, wished.boxes) == (("boxes",), ("motion",), MOVED)
 
@@ -89,22 +89,22 @@ def test_a_top_down_network_reads_the_boxes_of_the_config():
         ({"config": "image-pose-lift_tcn_8xb64-200e_h36m"}, "defines a PoseLifter; use a TopdownPoseEstimator"),
     ],
 )
-def test_mistakes_in_a_config_entry(given, message):
+def test_invalid_config_entry_is_rejected(given, message):
     with pytest.raises(ConfigError, match=message):
         recipe(**given)
 
 
-def test_other_joints_than_those_of_coco_are_refused():
+def test_non_coco_joints_are_rejected():
     with pytest.raises(WeightsError, match=r"mpii-256x256 has the joints right_ankle, .*; use a network for COCO"):
         recipe("td-hm_res50_8xb64-210e_mpii-256x256").load(Machine())
 
 
-def test_a_network_of_another_package_names_it():
+def test_error_names_the_missing_package():
     with pytest.raises(WeightsError, match=r"mmpose cannot build td-hm_ViTPose.*: .*mmpretrain"):
         recipe("td-hm_ViTPose-small_8xb64-210e_coco-256x192").load(Machine())
 
 
-def test_scores_stand_in_their_columns():
+def test_scores_are_in_the_right_columns():
     ((rows, _),) = loaded(2).poses(TestTopDown().video(spots(1)))
     np.testing.assert_allclose(rows[0, :5], around(0)[:5])
     assert rows[0, COLUMNS.index("score")] == pytest.approx(rows[0, JOINTS][2::3].mean(), rel=1e-5)

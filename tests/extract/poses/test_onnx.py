@@ -1,4 +1,4 @@
-"""Top-down poses: networks that point at the brightest place, shown boxes; and a real one."""
+"""Top-down ONNX pose estimation, with synthetic networks and one pretrained network."""
 
 from collections.abc import Mapping
 from types import MappingProxyType
@@ -32,7 +32,7 @@ def estimator(folder, **parameters) -> OnnxTopDown:
 
 
 class ShownBoxes:
-    """Each frame with a spot has one box about it."""
+    """Mixin that gives each frame with a spot one box around it."""
 
     parameters: Mapping[str, Any] = MappingProxyType({})
 
@@ -57,7 +57,7 @@ class TestHeatmaps(ShownBoxes, PosesThatPoint):
     def net(self, path):
         heatmap_net(path)
 
-    def test_scores_of_joints_box_and_person_stand_side_by_side(self):
+    def test_joint_box_and_person_scores_are_stored(self):
         (rows, _), *_ = self.poses(spots())
         scores = rows[0, JOINTS][2::3]
         np.testing.assert_allclose(scores, scores[0] * (1 - np.arange(17) / 100), rtol=1e-5)
@@ -89,8 +89,8 @@ class TestSimcc(ShownBoxes, PosesThatPoint):
         simcc_net(path)
 
 
-def test_boxes_of_all_frames_share_the_batches(tmp_path):
-    """Two persons in one frame, none in the next, one in the third: each gets its own joints."""
+def test_batches_span_frames(tmp_path):
+    """With two, zero and one persons in three frames, each person gets their own joints."""
     heatmap_net(tmp_path / "net.onnx")
     pixels = spots(3)
     pixels[0] |= spots(6)[5]
@@ -101,7 +101,7 @@ def test_boxes_of_all_frames_share_the_batches(tmp_path):
         np.testing.assert_allclose(person[0, :2], place(number), atol=1.5)
 
 
-def test_a_joint_that_was_not_found_is_missing(tmp_path):
+def test_undetected_joint_is_zeroed(tmp_path):
     maps = np.zeros((1, 17, 16, 12), np.float32)
     maps[:, 3, 5, 6] = 0.5
     constant_net(tmp_path / "net.onnx", {"maps": maps})
@@ -113,7 +113,7 @@ def test_a_joint_that_was_not_found_is_missing(tmp_path):
     assert rows[0, COLUMNS.index("score")] == pytest.approx(0.5 / 17)
 
 
-def test_channels_come_in_the_networks_order_less_mean_over_std(tmp_path):
+def test_input_is_reordered_and_normalised(tmp_path):
     simcc_net(tmp_path / "net.onnx")
     crop = np.zeros((1, 64, 48, 3), np.uint8)
     crop[:] = (30, 60, 90)
@@ -122,7 +122,7 @@ def test_channels_come_in_the_networks_order_less_mean_over_std(tmp_path):
     assert given[0, :, 0, 0].tolist() == [0, 2, 0]
 
 
-class TestWhichBoxes:
+class TestBoxSelection:
     #               x1 y1 x2  y2  score label origin
     person = np.float32([0, 0, 10, 20, 0.5, 0, 0])
     unsure = np.float32([0, 0, 10, 20, 0.2, 0, 0])
@@ -141,14 +141,14 @@ class TestWhichBoxes:
             (("detector", "imported"), 0.3, ["person", "published"]),
         ],
     )
-    def test_of_a_detector_only_persons_above_the_score(self, origins, min_score, kept):
+    def test_selects_by_origin_and_detector_boxes_by_class_and_score(self, origins, min_score, kept):
         names = ["person", "unsure", "car", "moving", "published", "flat"]
         boxes = np.stack([getattr(self, name) for name in names])
         np.testing.assert_array_equal(
             select_person_boxes(boxes, origins, min_score), [getattr(self, name)[:5] for name in kept]
         )
 
-    def test_boxes_from_elsewhere_have_no_score(self, tmp_path):
+    def test_motion_boxes_have_no_score(self, tmp_path):
         heatmap_net(tmp_path / "net.onnx")
         video = ArrayVideo(spots(1), upstream={"boxes": Boxes([[[*around(0)[:4], np.nan, -1, 1]]])})
         backend = recipe(tmp_path, MOVED, origins="motion").load(Machine())
@@ -162,7 +162,7 @@ class TestRecipe:
         heatmap_net(tmp_path / "net.onnx")
         self.folder = tmp_path
 
-    def test_every_default_is_written_out(self):
+    def test_defaults_are_explicit_in_the_recipe(self):
         parameters = recipe(self.folder).content()["parameters"]
         assert {
             name: parameters[name] for name in ("origins", "min_score", "padding", "colour", "heatmap", "simcc")
@@ -175,7 +175,7 @@ class TestRecipe:
             "simcc": "min",
         }
 
-    def test_other_boxes_are_another_recipe(self):
+    def test_digest_depends_on_the_boxes_recipe(self):
         other = DETECTED.model_copy(update={"keep": DetectionFilter(score=0.5, min_area=0)})
         assert recipe(self.folder).digest != recipe(self.folder, other).digest
 
@@ -198,21 +198,21 @@ class TestRecipe:
             ({"padding": 0.5}, "padding: "),
         ],
     )
-    def test_what_makes_no_sense_is_refused(self, parameters, message):
+    def test_invalid_options_are_rejected(self, parameters, message):
         with pytest.raises(ConfigError, match=message):
             recipe(self.folder, **parameters)
 
-    def test_without_boxes_it_says_what_to_add(self):
+    def test_requires_the_boxes_feature(self):
         with pytest.raises(ConfigError, match="poses needs boxes; add it under 'features'"):
             OnnxPoseRecipe.configured({"weights": "net.onnx"}, Context("plaza", (self.folder,), {"frames": FRAMES}))
 
-    def test_without_weights_it_says_what_to_name(self):
+    def test_requires_weights(self):
         with pytest.raises(ConfigError, match="'onnx' needs weights: the name of an ONNX file"):
             OnnxPoseRecipe.configured({}, Context("plaza", (self.folder,), {"frames": FRAMES, "boxes": DETECTED}))
 
 
-class TestOtherNetworks:
-    """A network that does not do what was declared is refused when it is loaded, in one line."""
+class TestIncompatibleNetworks:
+    """A network that does not match its recipe is rejected at load time with a one-line error."""
 
     @pytest.mark.parametrize(
         ("make", "parameters", "message"),
@@ -241,19 +241,19 @@ class TestOtherNetworks:
         ],
         ids=["18 joints", "another size", "NaN", "y before x", "two splits", "no maps", "rows", "damaged", "empty"],
     )
-    def test_is_refused(self, tmp_path, make, parameters, message):
+    def test_is_rejected(self, tmp_path, make, parameters, message):
         make(tmp_path / "net.onnx")
         with pytest.raises(WeightsError, match=message) as raised:
             estimator(tmp_path, **parameters)
         assert "\n" not in str(raised.value)
 
-    def test_a_net_of_any_size_takes_the_recipes(self, tmp_path):
+    def test_dynamic_input_uses_the_recipe_size(self, tmp_path):
         heatmap_net(tmp_path / "net.onnx", size=("height", "width"))
         assert estimator(tmp_path, size=(128, 64)).joints(np.zeros((2, 128, 64, 3), np.uint8)).shape == (2, 17, 3)
         assert estimator(tmp_path).height == 256
 
-    def test_what_it_cannot_compute_is_said(self, tmp_path):
-        """Its file says any size, but its insides know only one."""
+    def test_inference_failure_is_reported(self, tmp_path):
+        """The file declares a dynamic size, but the graph supports only one."""
         simcc_net(tmp_path / "net.onnx", inner=(64, 48), size=("height", "width"))
         with pytest.raises(WeightsError, match=r"failed on an input of shape \(1, 3, 250, 190\)"):
             estimator(tmp_path, size=(250, 190))
@@ -261,7 +261,7 @@ class TestOtherNetworks:
 
 @pytest.mark.shared
 class TestRealNetwork(ShownBoxes, PosesConformance):
-    """The small network of the weights' folder; it sees no spots."""
+    """A small pretrained network, which does not respond to spots."""
 
     @pytest.fixture(autouse=True)
     def _folder(self, shared, tmp_path):
@@ -273,7 +273,7 @@ class TestRealNetwork(ShownBoxes, PosesConformance):
         return OnnxPoseRecipe.configured({"weights": "net.onnx"}, context).load(machine)
 
     @pytest.mark.parametrize("frame", [100, 300, 1100])
-    def test_joints_of_golden_frames(self, shared, frame):
+    def test_matches_golden_joints(self, shared, frame):
         import cv2
 
         golden = np.load(shared / "golden/onnx/outputs.npz")

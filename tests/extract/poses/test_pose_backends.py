@@ -1,4 +1,4 @@
-"""Every registered backend of `poses` keeps what all have to keep."""
+"""Conformance tests for every registered `poses` backend."""
 
 import pytest
 

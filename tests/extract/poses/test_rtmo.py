@@ -1,4 +1,4 @@
-"""One-stage poses: a network that points at the brightest pixel of the whole frame."""
+"""One-stage pose estimation, with a network that locates the brightest pixel of the frame."""
 
 import numpy as np
 import pytest
@@ -40,8 +40,8 @@ class TestOneFrameAtATime(TestRtmo):
         rtmo_net(tmp_path / "net.onnx", batch=1, size=(192, 256))
 
 
-def test_boxes_and_joints_are_pixels_of_the_frame(tmp_path):
-    """A frame of 96 x 128 in a canvas of 64 x 64: its ratio is a half, and the canvas is filled from the upper left."""
+def test_boxes_and_joints_are_in_frame_coordinates(tmp_path):
+    """A 96 x 128 frame is scaled by half into the top left of a 64 x 64 canvas."""
     rtmo_net(tmp_path / "net.onnx")
     pixels = np.zeros((1, 96, 128, 3), np.uint8)
     pixels[0, 40:44, 60:64] = 250
@@ -60,7 +60,7 @@ def test_all_scores_are_kept(tmp_path):
     assert rows[0, COLUMNS.index("score")] == pytest.approx(scores.mean())
 
 
-def test_of_persons_that_overlap_the_best_stays(tmp_path):
+def test_overlapping_persons_are_suppressed(tmp_path):
     offsets = [(1, 1, 0.8), (0, 0, 1.0), (50, 0, 0.9), (51, 2, 0.75), (0, 0, 0.5)]
     rtmo_net(tmp_path / "net.onnx", size=(96, 128), offsets=offsets)
     (rows,) = poses(tmp_path, spots(1))
@@ -80,12 +80,12 @@ def test_of_persons_that_overlap_the_best_stays(tmp_path):
         ({"min_score": 0.2, "nms": 1.0}, 3),
     ],
 )
-def test_score_and_limit_choose(tmp_path, parameters, count):
+def test_min_score_and_limit_filter_persons(tmp_path, parameters, count):
     rtmo_net(tmp_path / "net.onnx", size=(96, 128), offsets=[(0, 0, 1.0), (40, 0, 0.9), (80, 0, 0.5)])
     assert len(poses(tmp_path, spots(1), **parameters)[0]) == count
 
 
-def test_colours_go_in_as_blue_green_red(tmp_path):
+def test_input_is_bgr(tmp_path):
     rtmo_net(tmp_path / "net.onnx")
     frame = np.zeros((1, 64, 64, 3), np.uint8)
     frame[..., 0] = 200
@@ -103,19 +103,19 @@ def test_colours_go_in_as_blue_green_red(tmp_path):
     ],
     ids=["no joints", "18 joints", "other counts", "infinite"],
 )
-def test_another_network_is_refused(tmp_path, outputs, message):
+def test_incompatible_network_is_rejected(tmp_path, outputs, message):
     constant_net(tmp_path / "net.onnx", outputs, size=(64, 64))
     with pytest.raises(WeightsError, match=message):
         backend(tmp_path)
 
 
-def test_a_network_without_candidates_finds_nobody(tmp_path):
+def test_no_candidates_give_an_empty_table(tmp_path):
     constant_net(
         tmp_path / "net.onnx", {"boxes": np.zeros((1, 0, 5)), "joints": np.zeros((1, 0, 17, 3))}, size=(64, 64)
     )
     assert poses(tmp_path, spots(2))[1].shape == (0, len(COLUMNS))
 
 
-def test_without_weights_it_says_what_to_name():
+def test_requires_weights():
     with pytest.raises(ConfigError, match="'rtmo' needs weights"):
         RtmoRecipe.configured({}, Context("plaza", (), {"frames": FramesRecipe()}))

@@ -1,4 +1,4 @@
-"""The real network on rendered people, whose joints are known."""
+"""Accuracy of pretrained pose networks on synthetic people with known joints."""
 
 import numpy as np
 import pytest
@@ -16,7 +16,7 @@ BOXES = BoxesRecipe(frames=FramesRecipe(), detector=None, motion=None, keep=None
 
 
 def walkers(truth, frames):
-    """Image, boxes and joints of those of a frame who are hardly covered."""
+    """Yield each frame's image, and the boxes and joints of its barely occluded people."""
     for frame in frames:
         people = [person for person in truth.people(frame) if person.visible > 0.9]
         if people:
@@ -32,10 +32,10 @@ SIMPLE, MOVENET = "onnx/ultralight_simplepose_256x192.onnx", "onnx/movenet-light
     ("name", "heatmap", "least"),
     [(SIMPLE, "shift", (0.70, 0.9, 0.8)), (SIMPLE, "dark", (0.71, 0.9, 0.8)), (MOVENET, "shift", (0.55, 0.78, 0.62))],
 )
-def test_joints_of_rendered_walkers(shared, tmp_path, name, heatmap, least):
-    """Mean OKS, PCK@0.2 and PCK@0.1 in their true boxes, 109 pixels high in the median.
+def test_accuracy_on_synthetic_pedestrians(shared, tmp_path, name, heatmap, least):
+    """Check mean OKS, PCK@0.2 and PCK@0.1 (relative to the box) on ground-truth boxes of median height 109 px.
 
-    Measured: 0.75, 0.92, 0.82 of the box; MoveNet, which knows real people, 0.59, 0.81, 0.65.
+    Measured: 0.75, 0.92, 0.82; MoveNet, which is tuned to real people, reaches 0.59, 0.81, 0.65.
     """
     weights = find_weights(name, [shared / "weights"])
     network = OnnxPoseRecipe(weights=weights, boxes=BOXES, heatmap=heatmap).load(Machine())

@@ -1,4 +1,4 @@
-"""What is known of published weights files, and that a missing file is described by it."""
+"""The catalog of pretrained weights, and its use in errors about missing files."""
 
 import re
 from pathlib import Path
@@ -13,7 +13,7 @@ from features.extract.pretrained.catalog import HUB_MODELS, load_catalog
 from features.extract.pretrained.weights import find_weights
 
 
-def test_every_file_says_where_to_get_it() -> None:
+def test_every_entry_has_a_source() -> None:
     for name, known in load_catalog().items():
         assert known.url.startswith("https://") or re.fullmatch(r"[\w-]+==[\d.]+", known.package), name
         assert "/" not in name
@@ -21,24 +21,24 @@ def test_every_file_says_where_to_get_it() -> None:
         assert re.fullmatch("|[0-9a-f]{40}", known.git_blob), name
 
 
-def test_digits_in_a_name_are_those_of_the_digest() -> None:
+def test_hash_in_a_file_name_matches_the_digest() -> None:
     named = {name: match[1] for name in load_catalog() if (match := re.search(r"-([0-9a-f]{8})\.pth$", name))}
     assert len(named) > 20
     assert all(load_catalog()[name].sha256.startswith(digits) for name, digits in named.items())
 
 
-def test_no_file_is_described_twice() -> None:
+def test_no_duplicate_entries() -> None:
     text = Path(catalog.__file__).with_suffix(".yaml").read_text(encoding="utf-8")
     names = [entry[0].value for entry in yaml.compose(text).value]
     assert len(set(names)) == len(names)
 
 
 @pytest.mark.parametrize("name", [*DEFAULT_WEIGHTS.values(), "yolox_nano.onnx"])
-def test_files_that_presets_look_for_are_known(name: str) -> None:
+def test_preset_weights_are_in_the_catalog(name: str) -> None:
     assert load_catalog()[name].size and load_catalog()[name].licence
 
 
-def test_a_missing_file_is_described_with_the_command_that_gets_it() -> None:
+def test_missing_file_error_includes_the_download_command() -> None:
     expected = (
         r"weights 'onnx/yolox_nano\.onnx' \(3\.7 MB, Apache-2\.0, from https://github\.com/.*/yolox_nano\.onnx\) "
         r"not found in there; run features weights get onnx/yolox_nano\.onnx --weights there$"
@@ -47,12 +47,12 @@ def test_a_missing_file_is_described_with_the_command_that_gets_it() -> None:
         find_weights("onnx/yolox_nano.onnx", [Path("there")])
 
 
-def test_a_file_in_an_archive_and_what_to_know_of_it_are_said() -> None:
+def test_description_includes_archive_member_and_note() -> None:
     said = str(load_catalog()["raft-sintel.pth"])
     assert re.search(r"from models/raft-sintel\.pth in https://.*/models\.zip; the archive is 79 MB", said)
 
 
-def test_the_manual_names_only_files_of_the_catalogue_and_all_that_were_measured(project: Path) -> None:
+def test_manual_lists_only_catalog_files_and_all_measured_ones(project: Path) -> None:
     pages = [project / "docs/guides/weights.md"]
     pages += [project / f"docs/features/{name}.md" for name in ("flow", "boxes", "poses", "clips")]
     texts = [page.read_text(encoding="utf-8") for page in pages]

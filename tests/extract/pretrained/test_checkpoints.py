@@ -44,7 +44,7 @@ def test_a_layer_called_model_keeps_its_name(tmp_path, names):
     assert list(extract_state_dict(dict.fromkeys(names, torch.ones(1)), tmp_path)) == names
 
 
-def test_several_networks_are_named(tmp_path):
+def test_error_lists_multiple_networks(tmp_path):
     with pytest.raises(WeightsError, match=r"several networks \(student, teacher\)"):
         extract_state_dict({"student": STATE, "teacher": STATE}, tmp_path)
 
@@ -69,7 +69,7 @@ def test_a_pickled_ultralytics_model_gets_the_export_command(tmp_path, monkeypat
         load_state_dict(find_weights("best.pt", [tmp_path]))
 
 
-def test_only_tensors_of_the_training_may_be_unused():
+def test_only_training_tensors_may_be_unused():
     training = [
         "ema_backbone_stem_conv_weight",
         "data_preprocessor.mean",
@@ -80,6 +80,6 @@ def test_only_tensors_of_the_training_may_be_unused():
     assert surplus_parameters([*training, *layers]) == layers
 
 
-def test_a_further_block_is_not_the_head_of_another_task():
+def test_extra_blocks_are_distinguished_from_other_heads():
     unused = ["model.encoder.layers.6.fc.weight", "classifier.weight", "decoder.layers.0.fc.weight"]
     assert list(surplus_blocks(unused, ["model.encoder.layers.5.fc.weight"])) == unused[:1]

@@ -69,12 +69,12 @@ def web(monkeypatch: pytest.MonkeyPatch) -> Iterator[Web]:
 
     with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
         threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
-        found = Web(
+        site = Web(
             f"http://127.0.0.1:{server.server_port}", files, lambda *pair: monkeypatch.setitem(load_catalog(), *pair)
         )  # type: ignore[arg-type]
-        monkeypatch.setattr(downloads, "DRIVE_DOWNLOAD", found.local(downloads.DRIVE_DOWNLOAD))
+        monkeypatch.setattr(downloads, "DRIVE_DOWNLOAD", site.local(downloads.DRIVE_DOWNLOAD))
         monkeypatch.setattr(retry, "INITIAL_BACKOFF", 0.001)
-        yield found
+        yield site
         server.shutdown()
 
 
@@ -87,7 +87,7 @@ def zip_of(files: dict[str, bytes]) -> bytes:
 
 
 def sdk_archive(folder: str) -> bytes:
-    """An export of OpenMMLab's mmdeploy."""
+    """Return a zip archive in the layout of an MMDeploy export."""
     return zip_of({f"{folder}deploy.json": b"{}", f"{folder}end2end.onnx": CONTENT, f"{folder}pipeline.json": b"{}"})
 
 
@@ -131,7 +131,7 @@ def test_an_ambiguous_member_is_rejected(web: Web, tmp_path: Path) -> None:
         ("fast_421_res152_256x192.pth", "1kfyedqyn8exjbbNmYq8XGd2EooQjPtF9"),
     ],
 )
-def test_google_drive_is_asked_for_the_file_itself(web: Web, tmp_path: Path, name: str, file_id: str) -> None:
+def test_google_drive_link_uses_the_direct_download_url(web: Web, tmp_path: Path, name: str, file_id: str) -> None:
     web.entry(name)
     url = f"{web.address}/drive.usercontent.google.com/download?id={file_id}&export=download&confirm=t"
     web.put(url, b"<!DOCTYPE html><title>Quota exceeded</title>")
@@ -163,7 +163,7 @@ def test_a_git_blob_id_is_checked(web: Web, tmp_path: Path) -> None:
     assert git_blob_id(tmp_path / "hello") == "ce013625030ba8dba906f756967f9e9ca394464a"
 
 
-def test_a_file_unlike_unconfirmed_digits_is_kept_for_the_user_to_accept(web: Web, tmp_path: Path) -> None:
+def test_mismatch_with_an_unconfirmed_digest_is_kept_as_unverified(web: Web, tmp_path: Path) -> None:
     web.put(web.entry(YOLOV3, sha256="139f5633").url, CONTENT)
     held = tmp_path / f"{YOLOV3}.unverified"
     with pytest.raises(WeightsError, match=f"remove the suffix .unverified from {re.escape(str(held))}$"):
@@ -185,7 +185,7 @@ def test_a_different_file_of_the_same_name_is_not_lost(web: Web, tmp_path: Path)
     assert [path.read_bytes() for path in tmp_path.glob("*.previous")] == [b"my own export"]
 
 
-def test_offline_the_command_lists_what_is_left_without_credentials(
+def test_offline_command_lists_remaining_files_without_credentials(
     web: Web, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     with ThreadingHTTPServer(("127.0.0.1", 0), BaseHTTPRequestHandler) as closed:
@@ -224,8 +224,8 @@ def test_check_reports_verified_wrong_or_unknown(web: Web, tmp_path: Path, capsy
     assert main([*command, "--json", "--details"]) == 1
     assert {name: result["status"] for name, result in json.loads(capsys.readouterr().out).items()} == expected
     assert main([*command, "--json"]) == 1
-    faults = json.loads(capsys.readouterr().out)
-    assert {name for name in faults if faults[name]} == {name for name in expected if expected[name] == "wrong"}
+    problems = json.loads(capsys.readouterr().out)
+    assert {name for name in problems if problems[name]} == {name for name in expected if expected[name] == "wrong"}
 
 
 def test_mirrors_and_repository_files_are_pinned() -> None:

@@ -1,4 +1,4 @@
-"""Weights are downloaded whole, right and once, whatever the server does."""
+"""Weights are downloaded completely, verified and only once, even from an unreliable server."""
 
 import hashlib
 import io
@@ -24,7 +24,7 @@ CONTENT = bytes(range(256)) * 4000
 
 
 class Server(BaseHTTPRequestHandler):
-    """Serves the content; the path says how it misbehaves."""
+    """A handler that serves `CONTENT`; the path selects the failure mode."""
 
     asked: list[str]
 
@@ -49,7 +49,7 @@ class Server(BaseHTTPRequestHandler):
             content = file.getvalue()
         if kind == "other":
             content = CONTENT[::-1]
-        if kind == "lies":  # about the length: the client hears of a third of the file
+        if kind == "lies":  # Content-Length announces only a third of the file
             return self._send(200, content, length=len(content) // 3)
         if start >= len(content):
             return self.send_error(416)
@@ -80,43 +80,43 @@ class Server(BaseHTTPRequestHandler):
 @pytest.fixture
 def server(monkeypatch: pytest.MonkeyPatch) -> Iterator[type[Server]]:
     handler = type("Handler", (Server,), {"asked": []})
-    running = ThreadingHTTPServer(("127.0.0.1", 0), handler)
-    threading.Thread(target=running.serve_forever, daemon=True).start()
+    httpd = ThreadingHTTPServer(("127.0.0.1", 0), handler)
+    threading.Thread(target=httpd.serve_forever, daemon=True).start()
     monkeypatch.setattr(retry, "INITIAL_BACKOFF", 0.01)
     sha256 = hashlib.sha256(CONTENT).hexdigest()
-    address = f"http://127.0.0.1:{running.server_port}"
+    url = f"http://127.0.0.1:{httpd.server_port}"
     kinds = ("whole", "breaks", "ignores-ranges", "busy", "gone", "page", "other", "lies", "later")
-    known = {f"{kind}.pt": CatalogEntry(url=f"{address}/{kind}", sha256=sha256[:8]) for kind in kinds}
-    known["unpublished.pt"] = CatalogEntry(url=f"{address}/whole")
-    known["archive.pt"] = CatalogEntry(url=f"{address}/archive", member="inside/net.pt", sha256=sha256)
-    known["astray.pt"] = CatalogEntry(url=f"{address}/archive", member="outside/net.pt")
-    monkeypatch.setattr(downloads, "load_catalog", lambda: known)
+    catalog = {f"{kind}.pt": CatalogEntry(url=f"{url}/{kind}", sha256=sha256[:8]) for kind in kinds}
+    catalog["unpublished.pt"] = CatalogEntry(url=f"{url}/whole")
+    catalog["archive.pt"] = CatalogEntry(url=f"{url}/archive", member="inside/net.pt", sha256=sha256)
+    catalog["astray.pt"] = CatalogEntry(url=f"{url}/archive", member="outside/net.pt")
+    monkeypatch.setattr(downloads, "load_catalog", lambda: catalog)
     yield handler
-    running.shutdown()
-    running.server_close()
+    httpd.shutdown()
+    httpd.server_close()
 
 
 def left(folder: Path) -> list[str]:
-    """Files in a folder, without locks."""
+    """Return the file names in a folder, excluding lock files."""
     return sorted(path.name for path in folder.iterdir() if path.suffix != ".lock")
 
 
 @pytest.mark.parametrize("name", ["whole.pt", "breaks.pt", "ignores-ranges.pt", "busy.pt", "archive.pt"])
-def test_the_whole_file_arrives(server: type[Server], tmp_path: Path, name: str) -> None:
+def test_download_is_complete(server: type[Server], tmp_path: Path, name: str) -> None:
     seen: list[tuple[int, int]] = []
     path = download_catalog_file(name, tmp_path / "weights", lambda done, whole: seen.append((done, whole)))
     assert path.read_bytes() == CONTENT and left(path.parent) == [CHECKSUM_FILE, name]
     assert seen[-1][0] == seen[-1][1] and weights_problem(path) == ""
 
 
-def test_a_download_that_broke_off_goes_on_where_it_ended(server: type[Server], tmp_path: Path) -> None:
+def test_interrupted_download_resumes(server: type[Server], tmp_path: Path) -> None:
     download_catalog_file("breaks.pt", tmp_path)
     third = len(CONTENT) // 3
     starts = [int(asked[6:-1]) for asked in server.asked[1:]]
     assert [start // third + (start % third > 0) for start in starts] == [1, 2]
 
 
-def test_one_process_downloads_for_all(server: type[Server], tmp_path: Path) -> None:
+def test_concurrent_callers_share_one_download(server: type[Server], tmp_path: Path) -> None:
     with ThreadPoolExecutor(4) as pool:
         list(pool.map(partial(download_catalog_file, folder=tmp_path), ["whole.pt"] * 4))
     assert server.asked == [""]
@@ -134,7 +134,7 @@ def test_one_process_downloads_for_all(server: type[Server], tmp_path: Path) -> 
         ("hole.pt", r"unknown weights 'hole\.pt' \(did you mean 'whole\.pt'\?\)"),
     ],
 )
-def test_what_is_not_the_file_is_refused_in_one_line(
+def test_bad_response_gives_a_one_line_error(
     server: type[Server], tmp_path: Path, name: str, message: str
 ) -> None:
     with pytest.raises(WeightsError, match=message) as caught:
@@ -142,14 +142,14 @@ def test_what_is_not_the_file_is_refused_in_one_line(
     assert "\n" not in str(caught.value) and left(tmp_path) == []
 
 
-def test_a_file_without_a_published_digest_is_held_to_its_first_download(server: type[Server], tmp_path: Path) -> None:
+def test_file_without_a_known_digest_is_pinned_on_first_download(server: type[Server], tmp_path: Path) -> None:
     path = download_catalog_file("unpublished.pt", tmp_path)
     path.write_bytes(b"something else")
     assert weights_problem(path).startswith("its sha256 is ")
     assert download_catalog_file("unpublished.pt", tmp_path).read_bytes() == CONTENT
 
 
-def test_a_server_that_never_answers_well_is_given_up(
+def test_gives_up_after_max_attempts(
     server: type[Server], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(downloads, "MAX_ATTEMPTS", 2)
@@ -157,8 +157,8 @@ def test_a_server_that_never_answers_well_is_given_up(
         download_catalog_file("busy.pt", tmp_path)
 
 
-def test_a_file_in_a_python_package_is_had_by_pip(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """pip finds a wheel in a folder as it finds one in an index."""
+def test_file_in_a_python_package_is_downloaded_with_pip(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A local folder of wheels replaces the package index."""
     index = tmp_path / "index"
     index.mkdir()
     with zipfile.ZipFile(index / "nets-1.0-py3-none-any.whl", "w") as wheel:

@@ -1,4 +1,4 @@
-"""Hub models without the hub: in `HF_HOME`, during an outage, and in forms that cannot be read."""
+"""Hub models offline: cached in `HF_HOME`, during an outage, and in unsupported formats."""
 
 import hashlib
 import json
@@ -58,7 +58,7 @@ def test_a_cached_model_is_found_and_copied_offline(
         download_from_hub("owner/other", tmp_path / "copied")
 
 
-def test_a_cached_model_of_timm_is_found(hub: type[ModelHub], tmp_path: Path) -> None:
+def test_cached_timm_model_is_found(hub: type[ModelHub], tmp_path: Path) -> None:
     hub.add("timm/net", tmp_path / "empty", config__json=b'{"architecture": "resnet18"}', model__safetensors=b"weights")
     fill_cache("timm/net")
     place, stated = timm_models.find_timm_model("timm/net", True, [tmp_path / "empty"])
@@ -76,12 +76,12 @@ def test_a_partly_cached_model_is_missing(hub: type[ModelHub], tmp_path: Path, l
 
 def test_a_complete_model_needs_no_hub_during_an_outage(hub: type[ModelHub], tmp_path: Path) -> None:
     hub.add("owner/net", tmp_path / "empty", **FILES)
-    place = download_from_hub("owner/net", tmp_path)
+    model_dir = download_from_hub("owner/net", tmp_path)
     hub.down = True
-    assert download_from_hub("owner/net", tmp_path) == place
+    assert download_from_hub("owner/net", tmp_path) == model_dir
     with pytest.raises(WeightsError, match=r"cannot be downloaded \(.*503"):
         download_from_hub("owner/net@0123abc", tmp_path)
-    (place / "model.safetensors").unlink()
+    (model_dir / "model.safetensors").unlink()
     with pytest.raises(WeightsError, match=r"cannot be downloaded \(.*503"):
         download_from_hub("owner/net", tmp_path)
     with allow_missing_weights():
@@ -102,7 +102,7 @@ def test_a_default_model_is_pinned_by_commit_and_digest(
         download_from_hub("owner/net", tmp_path)
 
 
-def test_sharded_weights_are_named_as_the_reason(hub: type[ModelHub], tmp_path: Path) -> None:
+def test_sharded_weights_are_reported(hub: type[ModelHub], tmp_path: Path) -> None:
     hub.add("owner/net", tmp_path / "empty", config__json=b"{}", model__safetensors__index__json=b"{}")
     with pytest.raises(WeightsError, match="several safetensors shards"):
         download_from_hub("owner/net", tmp_path)
@@ -111,7 +111,7 @@ def test_sharded_weights_are_named_as_the_reason(hub: type[ModelHub], tmp_path: 
 
 
 @pytest.mark.parametrize(("side", "advised"), [(360, 352), (96, 128), (480, None), (350, None), (128, None)])
-def test_rt_detr_rejects_a_side_that_it_cannot_take(tmp_path: Path, side: int, advised: int | None) -> None:
+def test_rt_detr_rejects_an_unsupported_side(tmp_path: Path, side: int, advised: int | None) -> None:
     (tmp_path / "owner/net").mkdir(parents=True)
     (tmp_path / "owner/net/config.json").write_text(json.dumps({"feat_strides": [8, 16, 32], "num_queries": 300}))
     if advised is None:

@@ -1,4 +1,4 @@
-"""Planning without weights files, and what the user is told about those that are missing."""
+"""Planning without weights files, and reporting the missing ones."""
 
 import hashlib
 import re
@@ -103,8 +103,8 @@ def test_without_a_full_digest_no_key_can_match(tmp_path: Path, name: str) -> No
 def test_the_hub_model_of_a_trained_model_is_listed_with_its_commit(tmp_path: Path) -> None:
     recorded = [f"owner/model@{'a' * 40}", "owner/model/model.safetensors"]
     with allow_missing_weights():
-        found = [find_recorded_weights(name, [tmp_path]) for name in recorded]
-    assert [weights.name for weights in missing_weights(found)] == [f"hf-hub:{recorded[0]}"]
+        resolved = [find_recorded_weights(name, [tmp_path]) for name in recorded]
+    assert [weights.name for weights in missing_weights(resolved)] == [f"hf-hub:{recorded[0]}"]
 
 
 @pytest.mark.parametrize(
@@ -133,7 +133,7 @@ def test_another_subfolder_is_not_optional(tmp_path: Path) -> None:
         ("yolx_s.onnx", "yolox_s.onnx"),
     ],
 )
-def test_an_unknown_file_gets_the_nearest_known_name(tmp_path: Path, name: str, nearest: str) -> None:
+def test_unknown_file_error_suggests_the_closest_name(tmp_path: Path, name: str, nearest: str) -> None:
     with pytest.raises(MissingWeights, match=f"did you mean '{nearest}'"):
         find_weights(name, [tmp_path])
 
@@ -159,7 +159,7 @@ def test_one_table_and_one_command_cover_all_files() -> None:
     assert download_command(MISSING[1:2], [Path("weights")]) == ""
 
 
-def test_offline_instructions_name_each_place_and_source(tmp_path: Path) -> None:
+def test_offline_instructions_list_each_path_and_source(tmp_path: Path) -> None:
     text = offline_instructions(MISSING, [tmp_path])
     places = [line.strip() for line in text.splitlines() if line.startswith("  /")]
     assert places == [str(tmp_path / name) for name in ("yolox_s.onnx", "own.pth", "rgb_imagenet.pt", "a/b")]

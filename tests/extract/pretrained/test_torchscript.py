@@ -1,4 +1,4 @@
-"""Networks that were published as programs: their parameters are read, and nothing in them runs."""
+"""TorchScript archives: parameters are read without running any code."""
 
 import zipfile
 from pathlib import Path
@@ -15,13 +15,13 @@ def rewritten(path: Path, name: str, content: bytes) -> None:
     """Replace one file of an archive."""
     with zipfile.ZipFile(path) as archive:
         files = {entry: archive.read(entry) for entry in archive.namelist()}
-    (found,) = [entry for entry in files if entry.endswith(name)]
+    (target,) = [entry for entry in files if entry.endswith(name)]
     with zipfile.ZipFile(path, "w") as archive:
-        for entry, data in {**files, found: content}.items():
+        for entry, data in {**files, target: content}.items():
             archive.writestr(entry, data)
 
 
-def test_parameters_are_those_of_the_network(tmp_path: Path) -> None:
+def test_parameters_match_the_network(tmp_path: Path) -> None:
     expected = write_program(tmp_path / "n.pt").state_dict()
     found = load_state_dict(find_weights("n.pt", [tmp_path]))
     assert found.keys() == expected.keys()
@@ -29,7 +29,7 @@ def test_parameters_are_those_of_the_network(tmp_path: Path) -> None:
     assert found["proj"].dtype == torch.float16
 
 
-def test_code_in_it_is_not_run(tmp_path: Path) -> None:
+def test_embedded_code_is_not_run(tmp_path: Path) -> None:
     write_program(tmp_path / "n.pt")
     rewritten(tmp_path / "n.pt", "/data.pkl", f"cos\nsystem\n(S'touch {tmp_path}/ran'\ntR.".encode())
     with pytest.raises(
@@ -39,7 +39,7 @@ def test_code_in_it_is_not_run(tmp_path: Path) -> None:
     assert not (tmp_path / "ran").exists()
 
 
-def test_numbers_that_are_missing_are_told(tmp_path: Path) -> None:
+def test_truncated_tensor_data_is_reported(tmp_path: Path) -> None:
     write_program(tmp_path / "n.pt")
     rewritten(tmp_path / "n.pt", "/data/1", b"\0\0")
     with pytest.raises(WeightsError, match=r"n\.pt is not a valid TorchScript file of a network, or is damaged"):

@@ -1,4 +1,4 @@
-"""Weights files are found by name, known by digest, and loaded without running their code."""
+"""Weights files are found by name, identified by digest, and loaded without running their code."""
 
 import hashlib
 import os
@@ -17,7 +17,7 @@ from features.extract.runtime.networks import NumpyRunner
 from tests.support.pickles import nested, opcodes
 
 
-def test_the_first_folder_that_has_the_file_counts(tmp_path):
+def test_first_folder_with_the_file_wins(tmp_path):
     for folder in ("a", "b"):
         (tmp_path / folder).mkdir()
     (tmp_path / "b" / "net.pth").write_bytes(b"b")
@@ -29,7 +29,7 @@ def test_the_first_folder_that_has_the_file_counts(tmp_path):
     assert weights_path(find_weights("net.pth", folders)) == tmp_path / "a" / "net.pth"
 
 
-def test_a_file_that_changes_is_hashed_anew(tmp_path):
+def test_changed_file_is_rehashed(tmp_path):
     path = tmp_path / "net.pth"
     path.write_bytes(b"one")
     before = find_weights("net.pth", [tmp_path])
@@ -39,7 +39,7 @@ def test_a_file_that_changes_is_hashed_anew(tmp_path):
         weights_path(before)
 
 
-def test_touching_a_file_changes_nothing(tmp_path):
+def test_digest_does_not_depend_on_mtime(tmp_path):
     path = tmp_path / "net.pth"
     path.write_bytes(b"one")
     before = find_weights("net.pth", [tmp_path])
@@ -47,7 +47,7 @@ def test_touching_a_file_changes_nothing(tmp_path):
     assert find_weights("net.pth", [tmp_path]) == before
 
 
-def test_a_file_of_the_installation_need_not_be_in_a_folder_of_the_config(tmp_path, monkeypatch):
+def test_falls_back_to_the_installation_folder(tmp_path, monkeypatch):
     monkeypatch.setattr(installation, "SHARED_WEIGHTS_DIR", tmp_path / "installed")
     for folder in ("installed", "config"):
         (tmp_path / folder).mkdir()
@@ -59,14 +59,14 @@ def test_a_file_of_the_installation_need_not_be_in_a_folder_of_the_config(tmp_pa
     assert weights_path(own) == tmp_path / "installed" / "net.pth", "a model that has learned finds its weights again"
 
 
-def test_a_file_that_is_nowhere_is_an_error_that_says_where_it_was_looked_for(tmp_path):
+def test_missing_file_error_lists_the_searched_folders(tmp_path):
     with pytest.raises(MissingWeights, match=r"not found in .*x, .*y; put them there") as caught:
         find_weights("net.pth", [tmp_path / "x", tmp_path / "y"])
     assert caught.value.name == "net.pth"
 
 
 @pytest.mark.parametrize("name", [None, 3, "", ["net.pth"]])
-def test_what_is_no_name_is_an_error_of_the_config(tmp_path, name):
+def test_invalid_name_is_a_config_error(tmp_path, name):
     with pytest.raises(ConfigError, match="expected a file name; set one, or remove weights"):
         find_weights(name, [tmp_path])
 
@@ -81,7 +81,7 @@ def saved(folder, content):
     [{"a.weight": torch.ones(2)}, {"module.a.weight": torch.ones(2)}, {"state_dict": {"a.weight": torch.ones(2)}}],
     ids=["plain", "of several GPUs", "wrapped"],
 )
-def test_parameters_come_by_name(tmp_path, content):
+def test_state_dict_keys_are_unwrapped(tmp_path, content):
     assert list(load_state_dict(saved(tmp_path, content))) == ["a.weight"]
 
 
@@ -95,45 +95,45 @@ def test_code_in_a_weights_file_is_not_run(tmp_path, monkeypatch):
     (tmp_path / "net.pth").write_bytes(pickle.dumps(Harmful()))
     with pytest.raises(WeightsError, match="is not a torch file that can be read safely, or is damaged; get it again"):
         load_state_dict(find_weights("net.pth", [tmp_path]))
-    with pytest.raises(WeightsError, match="holds more than tensors and settings, and was not loaded; export") as said:
+    with pytest.raises(WeightsError, match="holds more than tensors and settings, and was not loaded; export") as caught:
         load_state_dict(saved(tmp_path, {"a": Harmful()}))
-    assert "weights_only" not in str(said.value)
+    assert "weights_only" not in str(caught.value)
     assert not (tmp_path / "harm-was-done").exists()
 
 
 @pytest.mark.parametrize("content", [b"", b"GIF89a", b"PK\x03\x04 no archive"])
-def test_what_is_no_torch_file_is_refused(tmp_path, content):
+def test_non_torch_file_is_rejected(tmp_path, content):
     (tmp_path / "net.pth").write_bytes(content)
     with pytest.raises(WeightsError, match="is not a torch file"):
         load_state_dict(find_weights("net.pth", [tmp_path]))
 
 
-def test_what_holds_no_tensors_is_refused(tmp_path):
+def test_file_without_tensors_is_rejected(tmp_path):
     with pytest.raises(WeightsError, match="contains no named tensors"):
         load_state_dict(saved(tmp_path, {"epoch": 3}))
 
 
 @pytest.fixture
 def threads():
-    """Restores the number of threads."""
+    """Restore the thread count after the test."""
     before, variable = torch.get_num_threads(), os.environ.get("OMP_NUM_THREADS")
     yield
     torch.set_num_threads(before)
     os.environ["OMP_NUM_THREADS"] = variable or str(before)
 
 
-def test_a_job_keeps_to_its_threads(threads):
+def test_job_respects_its_thread_limit(threads):
     machine = configure_machine("cpu", 1)
     assert (machine.device, torch.get_num_threads(), os.environ["OMP_NUM_THREADS"]) == ("cpu", 1, "1")
 
 
 @pytest.mark.parametrize(("device", "message"), [("tpu", "choose from: auto, cpu, cuda"), ("cuda:99", "finds .* GPUs")])
-def test_a_device_that_is_not_there_is_an_error(device, message):
+def test_unavailable_device_is_an_error(device, message):
     with pytest.raises(ConfigError, match=message):
         configure_machine(device, 1)
 
 
-@pytest.mark.parametrize("asked", ["highest", "high"])  # NVIDIA's containers ask for "high"
+@pytest.mark.parametrize("asked", ["highest", "high"])  # NVIDIA's containers default to "high"
 def test_networks_run_in_full_float32(asked):
     torch.set_float32_matmul_precision(asked)
     before = torch.backends.cudnn.allow_tf32
@@ -146,7 +146,7 @@ def test_networks_run_in_full_float32(asked):
         torch.set_float32_matmul_precision("highest")
 
 
-def test_half_precision_changes_the_last_digits():
+def test_half_precision_differs_only_slightly():
     layer = torch.nn.Linear(64, 8)
     given = np.random.default_rng(0).normal(size=(5, 64))
     full, half = (NumpyRunner(layer, "cpu", precision)(given) for precision in ("float32", "float16"))
@@ -165,7 +165,7 @@ def test_half_precision_changes_the_last_digits():
     ],
     ids=["nested 200,000 deep", "a name without end"],
 )
-def test_a_file_that_would_crash_torch_or_keep_it_busy_is_refused(tmp_path, content, reason):
+def test_file_that_would_crash_or_hang_torch_is_rejected(tmp_path, content, reason):
     torch.save({"a": torch.ones(2)}, tmp_path / "whole.pth")
     with zipfile.ZipFile(tmp_path / "whole.pth") as whole, zipfile.ZipFile(tmp_path / "net.pth", "w") as made:
         for name in whole.namelist():
