@@ -1,1 +1,1 @@
-"""Puts this folder on the path, so that tests of every feature can inherit from `conformance`."""
+"""Test configuration for the feature extractors."""

@@ -1,4 +1,4 @@
-"""Real models of Hugging Face's hub, for the few tests that need them."""
+"""Pretrained Hugging Face models for the few tests that need them."""
 
 import os
 from pathlib import Path
@@ -11,18 +11,18 @@ from features.extract.pretrained.downloads import download_from_hub
 FOLDER = "FEATURES_HUB_MODELS"
 
 
-def real(model: str) -> Path:
-    """A folder that has the model. The test is skipped, and says so, where it cannot be had.
+def pretrained_folder(model: str) -> Path:
+    """Return a folder that contains the model, or skip the test if it is unavailable.
 
-    The variable FEATURES_HUB_MODELS names a folder where models lie, or may be downloaded to.
+    FEATURES_HUB_MODELS sets the folder where models are stored or may be downloaded.
     """
-    place = os.environ.get(FOLDER)
-    if not place:
+    folder = os.environ.get(FOLDER)
+    if not folder:
         pytest.skip(f"{model} is not tried with its real weights; set {FOLDER} to a folder for models")
-    if (Path(place) / model / "model.safetensors").is_file():
-        return Path(place)
+    if (Path(folder) / model / "model.safetensors").is_file():
+        return Path(folder)
     try:
-        download_from_hub(model, Path(place))
+        download_from_hub(model, Path(folder))
     except WeightsError as error:
         pytest.skip(f"{model} is not tried with its real weights: {error}")
-    return Path(place)
+    return Path(folder)

@@ -9,7 +9,7 @@ import onnx
 from onnx import TensorProto, helper, numpy_helper
 
 SIDE, CELLS = 64, 84
-# A red frame of 128 x 64 pixels is halved. It fills rows 16 to 47 of a centred canvas, or else rows 0 to 31.
+# A red 128 x 64 frame is scaled by half. It fills rows 16 to 47 of a centred canvas, and otherwise rows 0 to 31.
 FRAME = np.tile(np.array([204, 0, 0], np.uint8), (64, 128, 1))
 # (channel, row, value) that only the right preprocessing gives.
 CENTRED_UNIT_RGB, PLAIN_BGR = (0, 40, 0.8), (2, 4, 204.0)

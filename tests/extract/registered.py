@@ -1,4 +1,4 @@
-"""The backends that conformance tests run on: all that are registered."""
+"""The registered backends that conformance tests run on."""
 
 from typing import Any
 
@@ -13,10 +13,10 @@ CONTEXT = Context("folder", (), {"frames": FRAMES, "flow": DisRecipe(frames=FRAM
 
 
 def backends(kind: str, *apart: str) -> list[str]:
-    """The names of all backends of a feature but those `apart`: they need files, and have tests with stand-ins."""
+    """Return a feature's backend names except those in `apart`, which need files and are tested with mocks."""
     return [name for name in names(kind) if name not in apart]
 
 
-def by_default(kind: str, name: str, machine: Machine, **parameters: Any) -> Any:
-    """A backend, with its default parameters but for these."""
+def load_backend(kind: str, name: str, machine: Machine, **parameters: Any) -> Any:
+    """Load a backend with its default parameters and these overrides."""
     return find(kind, name).configured(parameters, CONTEXT).load(machine)

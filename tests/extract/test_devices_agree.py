@@ -23,10 +23,10 @@ from features.registry import find
 from features.store.store import Store
 from features.utils.system import usable_cores
 from tests import compare_devices
-from tests.extract.boxes.boxes_conformance import ArrayVideo, FlowOf
+from tests.extract.boxes.boxes_conformance import ArrayVideo, MockFlow
 from tests.extract.poses.poses_conformance import Boxes
 from tests.extract.poses.test_alphapose import checkout  # noqa: F401
-from tests.extract.test_networks_on_a_gpu import ENTRIES, USUAL, context, on_gpus, weights  # noqa: F401
+from tests.extract.test_networks_on_a_gpu import COMMON_OPTIONS, ENTRIES, context, gpu_backends, weights  # noqa: F401
 
 DEVICE = os.environ.get(compare_devices.DEVICE_VARIABLE, "")
 # float32 sums in another order differ by about 1e-6. Recurrent networks and quantized storage amplify that.
@@ -35,7 +35,9 @@ MAX_RELATIVE_ERROR = 1e-2
 TIMED_VIDEO = (3, 96, 128) if DEVICE in ("", "cpu") else (128, 480, 856)
 # With random weights, detections and keypoints are near ties. So for these, the layers' outputs are compared instead.
 DISCRETE = ("boxes", "poses")
-BACKENDS = [backend for backend in on_gpus() if backend != ("poses", "alphapose")]  # that is the user's own program
+BACKENDS = [
+    backend for backend in gpu_backends() if backend != ("poses", "alphapose")
+]  # that is the user's own program
 
 
 def moving_texture(frames: int, height: int, width: int) -> ArrayVideo:
@@ -44,7 +46,7 @@ def moving_texture(frames: int, height: int, width: int) -> ArrayVideo:
     texture = cv2.resize(noise, (width, height), interpolation=cv2.INTER_CUBIC)
     video = ArrayVideo(np.stack([np.roll(texture, 2 * number, axis=1) for number in range(frames)]))
     flow = np.broadcast_to(np.float32(0), (frames - 1, 2, height, width))
-    video.upstream = {"boxes": Boxes([[[30, 10, 70, 90, 0.9, 0, 0]]] * frames), "flow": FlowOf(flow)}
+    video.upstream = {"boxes": Boxes([[[30, 10, 70, 90, 0.9, 0, 0]]] * frames), "flow": MockFlow(flow)}
     return video
 
 
@@ -111,7 +113,7 @@ def test_the_device_agrees_with_the_cpu(
     tmp_path: Path,
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    entry = {"backend": name, **USUAL.get(kind, {}), **ENTRIES.get((kind, name), {})}
+    entry = {"backend": name, **COMMON_OPTIONS.get(kind, {}), **ENTRIES.get((kind, name), {})}
     recipe, machine = find("feature", kind).resolve(entry, context), configure_machine(DEVICE, usable_cores())
     expected = results_on(Machine("cpu", machine.batch), recipe, tmp_path / "cpu")
     error = relative_error(expected, results_on(machine, recipe, tmp_path / "device"))
@@ -123,7 +125,7 @@ def test_the_device_agrees_with_the_cpu(
     assert error < MAX_RELATIVE_ERROR
 
 
-def test_a_wrong_result_is_noticed() -> None:
+def test_relative_error_detects_wrong_results() -> None:
     expected = [np.ones(4), np.arange(4.0)]
     assert relative_error(expected, expected) == 0
     assert relative_error(expected, [np.ones(4), 1.1 * np.arange(4.0)]) == pytest.approx(0.1)

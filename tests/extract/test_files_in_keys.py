@@ -41,7 +41,7 @@ sys.addaudithook(_record_open)
 
 @contextmanager
 def opened_below(folder):
-    """The files below a folder that the block opens. Bytecode counts as its source."""
+    """Collect the files under a folder that the block opens. Bytecode counts as its source."""
     opened: set[Path] = set()
     _traces.append(set())
     try:
@@ -86,7 +86,7 @@ def hub_model(name):
     return make
 
 
-# (kind, backend) -> what writes its files and returns its parameters.
+# (kind, backend) -> a function that writes its files and returns its parameters.
 SEVERAL_FILES = {
     ("boxes", "onnx"): onnx_detector,
     ("boxes", "import"): imported_boxes,
@@ -184,7 +184,7 @@ def test_a_config_that_inherits_from_itself_is_rejected(tmp_path):
         find_config("mine.py", "mmdet", [tmp_path])
 
 
-def test_a_single_file_is_known_by_its_sha256(tmp_path):
+def test_single_file_is_identified_by_its_sha256(tmp_path):
     path = save_network(tmp_path / "net.onnx", np.zeros((6, CELLS)), metadata={"location": "lab"})
     assert find_weights("net.onnx", [tmp_path]).sha256 == file_digest(path)
 
@@ -217,12 +217,12 @@ def test_external_data_of_constants_and_subgraphs_is_found(tmp_path):
     assert (header.initializers, header.nodes) == ({"c": (400,)}, (("If", ("flag",), ("result",)),))
 
 
-def test_the_weights_next_to_a_hub_config_are_those_in_the_key(tmp_path):
+def test_key_uses_the_weights_next_to_the_hub_config(tmp_path):
     saved(tmp_path / "second", "vit")
     (tmp_path / "first/tiny/vit").mkdir(parents=True)
     torch.save({}, tmp_path / "first/tiny/vit/model.safetensors")
-    found = huggingface.resolve_hub_model("clips", {"model": "tiny/vit"}, [tmp_path / "first", tmp_path / "second"])
-    assert found["weights"].sha256 == file_digest(tmp_path / "second/tiny/vit/model.safetensors")
+    resolved = huggingface.resolve_hub_model("clips", {"model": "tiny/vit"}, [tmp_path / "first", tmp_path / "second"])
+    assert resolved["weights"].sha256 == file_digest(tmp_path / "second/tiny/vit/model.safetensors")
 
 
 def test_a_hub_checkpoint_with_more_layers_than_its_config_is_rejected(tmp_path, monkeypatch):

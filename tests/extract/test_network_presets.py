@@ -40,10 +40,10 @@ def recipe(kind: str, choice: Any, dataset: str = "folder") -> Any:
     ],
 )
 def test_a_preset_selects_weights_with_a_known_digest(kind: str, name: str, file: str) -> None:
-    found = recipe(kind, name)
-    assert found == recipe(kind, {"preset": name})
-    assert missing_weights(found) == missing_weights(recipe(kind, name, "avenue"))
-    (weights,) = [each for each in missing_weights(found) if each.name == file]
+    resolved = recipe(kind, name)
+    assert resolved == recipe(kind, {"preset": name})
+    assert missing_weights(resolved) == missing_weights(recipe(kind, name, "avenue"))
+    (weights,) = [each for each in missing_weights(resolved) if each.name == file]
     assert can_download(weights) and not is_placeholder(weights)
 
 
@@ -87,7 +87,7 @@ def test_a_short_form_equals_its_explicit_form(kind: str, short: Any, explicit: 
         ("poses", {"preset": "rtmpos"}, "no preset 'rtmpos' .did you mean 'rtmpose'"),
     ],
 )
-def test_a_wrong_value_gets_a_remedy(kind: str, choice: Any, message: str) -> None:
+def test_invalid_value_error_suggests_a_fix(kind: str, choice: Any, message: str) -> None:
     with pytest.raises(ConfigError, match=message):
         recipe(kind, choice)
 
@@ -97,8 +97,8 @@ def test_config_and_checkpoint_are_paired_as_in_the_package(name: str) -> None:
     preset = OPENMMLAB[name]
     if find_spec(preset["backend"]) is None:
         pytest.skip(f"{preset['backend']} is not installed")
-    found = recipe("boxes" if name in DETECTORS else "poses", name).backends[0]
-    url = load_catalog()[found.weights.name].url
-    texts = [path.read_text(encoding="utf-8") for path in found.config.path.parent.glob("*.yml")]
+    backend = recipe("boxes" if name in DETECTORS else "poses", name).backends[0]
+    url = load_catalog()[backend.weights.name].url
+    texts = [path.read_text(encoding="utf-8") for path in backend.config.path.parent.glob("*.yml")]
     models = [model for text in texts if url in text for model in yaml.safe_load(text)["Models"]]
     assert {Path(model["Config"]).stem for model in models if model["Weights"] == url} == {preset["config"]}

@@ -1,4 +1,4 @@
-"""Every registered backend that uses a GPU: it leaves no tensor on the CPU, and works on several videos at once."""
+"""Every registered GPU backend keeps its tensors on the GPU and can process several videos concurrently."""
 
 import sys
 from dataclasses import replace
@@ -17,24 +17,24 @@ from features.pipeline.steps.worker_pool import WorkerPool
 from features.recipe import Context
 from features.registry import find, names
 from features.store.store import Store
-from tests.extract.boxes.boxes_conformance import ArrayVideo, FlowOf
+from tests.extract.boxes.boxes_conformance import ArrayVideo, MockFlow
 from tests.extract.poses.nets import constant_net, heatmap_net, rtmo_net
-from tests.extract.poses.poses_conformance import Boxes, around, spots
-from tests.extract.poses.samples import DETECTED, FRAMES
+from tests.extract.poses.poses_conformance import Boxes, spot_box, spots
+from tests.extract.poses.samples import DETECTOR_BOXES, FRAMES
 from tests.extract.poses.test_alphapose import checkout, folder_video  # noqa: F401
 from tests.support.hub_folders import saved
 from tests.support.mock_gpu import GPU, gpu
 
-# These do not compute with torch, so the stand-in for a GPU cannot see what they do.
-LEFT_OUT = {
+# These do not use torch, so the mock GPU cannot observe them.
+NOT_TORCH = {
     ("boxes", "onnx"): "onnxruntime computes",
     ("poses", "onnx"): "onnxruntime computes",
     ("poses", "rtmo"): "onnxruntime computes",
     ("poses", "alphapose"): "the user's program computes",
 }
-# One of each way to run a network. The others take seconds for their random weights alone.
+# One backend per kind of runtime. The others take seconds just to initialise random weights.
 QUICK = {("flow", "raft"), ("boxes", "onnx"), ("poses", "mmpose"), ("clips", "mobilenet"), ("maps", "mobilenet")}
-# What a config has to say beside the backend's name.
+# Required options besides the backend name.
 ENTRIES: dict[tuple[str, str], dict[str, Any]] = {
     ("flow", "raft"): {"model": "small", "weights": "raft.pth", "iterations": 2},
     ("boxes", "onnx"): {"weights": "boxes.onnx"},
@@ -46,20 +46,21 @@ ENTRIES: dict[tuple[str, str], dict[str, Any]] = {
     ("poses", "alphapose"): {"checkout": "Alpha Pose", "python": sys.executable},
     ("poses", "transformers"): {"model": "tiny/vitpose"},
     ("clips", "timm"): {"model": "resnet18"},
-    # Its own weights: to draw some, torch tries until all numbers are small, and the stand-in draws nothing.
+    # Uses saved weights: random initialisation resamples until all values are in range, and the mock GPU produces no
+    # values.
     ("clips", "transformers"): {"model": "tiny/siglip", "weights": None, "resize": {"rule": "exact", "size": [32, 32]}},
     ("maps", "timm"): {"model": "resnet18"},
 }
 VIEW = {"tail": "repeat", "resize": {"rule": "exact", "size": [224, 224]}, "crops": "whole", "side": None}
-USUAL: dict[str, dict[str, Any]] = {
+COMMON_OPTIONS: dict[str, dict[str, Any]] = {
     "flow": {"weights": "random"},
     "clips": {"weights": "random", **VIEW},
     "maps": {"weights": "random"},
 }
 
 
-def on_gpus() -> list[tuple[str, str]]:
-    """Feature and name of each backend that uses a GPU."""
+def gpu_backends() -> list[tuple[str, str]]:
+    """Return (feature, name) for each backend that uses a GPU."""
     plain = BackendRecipe.uses_gpu, FeatureRecipe.uses_gpu
     return [(kind, name) for kind in names("feature") for name in names(kind) if find(kind, name).uses_gpu not in plain]
 
@@ -79,51 +80,51 @@ def weights(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture
 def context(weights: Path, checkout: Path) -> Context:  # noqa: F811
-    recipes = {"frames": FRAMES, "flow": DisRecipe(frames=FRAMES), "boxes": DETECTED}
+    recipes = {"frames": FRAMES, "flow": DisRecipe(frames=FRAMES), "boxes": DETECTOR_BOXES}
     return Context("folder", (weights, checkout.parent), recipes)
 
 
 @pytest.fixture
 def video(tmp_path: Path) -> ArrayVideo:
-    """A person in each of three frames."""
-    found = folder_video(tmp_path / "video", spots(3))
-    boxes, flow = Boxes([[around(number)] for number in range(3)]), FlowOf(np.zeros((2, 2, 96, 128), np.float32))
-    found.upstream = {"boxes": boxes, "flow": flow}
-    return found
+    """A three-frame video with one person per frame."""
+    source = folder_video(tmp_path / "video", spots(3))
+    boxes, flow = Boxes([[spot_box(number)] for number in range(3)]), MockFlow(np.zeros((2, 2, 96, 128), np.float32))
+    source.upstream = {"boxes": boxes, "flow": flow}
+    return source
 
 
 @pytest.fixture(autouse=True)
 def _mmengine(monkeypatch: pytest.MonkeyPatch) -> None:
-    """It takes tensors of CPUs and CUDA only as rows."""
+    """Let mmengine index with mock GPU tensors; it accepts only CPU and CUDA ones."""
     monkeypatch.setattr("mmengine.structures.instance_data.IndexType", Tensor | str | slice)
 
 
 def steps(kind: str, choice: dict[str, Any], context: Context, video: ArrayVideo, folder: Path) -> int:
-    """The number of operations on the GPU that a feature of a video takes."""
+    """Return the number of GPU operations needed to extract a feature from a video."""
     recipe, store = find("feature", kind).resolve(choice, context), Store(folder / "store", create=True)
-    with gpu() as found, store.create(kind, "0" * 64, recipe=recipe, inputs={}) as out:
+    with gpu() as mock, store.create(kind, "0" * 64, recipe=recipe, inputs={}) as out:
         recipe.load(GPU).extract(video, out, lambda frames: None)
-    return found.steps
+    return mock.steps
 
 
-@pytest.mark.parametrize(("kind", "name"), on_gpus())
+@pytest.mark.parametrize(("kind", "name"), gpu_backends())
 def test_a_backend_computes_on_the_gpu(
     kind: str, name: str, context: Context, video: ArrayVideo, tmp_path: Path
 ) -> None:
-    entry = USUAL.get(kind, {}) | ENTRIES.get((kind, name), {})
-    found = steps(kind, {"backend": name, **entry}, context, video, tmp_path)
-    assert (found == 0) == ((kind, name) in LEFT_OUT)
+    entry = COMMON_OPTIONS.get(kind, {}) | ENTRIES.get((kind, name), {})
+    operations = steps(kind, {"backend": name, **entry}, context, video, tmp_path)
+    assert (operations == 0) == ((kind, name) in NOT_TORCH)
 
 
 @pytest.mark.parametrize(
-    ("kind", "name"), [pytest.param(*each, marks=() if each in QUICK else pytest.mark.slow) for each in on_gpus()]
+    ("kind", "name"), [pytest.param(*each, marks=() if each in QUICK else pytest.mark.slow) for each in gpu_backends()]
 )
-def test_several_videos_at_once_get_the_same_numbers(
+def test_concurrent_videos_give_the_same_results(
     kind: str, name: str, context: Context, video: ArrayVideo, tmp_path: Path
 ) -> None:
-    """A GPU job works on several videos in threads, with one network."""
+    """A GPU job processes several videos in threads that share one network."""
     recipe = find("feature", kind).resolve(
-        {"backend": name, **USUAL.get(kind, {}), **ENTRIES.get((kind, name), {})}, context
+        {"backend": name, **COMMON_OPTIONS.get(kind, {}), **ENTRIES.get((kind, name), {})}, context
     )
     extractor, backwards = recipe.load(Machine(batch=2)), replace(video, pixels=video.pixels[::-1].copy())
     backwards.path = video.path
@@ -142,9 +143,9 @@ def test_several_videos_at_once_get_the_same_numbers(
     assert digests(Store(tmp_path / "both", create=True), WorkerPool(2)) == one_by_one
 
 
-def test_objects_are_looked_at_on_the_gpu(context: Context, video: ArrayVideo, tmp_path: Path) -> None:
+def test_object_embeddings_are_computed_on_the_gpu(context: Context, video: ArrayVideo, tmp_path: Path) -> None:
     assert steps("objects", {"look": {"preset": "mobilenet", "weights": "random"}}, context, video, tmp_path)
 
 
-def test_all_that_are_left_out_are_registered() -> None:
-    assert set(on_gpus()) >= LEFT_OUT.keys()
+def test_excluded_backends_are_registered() -> None:
+    assert set(gpu_backends()) >= NOT_TORCH.keys()

@@ -1,4 +1,4 @@
-"""A backend gets its conformance tests by being registered."""
+"""Registering a backend adds it to the conformance tests."""
 
 import os
 import re
@@ -17,15 +17,15 @@ FILES = (
 )
 
 
-def test_backends_of_another_package_are_tested_and_one_that_errs_is_found(project: Path, tmp_path: Path) -> None:
+def test_plugin_backends_are_tested_and_a_faulty_one_fails(project: Path, tmp_path: Path) -> None:
     paths = os.pathsep.join(map(str, (install(tmp_path, BACKENDS), project)))
     command = [sys.executable, "-m", "pytest", "-qrA", "-p", "no:cacheprovider", "-k", "newcomer"]
     files = [str(project / "tests" / file) for file in FILES]
-    answer = subprocess.run(
+    result = subprocess.run(
         [*command, *files], cwd=project, env={**os.environ, "PYTHONPATH": paths}, capture_output=True, text=True
     )
-    said = re.findall(r"^(PASSED|FAILED|ERROR) tests/(\S+?)::(\S+)", answer.stdout, re.MULTILINE)
-    assert {file for word, file, _ in said if word == "PASSED"} == set(FILES), answer.stdout
-    wrong = [test for word, _, test in said if word != "PASSED"]
-    assert len(wrong) == 3, answer.stdout
-    assert all("a_shift_is_found" in test and "newcomer-that-errs" in test for test in wrong)
+    outcomes = re.findall(r"^(PASSED|FAILED|ERROR) tests/(\S+?)::(\S+)", result.stdout, re.MULTILINE)
+    assert {file for status, file, _ in outcomes if status == "PASSED"} == set(FILES), result.stdout
+    failed = [test for status, _, test in outcomes if status != "PASSED"]
+    assert len(failed) == 3, result.stdout
+    assert all("a_shift_is_found" in test and "newcomer-that-errs" in test for test in failed)

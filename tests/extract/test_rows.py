@@ -1,4 +1,4 @@
-"""What a training reads of some frames, where the artifact alone does not say it."""
+"""Reading a frame range from an artifact whose frame offsets come from another artifact."""
 
 from pathlib import Path
 from types import SimpleNamespace
@@ -15,19 +15,19 @@ from features.store.table import TableWriter
 POSES, LABELS = "1" * 64, "2" * 64
 
 
-class Made(Recipe):
+class MockRecipe(Recipe):
     kind = "poses"
     backend = "made"
 
 
-def test_labels_of_persons_belong_to_the_frames_of_their_poses(tmp_path: Path) -> None:
+def test_person_labels_use_the_frames_of_their_poses(tmp_path: Path) -> None:
     store = Store(tmp_path / "store", create=True)
-    with store.create("poses", POSES, recipe=Made(), inputs={}) as out:
+    with store.create("poses", POSES, recipe=MockRecipe(), inputs={}) as out:
         table = TableWriter(out, "poses", ["x"])
         for persons in (2, 0, 1, 3):
             table.frame(np.zeros((persons, 1)))
         table.close()
-    with store.create("person_labels", LABELS, recipe=Made(), inputs={"poses": POSES}) as out:
+    with store.create("person_labels", LABELS, recipe=MockRecipe(), inputs={"poses": POSES}) as out:
         out.add(ArraySpec("abnormal_joints", "int16", (), 65536))
         out.append("abnormal_joints", np.arange(6, dtype=np.int16))
     library: Any = SimpleNamespace(store=store)

@@ -36,26 +36,28 @@ def hub() -> Iterator[type[ModelHub]]:
 def test_missing_model_is_downloaded_by_the_name_in_the_error(hub: type[ModelHub], tmp_path: Path) -> None:
     commit = hub.add("owner/detr", saved(tmp_path, "detr"), README__md=b"license: mit", pytorch_model__bin=b"pickle")
     weights = tmp_path / "weights"
-    with pytest.raises(MissingWeights, match=r"owner/detr \(from http.*\) not found in .*; run features weights") as no:
+    with pytest.raises(
+        MissingWeights, match=r"owner/detr \(from http.*\) not found in .*; run features weights"
+    ) as caught:
         recipe(weights, "owner/detr")
-    assert download_one(no.value.name, weights) == weights / "owner/detr"
+    assert download_one(caught.value.name, weights) == weights / "owner/detr"
     names = {path.name for path in (weights / "owner/detr").iterdir()} - {".cache"}
     assert names == {"config.json", "preprocessor_config.json", "model.safetensors", "README.md"}
-    found = recipe(weights, "owner/detr")
+    downloaded = recipe(weights, "owner/detr")
     assert f"licence and origin: https://huggingface.co/owner/detr/tree/{commit}" in describe_weights(
-        {"": found.content()}
+        {"": downloaded.content()}
     )
-    assert found.model.name == f"owner/detr@{commit}"
-    assert found.digest == recipe(tmp_path).digest, "the same files by another name are the same model"
+    assert downloaded.model.name == f"owner/detr@{commit}"
+    assert downloaded.digest == recipe(tmp_path).digest, "the same files by another name are the same model"
 
 
 def test_revision_selects_the_commit(hub: type[ModelHub], tmp_path: Path) -> None:
-    place = saved(tmp_path, "detr")
-    old, new = (hub.add("owner/detr", place, README__md=text) for text in (b"old", b"new"))
-    for wanted, commit in (("", new), (f"@{old}", old), (f"@{new[:9]}", new)):
-        found = download_one(f"hf-hub:owner/detr{wanted}", tmp_path / "weights")
-        assert huggingface.revision(found) == commit
-        assert (found / "README.md").read_bytes() == (b"old" if commit == old else b"new")
+    source = saved(tmp_path, "detr")
+    old, new = (hub.add("owner/detr", source, README__md=text) for text in (b"old", b"new"))
+    for suffix, commit in (("", new), (f"@{old}", old), (f"@{new[:9]}", new)):
+        model_dir = download_one(f"hf-hub:owner/detr{suffix}", tmp_path / "weights")
+        assert huggingface.revision(model_dir) == commit
+        assert (model_dir / "README.md").read_bytes() == (b"old" if commit == old else b"new")
 
 
 @pytest.mark.parametrize(
@@ -87,7 +89,7 @@ def test_interrupted_download_is_not_loaded_and_resumes(
 ) -> None:
     hub.add("owner/detr", saved(tmp_path, "detr"))
     hub.broken = 1000
-    weights, address = tmp_path / "weights", huggingface.hub_url("")
+    weights, url = tmp_path / "weights", huggingface.hub_url("")
     with pytest.raises(WeightsError, match=r"cannot be downloaded \(.*\); run the command again to resume"):
         download_one("hf-hub:owner/detr", weights)
     with pytest.raises(WeightsError, match=r"has no model\.safetensors, and other weight formats can contain code"):
@@ -96,12 +98,12 @@ def test_interrupted_download_is_not_loaded_and_resumes(
     monkeypatch.setattr(client, "ENDPOINT", "http://127.0.0.1:9")  # nothing listens on this port
     with pytest.raises(WeightsError, match=r"cannot be downloaded \(.*\); run the command again to resume"):
         download_one("hf-hub:owner/detr", weights)
-    monkeypatch.setattr(client, "ENDPOINT", address.rstrip("/"))
+    monkeypatch.setattr(client, "ENDPOINT", url.rstrip("/"))
     hub.broken = 0
-    place = download_one("hf-hub:owner/detr", weights)
+    model_dir = download_one("hf-hub:owner/detr", weights)
     assert recipe(weights, "owner/detr").load(Machine())
     monkeypatch.setattr(client, "ENDPOINT", "http://127.0.0.1:9")
-    assert download_one("hf-hub:owner/detr", weights) == place, "a model that is there needs no hub"
+    assert download_one("hf-hub:owner/detr", weights) == model_dir, "a model that is there needs no hub"
 
 
 @pytest.mark.parametrize(
@@ -120,7 +122,7 @@ def test_invalid_config_entry_is_rejected(tmp_path: Path, given: dict[str, Any],
         recipe(tmp_path, **given)
 
 
-def refusal(folder: Path) -> str:
+def load_error(folder: Path) -> str:
     """Return the one-line error raised when the model in a folder is planned or loaded."""
     with pytest.raises(FeaturesError) as caught:
         recipe(folder).load(Machine())
@@ -131,36 +133,36 @@ def refusal(folder: Path) -> str:
 def test_file_with_missing_parameters_is_rejected(tmp_path: Path) -> None:
     """Transformers would initialise them randomly and only print a table."""
     file = saved(tmp_path, "detr") / "model.safetensors"
-    whole = load_file(file)
-    save_file({name: value for name, value in whole.items() if "bbox_predictor" not in name}, file, {"format": "pt"})
-    assert "tiny/detr has no matching parameters for bbox_predictor" in refusal(tmp_path)
-    save_file(whole | {"class_labels_classifier.weight": torch.ones(9, 16)}, file, {"format": "pt"})
-    assert "no matching parameters for class_labels_classifier.weight; download it again" in refusal(tmp_path)
+    state = load_file(file)
+    save_file({name: value for name, value in state.items() if "bbox_predictor" not in name}, file, {"format": "pt"})
+    assert "tiny/detr has no matching parameters for bbox_predictor" in load_error(tmp_path)
+    save_file(state | {"class_labels_classifier.weight": torch.ones(9, 16)}, file, {"format": "pt"})
+    assert "no matching parameters for class_labels_classifier.weight; download it again" in load_error(tmp_path)
 
 
 def test_pickled_weights_are_rejected(tmp_path: Path) -> None:
-    place = saved(tmp_path, "detr")
-    torch.save(load_file(place / "model.safetensors"), place / "pytorch_model.bin")
-    (place / "model.safetensors").unlink()
-    assert "tiny/detr has no model.safetensors, and other weight formats can contain code" in refusal(tmp_path)
+    model_dir = saved(tmp_path, "detr")
+    torch.save(load_file(model_dir / "model.safetensors"), model_dir / "pytorch_model.bin")
+    (model_dir / "model.safetensors").unlink()
+    assert "tiny/detr has no model.safetensors, and other weight formats can contain code" in load_error(tmp_path)
 
 
 def test_remote_code_is_not_run(tmp_path: Path) -> None:
-    place = saved(tmp_path, "detr")
+    model_dir = saved(tmp_path, "detr")
     ran = tmp_path / "ran"
-    (place / "own.py").write_text(f"open({str(ran)!r}, 'w')\nclass Config: ...\nclass Net: ...\n")
-    stated = json.loads((place / "config.json").read_text())
-    own = {"AutoConfig": "own.Config", "AutoModelForObjectDetection": "own.Net"}
-    (place / "config.json").write_text(json.dumps({**stated, "model_type": "own", "auto_map": own}))
-    assert "tiny/detr is not a valid model for AutoModelForObjectDetection" in refusal(tmp_path)
+    (model_dir / "own.py").write_text(f"open({str(ran)!r}, 'w')\nclass Config: ...\nclass Net: ...\n")
+    config = json.loads((model_dir / "config.json").read_text())
+    auto_map = {"AutoConfig": "own.Config", "AutoModelForObjectDetection": "own.Net"}
+    (model_dir / "config.json").write_text(json.dumps({**config, "model_type": "own", "auto_map": auto_map}))
+    assert "tiny/detr is not a valid model for AutoModelForObjectDetection" in load_error(tmp_path)
     assert not ran.exists()
 
 
 def test_files_changed_after_planning_are_rejected(tmp_path: Path) -> None:
-    place = saved(tmp_path, "detr")
+    model_dir = saved(tmp_path, "detr")
     planned = recipe(tmp_path)
-    stated = json.loads((place / "preprocessor_config.json").read_text())
-    (place / "preprocessor_config.json").write_text(json.dumps({**stated, "size": {"shortest_edge": 32}}))
+    config = json.loads((model_dir / "preprocessor_config.json").read_text())
+    (model_dir / "preprocessor_config.json").write_text(json.dumps({**config, "size": {"shortest_edge": 32}}))
     with pytest.raises(WeightsError, match="has changed since the plan was made; start again"):
         planned.load(Machine())
     assert recipe(tmp_path).digest != planned.digest
@@ -168,15 +170,15 @@ def test_files_changed_after_planning_are_rejected(tmp_path: Path) -> None:
 
 def test_error_names_the_damaged_config(tmp_path: Path) -> None:
     (saved(tmp_path, "detr") / "config.json").write_text("{")
-    assert "config.json is not a valid model config.json, or is damaged" in refusal(tmp_path)
+    assert "config.json is not a valid model config.json, or is damaged" in load_error(tmp_path)
 
 
 def test_placeholder_class_names_are_ignored(tmp_path: Path) -> None:
     saved(tmp_path, "detr")
     saved(tmp_path, "vit", num_labels=5)
     assert huggingface.read_class_names(recipe(tmp_path).model) == {0: "N/A", 1: "person", 2: "bicycle"}
-    (found,) = [huggingface.resolve_hub_model("it", {"model": "tiny/vit"}, [tmp_path])["model"]]
-    assert huggingface.read_class_names(found) == {}
+    (model,) = [huggingface.resolve_hub_model("it", {"model": "tiny/vit"}, [tmp_path])["model"]]
+    assert huggingface.read_class_names(model) == {}
 
 
 def test_missing_transformers_gives_an_install_hint(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -12,7 +12,7 @@ from features.extract.boxes.mmdet import MmdetRecipe
 from features.extract.feature import Machine
 from features.extract.poses.mmpose import MmposeRecipe
 from features.recipe import Context
-from tests.extract.poses.samples import DETECTED, FRAMES
+from tests.extract.poses.samples import DETECTOR_BOXES, FRAMES
 
 BACKENDS = {
     "mmdet": (MmdetRecipe, "yolox_nano_8xb8-300e_coco"),
@@ -20,7 +20,7 @@ BACKENDS = {
 }
 
 
-class Harmful:
+class Malicious:
     """An object that calls `function(argument)` when unpickled."""
 
     def __init__(self, function, argument):
@@ -32,7 +32,7 @@ class Harmful:
 
 def load(name: str, folder, weights: str) -> torch.nn.Module:
     recipe, config = BACKENDS[name]
-    context = Context("plaza", (folder,), {"frames": FRAMES, "boxes": DETECTED})
+    context = Context("plaza", (folder,), {"frames": FRAMES, "boxes": DETECTOR_BOXES})
     return recipe.configured({"config": config, "weights": weights}, context).load(Machine()).network.model
 
 
@@ -53,19 +53,19 @@ def test_official_checkpoint_loads_without_running_code(trained, tmp_path, monke
     from mmengine.logging import HistoryBuffer
 
     monkeypatch.chdir(tmp_path)
-    meta = {"mAP": np.float64(0.4), "sizes": np.ones(3), "harm": Harmful(exec, "open('harm-was-done', 'w')")}
+    meta = {"mAP": np.float64(0.4), "sizes": np.ones(3), "harm": Malicious(exec, "open('harm-was-done', 'w')")}
     loss = {"train/loss": HistoryBuffer([1.0, 2.0], [1, 1])}
     content = {"meta": meta, "message_hub": {"log_scalars": loss}, "state_dict": parameters}
     torch.save(content, "official.pth", _use_new_zipfile_serialization=zipped)
-    found = load(name, tmp_path, "official.pth").state_dict()
-    assert all(torch.equal(found[key], value) for key, value in parameters.items())
+    loaded = load(name, tmp_path, "official.pth").state_dict()
+    assert all(torch.equal(loaded[key], value) for key, value in parameters.items())
     assert not (tmp_path / "harm-was-done").exists()
 
 
 def test_checkpoint_with_a_system_call_is_rejected(trained, tmp_path, monkeypatch):
     name, parameters = trained
     monkeypatch.chdir(tmp_path)
-    torch.save({"meta": Harmful(os.mkdir, "harm-was-done"), "state_dict": parameters}, "harmful.pth")
+    torch.save({"meta": Malicious(os.mkdir, "harm-was-done"), "state_dict": parameters}, "harmful.pth")
     with pytest.raises(WeightsError, match="holds more than tensors and settings, and was not loaded"):
         load(name, tmp_path, "harmful.pth")
     assert not (tmp_path / "harm-was-done").exists()

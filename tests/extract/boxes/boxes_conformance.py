@@ -37,7 +37,7 @@ class ArrayVideo:
             yield self.pixels[start : start + rows]
 
 
-class FlowOf:
+class MockFlow:
     """A mock flow artifact backed by one array (rows, 2, h, w)."""
 
     def __init__(self, rows: np.ndarray):
@@ -67,7 +67,7 @@ class BoxesConformance:
         """Return a video with flow in which every bright pixel moves by 6 pixels."""
         rows = np.zeros((len(pixels), 2, *pixels.shape[1:3]), np.float32)
         rows[:, 0] = np.where(pixels.max(axis=3) > 100, 6, 0) if pixels.shape[1] == 96 else 0
-        return ArrayVideo(pixels, upstream={"flow": FlowOf(rows)})
+        return ArrayVideo(pixels, upstream={"flow": MockFlow(rows)})
 
     def tables(self, pixels: np.ndarray, rows: int = 4, batch: int = 2) -> list[np.ndarray]:
         backend, video = self.backend(Machine(batch=batch)), self.video(pixels)

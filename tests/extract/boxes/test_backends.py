@@ -16,8 +16,8 @@ from features.extract.runtime.onnx_session import session_threads
 from features.recipe import Context
 from features.utils.iou import box_iou
 from features.utils.system import usable_cores
-from tests.extract.boxes.boxes_conformance import ArrayVideo, BoxesConformance, FlowOf, walkers
-from tests.extract.registered import backends, by_default
+from tests.extract.boxes.boxes_conformance import ArrayVideo, BoxesConformance, MockFlow, walkers
+from tests.extract.registered import backends, load_backend
 
 
 @pytest.mark.parametrize("name", backends("boxes", "onnx", "mmdet", "transformers", "import"))
@@ -27,7 +27,7 @@ class TestEveryBackend(BoxesConformance):
         self.name = name
 
     def backend(self, machine):
-        return by_default("boxes", self.name, machine)
+        return load_backend("boxes", self.name, machine)
 
 
 class TestGradient(BoxesConformance):
@@ -50,13 +50,13 @@ class TestFlow(BoxesConformance):
     def test_last_frame_reuses_the_previous_forward_flow(self):
         pixels = walkers(3)
         video = self.video(pixels)
-        video.upstream = {"flow": FlowOf(video.upstream["flow"].rows[:2])}
+        video.upstream = {"flow": MockFlow(video.upstream["flow"].rows[:2])}
         block = next(blocks_with_neighbours(video, 9))
         tables = self.backend(Machine()).boxes(block, [np.empty((0, 7))] * 3)
         np.testing.assert_array_equal(tables[2], tables[1])
 
     def test_single_frame_has_no_motion(self):
-        video = ArrayVideo(walkers(1), upstream={"flow": FlowOf(np.empty((0, 2, 96, 128), np.float32))})
+        video = ArrayVideo(walkers(1), upstream={"flow": MockFlow(np.empty((0, 2, 96, 128), np.float32))})
         block = next(blocks_with_neighbours(video, 9))
         assert len(self.backend(Machine()).boxes(block, [np.empty((0, 7))])[0]) == 0
 
@@ -64,7 +64,7 @@ class TestFlow(BoxesConformance):
         """0.8 px in the frame is 3.2 px on a grid four times as wide, and exceeds the threshold only there."""
         rows = np.zeros((1, 2, 96, 128), np.float32)
         rows[0, 0, 20:60, 30:80] = 0.8
-        video = ArrayVideo(walkers(1), upstream={"flow": FlowOf(rows)})
+        video = ArrayVideo(walkers(1), upstream={"flow": MockFlow(rows)})
         block = next(blocks_with_neighbours(video, 9))
         grid = FlowMotionRecipe(flow=DisRecipe(frames=FramesRecipe(), size=(512, 384)), min_area=60)
         counts = [len(recipe.load(Machine()).boxes(block, [np.empty((0, 7))])[0]) for recipe in (self.recipe, grid)]
@@ -190,8 +190,8 @@ def detector(folder, name, **parameters):
 class TestNetworks:
     def test_layout_is_detected_from_the_file(self, network):
         name, recipe = network
-        found = recipe.load(Machine(batch=3))
-        assert (found.batch, found.kind, found.normalised) == NETWORKS[name]
+        backend = recipe.load(Machine(batch=3))
+        assert (backend.batch, backend.kind, backend.normalised) == NETWORKS[name]
 
     def test_matches_golden_boxes(self, shared, network, golden_frames):
         name, recipe = network
@@ -205,10 +205,10 @@ class TestNetworks:
 
     def test_batched_and_single_frame_results_match(self, network, golden_frames):
         frames = [*golden_frames.values(), np.zeros((50, 70, 3), np.uint8)]
-        single, together = (network[1].load(Machine(batch=batch)).detect(frames) for batch in (1, 4))
-        for one, other in zip(single, together, strict=True):
+        single, batched = (network[1].load(Machine(batch=batch)).detect(frames) for batch in (1, 4))
+        for one, other in zip(single, batched, strict=True):
             np.testing.assert_allclose(one, other, atol=1e-3)
-        assert len(together[3]) == 0
+        assert len(batched[3]) == 0
 
     def test_nanodet_finds_the_person(self, shared, golden_frames):
         """An independent run gave a score of 0.86 at [383, 8, 546, 374] in golden frame 300."""

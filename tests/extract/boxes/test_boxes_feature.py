@@ -16,7 +16,7 @@ from features.store.store import Store
 from features.utils.iou import box_iou
 from tests.extract.boxes.boxes_conformance import ArrayVideo, walkers
 
-NOTHING = np.empty((0, 6), np.float32)
+NO_BOXES = np.empty((0, 6), np.float32)
 
 
 @pytest.fixture
@@ -56,9 +56,9 @@ def test_batch_and_block_size_do_not_affect_boxes(extract, monkeypatch):
 
 
 def test_progress_reaches_the_frame_count(extract):
-    seen = []
-    extract("motion", ArrayVideo(walkers(40)), progress=seen.append)
-    assert seen == [16, 32, 40]
+    reported = []
+    extract("motion", ArrayVideo(walkers(40)), progress=reported.append)
+    assert reported == [16, 32, 40]
 
 
 def test_static_video_gives_an_empty_table(extract):
@@ -135,7 +135,7 @@ def test_motion_finds_people_in_the_plaza(tmp_path):
 
     plaza = Plaza(None, tmp_path, clips=1, frames=40)
     plaza.prepare()
-    seen = met = boxes = 0
+    visible = matched = boxes = 0
     recipe = BoxesRecipe.resolve("motion", Context("plaza", (), {"frames": FramesRecipe()}))
     extractor = recipe.load(Machine())
     for video in plaza.videos():
@@ -144,11 +144,11 @@ def test_motion_finds_people_in_the_plaza(tmp_path):
         tables = [rows for block in blocks_with_neighbours(ArrayVideo(pixels), 16) for rows in extractor.find(block)]
         for number, rows in list(enumerate(tables))[::4]:
             people = [person.box for person in plaza.truth(video.id).people(number) if person.visible > 0.5]
-            overlap = box_iou(np.reshape(people, (-1, 4)), rows)
-            seen, boxes = seen + len(people), boxes + len(rows)
-            met += int((overlap >= 0.5).any(axis=1).sum())
-    assert met / seen > 0.4, f"{met / seen:.3f}"
-    assert met / boxes > 0.5, f"{met / boxes:.3f}"
+            iou = box_iou(np.reshape(people, (-1, 4)), rows)
+            visible, boxes = visible + len(people), boxes + len(rows)
+            matched += int((iou >= 0.5).any(axis=1).sum())
+    assert matched / visible > 0.4, f"{matched / visible:.3f}"
+    assert matched / boxes > 0.5, f"{matched / boxes:.3f}"
 
 
 def test_custom_class_names_are_stored(extract, tmp_path, monkeypatch):
@@ -162,6 +162,6 @@ def test_custom_class_names_are_stored(extract, tmp_path, monkeypatch):
     monkeypatch.setattr(transformers, "TransformersDetector", Detector)
     (tmp_path / "mine").mkdir()
     (tmp_path / "mine" / "config.json").write_text('{"id2label": {"1": "person", "2": "bicycle"}}')
-    own = {"backend": "transformers", "model": "mine", "weights": "random"}
-    assert custom_classes(extract(own, ArrayVideo(walkers()))) == {1: "person", 2: "bicycle"}
+    entry = {"backend": "transformers", "model": "mine", "weights": "random"}
+    assert custom_classes(extract(entry, ArrayVideo(walkers()))) == {1: "person", 2: "bicycle"}
     assert custom_classes(extract("motion", ArrayVideo(walkers()))) is None

@@ -86,8 +86,8 @@ def test_vec_and_hf2vad_use_the_reference_thresholds_per_dataset(context, preset
 )
 def test_entry_resolves_to_detector_and_motion_backends(context, choice, detector, motion, reads):
     recipe = BoxesRecipe.resolve(choice, context())
-    found = [part and part.backend for part in (recipe.detector, recipe.motion)]
-    assert (found, recipe.reads) == ([detector, motion], reads)
+    backends = [part and part.backend for part in (recipe.detector, recipe.motion)]
+    assert (backends, recipe.reads) == ([detector, motion], reads)
 
 
 def test_override_keeps_the_other_preset_values(context):
@@ -97,8 +97,8 @@ def test_override_keeps_the_other_preset_values(context):
 
 
 def test_detector_overrides_the_preset_detector(context):
-    wish = {"preset": "lbrspr", "detector": {"backend": "onnx", "weights": "rtmdet_nano.onnx", "size": [608, 608]}}
-    recipe = BoxesRecipe.resolve(wish, context())
+    entry = {"preset": "lbrspr", "detector": {"backend": "onnx", "weights": "rtmdet_nano.onnx", "size": [608, 608]}}
+    recipe = BoxesRecipe.resolve(entry, context())
     assert recipe.detector.weights.sha256 == hashlib.sha256(b"rtmdet_nano.onnx").hexdigest()
     assert recipe.detector.size == (608, 608)
 

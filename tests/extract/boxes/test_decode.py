@@ -29,23 +29,23 @@ from features.utils.iou import box_iou
 def test_letterbox_pads_with_grey_at_the_bottom_and_right(height, width, filled):
     canvas, ratio = letterbox(np.full((height, width, 3), 7, np.uint8), 416, 416)
     assert canvas.shape == (416, 416, 3) and ratio == min(416 / height, 416 / width)
-    picture = (canvas == 7).all(axis=2)
-    assert picture[: filled[0], : filled[1]].all() and picture.sum() == filled[0] * filled[1]
-    assert (canvas[~picture] == 114).all()
+    is_image = (canvas == 7).all(axis=2)
+    assert is_image[: filled[0], : filled[1]].all() and is_image.sum() == filled[0] * filled[1]
+    assert (canvas[~is_image] == 114).all()
 
 
 def test_input_is_bgr():
     canvas = np.zeros((1, 4, 4, 3), np.uint8)
     canvas[..., 0] = 200
     assert to_bgr_input(canvas, None, None)[0, :, 0, 0].tolist() == [0, 0, 200]
-    normal = to_bgr_input(canvas, np.array([1, 2, 3]), np.array([1, 2, 4]))
-    assert normal[0, :, 0, 0].tolist() == [-1, -1, 49.25]
+    normalised = to_bgr_input(canvas, np.array([1, 2, 3]), np.array([1, 2, 4]))
+    assert normalised[0, :, 0, 0].tolist() == [-1, -1, 49.25]
 
 
 def test_grid_is_ordered_by_stride_then_row():
-    places, strides = yolox_grid(64, 32)
-    assert len(places) == 8 * 4 + 4 * 2 + 2
-    assert places[:5].tolist() == [[0, 0], [1, 0], [2, 0], [3, 0], [0, 1]]
+    cells, strides = yolox_grid(64, 32)
+    assert len(cells) == 8 * 4 + 4 * 2 + 2
+    assert cells[:5].tolist() == [[0, 0], [1, 0], [2, 0], [3, 0], [0, 1]]
     assert strides[[0, 31, 32, 39, 40], 0].tolist() == [8, 8, 16, 16, 32]
 
 
@@ -107,7 +107,7 @@ def test_non_max_suppression(rows, kept):
 
 
 def test_non_max_suppression_respects_the_limit():
-    rows = [[20 * place, 0, 20 * place + 10, 10, place / 10, 0] for place in range(9)]
+    rows = [[20 * index, 0, 20 * index + 10, 10, index / 10, 0] for index in range(9)]
     assert non_max_suppression(table(rows), 0.45, 2)[:, 4].tolist() == pytest.approx([0.8, 0.7])
 
 
@@ -117,7 +117,7 @@ def test_non_max_suppression_is_idempotent_and_leaves_low_iou(seed, count):
     corners = random.uniform(0, 40, (count, 2))
     boxes = np.concatenate([corners, corners + random.uniform(1, 30, (count, 2)), random.uniform(0, 1, (count, 1))], 1)
     boxes = np.concatenate([boxes, random.integers(0, 2, (count, 1))], 1)
-    left = non_max_suppression(boxes, 0.45, 100)
-    clash = (box_iou(left, left) > 0.45) & (left[:, None, 5] == left[None, :, 5])
-    assert (np.diff(left[:, 4]) <= 0).all() and not np.triu(clash, 1).any()
-    np.testing.assert_array_equal(non_max_suppression(left, 0.45, 100), left)
+    kept = non_max_suppression(boxes, 0.45, 100)
+    overlapping = (box_iou(kept, kept) > 0.45) & (kept[:, None, 5] == kept[None, :, 5])
+    assert (np.diff(kept[:, 4]) <= 0).all() and not np.triu(overlapping, 1).any()
+    np.testing.assert_array_equal(non_max_suppression(kept, 0.45, 100), kept)

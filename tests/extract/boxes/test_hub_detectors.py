@@ -17,7 +17,7 @@ from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
 from features.recipe import Context
 from tests.extract.boxes.boxes_conformance import BoxesConformance, walkers
-from tests.extract.hub_weights import real
+from tests.extract.hub_weights import pretrained_folder
 from tests.support.hub_folders import saved
 
 FLOOR = 0.3  # the random network below scores a black frame lower, and a frame with walkers higher
@@ -48,18 +48,18 @@ class TestTransformers(BoxesConformance):
 
 
 def test_boxes_match_transformers(folder: Path) -> None:
-    library, place = huggingface.import_transformers(), folder / "tiny/detr"
-    network = library.AutoModelForObjectDetection.from_pretrained(place).eval()
-    reader = library.AutoImageProcessor.from_pretrained(place, backend="pil")
+    library, model_dir = huggingface.import_transformers(), folder / "tiny/detr"
+    network = library.AutoModelForObjectDetection.from_pretrained(model_dir).eval()
+    processor = library.AutoImageProcessor.from_pretrained(model_dir, backend="pil")
     detector: TransformersDetector = recipe(folder, floor=0).load(Machine(batch=2))
-    for frame, found in zip(walkers(3), detector.detect(list(walkers(3))), strict=True):
+    for frame, boxes in zip(walkers(3), detector.detect(list(walkers(3))), strict=True):
         with torch.inference_mode():
-            results = network(**reader(images=frame, return_tensors="pt"))
-            (one,) = reader.post_process_object_detection(results, threshold=0, target_sizes=[frame.shape[:2]])
-        order = one["scores"].argsort(descending=True, stable=True)
-        np.testing.assert_allclose(found[:, :4], one["boxes"][order], atol=1e-3)
-        np.testing.assert_allclose(found[:, 4], one["scores"][order], atol=1e-5)
-        np.testing.assert_array_equal(found[:, 5], one["labels"][order])
+            results = network(**processor(images=frame, return_tensors="pt"))
+            (expected,) = processor.post_process_object_detection(results, threshold=0, target_sizes=[frame.shape[:2]])
+        order = expected["scores"].argsort(descending=True, stable=True)
+        np.testing.assert_allclose(boxes[:, :4], expected["boxes"][order], atol=1e-3)
+        np.testing.assert_allclose(boxes[:, 4], expected["scores"][order], atol=1e-5)
+        np.testing.assert_array_equal(boxes[:, 5], expected["labels"][order])
 
 
 def test_side_resizes_the_input_and_boxes_stay_in_frame_coordinates(folder: Path) -> None:
@@ -92,14 +92,14 @@ def test_recipe_finds_the_person_label(folder: Path, tmp_path: Path) -> None:
 def test_model_can_be_nested_under_detector_or_top_level(folder: Path) -> None:
     context = Context("plaza", (folder,), {"frames": FramesRecipe()})
     entry = {"backend": "transformers", "model": "tiny/detr"}
-    alone, below = BoxesRecipe.resolve(entry, context), BoxesRecipe.resolve({"detector": entry}, context)
-    assert alone == below and isinstance(alone.detector, TransformersDetectorRecipe) and alone.uses_gpu
+    top_level, nested = BoxesRecipe.resolve(entry, context), BoxesRecipe.resolve({"detector": entry}, context)
+    assert top_level == nested and isinstance(top_level.detector, TransformersDetectorRecipe) and top_level.uses_gpu
 
 
 def test_random_weights_depend_on_the_seed(folder: Path) -> None:
-    made = [recipe(folder, weights="random", seed=seed, floor=0) for seed in (1, 1, 2)]
-    assert all(one.untrained for one in made) and not recipe(folder).untrained
-    first, again, other = (one.load(Machine()).detect([walkers(1)[0]])[0] for one in made)
+    recipes = [recipe(folder, weights="random", seed=seed, floor=0) for seed in (1, 1, 2)]
+    assert all(one.untrained for one in recipes) and not recipe(folder).untrained
+    first, again, other = (one.load(Machine()).detect([walkers(1)[0]])[0] for one in recipes)
     np.testing.assert_array_equal(first, again)
     assert not np.array_equal(first, other)
 
@@ -116,8 +116,8 @@ def test_detr_finds_the_person_in_the_golden_frame(shared: Path) -> None:
     import cv2
 
     frame = cv2.imread(str(shared / "golden/onnx/frame300.png"))[..., ::-1]
-    made = recipe(real("facebook/detr-resnet-50"), model="facebook/detr-resnet-50", side=320, floor=0.7)
-    (table,) = made.load(Machine()).detect([frame])
-    persons = table[table[:, 5] == made.person]
+    detr = recipe(pretrained_folder("facebook/detr-resnet-50"), model="facebook/detr-resnet-50", side=320, floor=0.7)
+    (table,) = detr.load(Machine()).detect([frame])
+    persons = table[table[:, 5] == detr.person]
     np.testing.assert_allclose(persons[0, :4], [383, 8, 546, 374], atol=12)
-    assert huggingface.read_class_names(made.model)[made.person] == "person"
+    assert huggingface.read_class_names(detr.model)[detr.person] == "person"

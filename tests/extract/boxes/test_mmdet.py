@@ -83,9 +83,9 @@ class TestMmdet(BoxesConformance):
 
 
 def test_untrained_network_is_initialised_from_its_seed(folder):
-    made = [recipe(folder, config="rtmdet_nano.py", weights="random", seed=seed, floor=0) for seed in (1, 1, 2)]
-    assert all(one.untrained for one in made)
-    first, again, other = (one.load(Machine()).detect(list(walkers(1)))[0] for one in made)
+    recipes = [recipe(folder, config="rtmdet_nano.py", weights="random", seed=seed, floor=0) for seed in (1, 1, 2)]
+    assert all(one.untrained for one in recipes)
+    first, again, other = (one.load(Machine()).detect(list(walkers(1)))[0] for one in recipes)
     assert len(first) > 0
     np.testing.assert_array_equal(first, again)
     assert first.shape != other.shape or not np.array_equal(first, other)

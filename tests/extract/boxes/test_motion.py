@@ -21,7 +21,7 @@ from features.extract.flow.dis import DisRecipe
 from features.extract.frames.recipe import FramesRecipe
 
 GOLDEN = Path(__file__).parents[2] / "golden/lbrspr/boxes.npz"
-NOTHING = np.empty((0, 4), np.float32)
+NO_BOXES = np.empty((0, 4), np.float32)
 AREAS = {"UCSDped1": 100, "UCSDped2": 100, "avenue": 1600, "ShanghaiTech": 900}
 
 
@@ -37,26 +37,26 @@ def gradient_recipe(**parameters):
 @pytest.mark.parametrize(("erase", "name"), [(6, "minus6"), (0, "alone")])
 def test_flow_boxes_match_the_reference(dataset, erase, name):
     golden = np.load(GOLDEN)
-    found = golden[f"{dataset}_after_cover"][:erase]
-    boxes = flow_boxes(golden[f"{dataset}_flow"].astype(np.float32), found, flow_motion_recipe(AREAS[dataset]))
+    detections = golden[f"{dataset}_after_cover"][:erase]
+    boxes = flow_boxes(golden[f"{dataset}_flow"].astype(np.float32), detections, flow_motion_recipe(AREAS[dataset]))
     np.testing.assert_array_equal(boxes, golden[f"{dataset}_flow_boxes_{name}"])
 
 
 def test_uniform_motion_gives_no_boxes_as_in_the_reference():
-    assert len(flow_boxes(np.full((60, 80, 2), 3, np.float32), NOTHING, flow_motion_recipe())) == 0
+    assert len(flow_boxes(np.full((60, 80, 2), 3, np.float32), NO_BOXES, flow_motion_recipe())) == 0
 
 
 @pytest.mark.parametrize(("magnitude", "count"), [(1.0, 0), (1.01, 1)])
 def test_the_squared_flow_must_exceed_the_threshold(magnitude, count):
     flow = np.zeros((60, 80, 2), np.float32)
     flow[20:40, 30:50, 0] = magnitude
-    assert len(flow_boxes(flow, NOTHING, flow_motion_recipe())) == count
+    assert len(flow_boxes(flow, NO_BOXES, flow_motion_recipe())) == count
 
 
 def test_nan_flow_counts_as_no_motion():
     flow = np.zeros((60, 80, 2), np.float32)
     flow[20:40, 30:50] = np.nan
-    assert len(flow_boxes(flow, NOTHING, flow_motion_recipe())) == 0
+    assert len(flow_boxes(flow, NO_BOXES, flow_motion_recipe())) == 0
 
 
 def test_vectors_are_scaled_from_frame_to_grid():
@@ -118,22 +118,25 @@ def test_gradients_match_the_reference_formula():
 def test_motion_in_any_one_channel_counts(channel):
     gradient = np.zeros((60, 80, 3), np.uint8)
     gradient[20:40, 30:50, channel] = 19
-    assert gradient_boxes(gradient, NOTHING, gradient_recipe()).tolist() == [[28, 18, 52, 42]]
+    assert gradient_boxes(gradient, NO_BOXES, gradient_recipe()).tolist() == [[28, 18, 52, 42]]
 
 
 def test_closing_joins_nearby_regions():
     gradient = np.zeros((60, 80, 3), np.uint8)
     gradient[10:25, 30:50] = gradient[29:44, 30:50] = 200
-    apart = gradient_boxes(gradient, NOTHING, gradient_recipe())
-    together = gradient_boxes(gradient, NOTHING, gradient_recipe(join=(3, 9)))
+    apart = gradient_boxes(gradient, NO_BOXES, gradient_recipe())
+    together = gradient_boxes(gradient, NO_BOXES, gradient_recipe(join=(3, 9)))
     assert (len(apart), together.tolist()) == (2, [[28, 8, 52, 46]])
 
 
 def test_min_area_below_one_is_a_fraction_of_the_frame():
     gradient = np.zeros((60, 80, 3), np.uint8)
     gradient[20:40, 30:50] = 200
-    shares = [0.09, 0.1]
-    assert [len(gradient_boxes(gradient, NOTHING, gradient_recipe(min_area=share))) for share in shares] == [1, 0]
+    fractions = [0.09, 0.1]
+    assert [len(gradient_boxes(gradient, NO_BOXES, gradient_recipe(min_area=fraction))) for fraction in fractions] == [
+        1,
+        0,
+    ]
 
 
 @settings(max_examples=50)
@@ -141,7 +144,7 @@ def test_min_area_below_one_is_a_fraction_of_the_frame():
 def test_boxes_are_inside_the_frame_and_erasing_it_leaves_none(seed, height, width, join):
     gradient = np.random.default_rng(seed).integers(0, 60, (height, width, 3), np.uint8)
     recipe = gradient_recipe(min_area=4, join=join)
-    boxes = gradient_boxes(gradient, NOTHING, recipe)
+    boxes = gradient_boxes(gradient, NO_BOXES, recipe)
     assert (boxes >= 0).all() and (boxes <= [width, height, width, height]).all()
     everything = np.array([[0, 0, width, height]], np.float32)
     assert len(gradient_boxes(gradient, everything, recipe)) == 0
@@ -153,16 +156,16 @@ def test_reproduces_vec_gradient_boxes(shared, clip, share):
     """The rest differ by a pixel: these frames are a JPEG release, and VEC's boxes come from the originals."""
     import av
 
-    published = np.load(shared / "data/ucsdped2/vec_boxes_test.npz")
-    boxes, offsets = published[f"{clip}_boxes"], published[f"{clip}_offsets"]
+    reference = np.load(shared / "data/ucsdped2/vec_boxes_test.npz")
+    boxes, offsets = reference[f"{clip}_boxes"], reference[f"{clip}_offsets"]
     with av.open(str(shared / f"data/ucsdped2/clips/{clip}.mkv")) as file:
         frames = np.stack([frame.to_ndarray(format="rgb24") for frame in file.decode(video=0)])
     gradients = frame_gradients(np.concatenate([frames[:1], frames, frames[-1:]]), 3)
     hits = total = 0
     for number, gradient in enumerate(gradients):
         rows = boxes[offsets[number] : offsets[number + 1]]
-        whole = (rows == np.round(rows)).all(axis=1)
-        ours = {tuple(row) for row in gradient_boxes(gradient, rows[~whole], gradient_recipe()).tolist()}
-        hits += sum(tuple(row) in ours for row in rows[whole].tolist())
-        total += int(whole.sum())
+        is_integer = (rows == np.round(rows)).all(axis=1)
+        ours = {tuple(row) for row in gradient_boxes(gradient, rows[~is_integer], gradient_recipe()).tolist()}
+        hits += sum(tuple(row) in ours for row in rows[is_integer].tolist())
+        total += int(is_integer.sum())
     assert total > 50 and hits / total >= share

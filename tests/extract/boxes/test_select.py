@@ -33,9 +33,9 @@ def tables(draw):
 
 @pytest.mark.parametrize("dataset", DATASETS)
 def test_score_and_area_filter_matches_the_reference(dataset):
-    golden, numbers = np.load(GOLDEN), LBRSPR_THRESHOLDS[dataset.lower()]
+    golden, thresholds = np.load(GOLDEN), LBRSPR_THRESHOLDS[dataset.lower()]
     detections = rows(golden[f"{dataset}_det_boxes"], golden[f"{dataset}_det_scores"])
-    kept = filter_by_score_and_area(detections, numbers.score, numbers.min_area)
+    kept = filter_by_score_and_area(detections, thresholds.score, thresholds.min_area)
     np.testing.assert_array_equal(kept[:, :4], golden[f"{dataset}_after_score_area"])
 
 

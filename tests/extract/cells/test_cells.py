@@ -1,4 +1,4 @@
-"""The feature `cells` on flow and foreground that are known."""
+"""The `cells` feature on known flow and foreground."""
 
 import numpy as np
 import pytest
@@ -18,14 +18,14 @@ from features.extract.cells.recipe import COLUMNS, cell_statistics
         ((0, 0), "still"),
     ],
 )
-def test_a_cell_says_where_its_pixels_go(vector: tuple[float, float], column: str) -> None:
+def test_cell_statistics_bin_the_flow_direction(vector: tuple[float, float], column: str) -> None:
     flow, foreground = np.zeros((20, 30, 2), np.float32), np.zeros((20, 30), bool)
     flow[:10, 10:15] = vector  # the left half of one cell
     foreground[:10, 10:13] = True
-    found = dict(zip(COLUMNS, cell_statistics(flow, foreground, 10, 0.1)[0, 1].tolist(), strict=True))
+    actual = dict(zip(COLUMNS, cell_statistics(flow, foreground, 10, 0.1)[0, 1].tolist(), strict=True))
     expected = dict.fromkeys(COLUMNS, 0.0) | {"still": 0.5, "foreground": 0.3, "speed": np.hypot(*vector) / 2}
     expected[column] += 0.5
-    assert found == pytest.approx(expected)
+    assert actual == pytest.approx(expected)
 
 
 def test_a_grid_divides_the_frame_evenly() -> None:

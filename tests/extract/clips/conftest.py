@@ -1,4 +1,4 @@
-"""What the tests of the feature share."""
+"""Shared fixtures for the `clips` tests."""
 
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -17,26 +17,26 @@ from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact
 from features.store.digest import artifact_key
 from features.store.store import Store
-from tests.extract.clips.mock_video import Film
+from tests.extract.clips.mock_video import MockVideo
 from tests.extract.clips.tiny import VIEW
 
 
 @pytest.fixture(autouse=True)
 def tiny(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A network of the tests stands in the registry."""
+    """Register the tiny test network."""
     monkeypatch.setitem(registry.BUILTIN["clips"], "tiny", "tests.extract.clips.tiny:TinyRecipe")
 
 
 @pytest.fixture
 def context(tmp_path: Path) -> Context:
-    """Frames as they are, and flow from each to the next, which any preset may be shown."""
+    """A context with native frames and forward flow, which every preset accepts."""
     frames = FramesRecipe()
     return Context("plaza", (tmp_path,), {"frames": frames, "flow": ImportedFlowRecipe(frames=frames)})
 
 
 @pytest.fixture
 def extract(tmp_path: Path, context: Context) -> Iterator[Callable[..., Artifact]]:
-    """The artifact that a config entry makes of a film, with flow (frames - 1, 2, height, width) where it is given."""
+    """A function that extracts a video, with optional flow (frames - 1, 2, height, width), to an artifact."""
     store = Store(tmp_path / "store", create=True)
     opened: list[Artifact] = []
 
@@ -50,13 +50,13 @@ def extract(tmp_path: Path, context: Context) -> Iterator[Callable[..., Artifact
         return opened[-1]
 
     def run(
-        film: Film, choice: Any = None, *, batch: int = 4, flow: np.ndarray | None = None, progress=None
+        video: MockVideo, choice: Any = None, *, batch: int = 4, flow: np.ndarray | None = None, progress=None
     ) -> Artifact:
         recipe = ClipsRecipe.resolve(choice or {"backend": "tiny", "weights": "random", **VIEW}, context)
-        film.upstream = {} if flow is None else {"flow": flow_of(flow)}
+        video.upstream = {} if flow is None else {"flow": flow_of(flow)}
         key = artifact_key(recipe.digest, [f"{len(opened):064x}"])
-        with store.create("clips", key, recipe=recipe, inputs={"source": film.digest}) as out:
-            recipe.load(Machine(batch=batch)).extract(film, out, progress or (lambda frames: None))
+        with store.create("clips", key, recipe=recipe, inputs={"source": video.digest}) as out:
+            recipe.load(Machine(batch=batch)).extract(video, out, progress or (lambda frames: None))
         opened.append(store.open("clips", key))
         return opened[-1]
 

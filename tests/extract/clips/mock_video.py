@@ -8,8 +8,8 @@ from features.video.index import VideoIndex
 from tests.extract.conformance import ArrayVideo
 
 
-class Film(ArrayVideo):
-    """A video of given frames, at given times."""
+class MockVideo(ArrayVideo):
+    """An in-memory video with optional timestamps."""
 
     def __init__(self, pixels: np.ndarray, seconds: np.ndarray | None = None) -> None:
         super().__init__(pixels)

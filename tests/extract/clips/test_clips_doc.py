@@ -1,4 +1,4 @@
-"""The documentation of clips, against the code."""
+"""The `clips` documentation is consistent with the code."""
 
 from pathlib import Path
 
@@ -17,17 +17,17 @@ def text(project: Path) -> str:
     return (project / "docs/features/clips.md").read_text(encoding="utf-8")
 
 
-def test_every_backend_is_named(text: str) -> None:
+def test_every_backend_is_documented(text: str) -> None:
     assert all(f"`{name}`" in text for name in BUILTIN["clips"] if name != "tiny")
 
 
 @pytest.mark.parametrize("preset", [name for name, preset in PRESETS.items() if not preset.missing])
-def test_the_weights_of_every_preset_are_named(text: str, context: Context, preset: str) -> None:
+def test_every_presets_weights_are_documented(text: str, context: Context, preset: str) -> None:
     source = ClipsRecipe.resolve({"preset": preset, "weights": "random"}, context).source
     assert isinstance(source, NetworkRecipe)
     files = source.published.values()
     assert files and all(f"`{name}`" in text for name in files)
 
 
-def test_every_reference_is_named(text: str) -> None:
+def test_every_reference_is_documented(text: str) -> None:
     assert all(f"| `{name}` | `{reference.weights}` |" in text for name, reference in REFERENCES.items())

@@ -1,4 +1,4 @@
-"""Memory stays bounded, however long a video is: clips are cut and shown to the network as its frames come."""
+"""Memory is bounded for any video length, because clips are embedded as frames are decoded."""
 
 import json
 from pathlib import Path
@@ -19,7 +19,7 @@ I3D = {
     "side": 112,
     "resize": {**SHORTER, "size": 128},
 }
-# The jobs of one run up to clips, in a process of their own.
+# Runs the jobs up to `clips` in a subprocess.
 JOBS = """
 import json
 import sys
@@ -35,7 +35,7 @@ for rule in ("index", "survey", "clips"):
 
 
 def peak_memory(project: Path, folder: Path, frames: int, clips: dict[str, Any]) -> Peak:
-    """What the jobs of one video of this length hold at most."""
+    """Return the peak memory of the jobs for one video of this length."""
     write_long_video(folder / "videos" / "test" / "long.mp4", frames)
     peak, output = watched(project, JOBS, str(folder), json.dumps(clips))
     assert output.split() == ["index", str(frames), "survey", str(frames), "clips", str(frames)]
@@ -48,7 +48,7 @@ def test_a_video_six_times_as_long_takes_no_more_memory(project: Path, tmp_path:
     short, long = (peak_memory(project, tmp_path / str(frames), frames, ten) for frames in (80, 480))
     print(f"peak memory: {short} for 80 frames, {long} for 480")
     assert long.total < 900 * MB
-    # The resized frames would be 105 MB more; the allocator keeps some 30 MB more or less, as it comes.
+    # Keeping the resized frames would add 105 MB; allocator noise is about 30 MB.
     assert long.own - short.own < 60 * MB
 
 

@@ -1,4 +1,4 @@
-"""Presets: what each asks for, and what may be changed beside it."""
+"""Clip presets and their overrides."""
 
 import json
 from pathlib import Path
@@ -21,7 +21,7 @@ from features.extract.frames.recipe import FramesRecipe
 from features.recipe import Context
 from features.video.reading import make_index
 
-# Crops and channels of the files that were published, or that the repositories write.
+# (crops, channels) of the precomputed files, or of those the reference repositories write.
 SHAPES = {
     "deepmind": (1, 400), "piergiaj": (1, 1024), "arnet-released": (1, 2048), "arnet-fixed": (1, 2048),
     "rtfm": (10, 2048), "gowtham": (10, 2048), "urdmu": (10, 1024), "deepmil": (10, 1024), "xd": (5, 1024),
@@ -32,56 +32,56 @@ SHAPES = {
 
 
 def untrained(choice: str | dict[str, Any], context: Context) -> ClipsRecipe:
-    """The recipe of a preset, whose weights need not be there."""
+    """Resolve a preset with random weights, so that no file is needed."""
     entry = {"preset": choice} if isinstance(choice, str) else choice
     return ClipsRecipe.resolve({**entry, "weights": "random"}, context)
 
 
 @pytest.mark.parametrize("name", SHAPES)
-def test_each_gives_features_of_the_published_shape(context, name):
+def test_feature_shape_matches_the_reference(context, name):
     source = untrained(name, context).source
     assert (source.crops, source.channels) == SHAPES[name]
 
 
-def test_every_preset_that_can_be_had_is_told_of_its_shape():
+def test_every_available_preset_has_an_expected_shape():
     assert set(SHAPES) == {name for name, preset in PRESETS.items() if not preset.missing}
 
 
-def test_no_two_are_the_same_recipe(context):
+def test_presets_have_distinct_digests(context):
     digests = {untrained(name, context).digest for name in SHAPES}
     assert len(digests) == len(SHAPES)
 
 
 @pytest.mark.parametrize("name", SHAPES)
-def test_a_job_gets_the_recipe_of_the_plan(context, name):
+def test_recipe_round_trips_through_the_plan(context, name):
     recipe = untrained(name, context)
     assert unfreeze_recipe(json.loads(json.dumps(recipe.frozen()))) == recipe
 
 
 @pytest.mark.parametrize("name", ["arnet-released", "arnet-fixed"])
-def test_ar_net_s_read_flow_too(context, name):
+def test_arnet_presets_read_flow(context, name):
     assert untrained(name, context).reads == ("flow",)
 
 
-def test_what_stands_beside_a_preset_changes_it_part_by_part(context):
+def test_overrides_are_merged_into_the_preset(context):
     entry = {"preset": "video_features", "stream": "both", "length": 32, "resize": {"filter": "cv2-bilinear"}}
     view = untrained(entry, context).source.view
     assert (view.length, view.stride, view.resize.size, view.resize.filter) == (32, 64, 256, "cv2-bilinear")
     assert view.flow.levels == "float"
 
 
-def test_another_network_is_shown_what_the_preset_shows(context):
+def test_other_backend_keeps_the_preset_preprocessing(context):
     recipe = untrained({"preset": "rtfm", "backend": "tiny"}, context)
     assert recipe.source.backend == "tiny"
     assert recipe.source.view == untrained("rtfm", context).source.view
 
 
-def test_frames_at_the_rate_of_the_preset_are_all_seen():
+def test_frames_at_the_preset_rate_are_not_resampled():
     frames = FramesRecipe(policy="fps", fps=24)
     at_24 = Context("plaza", (), {"frames": frames, "flow": Tvl1Recipe(frames=frames)})
     assert untrained({"preset": "xd", "stream": "both"}, at_24).source.view.fps is None
-    own = Context("plaza", (), {"frames": FramesRecipe.resolve("native")})
-    assert untrained("xd", own).source.view.fps == 24
+    native = Context("plaza", (), {"frames": FramesRecipe.resolve("native")})
+    assert untrained("xd", native).source.view.fps == 24
 
 
 @pytest.mark.parametrize(
@@ -98,12 +98,12 @@ def test_frames_at_the_rate_of_the_preset_are_all_seen():
         ({"preset": "arnet-fixed", "flow": {"backend": "tvl"}}, r"unknown flow 'tvl' \(did you mean 'tvl1'\?\)"),
     ],
 )
-def test_a_wrong_choice_is_refused(context, choice, message):
+def test_invalid_entry_is_rejected(context, choice, message):
     with pytest.raises(ConfigError, match=message):
         ClipsRecipe.resolve(choice, context)
 
 
-def test_flow_between_other_frames_is_refused():
+def test_flow_with_another_pairing_is_rejected():
     frames = FramesRecipe()
     other = Context("plaza", (), {"frames": frames, "flow": DisRecipe(frames=frames, pairing="hf2vad")})
     with pytest.raises(ConfigError, match="reads flow with pairing 'forward', found 'hf2vad'"):
@@ -120,7 +120,7 @@ def test_flow_between_other_frames_is_refused():
         ({"preset": "video_features", "stream": "both"}, "expects flow from 'raft', but the config uses 'dis'"),
     ],
 )
-def test_flow_by_another_backend_than_the_preset_s_has_to_be_asked_for(choice, message):
+def test_other_flow_backend_must_be_set_explicitly(choice, message):
     frames = FramesRecipe()
     other = Context("plaza", (), {"frames": frames, "flow": DisRecipe(frames=frames)})
     with pytest.raises(ConfigError, match=message):
@@ -142,13 +142,13 @@ def test_flow_by_another_backend_than_the_preset_s_has_to_be_asked_for(choice, m
         ("clip", {}, "clip__v_GGSY1Qvo990_ViT-B_32_1_None", "clip"),
     ],
 )
-def test_a_real_video_has_as_many_clips_as_were_published(shared: Path, preset, changes, file, array):
+def test_clip_count_of_a_real_video_matches_the_reference(shared: Path, preset, changes, file, array):
     folder = shared / "golden" / "video_features"
-    published = np.load(folder / f"{file}.npz")
+    reference = np.load(folder / f"{file}.npz")
     path = folder / "v_GGSY1Qvo990.mp4"
     video = VideoInput(Video("v", path, "test"), make_index(path), FramesRecipe().sampling, {}, None)
     cuts = split_into_clips(View(**{**PRESETS[preset].view, "flow": None, **changes}), video)
-    assert len(cuts) == len(published[array])
-    if "timestamps_ms" in published and not changes and preset == "video_features":
+    assert len(cuts) == len(reference[array])
+    if "timestamps_ms" in reference and not changes and preset == "video_features":
         after = np.array([cuts.place(clip, 0, None)[1] for clip in range(len(cuts))])
-        np.testing.assert_allclose(1000 * np.array(video.index.seconds)[after], published["timestamps_ms"], atol=0.1)
+        np.testing.assert_allclose(1000 * np.array(video.index.seconds)[after], reference["timestamps_ms"], atol=0.1)

@@ -1,4 +1,4 @@
-"""Features of an untrained network: made only where the config says so, and told of wherever a user meets them."""
+"""Features from an untrained network require an explicit opt-in, and are marked wherever users see them."""
 
 import json
 from pathlib import Path
@@ -20,7 +20,7 @@ from tests.support.lab import Lab
 
 BY_DIS = {"flow": {"backend": "dis"}}
 TINY = {"backend": "tiny", **VIEW, "weights": "random"}
-# Digests of recipes as they were before `weights: random` had to be said; a.bin holds "a", b.bin holds "b".
+# Released recipe digests, which must not change; a.bin contains "a" and b.bin contains "b".
 DIGESTS = {
     "rtfm": (
         {"preset": "rtfm", "weights": "a.bin"},
@@ -51,30 +51,30 @@ DIGESTS = {
 RANDOM_WEIGHTS = "3de950bd4dcb700562d138cb4bc0ec84e50ca6676d2027c5d5246ac2270783c6"
 
 
-class TestAsking:
+class TestOptIn:
     @pytest.mark.parametrize("preset", [name for name, preset in PRESETS.items() if not preset.missing])
-    def test_a_preset_without_its_weights_is_refused_and_told_where_they_are(
+    def test_missing_preset_weights_error_gives_their_source(
         self, context: Context, preset: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
     ) -> None:
         monkeypatch.setattr(installation, "SHARED_WEIGHTS_DIR", tmp_path / "none")
-        with pytest.raises(WeightsError) as refused:
+        with pytest.raises(WeightsError) as raised:
             ClipsRecipe.resolve(preset, context)
-        said = str(refused.value)
-        name = said.split("'")[3]
-        known = load_catalog()[name]
-        assert f"weights '{name}' ({known.size}, " in said
-        assert f"; run features weights get {name} --weights {context.weights[0]}; or, for" in said
-        assert known.size and known.licence in said and known.url in said
-        assert said.endswith("; or, for an untrained network, set weights: random under clips")
+        message = str(raised.value)
+        name = message.split("'")[3]
+        entry = load_catalog()[name]
+        assert f"weights '{name}' ({entry.size}, " in message
+        assert f"; run features weights get {name} --weights {context.weights[0]}; or, for" in message
+        assert entry.size and entry.licence in message and entry.url in message
+        assert message.endswith("; or, for an untrained network, set weights: random under clips")
 
-    def test_a_run_is_refused_when_it_is_planned(self, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def test_run_is_rejected_at_planning(self, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.chdir(tmp_path)
         config = read_config({"dataset": "plaza", "features": {"clips": "video_features"}})
         with pytest.raises(WeightsError, match=r"(?s)i3d_rgb\.pt +51 MB +MIT .*features weights get i3d_rgb\.pt\n"):
             make_plan(config, cores=1)
         assert not (tmp_path / "work").exists()
 
-    def test_published_weights_that_are_there_need_not_be_named(self, context: Context, tmp_path: Path) -> None:
+    def test_pretrained_weights_are_found_by_default(self, context: Context, tmp_path: Path) -> None:
         for name in ("i3d_rgb.pt", "i3d_flow.pt"):
             (tmp_path / name).write_text(name)
         source = ClipsRecipe.resolve("arnet-fixed", context).source
@@ -82,7 +82,7 @@ class TestAsking:
         assert not source.untrained
         assert ClipsRecipe.resolve("urdmu", context).source.flow_weights is None
 
-    def test_random_holds_for_all_networks_of_the_feature(self, context: Context) -> None:
+    def test_random_applies_to_all_streams(self, context: Context) -> None:
         recipe = ClipsRecipe.resolve({"preset": "video_features", "stream": "both", "weights": "random"}, context)
         assert recipe.untrained and (recipe.source.weights, recipe.source.flow_weights) == (None, None)
 
@@ -98,15 +98,15 @@ class TestKeys:
 
     def test_features_of_random_weights_keep_their_keys(self) -> None:
         choice = {"preset": "arnet-fixed", "stream": "rgb", "weights": "random"}
-        found = resolve(read_config({"features": {"clips": choice}}), "plaza")
-        assert found.recipes["clips"].digest == RANDOM_WEIGHTS
-        assert [name for name, recipe in found.features.items() if recipe.untrained] == ["clips"]
+        stages = resolve(read_config({"features": {"clips": choice}}), "plaza")
+        assert stages.recipes["clips"].digest == RANDOM_WEIGHTS
+        assert [name for name, recipe in stages.features.items() if recipe.untrained] == ["clips"]
 
 
-class TestTelling:
+class TestMarking:
     @pytest.fixture
     def features(self, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Run:
-        """Commands in a project that has run: four videos, features by an untrained network, no model."""
+        """A command runner for a finished project with four videos, untrained features and no model."""
         monkeypatch.chdir(tmp_path)
         Lab(tmp_path).film().run(features={"flow": "dis", "clips": TINY}, models=[])
         text = json.dumps({"dataset": "folder", "root": "videos", "store": "store", "features": {"clips": TINY}})
@@ -127,9 +127,7 @@ class TestTelling:
     @pytest.mark.parametrize(
         ("name", "ending"), [("rtfm", "_i3d.npy"), ("crop-files", "__0.npy"), ("sultani", "_C.txt")]
     )
-    def test_each_exported_file_says_so_in_its_name(
-        self, features: Run, tmp_path: Path, name: str, ending: str
-    ) -> None:
+    def test_exported_file_names_are_marked(self, features: Run, tmp_path: Path, name: str, ending: str) -> None:
         code, out, _ = features("export", "clips", "videos/test", "--format", name, "--out", "out")
         assert code == 0 and f"läufer_untrained{ending}" in out
         written = {path.name for path in (tmp_path / "out").iterdir()}
@@ -138,12 +136,12 @@ class TestTelling:
     @pytest.mark.parametrize(
         "layout", [["videos", "--format", "arnet"], ["videos", "--format", "mist"], ["--layout", "rtfm"]]
     )
-    def test_where_names_are_fixed_nothing_is_exported(self, features: Run, tmp_path: Path, layout: list[str]) -> None:
+    def test_formats_with_fixed_names_are_not_exported(self, features: Run, tmp_path: Path, layout: list[str]) -> None:
         code, _, err = features("export", "clips", *layout, "--out", "out")
         assert code == 2 and "come from an untrained network, which file names cannot show" in err
         assert not (tmp_path / "out").exists()
 
-    def test_match_finds_no_recipe_for_them(self, features: Run) -> None:
+    def test_match_rejects_untrained_features(self, features: Run) -> None:
         features("export", "clips", "videos/test", "--out", "out")
         code, out, err = features("match", "out")
         assert (code, out) == (

@@ -1,4 +1,4 @@
-"""`features weights verify`: features of a sample video against published ones."""
+"""`features weights verify`: comparing a sample video's features with reference features."""
 
 import json
 
@@ -23,7 +23,7 @@ from tests.extract.clips.tiny import VIEW
 
 @pytest.fixture
 def reference(tmp_path, monkeypatch):
-    """A folder with a sample video and the features that the tiny network gave of it when it was published."""
+    """A folder with a sample video and the tiny network's reference features for it."""
     monkeypatch.setitem(REFERENCES, "tiny", ReferenceFeatures("tiny.pt", {"backend": "tiny", **VIEW}, "tiny.npz"))
     (tmp_path / "tiny.pt").write_bytes(b"numbers")
     out = cv2.VideoWriter(str(tmp_path / SAMPLE_VIDEO), cv2.VideoWriter.fourcc(*"mp4v"), 25, (64, 48))
@@ -31,11 +31,11 @@ def reference(tmp_path, monkeypatch):
         out.write(np.full((48, 64, 3), 20 * number, np.uint8))
     out.release()
     np.savez(tmp_path / "tiny.npz", rgb=np.zeros((2, 9), np.float32))
-    np.savez(tmp_path / "tiny.npz", rgb=published(tmp_path))
+    np.savez(tmp_path / "tiny.npz", rgb=reference_features(tmp_path))
     return tmp_path
 
 
-def published(folder) -> np.ndarray:
+def reference_features(folder) -> np.ndarray:
     return compute_features(folder / SAMPLE_VIDEO, reference_recipe(REFERENCES["tiny"], folder), Machine())
 
 
@@ -43,19 +43,19 @@ def command(folder, *words):
     return main(["weights", "verify", "tiny", "--weights", str(folder), "--reference", str(folder), *words])
 
 
-def test_the_same_weights_give_the_published_features(reference, capsys):
+def test_matching_features_pass(reference, capsys):
     assert command(reference) == 0
     assert "tiny: 2 clips, smallest cosine 1.000000, largest difference 0 where" in capsys.readouterr().out
 
 
-def test_other_weights_do_not(reference, capsys):
-    np.savez(reference / "tiny.npz", rgb=published(reference) + np.linspace(0, 1, 9, dtype=np.float32))
+def test_different_features_fail(reference, capsys):
+    np.savez(reference / "tiny.npz", rgb=reference_features(reference) + np.linspace(0, 1, 9, dtype=np.float32))
     assert command(reference, "--json") == 1
-    found = json.loads(capsys.readouterr().out)
-    assert not found["same"] and found["largest"] == pytest.approx(1, abs=1e-6) and found["cosine"] < 1
+    result = json.loads(capsys.readouterr().out)
+    assert not result["same"] and result["largest"] == pytest.approx(1, abs=1e-6) and result["cosine"] < 1
 
 
-def test_another_number_of_clips_is_said(reference, capsys):
+def test_clip_count_mismatch_is_reported(reference, capsys):
     np.savez(reference / "tiny.npz", rgb=np.zeros((5, 9), np.float32))
     assert command(reference) == 1
     assert "tiny: 2 clips, but the reference has 5: different recipe or video" in capsys.readouterr().out
@@ -75,12 +75,12 @@ def test_another_number_of_clips_is_said(reference, capsys):
         ("tiny", "tiny.npz", ConfigError, "tiny.npz does not exist"),
     ],
 )
-def test_what_is_missing_is_named(reference, name, lost, error, message):
+def test_missing_input_is_reported(reference, name, lost, error, message):
     if lost:
         (reference / lost).unlink()
     with pytest.raises(error, match=message):
         verify_weights(name, reference, reference, Machine())
 
 
-def test_features_without_any_value_are_compared_too():
+def test_all_zero_features_can_be_compared():
     assert compare_features("i3d_rgb", np.zeros((1, 4)), np.zeros((1, 4))).largest == 0

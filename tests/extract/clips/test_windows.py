@@ -1,4 +1,4 @@
-"""How many clips a video has by each published rule, and where they lie."""
+"""Clip counts and positions under each reference tail rule."""
 
 import numpy as np
 import pytest
@@ -10,7 +10,7 @@ from features.video.windows import clip_count, clip_windows
 
 TAILS = ("drop", "repeat", "repeat-extra", "drop-last", "one-more", "half", "repeat-long")
 
-# Frames, then clips of 16 by drop, repeat, repeat-extra and drop-last; the last row of a published file where one is.
+# Frame count, then the number of 16-frame clips under drop, repeat, repeat-extra and drop-last.
 REAL = {
     "v_GGSY1Qvo990": (355, 22, 23, 23, 22),
     "RoadAccidents021": (155, 9, 10, 10, 9),
@@ -22,19 +22,19 @@ REAL = {
     "01_047": (1056, 66, 66, 67, 65),
     "sixteen frames": (16, 1, 1, 2, 0),
 }
-# What is in published files: RTFM's ten-crop files, and the features that UR-DMU is trained on.
+# Clip counts in precomputed files: RTFM's ten-crop features, and those that UR-DMU is trained on.
 OBSERVED = [("01_001", "rtfm", 48), ("01_004", "rtfm", 49), ("01_006", "rtfm", 32), ("01_047", "rtfm", 67)]
 OBSERVED += [("Assault006", "deepmil", 505)]
 
 
 @pytest.mark.parametrize("video", REAL)
-def test_real_videos_have_as_many_clips_as_each_rule_says(video):
+def test_clip_counts_of_real_videos(video):
     frames, *expected = REAL[video]
     assert [clip_count(frames, 16, 16, tail) for tail in TAILS[:4]] == expected
 
 
 @pytest.mark.parametrize(("video", "preset", "clips"), OBSERVED)
-def test_presets_have_as_many_clips_as_published_files(video, preset, clips):
+def test_preset_clip_counts_match_precomputed_files(video, preset, clips):
     view = PRESETS[preset].view
     assert clip_count(REAL[video][0], view["length"], view["stride"], view["tail"]) == clips
 
@@ -52,16 +52,16 @@ def test_every_preset_follows_its_rule(preset, rule):
 
 
 @pytest.mark.parametrize(("frames", "clips"), [(4, 0), (5, 1), (12, 1), (13, 2), (16, 2), (1412, 176)])
-def test_lagovad_has_a_clip_for_each_frame_4_12_20(frames, clips):
-    found = clip_windows(frames, 8, 8, "half")
-    assert len(found) == clips == len(range(4, frames, 8))
-    assert [found.frames(clip)[4] for clip in range(clips)] == list(range(4, frames, 8))
+def test_lagovad_has_a_clip_at_every_eighth_frame_from_4(frames, clips):
+    windows = clip_windows(frames, 8, 8, "half")
+    assert len(windows) == clips == len(range(4, frames, 8))
+    assert [windows.frames(clip)[4] for clip in range(clips)] == list(range(4, frames, 8))
 
 
 @pytest.mark.parametrize(
     ("frames", "clips"), [(1412, 88), (19_936, 1246), (19_999, 1249), (20_045, 1253), (36_017, 2252)]
 )
-def test_vadclip_s_files_of_long_videos_have_a_row_for_the_rest(frames, clips):
+def test_vadclip_keeps_the_tail_only_for_long_videos(frames, clips):
     assert clip_count(frames, 16, 16, "repeat-long") == len(clip_windows(frames, 16, 16, "repeat-long")) == clips
 
 
@@ -73,15 +73,15 @@ def test_video_features_needs_one_frame_more_than_a_clip(frames, length, stride,
 
 
 @given(st.integers(0, 400), st.integers(1, 40), st.integers(1, 40), st.sampled_from(TAILS))
-def test_windows_are_as_many_as_counted_lie_in_the_video_and_show_length_frames(frames, length, stride, tail):
-    found = clip_windows(frames, length, stride, tail)
-    assert len(found) == clip_count(frames, length, stride, tail)
-    assert (np.diff(found.start) >= 0).all() and (np.diff(found.stop) >= 0).all()
-    for clip in range(len(found)):
-        shown = found.frames(clip)
-        assert len(shown) == length and shown[0] == found.start[clip] and shown[-1] == found.stop[clip] - 1
-        assert 0 <= shown.min() <= shown.max() < frames
-        assert len(set(shown.tolist())) == found.valid[clip]
+def test_windows_match_the_count_length_and_video_bounds(frames, length, stride, tail):
+    windows = clip_windows(frames, length, stride, tail)
+    assert len(windows) == clip_count(frames, length, stride, tail)
+    assert (np.diff(windows.start) >= 0).all() and (np.diff(windows.stop) >= 0).all()
+    for clip in range(len(windows)):
+        indices = windows.frames(clip)
+        assert len(indices) == length and indices[0] == windows.start[clip] and indices[-1] == windows.stop[clip] - 1
+        assert 0 <= indices.min() <= indices.max() < frames
+        assert len(set(indices.tolist())) == windows.valid[clip]
 
 
 @given(st.integers(1, 400), st.integers(1, 40), st.sampled_from(["drop", "drop-last", "one-more"]))
@@ -91,24 +91,28 @@ def test_rules_that_drop_the_tail_repeat_no_frame(frames, length, tail):
 
 @given(st.integers(1, 400), st.integers(1, 40))
 def test_repeating_the_last_frame_leaves_no_frame_out(frames, length):
-    found = clip_windows(frames, length, length, "repeat")
-    assert found.stop[-1] == frames and found.start[-1] < frames
+    windows = clip_windows(frames, length, length, "repeat")
+    assert windows.stop[-1] == frames and windows.start[-1] < frames
 
 
-def test_a_clip_after_the_end_shows_the_last_frame_alone():
-    found = clip_windows(32, 16, 16, "repeat-extra")
-    assert (found.start.tolist(), found.stop.tolist(), found.valid.tolist()) == ([0, 16, 31], [16, 32, 32], [16, 16, 1])
-    assert found.frames(2).tolist() == [31] * 16
+def test_extra_clip_contains_only_the_last_frame():
+    windows = clip_windows(32, 16, 16, "repeat-extra")
+    assert (windows.start.tolist(), windows.stop.tolist(), windows.valid.tolist()) == (
+        [0, 16, 31],
+        [16, 32, 32],
+        [16, 16, 1],
+    )
+    assert windows.frames(2).tolist() == [31] * 16
 
 
 class TestClipsWithoutALength:
     def test_whole_is_one_clip_of_all_frames(self):
-        found = clip_windows(250, None, None, "whole")
-        assert (found.start.tolist(), found.stop.tolist(), len(found.frames(0))) == ([0], [250], 250)
+        windows = clip_windows(250, None, None, "whole")
+        assert (windows.start.tolist(), windows.stop.tolist(), len(windows.frames(0))) == ([0], [250], 250)
         assert clip_count(0, None, None, "whole") == 0
 
     @pytest.mark.parametrize("frames", [1, 1600])
-    def test_long_is_the_same_up_to_1600_frames(self, frames):
+    def test_long_is_one_clip_up_to_1600_frames(self, frames):
         assert clip_windows(frames, None, None, "long").stop.tolist() == [frames]
 
     @pytest.mark.parametrize(
@@ -119,8 +123,10 @@ class TestClipsWithoutALength:
             (4000, [(1, 1657), (1553, 3257), (3153, 3999)]),
         ],
     )
-    def test_a_longer_video_is_cut_as_published_with_frames_before_and_after(self, frames, expected):
+    def test_longer_video_is_split_with_overlap_as_in_the_reference(self, frames, expected):
         # piergiaj/pytorch-i3d, extract_features.py: for start in range(1, t - 56, 1600)
-        found = clip_windows(frames, None, None, "long")
-        assert list(zip(found.start.tolist(), found.stop.tolist(), strict=True)) == expected
-        assert [len(found.frames(clip)) for clip in range(len(found))] == [after - first for first, after in expected]
+        windows = clip_windows(frames, None, None, "long")
+        assert list(zip(windows.start.tolist(), windows.stop.tolist(), strict=True)) == expected
+        assert [len(windows.frames(clip)) for clip in range(len(windows))] == [
+            after - first for first, after in expected
+        ]

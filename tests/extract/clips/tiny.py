@@ -1,4 +1,4 @@
-"""A network small enough to be checked by hand, and what its tests share: its features are means of what it sees."""
+"""A network whose features are simple means of its input, so that expected values are easy to derive."""
 
 from collections.abc import Mapping
 from typing import ClassVar, Literal
@@ -14,7 +14,7 @@ class TinyRecipe(NetworkRecipe):
     backend: ClassVar[str] = "tiny"
     streams: ClassVar[tuple[str, ...]] = ("rgb", "flow")
     step: ClassVar[int] = 2
-    width: ClassVar[int] = 9  # of pictures
+    width: ClassVar[int] = 9  # for RGB input
 
     pooling: Literal["mean", "steps"] = "mean"
 
@@ -23,13 +23,13 @@ class TinyRecipe(NetworkRecipe):
 
 
 class Tiny:
-    """The mean of each channel, that of the left half of the picture, and that of the clip's first frame."""
+    """Per-channel means of the whole clip, its left half and its first frame."""
 
     def __init__(self, recipe: TinyRecipe) -> None:
         self.recipe = recipe
 
     def seen(self, clips: np.ndarray) -> None:
-        """Called with what the network sees, for tests that look."""
+        """Receive the network input; tests patch this hook."""
 
     def embed(self, clips: np.ndarray) -> np.ndarray:
         assert clips.dtype == np.float32 and clips.flags.c_contiguous

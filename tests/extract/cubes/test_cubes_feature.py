@@ -1,4 +1,4 @@
-"""The feature `cubes`: frames, boxes and flow of a video into one row per box."""
+"""The `cubes` feature: one spatio-temporal cube per box, from frames and flow."""
 
 from types import SimpleNamespace
 
@@ -43,24 +43,24 @@ def pixels():
 @pytest.fixture
 def tables():
     random = np.random.default_rng(1)
-    found = []
+    per_frame = []
     for count in COUNTS:
         rows = np.full((count, 7), -1, np.float32)
         rows[:, :2] = random.uniform(0, 30, (count, 2))
         rows[:, 2:4] = rows[:, :2] + random.uniform(2, 17, (count, 2))
-        found.append(rows)
-    return found
+        per_frame.append(rows)
+    return per_frame
 
 
 @pytest.fixture
 def vectors():
-    """Flow in whole steps of 1/64 px, so that storing changes nothing."""
+    """Flow in multiples of 1/64 px, so that it is stored exactly."""
     return np.random.default_rng(2).integers(-640, 640, (6, 2, 48, 64)).astype(np.float32) / 64
 
 
 @pytest.fixture
 def extract(store, pixels, tables, vectors):
-    """The artifact that a config entry makes of the video."""
+    """A function that extracts the video with a config entry and returns the artifact."""
     opened = []
 
     def stored(kind, recipe, fill):
@@ -106,7 +106,7 @@ def extract(store, pixels, tables, vectors):
     ("choice", "length"),
     [("lbrspr", 5), ("vec", 5), ({"context": 1, "border": "elastic"}, 3), ({"border": "predict", "context": 3}, 4)],
 )
-def test_a_cube_for_each_box_in_the_tables_order(extract, pixels, tables, choice, length):
+def test_one_cube_per_box_in_table_order(extract, pixels, tables, choice, length):
     artifact = extract(choice)
     recipe = choose(choice)
     expected = [
@@ -129,13 +129,13 @@ def test_flow_cubes_are_cut_from_the_flow_of_the_same_frames(extract, tables, ve
     np.testing.assert_allclose(artifact["flow_cubes"][:], np.moveaxis(expected, -1, 2), atol=1 / 128 + 1e-6)
 
 
-def test_the_grid_of_the_published_vectors_stands_in_the_statistics(extract):
+def test_statistics_record_the_flow_grid(extract):
     statistics = extract("lbrspr").meta["statistics"]
     assert statistics["flow_grid"] == {"x": 8.0, "y": 8.0}
     assert (statistics["cubes"], statistics["boxes_without_pixels"]) == (sum(COUNTS), 0)
 
 
-def test_forward_flow_lends_the_last_frame_the_row_before(extract, vectors):
+def test_last_frame_reuses_the_previous_forward_flow(extract, vectors):
     artifact = extract("lbrspr", flow_rows=5)
     last = artifact["flow_cubes"][sum(COUNTS) - 1]
     np.testing.assert_array_equal(last[2], last[1])
@@ -148,7 +148,7 @@ def test_without_flow_there_are_no_flow_cubes(extract, choice):
     assert artifact["cubes"].shape[2] == choice.get("patch", 32)
 
 
-def test_boxes_that_hold_no_pixel_give_no_cube_and_are_counted(extract, tables):
+def test_empty_boxes_are_skipped_and_counted(extract, tables):
     tables[0][0, :4] = [70, 5, 90, 20]
     tables[2][1, :4] = [5.1, 5, 5.9, 20]
     artifact = extract("lbrspr")
@@ -172,7 +172,7 @@ def test_a_video_without_boxes_has_no_cubes(extract, tables):
         ({"with_flow": False}, True, ("boxes",)),
     ],
 )
-def test_flow_is_read_where_the_config_has_it_and_cubes_want_it(choice, with_flow, reads):
+def test_flow_is_read_only_if_configured_and_enabled(choice, with_flow, reads):
     assert choose(choice, with_flow).reads == reads
 
 
@@ -190,7 +190,7 @@ def test_cubes_with_and_without_flow_are_different_artifacts():
         ({"with_flow": True}, False, "cubes needs flow; add it under 'features'"),
     ],
 )
-def test_mistakes_name_the_place_and_the_nearest_valid_name(choice, with_flow, message):
+def test_errors_name_the_option_and_suggest_the_closest_match(choice, with_flow, message):
     with pytest.raises(ConfigError) as error:
         choose(choice, with_flow)
     assert message in str(error.value)

@@ -1,4 +1,4 @@
-"""Context windows and cutting."""
+"""Context windows and cube cropping."""
 
 from pathlib import Path
 
@@ -17,13 +17,13 @@ BORDERS = st.sampled_from(["hard", "elastic", "predict"])
 
 
 def clip_of(frame):
-    """(clip, number within it, frames of it) of a frame in the published list of all clips."""
+    """Return (clip, frame within the clip, clip length) for an index into the reference's concatenated clips."""
     clip = int(np.searchsorted(STARTS, frame, side="right")) - 1
     return clip, int(frame - STARTS[clip]), int(CLIPS[clip])
 
 
 @pytest.mark.parametrize("border", ["hard", "elastic", "predict"])
-def test_windows_are_those_of_the_published_code_at_starts_ends_and_middles(border):
+def test_windows_match_the_reference(border):
     golden = np.load(GOLDEN)
     for frame, expected in zip(golden["context_frames"], golden[f"context_{border}"], strict=True):
         clip, number, frames = clip_of(frame)
@@ -39,7 +39,7 @@ def test_clips_shorter_than_their_window_repeat_their_ends(border, numbers):
 
 
 @given(st.integers(1, 30), st.integers(0, 6), BORDERS, st.data())
-def test_every_window_lies_in_its_clip_and_holds_its_frame(frames, context, border, data):
+def test_window_is_inside_its_clip_and_contains_its_frame(frames, context, border, data):
     frame = data.draw(st.integers(0, frames - 1))
     numbers = window_indices(frame, frames, context, border)
     assert len(numbers) == (context + 1 if border == "predict" else 2 * context + 1)
@@ -48,17 +48,17 @@ def test_every_window_lies_in_its_clip_and_holds_its_frame(frames, context, bord
 
 
 @given(st.integers(1, 30), st.integers(0, 6), BORDERS)
-def test_windows_made_on_the_way_are_the_windows(frames, context, border):
+def test_sliding_windows_match_window_indices(frames, context, border):
     rows = np.arange(frames)[:, None]
-    made = [np.concatenate(held).tolist() for held in sliding_windows(rows, frames, context, border)]
-    assert made == [window_indices(frame, frames, context, border).tolist() for frame in range(frames)]
+    windows = [np.concatenate(window).tolist() for window in sliding_windows(rows, frames, context, border)]
+    assert windows == [window_indices(frame, frames, context, border).tolist() for frame in range(frames)]
 
 
-def test_windows_read_no_further_than_they_must():
+def test_sliding_windows_read_lazily():
     read = []
     rows = (read.append(number) or np.array([number]) for number in range(100))
-    made = sliding_windows(rows, 100, 2, "hard")
-    next(made), next(made)
+    windows = sliding_windows(rows, 100, 2, "hard")
+    next(windows), next(windows)
     assert read == [0, 1, 2, 3]
 
 
@@ -78,11 +78,11 @@ def test_all_corners_are_rounded_up():
     ],
     ids=["one pixel", "between two columns", "left of the frame", "partly left", "right of the frame", "turned round"],
 )
-def test_boxes_without_a_pixel_are_known_beforehand(box, pixels):
+def test_empty_boxes_are_detected(box, pixels):
     assert is_nonempty(np.array([box], np.float32), 20, 20).tolist() == [pixels]
 
 
-def test_a_box_that_reaches_out_is_cut_at_the_border():
+def test_box_is_clipped_to_the_frame():
     image = np.random.default_rng(0).integers(0, 256, (20, 20, 3), np.uint8)
     cubes = crop_cubes([image], np.array([[-5, -5, 8, 30], [0, 0, 8, 20]], np.float32), 16)
     np.testing.assert_array_equal(cubes[0], cubes[1])
@@ -99,7 +99,7 @@ def test_each_patch_is_opencvs_bilinear_resize_of_its_crop():
     np.testing.assert_array_equal(cubes[0], expected)
 
 
-def test_flow_cubes_are_those_of_the_published_code():
+def test_flow_cubes_match_the_reference():
     golden = np.load(GOLDEN)
     y, x = np.mgrid[:240, :360].astype(np.float64)
     fields = [
@@ -112,14 +112,14 @@ def test_flow_cubes_are_those_of_the_published_code():
 
 @pytest.mark.shared
 @pytest.mark.parametrize("clip", range(8))
-def test_cubes_of_real_frames_are_those_of_the_published_code(shared, clip):
+def test_cubes_of_real_frames_match_the_reference(shared, clip):
     import av
 
     golden = np.load(GOLDEN)
     with av.open(str(shared / f"data/ucsdped2/clips/Test{clip + 1:03d}.mkv")) as file:
         frames = [frame.to_ndarray(format="rgb24") for frame in file.decode(video=0)]
-    mine = [frame for frame in golden["context_frames"] if clip_of(frame)[0] == clip]
-    for frame in mine:
+    clip_frames = [frame for frame in golden["context_frames"] if clip_of(frame)[0] == clip]
+    for frame in clip_frames:
         images = [frames[number] for number in window_indices(*clip_of(frame)[1:], 2, "hard")]
         cubes = crop_cubes(images, golden[f"stc_{frame:04d}_boxes"], 32)
         for channel in range(3):

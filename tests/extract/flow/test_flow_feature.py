@@ -1,4 +1,4 @@
-"""The feature `flow`: pairs, blocks, sizes, and what is written."""
+"""The `flow` feature: frame pairing, blocks, sizes and stored output."""
 
 import cv2
 import numpy as np
@@ -33,7 +33,7 @@ def context(frames="native", weights=(), dataset="ucsdped2"):
         ("hf2vad", 4, [[0, 0], [0, 1], [1, 2], [2, 3]]),
     ],
 )
-def test_rows_are_the_pairs_of_the_published_code(pairing, frames, rows):
+def test_pairing_matches_the_reference(pairing, frames, rows):
     assert pair_indices(pairing, frames).tolist() == rows
 
 
@@ -44,14 +44,14 @@ def test_pairs_can_be_computed_while_frames_are_read(pairing, frames):
     assert ((rows[:, 1] - rows[:, 0] <= 1) & (rows[:, 0] >= 0) & (rows[:, 1] < frames)).all()
 
 
-def test_frames_that_are_too_narrow_are_an_error_of_their_video():
+def test_extreme_aspect_ratio_is_a_source_error():
     ribbon = ArrayVideo(np.zeros((2, 1, 200, 3), np.uint8))
     with pytest.raises(SourceError, match="200 x 1 pixels would be 96000 x 480 for flow, above the limit of 32,766"):
         next(DisRecipe(frames=FramesRecipe(), size=480).load(Machine()).rows(ribbon))
 
 
-class Recorded(DisBackend):
-    """DIS that notes which frames and pairs it was given; a frame is known by its first pixel."""
+class RecordingDis(DisBackend):
+    """DIS that records the frames and pairs it receives, identified by their first pixel."""
 
     def __init__(self, recipe, machine):
         super().__init__(recipe, machine)
@@ -66,35 +66,35 @@ class Recorded(DisBackend):
         return super().match(first, second)
 
 
-def numbered(frames, size=(32, 40)):
-    """Gray frames that are their own number everywhere."""
+def numbered_frames(frames, size=(32, 40)):
+    """Return grey frames filled with their own index."""
     return np.broadcast_to(np.arange(frames, dtype=np.uint8)[:, None, None, None], (frames, *size, 3)).copy()
 
 
 @pytest.mark.parametrize("batch", [1, 2, 3, 16])
 @pytest.mark.parametrize("pairing", ["forward", "lbrspr", "hf2vad"])
 def test_each_frame_is_encoded_once_and_each_pair_matched_once(pairing, batch):
-    backend = Recorded(DisRecipe(frames=FramesRecipe(), pairing=pairing), Machine(batch=batch))
-    rows = [row for block, _ in backend.rows(ArrayVideo(numbered(6))) for row in block]
-    wanted = [tuple(pair) for pair in pair_indices(pairing, 6).tolist()]
-    assert len(rows) == len(wanted)
+    backend = RecordingDis(DisRecipe(frames=FramesRecipe(), pairing=pairing), Machine(batch=batch))
+    rows = [row for block, _ in backend.rows(ArrayVideo(numbered_frames(6))) for row in block]
+    expected = [tuple(pair) for pair in pair_indices(pairing, 6).tolist()]
+    assert len(rows) == len(expected)
     assert backend.encoded == list(range(6))
-    assert sorted(backend.matched) == sorted(set(wanted))
+    assert sorted(backend.matched) == sorted(set(expected))
 
 
-def stored(tmp_path, recipe, pixels, batch=4):
-    """The flow artifact of a video."""
+def extract_flow(tmp_path, recipe, pixels, batch=4):
+    """Extract a video and return its flow artifact."""
     store = Store(tmp_path, create=True)
     with store.create("flow", "0" * 64, recipe=recipe, inputs={"source": "1" * 64}) as out:
         recipe.load(Machine(batch=batch)).extract(ArrayVideo(pixels), out, lambda done: None)
     return store.open("flow", "0" * 64)
 
 
-def test_vectors_are_kept_to_half_a_64th_of_a_pixel(tmp_path):
+def test_quantisation_error_is_at_most_1_128th_of_a_pixel(tmp_path):
     pixels = panned(5, 64, 80, (2, 1))
     recipe = FlowRecipe.resolve("dis", context())
     exact = DisBackend(recipe, Machine()).pairs(pixels[:-1], pixels[1:])
-    with stored(tmp_path, recipe, pixels) as artifact:
+    with extract_flow(tmp_path, recipe, pixels) as artifact:
         flow = artifact["flow"]
         assert flow.shape == (4, 2, 64, 80)
         assert artifact.raw("flow")[:].dtype == np.int16
@@ -102,40 +102,43 @@ def test_vectors_are_kept_to_half_a_64th_of_a_pixel(tmp_path):
 
 
 @pytest.mark.parametrize(("pairing", "rows"), [("forward", 0), ("lbrspr", 1), ("hf2vad", 1)])
-def test_a_video_of_one_frame_is_a_video(tmp_path, pairing, rows):
+def test_single_frame_video(tmp_path, pairing, rows):
     recipe = FlowRecipe.resolve({"backend": "dis", "pairing": pairing}, context())
-    with stored(tmp_path, recipe, panned(1, 48, 48, (0, 0))) as artifact:
+    with extract_flow(tmp_path, recipe, panned(1, 48, 48, (0, 0))) as artifact:
         assert artifact["flow"].shape == (rows, 2, 48, 48)
 
 
 @pytest.mark.parametrize("batch", [1, 2, 5])
-def test_the_batch_changes_nothing(tmp_path, batch):
+def test_batch_size_does_not_affect_flow(tmp_path, batch):
     pixels = panned(5, 48, 64, (1, 2))
     recipe = FlowRecipe.resolve({"preset": "lbrspr", "backend": "dis"}, context())
-    with stored(tmp_path / "a", recipe, pixels, batch) as one, stored(tmp_path / "b", recipe, pixels, 3) as other:
+    with (
+        extract_flow(tmp_path / "a", recipe, pixels, batch) as one,
+        extract_flow(tmp_path / "b", recipe, pixels, 3) as other,
+    ):
         assert np.array_equal(one.raw("flow")[:], other.raw("flow")[:])
 
 
 @pytest.mark.parametrize("choice", ["dis", "tvl1"])
-def test_threads_change_nothing(tmp_path, monkeypatch, choice):
-    pixels, recipe, found = panned(11, 48, 64, (1, 2)), FlowRecipe.resolve(choice, context()), []
+def test_thread_count_does_not_affect_flow(tmp_path, monkeypatch, choice):
+    pixels, recipe, flows = panned(11, 48, 64, (1, 2)), FlowRecipe.resolve(choice, context()), []
     for threads in (1, 3):
         monkeypatch.setattr(cv2, "getNumThreads", lambda threads=threads: threads)
-        with stored(tmp_path / str(threads), recipe, pixels, 2) as artifact:
-            found.append(artifact.raw("flow")[:])
-    assert len(found[0]) == 10 and np.array_equal(*found)
+        with extract_flow(tmp_path / str(threads), recipe, pixels, 2) as artifact:
+            flows.append(artifact.raw("flow")[:])
+    assert len(flows[0]) == 10 and np.array_equal(*flows)
 
 
 def test_progress_counts_frames():
-    seen = []
+    reported = []
     recipe = FlowRecipe.resolve("dis", context())
 
-    class Nowhere:
+    class NullWriter:
         def add(self, spec): ...
         def append(self, name, rows): ...
 
-    recipe.load(Machine(batch=2)).extract(ArrayVideo(numbered(5)), Nowhere(), seen.append)
-    assert seen == [2, 4, 5]
+    recipe.load(Machine(batch=2)).extract(ArrayVideo(numbered_frames(5)), NullWriter(), reported.append)
+    assert reported == [2, 4, 5]
 
 
 @pytest.mark.parametrize(
@@ -148,24 +151,24 @@ def test_progress_counts_frames():
         (256, (480, 856), (456, 256)),
     ],
 )
-def test_frames_are_seen_at_a_size_or_with_a_shorter_side(size, frame, seen):
+def test_size_is_exact_or_the_shorter_side(size, frame, seen):
     assert FlowRecipe.resolve({"backend": "dis", "size": size}, context()).seen(*frame) == seen
 
 
-def test_a_shorter_side_says_the_same_as_the_size_it_makes(tmp_path):
+def test_shorter_side_equals_the_equivalent_exact_size(tmp_path):
     pixels = panned(3, 48, 64, (1, 2))
     by_side, by_size = (FlowRecipe.resolve({"backend": "dis", "size": size}, context()) for size in (96, [128, 96]))
-    with stored(tmp_path / "a", by_side, pixels) as one, stored(tmp_path / "b", by_size, pixels) as other:
+    with extract_flow(tmp_path / "a", by_side, pixels) as one, extract_flow(tmp_path / "b", by_size, pixels) as other:
         assert np.array_equal(one.raw("flow")[:], other.raw("flow")[:])
 
 
-def test_vectors_found_at_a_working_size_are_in_pixels_of_the_frame():
+def test_vectors_are_rescaled_to_frame_pixels():
     size = flow_geometry(240, 360, (512, 384), 1, 1)
     flow = np.broadcast_to(np.float32([512, 384])[None, :, None, None], (1, 2, 384, 512))
     assert np.array_equal(size.vectors(flow)[0, :, 100, 100], [360, 240])
 
 
-def test_what_is_padded_for_a_backend_is_cut_off_again():
+def test_padding_is_removed_from_the_output():
     size = flow_geometry(237, 355, None, 128, 8)
     pixels = panned(1, 237, 355, (0, 0))
     padded = size.frames(pixels)
@@ -183,26 +186,26 @@ CHOICES = {
 
 @pytest.fixture
 def weights(tmp_path):
-    """A folder with files of the default names; what is in them matters only when they are loaded."""
+    """A folder of dummy files with the default weights names."""
     for name in ("raft-small.pth", "FlowNet2_checkpoint.pth.tar"):
         (tmp_path / name).write_bytes(name.encode())
     return tmp_path
 
 
 @pytest.mark.parametrize(("choice", "expected"), CHOICES.items())
-def test_a_word_in_the_config_names_a_preset_or_a_backend(weights, choice, expected):
+def test_string_entry_selects_a_preset_or_backend(weights, choice, expected):
     recipe = FlowRecipe.resolve(choice, context(weights=[weights]))
     assert {name: getattr(recipe, name) for name in expected} == expected
 
 
-def test_a_preset_takes_another_backend_and_parameters():
+def test_preset_backend_and_parameters_can_be_overridden():
     recipe = FlowRecipe.resolve(
         {"preset": "lbrspr", "backend": "dis", "quality": "fast", "size": [256, 192]}, context()
     )
     assert (recipe.backend, recipe.pairing, recipe.size, recipe.quality) == ("dis", "lbrspr", (256, 192), "fast")
 
 
-def test_hf2vad_works_at_another_size_on_shanghaitech(weights):
+def test_hf2vad_uses_a_different_size_on_shanghaitech(weights):
     recipe = FlowRecipe.resolve("hf2vad", context(weights=[weights], dataset="shanghaitech"))
     assert recipe.size == (1024, 640)
 
@@ -220,12 +223,12 @@ def test_hf2vad_works_at_another_size_on_shanghaitech(weights):
         ({"backend": "raft", "model": "tiny"}, "flow backend 'raft': model: .*found 'tiny'"),
     ],
 )
-def test_a_wrong_choice_is_refused_with_the_nearest_right_one(choice, message):
+def test_invalid_entry_is_rejected_with_a_suggestion(choice, message):
     with pytest.raises(ConfigError, match=message):
         FlowRecipe.resolve(choice, context())
 
 
-def test_missing_weights_say_where_they_were_looked_for(tmp_path):
+def test_missing_weights_error_lists_the_searched_folder(tmp_path):
     with pytest.raises(WeightsError, match=rf"'raft-small.pth' .* not found in {tmp_path}"):
         FlowRecipe.resolve("raft-small", context(weights=[tmp_path]))
 
@@ -239,24 +242,25 @@ def test_missing_weights_say_where_they_were_looked_for(tmp_path):
         ({"colour": "bgr"}, False),
     ],
 )
-def test_what_changes_the_numbers_changes_the_digest(weights, changed, same):
+def test_digest_depends_on_options_that_affect_the_result(weights, changed, same):
     one = FlowRecipe.resolve("raft-small", context(weights=[weights]))
     other = FlowRecipe.resolve({"preset": "raft-small", **changed}, context(weights=[weights]))
     assert (one.digest == other.digest) == same
 
 
-def test_another_weights_file_is_another_recipe_and_another_name_is_not(weights):
+def test_digest_depends_on_weights_content_not_name(weights):
     (weights / "same.pth").write_bytes(b"raft-small.pth")
     (weights / "other.pth").write_bytes(b"other")
-    where = context(weights=[weights])
+    weights_context = context(weights=[weights])
     digests = [
-        FlowRecipe.resolve({"preset": "raft-small", "weights": n}, where).digest for n in ("same.pth", "other.pth")
+        FlowRecipe.resolve({"preset": "raft-small", "weights": n}, weights_context).digest
+        for n in ("same.pth", "other.pth")
     ]
-    assert FlowRecipe.resolve("raft-small", where).digest == digests[0] != digests[1]
+    assert FlowRecipe.resolve("raft-small", weights_context).digest == digests[0] != digests[1]
 
 
 @pytest.mark.parametrize(("frames", "same", "reads"), [("lossless", True, ()), ("jpeg", False, ("frames",))])
-def test_flow_of_frames_kept_without_loss_is_flow_of_the_video(frames, same, reads):
+def test_only_lossy_frames_change_the_digest(frames, same, reads):
     of_video, of_stored = FlowRecipe.resolve("dis", context()), FlowRecipe.resolve("dis", context(frames))
     assert (of_video.digest == of_stored.digest) == same
     assert of_stored.reads == reads

@@ -1,4 +1,4 @@
-"""Flow that others kept as pictures: what the pictures say, and what is said of a folder that does not fit."""
+"""Importing precomputed flow images, and rejecting folders that do not match the video."""
 
 from pathlib import Path
 
@@ -23,12 +23,12 @@ from tests.extract.conformance import ArrayVideo
 SIZE = (24, 32)
 
 
-def write_pictures(folder: Path, shown: np.ndarray, name: str = "flow_{component}_{number:05d}.png", first: int = 0):
-    """Pictures of grey levels, uint8 (rows, 2, height, width), named like denseflow's."""
+def write_pictures(folder: Path, levels: np.ndarray, name: str = "flow_{component}_{number:05d}.png", first: int = 0):
+    """Write uint8 (rows, 2, height, width) as greyscale images with denseflow's file names."""
     folder.mkdir(parents=True, exist_ok=True)
-    for number, pair in enumerate(shown, start=first):
-        for component, picture in zip("xy", pair, strict=True):
-            Image.fromarray(picture).save(folder / name.format(component=component, number=number))
+    for number, pair in enumerate(levels, start=first):
+        for component, image in zip("xy", pair, strict=True):
+            Image.fromarray(image).save(folder / name.format(component=component, number=number))
     return folder
 
 
@@ -37,9 +37,9 @@ def noise(rows: int, seed: int = 0) -> np.ndarray:
 
 
 def video(frames: int, folder: Path | None) -> ArrayVideo:
-    found = ArrayVideo(np.zeros((frames, *SIZE, 3), np.uint8))
-    found.files = {} if folder is None else {"flow": folder}
-    return found
+    source = ArrayVideo(np.zeros((frames, *SIZE, 3), np.uint8))
+    source.files = {} if folder is None else {"flow": folder}
+    return source
 
 
 def stored(tmp_path: Path, source: ArrayVideo, batch: int = 4, **parameters: object) -> Artifact:
@@ -50,37 +50,37 @@ def stored(tmp_path: Path, source: ArrayVideo, batch: int = 4, **parameters: obj
     return store.open("flow", "0" * 64)
 
 
-def test_level_0_is_minus_the_bound_and_level_255_the_bound():
+def test_levels_0_and_255_map_to_the_bounds():
     assert dequantize_flow(np.array([0, 255, 51], np.uint8), 20.0).tolist() == pytest.approx([-20, 20, -12])
 
 
 @pytest.mark.parametrize("bound", [8, 20, 32])
-def test_every_level_comes_out_of_the_store_as_it_was_in_the_picture(tmp_path, bound):
-    every = np.resize(np.arange(256, dtype=np.uint8), (3, 2, *SIZE))
-    with stored(tmp_path, video(4, write_pictures(tmp_path / "flow", every)), bound=bound) as artifact:
-        found = artifact["flow"][:]
-    assert np.abs(found - dequantize_flow(every, bound)).max() <= 1 / 128
-    assert np.array_equal(quantise_flow(found, FlowView(at="source", levels="rounded", bound=bound)), every)
+def test_every_level_round_trips_through_the_store(tmp_path, bound):
+    levels = np.resize(np.arange(256, dtype=np.uint8), (3, 2, *SIZE))
+    with stored(tmp_path, video(4, write_pictures(tmp_path / "flow", levels)), bound=bound) as artifact:
+        flow = artifact["flow"][:]
+    assert np.abs(flow - dequantize_flow(levels, bound)).max() <= 1 / 128
+    assert np.array_equal(quantise_flow(flow, FlowView(at="source", levels="rounded", bound=bound)), levels)
 
 
 @pytest.mark.parametrize("batch", [1, 2, 16])
-def test_rows_are_the_pictures_in_order_of_their_numbers(tmp_path, batch):
-    shown = noise(11)
-    folder = write_pictures(tmp_path / "flow", shown, name="flow_{component}_{number}.png", first=95)
+def test_rows_follow_the_image_numbers(tmp_path, batch):
+    levels = noise(11)
+    folder = write_pictures(tmp_path / "flow", levels, name="flow_{component}_{number}.png", first=95)
     with stored(tmp_path, video(12, folder), batch) as artifact:
-        assert np.abs(artifact["flow"][:] - dequantize_flow(shown, 20)).max() <= 1 / 128
+        assert np.abs(artifact["flow"][:] - dequantize_flow(levels, 20)).max() <= 1 / 128
 
 
 @pytest.mark.parametrize("name", ["flow_{component}_{number:06d}.jpg", "AO8RW-{number:06d}{component}.jpg"])
-def test_denseflow_and_charades_have_names_of_their_own(tmp_path, name):
+def test_denseflow_and_charades_file_names(tmp_path, name):
     folder = write_pictures(tmp_path / "AO8RW", noise(3), name, first=1)
-    shown = [[path.name for path in pair] for pair in find_flow_images(folder)]
-    assert shown == [[name.format(component=each, number=number) for each in "xy"] for number in (1, 2, 3)]
+    names = [[path.name for path in pair] for pair in find_flow_images(folder)]
+    assert names == [[name.format(component=each, number=number) for each in "xy"] for number in (1, 2, 3)]
 
 
 @pytest.mark.parametrize("first", [0, 1])
-def test_jpeg_pictures_as_denseflow_and_dense_flow_write_them(tmp_path, first):
-    """yjxiong/dense_flow, src/common.cpp: rounded levels by `imencode(".jpg")`, counted from 1; denseflow: from 0."""
+def test_denseflow_jpeg_images(tmp_path, first):
+    """yjxiong/dense_flow (src/common.cpp) saves rounded levels as JPEG, numbered from 1; denseflow numbers from 0."""
     import cv2
 
     rows, columns = np.indices(SIZE)
@@ -89,17 +89,17 @@ def test_jpeg_pictures_as_denseflow_and_dense_flow_write_them(tmp_path, first):
     folder.mkdir(parents=True)
     for number, pair in enumerate(flows, start=first):
         for component, vectors_ in zip("xy", pair, strict=True):
-            shown = np.rint(255 * (vectors_ + 20) / 40).clip(0, 255).astype(np.uint8)
-            (folder / f"flow_{component}_{number:05d}.jpg").write_bytes(cv2.imencode(".jpg", shown)[1].tobytes())
+            levels = np.rint(255 * (vectors_ + 20) / 40).clip(0, 255).astype(np.uint8)
+            (folder / f"flow_{component}_{number:05d}.jpg").write_bytes(cv2.imencode(".jpg", levels)[1].tobytes())
         (folder / f"img_{number:05d}.jpg").write_bytes(
             cv2.imencode(".jpg", np.zeros((*SIZE, 3), np.uint8))[1].tobytes()
         )
-    (found,) = PrecomputedFiles("flow", tmp_path / "tvl1", ["test/01_0014"]).of("test/01_0014")
-    with stored(tmp_path, video(6, found)) as artifact:
+    (flow_dir,) = PrecomputedFiles("flow", tmp_path / "tvl1", ["test/01_0014"]).of("test/01_0014")
+    with stored(tmp_path, video(6, flow_dir)) as artifact:
         assert np.abs(artifact["flow"][:] - flows).max() < 4 * 40 / 255
 
 
-def test_frames_that_lie_beside_the_pictures_are_the_video(tmp_path):
+def test_frames_and_flow_images_can_share_a_folder(tmp_path):
     folder = write_pictures(tmp_path / "clip", noise(2))
     for number in range(3):
         Image.fromarray(np.zeros((*SIZE, 3), np.uint8)).save(folder / f"img_{number:05d}.png")
@@ -107,11 +107,11 @@ def test_frames_that_lie_beside_the_pictures_are_the_video(tmp_path):
     assert len(find_flow_images(folder)) == 2
 
 
-def test_the_config_names_the_folder_of_the_videos_folders(tmp_path):
+def test_each_video_is_matched_to_its_subfolder(tmp_path):
     folder = write_pictures(tmp_path / "tvl1" / "test" / "01_0014", noise(2))
     write_pictures(tmp_path / "tvl1" / "train" / "01_0014", noise(2))
-    published = PrecomputedFiles("flow", tmp_path / "tvl1", ["train/01_0014", "test/01_0014"])
-    assert published.of("test/01_0014") == [folder]
+    precomputed = PrecomputedFiles("flow", tmp_path / "tvl1", ["train/01_0014", "test/01_0014"])
+    assert precomputed.of("test/01_0014") == [folder]
 
 
 def remove(folder: Path, *names: str) -> None:
@@ -142,14 +142,14 @@ def cut_off(path: Path) -> None:
         ),
     ],
 )
-def test_a_folder_that_does_not_fit_is_refused(tmp_path, damage, message):
+def test_malformed_folder_is_rejected(tmp_path, damage, message):
     folder = write_pictures(tmp_path / "flow", noise(5))
     damage(folder)
     with pytest.raises(SourceError, match=message):
         stored(tmp_path, video(6, folder))
 
 
-def test_a_video_without_pictures_is_refused(tmp_path):
+def test_video_without_flow_images_is_rejected(tmp_path):
     with pytest.raises(SourceError, match=r"test/Test001 has no flow images; put Test001/flow_x_00001.jpg"):
         stored(tmp_path, video(6, None))
 
@@ -164,12 +164,12 @@ def test_a_video_without_pictures_is_refused(tmp_path):
         ({"size": [64, 48]}, "native", "size: expected nothing"),
     ],
 )
-def test_parameters_that_say_what_is_not_there_are_refused(parameters, frames, message):
+def test_unsupported_parameters_are_rejected(parameters, frames, message):
     context = Context("plaza", (), {"frames": FramesRecipe.resolve(frames)})
     with pytest.raises(ConfigError, match=message):
         FlowRecipe.resolve({"backend": "import", **parameters}, context)
 
 
-def test_frames_that_are_made_smaller_may_be_as_large_as_the_pictures():
+def test_frames_can_be_downscaled_to_the_flow_image_size():
     context = Context("plaza", (), {"frames": FramesRecipe.resolve({"max_side": 340})})
     assert FlowRecipe.resolve("import", context).frames.max_side == 340

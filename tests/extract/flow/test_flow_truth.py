@@ -1,4 +1,4 @@
-"""How far each backend is from the true flow of plaza: colour frames with sensor noise, people who walk."""
+"""Each backend's error against the plaza's ground-truth flow, on noisy colour frames of pedestrians."""
 
 import numpy as np
 import pytest
@@ -11,12 +11,12 @@ from features.plaza.dataset import Plaza
 from features.recipe import Context
 
 FRAMES = (5, 15, 25)
-NOISE = 3  # standard deviation of the sensor, gray levels
+NOISE = 3  # standard deviation of the sensor noise, in grey levels
 MOVING = 0.5  # px per frame
 
-# Largest mean end-point error in px: everywhere, and on what moves (3.4 px per frame on average). Measured: ultrafast
-# 0.20 and 1.08, fast 0.16 and 1.33, medium 0.12 and 0.80, TV-L1 0.08 and 0.66, RAFT-small 0.13 and 1.70: small limbs
-# are lost at 1/8 of the size. A flow of zero has 0.10 everywhere and 3.4 on what moves.
+# Upper bounds on the mean end-point error in px: over all pixels, and over moving ones (3.4 px per frame on average).
+# Measured: ultrafast 0.20 and 1.08, fast 0.16 and 1.33, medium 0.12 and 0.80, TV-L1 0.08 and 0.66, RAFT-small 0.13 and
+# 1.70 (thin limbs are lost at 1/8 resolution). Zero flow scores 0.10 and 3.4.
 BOUNDS = [
     ({"backend": "dis", "quality": "ultrafast"}, 0.3, 1.5),
     ({"backend": "dis", "quality": "fast"}, 0.25, 1.7),
@@ -34,7 +34,7 @@ def frame(truth, number):
 @pytest.mark.parametrize(
     ("choice", "everywhere", "moving"), BOUNDS, ids=["ultrafast", "fast", "medium", "tvl1", "raft-small"]
 )
-def test_vectors_are_near_the_truth(tmp_path, request, record_property, choice, everywhere, moving):
+def test_end_point_error_is_within_bounds(tmp_path, request, record_property, choice, everywhere, moving):
     folders = () if isinstance(choice, dict) else (request.getfixturevalue("shared") / "weights",)
     recipe = FlowRecipe.resolve(choice, Context("plaza", folders, {"frames": FramesRecipe()}))
     backend = recipe.load(Machine())

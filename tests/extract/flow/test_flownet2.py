@@ -1,4 +1,4 @@
-"""FlowNet2 against the published definition: names, operators, and the whole network with closed-form weights."""
+"""FlowNet2 compared with the reference: names, operators, and the full network with closed-form weights."""
 
 import json
 import math
@@ -23,7 +23,7 @@ PARAMETERS = 162_518_834
 
 
 def closed_form(name: str, shape: list[int]) -> Tensor:
-    """The weights of the golden data, from the parameter's name alone (../shared/golden/flownet2/README.md)."""
+    """Generate a parameter of the golden data's network from its name and shape."""
     count = math.prod(shape)
     mixed = np.arange(count, dtype=np.uint64) + np.uint64(zlib.crc32(name.encode()))
     mixed &= np.uint64(0xFFFFFFFF)
@@ -51,37 +51,39 @@ def network(golden: Path) -> FlowNet2:
 
 
 @pytest.mark.shared
-def test_the_network_has_as_many_parameters_as_the_published_one(network: FlowNet2) -> None:
+def test_parameter_count_matches_the_reference(network: FlowNet2) -> None:
     assert sum(parameter.numel() for parameter in network.parameters()) == PARAMETERS
 
 
 @pytest.mark.shared
 @pytest.mark.parametrize("align_corners", [False, True])
-def test_the_flow_is_that_of_the_published_network(network: FlowNet2, golden: Path, align_corners: bool) -> None:
+def test_flow_matches_the_reference(network: FlowNet2, golden: Path, align_corners: bool) -> None:
     images = [cv2.imread(str(golden / f"img{number}.png"))[..., ::-1].copy() for number in (1, 2)]
     first, second = (torch.from_numpy(image).permute(2, 0, 1)[None].float() for image in images)
     network.align_corners = align_corners
     with torch.inference_mode():
-        found = network(first, second).numpy()
+        flow = network(first, second).numpy()
     expected = np.load(golden / "outputs.npz")[f"FlowNet2_align{int(align_corners)}"]
-    assert np.abs(found - expected).max() <= 1e-4 * np.abs(expected).max()
+    assert np.abs(flow - expected).max() <= 1e-4 * np.abs(expected).max()
 
 
 @pytest.mark.shared
-def test_warping_and_norm_are_those_of_the_compiled_operators(golden: Path) -> None:
-    known = {name: torch.from_numpy(values) for name, values in np.load(golden / "ops.npz").items()}
-    torch.testing.assert_close(warp(known["warp_img"], known["warp_flow"]), known["warp_bilinear"], atol=1e-4, rtol=0)
-    torch.testing.assert_close(channel_norm(known["warp_img"]), known["norm_out"], atol=1e-4, rtol=0)
+def test_warp_and_norm_match_the_compiled_operators(golden: Path) -> None:
+    arrays = {name: torch.from_numpy(values) for name, values in np.load(golden / "ops.npz").items()}
+    torch.testing.assert_close(
+        warp(arrays["warp_img"], arrays["warp_flow"]), arrays["warp_bilinear"], atol=1e-4, rtol=0
+    )
+    torch.testing.assert_close(channel_norm(arrays["warp_img"]), arrays["norm_out"], atol=1e-4, rtol=0)
 
 
 @pytest.mark.shared
-def test_the_correlation_is_that_of_the_compiled_operator(golden: Path) -> None:
-    known = {name: torch.from_numpy(values) for name, values in np.load(golden / "ops.npz").items()}
-    found = correlate(known["corr_a"], known["corr_b"])
-    torch.testing.assert_close(found, known["corr_out_flownetc"], atol=1e-6, rtol=0)
+def test_correlation_matches_the_compiled_operator(golden: Path) -> None:
+    arrays = {name: torch.from_numpy(values) for name, values in np.load(golden / "ops.npz").items()}
+    correlation = correlate(arrays["corr_a"], arrays["corr_b"])
+    torch.testing.assert_close(correlation, arrays["corr_out_flownetc"], atol=1e-6, rtol=0)
 
 
-class TestFlowNet2OfRandomWeights(FlowConformance):
+class TestFlowNet2WithRandomWeights(FlowConformance):
     tolerance = 1e-3
 
     @pytest.fixture(scope="class")
@@ -90,16 +92,16 @@ class TestFlowNet2OfRandomWeights(FlowConformance):
         return FlowRecipe.resolve(choice, Context("any", (), {"frames": FramesRecipe()})).load(Machine())
 
 
-def test_the_correlation_is_the_mean_product_of_cells_that_lie_apart() -> None:
+def test_correlation_is_the_mean_product_of_displaced_cells() -> None:
     first, second = torch.randn(2, 1, 3, 30, 50, generator=torch.manual_seed(0))
-    found = correlate(first, second)
+    correlation = correlate(first, second)
     for j, i, y, x in ((0, 0, 4, 7), (-3, 5, 12, 20), (10, -10, 5, 25), (2, 2, 29, 49)):
         row, column = y + 2 * j, x + 2 * i
-        there = 0 <= row < 30 and 0 <= column < 50
-        expected = float((first[0, :, y, x] * second[0, :, row, column]).mean()) if there else 0.0
-        assert found[0, 21 * (j + 10) + i + 10, y, x] == pytest.approx(expected, abs=1e-6)
+        inside = 0 <= row < 30 and 0 <= column < 50
+        expected = float((first[0, :, y, x] * second[0, :, row, column]).mean()) if inside else 0.0
+        assert correlation[0, 21 * (j + 10) + i + 10, y, x] == pytest.approx(expected, abs=1e-6)
 
 
-def test_outside_the_image_warping_repeats_the_border() -> None:
+def test_warp_replicates_the_border() -> None:
     image = torch.arange(12.0).reshape(1, 1, 3, 4)
     assert warp(image, torch.full((1, 2, 3, 4), 100.0)).flatten().tolist() == [11.0] * 12

@@ -1,4 +1,4 @@
-"""RAFT driven for video gives the numbers of the model it is made from."""
+"""The video-optimised RAFT matches the reference model."""
 
 from copy import deepcopy
 
@@ -23,22 +23,22 @@ def images(count, height=128, width=144):
 
 @pytest.mark.parametrize("fast", [False, True], ids=["plain", "accelerated"])
 @pytest.mark.parametrize("size", ["small", "large"])
-def test_pairs_of_a_video_are_as_torchvision_computes_them_one_by_one(size, fast):
+def test_matches_torchvision_pair_by_pair(size, fast):
     torch.manual_seed(1)
     network = Raft(size)
-    published = deepcopy(network.model)
+    reference = deepcopy(network.model)
     if fast:
         network = optimize_for_inference(network)
     frames = images(4)
     with torch.inference_mode():
         encoded = network.encode(frames).split()
         flow = network(RaftEncoding.join(encoded[:-1]), torch.cat([frame.features for frame in encoded[1:]]), 4)
-        expected = torch.cat([published(frames[i : i + 1], frames[i + 1 : i + 2], 4)[-1] for i in range(3)])
+        expected = torch.cat([reference(frames[i : i + 1], frames[i + 1 : i + 2], 4)[-1] for i in range(3)])
     assert expected.abs().max() > 0.1
     assert (flow - expected).abs().max() < 1e-4
 
 
-PUBLISHED = {
+PARAMETER_NAMES = {
     "module.fnet.conv1.weight": "feature_encoder.convnormrelu.0.weight",
     "module.fnet.layer2.0.conv3.bias": "feature_encoder.layer2.0.convnormrelu3.0.bias",
     "module.cnet.norm1.running_mean": "context_encoder.convnormrelu.1.running_mean",
@@ -56,30 +56,30 @@ PUBLISHED = {
 }
 
 
-@pytest.mark.parametrize(("published", "here"), PUBLISHED.items())
-def test_the_authors_names_become_torchvisions(published, here):
+@pytest.mark.parametrize(("published", "here"), PARAMETER_NAMES.items())
+def test_original_parameter_names_map_to_torchvision(published, here):
     name = published.removeprefix("module.")
     assert to_torchvision_names({name: 1, "fnet.conv2.weight": 2}) == {here: 1, "feature_encoder.conv.weight": 2}
 
 
-def test_the_authors_second_copy_of_a_norm_is_dropped():
+def test_duplicate_norm_parameters_are_dropped():
     assert to_torchvision_names({"cnet.layer2.0.norm3.weight": 1}) == {}
 
 
-def test_torchvisions_names_stay():
+def test_torchvision_names_are_unchanged():
     names = dict.fromkeys(Raft("large").model.state_dict())
     assert to_torchvision_names(names) == names
 
 
 @pytest.fixture(scope="module")
 def golden(shared):
-    """One pair of UCSD Ped2 with the flow of the published code: golden/raft/README.md."""
+    """A UCSD Ped2 frame pair with flow from the reference code."""
     with np.load(shared / "golden/raft/ped2_test001_100_101.npz") as arrays:
         return dict(arrays)
 
 
-def published_flow(shared, golden, choice, crop=(240, 360)):
-    """This project's flow of the golden pair, (2, h, w) in pixels of the frame."""
+def compute_flow(shared, golden, choice, crop=(240, 360)):
+    """Return our flow for the golden pair, (2, h, w) in frame pixels."""
     frames = [np.repeat(golden[name][None, : crop[0], : crop[1], None], 3, axis=-1) for name in ("frame1", "frame2")]
     context = Context("ucsdped2", (shared / "weights",), {"frames": FramesRecipe()})
     recipe = FlowRecipe.resolve({"backend": "raft", "model": "small", **choice}, context)
@@ -90,25 +90,25 @@ def published_flow(shared, golden, choice, crop=(240, 360)):
 
 @pytest.mark.shared
 @pytest.mark.parametrize("iterations", [12, 20])
-def test_raft_small_is_the_published_one(shared, golden, iterations):
+def test_raft_small_matches_the_reference(shared, golden, iterations):
     expected = golden[f"flow_native_it{iterations}"].astype(np.float32)
-    flow = published_flow(shared, golden, {"iterations": iterations})
+    flow = compute_flow(shared, golden, {"iterations": iterations})
     assert np.abs(flow - expected).max() < 1e-3
 
 
 @pytest.mark.shared
-def test_odd_frames_are_padded_as_published(shared, golden):
-    flow = published_flow(shared, golden, {"iterations": 12}, crop=(237, 355))
+def test_odd_sizes_are_padded_as_in_the_reference(shared, golden):
+    flow = compute_flow(shared, golden, {"iterations": 12}, crop=(237, 355))
     assert np.abs(flow - golden["flow_crop237x355_it12"].astype(np.float32)).max() < 1e-3
 
 
 @pytest.mark.shared
-def test_the_working_size_of_lbrspr_is_published_flow_in_pixels_of_the_frame(shared, golden):
-    """The golden vectors stand in pixels of 512 x 384; ours are scaled by 360 / 512 and 240 / 384."""
-    flow = published_flow(shared, golden, {"preset": "lbrspr", "iterations": 20, "pairing": "forward"})
+def test_lbrspr_working_size_matches_the_reference_after_rescaling(shared, golden):
+    """The golden vectors are in pixels at 512 x 384; ours are scaled by 360 / 512 and 240 / 384."""
+    flow = compute_flow(shared, golden, {"preset": "lbrspr", "iterations": 20, "pairing": "forward"})
     unscaled = flow / np.float32([360 / 512, 240 / 384])[:, None, None]
     expected = golden["flow_512x384_it20_resized_unscaled"].astype(np.float32).transpose(2, 0, 1)
-    assert np.abs(unscaled - expected).max() < 2e-3  # float16 holds values up to 4 to 1/1000
+    assert np.abs(unscaled - expected).max() < 2e-3  # float16 has a precision of about 1e-3 for values up to 4
 
 
 @pytest.mark.gpu

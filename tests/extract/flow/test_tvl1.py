@@ -1,4 +1,4 @@
-"""OpenCV has TV-L1 where its contrib modules are there."""
+"""TV-L1 requires OpenCV's contrib modules."""
 
 import cv2
 import pytest
@@ -11,7 +11,7 @@ from features.recipe import Context
 CONTEXT = Context("folder", (), {"frames": FramesRecipe()})
 
 
-def test_without_the_contributed_modules_a_plan_says_what_to_install(monkeypatch):
+def test_missing_contrib_modules_give_an_install_hint(monkeypatch):
     monkeypatch.delattr(cv2, "optflow", raising=False)
     with pytest.raises(PackageMissing, match=r"needs OpenCV's contrib modules; pip install opencv-contrib-python-"):
         FlowRecipe.resolve("tvl1", CONTEXT)

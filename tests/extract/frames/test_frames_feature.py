@@ -1,4 +1,4 @@
-"""The feature `frames`: what its recipe says, what is written, and how it is read back."""
+"""The `frames` feature: its recipe, and writing and reading stored frames."""
 
 import numpy as np
 import pytest
@@ -17,7 +17,7 @@ CONTEXT = Context("folder", (), {})
 
 
 def stored(folder, choice, pixels):
-    """The frames artifact of a video."""
+    """Extract a video and return its frames artifact."""
     recipe = FramesRecipe.resolve(choice, CONTEXT)
     store = Store(folder, create=True)
     with store.create("frames", "0" * 64, recipe=recipe, inputs={"source": "1" * 64}) as out:
@@ -42,7 +42,7 @@ def pixels():
         ({"preset": "lossless", "max_side": 640}, {"codec": "lossless", "max_side": 640}),
     ],
 )
-def test_a_config_entry_says_only_what_differs(choice, expected):
+def test_config_entry_overrides_only_the_given_options(choice, expected):
     assert FramesRecipe.resolve(choice) == FramesRecipe(**expected)
 
 
@@ -57,12 +57,12 @@ def test_a_config_entry_says_only_what_differs(choice, expected):
         ({"policy": "native", "every": 2}, "'every' and policy 'every' must be used together"),
     ],
 )
-def test_a_wrong_entry_is_refused(choice, message):
+def test_invalid_entry_is_rejected(choice, message):
     with pytest.raises(ConfigError, match=message):
         FramesRecipe.resolve(choice)
 
 
-def test_later_features_stand_on_pixels_not_on_how_they_are_stored():
+def test_downstream_features_depend_on_pixels_not_on_storage():
     video, lossless, jpeg_frames = (FramesRecipe.resolve(name) for name in ("native", "lossless", "jpeg"))
     assert lossless.pixels().digest == video.pixels().digest == video.digest
     assert jpeg_frames.pixels() == jpeg_frames
@@ -70,7 +70,7 @@ def test_later_features_stand_on_pixels_not_on_how_they_are_stored():
 
 
 @given(st.integers(1, 9), st.sampled_from([None, 64, 640]), st.sampled_from(["none", "lossless", "jpeg"]))
-def test_pixels_of_pixels_are_the_same(every, max_side, codec):
+def test_pixels_is_idempotent(every, max_side, codec):
     entry = {"max_side": max_side, "codec": codec} | ({"every": every} if every > 1 else {})
     recipe = FramesRecipe.resolve(entry)
     assert recipe.pixels().pixels() == recipe.pixels()
@@ -85,26 +85,26 @@ def test_without_a_codec_nothing_is_stored(choice, kept):
 
 
 @pytest.mark.parametrize("rows", [1, 3, 7, 100])
-def test_lossless_frames_come_back_as_they_were(tmp_path, pixels, rows):
+def test_lossless_frames_round_trip(tmp_path, pixels, rows):
     with stored(tmp_path, "lossless", pixels) as artifact:
         assert np.array_equal(np.concatenate(list(StoredFrames(artifact).blocks(rows))), pixels)
 
 
 @pytest.mark.parametrize("rows", [1, 3, 7, 100])
-def test_jpeg_frames_come_back_as_their_codec_makes_them(tmp_path, pixels, rows):
+def test_jpeg_frames_match_the_codec_round_trip(tmp_path, pixels, rows):
     expected = np.stack([decode_jpeg(encode_jpeg(frame, 90)) for frame in pixels])
     with stored(tmp_path, {"codec": "jpeg", "quality": 90}, pixels) as artifact:
         assert np.array_equal(np.concatenate(list(StoredFrames(artifact).blocks(rows))), expected)
     assert 0 < np.abs(expected.astype(int) - pixels).mean() < 3
 
 
-def test_jpeg_keeps_red_red():
+def test_jpeg_preserves_channel_order():
     red = np.broadcast_to(np.uint8([200, 30, 10]), (16, 16, 3))
     assert np.abs(decode_jpeg(encode_jpeg(red, 95)).astype(int) - red).max() < 6
 
 
 @pytest.mark.parametrize("codec", ["lossless", "jpeg"])
-def test_one_frame_is_read_by_its_number(tmp_path, pixels, codec):
+def test_frames_can_be_indexed(tmp_path, pixels, codec):
     with stored(tmp_path, codec, pixels) as artifact:
         frames = StoredFrames(artifact)
         everything = next(frames.blocks(7))
@@ -115,7 +115,7 @@ def test_one_frame_is_read_by_its_number(tmp_path, pixels, codec):
             frames[7]
 
 
-def test_frames_know_their_numbers_and_times(tmp_path, pixels):
+def test_frame_numbers_and_timestamps_are_stored(tmp_path, pixels):
     class EveryOther(ArrayVideo):
         def blocks(self, rows):
             yield self.pixels[::2]

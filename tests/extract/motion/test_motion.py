@@ -1,4 +1,4 @@
-"""The feature `motion` on pictures whose way is known."""
+"""The `motion` feature on frames with known motion."""
 
 from collections.abc import Iterable, Iterator, Sequence
 
@@ -16,7 +16,7 @@ from tests.extract.conformance import ArrayVideo
 
 HEIGHT, WIDTH = 160, 240
 TENTHS = [number / 10 for number in range(20)]
-THING = (slice(14, 18), slice(23, 27))  # cells in the middle of the thing
+OBJECT_CELLS = (slice(14, 18), slice(23, 27))  # cells at the centre of the object
 
 
 @pytest.fixture
@@ -28,83 +28,83 @@ def last() -> VelocityEstimator:
     return VelocityEstimator(backend, size, motion_grid(HEIGHT, WIDTH))
 
 
-def pictures(last: VelocityEstimator, steps: list[int], light: int = 0) -> Iterator[np.ndarray]:
-    """As the flow sees them: a thing before a wall. It goes so many pixels to the right each time."""
+def moving_frames(last: VelocityEstimator, steps: list[int], light: int = 0) -> Iterator[np.ndarray]:
+    """Yield flow-ready frames of an object in front of a wall, moving right by `steps` pixels."""
     random = np.random.default_rng(0)
-    wall, thing = (
+    wall, patch = (
         cv2.GaussianBlur(random.integers(20, 200, shape).astype(np.uint8), (0, 0), 2)
         for shape in ((HEIGHT, WIDTH), (40, 40))
     )
     for number, x in enumerate(np.cumsum(steps).tolist()):
-        picture = wall.copy()
-        picture[60:100, 100 + x : 140 + x] = thing
-        shown = np.repeat(picture[..., None], 3, axis=2) + np.uint8(light * number)
-        yield last.size.frames(shown[None])[0]
+        frame = wall.copy()
+        frame[60:100, 100 + x : 140 + x] = patch
+        rgb = np.repeat(frame[..., None], 3, axis=2) + np.uint8(light * number)
+        yield last.size.frames(rgb[None])[0]
 
 
 def velocities(
-    last: VelocityEstimator, shown: Iterable[np.ndarray], seconds: Sequence[float] = TENTHS
+    last: VelocityEstimator, frames: Iterable[np.ndarray], seconds: Sequence[float] = TENTHS
 ) -> list[np.ndarray]:
-    """Those of each picture, shown at these times."""
-    found: list[np.ndarray] = []
-    for picture, time in zip(shown, seconds, strict=False):
-        new = last.to(picture, time)()
-        found.append(found[-1] if new is None else new)
-    return found
+    """Return the velocity field of each frame, given their timestamps."""
+    fields: list[np.ndarray] = []
+    for frame, time in zip(frames, seconds, strict=False):
+        new = last.to(frame, time)()
+        fields.append(fields[-1] if new is None else new)
+    return fields
 
 
-def test_speed_is_that_of_the_thing(last: VelocityEstimator) -> None:
-    found = velocities(last, pictures(last, [0, 4, 4]))[-1]
-    assert np.median(found[0][THING]) == pytest.approx(4 / HEIGHT * 10, rel=0.1)
-    assert abs(np.median(found[1][THING])) < 0.02 and abs(found[:, :6]).max() < 0.02
+def test_speed_matches_the_object(last: VelocityEstimator) -> None:
+    velocity = velocities(last, moving_frames(last, [0, 4, 4]))[-1]
+    assert np.median(velocity[0][OBJECT_CELLS]) == pytest.approx(4 / HEIGHT * 10, rel=0.1)
+    assert abs(np.median(velocity[1][OBJECT_CELLS])) < 0.02 and abs(velocity[:, :6]).max() < 0.02
 
 
-def test_a_camera_that_writes_each_picture_twice_moves_as_fast(last: VelocityEstimator) -> None:
-    speeds = [found[0][THING].mean() for found in velocities(last, pictures(last, [0, 0, 4, 0, 4]))]
+def test_duplicated_frames_do_not_change_the_speed(last: VelocityEstimator) -> None:
+    speeds = [velocity[0][OBJECT_CELLS].mean() for velocity in velocities(last, moving_frames(last, [0, 0, 4, 0, 4]))]
     assert speeds[2:] == pytest.approx([2 / HEIGHT * 10] * 3, rel=0.15)
 
 
-def test_a_picture_that_freezes_has_come_to_rest_and_goes_on_without_a_leap(last: VelocityEstimator) -> None:
-    speeds = [abs(found).max() for found in velocities(last, pictures(last, [0, 4, *[0] * 9, 8, 4]))]
+def test_frozen_video_has_zero_speed_and_resumes_without_a_spike(last: VelocityEstimator) -> None:
+    speeds = [abs(velocity).max() for velocity in velocities(last, moving_frames(last, [0, 4, *[0] * 9, 8, 4]))]
     assert speeds[9] == 0 and speeds[11] < speeds[1] and speeds[12] == pytest.approx(speeds[1], rel=0.3)
 
 
-def test_light_moves_nothing(last: VelocityEstimator) -> None:
-    for found in velocities(last, pictures(last, [0, 0, 0], light=20)):
-        assert abs(found).max() < 0.03
+def test_brightening_is_not_motion(last: VelocityEstimator) -> None:
+    for velocity in velocities(last, moving_frames(last, [0, 0, 0], light=20)):
+        assert abs(velocity).max() < 0.03
 
 
-def test_nothing_is_known_of_what_happens_in_a_gap(last: VelocityEstimator) -> None:
-    assert not velocities(last, pictures(last, [0, 4, 4]), (0.0, 0.1, 60.0))[-1].any()
+def test_recording_gap_has_zero_velocity(last: VelocityEstimator) -> None:
+    assert not velocities(last, moving_frames(last, [0, 4, 4]), (0.0, 0.1, 60.0))[-1].any()
 
 
-def test_cells_are_squares_in_any_shape_of_picture() -> None:
+def test_cells_are_square_for_any_aspect_ratio() -> None:
     assert motion_grid(480, 640) == (32, 43) and motion_grid(640, 480) == (43, 32)
 
 
-def test_a_light_that_goes_out_moves_nothing(last: VelocityEstimator) -> None:
-    shown = [
-        (picture * 0.4 ** (number == 2)).astype(np.uint8) for number, picture in enumerate(pictures(last, [0] * 3))
+def test_sudden_darkening_is_not_motion(last: VelocityEstimator) -> None:
+    frames = [
+        (frame * 0.4 ** (number == 2)).astype(np.uint8) for number, frame in enumerate(moving_frames(last, [0] * 3))
     ]
-    for found in velocities(last, shown):
-        assert abs(found).max() < 0.06
+    for velocity in velocities(last, frames):
+        assert abs(velocity).max() < 0.06
 
 
-def test_threads_change_nothing(last: VelocityEstimator, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_thread_count_does_not_affect_results(last: VelocityEstimator, monkeypatch: pytest.MonkeyPatch) -> None:
     steps = [0, 4, 0, 4, *[0] * 10, 8, 4, 4]
-    video = ArrayVideo(np.stack([*pictures(last, steps, light=3)]))
+    video = ArrayVideo(np.stack([*moving_frames(last, steps, light=3)]))
     video.numbers = np.arange(video.frames)
     recipe = MotionRecipe(frames=FramesRecipe(), flow=DisRecipe(frames=FramesRecipe(), **DIS_DEFAULTS))
     monkeypatch.setattr(cv2, "getNumThreads", lambda: 1)
-    one = written(recipe.load(Machine(batch=3)), video)
+    one = extract_arrays(recipe.load(Machine(batch=3)), video)
     monkeypatch.setattr(cv2, "getNumThreads", lambda: 4)
-    other = written(recipe.load(Machine(batch=3)), video)
+    other = extract_arrays(recipe.load(Machine(batch=3)), video)
     assert len(one["motion"]) == len(steps) and one["view"].shape == (72, 96)
     assert all(np.array_equal(one[name], other[name]) for name in one)
 
 
-def written(motion: MotionExtractor, video: ArrayVideo) -> dict[str, np.ndarray]:
-    """What is written for a video."""
+def extract_arrays(motion: MotionExtractor, video: ArrayVideo) -> dict[str, np.ndarray]:
+    """Extract a video and return the written arrays by name."""
     parts: dict[str, list[np.ndarray]] = {}
 
     class Out:

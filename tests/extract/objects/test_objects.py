@@ -1,4 +1,4 @@
-"""The feature `objects`: how boxes and bodies move, who stands in which box, and what the network sees."""
+"""The `objects` feature: velocities, matching poses to boxes, and appearance embeddings."""
 
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
@@ -48,19 +48,19 @@ def choose(choice: Any, *kinds: str) -> ObjectsRecipe:
 
 
 def body(x: float, y: float, width: float, height: float) -> np.ndarray:
-    """(17, 3): joints from the top left corner to the bottom right one of a box."""
-    share = np.linspace(0, 1, 17)
-    return np.column_stack([x + share * width, y + share * height, np.ones(17)])
+    """Return (17, 3) joints along the diagonal of a box, from top left to bottom right."""
+    fraction = np.linspace(0, 1, 17)
+    return np.column_stack([x + fraction * width, y + fraction * height, np.ones(17)])
 
 
 def walker(speed: float) -> People:
-    """Somebody in the left box who moves to the right."""
+    """Return a person in the left box who moves to the right."""
     bodies = [body(4 + speed * frame, 8, 10, 30) for frame in range(COUNT)]
     return make_people(np.arange(COUNT), np.full(COUNT, 3), np.stack(bodies))
 
 
 def write_poses(out: ArtifactWriter, persons: int) -> None:
-    """The walker in each frame, or nobody."""
+    """Write the walker in every frame, or empty frames if `persons` is 0."""
     writer = PosesWriter(out)
     for row in people_to_rows(walker(2)):
         writer.frame(row[None][:persons])
@@ -69,7 +69,7 @@ def write_poses(out: ArtifactWriter, persons: int) -> None:
 
 @pytest.fixture
 def extract(tmp_path: Any) -> Iterator[Callable[..., Artifact]]:
-    """The artifact that a recipe makes of a video with two boxes in each frame but the last."""
+    """A function that extracts a recipe from a video with two boxes in every frame but the last."""
     store, opened = Store(tmp_path / "store", create=True), []
 
     def stored(
@@ -88,7 +88,7 @@ def extract(tmp_path: Any) -> Iterator[Callable[..., Artifact]]:
         table.close()
 
     def flow(out: ArtifactWriter) -> None:
-        """In the left half 3 px to the right, in the right half i px upwards from frame i on."""
+        """Write flow of 3 px rightwards in the left half, and i px upwards into frame i in the right half."""
         vectors = np.zeros((COUNT - 1, 2, HEIGHT, WIDTH), np.float32)
         vectors[:, 0, :, :32] = 3
         vectors[:, 1, :, 32:] = -np.arange(1, COUNT)[:, None, None]
@@ -122,30 +122,30 @@ def extract(tmp_path: Any) -> Iterator[Callable[..., Artifact]]:
         artifact.close()
 
 
-def test_a_box_moves_as_the_flow_that_leads_to_its_frame(extract: Callable[..., Artifact]) -> None:
+def test_box_velocity_comes_from_the_incoming_flow(extract: Callable[..., Artifact]) -> None:
     objects = extract(choose({"look": "off"}, "boxes", "flow"))
     expected = np.zeros((6, 8))
     expected[::2, 0] = 3
-    expected[1::2, 6] = [1, 1, 2]  # the first frame has the flow to the second
+    expected[1::2, 6] = [1, 1, 2]  # the first frame uses the flow to the second
     np.testing.assert_allclose(objects["velocity"][:], expected)
     assert np.diff(objects.table("boxes").frame_offsets).tolist() == [2, 2, 2, 0]
     assert objects.meta["statistics"]["frames_per_second"] == pytest.approx(10)
     assert "posture" not in objects.names and "look" not in objects.names
 
 
-def test_a_posture_belongs_to_the_box_around_it(extract: Callable[..., Artifact]) -> None:
+def test_pose_is_assigned_to_its_enclosing_box(extract: Callable[..., Artifact]) -> None:
     postures = extract(choose({"look": "off"}, "boxes", "poses"))["posture"][:]
     np.testing.assert_allclose(postures[::2], np.tile(np.repeat(np.linspace(0, 1, 17), 2), (3, 1)), atol=1e-6)
     assert np.isnan(postures[1::2]).all()
 
 
-def test_a_video_without_people_has_objects_without_posture(extract: Callable[..., Artifact]) -> None:
+def test_objects_have_nan_poses_without_people(extract: Callable[..., Artifact]) -> None:
     postures = extract(choose({"look": "off"}, "boxes", "poses"), persons=0)["posture"][:]
     assert postures.shape == (6, 34)
     assert np.isnan(postures).all()
 
 
-def test_without_boxes_persons_are_the_objects_and_their_joints_move(extract: Callable[..., Artifact]) -> None:
+def test_without_boxes_objects_come_from_tracked_poses(extract: Callable[..., Artifact]) -> None:
     recipe = choose("corrected", "poses", "tracks")
     assert (recipe.attributes, recipe.decodes) == (("velocity", "posture"), False)
     objects = extract(recipe)
@@ -153,7 +153,7 @@ def test_without_boxes_persons_are_the_objects_and_their_joints_move(extract: Ca
     np.testing.assert_allclose(objects.table("boxes").values[1, :4], [6, 8, 16, 38], atol=1e-5)
 
 
-def test_by_the_published_rules_a_frame_without_boxes_is_one_object(extract: Callable[..., Artifact]) -> None:
+def test_reference_rules_treat_a_frame_without_boxes_as_one_object(extract: Callable[..., Artifact]) -> None:
     RECIPES["flow"] = DisRecipe(frames=FRAMES, pairing="hf2vad")
     try:
         recipe = choose({"rules": "published", "look": "off"}, "boxes", "poses")
@@ -162,23 +162,23 @@ def test_by_the_published_rules_a_frame_without_boxes_is_one_object(extract: Cal
     assert extract(recipe).table("boxes").frame(3)[:, :4].tolist() == [[0, 0, WIDTH, HEIGHT]]
 
 
-def test_the_network_gives_a_vector_for_each_box(extract: Callable[..., Artifact]) -> None:
-    looks = extract(choose({"look": {"preset": "mobilenet", "weights": "random", "side": 32}}, "boxes"))["look"]
-    assert looks.shape == (6, 1280) and np.ptp(looks[:], axis=0).max() > 0
+def test_one_embedding_per_box(extract: Callable[..., Artifact]) -> None:
+    embeddings = extract(choose({"look": {"preset": "mobilenet", "weights": "random", "side": 32}}, "boxes"))["look"]
+    assert embeddings.shape == (6, 1280) and np.ptp(embeddings[:], axis=0).max() > 0
 
 
 @pytest.mark.parametrize(
     ("pairing", "rows"), [("forward", [0, 0, 1, 2]), ("hf2vad", [1, 1, 2, 3]), ("lbrspr", [1, 1, 1, 2])]
 )
-def test_the_row_that_leads_to_each_frame(pairing: Any, rows: list[int]) -> None:
+def test_incoming_flow_indices(pairing: Any, rows: list[int]) -> None:
     assert incoming_flow_indices(pairing, 4).tolist() == rows
     assert incoming_flow_indices(pairing, 1).tolist() == []
 
 
-def test_a_person_that_was_lost_does_not_jump() -> None:
+def test_velocity_is_nan_after_a_track_gap() -> None:
     bodies = np.stack([body(x, 0, 10, 20) for x in (0, 1, 40)])
-    found = pose_velocities(make_people(np.array([0, 1, 3]), np.array([5, 5, 5]), bodies)).sum(axis=1)
-    np.testing.assert_allclose(found, [1, 1, np.nan], atol=1e-5)
+    speeds = pose_velocities(make_people(np.array([0, 1, 3]), np.array([5, 5, 5]), bodies)).sum(axis=1)
+    np.testing.assert_allclose(speeds, [1, 1, np.nan], atol=1e-5)
 
 
 @pytest.mark.parametrize(
@@ -191,7 +191,7 @@ def test_a_person_that_was_lost_does_not_jump() -> None:
         ({"look": {"preset": "r2plus1d", "weights": "random"}}, ["boxes"], "is not a single-image model"),
     ],
 )
-def test_mistakes_say_what_to_do(choice: Any, kinds: list[str], message: str) -> None:
+def test_invalid_entry_is_rejected(choice: Any, kinds: list[str], message: str) -> None:
     with pytest.raises(ConfigError) as error:
         choose(choice, *kinds)
     assert message in str(error.value)

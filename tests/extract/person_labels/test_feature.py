@@ -1,4 +1,4 @@
-"""The feature `person_labels`: a count for each row of the poses, from masks and the list of abnormal objects."""
+"""The `person_labels` feature: abnormal joints per pose row, from masks and the list of abnormal objects."""
 
 import zipfile
 from collections.abc import Callable, Iterator, Mapping
@@ -46,12 +46,12 @@ Count = Callable[..., np.ndarray]
 
 @pytest.fixture
 def count(tmp_path: Path) -> Iterator[Count]:
-    """What the feature counts for people of a video: one number for each row."""
+    """A function that runs the feature on a video's people and returns one count per row."""
     store, keys = Store(tmp_path / "store", create=True), iter("123456789abcdef")
     opened = []
 
     def run(
-        found: People,
+        people: People,
         frames: int,
         files: Mapping[str, Path],
         choice: Any = "inclusive",
@@ -62,7 +62,7 @@ def count(tmp_path: Path) -> Iterator[Count]:
         with store.create("poses", poses, recipe=POSES, inputs={}) as out:
             writer = PosesWriter(out, "float64")
             for frame in range(frames if numbers is None else len(numbers)):
-                writer.frame(people_to_rows(found)[found.frames == frame])
+                writer.frame(people_to_rows(people)[people.frames == frame])
             writer.close()
         opened.append(store.open("poses", poses))
         video = SimpleNamespace(
@@ -86,8 +86,8 @@ def count(tmp_path: Path) -> Iterator[Count]:
         artifact.close()
 
 
-def job_state(frames: int, x: float = 50, y: float = 50) -> People:
-    """One person who stands in one point."""
+def standing_person(frames: int, x: float = 50, y: float = 50) -> People:
+    """Return one person standing at a fixed point."""
     return make_people(np.arange(frames), np.ones(frames), np.tile([x, y, 1.0], (frames, 17, 1)))
 
 
@@ -108,57 +108,59 @@ def files(tmp_path: Path) -> dict[str, Path]:
     ("inclusive", [0, 18, 18, 18, 0, 0]),
     ("published", [0, 18, 18, 0, 0, 0]),
 ])  # fmt: skip
-def test_the_last_frame_of_an_object_is_abnormal_unless_the_published_rule_is_asked_for(
+def test_last_frame_is_abnormal_except_under_the_reference_rule(
     count: Count, files: dict[str, Path], rule: str, counts: list[int]
 ) -> None:
-    found = count(job_state(6), 6, files, rule)
-    assert found.tolist() == counts and found.dtype == np.int16
+    actual = count(standing_person(6), 6, files, rule)
+    assert actual.tolist() == counts and actual.dtype == np.int16
 
 
 def test_a_video_without_masks_is_normal(count: Count) -> None:
-    assert count(job_state(4), 4, {}).tolist() == [0, 0, 0, 0]
+    assert count(standing_person(4), 4, {}).tolist() == [0, 0, 0, 0]
 
 
 def test_a_video_without_persons_has_no_counts(count: Count, files: dict[str, Path]) -> None:
     assert count(People.nobody(), 6, files).tolist() == []
 
 
-def test_sampled_frames_meet_the_masks_of_their_own_numbers(count: Count, files: dict[str, Path]) -> None:
-    assert count(job_state(3), 6, files, numbers=np.array([0, 2, 4])).tolist() == [0, 18, 0]
+def test_sampled_frames_use_the_masks_of_their_source_frames(count: Count, files: dict[str, Path]) -> None:
+    assert count(standing_person(3), 6, files, numbers=np.array([0, 2, 4])).tolist() == [0, 18, 0]
 
 
-def test_poses_of_smaller_frames_are_brought_to_the_size_of_the_masks(count: Count, files: dict[str, Path]) -> None:
-    assert count(job_state(6, x=25, y=25), 6, files, scale=0.5).tolist() == [0, 18, 18, 18, 0, 0]
+def test_poses_are_scaled_to_the_mask_size(count: Count, files: dict[str, Path]) -> None:
+    assert count(standing_person(6, x=25, y=25), 6, files, scale=0.5).tolist() == [0, 18, 18, 18, 0, 0]
 
 
-def test_masks_are_cut_to_the_smallest_of_them(count: Count, files: dict[str, Path]) -> None:
+def test_masks_are_cropped_to_the_smallest(count: Count, files: dict[str, Path]) -> None:
     smaller = np.full((100, 55), 7, np.uint8)
     Image.fromarray(smaller).save(files["masks"] / "abnormal_scene_1_scenario_3_0005_gt.png")
-    assert count(job_state(6, x=300), 6, files).tolist() == [0, 18, 18, 18, 0, 0]
+    assert count(standing_person(6, x=300), 6, files).tolist() == [0, 18, 18, 18, 0, 0]
 
 
 @pytest.mark.parametrize("missing, message", [
     ("masks", "has a list of abnormal objects but no instance masks; provide both masks and tracks files"),
     ("tracks", "has masks but no list; provide both masks and tracks files"),
 ])  # fmt: skip
-def test_masks_without_their_list_are_refused(count: Count, files: dict[str, Path], missing: str, message: str) -> None:
+def test_masks_and_track_list_are_both_required(
+    count: Count, files: dict[str, Path], missing: str, message: str
+) -> None:
     del files[missing]
     with pytest.raises(SourceError, match=message):
-        count(job_state(6), 6, files)
+        count(standing_person(6), 6, files)
 
 
-def test_there_is_one_mask_for_each_frame(count: Count, files: dict[str, Path]) -> None:
+def test_mask_count_must_match_the_frame_count(count: Count, files: dict[str, Path]) -> None:
     with pytest.raises(SourceError, match=r"has 7 frames, but .*_annotations has 6 masks"):
-        count(job_state(7), 7, files)
+        count(standing_person(7), 7, files)
 
 
-def test_a_damaged_list_is_this_video_s_failure(count: Count, files: dict[str, Path]) -> None:
+def test_malformed_track_list_is_a_source_error(count: Count, files: dict[str, Path]) -> None:
     files["tracks"].write_text("7,1\n")
     with pytest.raises(SourceError, match=r"tracks\.txt line 1: expected object_id,start,end, found '7,1'"):
-        count(job_state(6), 6, files)
+        count(standing_person(6), 6, files)
 
 
-def test_poses_are_read_and_so_are_both_files() -> None:
+def test_reads_poses_masks_and_tracks() -> None:
     assert recipe("inclusive").reads == ("poses",)
     assert recipe("published").roles == ("masks", "tracks")
     assert recipe("inclusive").digest != recipe({"rule": "published"}).digest
@@ -169,7 +171,7 @@ def test_poses_are_read_and_so_are_both_files() -> None:
     ({"rul": "published"}, {"poses": POSES}, r"no parameter 'rul' \(did you mean 'rule'\?\)"),
     ("published", {}, "person_labels needs poses; add it under 'features'"),
 ])  # fmt: skip
-def test_mistakes_name_the_place(choice: Any, recipes: dict[str, Recipe], message: str) -> None:
+def test_invalid_entry_is_rejected(choice: Any, recipes: dict[str, Recipe], message: str) -> None:
     with pytest.raises(ConfigError, match=message):
         PersonLabelsRecipe.resolve(choice, Context("ubnormal", (), recipes))
 
@@ -183,49 +185,51 @@ def published(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def abnormal_windows(scene: int) -> set[tuple[int, int]]:
-    """(person, first frame) of the windows of a scene that the published code takes for abnormal."""
+    """Return (person, first frame) of a scene's windows that the reference code labels abnormal."""
     with np.load(GOLDEN / "window_labels.npz") as golden:
         rows = golden["train_metadata"][golden["train_labels"] == -1]
-    return {(int(person), int(frame)) for place, _, person, frame in rows if int(place) == scene}
+    return {(int(person), int(frame)) for row_scene, _, person, frame in rows if int(row_scene) == scene}
 
 
 def windows(scene: int) -> list[tuple[int, int]]:
-    """(person, first frame) of all windows of a scene."""
+    """Return (person, first frame) of all windows of a scene."""
     with np.load(GOLDEN / "window_labels.npz") as golden:
         return [
-            (int(person), int(frame)) for place, _, person, frame in golden["train_metadata"] if int(place) == scene
+            (int(person), int(frame))
+            for row_scene, _, person, frame in golden["train_metadata"]
+            if int(row_scene) == scene
         ]
 
 
-def counted(count: Count, published: Path, scene: int, rule: str) -> dict[tuple[int, int], int]:
-    """(person, frame) -> joints on abnormal objects."""
+def joint_counts(count: Count, published: Path, scene: int, rule: str) -> dict[tuple[int, int], int]:
+    """Return the number of joints on abnormal objects by (person, frame)."""
     clip = f"abnormal_scene_{scene}_scenario_3"
-    found = TrackedPerson().read(published / "pose" / "abnormal_train" / f"{clip}_alphapose_tracked_person.json")
+    people = TrackedPerson().read(published / "pose" / "abnormal_train" / f"{clip}_alphapose_tracked_person.json")
     files = {
         "masks": published / "videos" / f"Scene{scene}" / f"{clip}_annotations",
         "tracks": published / "gt" / f"{clip}_tracks.txt",
     }
-    joints = count(found, 60, files, rule)
-    return dict(zip(zip(found.ids.tolist(), found.frames.tolist(), strict=True), joints.tolist(), strict=True))
+    joints = count(people, 60, files, rule)
+    return dict(zip(zip(people.ids.tolist(), people.frames.tolist(), strict=True), joints.tolist(), strict=True))
 
 
-def test_windows_are_abnormal_where_the_published_code_says_so(count: Count, published: Path) -> None:
-    joints = counted(count, published, 1, "published")
+def test_abnormal_windows_match_the_reference(count: Count, published: Path) -> None:
+    joints = joint_counts(count, published, 1, "published")
     assert {window for window in windows(1) if joints[window] > 9} == abnormal_windows(1)
 
 
-def test_the_published_code_only_misses_windows_in_later_clips(count: Count, published: Path) -> None:
-    joints = counted(count, published, 2, "published")
+def test_reference_only_misses_windows_in_later_clips(count: Count, published: Path) -> None:
+    joints = joint_counts(count, published, 2, "published")
     assert {window for window in windows(2) if joints[window] > 9} > abnormal_windows(2)
 
 
-def test_counts_are_those_of_the_closed_form(count: Count, published: Path) -> None:
+def test_counts_match_the_closed_form(count: Count, published: Path) -> None:
     """Object 1 of scene 1 covers x from 200 to 419 and y from 100 to 419, and is abnormal in frames 10 to 30."""
-    joints = counted(count, published, 1, "inclusive")
+    joints = joint_counts(count, published, 1, "inclusive")
     clip = published / "pose" / "abnormal_train" / "abnormal_scene_1_scenario_3_alphapose_tracked_person.json"
-    found = TrackedPerson().read(clip)
-    neck = found.keypoints[:, 5:7].mean(axis=1, keepdims=True)
-    x, y = np.moveaxis(np.concatenate([found.keypoints, neck], axis=1)[..., :2], -1, 0)
+    people = TrackedPerson().read(clip)
+    neck = people.keypoints[:, 5:7].mean(axis=1, keepdims=True)
+    x, y = np.moveaxis(np.concatenate([people.keypoints, neck], axis=1)[..., :2], -1, 0)
     inside = ((x >= 200) & (x < 420) & (y >= 100) & (y < 420)).sum(axis=1)
-    expected = np.where((found.frames >= 10) & (found.frames <= 30), inside, 0)
+    expected = np.where((people.frames >= 10) & (people.frames <= 30), inside, 0)
     assert list(joints.values()) == expected.tolist()

@@ -1,4 +1,4 @@
-"""Joints on the pixels of abnormal objects."""
+"""Counting the joints that fall on abnormal objects."""
 
 import numpy as np
 import pytest
@@ -9,17 +9,17 @@ LEFT_SHOULDER, RIGHT_SHOULDER = 5, 6
 
 
 def person(x: float, y: float) -> np.ndarray:
-    """(1, 17, 3): all joints in one point."""
+    """Return (1, 17, 3) joints, all at one point."""
     return np.tile([x, y, 1.0], (1, 17, 1))
 
 
 @pytest.fixture
 def instances() -> np.ndarray:
     """10 x 20 pixels: object 1 in columns 4 to 7, object 2 in the last column."""
-    found = np.zeros((10, 20), np.uint8)
-    found[:, 4:8] = 1
-    found[:, 19] = 2
-    return found
+    mask = np.zeros((10, 20), np.uint8)
+    mask[:, 4:8] = 1
+    mask[:, 19] = 2
+    return mask
 
 
 @pytest.mark.parametrize("x, y, abnormal, joints", [
@@ -30,22 +30,22 @@ def instances() -> np.ndarray:
     (5.0, 5.0, [2], 0),      # another object is abnormal
     (5.0, 5.0, [2, 1], 18),
     (5.0, 5.0, [], 0),
-    (99.0, 5.0, [2], 18),    # beyond the picture: its nearest pixel
+    (99.0, 5.0, [2], 18),    # outside the frame: the nearest pixel is used
     (5.0, -7.0, [1], 18),
     (5.0, 99.0, [1], 18),
 ])  # fmt: skip
-def test_a_joint_counts_by_the_pixel_it_lies_in(
+def test_joint_is_counted_by_its_pixel(
     instances: np.ndarray, x: float, y: float, abnormal: list[int], joints: int
 ) -> None:
     assert count_abnormal_joints(person(x, y), instances, abnormal).tolist() == [joints]
 
 
-def test_the_neck_is_a_joint_of_its_own(instances: np.ndarray) -> None:
-    found = person(0, 5)
-    found[0, LEFT_SHOULDER, 0], found[0, RIGHT_SHOULDER, 0] = 2, 9
-    assert count_abnormal_joints(found, instances, [1]).tolist() == [1]
+def test_neck_counts_as_an_extra_joint(instances: np.ndarray) -> None:
+    joints = person(0, 5)
+    joints[0, LEFT_SHOULDER, 0], joints[0, RIGHT_SHOULDER, 0] = 2, 9
+    assert count_abnormal_joints(joints, instances, [1]).tolist() == [1]
 
 
-def test_each_person_is_counted_alone(instances: np.ndarray) -> None:
+def test_persons_are_counted_separately(instances: np.ndarray) -> None:
     assert count_abnormal_joints(np.concatenate([person(5, 5), person(0, 0)]), instances, [1]).tolist() == [18, 0]
     assert count_abnormal_joints(np.empty((0, 17, 3)), instances, [1]).tolist() == []

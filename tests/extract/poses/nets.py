@@ -16,7 +16,7 @@ def heatmap_net(path: Path, batch: int | str = "batch", size: tuple = (64, 48), 
     weights = np.ones((joints, 3, STRIDE, STRIDE), np.float32) / (3 * STRIDE**2)
     weights *= gain * (1 - np.arange(joints, dtype=np.float32) / 100)[:, None, None, None]
     nodes = [helper.make_node("Conv", ["image", "weights"], ["maps"], strides=[STRIDE, STRIDE])]
-    return saved(path, nodes, {"weights": weights}, [batch, 3, *size], ["maps"])
+    return save_graph(path, nodes, {"weights": weights}, [batch, 3, *size], ["maps"])
 
 
 def simcc_net(
@@ -50,7 +50,7 @@ def simcc_net(
         "bins": np.array([1, 1, split]),
         "joints": np.array([1, JOINTS, 1]),
     }
-    return saved(path, nodes, constants, [batch, 3, *size], outputs[::-1] if turned else outputs)
+    return save_graph(path, nodes, constants, [batch, 3, *size], outputs[::-1] if turned else outputs)
 
 
 def rtmo_net(path: Path, batch: int | str = "batch", size: tuple = (64, 64), offsets: Sequence[tuple] = ()):
@@ -93,7 +93,7 @@ def rtmo_net(path: Path, batch: int | str = "batch", size: tuple = (64, 64), off
             )
         parts = [f"{output}_{name}_part" for name in "xys"] + [f"{output}_c"]
         nodes.append(helper.make_node("Sum", parts, [output]))
-    return saved(path, nodes, constants, [batch, 3, *size], ["boxes", "joints"])
+    return save_graph(path, nodes, constants, [batch, 3, *size], ["boxes", "joints"])
 
 
 def constant_net(path: Path, outputs: dict, size: tuple = (64, 48), batch: int = 1):
@@ -105,10 +105,10 @@ def constant_net(path: Path, outputs: dict, size: tuple = (64, 48), batch: int =
     nodes += [helper.make_node("Add", ["nothing", f"{name}_is"], [name]) for name in outputs]
     constants = {f"{name}_is": np.asarray(array, np.float32) for name, array in outputs.items()}
     constants["nought"] = np.float32([0])
-    return saved(path, nodes, constants, [batch, 3, *size], list(outputs))
+    return save_graph(path, nodes, constants, [batch, 3, *size], list(outputs))
 
 
-def saved(path: Path, nodes: list, constants: dict, shape: list, outputs: list) -> Path:
+def save_graph(path: Path, nodes: list, constants: dict, shape: list, outputs: list) -> Path:
     """Save a graph with one image input and float32 outputs. Integer constants are shapes."""
     arrays = [
         numpy_helper.from_array(np.asarray(array, np.int64 if array.dtype.kind == "i" else np.float32), name)

@@ -1,6 +1,7 @@
 """Conformance tests for `poses` backends. `test_pose_backends.py` runs them on every registered backend.
 
-A backend that needs a weights file or an external program has its own test class, which inherits from `PosesThatPoint`.
+A backend that needs a weights file or an external program has its own test class, which inherits from
+`PosesAccuracyConformance`.
 """
 
 from collections.abc import Sequence
@@ -31,7 +32,7 @@ class Boxes:
         return self._table
 
 
-def place(number: int) -> tuple[int, int]:
+def spot_position(number: int) -> tuple[int, int]:
     """Return the spot's column and row in a frame."""
     return 20 + 7 * number, 30 + 2 * number
 
@@ -40,15 +41,15 @@ def spots(frames: int = 7, height: int = 96, width: int = 128) -> np.ndarray:
     """Return black frames with a moving bright 5 x 5 spot; uint8 (frames, height, width, 3)."""
     pixels = np.zeros((frames, height, width, 3), np.uint8)
     for number, frame in enumerate(pixels):
-        x, y = place(number)
+        x, y = spot_position(number)
         frame[max(0, y - 2) : y + 3, max(0, x - 2) : x + 3] = 200
         frame[y : y + 1, x : x + 1] = 255
     return pixels
 
 
-def around(number: int, score: float = 0.9) -> list[float]:
+def spot_box(number: int, score: float = 0.9) -> list[float]:
     """Return a person box (7,) that contains the frame's spot off-centre."""
-    x, y = place(number)
+    x, y = spot_position(number)
     return [x - 14, y - 24, x + 10, y + 28, score, 0, 0]
 
 
@@ -67,9 +68,9 @@ class PosesConformance:
         return list(self.backend(Machine(batch=batch)).poses(self.video(pixels)))
 
     def test_returns_one_57_column_table_per_frame(self):
-        found = self.poses(spots())
-        assert len(found) == 7
-        for rows, ids in found:
+        poses = self.poses(spots())
+        assert len(poses) == 7
+        for rows, ids in poses:
             assert rows.shape == (len(rows) if self.persons is None else self.persons, len(COLUMNS))
             assert np.isfinite(np.delete(rows, BOX_SCORE, axis=1)).all()
             assert ids is None or ids.shape == (len(rows),)
@@ -82,10 +83,10 @@ class PosesConformance:
             np.testing.assert_array_equal(one, other)
 
     def test_block_and_batch_size_do_not_affect_poses(self, monkeypatch):
-        together = self.poses(spots())
+        expected = self.poses(spots())
         for block, batch in ((1, 1), (96 * 128 * 3 * 3, 2), (1 << 26, 7)):
             monkeypatch.setattr("features.extract.feature.BLOCK_BYTES", block)
-            for (one, _), (other, _) in zip(together, self.poses(spots(), batch), strict=True):
+            for (one, _), (other, _) in zip(expected, self.poses(spots(), batch), strict=True):
                 np.testing.assert_allclose(one, other, atol=1e-4, err_msg=f"{block} bytes, {batch} at once")
 
     @pytest.mark.parametrize(("height", "width"), [(37, 53), (1, 1), (200, 17)])
@@ -97,7 +98,7 @@ class PosesConformance:
         assert len(self.poses(spots(1))) == 1
 
 
-class PosesThatPoint(PosesConformance):
+class PosesAccuracyConformance(PosesConformance):
     """Additional tests for backends that detect the spot as a person."""
 
     error = 1.5  # px between the spot and the nose
@@ -105,5 +106,5 @@ class PosesThatPoint(PosesConformance):
     def test_nose_is_at_the_spot(self):
         for number, (rows, _) in enumerate(self.poses(spots())):
             nose = rows[0, JOINTS][:3]
-            np.testing.assert_allclose(nose[:2], place(number), atol=self.error)
+            np.testing.assert_allclose(nose[:2], spot_position(number), atol=self.error)
             assert nose[2] > 0

@@ -7,10 +7,12 @@ from features.extract.frames.recipe import FramesRecipe
 from features.recipe import Weights
 
 FRAMES = FramesRecipe()
-DETECTED = BoxesRecipe(
+DETECTOR_BOXES = BoxesRecipe(
     frames=FRAMES,
     detector=OnnxDetectorRecipe(weights=Weights(name="x", sha256="0")),
     motion=None,
     keep=DetectionFilter(score=0, min_area=0),
 )
-MOVED = BoxesRecipe(frames=FRAMES, detector=None, motion=GradientRecipe(threshold=9, blur=3, min_area=1), keep=None)
+MOTION_BOXES = BoxesRecipe(
+    frames=FRAMES, detector=None, motion=GradientRecipe(threshold=9, blur=3, min_area=1), keep=None
+)

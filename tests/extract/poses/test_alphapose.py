@@ -20,7 +20,7 @@ from features.extract.poses.alphapose import CFG, CHECKPOINT, PROGRAM, TRACKER_C
 from features.extract.poses.table import COLUMNS, JOINTS
 from features.recipe import Context
 from tests.extract.boxes.boxes_conformance import ArrayVideo
-from tests.extract.poses.poses_conformance import PosesThatPoint, place, spots
+from tests.extract.poses.poses_conformance import PosesAccuracyConformance, spot_position, spots
 
 
 @pytest.fixture
@@ -57,7 +57,7 @@ def with_path(video: ArrayVideo, path: Path) -> ArrayVideo:
     return video
 
 
-class TestAlphaPose(PosesThatPoint):
+class TestAlphaPose(PosesAccuracyConformance):
     @pytest.fixture(autouse=True)
     def _checkout(self, checkout, tmp_path):
         self.checkout, self.folder = checkout, tmp_path / "a video"
@@ -77,7 +77,7 @@ class TestFrames:
     def test_images_are_read_in_natural_order_from_any_start_number(self, checkout, tmp_path):
         video = folder_video(tmp_path / "images", spots(12), first=5)
         for number, rows in enumerate(poses(backend(checkout), video)):
-            np.testing.assert_allclose(rows[0, JOINTS][:2], place(number), atol=1)
+            np.testing.assert_allclose(rows[0, JOINTS][:2], spot_position(number), atol=1)
 
     def test_video_file_is_passed_to_alphapose_directly(self, checkout, tmp_path):
         path = tmp_path / "a film.avi"
@@ -85,9 +85,9 @@ class TestFrames:
         for frame in spots():
             writer.write(frame[..., ::-1].copy())
         writer.release()
-        found = poses(backend(checkout), with_path(ArrayVideo(spots()), path))
-        assert [len(rows) for rows in found] == [1] * 7
-        np.testing.assert_allclose(found[6][0, JOINTS][:2], place(6), atol=2)
+        tables = poses(backend(checkout), with_path(ArrayVideo(spots()), path))
+        assert [len(rows) for rows in tables] == [1] * 7
+        np.testing.assert_allclose(tables[6][0, JOINTS][:2], spot_position(6), atol=2)
         assert json.loads((checkout / "seen.json").read_text())["video"] == str(path)
 
     def test_poses_follow_frame_sampling_and_scaling(self, checkout, tmp_path):
@@ -97,28 +97,28 @@ class TestFrames:
         video.numbers = np.array([0, 2, 4, 6])
         video.index = video.index.__class__(**{**vars(video.index), "frames": 7})
         for number, rows in zip((0, 2, 4, 6), poses(backend(checkout), video), strict=True):
-            np.testing.assert_allclose(rows[0, JOINTS][:2], np.array(place(number)) / 2, atol=1)
+            np.testing.assert_allclose(rows[0, JOINTS][:2], np.array(spot_position(number)) / 2, atol=1)
             np.testing.assert_allclose(rows[0, 2:4] - rows[0, :2], [10, 20])
 
     def test_frames_without_persons_are_empty(self, checkout, tmp_path):
         pixels = spots(4)
         pixels[1:3] = 0
-        found = poses(backend(checkout), folder_video(tmp_path / "images", pixels))
-        assert [rows.shape for rows in found] == [(1, 57), (0, 57), (0, 57), (1, 57)]
+        tables = poses(backend(checkout), folder_video(tmp_path / "images", pixels))
+        assert [rows.shape for rows in tables] == [(1, 57), (0, 57), (0, 57), (1, 57)]
 
 
 def test_scores_and_track_ids_come_from_alphapose(checkout, tmp_path):
-    found = backend(checkout)
-    ((rows, ids),) = found.poses(folder_video(tmp_path / "images", spots(1)))
+    estimator = backend(checkout)
+    ((rows, ids),) = estimator.poses(folder_video(tmp_path / "images", spots(1)))
     assert rows[0, COLUMNS.index("score")] == 2.5 and np.isnan(rows[0, COLUMNS.index("box_score")])
     np.testing.assert_allclose(rows[0, JOINTS][2::3], 0.9 - np.arange(17) / 100)
-    assert found.recipe.identified and ids.tolist() == [7]
+    assert estimator.recipe.identified and ids.tolist() == [7]
 
 
 def test_no_ids_without_tracking(checkout, tmp_path):
-    found = backend(checkout, track=False)
-    ((_, ids),) = found.poses(folder_video(tmp_path / "images", spots(1)))
-    assert ids is None and not found.recipe.identified
+    estimator = backend(checkout, track=False)
+    ((_, ids),) = estimator.poses(folder_video(tmp_path / "images", spots(1)))
+    assert ids is None and not estimator.recipe.identified
     assert "--pose_track" not in json.loads((checkout / "seen.json").read_text())["argv"]
 
 
@@ -159,16 +159,16 @@ class TestFailures:
         assert "\n" not in str(raised.value)
 
     def test_stale_results_are_never_read(self, checkout, tmp_path):
-        found, video = backend(checkout, "once"), folder_video(tmp_path / "images", spots(2))
-        assert len(poses(found, video)) == 2
+        estimator, video = backend(checkout, "once"), folder_video(tmp_path / "images", spots(2))
+        assert len(poses(estimator, video)) == 2
         with pytest.raises(SourceError, match="wrote no alphapose-results"):
-            poses(found, video)
+            poses(estimator, video)
 
     def test_timeout_kills_the_program_and_its_children(self, checkout, tmp_path, monkeypatch):
-        monkeypatch.setattr(alphapose.time, "monotonic", lambda: 3.0 if hanging(checkout) else 0.0)
+        monkeypatch.setattr(alphapose.time, "monotonic", lambda: 3.0 if hanging_pids(checkout) else 0.0)
         with pytest.raises(SourceError, match="did not finish within 2 s and was killed; increase its 'timeout'"):
             poses(backend(checkout, "hang", timeout=2), folder_video(tmp_path / "images", spots(1)))
-        assert len(hanging(checkout)) == 2 and all(map(gone, hanging(checkout)))
+        assert len(hanging_pids(checkout)) == 2 and all(map(has_exited, hanging_pids(checkout)))
 
     def test_temporary_files_are_removed(self, checkout, tmp_path, monkeypatch):
         monkeypatch.setattr("tempfile.tempdir", str(tmp_path / "tmp"))
@@ -185,15 +185,15 @@ class TestFailures:
         (checkout / CFG).write_text("hang\n")
         folder_video(tmp_path / "images", spots(1))
         code = "from tests.extract.poses.test_alphapose import hang; hang()"
-        here = {**os.environ, "TMPDIR": str(tmp_path)}
-        job = subprocess.Popen([sys.executable, "-c", code, str(checkout), str(tmp_path / "images")], env=here)
-        while not hanging(checkout):
+        env = {**os.environ, "TMPDIR": str(tmp_path)}
+        job = subprocess.Popen([sys.executable, "-c", code, str(checkout), str(tmp_path / "images")], env=env)
+        while not hanging_pids(checkout):
             assert job.poll() is None
             time.sleep(0.05)
         job.send_signal(signal.SIGKILL)
         job.wait()
-        program, child = hanging(checkout)
-        while not gone(program):
+        program, child = hanging_pids(checkout)
+        while not has_exited(program):
             time.sleep(0.05)
         assert not (checkout / "done").exists(), "it went on after its ten minutes"
         os.kill(child, signal.SIGKILL)
@@ -211,12 +211,12 @@ def hang() -> None:
     list(recipe(checkout).load(Machine()).poses(with_path(ArrayVideo(spots(1)), images)))
 
 
-def hanging(checkout: Path) -> list[int]:
+def hanging_pids(checkout: Path) -> list[int]:
     """Return the PIDs of the hanging program and its child, or an empty list until both are running."""
     return [int(pid) for pid in (checkout / "pids").read_text().split()] if (checkout / "pids").exists() else []
 
 
-def gone(pid: int) -> bool:
+def has_exited(pid: int) -> bool:
     """Return whether a process has exited, even if it has not been reaped."""
     try:
         return Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[0] == "Z"
@@ -227,7 +227,7 @@ def gone(pid: int) -> bool:
 OSNET = "trackers/weights/osnet_ain.pth"
 
 
-def tracker(checkout: Path) -> Path:
+def write_tracker_files(checkout: Path) -> Path:
     """Write AlphaPose's tracker config and the weights file it refers to; return the path of the weights."""
     (checkout / OSNET).parent.mkdir(parents=True)
     (checkout / OSNET).write_text("numbers")
@@ -249,7 +249,7 @@ class TestRecipe:
         assert recipe(checkout).digest != before
 
     def test_digest_includes_tracker_files_only_when_tracking(self, checkout):
-        weights = tracker(checkout)
+        weights = write_tracker_files(checkout)
         digests = {track: recipe(checkout, track=track).digest for track in (True, False)}
         assert [file.name for file in recipe(checkout).own] == ["detector/yolo_cfg.py", TRACKER_CONFIG, OSNET]
         weights.write_text("others")
@@ -257,7 +257,7 @@ class TestRecipe:
         assert recipe(checkout, track=False).digest == digests[False]
 
     def test_missing_tracker_weights_are_reported(self, checkout):
-        tracker(checkout).unlink()
+        write_tracker_files(checkout).unlink()
         with pytest.raises(WeightsError, match=r"weights 'trackers/weights/osnet_ain.pth' not found in .*Alpha Pose"):
             recipe(checkout)
         assert recipe(checkout, track=False).own
@@ -267,8 +267,13 @@ class TestRecipe:
         assert recipe(checkout).digest != recipe(checkout, **change).digest
 
     def test_defaults_match_the_precomputed_poses(self, checkout):
-        found = recipe(checkout)
-        assert (found.cfg.name, found.checkpoint.name, found.detector, found.track) == (CFG, CHECKPOINT, "yolo", True)
+        default = recipe(checkout)
+        assert (default.cfg.name, default.checkpoint.name, default.detector, default.track) == (
+            CFG,
+            CHECKPOINT,
+            "yolo",
+            True,
+        )
 
     @pytest.mark.parametrize(
         ("parameters", "error", "message"),

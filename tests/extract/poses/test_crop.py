@@ -34,8 +34,8 @@ def test_crop_pixels_and_joints_use_the_same_transform():
     frame = np.stack([columns, rows, rows], axis=2).astype(np.uint8)
     region = crop_regions(np.float32([[40.3, 30.7, 90.1, 100.2]]), 0.75, 1.0)
     crop = warp_crop(frame, region[0], *SIZE)
-    places = np.float32([[[x, y, 1] for x, y in ((5, 7), (100, 128), (180, 250), (64, 200))]])
-    for (x, y, _), (column, row, _) in zip(places[0].astype(int), crop_to_frame(places, region, *SIZE)[0], strict=True):
+    points = np.float32([[[x, y, 1] for x, y in ((5, 7), (100, 128), (180, 250), (64, 200))]])
+    for (x, y, _), (column, row, _) in zip(points[0].astype(int), crop_to_frame(points, region, *SIZE)[0], strict=True):
         # Bilinear sampling rounds to 1/32 px and the frame to whole grey levels.
         np.testing.assert_allclose(crop[y, x], [column, row, row], atol=0.55)
 
@@ -52,9 +52,9 @@ side = st.floats(0.5, 3000)
 @given(left=corner, top=corner, width=side, height=side, x=st.floats(0, 191), y=st.floats(0, 255))
 def test_crop_to_frame_inverts_the_crop_transform(left, top, width, height, x, y):
     region = crop_regions(np.array([[left, top, left + width, top + height]]), 0.75, 1.25)
-    seen = crop_to_frame(np.array([[[x, y, 0.5]]]), region, *SIZE)[0, 0]
+    in_frame = crop_to_frame(np.array([[[x, y, 0.5]]]), region, *SIZE)[0, 0]
     frame_to_crop = cv2.invertAffineTransform(
         np.array([[region[0, 2] / 192, 0, region[0, 0]], [0, region[0, 3] / 256, region[0, 1]]])
     )
-    np.testing.assert_allclose(frame_to_crop @ [*seen[:2], 1], [x, y], atol=1e-3)
-    assert seen[2] == 0.5
+    np.testing.assert_allclose(frame_to_crop @ [*in_frame[:2], 1], [x, y], atol=1e-3)
+    assert in_frame[2] == 0.5

@@ -60,7 +60,7 @@ def newton(maps: np.ndarray) -> np.ndarray:
     return decode_dark(maps, STRIDE, 11)
 
 
-def one_by_one_quarter(maps: np.ndarray) -> np.ndarray:
+def reference_quarter_shift(maps: np.ndarray) -> np.ndarray:
     """Apply the reference quarter-cell shift literally, one joint at a time."""
     joints = np.empty((*maps.shape[:2], 3))
     for n, k in np.ndindex(*maps.shape[:2]):
@@ -79,7 +79,7 @@ def one_by_one_quarter(maps: np.ndarray) -> np.ndarray:
 
 @given(arrays(np.float32, (2, 2, 5, 4), elements=st.integers(-3, 9).map(float)))
 def test_vectorised_decoding_matches_the_loop(maps):
-    np.testing.assert_allclose(quarter(maps), one_by_one_quarter(maps), atol=1e-6)
+    np.testing.assert_allclose(quarter(maps), reference_quarter_shift(maps), atol=1e-6)
 
 
 @settings(max_examples=30)
@@ -90,8 +90,8 @@ def test_dark_is_finite_for_any_map(maps):
 
 @pytest.mark.parametrize("decode", [quarter, newton])
 def test_joint_without_a_positive_value_is_marked_missing(decode):
-    found = decode(np.full((1, 1, 12, 10), -0.5, np.float32))
-    np.testing.assert_allclose(found[0, 0], [-4, -4, -0.5])
+    joints = decode(np.full((1, 1, 12, 10), -0.5, np.float32))
+    np.testing.assert_allclose(joints[0, 0], [-4, -4, -0.5])
 
 
 @pytest.mark.parametrize("cell", [(0, 0), (1, 5), (9, 11), (8, 10)])
@@ -128,6 +128,6 @@ class TestSimcc:
 def test_matches_golden_keypoints(frame):
     golden = np.load(GOLDEN)
     region = crop_regions(golden[f"{frame}_box"][None], 48 / 64, 1.25)
-    found = crop_to_frame(quarter(golden[f"{frame}_heatmap"][None]), region, 256, 192)[0]
-    np.testing.assert_allclose(found[:, :2], golden[f"{frame}_kpts"][:, :2], atol=1e-3)
-    np.testing.assert_allclose(found[:, 2], golden[f"{frame}_kpts"][:, 2], atol=1e-6)
+    joints = crop_to_frame(quarter(golden[f"{frame}_heatmap"][None]), region, 256, 192)[0]
+    np.testing.assert_allclose(joints[:, :2], golden[f"{frame}_kpts"][:, :2], atol=1e-3)
+    np.testing.assert_allclose(joints[:, 2], golden[f"{frame}_kpts"][:, 2], atol=1e-6)

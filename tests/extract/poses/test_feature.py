@@ -14,7 +14,7 @@ from features.store.digest import artifact_key
 from features.store.store import Store
 from tests.extract.boxes.boxes_conformance import ArrayVideo
 from tests.extract.poses.nets import heatmap_net, rtmo_net
-from tests.extract.poses.poses_conformance import around, place, spots
+from tests.extract.poses.poses_conformance import spot_box, spot_position, spots
 
 IMPORTED = {"backend": "import", "files": "boxes.npz"}
 
@@ -24,7 +24,7 @@ def context(tmp_path) -> Context:
     """A context with two networks and boxes for seven frames: two persons, then none, then one per frame."""
     heatmap_net(tmp_path / "net.onnx")
     rtmo_net(tmp_path / "rtmo.onnx", size=(96, 128))
-    boxes = [around(0)[:4], around(0)[:4], *(around(number)[:4] for number in range(2, 7))]
+    boxes = [spot_box(0)[:4], spot_box(0)[:4], *(spot_box(number)[:4] for number in range(2, 7))]
     np.savez(
         tmp_path / "boxes.npz", Test001_boxes=np.float32(boxes), Test001_offsets=np.array([0, 2, 2, 3, 4, 5, 6, 7])
     )
@@ -55,11 +55,11 @@ def extract(tmp_path, context):
         artifact.close()
 
 
-SHOWN = {"backend": "onnx", "weights": "net.onnx", "origins": "imported", "mean": (0, 0, 0), "std": (1, 1, 1)}
+TOP_DOWN = {"backend": "onnx", "weights": "net.onnx", "origins": "imported", "mean": (0, 0, 0), "std": (1, 1, 1)}
 
 
 def test_table_has_a_row_per_person_and_offsets_per_frame(extract):
-    artifact = extract(SHOWN, ArrayVideo(spots()))
+    artifact = extract(TOP_DOWN, ArrayVideo(spots()))
     table = artifact.table("poses")
     assert (table.columns, table.frames) == (COLUMNS, 7)
     assert [len(table.frame(number)) for number in range(7)] == [2, 0, 1, 1, 1, 1, 1]
@@ -67,19 +67,19 @@ def test_table_has_a_row_per_person_and_offsets_per_frame(extract):
 
 
 def test_read_people(extract):
-    people = read_people(extract(SHOWN, ArrayVideo(spots())))
+    people = read_people(extract(TOP_DOWN, ArrayVideo(spots())))
     assert people.frames.tolist() == [0, 0, 2, 3, 4, 5, 6] and (people.ids == -1).all()
     for frame, nose in zip(people.frames, people.keypoints[:, 0], strict=True):
-        np.testing.assert_allclose(nose[:2], place(frame), atol=1.5)
+        np.testing.assert_allclose(nose[:2], spot_position(frame), atol=1.5)
     np.testing.assert_allclose(people.scores, people.keypoints[:, :, 2].mean(axis=1), rtol=1e-5)
 
 
 def test_statistics_record_persons_and_mean_scores(extract):
-    artifact = extract(SHOWN, ArrayVideo(spots()))
-    notes = artifact.meta["statistics"]
-    assert (notes["persons"], notes["frames_with_persons"]) == (7, 6)
-    assert notes["mean_scores"]["box_score"] is None
-    assert notes["mean_scores"]["score"] == pytest.approx(artifact.table("poses").column("score").mean(), rel=1e-5)
+    artifact = extract(TOP_DOWN, ArrayVideo(spots()))
+    statistics = artifact.meta["statistics"]
+    assert (statistics["persons"], statistics["frames_with_persons"]) == (7, 6)
+    assert statistics["mean_scores"]["box_score"] is None
+    assert statistics["mean_scores"]["score"] == pytest.approx(artifact.table("poses").column("score").mean(), rel=1e-5)
 
 
 def test_video_without_persons_gives_an_empty_table(extract):
@@ -90,14 +90,14 @@ def test_video_without_persons_gives_an_empty_table(extract):
 
 
 def test_progress_reaches_the_frame_count(extract):
-    seen = []
-    extract(SHOWN, ArrayVideo(spots()), progress=seen.append)
-    assert seen == list(range(1, 8))
+    reported = []
+    extract(TOP_DOWN, ArrayVideo(spots()), progress=reported.append)
+    assert reported == list(range(1, 8))
 
 
 class TestRecipe:
     def test_inputs_depend_on_the_backend(self, context):
-        assert PosesRecipe.resolve(SHOWN, context).reads == ("boxes",)
+        assert PosesRecipe.resolve(TOP_DOWN, context).reads == ("boxes",)
         assert PosesRecipe.resolve({"backend": "rtmo", "weights": "rtmo.onnx"}, context).reads == ()
 
     def test_jpeg_frames_are_read_from_the_store(self, context):
@@ -107,10 +107,10 @@ class TestRecipe:
 
     def test_lossless_frames_give_the_same_poses_as_the_video(self, context):
         lossless = Context("plaza", context.weights, {**context.recipes, "frames": FramesRecipe(codec="lossless")})
-        assert PosesRecipe.resolve(SHOWN, lossless).digest == PosesRecipe.resolve(SHOWN, context).digest
+        assert PosesRecipe.resolve(TOP_DOWN, lossless).digest == PosesRecipe.resolve(TOP_DOWN, context).digest
 
     def test_bare_onnx_file_selects_the_top_down_backend(self, context):
-        named = Context("plaza", context.weights, {**context.recipes, "boxes": _detected(context)})
+        named = Context("plaza", context.weights, {**context.recipes, "boxes": _detector_boxes(context)})
         recipe = PosesRecipe.resolve("net.onnx", named)
         assert isinstance(recipe, PosesRecipe) and recipe.estimator.backend == "onnx"
 
@@ -127,11 +127,11 @@ class TestRecipe:
             PosesRecipe.resolve(choice, context)
 
     def test_estimated_bytes_grow_with_the_frames(self, context):
-        recipe = PosesRecipe.resolve(SHOWN, context)
+        recipe = PosesRecipe.resolve(TOP_DOWN, context)
         assert recipe.estimated_bytes(200, 240, 320) == 2 * recipe.estimated_bytes(100, 240, 320) > 0
 
 
-def _detected(context: Context):
+def _detector_boxes(context: Context):
     rtmo_net(context.weights[0] / "yolo.onnx")
     before = Context("plaza", context.weights, {"frames": FramesRecipe()})
     return BoxesRecipe.resolve({"preset": "lbrspr", "detector": "yolo.onnx", "motion": "off"}, before)

@@ -18,15 +18,15 @@ from features.extract.poses.table import COLUMNS
 from features.extract.poses.transformers import TransformersPoseRecipe, TransformersTopDown
 from features.recipe import Context
 from tests.extract.boxes.boxes_conformance import ArrayVideo
-from tests.extract.poses.poses_conformance import Boxes, PosesConformance, around, spots
-from tests.extract.poses.samples import DETECTED, FRAMES, MOVED
+from tests.extract.poses.poses_conformance import Boxes, PosesConformance, spot_box, spots
+from tests.extract.poses.samples import DETECTOR_BOXES, FRAMES, MOTION_BOXES
 from tests.support.hub_folders import saved
 
 # Joint names as pretrained models spell them.
-PUBLISHED = [name.replace("left", "L").replace("right", "R").title() for name in COCO17]
+PRETRAINED_JOINT_NAMES = [name.replace("left", "L").replace("right", "R").title() for name in COCO17]
 
 
-def recipe(folder: Path, boxes: BoxesRecipe | None = DETECTED, **parameters: Any) -> TransformersPoseRecipe:
+def recipe(folder: Path, boxes: BoxesRecipe | None = DETECTOR_BOXES, **parameters: Any) -> TransformersPoseRecipe:
     context = Context("plaza", (folder,), {"frames": FRAMES} | ({"boxes": boxes} if boxes else {}))
     return TransformersPoseRecipe.configured({"model": "tiny/vitpose", **parameters}, context)
 
@@ -47,29 +47,29 @@ class TestTransformers(PosesConformance):
         return self.load(machine)
 
     def video(self, pixels: np.ndarray) -> ArrayVideo:
-        boxes = [[around(number)] if frame.any() else [] for number, frame in enumerate(pixels)]
+        boxes = [[spot_box(number)] if frame.any() else [] for number, frame in enumerate(pixels)]
         return ArrayVideo(pixels, upstream={"boxes": Boxes(boxes)})
 
 
 @pytest.mark.parametrize("experts", [1, 3])
 def test_joints_match_transformers(tmp_path: Path, experts: int) -> None:
     """Includes ViTPose+, which has one expert per dataset."""
-    place = saved(tmp_path, "vitpose", **({"num_experts": experts, "part_features": 8} if experts > 1 else {}))
+    model_dir = saved(tmp_path, "vitpose", **({"num_experts": experts, "part_features": 8} if experts > 1 else {}))
     library = huggingface.import_transformers()
-    network = library.AutoModelForPoseEstimation.from_pretrained(place).eval()
-    reader = library.AutoImageProcessor.from_pretrained(place, backend="pil")
+    network = library.AutoModelForPoseEstimation.from_pretrained(model_dir).eval()
+    processor = library.AutoImageProcessor.from_pretrained(model_dir, backend="pil")
     frames = np.random.default_rng(0).integers(0, 255, (2, 120, 160, 3), np.uint8)
     boxes = [np.float32([[10, 20, 60, 110], [40, 5, 150, 100]]), np.float32([[0, 0, 30, 90]])]
     backend: TransformersTopDown = recipe(tmp_path).load(Machine(batch=1))
-    own = {"dataset_index": torch.tensor([0])} if experts > 1 else {}
-    for frame, rows, found in zip(frames, boxes, backend.persons(frames, boxes), strict=True):
-        for (x1, y1, x2, y2), joints in zip(rows.tolist(), found, strict=True):
+    extra_inputs = {"dataset_index": torch.tensor([0])} if experts > 1 else {}
+    for frame, rows, persons in zip(frames, boxes, backend.persons(frames, boxes), strict=True):
+        for (x1, y1, x2, y2), joints in zip(rows.tolist(), persons, strict=True):
             box = [[[x1, y1, x2 - x1, y2 - y1]]]
             with torch.inference_mode():
-                results = network(**reader(frame, boxes=box, return_tensors="pt"), **own)
-                ((one,),) = reader.post_process_pose_estimation(results, boxes=box)
-            np.testing.assert_allclose(joints[:, :2], one["keypoints"], atol=1e-2)
-            np.testing.assert_allclose(joints[:, 2], one["scores"], atol=1e-5)
+                results = network(**processor(frame, boxes=box, return_tensors="pt"), **extra_inputs)
+                ((expected,),) = processor.post_process_pose_estimation(results, boxes=box)
+            np.testing.assert_allclose(joints[:, :2], expected["keypoints"], atol=1e-2)
+            np.testing.assert_allclose(joints[:, 2], expected["scores"], atol=1e-5)
 
 
 def test_persons_are_selected_by_the_detectors_person_label(tmp_path: Path) -> None:
@@ -78,10 +78,10 @@ def test_persons_are_selected_by_the_detectors_person_label(tmp_path: Path) -> N
         saved(tmp_path, name)
     context = Context("plaza", (tmp_path,), {"frames": FRAMES})
     detected = BoxesRecipe.resolve({"backend": "transformers", "model": "tiny/detr"}, context)
-    person, other = around(0), [*around(0)[:5], 0, 0]
+    person, other = spot_box(0), [*spot_box(0)[:5], 0, 0]
     person[COLUMNS.index("box_score") + 1] = 1
     video = ArrayVideo(spots(1), upstream={"boxes": Boxes([[person, other]])})
-    for boxes, label in ((detected, 1), (DETECTED, 0)):
+    for boxes, label in ((detected, 1), (DETECTOR_BOXES, 0)):
         ((rows, _),) = recipe(tmp_path, boxes).load(Machine()).poses(video)
         assert len(rows) == 1, label
     saved(tmp_path, "detr", id2label={0: "cat", 1: "dog"})
@@ -91,9 +91,9 @@ def test_persons_are_selected_by_the_detectors_person_label(tmp_path: Path) -> N
 
 
 def test_joint_names_are_validated_in_pretrained_spelling(tmp_path: Path) -> None:
-    saved(tmp_path, "vitpose", id2label=dict(enumerate(PUBLISHED)))
-    assert "L_Eye" in PUBLISHED and recipe(tmp_path).load(Machine())
-    saved(tmp_path, "vitpose", id2label=dict(enumerate(PUBLISHED[::-1])))
+    saved(tmp_path, "vitpose", id2label=dict(enumerate(PRETRAINED_JOINT_NAMES)))
+    assert "L_Eye" in PRETRAINED_JOINT_NAMES and recipe(tmp_path).load(Machine())
+    saved(tmp_path, "vitpose", id2label=dict(enumerate(PRETRAINED_JOINT_NAMES[::-1])))
     with pytest.raises(WeightsError, match=r"tiny/vitpose has 17 joints: right_ankle, .*; use a network for"):
         recipe(tmp_path).load(Machine())
     saved(tmp_path, "vitpose", id2label={number: f"LABEL_{number}" for number in range(16)})
@@ -103,12 +103,16 @@ def test_joint_names_are_validated_in_pretrained_spelling(tmp_path: Path) -> Non
 
 def test_invalid_config_entry_is_rejected(folder: Path) -> None:
     saved(folder, "detr")
-    for boxes, given, message in (
+    for boxes, parameters, message in (
         (None, {}, "poses needs boxes; add it under 'features'"),
-        (MOVED, {}, "poses backend 'transformers': origins: no boxes come from detector; available: motion"),
-        (DETECTED, {"model": "tiny/detr"}, "tiny/detr is a DetrForObjectDetection, which is for another task; choose"),
-        (DETECTED, {"min_scor": 1}, "no parameter 'min_scor'"),
+        (MOTION_BOXES, {}, "poses backend 'transformers': origins: no boxes come from detector; available: motion"),
+        (
+            DETECTOR_BOXES,
+            {"model": "tiny/detr"},
+            "tiny/detr is a DetrForObjectDetection, which is for another task; choose",
+        ),
+        (DETECTOR_BOXES, {"min_scor": 1}, "no parameter 'min_scor'"),
     ):
         with pytest.raises(ConfigError, match=message):
-            recipe(folder, boxes, **given)
-    assert recipe(folder, MOVED, origins="motion").reads == ("boxes",)
+            recipe(folder, boxes, **parameters)
+    assert recipe(folder, MOTION_BOXES, origins="motion").reads == ("boxes",)

@@ -11,8 +11,8 @@ from features.extract.poses.mmpose import MmposeRecipe
 from features.extract.poses.table import COLUMNS, JOINTS
 from features.recipe import Context
 from tests.extract.boxes.boxes_conformance import ArrayVideo
-from tests.extract.poses.poses_conformance import Boxes, PosesConformance, around, spots
-from tests.extract.poses.samples import DETECTED, FRAMES, MOVED
+from tests.extract.poses.poses_conformance import Boxes, PosesConformance, spot_box, spots
+from tests.extract.poses.samples import DETECTOR_BOXES, FRAMES, MOTION_BOXES
 
 RTMPOSE = "rtmpose-t_8xb256-420e_coco-256x192"
 # RTMO for small images with few persons.
@@ -24,37 +24,37 @@ test_dataloader = dict(dataset=dict(pipeline=pipeline))
 """
 
 
-def recipe(config=RTMPOSE, boxes=DETECTED, folder=None, **parameters) -> MmposeRecipe:
+def recipe(config=RTMPOSE, boxes=DETECTOR_BOXES, folder=None, **parameters) -> MmposeRecipe:
     recipes = {"frames": FRAMES} | ({"boxes": boxes} if boxes else {})
     context = Context("plaza", (folder,) if folder else (), recipes)
     return MmposeRecipe.configured({"config": config, "weights": "random", **parameters}, context)
 
 
 @cache
-def loaded(batch: int):
+def load_rtmpose(batch: int):
     return recipe().load(Machine(batch=batch))
 
 
 class TestTopDown(PosesConformance):
     def backend(self, machine):
-        return loaded(machine.batch)
+        return load_rtmpose(machine.batch)
 
     def video(self, pixels):
-        boxes = [[around(number)] if frame.any() else [] for number, frame in enumerate(pixels)]
+        boxes = [[spot_box(number)] if frame.any() else [] for number, frame in enumerate(pixels)]
         return ArrayVideo(pixels, upstream={"boxes": Boxes(boxes)})
 
 
 def test_joints_match_mmpose():
     """Compare with `inference_topdown` using the same weights, one person at a time."""
-    backend = loaded(2)
+    backend = load_rtmpose(2)
     from mmpose.apis import inference_topdown
 
     model = backend.network.model
     model.cfg, model.dataset_meta = backend.network.settings, backend.joints
     frames = np.random.default_rng(0).integers(0, 255, (2, 120, 160, 3), np.uint8)
     boxes = [np.float32([[10, 20, 60, 110], [40, 5, 150, 100]]), np.float32([[0, 0, 30, 90]])]
-    for frame, rows, found in zip(frames, boxes, backend.persons(frames, boxes), strict=True):
-        for box, joints in zip(rows, found, strict=True):
+    for frame, rows, persons in zip(frames, boxes, backend.persons(frames, boxes), strict=True):
+        for box, joints in zip(rows, persons, strict=True):
             (expected,) = inference_topdown(model, np.ascontiguousarray(frame[..., ::-1]), box[None])
             np.testing.assert_allclose(joints[:, :2], expected.pred_instances.keypoints[0], atol=1e-3)
             np.testing.assert_allclose(joints[:, 2], expected.pred_instances.keypoint_scores[0], rtol=1e-3)
@@ -75,15 +75,15 @@ def test_a_one_stage_network_needs_no_boxes(tmp_path):
 
 
 def test_top_down_network_reads_the_configured_boxes():
-    wished = recipe(boxes=MOVED, origins="motion")
-    assert (wished.reads, wished.origins, wished.boxes) == (("boxes",), ("motion",), MOVED)
+    resolved = recipe(boxes=MOTION_BOXES, origins="motion")
+    assert (resolved.reads, resolved.origins, resolved.boxes) == (("boxes",), ("motion",), MOTION_BOXES)
 
 
 @pytest.mark.parametrize(
     ("given", "message"),
     [
         ({"boxes": None}, "poses needs boxes; add it under 'features'"),
-        ({"boxes": MOVED}, "poses backend 'mmpose': origins: no boxes come from detector; available: motion"),
+        ({"boxes": MOTION_BOXES}, "poses backend 'mmpose': origins: no boxes come from detector; available: motion"),
         ({"config": "rtmpose-t"}, "mmpose has no config 'rtmpose-t'"),
         ({"config": "vid-pl_hrnet-w32"}, "mmpose has no config"),
         ({"config": "image-pose-lift_tcn_8xb64-200e_h36m"}, "defines a PoseLifter; use a TopdownPoseEstimator"),
@@ -105,6 +105,6 @@ def test_error_names_the_missing_package():
 
 
 def test_scores_are_in_the_right_columns():
-    ((rows, _),) = loaded(2).poses(TestTopDown().video(spots(1)))
-    np.testing.assert_allclose(rows[0, :5], around(0)[:5])
+    ((rows, _),) = load_rtmpose(2).poses(TestTopDown().video(spots(1)))
+    np.testing.assert_allclose(rows[0, :5], spot_box(0)[:5])
     assert rows[0, COLUMNS.index("score")] == pytest.approx(rows[0, JOINTS][2::3].mean(), rel=1e-5)

@@ -16,13 +16,20 @@ from features.extract.poses.top_down import select_person_boxes
 from features.recipe import Context
 from tests.extract.boxes.boxes_conformance import ArrayVideo
 from tests.extract.poses.nets import constant_net, heatmap_net, simcc_net
-from tests.extract.poses.poses_conformance import Boxes, PosesConformance, PosesThatPoint, around, place, spots
-from tests.extract.poses.samples import DETECTED, FRAMES, MOVED
+from tests.extract.poses.poses_conformance import (
+    Boxes,
+    PosesAccuracyConformance,
+    PosesConformance,
+    spot_box,
+    spot_position,
+    spots,
+)
+from tests.extract.poses.samples import DETECTOR_BOXES, FRAMES, MOTION_BOXES
 
 PLAIN = {"mean": (0, 0, 0), "std": (1, 1, 1)}
 
 
-def recipe(folder, boxes=DETECTED, **parameters):
+def recipe(folder, boxes=DETECTOR_BOXES, **parameters):
     context = Context("plaza", (folder,), {"frames": FRAMES, "boxes": boxes})
     return OnnxPoseRecipe.configured({"weights": "net.onnx", **PLAIN, **parameters}, context)
 
@@ -31,7 +38,7 @@ def estimator(folder, **parameters) -> OnnxTopDown:
     return recipe(folder, **parameters).load(Machine(batch=2))
 
 
-class ShownBoxes:
+class WithSpotBoxes:
     """Mixin that gives each frame with a spot one box around it."""
 
     parameters: Mapping[str, Any] = MappingProxyType({})
@@ -49,11 +56,11 @@ class ShownBoxes:
 
     def video(self, pixels):
         lit = [pixels[number].any() for number in range(len(pixels))]
-        boxes = [[around(number)] if lit[number] else [] for number in range(len(pixels))]
+        boxes = [[spot_box(number)] if lit[number] else [] for number in range(len(pixels))]
         return ArrayVideo(pixels, upstream={"boxes": Boxes(boxes)})
 
 
-class TestHeatmaps(ShownBoxes, PosesThatPoint):
+class TestHeatmaps(WithSpotBoxes, PosesAccuracyConformance):
     def net(self, path):
         heatmap_net(path)
 
@@ -62,27 +69,27 @@ class TestHeatmaps(ShownBoxes, PosesThatPoint):
         scores = rows[0, JOINTS][2::3]
         np.testing.assert_allclose(scores, scores[0] * (1 - np.arange(17) / 100), rtol=1e-5)
         assert rows[0, COLUMNS.index("score")] == pytest.approx(scores.mean())
-        np.testing.assert_allclose(rows[0, :5], around(0)[:5])
+        np.testing.assert_allclose(rows[0, :5], spot_box(0)[:5])
 
 
-class TestDark(ShownBoxes, PosesThatPoint):
+class TestDark(WithSpotBoxes, PosesAccuracyConformance):
     parameters = MappingProxyType({"heatmap": "dark"})
 
     def net(self, path):
         heatmap_net(path)
 
 
-class TestOnePersonAtATime(ShownBoxes, PosesThatPoint):
+class TestOnePersonAtATime(WithSpotBoxes, PosesAccuracyConformance):
     def net(self, path):
         heatmap_net(path, batch=1)
 
 
-class TestThreePersonsAtATime(ShownBoxes, PosesThatPoint):
+class TestThreePersonsAtATime(WithSpotBoxes, PosesAccuracyConformance):
     def net(self, path):
         heatmap_net(path, batch=3)
 
 
-class TestSimcc(ShownBoxes, PosesThatPoint):
+class TestSimcc(WithSpotBoxes, PosesAccuracyConformance):
     error = 1.0
 
     def net(self, path):
@@ -94,18 +101,22 @@ def test_batches_span_frames(tmp_path):
     heatmap_net(tmp_path / "net.onnx")
     pixels = spots(3)
     pixels[0] |= spots(6)[5]
-    boxes = [np.float32([around(0)[:5], around(5)[:5]]), np.empty((0, 5), np.float32), np.float32([around(2)[:5]])]
-    found = estimator(tmp_path).persons(pixels, boxes)
-    assert [len(persons) for persons in found] == [2, 0, 1]
-    for person, number in ((found[0][0], 0), (found[0][1], 5), (found[2][0], 2)):
-        np.testing.assert_allclose(person[0, :2], place(number), atol=1.5)
+    boxes = [
+        np.float32([spot_box(0)[:5], spot_box(5)[:5]]),
+        np.empty((0, 5), np.float32),
+        np.float32([spot_box(2)[:5]]),
+    ]
+    per_frame = estimator(tmp_path).persons(pixels, boxes)
+    assert [len(persons) for persons in per_frame] == [2, 0, 1]
+    for person, number in ((per_frame[0][0], 0), (per_frame[0][1], 5), (per_frame[2][0], 2)):
+        np.testing.assert_allclose(person[0, :2], spot_position(number), atol=1.5)
 
 
 def test_undetected_joint_is_zeroed(tmp_path):
     maps = np.zeros((1, 17, 16, 12), np.float32)
     maps[:, 3, 5, 6] = 0.5
     constant_net(tmp_path / "net.onnx", {"maps": maps})
-    video = ArrayVideo(spots(1), upstream={"boxes": Boxes([[around(0)]])})
+    video = ArrayVideo(spots(1), upstream={"boxes": Boxes([[spot_box(0)]])})
     ((rows, _),) = recipe(tmp_path).load(Machine()).poses(video)
     joints = rows[0, JOINTS].reshape(17, 3)
     assert joints[3, 2] == 0.5 and (joints[3, :2] > 0).all()
@@ -117,9 +128,9 @@ def test_input_is_reordered_and_normalised(tmp_path):
     simcc_net(tmp_path / "net.onnx")
     crop = np.zeros((1, 64, 48, 3), np.uint8)
     crop[:] = (30, 60, 90)
-    given = estimator(tmp_path, colour="bgr", mean=(90, 50, 30), std=(1, 5, 1)).network._preprocess(crop)
-    assert given.dtype == np.float32
-    assert given[0, :, 0, 0].tolist() == [0, 2, 0]
+    inputs = estimator(tmp_path, colour="bgr", mean=(90, 50, 30), std=(1, 5, 1)).network._preprocess(crop)
+    assert inputs.dtype == np.float32
+    assert inputs[0, :, 0, 0].tolist() == [0, 2, 0]
 
 
 class TestBoxSelection:
@@ -150,8 +161,8 @@ class TestBoxSelection:
 
     def test_motion_boxes_have_no_score(self, tmp_path):
         heatmap_net(tmp_path / "net.onnx")
-        video = ArrayVideo(spots(1), upstream={"boxes": Boxes([[[*around(0)[:4], np.nan, -1, 1]]])})
-        backend = recipe(tmp_path, MOVED, origins="motion").load(Machine())
+        video = ArrayVideo(spots(1), upstream={"boxes": Boxes([[[*spot_box(0)[:4], np.nan, -1, 1]]])})
+        backend = recipe(tmp_path, MOTION_BOXES, origins="motion").load(Machine())
         ((rows, _),) = backend.poses(video)
         assert np.isnan(rows[0, COLUMNS.index("box_score")]) and rows[0, COLUMNS.index("score")] > 0
 
@@ -176,11 +187,13 @@ class TestRecipe:
         }
 
     def test_digest_depends_on_the_boxes_recipe(self):
-        other = DETECTED.model_copy(update={"keep": DetectionFilter(score=0.5, min_area=0)})
+        other = DETECTOR_BOXES.model_copy(update={"keep": DetectionFilter(score=0.5, min_area=0)})
         assert recipe(self.folder).digest != recipe(self.folder, other).digest
 
     def test_the_order_of_origins_does_not_matter(self):
-        both = BoxesRecipe(frames=FRAMES, detector=DETECTED.detector, motion=MOVED.motion, keep=DETECTED.keep)
+        both = BoxesRecipe(
+            frames=FRAMES, detector=DETECTOR_BOXES.detector, motion=MOTION_BOXES.motion, keep=DETECTOR_BOXES.keep
+        )
         digests = {
             recipe(self.folder, both, origins=order).digest
             for order in (["motion", "detector"], ["detector", "motion"])
@@ -208,7 +221,7 @@ class TestRecipe:
 
     def test_requires_weights(self):
         with pytest.raises(ConfigError, match="'onnx' needs weights: the name of an ONNX file"):
-            OnnxPoseRecipe.configured({}, Context("plaza", (self.folder,), {"frames": FRAMES, "boxes": DETECTED}))
+            OnnxPoseRecipe.configured({}, Context("plaza", (self.folder,), {"frames": FRAMES, "boxes": DETECTOR_BOXES}))
 
 
 class TestIncompatibleNetworks:
@@ -260,7 +273,7 @@ class TestIncompatibleNetworks:
 
 
 @pytest.mark.shared
-class TestRealNetwork(ShownBoxes, PosesConformance):
+class TestRealNetwork(WithSpotBoxes, PosesConformance):
     """A small pretrained network, which does not respond to spots."""
 
     @pytest.fixture(autouse=True)
@@ -269,7 +282,7 @@ class TestRealNetwork(ShownBoxes, PosesConformance):
         (tmp_path / "net.onnx").symlink_to(shared / "weights/onnx/ultralight_simplepose_256x192.onnx")
 
     def backend(self, machine):
-        context = Context("plaza", (self.folder,), {"frames": FRAMES, "boxes": DETECTED})
+        context = Context("plaza", (self.folder,), {"frames": FRAMES, "boxes": DETECTOR_BOXES})
         return OnnxPoseRecipe.configured({"weights": "net.onnx"}, context).load(machine)
 
     @pytest.mark.parametrize("frame", [100, 300, 1100])

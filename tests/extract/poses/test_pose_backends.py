@@ -5,7 +5,7 @@ import pytest
 from features.extract.feature import Machine
 from features.extract.poses.backend import PoseBackend
 from tests.extract.poses.poses_conformance import PosesConformance
-from tests.extract.registered import backends, by_default
+from tests.extract.registered import backends, load_backend
 
 NAMES = backends("poses", "onnx", "rtmo", "mmpose", "transformers", "alphapose", "import")
 
@@ -20,4 +20,4 @@ class TestEveryBackend(PosesConformance):
         self.name = name
 
     def backend(self, machine: Machine) -> PoseBackend:
-        return by_default("poses", self.name, machine)
+        return load_backend("poses", self.name, machine)

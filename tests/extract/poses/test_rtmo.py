@@ -11,7 +11,7 @@ from features.extract.poses.table import COLUMNS, JOINTS
 from features.recipe import Context
 from tests.extract.boxes.boxes_conformance import ArrayVideo
 from tests.extract.poses.nets import constant_net, rtmo_net
-from tests.extract.poses.poses_conformance import PosesThatPoint, place, spots
+from tests.extract.poses.poses_conformance import PosesAccuracyConformance, spot_position, spots
 
 
 def backend(folder, machine=None, **parameters) -> Rtmo:
@@ -23,7 +23,7 @@ def poses(folder, pixels, **parameters) -> list[np.ndarray]:
     return [rows for rows, _ in backend(folder, **parameters).poses(ArrayVideo(pixels))]
 
 
-class TestRtmo(PosesThatPoint):
+class TestRtmo(PosesAccuracyConformance):
     @pytest.fixture(autouse=True)
     def _net(self, tmp_path):
         self.folder = tmp_path
@@ -64,7 +64,7 @@ def test_overlapping_persons_are_suppressed(tmp_path):
     offsets = [(1, 1, 0.8), (0, 0, 1.0), (50, 0, 0.9), (51, 2, 0.75), (0, 0, 0.5)]
     rtmo_net(tmp_path / "net.onnx", size=(96, 128), offsets=offsets)
     (rows,) = poses(tmp_path, spots(1))
-    x, y = place(0)
+    x, y = spot_position(0)
     np.testing.assert_allclose(
         rows[:, :5], [[x - 10, y - 20, x + 10, y + 20, 1], [x + 40, y - 20, x + 60, y + 20, 0.9]], rtol=1e-5
     )
@@ -89,8 +89,8 @@ def test_input_is_bgr(tmp_path):
     rtmo_net(tmp_path / "net.onnx")
     frame = np.zeros((1, 64, 64, 3), np.uint8)
     frame[..., 0] = 200
-    given = backend(tmp_path).network._preprocess(frame)
-    assert given[0, :, 5, 5].tolist() == [0, 0, 200]
+    inputs = backend(tmp_path).network._preprocess(frame)
+    assert inputs[0, :, 5, 5].tolist() == [0, 0, 200]
 
 
 @pytest.mark.parametrize(

@@ -40,12 +40,12 @@ def test_accuracy_on_synthetic_pedestrians(shared, tmp_path, name, heatmap, leas
     weights = find_weights(name, [shared / "weights"])
     network = OnnxPoseRecipe(weights=weights, boxes=BOXES, heatmap=heatmap).load(Machine())
     plaza = Plaza(None, tmp_path, size=(640, 480))
-    seen = [row for clip in ("train/1", "train/2") for row in walkers(plaza.truth(clip), range(5, 110, 20))]
-    images, boxes, truths = zip(*seen, strict=True)
-    found = np.concatenate(network.persons(images, boxes))
+    samples = [row for clip in ("train/1", "train/2") for row in walkers(plaza.truth(clip), range(5, 110, 20))]
+    images, boxes, truths = zip(*samples, strict=True)
+    predicted = np.concatenate(network.persons(images, boxes))
     truth, sides = np.concatenate(truths), np.concatenate([rows[:, 2:] - rows[:, :2] for rows in boxes])
     visible = truth[..., 2] == VISIBLE
     sizes = sides.max(axis=1)
-    figures = [np.nanmean(oks(found, truth, visible, sides.prod(axis=1)))]
-    figures += [pck(found, truth, visible, sizes, part) for part in (0.2, 0.1)]
-    assert all(figure > limit for figure, limit in zip(figures, least, strict=True)), figures
+    metrics = [np.nanmean(oks(predicted, truth, visible, sides.prod(axis=1)))]
+    metrics += [pck(predicted, truth, visible, sizes, threshold) for threshold in (0.2, 0.1)]
+    assert all(metric > limit for metric, limit in zip(metrics, least, strict=True)), metrics

@@ -14,11 +14,11 @@ from features.extract.pretrained.weights import find_weights
 
 
 def test_every_entry_has_a_source() -> None:
-    for name, known in load_catalog().items():
-        assert known.url.startswith("https://") or re.fullmatch(r"[\w-]+==[\d.]+", known.package), name
+    for name, entry in load_catalog().items():
+        assert entry.url.startswith("https://") or re.fullmatch(r"[\w-]+==[\d.]+", entry.package), name
         assert "/" not in name
-        assert re.fullmatch("|[0-9a-f]{8}|[0-9a-f]{64}", known.sha256), name
-        assert re.fullmatch("|[0-9a-f]{40}", known.git_blob), name
+        assert re.fullmatch("|[0-9a-f]{8}|[0-9a-f]{64}", entry.sha256), name
+        assert re.fullmatch("|[0-9a-f]{40}", entry.git_blob), name
 
 
 def test_hash_in_a_file_name_matches_the_digest() -> None:
@@ -48,8 +48,8 @@ def test_missing_file_error_includes_the_download_command() -> None:
 
 
 def test_description_includes_archive_member_and_note() -> None:
-    said = str(load_catalog()["raft-sintel.pth"])
-    assert re.search(r"from models/raft-sintel\.pth in https://.*/models\.zip; the archive is 79 MB", said)
+    description = str(load_catalog()["raft-sintel.pth"])
+    assert re.search(r"from models/raft-sintel\.pth in https://.*/models\.zip; the archive is 79 MB", description)
 
 
 def test_manual_lists_only_catalog_files_and_all_measured_ones(project: Path) -> None:

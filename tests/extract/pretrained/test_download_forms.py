@@ -165,11 +165,11 @@ def test_a_git_blob_id_is_checked(web: Web, tmp_path: Path) -> None:
 
 def test_mismatch_with_an_unconfirmed_digest_is_kept_as_unverified(web: Web, tmp_path: Path) -> None:
     web.put(web.entry(YOLOV3, sha256="139f5633").url, CONTENT)
-    held = tmp_path / f"{YOLOV3}.unverified"
-    with pytest.raises(WeightsError, match=f"remove the suffix .unverified from {re.escape(str(held))}$"):
+    unverified = tmp_path / f"{YOLOV3}.unverified"
+    with pytest.raises(WeightsError, match=f"remove the suffix .unverified from {re.escape(str(unverified))}$"):
         downloads.download_catalog_file(YOLOV3, tmp_path)
     assert not (tmp_path / YOLOV3).exists()
-    path = held.rename(tmp_path / YOLOV3)
+    path = unverified.rename(tmp_path / YOLOV3)
     web.files.clear()
     assert (
         downloads.download_catalog_file(YOLOV3, tmp_path) == path and downloads.verify_weights(path).status == "unknown"

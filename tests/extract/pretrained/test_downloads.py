@@ -96,23 +96,23 @@ def server(monkeypatch: pytest.MonkeyPatch) -> Iterator[type[Server]]:
     httpd.server_close()
 
 
-def left(folder: Path) -> list[str]:
+def list_files(folder: Path) -> list[str]:
     """Return the file names in a folder, excluding lock files."""
     return sorted(path.name for path in folder.iterdir() if path.suffix != ".lock")
 
 
 @pytest.mark.parametrize("name", ["whole.pt", "breaks.pt", "ignores-ranges.pt", "busy.pt", "archive.pt"])
 def test_download_is_complete(server: type[Server], tmp_path: Path, name: str) -> None:
-    seen: list[tuple[int, int]] = []
-    path = download_catalog_file(name, tmp_path / "weights", lambda done, whole: seen.append((done, whole)))
-    assert path.read_bytes() == CONTENT and left(path.parent) == [CHECKSUM_FILE, name]
-    assert seen[-1][0] == seen[-1][1] and weights_problem(path) == ""
+    progress: list[tuple[int, int]] = []
+    path = download_catalog_file(name, tmp_path / "weights", lambda done, total: progress.append((done, total)))
+    assert path.read_bytes() == CONTENT and list_files(path.parent) == [CHECKSUM_FILE, name]
+    assert progress[-1][0] == progress[-1][1] and weights_problem(path) == ""
 
 
 def test_interrupted_download_resumes(server: type[Server], tmp_path: Path) -> None:
     download_catalog_file("breaks.pt", tmp_path)
     third = len(CONTENT) // 3
-    starts = [int(asked[6:-1]) for asked in server.asked[1:]]
+    starts = [int(header[6:-1]) for header in server.asked[1:]]
     assert [start // third + (start % third > 0) for start in starts] == [1, 2]
 
 
@@ -134,12 +134,10 @@ def test_concurrent_callers_share_one_download(server: type[Server], tmp_path: P
         ("hole.pt", r"unknown weights 'hole\.pt' \(did you mean 'whole\.pt'\?\)"),
     ],
 )
-def test_bad_response_gives_a_one_line_error(
-    server: type[Server], tmp_path: Path, name: str, message: str
-) -> None:
+def test_bad_response_gives_a_one_line_error(server: type[Server], tmp_path: Path, name: str, message: str) -> None:
     with pytest.raises(WeightsError, match=message) as caught:
         download_catalog_file(name, tmp_path)
-    assert "\n" not in str(caught.value) and left(tmp_path) == []
+    assert "\n" not in str(caught.value) and list_files(tmp_path) == []
 
 
 def test_file_without_a_known_digest_is_pinned_on_first_download(server: type[Server], tmp_path: Path) -> None:
@@ -149,9 +147,7 @@ def test_file_without_a_known_digest_is_pinned_on_first_download(server: type[Se
     assert download_catalog_file("unpublished.pt", tmp_path).read_bytes() == CONTENT
 
 
-def test_gives_up_after_max_attempts(
-    server: type[Server], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_gives_up_after_max_attempts(server: type[Server], tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(downloads, "MAX_ATTEMPTS", 2)
     with pytest.raises(WeightsError, match=r"failed 2 times \(429 .*\); run the command again"):
         download_catalog_file("busy.pt", tmp_path)
@@ -168,8 +164,8 @@ def test_file_in_a_python_package_is_downloaded_with_pip(tmp_path: Path, monkeyp
         wheel.writestr("nets-1.0.dist-info/RECORD", "")
     monkeypatch.setenv("PIP_NO_INDEX", "1")
     monkeypatch.setenv("PIP_FIND_LINKS", str(index))
-    known = {name: CatalogEntry(package=name, member="nets/net.pt") for name in ("nets==1.0", "nets==2.0")}
-    monkeypatch.setattr(downloads, "load_catalog", lambda: known)
+    catalog = {name: CatalogEntry(package=name, member="nets/net.pt") for name in ("nets==1.0", "nets==2.0")}
+    monkeypatch.setattr(downloads, "load_catalog", lambda: catalog)
     assert download_catalog_file("nets==1.0", tmp_path / "weights").read_bytes() == CONTENT
     with pytest.raises(WeightsError, match=r"pip cannot download nets==2\.0: .*No matching distribution"):
         download_catalog_file("nets==2.0", tmp_path / "weights")

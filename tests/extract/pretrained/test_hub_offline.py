@@ -61,9 +61,9 @@ def test_a_cached_model_is_found_and_copied_offline(
 def test_cached_timm_model_is_found(hub: type[ModelHub], tmp_path: Path) -> None:
     hub.add("timm/net", tmp_path / "empty", config__json=b'{"architecture": "resnet18"}', model__safetensors=b"weights")
     fill_cache("timm/net")
-    place, stated = timm_models.find_timm_model("timm/net", True, [tmp_path / "empty"])
-    assert stated["architecture"] == "resnet18"
-    assert find_weights(f"{place}/model.safetensors", [tmp_path]).sha256 == hashlib.sha256(b"weights").hexdigest()
+    location, config = timm_models.find_timm_model("timm/net", True, [tmp_path / "empty"])
+    assert config["architecture"] == "resnet18"
+    assert find_weights(f"{location}/model.safetensors", [tmp_path]).sha256 == hashlib.sha256(b"weights").hexdigest()
 
 
 @pytest.mark.parametrize("lacking", ["model.safetensors", "preprocessor_config.json"])

@@ -161,8 +161,8 @@ def test_one_table_and_one_command_cover_all_files() -> None:
 
 def test_offline_instructions_list_each_path_and_source(tmp_path: Path) -> None:
     text = offline_instructions(MISSING, [tmp_path])
-    places = [line.strip() for line in text.splitlines() if line.startswith("  /")]
-    assert places == [str(tmp_path / name) for name in ("yolox_s.onnx", "own.pth", "rgb_imagenet.pt", "a/b")]
+    paths = [line.strip() for line in text.splitlines() if line.startswith("  /")]
+    assert paths == [str(tmp_path / name) for name in ("yolox_s.onnx", "own.pth", "rgb_imagenet.pt", "a/b")]
     entry = load_catalog()["yolox_s.onnx"]
     assert all(part in text for part in (entry.url, *entry.mirrors, "not listed by", "/a/b"))
 

@@ -52,11 +52,13 @@ def test_falls_back_to_the_installation_folder(tmp_path, monkeypatch):
     for folder in ("installed", "config"):
         (tmp_path / folder).mkdir()
         (tmp_path / folder / "net.pth").write_bytes(b"one")
-    own = find_weights("net.pth", [tmp_path / "config"])
-    assert weights_path(own) == tmp_path / "config" / "net.pth"
+    weights = find_weights("net.pth", [tmp_path / "config"])
+    assert weights_path(weights) == tmp_path / "config" / "net.pth"
     (tmp_path / "config" / "net.pth").unlink()
-    assert find_weights("net.pth", [tmp_path / "config"]).sha256 == own.sha256
-    assert weights_path(own) == tmp_path / "installed" / "net.pth", "a model that has learned finds its weights again"
+    assert find_weights("net.pth", [tmp_path / "config"]).sha256 == weights.sha256
+    assert weights_path(weights) == tmp_path / "installed" / "net.pth", (
+        "a model that has learned finds its weights again"
+    )
 
 
 def test_missing_file_error_lists_the_searched_folders(tmp_path):
@@ -71,7 +73,7 @@ def test_invalid_name_is_a_config_error(tmp_path, name):
         find_weights(name, [tmp_path])
 
 
-def saved(folder, content):
+def save_weights(folder, content):
     torch.save(content, folder / "net.pth")
     return find_weights("net.pth", [folder])
 
@@ -82,21 +84,23 @@ def saved(folder, content):
     ids=["plain", "of several GPUs", "wrapped"],
 )
 def test_state_dict_keys_are_unwrapped(tmp_path, content):
-    assert list(load_state_dict(saved(tmp_path, content))) == ["a.weight"]
+    assert list(load_state_dict(save_weights(tmp_path, content))) == ["a.weight"]
 
 
-class Harmful:
+class Malicious:
     def __reduce__(self):
         return os.mkdir, ("harm-was-done",)
 
 
 def test_code_in_a_weights_file_is_not_run(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    (tmp_path / "net.pth").write_bytes(pickle.dumps(Harmful()))
+    (tmp_path / "net.pth").write_bytes(pickle.dumps(Malicious()))
     with pytest.raises(WeightsError, match="is not a torch file that can be read safely, or is damaged; get it again"):
         load_state_dict(find_weights("net.pth", [tmp_path]))
-    with pytest.raises(WeightsError, match="holds more than tensors and settings, and was not loaded; export") as caught:
-        load_state_dict(saved(tmp_path, {"a": Harmful()}))
+    with pytest.raises(
+        WeightsError, match="holds more than tensors and settings, and was not loaded; export"
+    ) as caught:
+        load_state_dict(save_weights(tmp_path, {"a": Malicious()}))
     assert "weights_only" not in str(caught.value)
     assert not (tmp_path / "harm-was-done").exists()
 
@@ -110,7 +114,7 @@ def test_non_torch_file_is_rejected(tmp_path, content):
 
 def test_file_without_tensors_is_rejected(tmp_path):
     with pytest.raises(WeightsError, match="contains no named tensors"):
-        load_state_dict(saved(tmp_path, {"epoch": 3}))
+        load_state_dict(save_weights(tmp_path, {"epoch": 3}))
 
 
 @pytest.fixture
@@ -148,8 +152,8 @@ def test_networks_run_in_full_float32(asked):
 
 def test_half_precision_differs_only_slightly():
     layer = torch.nn.Linear(64, 8)
-    given = np.random.default_rng(0).normal(size=(5, 64))
-    full, half = (NumpyRunner(layer, "cpu", precision)(given) for precision in ("float32", "float16"))
+    inputs = np.random.default_rng(0).normal(size=(5, 64))
+    full, half = (NumpyRunner(layer, "cpu", precision)(inputs) for precision in ("float32", "float16"))
     assert full.dtype == half.dtype == np.float32
     assert 1e-5 < np.abs(half - full).max() < 1e-2
 
@@ -167,8 +171,8 @@ def test_half_precision_differs_only_slightly():
 )
 def test_file_that_would_crash_or_hang_torch_is_rejected(tmp_path, content, reason):
     torch.save({"a": torch.ones(2)}, tmp_path / "whole.pth")
-    with zipfile.ZipFile(tmp_path / "whole.pth") as whole, zipfile.ZipFile(tmp_path / "net.pth", "w") as made:
-        for name in whole.namelist():
-            made.writestr(name, content if name.endswith("data.pkl") else whole.read(name))
+    with zipfile.ZipFile(tmp_path / "whole.pth") as intact, zipfile.ZipFile(tmp_path / "net.pth", "w") as crafted:
+        for name in intact.namelist():
+            crafted.writestr(name, content if name.endswith("data.pkl") else intact.read(name))
     with pytest.raises(WeightsError, match=reason):
         load_state_dict(find_weights("net.pth", [tmp_path]))

@@ -1,4 +1,4 @@
-"""An accelerated network gives the numbers of the plain one up to rounding."""
+"""An optimised network matches the original up to rounding."""
 
 from collections.abc import Callable
 
@@ -16,7 +16,7 @@ from tests.extract.clips.networks.closed_form import clip, difference
 
 
 def with_norms(network: nn.Module) -> nn.Module:
-    """The network, its BatchNorms as if it were trained."""
+    """Randomise the network's BatchNorm statistics, as if it had been trained."""
     for module in network.modules():
         if isinstance(module, nn.BatchNorm2d | nn.BatchNorm3d):
             for values, low in ((module.running_mean, -0.1), (module.running_var, 0.5), (module.weight, 0.5)):
@@ -38,14 +38,14 @@ def norms(network: nn.Module) -> int:
     ],
     ids=["inception", "resnet50", "r2plus1d", "s3d"],
 )
-def test_networks_over_clips(make: Callable[[], nn.Module]) -> None:
+def test_video_networks(make: Callable[[], nn.Module]) -> None:
     plain = with_norms(init_random(make, 0))
     fast = optimize_for_inference(plain)
-    shown = torch.cat([clip(3, 17, 48, 50).roll(step, 3) for step in range(3)])
+    inputs = torch.cat([clip(3, 17, 48, 50).roll(step, 3) for step in range(3)])
     assert norms(plain) > 0
     assert norms(fast) == 0
     with torch.inference_mode():
-        assert difference(fast(shown), plain(shown)) < 1e-4
+        assert difference(fast(inputs), plain(inputs)) < 1e-4
 
 
 @pytest.mark.parametrize("size", ["small", "large"])
@@ -79,7 +79,7 @@ def test_raft(size: str) -> None:
     ],
     ids=str,
 )
-def test_layers_over_clips(layer: nn.Module, size: tuple[int, int, int]) -> None:
+def test_layers_3d(layer: nn.Module, size: tuple[int, int, int]) -> None:
     check(layer, torch.randn(2, getattr(layer, "in_channels", 5), *size))
 
 
@@ -93,7 +93,7 @@ def test_layers_over_clips(layer: nn.Module, size: tuple[int, int, int]) -> None
     ],
     ids=str,
 )
-def test_layers_over_pictures(layer: nn.Module, size: tuple[int, int]) -> None:
+def test_layers_2d(layer: nn.Module, size: tuple[int, int]) -> None:
     check(layer, torch.randn(2, getattr(layer, "in_channels", 5), *size))
 
 
@@ -103,22 +103,22 @@ def check(layer: nn.Module, maps: torch.Tensor) -> None:
         assert difference(fast(maps), layer(maps)) < 1e-4
 
 
-def test_a_norm_that_follows_no_convolution_stays() -> None:
+def test_batch_norm_without_a_preceding_convolution_is_kept() -> None:
     network = nn.Sequential(nn.BatchNorm3d(3), nn.Conv3d(3, 3, 1), nn.ReLU(), nn.BatchNorm3d(3))
     assert norms(optimize_for_inference(network)) == 2
 
 
-def test_threads_divide_the_clips_and_change_no_number() -> None:
+def test_thread_count_does_not_affect_results() -> None:
     network = optimize_for_inference(init_random(lambda: InceptionI3d(3, "slash").layers(), 0))
-    shown = torch.cat([clip(3, 16, 64, 64).roll(step, 3) for step in range(5)])
+    inputs = torch.cat([clip(3, 16, 64, 64).roll(step, 3) for step in range(5)])
     before = torch.get_num_threads()
     try:
-        answers = []
+        outputs = []
         for threads in (1, 3):
             torch.set_num_threads(threads)
-            answers.append(network(shown))
-        alone = torch.cat([network(some) for some in shown.split(1)])
+            outputs.append(network(inputs))
+        unbatched = torch.cat([network(single) for single in inputs.split(1)])
     finally:
         torch.set_num_threads(before)
-    assert difference(answers[0], answers[1]) < 1e-5
-    assert difference(answers[0], alone) < 1e-5
+    assert difference(outputs[0], outputs[1]) < 1e-5
+    assert difference(outputs[0], unbatched) < 1e-5

@@ -12,38 +12,38 @@ from features.extract.runtime import devices, gpus
 from features.extract.runtime.devices import configure_machine
 from features.extract.runtime.gpus import GpuMonitor, acquire_gpu
 
-TAKE = "import sys; from pathlib import Path; from features.extract.runtime.gpus import acquire_gpu; "
+IMPORTS = "import sys; from pathlib import Path; from features.extract.runtime.gpus import acquire_gpu; "
 
 
 @pytest.fixture
 def files(tmp_path: Path) -> list[Path]:
-    """Two files in place of the device files of two GPUs."""
+    """Mock device files for two GPUs."""
     for number in range(2):
         (tmp_path / f"nvidia{number}").touch()
     return sorted(tmp_path.iterdir())
 
 
-def taken_by_another(files: list[Path]) -> int:
-    code = TAKE + "print(acquire_gpu(2, [Path(name) for name in sys.argv[1:]]))"
+def acquire_in_subprocess(files: list[Path]) -> int:
+    code = IMPORTS + "print(acquire_gpu(2, [Path(name) for name in sys.argv[1:]]))"
     return int(subprocess.run([sys.executable, "-c", code, *files], capture_output=True, text=True, check=True).stdout)
 
 
-def test_each_job_takes_a_gpu_of_its_own(files: list[Path]) -> None:
+def test_each_job_acquires_its_own_gpu(files: list[Path]) -> None:
     assert acquire_gpu(2, files) == 0
-    assert taken_by_another(files) == 1
+    assert acquire_in_subprocess(files) == 1
 
 
-def test_a_gpu_is_free_again_when_its_job_has_ended(files: list[Path]) -> None:
-    assert taken_by_another(files) == 0
-    assert taken_by_another(files) == 0
+def test_gpu_is_released_when_its_job_exits(files: list[Path]) -> None:
+    assert acquire_in_subprocess(files) == 0
+    assert acquire_in_subprocess(files) == 0
 
 
-def test_where_all_are_taken_they_are_shared(files: list[Path]) -> None:
+def test_gpus_are_shared_when_all_are_busy(files: list[Path]) -> None:
     assert {acquire_gpu(2, files), acquire_gpu(2, files)} == {0, 1}
     assert acquire_gpu(2, files) in {0, 1}
 
 
-def test_where_no_file_can_be_locked_they_are_shared(files: list[Path], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_gpus_are_shared_when_locking_fails(files: list[Path], monkeypatch: pytest.MonkeyPatch) -> None:
     def refuse(*_: object) -> None:
         raise OSError(errno.ENOLCK, "no locks")
 
@@ -78,32 +78,32 @@ def test_gpus_are_counted_without_torch(
 def test_a_job_without_a_network_does_not_load_torch() -> None:
     code = "import sys; from features.extract.runtime.devices import configure_machine; configure_machine('cpu', 1)\n"
     code += "print('torch' in sys.modules)"
-    answer = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
-    assert answer.stdout.strip() == "False"
+    result = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
+    assert result.stdout.strip() == "False"
 
 
-def test_the_cpu_is_always_there() -> None:
+def test_cpu_is_always_available() -> None:
     assert configure_machine("cpu", 1).device == "cpu"
 
 
-def test_a_gpu_is_required_if_the_user_named_it(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_gpu_is_required_only_if_requested(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(devices, "gpu_count", lambda: 1)
     monkeypatch.setattr(devices, "device_problem", lambda device: "")
-    found = [configure_machine(device, 1) for device in ("auto", "cuda", "cuda:0")]
-    assert [(machine.device, machine.required) for machine in found] == [
+    machines = [configure_machine(device, 1) for device in ("auto", "cuda", "cuda:0")]
+    assert [(machine.device, machine.required) for machine in machines] == [
         ("cuda:0", False),
         ("cuda:0", True),
         ("cuda:0", True),
     ]
 
 
-def test_a_gpu_that_is_not_there_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_gpu_is_rejected(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(devices, "DRIVER_FILES", ())
     with pytest.raises(ConfigError, match="device 'cuda' does not exist: torch finds 0 GPUs; set device: cpu"):
         configure_machine("cuda", 1)
 
 
-def test_a_gpu_that_torch_was_not_made_for_leaves_a_line_in_the_log(
+def test_cpu_only_torch_on_a_gpu_machine_is_logged(
     monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     monkeypatch.setattr(devices, "DRIVER_FILES", ("/dev/null",))
@@ -115,17 +115,17 @@ def test_a_gpu_that_torch_was_not_made_for_leaves_a_line_in_the_log(
     ]
 
 
-def test_the_driver_is_asked_how_busy_a_gpu_is(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_gpu_utilisation_is_read_from_nvidia_smi(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     driver = tmp_path / "nvidia-smi"
-    said = tmp_path / "said"
+    marker = tmp_path / "said"
     driver.write_text(
-        f'#!/bin/bash\n[ "${{@: -1}}" = --id=GPU-7 ] && printf "40\\n[N/A]\\n60\\n"\ntouch "{said}"\nexec sleep 60\n'
+        f'#!/bin/bash\n[ "${{@: -1}}" = --id=GPU-7 ] && printf "40\\n[N/A]\\n60\\n"\ntouch "{marker}"\nexec sleep 60\n'
     )
     driver.chmod(0o755)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
     monkeypatch.setenv("CUDA_VISIBLE_DEVICES", "GPU-3,GPU-7")
     usage = GpuMonitor("cuda:1")
-    while not said.exists():
+    while not marker.exists():
         time.sleep(0.01)
     assert usage.end() == 0.5
     assert GpuMonitor("cpu").end() is None

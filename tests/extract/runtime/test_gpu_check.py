@@ -20,11 +20,11 @@ def fail_with(message: str):
     return fail
 
 
-def test_the_test_computation_is_right_on_a_cpu() -> None:
+def test_self_test_passes_on_the_cpu() -> None:
     assert device_problem("cpu") == ""
 
 
-def test_a_card_that_the_build_lacks_is_rejected_if_named_and_else_avoided(monkeypatch, caplog) -> None:
+def test_unsupported_gpu_is_rejected_if_requested_and_skipped_otherwise(monkeypatch, caplog) -> None:
     monkeypatch.setattr(devices, "gpu_count", lambda: 1)
     monkeypatch.setattr(torch, "ones", fail_with("CUDA error: no kernel image is available for execution\nmore"))
     for start in (lambda: configure_machine("cuda", 1), lambda: check_device("cuda:0")):
@@ -34,7 +34,7 @@ def test_a_card_that_the_build_lacks_is_rejected_if_named_and_else_avoided(monke
     assert "falling back to the CPU" in caplog.text and "TORCH=cuda12" in caplog.text
 
 
-def test_an_old_driver_is_named(monkeypatch, caplog) -> None:
+def test_old_driver_is_reported(monkeypatch, caplog) -> None:
     monkeypatch.setattr(devices, "DRIVER_FILES", ("/dev/null",))
     monkeypatch.setattr("torch.version.cuda", "13.0")
     monkeypatch.setattr("torch.cuda.is_available", lambda: False)
@@ -45,7 +45,7 @@ def test_an_old_driver_is_named(monkeypatch, caplog) -> None:
         configure_machine("cuda", 1)
 
 
-def test_a_gpu_that_another_program_fills_is_taken_last(tmp_path: Path, monkeypatch) -> None:
+def test_gpu_with_little_free_memory_is_acquired_last(tmp_path: Path, monkeypatch) -> None:
     smi = tmp_path / "nvidia-smi"
     smi.write_text('#!/bin/sh\ncase "$3" in --id=0) echo 300;; *) echo 40000;; esac\n')
     smi.chmod(0o755)
@@ -57,7 +57,7 @@ def test_a_gpu_that_another_program_fills_is_taken_last(tmp_path: Path, monkeypa
     assert [acquire_gpu(2, files), acquire_gpu(2, files)] == [1, 0]
 
 
-def test_a_uuid_locks_its_own_card(tmp_path: Path, monkeypatch) -> None:
+def test_uuid_maps_to_its_device_file(tmp_path: Path, monkeypatch) -> None:
     for minor, uuid in enumerate(("GPU-aa11", "GPU-bb22")):
         (tmp_path / f"nvidia{minor}").touch()
         (tmp_path / uuid).mkdir()

@@ -1,4 +1,4 @@
-"""ONNX files opened on the device that is there."""
+"""Opening ONNX sessions on the available device."""
 
 import numpy as np
 import onnxruntime
@@ -10,7 +10,7 @@ from features.extract.runtime.onnx_session import open_session, run_session
 from tests.extract.poses.nets import heatmap_net
 
 CUDA, CPU = "CUDAExecutionProvider", "CPUExecutionProvider"
-# What onnxruntime says that it has -> the reason why a session gets the CPU alone.
+# Available providers -> the reason the session runs only on the CPU.
 WITHOUT_GPU = {
     (CPU,): "onnxruntime has no CUDA support for net.onnx; install onnxruntime-gpu instead",
     (
@@ -27,7 +27,7 @@ def reason(request, monkeypatch):
 
 
 @pytest.mark.filterwarnings("ignore:Specified provider")
-def test_a_gpu_that_the_user_named_and_onnxruntime_cannot_use_is_an_error(tmp_path, reason):
+def test_unusable_gpu_is_an_error_if_requested(tmp_path, reason):
     with pytest.raises(ConfigError) as raised:
         open_session(str(heatmap_net(tmp_path / "net.onnx")), "net.onnx", Machine("cuda:0"))
     assert str(raised.value).startswith(f"device cuda:0: {reason}")
@@ -35,7 +35,7 @@ def test_a_gpu_that_the_user_named_and_onnxruntime_cannot_use_is_an_error(tmp_pa
 
 
 @pytest.mark.filterwarnings("ignore:Specified provider")
-def test_a_gpu_that_was_found_and_onnxruntime_cannot_use_leaves_one_line_in_the_log(tmp_path, reason, caplog):
+def test_unusable_gpu_is_logged_if_auto_detected(tmp_path, reason, caplog):
     session = open_session(str(heatmap_net(tmp_path / "net.onnx")), "net.onnx", Machine("cuda:0", required=False))
     assert session.get_providers() == [CPU]
     (line,) = caplog.messages
@@ -43,25 +43,25 @@ def test_a_gpu_that_was_found_and_onnxruntime_cannot_use_leaves_one_line_in_the_
     assert line.startswith(f"{problem}, falling back to the CPU; {remedy}")
 
 
-def test_it_uses_the_jobs_threads(tmp_path, monkeypatch):
+def test_session_uses_the_jobs_thread_count(tmp_path, monkeypatch):
     monkeypatch.setenv("OMP_NUM_THREADS", "3")
     session = open_session(str(heatmap_net(tmp_path / "net.onnx")), "net.onnx", Machine())
     assert session.get_session_options().intra_op_num_threads == 3
 
 
-def test_an_input_of_another_shape_is_refused_in_one_line(tmp_path):
+def test_wrong_input_shape_gives_a_one_line_error(tmp_path):
     session = open_session(str(heatmap_net(tmp_path / "net.onnx")), "net.onnx", Machine())
     with pytest.raises(WeightsError, match=r"net\.onnx failed on an input of shape \(1, 3, 5, 5\): ") as raised:
         run_session(session, "net.onnx", {"image": np.zeros((1, 3, 5, 5), np.float32)})
     assert "\n" not in str(raised.value)
 
 
-def test_a_gpu_gets_no_setting_that_makes_its_numbers_differ_from_run_to_run(tmp_path, monkeypatch):
-    asked = []
+def test_cuda_provider_options_are_deterministic(tmp_path, monkeypatch):
+    requested = []
 
     class Session(onnxruntime.InferenceSession):
         def __init__(self, path, options, providers):
-            asked.extend(providers)
+            requested.extend(providers)
             super().__init__(path, options, providers=[CPU])
 
         def get_providers(self):
@@ -70,4 +70,4 @@ def test_a_gpu_gets_no_setting_that_makes_its_numbers_differ_from_run_to_run(tmp
     monkeypatch.setattr("onnxruntime.get_available_providers", lambda: [CUDA, CPU])
     monkeypatch.setattr("onnxruntime.InferenceSession", Session)
     open_session(str(heatmap_net(tmp_path / "net.onnx")), "net.onnx", Machine("cuda:1"))
-    assert asked == [(CUDA, {"device_id": 1, "use_tf32": 0, "cudnn_conv_algo_search": "HEURISTIC"}), CPU]
+    assert requested == [(CUDA, {"device_id": 1, "use_tf32": 0, "cudnn_conv_algo_search": "HEURISTIC"}), CPU]

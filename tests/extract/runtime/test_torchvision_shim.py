@@ -14,19 +14,19 @@ def test_networks_can_be_built():
     assert hasattr(import_torchvision("torchvision.models.optical_flow"), "raft_large")
 
 
-def test_it_works_in_a_fresh_process_with_warnings_as_errors():
+def test_imports_in_a_fresh_process_with_warnings_as_errors():
     code = "from features.extract.runtime.torchvision_shim import import_torchvision as load; print(load().__name__)"
-    answer = subprocess.run([sys.executable, "-W", "error", "-c", code], capture_output=True, text=True)
-    assert answer.stdout.strip() == "torchvision", answer.stderr
+    result = subprocess.run([sys.executable, "-W", "error", "-c", code], capture_output=True, text=True)
+    assert result.stdout.strip() == "torchvision", result.stderr
 
 
-def test_a_library_that_is_none_does_not_load(tmp_path):
+def test_missing_or_invalid_extension_does_not_load(tmp_path):
     assert not extension_loads(tmp_path / "without")
     (tmp_path / "_C.so").write_bytes(b"no library")
     assert not extension_loads(tmp_path)
 
 
-def test_without_the_package_the_message_says_how_to_install_it(monkeypatch):
+def test_missing_torchvision_gives_an_install_hint(monkeypatch):
     monkeypatch.setattr(torchvision_shim.importlib.util, "find_spec", lambda name: None)
     with pytest.raises(PackageMissing, match="pip install"):
         import_torchvision("torchvision.ops")

@@ -1,4 +1,4 @@
-"""Videos and rows for tests of trackers: people as boxes that walk, with or without pictures."""
+"""Mock videos and detections for tracker tests: moving person boxes, with or without pixels."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -20,13 +20,13 @@ from tests.extract.registered import backends
 CONTEXT = Context("plaza", (), {"frames": FramesRecipe()})
 BACKENDS = {name: {"backend": name} for name in backends("tracks", "import")}
 BACKENDS["botsort"]["camera"] = "still"
-# Those of the library `trackers`.
+# Backends from the `trackers` library.
 LIBRARY = [name for name in BACKENDS if issubclass(find("tracks", name), OnlineTrackerRecipe)]
 
 
 @dataclass
-class Blind:
-    """A video whose frames must not be looked at."""
+class UndecodableVideo:
+    """A mock video that fails if its frames are decoded."""
 
     frames: int
     fps: float = 25.0
@@ -45,8 +45,8 @@ class Blind:
         raise AssertionError("frames were decoded")
 
 
-class Pictured(Blind):
-    """A video whose frames are an array."""
+class Pictured(UndecodableVideo):
+    """An in-memory video backed by an array."""
 
     def __init__(self, pixels: np.ndarray) -> None:
         self.pixels = pixels
@@ -58,18 +58,18 @@ class Pictured(Blind):
 
 
 def tracker(choice: Mapping[str, Any], context: Context = CONTEXT) -> Any:
-    """The backend for a config entry."""
+    """Load the backend for a config entry."""
     parameters = dict(choice)
     return find("tracks", parameters.pop("backend")).configured(parameters, context).load(Machine())
 
 
 def ids_of(backend: Any, video: Any, rows: Detections) -> np.ndarray:
-    """The ids of all rows."""
+    """Run a tracker and return the ID of each row."""
     return backend.track(video, rows, lambda frames: None).ids
 
 
 def table(frames: Sequence[Sequence[Sequence[float]]]) -> Detections:
-    """Rows from a list per frame of x1, y1, x2, y2 and, if it is not 0.9, a score."""
+    """Build detections from per-frame lists of (x1, y1, x2, y2) and an optional score (default 0.9)."""
     listed = [[*box[:4], box[4] if len(box) > 4 else 0.9] for frame in frames for box in frame]
     values = np.array(listed, np.float64).reshape(-1, 5)
     offsets = np.cumsum([0, *(len(frame) for frame in frames)])
@@ -77,41 +77,41 @@ def table(frames: Sequence[Sequence[Sequence[float]]]) -> Detections:
 
 
 def walk(frame: float, x: float = 20.0, y: float = 60.0, speed: float = 2.0) -> list[float]:
-    """The box of a person 20 pixels wide and 60 tall."""
+    """Return the box of a walking person, 20 pixels wide and 60 tall."""
     left = x + speed * frame
     return [left, y, left + 20, y + 60]
 
 
 @dataclass(frozen=True)
 class Noise:
-    """How a detector errs: shares of boxes it misses, jitter of corners in shares of the box, false boxes a frame."""
+    """Detector noise: miss rate, corner jitter as a fraction of box size, and false positives per frame."""
 
     missed: float = 0.0
     jitter: float = 0.0
     false: float = 0.0
 
 
-# The errors of the noisy boxes in docs/features/tracks.md.
+# The noise level used in docs/features/tracks.md.
 FAIR = Noise(missed=0.1, jitter=0.03, false=0.2)
-LEAST_VISIBLE = 0.3
+MIN_VISIBILITY = 0.3
 
 
 def filmed(truth: Truth) -> tuple[Trajectories, Pictured]:
-    """True boxes of everybody of whom three tenths or more are seen, and the frames."""
+    """Return the ground-truth trajectories of people who are at least 30 % visible, and the video."""
     listed, images = [], []
     for frame in range(truth.frames):
-        people = [person for person in truth.people(frame) if person.visible >= LEAST_VISIBLE]
+        people = [person for person in truth.people(frame) if person.visible >= MIN_VISIBILITY]
         listed += [(frame, person.track, *person.box) for person in people]
         images.append(truth.image(frame))
     values = np.array(listed, np.float64).reshape(-1, 6)
-    who = Trajectories(values[:, 0].astype(np.int64), values[:, 1].astype(np.int64), values[:, 2:])
-    return who, Pictured(np.stack(images))
+    trajectories = Trajectories(values[:, 0].astype(np.int64), values[:, 1].astype(np.int64), values[:, 2:])
+    return trajectories, Pictured(np.stack(images))
 
 
 def detected(people: Trajectories, frames: int, noise: Noise, seed: int) -> Detections:
-    """True boxes as a detector might give them; scores of right boxes lie around 0.8, of false ones below."""
+    """Simulate a detector on ground-truth boxes. True positives score around 0.8, and false positives lower."""
     rng = np.random.default_rng(seed)
-    found: list[list[list[float]]] = []
+    per_frame: list[list[list[float]]] = []
     for frame in range(frames):
         _, boxes = people.frame(frame)
         kept = boxes[rng.random(len(boxes)) >= noise.missed]
@@ -120,5 +120,5 @@ def detected(people: Trajectories, frames: int, noise: Noise, seed: int) -> Dete
         right = np.hstack([kept + rng.normal(0, noise.jitter, kept.shape) * sides, scores])
         corners = rng.random((rng.poisson(noise.false), 2)) * [300, 180]
         false = np.hstack([corners, corners + np.array([20, 50]), rng.uniform(0.2, 0.8, (len(corners), 1))])
-        found.append(np.vstack([right, false]).tolist())
-    return table(found)
+        per_frame.append(np.vstack([right, false]).tolist())
+    return table(per_frame)

@@ -1,4 +1,4 @@
-"""What every registered tracker keeps, whatever it is given (`backend`), and those of the library (`online`)."""
+"""Conformance tests for every registered tracker (`backend`), and for those from `trackers` (`online`)."""
 
 import subprocess
 import sys
@@ -17,7 +17,17 @@ from features.extract.tracks.botsort import BotSortRecipe
 from features.extract.tracks.online import canonical_order, renumber_ids
 from features.recipe import Context
 from tests.extract.conformance import texture
-from tests.extract.tracks.scenes import BACKENDS, CONTEXT, LIBRARY, Blind, Pictured, ids_of, table, tracker, walk
+from tests.extract.tracks.scenes import (
+    BACKENDS,
+    CONTEXT,
+    LIBRARY,
+    Pictured,
+    UndecodableVideo,
+    ids_of,
+    table,
+    tracker,
+    walk,
+)
 
 
 @pytest.fixture(params=BACKENDS)
@@ -31,14 +41,14 @@ def online(request):
 
 
 def boxes():
-    """A box anywhere, of any sides and score; few places, so that boxes overlap and repeat."""
-    place, side = st.integers(0, 12).map(lambda n: 10.0 * n), st.sampled_from([12.0, 25.0, 40.0])
+    """Return a strategy for scored boxes on a coarse grid, so that they often overlap and repeat."""
+    position, side = st.integers(0, 12).map(lambda n: 10.0 * n), st.sampled_from([12.0, 25.0, 40.0])
     score = st.sampled_from([0.05, 0.3, 0.65, 0.9])
-    return st.builds(lambda x, y, w, h, s: (x, y, x + w, y + h, s), place, place, side, side, score)
+    return st.builds(lambda x, y, w, h, s: (x, y, x + w, y + h, s), position, position, side, side, score)
 
 
 def crowds(unique=False):
-    """Rows of a few frames; `unique`: no two alike in a frame."""
+    """Return a strategy for the boxes of a few frames; `unique` excludes duplicates within a frame."""
     by = (lambda box: box[:4]) if unique else None
     frame = st.lists(boxes(), max_size=5, unique_by=by) if unique else st.lists(boxes(), max_size=5)
     return st.lists(frame, min_size=1, max_size=12)
@@ -49,22 +59,22 @@ some = settings(max_examples=40, suppress_health_check=[HealthCheck.function_sco
 
 @some
 @given(crowd=crowds())
-def test_nobody_is_twice_in_a_frame(backend, crowd):
+def test_ids_are_unique_within_a_frame(backend, crowd):
     rows = table(crowd)
-    ids = ids_of(backend, Blind(len(crowd)), rows)
+    ids = ids_of(backend, UndecodableVideo(len(crowd)), rows)
     for start, stop in pairwise(rows.offsets.tolist()):
-        here = ids[start:stop]
-        assert len(set(here[here >= 0])) == (here >= 0).sum()
+        frame_ids = ids[start:stop]
+        assert len(set(frame_ids[frame_ids >= 0])) == (frame_ids >= 0).sum()
 
 
 @some
 @given(crowd=crowds(unique=True), seed=st.integers(0, 99))
-def test_rows_in_another_order_get_the_same_ids(backend, crowd, seed):
+def test_ids_do_not_depend_on_row_order(backend, crowd, seed):
     rng = np.random.default_rng(seed)
     orders = [rng.permutation(len(frame)) for frame in crowd]
-    shuffled = [[frame[place] for place in order] for frame, order in zip(crowd, orders, strict=True)]
-    plain = ids_of(backend, Blind(len(crowd)), table(crowd))
-    other = ids_of(backend, Blind(len(crowd)), table(shuffled))
+    shuffled = [[frame[index] for index in order] for frame, order in zip(crowd, orders, strict=True)]
+    plain = ids_of(backend, UndecodableVideo(len(crowd)), table(crowd))
+    other = ids_of(backend, UndecodableVideo(len(crowd)), table(shuffled))
     parts = np.split(plain, table(crowd).offsets[1:-1])
     expected = [part[order] for part, order in zip(parts, orders, strict=True)]
     assert other.tolist() == np.concatenate(expected).tolist()
@@ -74,7 +84,7 @@ def test_rows_in_another_order_get_the_same_ids(backend, crowd, seed):
 @given(crowd=crowds())
 def test_ids_count_from_0_in_the_order_of_first_appearance(backend, crowd):
     rows = table(crowd)
-    ids = ids_of(backend, Blind(len(crowd)), rows)
+    ids = ids_of(backend, UndecodableVideo(len(crowd)), rows)
     _, first = np.unique(ids[ids >= 0], return_index=True)
     assert sorted(set(ids[ids >= 0])) == list(range(len(first)))
     assert (np.diff(rows.frames[ids >= 0][first]) >= 0).all()
@@ -82,100 +92,100 @@ def test_ids_count_from_0_in_the_order_of_first_appearance(backend, crowd):
 
 @some
 @given(crowd=crowds(), other=crowds())
-def test_what_was_tracked_before_changes_nothing(backend, crowd, other):
+def test_no_state_is_kept_between_videos(backend, crowd, other):
     rows = table(crowd)
-    before = ids_of(backend, Blind(len(crowd)), rows)
-    ids_of(backend, Blind(len(other)), table(other))
-    assert ids_of(backend, Blind(len(crowd)), rows).tolist() == before.tolist()
+    before = ids_of(backend, UndecodableVideo(len(crowd)), rows)
+    ids_of(backend, UndecodableVideo(len(other)), table(other))
+    assert ids_of(backend, UndecodableVideo(len(crowd)), rows).tolist() == before.tolist()
 
 
 @pytest.mark.parametrize("kept", [1, 3])
 def test_a_track_ends_at_a_recording_gap(online, kept):
-    video = Blind(30, kept=kept)
+    video = UndecodableVideo(30, kept=kept)
     seconds = np.array(video.index.seconds) + 45 * (np.arange(30 * kept) // (10 * kept))
     video.index, video.numbers = replace(video.index, seconds=tuple(seconds)), np.arange(30) * kept
     assert ids_of(online, video, table([[walk(0)]] * 30)).tolist() == [0] * 10 + [1] * 10 + [2] * 10
 
 
 @pytest.mark.parametrize("speed", [0.0, 2.0, -3.0])
-def test_a_person_alone_keeps_one_id_from_the_first_frame_to_the_last(backend, speed):
+def test_single_person_keeps_one_id(backend, speed):
     rows = table([[walk(frame, x=150, speed=speed)] for frame in range(40)])
-    assert ids_of(backend, Blind(40), rows).tolist() == [0] * 40
+    assert ids_of(backend, UndecodableVideo(40), rows).tolist() == [0] * 40
 
 
-def test_a_person_who_is_missed_for_a_while_stays_the_same(online):
+def test_id_survives_a_few_missed_frames(online):
     rows = table([[walk(frame)] if frame not in range(20, 26) else [] for frame in range(40)])
-    assert ids_of(online, Blind(40), rows).tolist() == [0] * 34
+    assert ids_of(online, UndecodableVideo(40), rows).tolist() == [0] * 34
 
 
 @pytest.mark.parametrize(("fps", "people"), [(30.0, 1), (8.0, 2)])
-def test_patience_is_a_second_at_any_frame_rate(online, fps, people):
-    """Thirty frames of a video of 30 frames per second, as the recipe says: eight of one of 8."""
+def test_lost_track_buffer_is_one_second_at_any_frame_rate(online, fps, people):
+    """The recipe's 30 frames refer to 30 fps, so they become 8 frames at 8 fps."""
     rows = table([[walk(0)] if frame not in range(20, 32) else [] for frame in range(40)])
-    assert len(set(ids_of(online, Blind(40, fps), rows))) == people
+    assert len(set(ids_of(online, UndecodableVideo(40, fps), rows))) == people
 
 
-def test_patience_counts_the_frames_that_are_handed_out(online):
-    """Every fourth frame of 32 a second: 8 a second."""
+def test_lost_track_buffer_uses_the_sampled_frame_rate(online):
+    """Every fourth frame at 32 fps gives 8 fps."""
     rows = table([[walk(0)] if frame not in range(20, 32) else [] for frame in range(40)])
-    assert len(set(ids_of(online, Blind(40, 32.0, kept=4), rows))) == 2
+    assert len(set(ids_of(online, UndecodableVideo(40, 32.0, kept=4), rows))) == 2
 
 
-def test_two_who_pass_each_other_keep_their_ids(online):
+def test_crossing_persons_keep_their_ids(online):
     rows = table([[walk(frame, y=60), walk(frame, x=180, y=75, speed=-2)] for frame in range(80)])
-    ids = ids_of(online, Blind(80), rows).reshape(80, 2)
+    ids = ids_of(online, UndecodableVideo(80), rows).reshape(80, 2)
     assert (ids == [0, 1]).all()
 
 
-def test_rows_that_make_no_track_belong_to_nobody(online):
-    """A box that flares up once, and one that is too doubtful to begin a track."""
+def test_untracked_rows_get_no_id(online):
+    """One box appears in a single frame, and another scores too low to start a track."""
     flare = [200, 20, 240, 90]
     rows = table([[walk(frame), [10, 150, 40, 220, 0.3], *([flare] if frame == 20 else [])] for frame in range(40)])
-    ids = ids_of(online, Blind(40), rows)
+    ids = ids_of(online, UndecodableVideo(40), rows)
     person = rows.boxes[:, 1] == 60
     assert (ids[person] == 0).all() and (ids[~person] == -1).all()
 
 
-def test_a_row_without_a_score_counts_as_sure(backend):
+def test_row_without_a_score_counts_as_confident(backend):
     rows = table([[[*walk(frame), np.nan]] for frame in range(10)])
-    assert ids_of(backend, Blind(10), rows).tolist() == [0] * 10
+    assert ids_of(backend, UndecodableVideo(10), rows).tolist() == [0] * 10
 
 
 @pytest.mark.parametrize("box", [
     (np.nan, np.nan, np.nan, np.nan), (10, 10, np.nan, 30), (10, 10, 10, 30), (30, 30, 10, 10), (0, 0, np.inf, 9),
     (1e300, 1e300, 1.1e300, 1.1e300), (-1e200, 0, 9, 9), (0, 0, 1e-200, 1e-200),
 ], ids=["nothing", "half", "flat", "inside out", "endless", "absurd", "wide", "tiny"])  # fmt: skip
-def test_a_row_without_a_box_belongs_to_nobody_and_disturbs_nobody(online, box):
+def test_invalid_box_gets_no_id_and_does_not_affect_others(online, box):
     rows = table([[walk(frame), box] for frame in range(10)])
-    tracked = online.track(Blind(10), rows, lambda frames: None)
+    tracked = online.track(UndecodableVideo(10), rows, lambda frames: None)
     assert tracked.ids.reshape(10, 2).tolist() == [[0, -1]] * 10
     assert tracked.notes["rows_without_box"] == 10
 
 
-def test_a_row_whose_box_is_missing_belongs_to_nobody(backend):
+def test_nan_box_gets_no_id(backend):
     rows = table([[walk(frame), [np.nan] * 4] for frame in range(10)])
-    assert ids_of(backend, Blind(10), rows).reshape(10, 2).tolist() == [[0, -1]] * 10
+    assert ids_of(backend, UndecodableVideo(10), rows).reshape(10, 2).tolist() == [[0, -1]] * 10
 
 
 @pytest.mark.parametrize("frames", [0, 1, 30])
 def test_a_video_without_rows(backend, frames):
-    assert ids_of(backend, Blind(frames), table([[]] * frames)).tolist() == []
+    assert ids_of(backend, UndecodableVideo(frames), table([[]] * frames)).tolist() == []
 
 
 @pytest.mark.parametrize(("name", "ids"), [("bytetrack", [-1]), ("ocsort", [-1]), ("botsort", [0])])
 def test_a_single_frame_makes_a_track_only_in_botsort(name, ids):
-    assert ids_of(tracker(BACKENDS[name]), Blind(1), table([[walk(0)]])).tolist() == ids
+    assert ids_of(tracker(BACKENDS[name]), UndecodableVideo(1), table([[walk(0)]])).tolist() == ids
 
 
-def test_equal_boxes_are_not_one_person(backend):
+def test_identical_boxes_get_different_ids(backend):
     rows = table([[walk(frame), walk(frame)] for frame in range(10)])
-    ids = ids_of(backend, Blind(10), rows).reshape(10, 2)
+    ids = ids_of(backend, UndecodableVideo(10), rows).reshape(10, 2)
     assert (ids[:, 0] != ids[:, 1]).all()
 
 
 @pytest.mark.parametrize("name", LIBRARY)
-def test_where_the_library_names_a_row_so_do_we(name):
-    """The library's own ids, by row numbers that travel with its detections, are ours but for what it leaves unsaid."""
+def test_ids_agree_with_the_library(name):
+    """Our IDs match the library's one to one, and also cover rows that it leaves unassigned."""
     import supervision
 
     rng = np.random.default_rng(4)
@@ -185,27 +195,27 @@ def test_where_the_library_names_a_row_so_do_we(name):
     ])  # fmt: skip
     backend = tracker(BACKENDS[name])
     library, order = backend.tracker(25.0), canonical_order(rows)
-    said = np.full(len(order), -1)
+    library_ids = np.full(len(order), -1)
     for start, stop in pairwise(rows.offsets.tolist()):
-        here = order[start:stop]
-        given = supervision.Detections(rows.boxes[here], confidence=rows.scores[here], data={"row": here})
-        # The library's `seen` boxes are of no use here; only what it returns counts.
-        found = library.update(given)
-        if len(found):
-            said[found.data["row"]] = found.tracker_id
-    ours = ids_of(backend, Blind(60), rows)
-    named = said >= 0
-    pairs = set(zip(said[named].tolist(), ours[named].tolist(), strict=True))
+        indices = order[start:stop]
+        detections = supervision.Detections(rows.boxes[indices], confidence=rows.scores[indices], data={"row": indices})
+        # Row numbers travel with the detections, so that the library's output can be mapped back.
+        tracked = library.update(detections)
+        if len(tracked):
+            library_ids[tracked.data["row"]] = tracked.tracker_id
+    ours = ids_of(backend, UndecodableVideo(60), rows)
+    assigned = library_ids >= 0
+    pairs = set(zip(library_ids[assigned].tolist(), ours[assigned].tolist(), strict=True))
     assert len(pairs) == len({one for one, _ in pairs}) == len({other for _, other in pairs})
-    assert (ours[named] >= 0).all() and (ours >= 0).sum() > named.sum()
+    assert (ours[assigned] >= 0).all() and (ours >= 0).sum() > assigned.sum()
 
 
-def test_numbers_follow_the_first_row_in_the_given_order():
+def test_ids_are_renumbered_by_first_appearance():
     ids, order = np.array([7, 3, -1, 7, 5]), np.array([1, 0, 2, 4, 3])
     assert renumber_ids(ids, order).tolist() == [1, 0, -1, 1, 2]
 
 
-def test_rows_are_read_from_left_to_right_the_surest_of_equal_ones_first():
+def test_canonical_order_is_left_to_right_then_by_descending_score():
     rows = Detections(
         np.array([[5, 0, 9, 9], [1, 0, 9, 9], [1, 0, 9, 9], [0, 0, 9, 9]]), np.arange(4.0), np.array([0, 3, 4])
     )
@@ -213,7 +223,7 @@ def test_rows_are_read_from_left_to_right_the_surest_of_equal_ones_first():
 
 
 class TestBotSortWithAMovingCamera:
-    """A camera that jumps to and fro over a still ground, on which somebody stands."""
+    """The camera jumps back and forth over a static background with one standing person."""
 
     jumps = np.cumsum([0, *([14, -9, 17, -22, 11, 19, -15, 8, -20, 16, -12] * 3)])
 
@@ -227,15 +237,15 @@ class TestBotSortWithAMovingCamera:
         return table([[walk(0, x=90 - jump)] for jump in self.jumps])
 
     @pytest.mark.parametrize("camera", ["flow", "orb"])
-    def test_one_id_where_the_motion_is_found(self, video, rows, camera):
+    def test_camera_motion_compensation_keeps_one_id(self, video, rows, camera):
         ids = ids_of(tracker({"backend": "botsort", "camera": camera}), video, rows)
         assert set(ids) == {0}
 
-    def test_often_lost_where_the_camera_is_taken_to_be_still(self, video, rows):
+    def test_track_is_often_lost_without_compensation(self, video, rows):
         ids = ids_of(tracker({"backend": "botsort", "camera": "still"}), video, rows)
         assert (ids != 0).mean() > 1 / 3
 
-    def test_frames_without_anything_to_follow_are_a_camera_at_rest(self):
+    def test_textureless_frames_count_as_a_static_camera(self):
         flat = Pictured(np.full((12, 60, 80, 3), 90, np.uint8))
         rows = table([[walk(frame)] for frame in range(12)])
         for camera in ("flow", "orb"):
@@ -249,12 +259,12 @@ class TestBotSortWithAMovingCamera:
     ({"backend": "botsort", "camera": "still", "downscale": 2}, r"downscale applies only to a moving camera"),
     ({"backend": "botsort", "frames": {}}, r"reads the config's frames; remove its 'frames' parameter"),
 ])  # fmt: skip
-def test_wrong_parameters_are_refused(choice, problem):
+def test_invalid_parameters_are_rejected(choice, problem):
     with pytest.raises(ConfigError, match=problem):
         tracker(choice)
 
 
-def test_a_recipe_holds_the_frames_only_where_they_are_seen():
+def test_recipe_includes_frames_only_for_a_moving_camera():
     moving, still = (BotSortRecipe.configured(entry, CONTEXT) for entry in ({}, {"camera": "still"}))
     jpeg = Context("plaza", (), {"frames": FramesRecipe(codec="jpeg", quality=9)})
     assert (moving.frames, still.frames) == (CONTEXT.recipes["frames"], None)
@@ -263,8 +273,8 @@ def test_a_recipe_holds_the_frames_only_where_they_are_seen():
     assert BotSortRecipe.configured({"camera": "still"}, jpeg).reads == ()
 
 
-def test_planning_loads_no_tracker_and_loading_one_is_silent_and_stays_at_home(project):
-    """No output, no warning, no connection; torch stays out."""
+def test_planning_imports_no_tracker_and_loading_is_silent_and_offline(project):
+    """There is no output, warning or network connection, and torch is not imported."""
     code = """
 import socket, sys
 def refuse(*address): raise AssertionError(address)
@@ -279,5 +289,5 @@ assert not {"trackers", "supervision", "scipy", "torch"} & set(sys.modules)
 for recipe in recipes: recipe.load(Machine()).tracker.tracker(25.0)
 assert "trackers" in sys.modules and "torch" not in sys.modules
 """
-    done = subprocess.run([sys.executable, "-W", "error", "-c", code], capture_output=True, text=True, cwd=project)
-    assert (done.returncode, done.stdout, done.stderr) == (0, "", "")
+    result = subprocess.run([sys.executable, "-W", "error", "-c", code], capture_output=True, text=True, cwd=project)
+    assert (result.returncode, result.stdout, result.stderr) == (0, "", "")

@@ -1,4 +1,4 @@
-"""The feature `tracks`: a stored table into ids for its rows."""
+"""The `tracks` feature: a track ID for each row of a stored table."""
 
 import numpy as np
 import pytest
@@ -15,13 +15,13 @@ from features.recipe import Context, Recipe
 from features.store.digest import artifact_key
 from features.store.store import Store
 from features.store.table import TableWriter
-from tests.extract.tracks.scenes import Blind, walk
+from tests.extract.tracks.scenes import UndecodableVideo, walk
 
 FRAMES = 12
 
 
 class Poses(Recipe):
-    """A recipe of poses, whatever they come from."""
+    """A minimal poses recipe."""
 
     kind = "poses"
     backend = "any"
@@ -39,12 +39,12 @@ def store(tmp_path):
 
 @pytest.fixture
 def extract(store):
-    """The artifact that a config entry makes of a table."""
+    """A function that tracks a table with a config entry and returns the artifact."""
     opened = []
 
     def run(choice, upstream, progress=lambda frames: None):
         recipe = TracksRecipe.resolve(choice, CONTEXT)
-        video = Blind(upstream.table(upstream.kind).frames, upstream={upstream.kind: upstream})
+        video = UndecodableVideo(upstream.table(upstream.kind).frames, upstream={upstream.kind: upstream})
         key = artifact_key(recipe.digest, [video.digest, upstream.key])
         inputs = {"source": video.digest, upstream.kind: upstream.key}
         with store.create("tracks", key, recipe=recipe, inputs=inputs) as out:
@@ -59,7 +59,7 @@ def extract(store):
 
 @pytest.fixture
 def poses(store):
-    """Writes frames of (box, keypoints) as a poses artifact; two walkers with boxes unless others are given."""
+    """A function that writes per-frame pose rows as a poses artifact."""
     opened = []
 
     def write(frames):
@@ -77,8 +77,8 @@ def poses(store):
         artifact.close()
 
 
-def posed(boxes, joints=None):
-    """Rows of the table of poses: boxes (k, 5), and joints (k, 17, 3), all missing unless given."""
+def pose_rows(boxes, joints=None):
+    """Return pose rows from boxes (k, 5) and joints (k, 17, 3), which default to missing."""
     count = len(boxes)
     joints = np.zeros((count, 17, 3)) if joints is None else joints
     return people_to_rows(
@@ -87,30 +87,30 @@ def posed(boxes, joints=None):
 
 
 def crossing(frame):
-    """Two who pass each other, the one from the right listed first."""
+    """Return the boxes of two crossing persons, the one from the right first."""
     return [[*walk(frame, x=120, y=90, speed=-4), 0.9], [*walk(frame, speed=4), 0.9]]
 
 
-def test_an_id_for_each_row_and_the_offsets_of_the_table(extract, poses):
-    table = poses([posed(crossing(frame) if frame != 5 else []) for frame in range(FRAMES)])
+def test_one_id_per_row_with_the_tables_offsets(extract, poses):
+    table = poses([pose_rows(crossing(frame) if frame != 5 else []) for frame in range(FRAMES)])
     tracks = extract("bytetrack", table)
     assert set(tracks.names) == {"ids", "frame_offsets"}
     assert tracks["frame_offsets"][:].tolist() == table["frame_offsets"][:].tolist()
     assert tracks["ids"][:].tolist() == [1, 0] * (FRAMES - 1) and tracks["ids"][:].dtype == np.int64
-    notes = tracks.meta["statistics"]
-    assert (notes["tracks"], notes["rows_without_track"], notes["rows_without_box"]) == (2, 0, 0)
+    statistics = tracks.meta["statistics"]
+    assert (statistics["tracks"], statistics["rows_without_track"], statistics["rows_without_box"]) == (2, 0, 0)
 
 
-def test_people_are_read_with_their_ids_and_poses_stay_as_they_were(extract, poses):
-    table = poses([posed(crossing(frame)) for frame in range(FRAMES)])
-    found = read_people(table, extract("ocsort", table))
-    assert found.ids.tolist() == [1, 0] * FRAMES
-    np.testing.assert_array_equal(found.keypoints, read_people(table).keypoints)
+def test_read_people_adds_ids_and_keeps_the_poses(extract, poses):
+    table = poses([pose_rows(crossing(frame)) for frame in range(FRAMES)])
+    people = read_people(table, extract("ocsort", table))
+    assert people.ids.tolist() == [1, 0] * FRAMES
+    np.testing.assert_array_equal(people.keypoints, read_people(table).keypoints)
 
 
-def test_ids_of_other_rows_are_refused(extract, poses):
-    """Another video's poses, or boxes that happen to be as many: ids would be given to anybody."""
-    one, other = (poses([posed(crossing(frame)) for frame in range(FRAMES)]) for _ in range(2))
+def test_tracks_of_another_table_are_rejected(extract, poses):
+    """A different table with the same number of rows would silently get wrong IDs."""
+    one, other = (poses([pose_rows(crossing(frame)) for frame in range(FRAMES)]) for _ in range(2))
     tracks = extract("ocsort", one)
     assert tracks_match_poses(one, tracks) and not tracks_match_poses(other, tracks)
     with pytest.raises(StoreError, match=r"tracks .* do not belong to poses .*; set tracks: \{..., of: poses\}"):
@@ -118,19 +118,19 @@ def test_ids_of_other_rows_are_refused(extract, poses):
 
 
 def test_a_pose_without_a_box_is_tracked_by_its_visible_joints(extract, poses):
-    """One joint lies far away but is missing by its score; a second person has no joint at all."""
+    """One distant joint has a score of 0 and is ignored; a second person has no joints."""
     frames = []
     for frame in range(FRAMES):
         joints = np.zeros((2, 17, 3))
         x1, y1, x2, y2 = walk(frame)
         joints[0, :3] = [(x1, y1, 0.4), (x2, y2, 0.9), (300, 5, 0.0)]
-        frames.append(posed([[np.nan] * 5] * 2, joints))
+        frames.append(pose_rows([[np.nan] * 5] * 2, joints))
     tracks = extract("bytetrack", poses(frames))
     assert tracks["ids"][:].tolist() == [0, -1] * FRAMES
     assert tracks.meta["statistics"]["rows_without_box"] == FRAMES
 
 
-def test_boxes_are_tracked_where_the_config_says_so(extract, store):
+def test_boxes_can_be_tracked_instead_of_poses(extract, store):
     key = artifact_key(BOXES.digest, ["boxes"])
     with store.create("boxes", key, recipe=BOXES, inputs={"source": "0" * 64}) as out:
         table = TableWriter(out, "boxes", COLUMNS)
@@ -143,18 +143,18 @@ def test_boxes_are_tracked_where_the_config_says_so(extract, store):
 
 
 @pytest.mark.parametrize("frames", [0, 1, 5])
-def test_a_video_without_anybody_has_offsets_and_no_ids(extract, poses, frames):
-    tracks = extract("bytetrack", poses([posed([])] * frames))
+def test_video_without_persons_has_offsets_and_no_ids(extract, poses, frames):
+    tracks = extract("bytetrack", poses([pose_rows([])] * frames))
     assert tracks["ids"][:].tolist() == [] and tracks["frame_offsets"][:].tolist() == [0] * (frames + 1)
 
 
-def test_progress_counts_frames_to_the_end(extract, poses):
-    seen = []
-    extract("bytetrack", poses([posed(crossing(frame)) for frame in range(4)]), progress=seen.append)
-    assert seen[-1] == 4 and seen == sorted(seen)
+def test_progress_reaches_the_frame_count(extract, poses):
+    reported = []
+    extract("bytetrack", poses([pose_rows(crossing(frame)) for frame in range(4)]), progress=reported.append)
+    assert reported[-1] == 4 and reported == sorted(reported)
 
 
-def test_defaults_are_written_out_and_the_table_is_part_of_the_recipe():
+def test_recipe_includes_defaults_and_the_tracked_table():
     recipe = TracksRecipe.resolve({}, CONTEXT)
     content = recipe.content()["parameters"]
     assert content["rows"] == Poses().content()
@@ -174,11 +174,11 @@ def test_defaults_are_written_out_and_the_table_is_part_of_the_recipe():
 @pytest.mark.parametrize(("choice", "reads"), [
     ("bytetrack", ("poses",)), ({"of": "boxes"}, ("boxes",)), ("botsort", ("poses",)),
 ])  # fmt: skip
-def test_it_reads_the_table_and_no_frames_from_the_store(choice, reads):
+def test_reads_the_table_but_no_stored_frames(choice, reads):
     assert TracksRecipe.resolve(choice, CONTEXT).reads == reads
 
 
-def test_botsort_reads_stored_frames_that_are_nowhere_else():
+def test_botsort_reads_stored_jpeg_frames():
     recipes = {**CONTEXT.recipes, "frames": FramesRecipe(codec="jpeg", quality=90)}
     recipe = TracksRecipe.resolve("botsort", Context("plaza", (), recipes))
     assert recipe.reads == ("frames", "poses")
@@ -191,6 +191,6 @@ def test_botsort_reads_stored_frames_that_are_nowhere_else():
     ({"of": "boxes"}, {"poses": Poses()}, r"tracks needs boxes; add it under 'features' in the config$"),
     ({"dela_t": 2, "backend": "ocsort"}, {"poses": Poses()}, r"no parameter 'dela_t' \(did you mean 'delta_t'\?\)"),
 ])  # fmt: skip
-def test_wrong_entries_are_refused_with_what_is_right(choice, recipes, problem):
+def test_invalid_entry_is_rejected_with_a_suggestion(choice, recipes, problem):
     with pytest.raises(ConfigError, match=problem):
         TracksRecipe.resolve(choice, Context("plaza", (), {"frames": FramesRecipe(), **recipes}))

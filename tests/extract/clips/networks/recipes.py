@@ -26,5 +26,5 @@ def recipe(choice: Any, folder: Path | None = None) -> ClipsRecipe:
     return ClipsRecipe.resolve(choice, Context("plaza", (folder,) if folder else (), {"frames": FramesRecipe()}))
 
 
-def shown(size: tuple[int, int, int], channels: int = 3) -> np.ndarray:
+def make_input(size: tuple[int, int, int], channels: int = 3) -> np.ndarray:
     return clip(channels, *size).numpy()

@@ -1,4 +1,4 @@
-"""Networks for pictures: MobileNetV2 against torchvision, and models of timm against timm itself."""
+"""Image encoders: MobileNetV2 compared with torchvision, and timm models compared with timm."""
 
 import contextlib
 import io
@@ -21,9 +21,9 @@ from features.extract.clips.recipe import ClipsRecipe
 from features.extract.clips.table import ClipRows, concatenate_rows
 from features.extract.feature import Machine
 from features.extract.runtime.torchvision_shim import import_torchvision
-from tests.extract.clips.mock_video import Film
+from tests.extract.clips.mock_video import MockVideo
 from tests.extract.clips.networks.closed_form import difference
-from tests.extract.clips.networks.recipes import recipe, shown
+from tests.extract.clips.networks.recipes import make_input, recipe
 from tests.extract.conformance import panned
 from tests.support.model_hub import running_model_hub
 
@@ -32,32 +32,34 @@ timm: Any = pytest.importorskip("timm")
 FRAMES = panned(4, 190, 251, (1, 1))
 
 
-def test_mobilenet_is_torchvisions_with_old_and_new_names(shared: Path, tmp_path: Path) -> None:
+def test_mobilenet_matches_torchvision_with_old_and_new_names(shared: Path, tmp_path: Path) -> None:
     file = shared / "weights" / "mobilenet_v2_imagenet.pt"
     network = import_torchvision("torchvision.models").mobilenet_v2().eval()
     old = torch.load(file, weights_only=True)
     renamed = dict(zip(network.state_dict(), old.values(), strict=False))
     network.load_state_dict(renamed, strict=False)
-    pictures = shown((2, 224, 224))
+    images = make_input((2, 224, 224))
     with torch.inference_mode():
-        maps = network.features(torch.from_numpy(pictures[0]).transpose(0, 1))
+        maps = network.features(torch.from_numpy(images[0]).transpose(0, 1))
     torch.save(network.state_dict(), tmp_path / "mobilenet_v2-b0353104.pth")
     for weights, folder in (file.name, file.parent), ("mobilenet_v2-b0353104.pth", tmp_path):
-        found = recipe({"preset": "mobilenet", "weights": weights}, folder).source.load(Machine())
-        assert difference(found.networks["rgb"](pictures), maps.mean((2, 3)).mean(0, keepdim=True)) < 1e-5
+        extractor = recipe({"preset": "mobilenet", "weights": weights}, folder).source.load(Machine())
+        assert difference(extractor.networks["rgb"](images), maps.mean((2, 3)).mean(0, keepdim=True)) < 1e-5
 
 
-def saved(folder: Path, name: str, **stated: Any) -> Path:
-    """A small untrained model in a folder, as timm writes it for the hub."""
+def save_model(folder: Path, name: str, **stated: Any) -> Path:
+    """Save a small untrained model in timm's hub format."""
     torch.manual_seed(0)
     model = timm.create_model(name)
-    place = folder / "timm" / f"{name}.mine"
-    timm.models.save_for_hf(model, place, model_config={"pretrained_cfg": stated}, safe_serialization=True)
-    return place
+    model_dir = folder / "timm" / f"{name}.mine"
+    timm.models.save_for_hf(model, model_dir, model_config={"pretrained_cfg": stated}, safe_serialization=True)
+    return model_dir
 
 
-def features(made: ClipsRecipe) -> np.ndarray:
-    rows: ClipRows = concatenate_rows(list(made.source.load(Machine()).clips(Film(FRAMES), lambda frames: None)))
+def features(clips_recipe: ClipsRecipe) -> np.ndarray:
+    rows: ClipRows = concatenate_rows(
+        list(clips_recipe.source.load(Machine()).clips(MockVideo(FRAMES), lambda frames: None))
+    )
     return rows.features[:, 0]
 
 
@@ -70,56 +72,56 @@ def features(made: ClipsRecipe) -> np.ndarray:
         ("test_convnext", {"crop_mode": "squash", "crop_pct": 1.0}),
     ],
 )
-def test_a_model_gives_what_timm_gives_for_the_same_pictures(tmp_path: Path, name: str, stated: dict[str, Any]) -> None:
-    place = saved(tmp_path, name, **stated)
-    model = timm.create_model(f"local-dir:{place}", pretrained=True, num_classes=0).eval()
-    shown_by_timm = timm.data.create_transform(**timm.data.resolve_model_data_config(model), is_training=False)
+def test_embeddings_match_timm(tmp_path: Path, name: str, stated: dict[str, Any]) -> None:
+    model_dir = save_model(tmp_path, name, **stated)
+    model = timm.create_model(f"local-dir:{model_dir}", pretrained=True, num_classes=0).eval()
+    transform = timm.data.create_transform(**timm.data.resolve_model_data_config(model), is_training=False)
     with torch.inference_mode():
-        expected = model(torch.stack([shown_by_timm(Image.fromarray(frame)) for frame in FRAMES]))
-    for model_name in (f"{name}.mine", str(place)):
+        expected = model(torch.stack([transform(Image.fromarray(frame)) for frame in FRAMES]))
+    for model_name in (f"{name}.mine", str(model_dir)):
         assert difference(features(recipe({"backend": "timm", "model": model_name}, tmp_path)), expected) < 1e-5
 
 
-def test_the_last_layer_stays_if_asked_and_a_clip_is_a_mean(tmp_path: Path) -> None:
-    place = saved(tmp_path, "test_vit")
+def test_head_is_optional_and_clips_are_averaged(tmp_path: Path) -> None:
+    model_dir = save_model(tmp_path, "test_vit")
     choice = {"backend": "timm", "model": "test_vit.mine"}
     single = features(recipe(choice, tmp_path))
     pairs = features(recipe({**choice, "length": 2, "stride": 2}, tmp_path))
     assert difference(pairs, single.reshape(2, 2, -1).mean(1)) < 1e-5
-    model = timm.create_model(f"local-dir:{place}", pretrained=True).eval()
+    model = timm.create_model(f"local-dir:{model_dir}", pretrained=True).eval()
     with torch.inference_mode():
         expected = model.head(torch.from_numpy(single))
     assert difference(features(recipe({**choice, "head": True}, tmp_path)), expected) < 1e-5
 
 
-def test_the_file_the_rule_and_timms_release_are_the_identity(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    place = saved(tmp_path, "test_vit")
+def test_digest_depends_on_file_preprocessing_and_timm_version(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    model_dir = save_model(tmp_path, "test_vit")
     choice = {"backend": "timm", "model": "test_vit.mine"}
-    made = recipe(choice, tmp_path)
-    assert unfreeze_recipe(json.loads(json.dumps(made.frozen()))) == made and not made.untrained
-    assert recipe({**choice, "model": str(place)}, tmp_path).digest == made.digest
+    resolved = recipe(choice, tmp_path)
+    assert unfreeze_recipe(json.loads(json.dumps(resolved.frozen()))) == resolved and not resolved.untrained
+    assert recipe({**choice, "model": str(model_dir)}, tmp_path).digest == resolved.digest
     others = [recipe({**choice, "crops": "torchvision"}, tmp_path)]
-    stated = json.loads((place / "config.json").read_text())
-    stated["pretrained_cfg"]["crop_pct"] = 0.5
-    (place / "config.json").write_text(json.dumps(stated))
+    config = json.loads((model_dir / "config.json").read_text())
+    config["pretrained_cfg"]["crop_pct"] = 0.5
+    (model_dir / "config.json").write_text(json.dumps(config))
     others.append(recipe(choice, tmp_path))
     monkeypatch.setattr(timm_models, "timm_version", lambda: "0.9")
     others.append(recipe(choice, tmp_path))
-    assert len({made.digest, *(other.digest for other in others)}) == 4
+    assert len({resolved.digest, *(other.digest for other in others)}) == 4
     with pytest.raises(WeightsError, match=r"the recipe needs timm 1\..*, but 0\.9 is installed; start the run again"):
-        made.source.load(Machine())
+        resolved.source.load(Machine())
 
 
 @pytest.fixture
 def asked(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    """timm answers in this process, which has imported it already."""
+    """Query timm in this process, which has already imported it."""
 
-    def answer(name: str) -> Any:
-        with contextlib.redirect_stdout(io.StringIO()) as said:
+    def query(name: str) -> Any:
+        with contextlib.redirect_stdout(io.StringIO()) as output:
             timm_models._print_config(name)
-        return json.loads(said.getvalue())
+        return json.loads(output.getvalue())
 
-    monkeypatch.setattr(timm_models, "_query_subprocess", answer)
+    monkeypatch.setattr(timm_models, "_query_subprocess", query)
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
 
 
@@ -134,58 +136,58 @@ def asked(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
         (None, "needs model: a timm model name"),
     ],
 )  # fmt: skip
-def test_a_model_that_is_not_there_is_described(tmp_path: Path, model: str | None, expected: str) -> None:
+def test_missing_model_error_describes_it(tmp_path: Path, model: str | None, expected: str) -> None:
     with pytest.raises((ConfigError, WeightsError), match=expected) as caught:
         recipe({"backend": "timm", "model": model}, tmp_path)
     assert "\n" not in str(caught.value) and "..." not in str(caught.value)
 
 
 @pytest.mark.usefixtures("asked")
-def test_a_file_of_ones_own_is_shown_what_timm_states_for_its_architecture(tmp_path: Path) -> None:
+def test_custom_weights_use_the_architectures_preprocessing(tmp_path: Path) -> None:
     torch.manual_seed(0)
     model = timm.create_model("test_vit", num_classes=7).eval()
     torch.save({"state_dict": model.state_dict()}, tmp_path / "mine.pth")
     choice = {"backend": "timm", "model": "test_vit", "weights": "mine.pth"}
-    made = recipe(choice, tmp_path)
-    assert made.source.view.side == 160
-    assert features(made).shape == (4, 64) and features(recipe({**choice, "head": True}, tmp_path)).shape == (4, 7)
+    resolved = recipe(choice, tmp_path)
+    assert resolved.source.view.side == 160
+    assert features(resolved).shape == (4, 64) and features(recipe({**choice, "head": True}, tmp_path)).shape == (4, 7)
     with pytest.raises(WeightsError, match=r"mine\.pth is not timm's test_resnet: "):
         features(recipe({**choice, "model": "test_resnet"}, tmp_path))
 
 
 @pytest.mark.slow
-def test_an_untrained_model_is_marked_and_timm_is_asked_in_a_process_of_its_own(
+def test_untrained_model_is_marked_and_the_subprocess_query_is_cached(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
-    made = recipe({"backend": "timm", "model": "test_vit", "weights": "random"})
+    resolved = recipe({"backend": "timm", "model": "test_vit", "weights": "random"})
     monkeypatch.setattr(timm_models, "_query_subprocess", lambda name: pytest.fail("the answer was not kept"))
-    assert recipe({"backend": "timm", "model": "test_vit", "weights": "random"}) == made
-    assert made.untrained and made.source.load(Machine()).remarks()["untrained"] is True
+    assert recipe({"backend": "timm", "model": "test_vit", "weights": "random"}) == resolved
+    assert resolved.untrained and resolved.source.load(Machine()).remarks()["untrained"] is True
 
 
-def test_the_rules_of_nearly_all_models_can_be_followed() -> None:
-    refused = []
+def test_preprocessing_of_nearly_all_models_is_supported() -> None:
+    rejected = []
     for name in timm.list_models(pretrained=True):
-        stated = {key: value for key, value in timm.get_pretrained_cfg(name).to_dict().items() if value is not None}
+        config = {key: value for key, value in timm.get_pretrained_cfg(name).to_dict().items() if value is not None}
         try:
-            backend.size_fields(timm_models.DEFAULT_PREPROCESSING | stated)
+            backend.size_fields(timm_models.DEFAULT_PREPROCESSING | config)
         except ConfigError as error:
             assert "cannot reproduce this model's preprocessing" in str(error)
-            refused.append(name)
-    assert len(refused) < 10
+            rejected.append(name)
+    assert len(rejected) < 10
 
 
 @pytest.fixture
 def hub(tmp_path: Path) -> Iterator[None]:
-    """A hub on this machine that has one model."""
+    """A local mock hub with one model."""
     with running_model_hub() as hub:
-        hub.add("timm/test_vit.r160_in1k", saved(tmp_path / "elsewhere", "test_vit"))
+        hub.add("timm/test_vit.r160_in1k", save_model(tmp_path / "elsewhere", "test_vit"))
         yield
 
 
 @pytest.mark.usefixtures("asked", "hub")
-def test_a_missing_model_is_had_by_the_name_that_its_message_says(tmp_path: Path) -> None:
+def test_missing_model_is_downloaded_by_the_name_in_the_error(tmp_path: Path) -> None:
     weights = tmp_path / "weights"
     for name in ("test_vit", "test_vit.r160_in1k"):
         choice = {"backend": "timm", "model": name}

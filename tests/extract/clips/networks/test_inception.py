@@ -1,4 +1,4 @@
-"""Inception I3D gives the published numbers, in each of its forms, with the file names of each lineage."""
+"""Every Inception I3D variant matches the reference, with the parameter names of each port."""
 
 import json
 from collections.abc import Iterator
@@ -18,12 +18,12 @@ from tests.extract.clips.networks.closed_form import clip, difference, parameter
 from tests.support.paths import GOLDEN_DIR
 
 GOLDEN = GOLDEN_DIR / "clip_networks"
-SAME = 1e-4  # as the README of the golden numbers says
+TOLERANCE = 1e-4  # the tolerance given in the golden data's README
 INPUTS = ["rgb_16x112x112", "flow_16x112x112", "rgb_17x130x115"]
 LARGE = ["rgb_10x224x224", "rgb_16x224x224", "rgb_21x224x224"]
 
 
-def published(name: str, folder: Path = GOLDEN) -> dict[str, np.ndarray]:
+def load_golden(name: str, folder: Path = GOLDEN) -> dict[str, np.ndarray]:
     with np.load(folder / f"inception_{name}.npz") as arrays:
         return dict(arrays)
 
@@ -34,19 +34,19 @@ def networks_that_go_with_this_module() -> Iterator[None]:
     network.cache_clear()
 
 
-# Few at a time: a network and what its fast form has prepared take a third of a gigabyte.
+# Keep the cache small: a network and its optimised form take about 330 MB.
 @lru_cache(maxsize=2)
 def network(channels: int, variant: I3dVariant) -> tuple[InceptionI3d, nn.Module]:
-    made = InceptionI3d(channels, variant)
-    load_parameters(made, parameters(made), "closed form", "an Inception")
-    return made, optimize_for_inference(made.layers())
+    model = InceptionI3d(channels, variant)
+    load_parameters(model, parameters(model), "closed form", "an Inception")
+    return model, optimize_for_inference(model.layers())
 
 
 def channels(name: str) -> int:
     return 2 if name.startswith("flow") else 3
 
 
-def given(name: str) -> torch.Tensor:
+def make_input(name: str) -> torch.Tensor:
     return clip(channels(name), *map(int, name.partition("_")[2].split("x")))
 
 
@@ -60,112 +60,112 @@ def fast(name: str, variant: I3dVariant) -> nn.Module:
 
 @pytest.mark.parametrize("variant", PORT_SETTINGS)
 @pytest.mark.parametrize("name", INPUTS)
-def test_every_layer_is_the_published_one(name: str, variant: I3dVariant) -> None:
-    golden, maps = published(name), given(name)
+def test_every_layer_matches_the_reference(name: str, variant: I3dVariant) -> None:
+    golden, maps = load_golden(name), make_input(name)
     with torch.inference_mode():
         for layer, module in plain(name, variant).layers().named_children():
             maps = module(maps)
-            assert difference(*sampled(maps, golden, f"{variant}/{layer}")) < SAME
-    assert difference(maps.mean((2, 3, 4))[0], golden[f"{variant}/Mixed_5c/mean_thw"]) < SAME
-    assert difference(maps.mean((3, 4))[0], golden[f"{variant}/Mixed_5c/mean_hw"]) < SAME
+            assert difference(*sampled(maps, golden, f"{variant}/{layer}")) < TOLERANCE
+    assert difference(maps.mean((2, 3, 4))[0], golden[f"{variant}/Mixed_5c/mean_thw"]) < TOLERANCE
+    assert difference(maps.mean((3, 4))[0], golden[f"{variant}/Mixed_5c/mean_hw"]) < TOLERANCE
 
 
 @pytest.mark.parametrize("variant", PORT_SETTINGS)
 @pytest.mark.parametrize("name", INPUTS)
-def test_the_fast_form_gives_the_published_maps(name: str, variant: I3dVariant) -> None:
-    golden = published(name)
+def test_optimised_network_matches_the_reference(name: str, variant: I3dVariant) -> None:
+    golden = load_golden(name)
     with torch.inference_mode():
-        maps = fast(name, variant)(given(name))
-    assert difference(*sampled(maps.contiguous(), golden, f"{variant}/Mixed_5c")) < SAME
-    assert difference(maps.mean((2, 3, 4))[0], golden[f"{variant}/Mixed_5c/mean_thw"]) < SAME
+        maps = fast(name, variant)(make_input(name))
+    assert difference(*sampled(maps.contiguous(), golden, f"{variant}/Mixed_5c")) < TOLERANCE
+    assert difference(maps.mean((2, 3, 4))[0], golden[f"{variant}/Mixed_5c/mean_thw"]) < TOLERANCE
 
 
 @pytest.mark.slow
 @pytest.mark.shared
 @pytest.mark.parametrize("variant", PORT_SETTINGS)
 @pytest.mark.parametrize("name", LARGE)
-def test_so_it_does_for_clips_of_224_pixels(shared: Path, name: str, variant: I3dVariant) -> None:
-    golden = published(name, shared / "golden/i3d")
+def test_matches_the_reference_at_224_pixels(shared: Path, name: str, variant: I3dVariant) -> None:
+    golden = load_golden(name, shared / "golden/i3d")
     with torch.inference_mode():
-        answers = plain(name, variant)(given(name)), fast(name, variant)(given(name))
-    for maps in answers:
-        assert difference(*sampled(maps.contiguous(), golden, f"{variant}/Mixed_5c")) < SAME
+        outputs = plain(name, variant)(make_input(name)), fast(name, variant)(make_input(name))
+    for maps in outputs:
+        assert difference(*sampled(maps.contiguous(), golden, f"{variant}/Mixed_5c")) < TOLERANCE
         assert_heads(maps, golden, variant, name)
 
 
 @pytest.mark.parametrize("variant", PORT_SETTINGS)
-def test_vectors_and_logits_are_the_published_ones(variant: I3dVariant) -> None:
+def test_embeddings_and_logits_match_the_reference(variant: I3dVariant) -> None:
     name = "rgb_10x224x224"
     with torch.inference_mode():
-        assert_heads(fast(name, variant)(given(name)), published(name), variant, name)
+        assert_heads(fast(name, variant)(make_input(name)), load_golden(name), variant, name)
 
 
 @torch.inference_mode()
 def assert_heads(maps: torch.Tensor, golden: dict[str, np.ndarray], variant: I3dVariant, name: str) -> None:
     steps = average_pool(maps, "steps")
     logits = plain(name, variant).logits(steps)
-    assert difference(steps[0].T, golden[f"{variant}/avg_pool_2x7x7"][:, :, 0, 0]) < SAME
+    assert difference(steps[0].T, golden[f"{variant}/avg_pool_2x7x7"][:, :, 0, 0]) < TOLERANCE
     expected = golden.get(f"{variant}/logits_mean")
     if expected is None:
         expected = golden[f"{variant}/logits_per_time"].mean(1)
     assert np.abs(logits.mean(1)[0].numpy() - expected).max() < 2e-3
     if f"{variant}/features" in golden:
-        assert difference(steps.mean(1)[0], golden[f"{variant}/features"]) < SAME
+        assert difference(steps.mean(1)[0], golden[f"{variant}/features"]) < TOLERANCE
 
 
 @pytest.mark.slow
 @pytest.mark.shared
 @pytest.mark.parametrize("variant", ["slash", "port_old"])
-def test_of_long_clips_each_step_is_an_average_of_two(shared: Path, variant: I3dVariant) -> None:
+def test_each_step_of_a_long_clip_averages_two_positions(shared: Path, variant: I3dVariant) -> None:
     name = "rgb_64x224x224"
     with torch.inference_mode():
-        maps = fast(name, variant)(given(name))
+        maps = fast(name, variant)(make_input(name))
     steps = average_pool(maps, "steps")
     assert steps.shape == (1, 7, 1024)
-    assert_heads(maps, published(name, shared / "golden/i3d"), variant, name)
-    # End steps of the maps are in one average, the others in two: not the mean of all positions.
+    assert_heads(maps, load_golden(name, shared / "golden/i3d"), variant, name)
+    # The first and last positions are in one window and the others in two, so this differs from the global mean.
     assert difference(steps.mean(1), average_pool(maps, "mean")[:, 0]) > 0.02
 
 
-def test_the_copy_with_a_layer_argument_is_the_old_port() -> None:
-    golden = published("rgb_16x112x112")
+def test_feature_layer_port_equals_the_old_port() -> None:
+    golden = load_golden("rgb_16x112x112")
     layers = [name.partition("/")[2] for name in golden if name.startswith("port_feature_layer/")]
     assert layers
     for layer in layers:
         assert np.array_equal(golden[f"port_feature_layer/{layer}"], golden[f"port_old/{layer}"])
 
 
-def test_parameters_of_the_port_come_under_their_new_names() -> None:
+def test_port_parameters_are_renamed() -> None:
     keys: dict[str, Any] = json.loads((GOLDEN / "inception_keys_port.json").read_text())
     renamed = to_slash_names({name: entry["other_lineage_key"] for name, entry in keys.items()})
     assert all(name == expected for name, expected in renamed.items())
     assert set(renamed) == set(InceptionI3d(3, "slash").state_dict())
 
 
-def test_names_that_are_new_stay() -> None:
+def test_new_names_are_unchanged() -> None:
     names = dict.fromkeys(InceptionI3d(2, "slash").state_dict())
     assert to_slash_names(names) == names
 
 
 @pytest.mark.parametrize("variant", PORT_SETTINGS)
 @pytest.mark.parametrize("size", [(16, 32, 32), (9, 47, 64), (5, 33, 50), (23, 61, 39), (2, 32, 32)])
-def test_the_fast_form_is_the_plain_one_for_odd_sizes(variant: I3dVariant, size: tuple[int, int, int]) -> None:
+def test_optimised_and_plain_networks_match_for_odd_sizes(variant: I3dVariant, size: tuple[int, int, int]) -> None:
     plain, fast = network(3, variant)
     with torch.inference_mode():
-        shown = torch.cat([clip(3, *size), clip(3, *size).flip(3)])
-        assert difference(fast(shown), plain(shown)) < SAME
+        inputs = torch.cat([clip(3, *size), clip(3, *size).flip(3)])
+        assert difference(fast(inputs), plain(inputs)) < TOLERANCE
 
 
-def test_a_batch_gives_what_its_clips_give_alone() -> None:
+def test_batched_and_single_results_match() -> None:
     _, fast = network(3, "slash")
-    shown = torch.cat([clip(3, 16, 64, 64).roll(step, 3) for step in range(10)])
+    inputs = torch.cat([clip(3, 16, 64, 64).roll(step, 3) for step in range(10)])
     with torch.inference_mode():
-        alone = torch.cat([fast(some) for some in shown.split(1)])
-        assert difference(fast(shown), alone) < 1e-5
+        unbatched = torch.cat([fast(single) for single in inputs.split(1)])
+        assert difference(fast(inputs), unbatched) < 1e-5
 
 
 @pytest.mark.parametrize("found", ["2 x 4 x 4", "1 x 7 x 7"])
-def test_the_window_takes_no_other_maps_than_its_own(found: str) -> None:
+def test_window_pooling_rejects_other_map_sizes(found: str) -> None:
     steps, high, wide = map(int, found.split(" x "))
     with pytest.raises(ValueError, match=f"maps of {found}"):
         average_pool(torch.zeros(1, 1024, steps, high, wide), "window")

@@ -1,4 +1,4 @@
-"""Every network as a backend: recipes, weights files, widths, seeds, and what is said where a file does not fit."""
+"""Clip network backends: recipes, weights files, embedding sizes, seeds, and errors for mismatched files."""
 
 from pathlib import Path
 from typing import Any
@@ -17,22 +17,22 @@ from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
 from features.recipe import Context
 from tests.extract.clips.networks.closed_form import clip, difference
-from tests.extract.clips.networks.recipes import WIDTHS, recipe, shown
+from tests.extract.clips.networks.recipes import WIDTHS, make_input, recipe
 
 
 def backend(choice: Any, folder: Path | None = None) -> NetworkBackend:
-    """The network with the weights of a file in the folder; without a folder an untrained one."""
+    """Load the backend with weights from the folder, or with random weights if there is no folder."""
     entry = {"preset": choice} if isinstance(choice, str) else choice
-    made = recipe(entry if folder else {**entry, "weights": "random"}, folder)
-    assert isinstance(made.source, NetworkRecipe)
-    return made.source.load(Machine())
+    resolved = recipe(entry if folder else {**entry, "weights": "random"}, folder)
+    assert isinstance(resolved.source, NetworkRecipe)
+    return resolved.source.load(Machine())
 
 
 @pytest.mark.parametrize("preset", WIDTHS)
-def test_a_clip_becomes_a_vector_of_the_promised_width(preset: str) -> None:
+def test_embedding_has_the_declared_width(preset: str) -> None:
     name, width, size = WIDTHS[preset]
     network = backend(preset)
-    vectors = network.networks["rgb"](shown(size))
+    vectors = network.networks["rgb"](make_input(size))
     assert network.recipe.backend == name
     assert vectors.shape == (1, width)
     assert vectors.dtype == np.float32
@@ -41,13 +41,15 @@ def test_a_clip_becomes_a_vector_of_the_promised_width(preset: str) -> None:
 
 
 @pytest.mark.parametrize("choice", [{"preset": "mist"}, {"preset": "rtfm", "non_local": True}], ids=["i3d", "resnet50"])
-def test_a_seed_draws_the_same_network_again_and_another_another(choice: dict[str, Any]) -> None:
-    first, again, other = (backend({**choice, "seed": seed}).networks["rgb"](shown((16, 32, 32))) for seed in (1, 1, 2))
+def test_random_weights_depend_on_the_seed(choice: dict[str, Any]) -> None:
+    first, again, other = (
+        backend({**choice, "seed": seed}).networks["rgb"](make_input((16, 32, 32))) for seed in (1, 1, 2)
+    )
     assert np.array_equal(first, again)
     assert difference(other, first) > 0.1
 
 
-def test_drawing_a_network_leaves_torchs_own_stream_as_it_was() -> None:
+def test_random_initialisation_preserves_the_global_rng_state() -> None:
     torch.manual_seed(3)
     expected = torch.rand(1)
     torch.manual_seed(3)
@@ -55,30 +57,30 @@ def test_drawing_a_network_leaves_torchs_own_stream_as_it_was() -> None:
     assert torch.rand(1) == expected
 
 
-def test_steps_are_as_many_as_windows_fit() -> None:
+def test_steps_pooling_gives_one_vector_per_window() -> None:
     network = backend("piergiaj")
-    steps = network.networks["rgb"](shown((24, 224, 224)))
+    steps = network.networks["rgb"](make_input((24, 224, 224)))
     assert steps.shape == (1, 2, 1024)
-    mean = backend({"preset": "piergiaj", "pooling": "window"}).networks["rgb"](shown((24, 224, 224)))
+    mean = backend({"preset": "piergiaj", "pooling": "window"}).networks["rgb"](make_input((24, 224, 224)))
     assert difference(steps.mean(1), mean) < 1e-6
 
 
-def test_both_streams_have_networks_of_their_own() -> None:
+def test_each_stream_has_its_own_network() -> None:
     choice = {"preset": "arnet-fixed", "pooling": "mean", "weights": "random"}
     context = Context("plaza", (), {"frames": FramesRecipe()})
-    made = ClipsRecipe.resolve(choice, context)
-    assert made.source.channels == 2048
-    network = made.source.load(Machine())
-    assert network.networks["flow"](shown((16, 32, 32), channels=2)).shape == (1, 1024)
-    assert network.networks["rgb"](shown((16, 32, 32))).shape == (1, 1024)
+    resolved = ClipsRecipe.resolve(choice, context)
+    assert resolved.source.channels == 2048
+    network = resolved.source.load(Machine())
+    assert network.networks["flow"](make_input((16, 32, 32), channels=2)).shape == (1, 1024)
+    assert network.networks["rgb"](make_input((16, 32, 32))).shape == (1, 1024)
 
 
-def test_pictures_of_another_size_than_the_window_takes_are_refused() -> None:
+def test_window_pooling_rejects_other_input_sizes() -> None:
     with pytest.raises(SourceError, match=r"16 frames of 112 x 112 give feature maps of 2 x 4 x 4.*set pooling: mean"):
-        backend("urdmu").networks["rgb"](shown((16, 112, 112)))
+        backend("urdmu").networks["rgb"](make_input((16, 112, 112)))
 
 
-def saved(folder: Path, content: dict[str, Any], name: str = "i3d.pt") -> dict[str, str]:
+def save_weights(folder: Path, content: dict[str, Any], name: str = "i3d.pt") -> dict[str, str]:
     torch.save(content, folder / name)
     return {"preset": "mist", "weights": name}
 
@@ -90,89 +92,89 @@ def parameters() -> dict[str, Tensor]:
 
 
 @pytest.mark.parametrize("prefix", ["", "module."], ids=["plain", "from DataParallel"])
-def test_a_file_is_the_network(tmp_path: Path, parameters: dict[str, Tensor], prefix: str) -> None:
-    choice = saved(tmp_path, {f"{prefix}{name}": value for name, value in parameters.items()})
+def test_weights_file_is_loaded(tmp_path: Path, parameters: dict[str, Tensor], prefix: str) -> None:
+    choice = save_weights(tmp_path, {f"{prefix}{name}": value for name, value in parameters.items()})
     network = backend(choice, tmp_path)
     plain = InceptionI3d(3, "port_head").eval()
     plain.load_state_dict(parameters)
     with torch.inference_mode():
         expected = plain(clip(3, 16, 32, 32)).mean((2, 3, 4))
-    assert difference(network.networks["rgb"](shown((16, 32, 32))), expected) < 1e-4
+    assert difference(network.networks["rgb"](make_input((16, 32, 32))), expected) < 1e-4
     assert "untrained" not in network.remarks()
 
 
-def test_a_file_without_batch_counters_is_the_network_too(tmp_path: Path, parameters: dict[str, Tensor]) -> None:
+def test_weights_file_without_batch_counters_is_loaded(tmp_path: Path, parameters: dict[str, Tensor]) -> None:
     without = {name: value for name, value in parameters.items() if not name.endswith("num_batches_tracked")}
-    backend(saved(tmp_path, without), tmp_path)
+    backend(save_weights(tmp_path, without), tmp_path)
 
 
 def test_a_file_with_other_classes_gives_features_but_no_logits(tmp_path: Path, parameters: dict[str, Tensor]) -> None:
     few = {name: value[:157] if name.startswith("logits") else value for name, value in parameters.items()}
-    choice = saved(tmp_path, few)
-    assert backend(choice, tmp_path).networks["rgb"](shown((16, 32, 32))).shape == (1, 1024)
+    choice = save_weights(tmp_path, few)
+    assert backend(choice, tmp_path).networks["rgb"](make_input((16, 32, 32))).shape == (1, 1024)
     with pytest.raises(WeightsError, match=r"i3d\.pt has 157 classes"):
         backend({**choice, "layer": "logits"}, tmp_path)
 
 
-def test_weights_of_flow_are_not_those_of_pictures(tmp_path: Path) -> None:
-    choice = saved(tmp_path, InceptionI3d(2, "slash").state_dict())
+def test_flow_weights_are_rejected_for_rgb(tmp_path: Path) -> None:
+    choice = save_weights(tmp_path, InceptionI3d(2, "slash").state_dict())
     with pytest.raises(WeightsError, match=r"i3d.pt is not an Inception I3D network for 3 channels.*size mismatch"):
         backend(choice, tmp_path)
 
 
 @pytest.mark.parametrize("preset", ["rtfm", "r2plus1d", "s3d"])
-def test_weights_of_another_network_are_refused(tmp_path: Path, parameters: dict[str, Tensor], preset: str) -> None:
-    saved(tmp_path, parameters)
+def test_weights_of_another_network_are_rejected(tmp_path: Path, parameters: dict[str, Tensor], preset: str) -> None:
+    save_weights(tmp_path, parameters)
     with pytest.raises(WeightsError, match=r"i3d\.pt is not (a|torchvision's) .*Missing key"):
         backend({"preset": preset, "weights": "i3d.pt"}, tmp_path)
 
 
 @pytest.mark.slow
-def test_clip_reads_the_image_encoder_of_a_whole_network(tmp_path: Path) -> None:
+def test_clip_loads_the_image_encoder_from_a_full_checkpoint(tmp_path: Path) -> None:
     encoder = image_text.build_clip("ViT-B-32-quickgelu").visual
     whole = {f"visual.{name}": value.half() for name, value in encoder.state_dict().items()}
     torch.save(whole | {"logit_scale": torch.ones(())}, tmp_path / "vit.pt")
     network = backend({"preset": "clip", "weights": "vit.pt"}, tmp_path)
-    pictures = shown((3, 224, 224))
+    images = make_input((3, 224, 224))
     with torch.inference_mode():
-        expected = encoder(torch.from_numpy(pictures[0]).transpose(0, 1)).mean(0)
-    assert difference(network.networks["rgb"](pictures)[0], expected) < 1e-2
+        expected = encoder(torch.from_numpy(images[0]).transpose(0, 1)).mean(0)
+    assert difference(network.networks["rgb"](images)[0], expected) < 1e-2
 
 
-def test_clip_says_that_a_file_has_no_image_encoder(tmp_path: Path, parameters: dict[str, Tensor]) -> None:
-    saved(tmp_path, parameters)
+def test_clip_rejects_a_file_without_an_image_encoder(tmp_path: Path, parameters: dict[str, Tensor]) -> None:
+    save_weights(tmp_path, parameters)
     with pytest.raises(WeightsError, match=r"i3d\.pt has no image encoder"):
         backend({"preset": "clip", "weights": "i3d.pt"}, tmp_path)
 
 
-def test_clip_says_that_open_clip_is_missing(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_clip_reports_missing_open_clip(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(image_text, "find_spec", lambda name: None)
     with pytest.raises(PackageMissing, match="open_clip is not installed"):
         backend("clip")
 
 
-def test_missing_weights_are_said_when_the_recipe_is_made(tmp_path: Path) -> None:
+def test_missing_weights_are_reported_when_resolving_the_recipe(tmp_path: Path) -> None:
     with pytest.raises(WeightsError, match=r"'i3d_rgb\.pt' .*not found in"):
         recipe({"preset": "urdmu", "weights": "i3d_rgb.pt"}, tmp_path)
 
 
-def test_a_parameter_of_another_network_is_refused() -> None:
+def test_parameter_of_another_backend_is_rejected() -> None:
     with pytest.raises(ConfigError, match="'r2plus1d' has no parameter 'variant'"):
         recipe({"preset": "r2plus1d", "variant": "slash"})
 
 
 @pytest.mark.parametrize("choice", ["mist", "rtfm"])
 @pytest.mark.parametrize("clips", [1, 2, 5])
-def test_threads_divide_the_clips_and_change_no_number(choice: str, clips: int) -> None:
+def test_thread_count_does_not_affect_results(choice: str, clips: int) -> None:
     network = backend(choice)
-    given = np.concatenate([np.roll(shown((16, 32, 32)), step, 4) for step in range(clips)])
+    inputs = np.concatenate([np.roll(make_input((16, 32, 32)), step, 4) for step in range(clips)])
     before = torch.get_num_threads()
     try:
         torch.set_num_threads(1)
-        expected = network.networks["rgb"](given)
+        expected = network.networks["rgb"](inputs)
         torch.set_num_threads(3)
-        divided = network.networks["rgb"](given)
+        threaded = network.networks["rgb"](inputs)
         assert torch.get_num_threads() == 3
     finally:
         torch.set_num_threads(before)
-    assert difference(divided, expected) < 1e-5
+    assert difference(threaded, expected) < 1e-5

@@ -1,4 +1,4 @@
-"""ResNet-50 I3D gives the published numbers, and reads the authors' Caffe2 files without running them."""
+"""ResNet-50 I3D matches the reference, and reads the authors' Caffe2 files without running code."""
 
 import json
 import pickle
@@ -18,55 +18,55 @@ from tests.extract.clips.networks.closed_form import clip, difference, parameter
 from tests.support.paths import GOLDEN_DIR
 
 GOLDEN = GOLDEN_DIR / "clip_networks"
-SAME = 1e-4
+TOLERANCE = 1e-4
 SMALL = ["16x112x112", "nl_16x112x112", "17x230x226"]
 LARGE = ["16x224x224", "32x224x224", "nl_32x224x224"]
 
 
 def network(name: str) -> ResNet3d:
-    made = ResNet3d(non_local=name.startswith("nl_"))
-    return load_parameters(made, parameters(made), "closed form", "a ResNet-50 I3D")
+    model = ResNet3d(non_local=name.startswith("nl_"))
+    return load_parameters(model, parameters(model), "closed form", "a ResNet-50 I3D")
 
 
 def check(name: str, folder: Path) -> None:
     with np.load(folder / f"resnet50_{name}.npz") as arrays:
         golden = dict(arrays)
-    made = network(name)
-    maps = shown = clip(3, *map(int, name.removeprefix("nl_").split("x")))
+    model = network(name)
+    maps = inputs = clip(3, *map(int, name.removeprefix("nl_").split("x")))
     with torch.inference_mode():
-        for layer, module in made.layers().named_children():
+        for layer, module in model.layers().named_children():
             maps = module(maps)
             if layer not in ("conv1", "bn1"):
-                assert difference(*sampled(maps, golden, layer.replace("relu", "conv1"))) < SAME
-        assert difference(maps.mean((2, 3, 4))[0], golden["avgpool"]) < SAME
-        assert np.abs(made.fc(maps.mean((2, 3, 4)))[0].numpy() - golden["logits"]).max() < 2e-3
-        fast = optimize_for_inference(made.layers())(shown)
-    assert difference(*sampled(fast.contiguous(), golden, "layer4")) < SAME
-    assert difference(fast.mean((2, 3, 4))[0], golden["avgpool"]) < SAME
+                assert difference(*sampled(maps, golden, layer.replace("relu", "conv1"))) < TOLERANCE
+        assert difference(maps.mean((2, 3, 4))[0], golden["avgpool"]) < TOLERANCE
+        assert np.abs(model.fc(maps.mean((2, 3, 4)))[0].numpy() - golden["logits"]).max() < 2e-3
+        fast = optimize_for_inference(model.layers())(inputs)
+    assert difference(*sampled(fast.contiguous(), golden, "layer4")) < TOLERANCE
+    assert difference(fast.mean((2, 3, 4))[0], golden["avgpool"]) < TOLERANCE
 
 
 @pytest.mark.parametrize("name", SMALL)
-def test_every_layer_is_the_published_one_and_so_are_the_fast_vectors(name: str) -> None:
+def test_layers_and_optimised_output_match_the_reference(name: str) -> None:
     check(name, GOLDEN)
 
 
 @pytest.mark.slow
 @pytest.mark.shared
 @pytest.mark.parametrize("name", LARGE)
-def test_so_they_are_for_clips_of_224_pixels(shared: Path, name: str) -> None:
+def test_matches_the_reference_at_224_pixels(shared: Path, name: str) -> None:
     check(name, shared / "golden/i3d")
 
 
 @pytest.mark.parametrize("size", [(16, 32, 32), (10, 37, 50), (21, 64, 45)])
-def test_a_batch_of_odd_sizes_gives_what_its_clips_give_alone(size: tuple[int, int, int]) -> None:
+def test_batched_and_single_results_match_for_odd_sizes(size: tuple[int, int, int]) -> None:
     plain = init_random(lambda: ResNet3d(non_local=True), 1)
-    shown = torch.cat([clip(3, *size).roll(step, 3) for step in range(9)])
+    inputs = torch.cat([clip(3, *size).roll(step, 3) for step in range(9)])
     with torch.inference_mode():
-        expected = torch.cat([plain(some) for some in torch.split(shown, 1)])
-        assert difference(optimize_for_inference(plain.layers())(shown), expected) < SAME
+        expected = torch.cat([plain(single) for single in torch.split(inputs, 1)])
+        assert difference(optimize_for_inference(plain.layers())(inputs), expected) < TOLERANCE
 
 
-def test_non_local_blocks_add_exactly_the_published_parameters() -> None:
+def test_non_local_blocks_add_exactly_the_reference_parameters() -> None:
     extra = json.loads((GOLDEN / "resnet50_nl_extra_keys.json").read_text())
     plain, full = (ResNet3d(non_local).state_dict() for non_local in (False, True))
     added = {name: list(value.shape) for name, value in full.items() if name not in plain}
@@ -91,12 +91,12 @@ CAFFE2 = {
 
 
 @pytest.mark.parametrize(("blob", "name"), CAFFE2.items())
-def test_blobs_come_under_their_new_names(blob: str, name: str) -> None:
+def test_caffe2_blobs_are_renamed(blob: str, name: str) -> None:
     assert to_torch_names({blob: 1, f"{blob}_momentum": 2, "lr": 3, "model_iter": 4}) == {name: 1}
 
 
 def blob_name(name: str) -> str:
-    """What Caffe2 calls a parameter: the inverse of the renaming, written independently."""
+    """Return a parameter's Caffe2 name: an independent inverse of the renaming."""
     parts = name.split(".")
     last = {"running_mean": "rm", "running_var": "riv", "bias": "b", "weight": "w"}[parts[-1]]
     norm = "bn" in parts[-2] or parts[-3:-1] == ["downsample", "1"]
@@ -111,9 +111,9 @@ def blob_name(name: str) -> str:
 
 
 @pytest.mark.parametrize(("non_local", "wrapped"), [(True, True), (False, False)], ids=["non-local", "bare"])
-def test_a_caffe2_file_becomes_the_network(tmp_path: Path, non_local: bool, wrapped: bool) -> None:
-    made = ResNet3d(non_local)
-    values = {name: value for name, value in made.state_dict().items() if not name.endswith("num_batches_tracked")}
+def test_caffe2_file_is_loaded(tmp_path: Path, non_local: bool, wrapped: bool) -> None:
+    model = ResNet3d(non_local)
+    values = {name: value for name, value in model.state_dict().items() if not name.endswith("num_batches_tracked")}
     blobs = {blob_name(name): value.numpy() for name, value in values.items()} | {"lr": np.float32([0.1])}
     blobs["conv1_w_momentum"] = blobs["conv1_w"]
     (tmp_path / "i3d.pkl").write_bytes(pickle.dumps({"blobs": blobs} if wrapped else blobs, protocol=2))
@@ -123,7 +123,7 @@ def test_a_caffe2_file_becomes_the_network(tmp_path: Path, non_local: bool, wrap
     assert all(torch.equal(loaded.state_dict()[name], value) for name, value in values.items())
 
 
-class Evil:
+class Malicious:
     def __reduce__(self) -> tuple[object, tuple[str]]:
         return exec, ("raise SystemExit",)
 
@@ -131,14 +131,14 @@ class Evil:
 @pytest.mark.parametrize(
     ("content", "reason"),
     [
-        (Evil(), "refers to builtins.exec"),
+        (Malicious(), "refers to builtins.exec"),
         ([1, 2], "is not a mapping of arrays"),
         ({"blobs": {"conv1_w": np.zeros(3)}}, "parameters that are not float32 arrays"),
         ({"blobs": {"conv1_w": "text"}}, "parameters that are not float32 arrays"),
     ],
     ids=["a program", "a list", "float64", "text"],
 )
-def test_other_pickles_are_refused(tmp_path: Path, content: object, reason: str) -> None:
+def test_other_pickles_are_rejected(tmp_path: Path, content: object, reason: str) -> None:
     (tmp_path / "i3d.pkl").write_bytes(pickle.dumps(content))
     with pytest.raises(WeightsError, match=reason):
         read_parameters(find_weights("i3d.pkl", [tmp_path]))
